@@ -10,8 +10,8 @@ fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=built");
     let pages = env::current_dir()?.join("built/pages");
     let mut files = Vec::new();
-    for folder in ["", "assets/"] {
-        files.extend(packed(&pages, folder));
+    for dir in ["", "assets/"] {
+        files.extend(compressed(&pages, dir));
     }
     files.sort();
     let lines: String =
@@ -21,9 +21,9 @@ fn main() -> io::Result<()> {
 }
 
 /// Returns the URL path and the file path of each `.gz` file in a directory.
-fn packed(pages: &Path, folder: &str) -> impl Iterator<Item = (String, PathBuf)> {
-    fs::read_dir(pages.join(folder)).into_iter().flatten().flatten().filter_map(move |entry| {
+fn compressed(pages: &Path, dir: &str) -> impl Iterator<Item = (String, PathBuf)> {
+    fs::read_dir(pages.join(dir)).into_iter().flatten().flatten().filter_map(move |entry| {
         let name = entry.file_name().into_string().ok()?;
-        Some((format!("{folder}{}", name.strip_suffix(".gz")?), entry.path()))
+        Some((format!("{dir}{}", name.strip_suffix(".gz")?), entry.path()))
     })
 }

@@ -12,7 +12,7 @@ use model::{
 
 /// Snapshot of a resource's spec and schedule.
 #[derive(Debug)]
-pub(crate) struct Declared {
+pub(crate) struct ScheduledResource {
     pub(crate) spec: Arc<ResourceSpec>,
     /// Origin of the spec. Resources from API clients may use fewer secrets.
     pub(crate) origin: Origin,
@@ -25,13 +25,13 @@ pub(crate) struct Declared {
     pub(crate) status: HealthStatus,
 }
 
-impl Declared {
+impl ScheduledResource {
     pub(crate) fn id(&self) -> &ResourceId {
         &self.spec.id
     }
 }
 
-impl From<&Resource> for Declared {
+impl From<&Resource> for ScheduledResource {
     fn from(resource: &Resource) -> Self {
         let Resource { spec, identity, state } = resource;
         Self {

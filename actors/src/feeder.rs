@@ -5,10 +5,10 @@
 //!
 //! Invariant: once a lane of a later run has started on a shard, the shard rejects batches from earlier runs.
 
-mod again;
 mod lane;
 pub(crate) mod orphans;
 mod pending;
+mod recheck;
 #[cfg(test)]
 mod tests;
 
@@ -25,15 +25,15 @@ use lane::Lane;
 use pending::Pending;
 
 /// Delay before restarting a source that has ended, which only an error can cause.
-const PAUSE: Duration = Duration::from_secs(5);
+const RESTART_DELAY: Duration = Duration::from_secs(5);
 
 /// Starts feeding. Stops when the returned guard is dropped.
-pub(crate) fn begin(shards: Shards, id: ResourceId, source: Arc<dyn Source>) -> DropGuard {
+pub(crate) fn start(shards: Shards, id: ResourceId, source: Arc<dyn Source>) -> DropGuard {
     let stop = CancellationToken::new();
     let feeding = async move {
         loop {
             feed(&shards, &id, &source).await;
-            sleep(PAUSE).await;
+            sleep(RESTART_DELAY).await;
         }
     };
     tokio::spawn(stop.clone().run_until_cancelled_owned(feeding));
@@ -44,7 +44,7 @@ pub(crate) fn begin(shards: Shards, id: ResourceId, source: Arc<dyn Source>) -> 
 async fn feed(shards: &Shards, id: &ResourceId, source: &Arc<dyn Source>) {
     let epoch = match shards.start_source(id.clone()).await {
         Ok(epoch) => epoch,
-        Err(why) => return warn!(source = %id, %why, "cannot start the source yet; retrying"),
+        Err(error) => return warn!(source = %id, %error, "cannot start the source yet; retrying"),
     };
     let pending = Arc::new(Pending::new(shards.clone()));
     // Dropping the set aborts all tasks.

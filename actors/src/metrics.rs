@@ -97,7 +97,11 @@ impl Metrics {
         registry.register("check_lateness_seconds", help, self.lateness.clone());
         let help = "Scheduled checks that this node reported as missed";
         registry.register("slots_missed", help, self.missed.clone());
-        registry.register("reports_stale", "Check results that were rejected as stale", self.stale.clone());
+        registry.register(
+            "reports_stale",
+            "Check results that were rejected as stale",
+            self.stale.clone(),
+        );
         registry.register("transitions", "Health transitions", self.transitions.clone());
         registry.register("actor_restarts", "Actor restarts after a crash", self.restarts.clone());
     }

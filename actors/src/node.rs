@@ -6,7 +6,7 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 use kit::sink::EventSink;
 use model::ShardId;
 use ractor::{Actor, ActorProcessingErr, ActorRef, SpawnErr, SupervisionEvent};
-use raft::{Hold, Leadership, Role, Shards};
+use raft::{Leadership, LeadershipGuard, Role, Shards};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::error;
 
@@ -16,12 +16,12 @@ use crate::{
     probe::BuildProbe,
     publisher::PublishMetrics,
     report,
-    scheduler::Pace,
+    scheduler::StartPacer,
     shard::{Common, ShardArguments, ShardMessage, ShardSupervisor},
     sinks::Sinks,
 };
 
-const STOP: Duration = Duration::from_secs(8);
+const STOP_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// Settings for starting the actors of a node.
 pub struct Settings {
@@ -30,7 +30,7 @@ pub struct Settings {
     /// Factory that builds a probe from a resource spec.
     pub build_probe: BuildProbe,
     /// Maximum number of concurrent probes.
-    pub places: usize,
+    pub max_concurrent_probes: usize,
     /// Event sinks. They are closed when the actors stop.
     pub sinks: Vec<Arc<dyn EventSink>>,
     /// Metrics of checks and actors.
@@ -57,15 +57,30 @@ impl Actors {
     ///
     /// Fails if the supervisor cannot be spawned.
     pub async fn start(settings: Settings) -> Result<Self, StartError> {
-        let Settings { shards, build_probe, places, sinks, metrics, publish_metrics } = settings;
+        let Settings {
+            shards,
+            build_probe,
+            max_concurrent_probes,
+            sinks,
+            metrics,
+            publish_metrics,
+        } = settings;
         let sinks = Sinks::new(sinks, publish_metrics);
         let shown = sinks.clone();
-        shards.lend_sinks(Box::new(move || shown.health()));
-        let (pool, pace) = (Pool::new(places, shards.stalls()), Pace::of_this_machine());
+        shards.register_sink_health(Box::new(move || shown.health()));
+        let (pool, start_pacer) =
+            (Pool::new(max_concurrent_probes, shards.stalls()), StartPacer::for_this_machine());
         let collector = report::collect(shards.clone(), metrics.clone());
         let sinks_of_shards = sinks.clone();
-        let common =
-            Common { shards, build_probe, pool, pace, collector, sinks: sinks_of_shards, metrics };
+        let common = Common {
+            shards,
+            build_probe,
+            pool,
+            pace: start_pacer,
+            collector,
+            sinks: sinks_of_shards,
+            metrics,
+        };
         let spawned = Actor::spawn(None, NodeSupervisor, common).await;
         let (supervisor, _) = spawned.map_err(|e| StartError(e.to_string()))?;
         Ok(Self { supervisor, sinks })
@@ -81,7 +96,7 @@ impl Actors {
 
     /// Commits the sinks' cursors, gives running probes a moment to finish, and stops all actors.
     pub async fn stop(&self) {
-        if self.supervisor.stop_and_wait(None, Some(STOP)).await.is_err() {
+        if self.supervisor.stop_and_wait(None, Some(STOP_TIMEOUT)).await.is_err() {
             error!("the actors did not stop in time");
         }
         self.sinks.close().await;
@@ -102,7 +117,7 @@ struct NodeSupervisor;
 
 /// State of a shard that this node leads or has just led.
 enum Term {
-    Running(ActorRef<ShardMessage>, Leadership, Hold),
+    Running(ActorRef<ShardMessage>, Leadership, LeadershipGuard),
     /// An unresponsive sink can delay stopping for seconds. Other shards do not wait, but this shard's next term does,
     /// or both terms would probe at once.
     Ending,
@@ -158,11 +173,11 @@ impl Actor for NodeSupervisor {
         event: SupervisionEvent,
         state: &mut NodeState,
     ) -> Result<(), ActorProcessingErr> {
-        let SupervisionEvent::ActorFailed(who, why) = event else { return Ok(()) };
-        let is_it = |term: &Term| matches!(term, Term::Running(actor, ..) if actor.get_id() == who.get_id());
+        let SupervisionEvent::ActorFailed(failed_actor, error) = event else { return Ok(()) };
+        let is_it = |term: &Term| matches!(term, Term::Running(actor, ..) if actor.get_id() == failed_actor.get_id());
         let failed = state.leading.iter().find(|(_, term)| is_it(term));
         if let Some(shard) = failed.map(|(shard, _)| *shard) {
-            error!(%shard, %why, "shard supervisor crashed; restarting it");
+            error!(%shard, %error, "shard supervisor crashed; restarting it");
             state.leading.remove(&shard);
             myself.send_after(Duration::from_secs(1), move || NodeMessage::Restart(shard));
         }
@@ -175,7 +190,7 @@ impl Actor for NodeSupervisor {
         state: &mut NodeState,
     ) -> Result<(), ActorProcessingErr> {
         state.leading.clear();
-        myself.get_cell().stop_children_and_wait(None, Some(STOP)).await;
+        myself.get_cell().stop_children_and_wait(None, Some(STOP_TIMEOUT)).await;
         Ok(())
     }
 }
@@ -190,14 +205,16 @@ impl NodeState {
             Some(Term::Running(..)) => {}
             Some(Term::Ending) | None => return,
         }
-        let Some(Term::Running(actor, _, hold)) = self.leading.remove(&shard) else { return };
+        let Some(Term::Running(actor, _, leadership_guard)) = self.leading.remove(&shard) else {
+            return;
+        };
         self.leading.insert(shard, Term::Ending);
         let myself = myself.clone();
         tokio::spawn(async move {
-            if actor.stop_and_wait(None, Some(STOP)).await.is_err() {
+            if actor.stop_and_wait(None, Some(STOP_TIMEOUT)).await.is_err() {
                 error!(%shard, "the actors of the previous term did not stop in time");
             }
-            drop(hold);
+            drop(leadership_guard);
             // Fails only if the node is stopping.
             let _ = myself.cast(NodeMessage::Ended(shard));
         });
@@ -211,7 +228,7 @@ impl NodeState {
     ) -> Result<(), SpawnErr> {
         let role = *self.common.shards.role(shard).borrow();
         let busy = self.leading.contains_key(&shard);
-        let hold = self.common.shards.hold(shard);
+        let leadership_guard = self.common.shards.leadership_guard(shard);
         // Read after taking the hold, so that a later leadership transfer waits for it.
         let yields = *self.common.shards.yielding(shard).borrow();
         let (Role::Leader(leadership), false, false) = (role, busy, yields) else {
@@ -222,10 +239,10 @@ impl NodeState {
             Actor::spawn_linked(None, ShardSupervisor, arguments, myself.get_cell()).await;
         match spawned {
             Ok((actor, _)) => {
-                self.leading.insert(shard, Term::Running(actor, leadership, hold));
+                self.leading.insert(shard, Term::Running(actor, leadership, leadership_guard));
             }
-            Err(why) => {
-                error!(%shard, %why, "cannot start the shard supervisor; retrying");
+            Err(error) => {
+                error!(%shard, %error, "cannot start the shard supervisor; retrying");
                 myself.send_after(Duration::from_secs(1), move || NodeMessage::Restart(shard));
             }
         }

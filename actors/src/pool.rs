@@ -4,7 +4,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use kit::{Finding, Probe};
+use kit::{Probe, ProbeResult};
 use model::{Miss, Outcome};
 use raft::{Stalls, failpoint};
 use tokio::{
@@ -14,20 +14,20 @@ use tokio::{
 
 /// Probes enforce their own deadline. One that overruns it by this much is cancelled, and counts as the monitor's
 /// failure.
-const SLACK: Duration = Duration::from_secs(1);
+const DEADLINE_GRACE: Duration = Duration::from_secs(1);
 
 /// Limits the concurrent probes of all shards on this node.
 #[derive(Debug, Clone)]
 pub struct Pool {
-    places: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
     stalls: Stalls,
 }
 
 impl Pool {
     /// Creates a pool for this many concurrent probes.
     #[must_use]
-    pub fn new(places: usize, stalls: Stalls) -> Self {
-        Self { places: Arc::new(Semaphore::new(places)), stalls }
+    pub fn new(size: usize, stalls: Stalls) -> Self {
+        Self { permits: Arc::new(Semaphore::new(size)), stalls }
     }
 
     /// Runs a probe for at most `timeout`. A probe that gets no permit before its next slot is due is missed for
@@ -40,23 +40,23 @@ impl Pool {
         probe: Arc<dyn Probe>,
         timeout: Duration,
         slot_ends: Instant,
-    ) -> Finding {
-        let place = timeout_at(slot_ends, self.places.acquire()).await;
-        let (Ok(Ok(_place)), true) = (place, Instant::now() < slot_ends) else {
+    ) -> ProbeResult {
+        let permit = timeout_at(slot_ends, self.permits.acquire()).await;
+        let (Ok(Ok(_permit)), true) = (permit, Instant::now() < slot_ends) else {
             let detail = "no probe could start before the next slot was due".to_owned();
-            return Finding::Missed { reason: Miss::Overload, detail };
+            return ProbeResult::Missed { reason: Miss::Overload, detail };
         };
         failpoint!("probe-panics");
         let (began, stalled) = (Instant::now(), self.stalls.sum());
         let deadline = began + timeout;
-        match timeout_at(deadline + SLACK, attempt(probe, deadline)).await {
-            Ok(finding) => {
+        match timeout_at(deadline + DEADLINE_GRACE, attempt(probe, deadline)).await {
+            Ok(result) => {
                 let stalled = self.stalls.sum().saturating_sub(stalled);
-                fair(finding, timeout, began.elapsed(), stalled)
+                discount_stall(result, timeout, began.elapsed(), stalled)
             }
             Err(_) => {
                 let detail = "the probe did not finish by its deadline".to_owned();
-                Finding::Missed { reason: Miss::Crashed, detail }
+                ProbeResult::Missed { reason: Miss::Crashed, detail }
             }
         }
     }
@@ -64,19 +64,24 @@ impl Pool {
 
 /// Converts a timeout during a stall of this node into a missed check: the response may have arrived but not been read
 /// (SEMANTICS 4).
-fn fair(finding: Finding, timeout: Duration, took: Duration, stalled: Duration) -> Finding {
-    let failed = matches!(finding, Finding::Concluded { outcome: Outcome::Failed { .. }, .. });
+fn discount_stall(
+    result: ProbeResult,
+    timeout: Duration,
+    took: Duration,
+    stalled: Duration,
+) -> ProbeResult {
+    let failed = matches!(result, ProbeResult::Concluded { outcome: Outcome::Failed { .. }, .. });
     // A probe reserves at most a tenth of its time for reporting the error.
     let ran_out = took >= timeout - timeout / 10;
     if failed && ran_out && stalled > timeout / 10 {
         let (stalled, took) = (stalled.as_millis(), took.as_millis());
         let detail = format!("this node stalled for {stalled} of the probe's {took} ms");
-        return Finding::Missed { reason: Miss::Overload, detail };
+        return ProbeResult::Missed { reason: Miss::Overload, detail };
     }
-    finding
+    result
 }
 
-async fn attempt(probe: Arc<dyn Probe>, deadline: Instant) -> Finding {
+async fn attempt(probe: Arc<dyn Probe>, deadline: Instant) -> ProbeResult {
     if failpoint!("probe-hangs").is_some() {
         std::future::pending::<()>().await;
     }
@@ -94,74 +99,76 @@ mod tests {
     struct Slow;
 
     impl Probe for Slow {
-        fn run(&self, deadline: Instant) -> BoxFuture<'_, Finding> {
+        fn run(&self, deadline: Instant) -> BoxFuture<'_, ProbeResult> {
             async move {
-                let answered = Instant::now() + Duration::from_millis(500);
-                tokio::time::sleep_until(answered.min(deadline)).await;
-                let outcome = if answered <= deadline {
+                let responds_at = Instant::now() + Duration::from_millis(500);
+                tokio::time::sleep_until(responds_at.min(deadline)).await;
+                let outcome = if responds_at <= deadline {
                     Outcome::passed()
                 } else {
                     Outcome::critical("timed out")
                 };
-                Finding::Concluded { outcome, metrics: Metrics::default() }
+                ProbeResult::Concluded { outcome, metrics: Metrics::default() }
             }
             .boxed()
         }
     }
 
-    async fn run(pool: &Pool, left: u64) -> Finding {
+    async fn run(pool: &Pool, left: u64) -> ProbeResult {
         let ends = Instant::now() + Duration::from_millis(left);
         pool.run(Arc::new(Slow), Duration::from_secs(1), ends).await
     }
 
     #[tokio::test(start_paused = true)]
     async fn semantics_4_a_late_start_is_never_the_targets_fault() {
-        let finding = run(&Pool::new(1, Stalls::watch()), 10).await;
-        assert!(matches!(finding, Finding::Concluded { outcome, .. } if outcome.is_passed()));
+        let result = run(&Pool::new(1, Stalls::watch()), 10).await;
+        assert!(matches!(result, ProbeResult::Concluded { outcome, .. } if outcome.is_passed()));
     }
 
     #[test]
     fn semantics_4_a_timeout_while_the_node_stalls_is_never_the_targets_fault() {
         let ms = Duration::from_millis;
         let judged = |outcome: Outcome, took, stalled| {
-            let finding = Finding::Concluded { outcome, metrics: Metrics::default() };
-            fair(finding, ms(1_000), ms(took), ms(stalled))
+            let result = ProbeResult::Concluded { outcome, metrics: Metrics::default() };
+            discount_stall(result, ms(1_000), ms(took), ms(stalled))
         };
         let late = || Outcome::critical("timed out");
         let missed = judged(late(), 980, 101);
-        assert!(matches!(missed, Finding::Missed { reason: Miss::Overload, .. }), "{missed:?}");
+        assert!(matches!(missed, ProbeResult::Missed { reason: Miss::Overload, .. }), "{missed:?}");
         for (outcome, took, stalled) in
             [(late(), 980, 100), (late(), 300, 200), (Outcome::passed(), 980, 500)]
         {
             let kept = judged(outcome.clone(), took, stalled);
-            assert!(matches!(kept, Finding::Concluded { outcome: o, .. } if o == outcome));
+            assert!(matches!(kept, ProbeResult::Concluded { outcome: o, .. } if o == outcome));
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_probe_without_a_place_is_missed_for_overload_at_its_slots_end() {
+    async fn probe_without_a_permit_is_missed_for_overload_when_its_slot_ends() {
         let pool = Pool::new(1, Stalls::watch());
         let (first, second) = tokio::join!(run(&pool, 1_000), run(&pool, 100));
-        assert!(matches!(first, Finding::Concluded { .. }));
-        assert!(matches!(second, Finding::Missed { reason: Miss::Overload, .. }));
+        assert!(matches!(first, ProbeResult::Concluded { .. }));
+        assert!(matches!(second, ProbeResult::Missed { reason: Miss::Overload, .. }));
     }
 
     /// A probe that ignores its deadline.
     struct Hung;
 
     impl Probe for Hung {
-        fn run(&self, _deadline: Instant) -> BoxFuture<'_, Finding> {
+        fn run(&self, _deadline: Instant) -> BoxFuture<'_, ProbeResult> {
             std::future::pending().boxed()
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_probe_that_never_ends_is_ended_and_gives_its_place_back() {
+    async fn hung_probe_is_cancelled_and_releases_its_permit() {
         let (pool, began) = (Pool::new(1, Stalls::watch()), Instant::now());
-        let finding =
+        let result =
             pool.run(Arc::new(Hung), Duration::from_secs(1), began + Duration::from_secs(9)).await;
-        assert!(matches!(finding, Finding::Missed { reason: Miss::Crashed, .. }), "{finding:?}");
-        assert!(began.elapsed() <= Duration::from_secs(1) + SLACK + Duration::from_millis(5));
-        assert!(matches!(run(&pool, 1_000).await, Finding::Concluded { .. }));
+        assert!(matches!(result, ProbeResult::Missed { reason: Miss::Crashed, .. }), "{result:?}");
+        assert!(
+            began.elapsed() <= Duration::from_secs(1) + DEADLINE_GRACE + Duration::from_millis(5)
+        );
+        assert!(matches!(run(&pool, 1_000).await, ProbeResult::Concluded { .. }));
     }
 }

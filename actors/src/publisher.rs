@@ -4,7 +4,7 @@
 //! position from the sink (SEMANTICS 10). Each shard and sink pair has its own publisher, so a dead sink does not slow
 //! down others.
 
-mod fault;
+mod error;
 mod metrics;
 mod minute;
 mod monitor;
@@ -26,8 +26,8 @@ use tokio_util::sync::CancellationToken;
 use tracing::{debug, warn};
 
 use self::{
-    fault::Fault,
-    progress::{Progress, Target},
+    error::PublishError,
+    progress::{CursorRef, Progress},
     session::Session,
 };
 
@@ -35,7 +35,7 @@ pub use metrics::PublishMetrics;
 pub use monitor::SinkMonitor;
 
 /// How long a stopping publisher waits for receipts and for its cursor (SEMANTICS 23).
-const DRAIN: Duration = Duration::from_secs(2);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(30));
 
 /// Publishes one shard to one sink while this node leads the shard.
@@ -61,7 +61,7 @@ impl Publisher {
     pub async fn run(self, stop: CancellationToken) {
         let overdue = async {
             stop.cancelled().await;
-            sleep(DRAIN).await;
+            sleep(DRAIN_TIMEOUT).await;
         };
         tokio::select! {
             () = self.publish(&stop) => {}
@@ -79,12 +79,12 @@ impl Publisher {
         if self.from_start {
             // Create the cursor before contacting the sink, which may be slow. Otherwise the next leader could find
             // that the shard is no longer new, and skip its first events.
-            self.begin_at_once().await;
+            self.create_initial_cursor().await;
         }
         loop {
             let session = Session::run(self, &mut progress, &mut backoff, stop);
-            let Err(fault) = session.await else { break };
-            self.report(&fault, progress.acknowledged()).await;
+            let Err(error) = session.await else { break };
+            self.report(&error, progress.acknowledged()).await;
             let pause = backoff.next_jittered(rand::random());
             if stop.run_until_cancelled(sleep(pause)).await.is_none() {
                 break;
@@ -93,25 +93,26 @@ impl Publisher {
         self.finish(&mut progress).await;
     }
 
-    async fn begin_at_once(&self) {
-        let begun = match self.usual_place().await {
-            Ok(Offset(0)) => self.begin_all_the_same(Offset(0)).await,
+    async fn create_initial_cursor(&self) {
+        let begun = match self.default_start().await {
+            Ok(Offset(0)) => self.ensure_cursor(Offset(0)).await,
             Ok(_) => Ok(()),
-            Err(fault) => Err(fault),
+            Err(error) => Err(error),
         };
-        if let Err(fault) = begun {
+        if let Err(error) = begun {
             let (shard, sink) = (self.shard, self.sink.name());
-            debug!(%shard, sink, %fault, "cannot create the cursor of a new shard yet");
+            debug!(%shard, sink, %error, "cannot create the cursor of a new shard yet");
         }
     }
 
-    async fn report(&self, fault: &Fault, acknowledged: Option<Offset>) {
+    async fn report(&self, error: &PublishError, acknowledged: Option<Offset>) {
         let behind = self.is_behind_retention(acknowledged).await;
-        let broken = behind || matches!(fault, Fault::Ahead { .. } | Fault::Another { .. });
+        let broken =
+            behind || matches!(error, PublishError::Ahead { .. } | PublishError::Diverged { .. });
         let state = if broken { SinkState::Broken } else { SinkState::Retrying };
         let (shard, sink) = (self.shard, self.sink.name());
-        warn!(%shard, sink, ?state, %fault, "publishing is interrupted");
-        self.monitor.report(self.shard, state, &fault.to_string());
+        warn!(%shard, sink, ?state, %error, "publishing is interrupted");
+        self.monitor.report(self.shard, state, &error.to_string());
     }
 
     /// Returns true if retention has deleted events that the sink has not received (SEMANTICS 9).
@@ -123,17 +124,17 @@ impl Publisher {
         page.is_ok_and(|page| page.floor > after.next())
     }
 
-    fn target(&self) -> Target {
+    fn target(&self) -> CursorRef {
         let (shards, sink) = (self.shards.clone(), self.sink.name().to_owned());
-        Target { shards, shard: self.shard, sink }
+        CursorRef { shards, shard: self.shard, sink }
     }
 
     async fn finish(&self, progress: &mut Progress) {
         let (shard, sink) = (self.shard, self.sink.name());
         match progress.commit(&self.target()).await {
             Ok(()) => debug!(%shard, sink, "stopped publishing"),
-            Err(fault) => {
-                warn!(%shard, sink, %fault, "cannot store the sink's cursor; the next leader may send duplicates");
+            Err(error) => {
+                warn!(%shard, sink, %error, "cannot store the sink's cursor; the next leader may send duplicates");
             }
         }
     }

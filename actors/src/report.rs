@@ -1,21 +1,21 @@
 //! Converts probe results to reports and commits them.
 
 mod collector;
-mod flight;
+mod commit;
 
-use kit::Finding;
+use kit::ProbeResult;
 use model::{Metrics as Measured, Miss, Outcome, ShardId, Term};
 use raft::{Report, ReportBody, Shards, bug};
 use tokio::sync::oneshot;
 use tracing::debug;
 
 use crate::{
-    declared::Declared,
+    declared::ScheduledResource,
     metrics::{CheckLabels, Metrics, ReasonLabel},
 };
 pub(crate) use collector::Collector;
-use collector::Waiting;
-use flight::Outlet;
+use collector::PendingReport;
+use commit::Committer;
 
 /// Proposes reports for one shard and one term.
 #[derive(Clone)]
@@ -29,9 +29,9 @@ pub(crate) struct Reporter {
 
 /// Urgency of a report, by whether it can change the resource's health.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum News {
+pub(crate) enum Urgency {
     /// It may change the health, so it is proposed immediately.
-    Possible,
+    Immediate,
     /// It cannot, so it may wait briefly to be batched.
     None,
 }
@@ -51,10 +51,10 @@ impl Reporter {
     /// only one result.
     pub(crate) async fn commit(
         &self,
-        resource: &Declared,
+        resource: &ScheduledResource,
         slot: u64,
         body: ReportBody,
-        news: News,
+        urgency: Urgency,
     ) {
         self.count(resource, &body);
         let report = Report {
@@ -66,11 +66,11 @@ impl Reporter {
             slot,
             body,
         };
-        let (landed, landing) = oneshot::channel();
-        let waiting = Waiting { shard: self.shard, report, landed };
-        if self.collector.take(waiting, news).await {
+        let (committed, commit_done) = oneshot::channel();
+        let pending_report = PendingReport { shard: self.shard, report, committed };
+        if self.collector.submit(pending_report, urgency).await {
             // If the commit task panicked, that has already been logged.
-            let _ = landing.await;
+            let _ = commit_done.await;
         }
     }
 
@@ -82,7 +82,7 @@ impl Reporter {
         }
     }
 
-    fn count(&self, resource: &Declared, body: &ReportBody) {
+    fn count(&self, resource: &ScheduledResource, body: &ReportBody) {
         let outcome = match body {
             ReportBody::Result { outcome: Outcome::Passed { .. }, .. } => "ok",
             ReportBody::Result { outcome: Outcome::Failed { .. }, .. } => "failed",
@@ -101,20 +101,24 @@ impl Reporter {
 
 /// Starts the collector for the reports of all shards of a node. Requires a Tokio runtime.
 pub(crate) fn collect(shards: Shards, metrics: Metrics) -> Collector {
-    Collector::start(Outlet { shards, metrics })
+    Collector::start(Committer { shards, metrics })
 }
 
 /// Converts a probe result to the report body for its slot.
-pub(crate) fn body_of(shards: &Shards, resource: &Declared, finding: Finding) -> ReportBody {
-    match finding {
-        Finding::Missed { detail, .. } if bug!("bug-fault-is-critical") => {
+pub(crate) fn body_of(
+    shards: &Shards,
+    resource: &ScheduledResource,
+    result: ProbeResult,
+) -> ReportBody {
+    match result {
+        ProbeResult::Missed { detail, .. } if bug!("bug-fault-is-critical") => {
             let outcome = Outcome::critical(detail);
             ReportBody::Result { outcome, metrics: Measured::default(), observed_at: shards.now() }
         }
-        Finding::Concluded { outcome, metrics } => {
+        ProbeResult::Concluded { outcome, metrics } => {
             ReportBody::Result { outcome, metrics, observed_at: shards.now() }
         }
-        Finding::Missed { reason, detail } => {
+        ProbeResult::Missed { reason, detail } => {
             if reason != Miss::Overload {
                 debug!(resource = %resource.id(), %reason, detail, "could not probe");
             }

@@ -3,17 +3,17 @@
 //! Invariant: at most one probe per resource runs at a time, and each requested slot ends in exactly one report or is
 //! left to the next leader.
 
-mod calm;
 mod crashes;
-mod flight;
-mod silence;
+mod in_flight;
+mod streak;
 #[cfg(test)]
 mod tests;
+mod uncheckable;
 
 use std::{any::Any, panic::AssertUnwindSafe, pin::pin, sync::Arc};
 
 use futures_util::FutureExt;
-use kit::{Finding, Probe};
+use kit::{Probe, ProbeResult};
 use model::{Millis, Miss};
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use raft::{ReportBody, failpoint};
@@ -23,17 +23,17 @@ use tracing::warn;
 
 use crate::{
     admission::Permit,
-    declared::Declared,
+    declared::ScheduledResource,
     feeder,
     metrics::CheckLabel,
     pool::Pool,
     probe::BuildProbe,
-    report::{News, Reporter, body_of},
+    report::{Reporter, Urgency, body_of},
 };
-use calm::{Calm, Kind};
 use crashes::Crashes;
-use flight::Flight;
-use silence::{Reason, Silence};
+use in_flight::InFlight;
+use streak::{ResultKind, ResultStreak};
+use uncheckable::{Reason, UncheckableState};
 
 /// A message to a resource actor.
 pub(crate) enum ResourceMessage {
@@ -42,27 +42,27 @@ pub(crate) enum ResourceMessage {
     /// The slot in flight has ended. Carries the probe's outcome, unless the probe was skipped.
     Ended { probed: Option<Probed> },
     /// The resource's spec was updated.
-    Redeclared(Arc<Declared>),
+    Updated(Arc<ScheduledResource>),
     /// Makes the actor crash, for tests.
     #[cfg(test)]
     Crash,
 }
 
 /// The outcome of a probe, or its panic message.
-pub(crate) type Probed = Result<Told, String>;
+pub(crate) type Probed = Result<Reported, String>;
 
 /// The kind of report that was made for a slot.
-pub(crate) enum Told {
+pub(crate) enum Reported {
     /// A result of this kind.
-    Result(Kind),
+    Result(ResultKind),
     /// The reason why the resource cannot be checked.
-    Silence(Reason),
+    Uncheckable(Reason),
     /// Nothing that affects the next slot.
     Nothing,
 }
 
 /// Dependencies shared by all resource actors of a shard.
-pub(crate) struct Tools {
+pub(crate) struct ResourceContext {
     pub(crate) build_probe: BuildProbe,
     pub(crate) pool: Pool,
     pub(crate) reporter: Reporter,
@@ -70,8 +70,8 @@ pub(crate) struct Tools {
 
 /// Arguments for starting a resource actor.
 pub(crate) struct ResourceArguments {
-    pub(crate) resource: Arc<Declared>,
-    pub(crate) tools: Arc<Tools>,
+    pub(crate) resource: Arc<ScheduledResource>,
+    pub(crate) tools: Arc<ResourceContext>,
     /// Set if the actor itself kept crashing: it then stops probing and reports this reason.
     pub(crate) parked: Option<String>,
 }
@@ -79,18 +79,18 @@ pub(crate) struct ResourceArguments {
 pub(crate) struct ResourceActor;
 
 pub(crate) struct ResourceState {
-    resource: Arc<Declared>,
+    resource: Arc<ScheduledResource>,
     probe: Arc<dyn Probe>,
     /// For a source: stops its feeder when dropped.
     feeding: Option<DropGuard>,
-    tools: Arc<Tools>,
-    in_flight: Option<Flight>,
+    tools: Arc<ResourceContext>,
+    in_flight: Option<InFlight>,
     /// The latest requested slot of this schedule epoch.
     newest: Option<u64>,
     waiting: Option<(u64, Instant, Instant)>,
     crashes: Crashes,
-    calm: Calm,
-    silence: Silence,
+    streak: ResultStreak,
+    uncheckable: UncheckableState,
 }
 
 impl Actor for ResourceActor {
@@ -103,24 +103,24 @@ impl Actor for ResourceActor {
         _myself: ActorRef<ResourceMessage>,
         arguments: ResourceArguments,
     ) -> Result<ResourceState, ActorProcessingErr> {
-        let ResourceArguments { resource, tools, parked } = arguments;
-        let probe = (tools.build_probe)(&resource.spec, resource.origin);
-        let feeding = tools.feed(&resource, &probe);
+        let ResourceArguments { resource, tools: resource_context, parked } = arguments;
+        let probe = (resource_context.build_probe)(&resource.spec, resource.origin);
+        let feeding = resource_context.feed(&resource, &probe);
         let crashes = parked.map_or_else(Crashes::default, Crashes::parked);
-        let calm = Calm::at_start(&resource, tools.now());
-        let silence = Silence::at_start(&resource, tools.now());
+        let streak = ResultStreak::at_start(&resource, resource_context.now());
+        let uncheckable = UncheckableState::at_start(&resource, resource_context.now());
         let (in_flight, newest, waiting) = (None, None, None);
         Ok(ResourceState {
             resource,
             probe,
             feeding,
-            tools,
+            tools: resource_context,
             in_flight,
             newest,
             waiting,
             crashes,
-            calm,
-            silence,
+            streak,
+            uncheckable,
         })
     }
 
@@ -149,12 +149,12 @@ impl Actor for ResourceActor {
             }
             ResourceMessage::Ended { probed } => {
                 state.in_flight = None;
-                state.take_in(probed);
+                state.record_outcome(probed);
                 if let Some((slot, due, until)) = state.waiting.take() {
                     state.start(&myself, slot, due, until, None);
                 }
             }
-            ResourceMessage::Redeclared(resource) => state.redeclare(resource),
+            ResourceMessage::Updated(resource) => state.update_spec(resource),
             #[cfg(test)]
             ResourceMessage::Crash => panic!("crash requested by a test"),
         }
@@ -166,18 +166,18 @@ impl Actor for ResourceActor {
         _myself: ActorRef<ResourceMessage>,
         state: &mut ResourceState,
     ) -> Result<(), ActorProcessingErr> {
-        if let Some(flight) = state.in_flight.take() {
-            flight.end().await;
+        if let Some(in_flight) = state.in_flight.take() {
+            in_flight.end().await;
         }
         Ok(())
     }
 }
 
-impl Tools {
+impl ResourceContext {
     /// Starts the feeder if the resource is a source.
-    fn feed(&self, resource: &Declared, probe: &Arc<dyn Probe>) -> Option<DropGuard> {
+    fn feed(&self, resource: &ScheduledResource, probe: &Arc<dyn Probe>) -> Option<DropGuard> {
         let source = probe.source()?;
-        Some(feeder::begin(self.reporter.shards.clone(), resource.id().clone(), source))
+        Some(feeder::start(self.reporter.shards.clone(), resource.id().clone(), source))
     }
 
     fn now(&self) -> Millis {
@@ -186,31 +186,31 @@ impl Tools {
 }
 
 impl ResourceState {
-    fn take_in(&mut self, probed: Option<Probed>) {
+    fn record_outcome(&mut self, probed: Option<Probed>) {
         let Some(ended) = probed else { return };
-        let told = match ended {
-            Ok(told) => told,
-            Err(why) => return self.crashes.record(Err(why)),
+        let reported = match ended {
+            Ok(reported) => reported,
+            Err(error) => return self.crashes.record(Err(error)),
         };
         self.crashes.record(Ok(()));
-        match told {
-            Told::Result(kind) => {
-                self.calm.record(kind, self.tools.now());
-                self.silence.end(self.tools.now());
+        match reported {
+            Reported::Result(result_kind) => {
+                self.streak.record(result_kind, self.tools.now());
+                self.uncheckable.on_result(self.tools.now());
             }
-            Told::Silence(reason) => self.silence.tell(reason),
-            Told::Nothing => {}
+            Reported::Uncheckable(reason) => self.uncheckable.on_reported(reason),
+            Reported::Nothing => {}
         }
     }
 
-    fn redeclare(&mut self, resource: Arc<Declared>) {
+    fn update_spec(&mut self, resource: Arc<ScheduledResource>) {
         let (is, was) = (&resource, &self.resource);
         if (&is.spec, is.origin) != (&was.spec, was.origin) {
             self.probe = (self.tools.build_probe)(&resource.spec, resource.origin);
             self.feeding = self.tools.feed(&resource, &self.probe);
             self.crashes = Crashes::default();
-            self.calm = Calm::at_start(&resource, self.tools.now());
-            self.silence.redeclared();
+            self.streak = ResultStreak::at_start(&resource, self.tools.now());
+            self.uncheckable.on_spec_update();
         }
         if resource.epoch.number != self.resource.epoch.number {
             // A new interval restarts the slot numbers, and the earlier slots have ended.
@@ -227,20 +227,25 @@ impl ResourceState {
         until: Instant,
         permit: Option<Permit>,
     ) {
-        let (resource, tools) = (Arc::clone(&self.resource), Arc::clone(&self.tools));
-        let (myself, given_up) = (myself.clone(), CancellationToken::new());
-        if let Some(verdict) = self.crashes.verdict() {
+        let (resource, resource_context) = (Arc::clone(&self.resource), Arc::clone(&self.tools));
+        let (myself, cancel) = (myself.clone(), CancellationToken::new());
+        if let Some(verdict) = self.crashes.skip_report() {
             // A slot gets a report even while the probe is parked or backing off.
-            self.in_flight = Some(Flight::begin(given_up, async move {
-                tools.reporter.commit(&resource, slot, verdict, News::Possible).await;
+            self.in_flight = Some(InFlight::begin(cancel, async move {
+                resource_context
+                    .reporter
+                    .commit(&resource, slot, verdict, Urgency::Immediate)
+                    .await;
                 let _ = myself.cast(ResourceMessage::Ended { probed: None });
             }));
             return;
         }
-        let (probe, calm, silence) = (Arc::clone(&self.probe), self.calm, self.silence.clone());
-        self.in_flight = Some(Flight::begin(given_up.clone(), async move {
-            let slot = Slot { resource, number: slot, due, until, given_up };
-            let ended = slot.probe_and_report(&tools, probe, calm, &silence, permit).await;
+        let (probe, calm, uncheckable) =
+            (Arc::clone(&self.probe), self.streak, self.uncheckable.clone());
+        self.in_flight = Some(InFlight::begin(cancel.clone(), async move {
+            let slot = Slot { resource, number: slot, due, until, cancel };
+            let ended =
+                slot.probe_and_report(&resource_context, probe, calm, &uncheckable, permit).await;
             let _ = myself.cast(ResourceMessage::Ended { probed: Some(ended) });
         }));
     }
@@ -248,60 +253,72 @@ impl ResourceState {
 
 /// A slot in flight.
 struct Slot {
-    resource: Arc<Declared>,
+    resource: Arc<ScheduledResource>,
     number: u64,
     due: Instant,
     until: Instant,
-    given_up: CancellationToken,
+    cancel: CancellationToken,
 }
 
 impl Slot {
     /// Runs the probe and commits its result. Commits nothing if the probe is cancelled.
     async fn probe_and_report(
         &self,
-        tools: &Tools,
+        resource_context: &ResourceContext,
         probe: Arc<dyn Probe>,
-        calm: Calm,
-        silence: &Silence,
+        streak: ResultStreak,
+        uncheckable: &UncheckableState,
         mut permit: Option<Permit>,
     ) -> Probed {
-        let (began, metrics) = (Instant::now(), &tools.reporter.metrics);
+        let (began, metrics) = (Instant::now(), &resource_context.reporter.metrics);
         metrics.lateness.observe(began.saturating_duration_since(self.due).as_secs_f64());
-        let probing = self.given_up.run_until_cancelled(self.probe(tools, probe));
+        let probing = self.cancel.run_until_cancelled(self.probe(resource_context, probe));
         let probing = release_if_slow(&mut permit, probing);
-        let Some((finding, crashed)) = probing.await else { return Ok(Told::Nothing) };
+        let Some((result, crashed)) = probing.await else { return Ok(Reported::Nothing) };
         let check = CheckLabel { check: self.resource.spec.check.kind().to_owned() };
         metrics.duration.get_or_create(&check).observe(began.elapsed().as_secs_f64());
         let policy = &self.resource.spec.policy;
         // A panic message is reported only once the probe is parked.
-        let broken = crashed.is_none().then(|| silence.broken_by(&finding, policy, tools.now()));
-        let (body, told) = match broken.flatten() {
+        let broken = crashed
+            .is_none()
+            .then(|| uncheckable.reason_to_report(&result, policy, resource_context.now()));
+        let (body, reported) = match broken.flatten() {
             Some(reason) => {
-                let detail = reason.shown();
+                let detail = reason.message();
                 warn!(resource = %self.resource.id(), "{detail}");
-                (ReportBody::Unchecked { reason: reason.miss(), detail }, Told::Silence(reason))
+                (
+                    ReportBody::Unchecked { reason: reason.miss(), detail },
+                    Reported::Uncheckable(reason),
+                )
             }
             None => {
-                let body = body_of(&tools.reporter.shards, &self.resource, finding);
-                let kind = Kind::of(&body);
-                (body, kind.map_or(Told::Nothing, Told::Result))
+                let body = body_of(&resource_context.reporter.shards, &self.resource, result);
+                let result_kind = ResultKind::of(&body);
+                (body, result_kind.map_or(Reported::Nothing, Reported::Result))
             }
         };
-        let news = calm.judge(policy, &body, tools.now());
-        tools.reporter.commit(&self.resource, self.number, body, news).await;
-        crashed.map_or(Ok(told), Err)
+        let urgency = streak.urgency(policy, &body, resource_context.now());
+        resource_context.reporter.commit(&self.resource, self.number, body, urgency).await;
+        crashed.map_or(Ok(reported), Err)
     }
 
     /// Returns the probe's result, and the panic message if it panicked.
-    async fn probe(&self, tools: &Tools, probe: Arc<dyn Probe>) -> (Finding, Option<String>) {
+    async fn probe(
+        &self,
+        resource_context: &ResourceContext,
+        probe: Arc<dyn Probe>,
+    ) -> (ProbeResult, Option<String>) {
         let timeout = self.resource.spec.timeout.as_duration();
-        let probing = AssertUnwindSafe(tools.pool.run(probe, timeout, self.until));
+        let probing = AssertUnwindSafe(resource_context.pool.run(probe, timeout, self.until));
         match probing.catch_unwind().await {
-            Ok(finding) => (finding, None),
+            Ok(result) => (result, None),
             Err(panic) => {
-                let detail = format!("the probe crashed: {}", text_of(&*panic));
+                let detail = format!("the probe crashed: {}", panic_message(&*panic));
                 warn!(resource = %self.resource.id(), detail, "a probe crashed");
-                (Finding::Missed { reason: Miss::Crashed, detail: detail.clone() }, Some(detail))
+                (
+                    ProbeResult::Missed { reason: Miss::Crashed, detail: detail.clone() },
+                    Some(detail),
+                )
             }
         }
     }
@@ -320,7 +337,7 @@ async fn release_if_slow<T>(permit: &mut Option<Permit>, probing: impl Future<Ou
 }
 
 /// Extracts the message of a panic.
-fn text_of(panic: &(dyn Any + Send)) -> &str {
+fn panic_message(panic: &(dyn Any + Send)) -> &str {
     let text = panic.downcast_ref::<&str>().copied();
     let text = text.or_else(|| panic.downcast_ref::<String>().map(String::as_str));
     text.unwrap_or("no panic message")

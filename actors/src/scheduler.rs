@@ -16,18 +16,18 @@ use ractor::{Actor, ActorProcessingErr, ActorRef};
 use tokio::{sync::mpsc, task::JoinHandle};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::{declared::Declared, report::Reporter};
-pub(crate) use pace::Pace;
+use crate::{declared::ScheduledResource, report::Reporter};
+pub(crate) use pace::StartPacer;
 use raft::Leadership;
 pub(crate) use wheel::Entry;
-use wheel::{Order, Runner, Wheel};
+use wheel::{Runner, Wheel, WheelCommand};
 
 /// A message to the scheduler.
 pub(crate) enum SchedulerMessage {
     /// Schedules a resource's slots on this actor, replacing any existing entry.
     Schedule(Entry),
     /// Unschedules a resource.
-    Forget(ResourceId),
+    Unschedule(ResourceId),
     /// The wheel has ended, which is expected only when the shard stops.
     WheelEnded,
 }
@@ -35,13 +35,13 @@ pub(crate) enum SchedulerMessage {
 pub(crate) struct SchedulerArguments {
     pub(crate) leadership: Leadership,
     pub(crate) reporter: Reporter,
-    pub(crate) pace: Pace,
+    pub(crate) pace: StartPacer,
 }
 
 pub(crate) struct Scheduler;
 
 pub(crate) struct SchedulerState {
-    orders: mpsc::UnboundedSender<Order>,
+    orders: mpsc::UnboundedSender<WheelCommand>,
     /// Stops the wheel.
     wheel: Option<DropGuard>,
     /// Completes when the wheel has stopped.
@@ -59,17 +59,18 @@ impl Actor for Scheduler {
         arguments: SchedulerArguments,
     ) -> Result<SchedulerState, ActorProcessingErr> {
         // Bounded by the number of resources: each has at most a few commands in flight.
-        let (orders, received) = mpsc::unbounded_channel();
+        let (commands, received) = mpsc::unbounded_channel();
         let stop = CancellationToken::new();
-        let SchedulerArguments { leadership, reporter, pace } = arguments;
-        let wheel = Wheel::new(leadership, reporter, pace);
-        let turning = tokio::spawn(stop.clone().run_until_cancelled_owned(wheel.turn(received)));
+        let SchedulerArguments { leadership, reporter, pace: start_pacer } = arguments;
+        let wheel = Wheel::new(leadership, reporter, start_pacer);
+        let turning =
+            tokio::spawn(stop.clone().run_until_cancelled_owned(wheel.run_loop(received)));
         let ended = tokio::spawn(async move {
             if !matches!(turning.await, Ok(None)) {
                 let _ = myself.cast(SchedulerMessage::WheelEnded);
             }
         });
-        Ok(SchedulerState { orders, wheel: Some(stop.drop_guard()), ended })
+        Ok(SchedulerState { orders: commands, wheel: Some(stop.drop_guard()), ended })
     }
 
     async fn handle(
@@ -78,12 +79,12 @@ impl Actor for Scheduler {
         message: SchedulerMessage,
         state: &mut SchedulerState,
     ) -> Result<(), ActorProcessingErr> {
-        let order = match message {
-            SchedulerMessage::Schedule(entry) => Order::Schedule(entry),
-            SchedulerMessage::Forget(id) => Order::Forget(id),
+        let command = match message {
+            SchedulerMessage::Schedule(entry) => WheelCommand::Schedule(entry),
+            SchedulerMessage::Unschedule(id) => WheelCommand::Unschedule(id),
             SchedulerMessage::WheelEnded => return Err("the timer wheel has stopped".into()),
         };
-        state.orders.send(order).map_err(|_| "the timer wheel has stopped".into())
+        state.orders.send(command).map_err(|_| "the timer wheel has stopped".into())
     }
 
     /// Waits for the wheel to stop. If it kept running on another thread, it would find the resource actors gone and
@@ -100,6 +101,6 @@ impl Actor for Scheduler {
 }
 
 /// Builds an entry for a resource and its actor; `None` for a push check.
-pub(crate) fn entry(resource: Arc<Declared>, runner: Option<Runner>) -> Entry {
+pub(crate) fn entry(resource: Arc<ScheduledResource>, runner: Option<Runner>) -> Entry {
     Entry { resource, runner }
 }

@@ -6,13 +6,13 @@
 mod children;
 mod common;
 mod feed;
+mod maintenance;
 mod message;
 mod publishing;
 #[cfg(test)]
 pub(crate) mod testing;
 #[cfg(test)]
 mod tests;
-mod windows;
 
 use std::{sync::Arc, time::Duration};
 
@@ -23,11 +23,11 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::{debug, error};
 
 use crate::{
-    declared::Declared,
+    declared::ScheduledResource,
     feeder::orphans,
+    parents,
     report::Reporter,
-    resource::Tools,
-    roots,
+    resource::ResourceContext,
     scheduler::{Scheduler, SchedulerArguments, SchedulerMessage},
 };
 use children::Children;
@@ -54,10 +54,10 @@ pub(crate) struct ShardState {
 }
 
 /// Timeout for stopping the children: a probe in flight finishes promptly or is cancelled, and its result is reported.
-const STOP: Duration = Duration::from_secs(6);
+const STOP_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// Number of actors started before yielding to other tasks.
-const TURN: usize = 64;
+const YIELD_EVERY: usize = 64;
 
 impl Actor for ShardSupervisor {
     type Msg = ShardMessage;
@@ -81,8 +81,8 @@ impl Actor for ShardSupervisor {
         let (scheduler, _) =
             Actor::spawn_linked(None, Scheduler, scheduling, myself.get_cell()).await?;
         let (build_probe, pool) = (Arc::clone(&common.build_probe), common.pool.clone());
-        let tools = Arc::new(Tools { build_probe, pool, reporter });
-        let children = Children::new(tools, scheduler.clone());
+        let resource_context = Arc::new(ResourceContext { build_probe, pool, reporter });
+        let children = Children::new(resource_context, scheduler.clone());
         let publishers = publishing::Publishers::start(&myself, &common, shard).await?;
         // Deferred, so that the shards of a node start concurrently.
         myself.cast(ShardMessage::Begin)?;
@@ -100,12 +100,12 @@ impl Actor for ShardSupervisor {
             ShardMessage::Begin => state.begin(&myself).await?,
             ShardMessage::Changed(changes) => {
                 for change in changes {
-                    state.take_in(&myself, change).await?;
+                    state.apply_change(&myself, change).await?;
                 }
             }
             ShardMessage::Reload => {
                 // Stop the scheduler first, as in `post_stop`.
-                let _ = state.scheduler.stop_and_wait(None, Some(STOP)).await;
+                let _ = state.scheduler.stop_and_wait(None, Some(STOP_TIMEOUT)).await;
                 return Err("the change feed has a gap; restarting".into());
             }
             ShardMessage::Restart(id) => {
@@ -127,16 +127,17 @@ impl Actor for ShardSupervisor {
         event: SupervisionEvent,
         state: &mut ShardState,
     ) -> Result<(), ActorProcessingErr> {
-        let SupervisionEvent::ActorFailed(who, why) = event else { return Ok(()) };
-        if who.get_id() == state.scheduler.get_id() {
-            return Err(why);
+        let SupervisionEvent::ActorFailed(failed_actor, error) = event else { return Ok(()) };
+        if failed_actor.get_id() == state.scheduler.get_id() {
+            return Err(error);
         }
-        if let Some(number) = state.publishers.number_of(&who) {
-            error!(shard = %state.shard, %why, "a publisher crashed");
+        if let Some(number) = state.publishers.number_of(&failed_actor) {
+            error!(shard = %state.shard, %error, "a publisher crashed");
             myself
                 .send_after(Duration::from_secs(1), move || ShardMessage::RestartPublisher(number));
-        } else if let Some((id, pause)) = state.children.crashed(&who, &why.to_string()) {
-            error!(shard = %state.shard, resource = %id, %why, ?pause, "a resource actor crashed");
+        } else if let Some((id, pause)) = state.children.crashed(&failed_actor, &error.to_string())
+        {
+            error!(shard = %state.shard, resource = %id, %error, ?pause, "a resource actor crashed");
             myself.send_after(pause, move || ShardMessage::Restart(id));
         }
         Ok(())
@@ -153,8 +154,8 @@ impl Actor for ShardSupervisor {
             state.publishers.stop().await;
         }
         // Stop the scheduler first: a slot that is due while actors stop would find no actor.
-        let _ = state.scheduler.stop_and_wait(None, Some(STOP)).await;
-        myself.get_cell().stop_children_and_wait(None, Some(STOP)).await;
+        let _ = state.scheduler.stop_and_wait(None, Some(STOP_TIMEOUT)).await;
+        myself.get_cell().stop_children_and_wait(None, Some(STOP_TIMEOUT)).await;
         Ok(())
     }
 }
@@ -172,19 +173,19 @@ impl ShardState {
         // Read the position before the rows, so that a change in between is delivered twice instead of lost.
         let position = shards.cursor().shards.get(&shard).copied().unwrap_or_default();
         for (started, resource) in shards.resources(shard).into_iter().enumerate() {
-            if started % TURN == 0 {
+            if started % YIELD_EVERY == 0 {
                 tokio::task::yield_now().await;
             }
             if resource.spec.check.feed().is_none() {
-                self.children.start(myself, Arc::new(Declared::from(&*resource))).await?;
+                self.children.start(myself, Arc::new(ScheduledResource::from(&*resource))).await?;
             }
         }
         let stop = CancellationToken::new();
-        let windows = windows::follow(shards.clone(), shard);
+        let windows = maintenance::follow(shards.clone(), shard);
         tokio::spawn(stop.clone().run_until_cancelled_owned(windows));
         let orphans = orphans::remove(shards.clone(), shard);
         tokio::spawn(stop.clone().run_until_cancelled_owned(orphans));
-        let roots = roots::follow(shards.clone(), shard);
+        let roots = parents::follow(shards.clone(), shard);
         tokio::spawn(stop.clone().run_until_cancelled_owned(roots));
         tokio::spawn(feed::follow(shards, shard, position, myself.clone(), stop.clone()));
         self.following = Some(stop.drop_guard());
@@ -192,7 +193,7 @@ impl ShardState {
         Ok(())
     }
 
-    async fn take_in(
+    async fn apply_change(
         &mut self,
         myself: &ActorRef<ShardMessage>,
         change: Change,
@@ -202,8 +203,8 @@ impl ShardState {
             // The resource is updated by its source and needs no actor.
             ChangeKind::Declared | ChangeKind::Removed if resource.spec.check.feed().is_some() => {}
             ChangeKind::Declared => {
-                let declared = Arc::new(Declared::from(&**resource));
-                self.children.declared(myself, declared).await?;
+                let scheduled_resource = Arc::new(ScheduledResource::from(&**resource));
+                self.children.declared(myself, scheduled_resource).await?;
             }
             ChangeKind::Removed => self.children.removed(resource.id()),
             ChangeKind::Transition => {

@@ -11,7 +11,7 @@ use tracing::warn;
 use crate::publisher::{PublishMetrics, SinkMonitor};
 
 /// Time that the sinks get to flush when the node stops.
-const CLOSING: Duration = Duration::from_secs(2);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A sink and its health monitor.
 #[derive(Clone)]
@@ -66,7 +66,7 @@ impl Sinks {
     /// unacknowledged events are sent again later.
     pub(crate) async fn close(&self) {
         let closing = self.handles.iter().map(|handle| async move {
-            if timeout(CLOSING, handle.sink.close()).await.is_err() {
+            if timeout(CLOSE_TIMEOUT, handle.sink.close()).await.is_err() {
                 let sink = handle.sink.name();
                 warn!(sink, "the sink did not close in time; check its destination");
             }
@@ -77,17 +77,17 @@ impl Sinks {
 
 #[cfg(test)]
 mod tests {
-    use kit::testing::Silent;
+    use kit::testing::StalledSink;
     use tokio::time::Instant;
 
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn sinks_that_hang_keep_a_node_from_ending_for_two_seconds_in_all() {
-        let silent = || Arc::new(Silent::default()) as Arc<dyn EventSink>;
-        let sinks = Sinks::new(vec![silent(), silent()], PublishMetrics::default());
+    async fn hanging_sinks_delay_shutdown_by_two_seconds_in_total() {
+        let stalled_sink = || Arc::new(StalledSink::default()) as Arc<dyn EventSink>;
+        let sinks = Sinks::new(vec![stalled_sink(), stalled_sink()], PublishMetrics::default());
         let began = Instant::now();
-        timeout(10 * CLOSING, sinks.close()).await.expect("hanging sinks are abandoned");
-        assert!(began.elapsed() < 2 * CLOSING, "it took {:?}", began.elapsed());
+        timeout(10 * CLOSE_TIMEOUT, sinks.close()).await.expect("hanging sinks are abandoned");
+        assert!(began.elapsed() < 2 * CLOSE_TIMEOUT, "it took {:?}", began.elapsed());
     }
 }

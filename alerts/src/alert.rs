@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::{Fingerprint, Labels, NAME, Now, labels, labels::value};
 
 /// The `alertname` of health alerts.
-pub const HEALTH: &str = "BellwetherHealth";
+pub const HEALTH_ALERT_NAME: &str = "BellwetherHealth";
 
 /// Tolerance for timers: evaluations are scheduled at multiples of their interval, and the two clocks drift apart.
 const JITTER: Millis = Millis(50);
@@ -49,7 +49,7 @@ pub struct Outage {
     pub since: WallTime,
 }
 
-/// The [`Wanted::subject`] of a resource's outage, or of the alert that it cannot be checked.
+/// The [`DesiredAlert::subject`] of a resource's outage, or of the alert that it cannot be checked.
 #[must_use]
 pub fn resource_subject(resource: &str, is_outage: bool) -> Fingerprint {
     Fingerprint::of(&labels([(if is_outage { "outage" } else { "unchecked" }, resource)]))
@@ -57,7 +57,7 @@ pub fn resource_subject(resource: &str, is_outage: bool) -> Fingerprint {
 
 /// An alert that should be active now, according to a rule or the health of a resource.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Wanted {
+pub struct DesiredAlert {
     /// Identifying labels.
     pub labels: Labels,
     /// Descriptive annotations.
@@ -65,11 +65,11 @@ pub struct Wanted {
     /// Value of the rule's query.
     pub value: String,
     /// Generator URL.
-    pub link: String,
+    pub generator_url: String,
     /// Time that the alert stays pending before it fires (`for`).
-    pub hold: Millis,
+    pub pending_for: Millis,
     /// Reason why notifications are suppressed: another resource is the cause, or maintenance is in progress.
-    pub excuse: Option<String>,
+    pub suppression: Option<String>,
     /// Time to recover after the suppression ends, before the alert is notified.
     pub grace: Millis,
     /// Identifies the alert across label changes. Without it, different labels make a different alert.
@@ -82,7 +82,7 @@ pub struct Wanted {
 
 /// An alert posted by a client.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Posted {
+pub struct PostedAlert {
     /// Identifying labels.
     pub labels: Labels,
     /// Descriptive annotations.
@@ -119,7 +119,7 @@ pub struct Alert {
     pub ended: Option<Now>,
     /// Time at which it resolves unless it is raised again.
     pub expires: Option<Now>,
-    /// See [`Wanted::excuse`].
+    /// See [`DesiredAlert::suppression`].
     pub excuse: Option<String>,
     /// User who acknowledged it.
     pub taken_by: Option<String>,
@@ -137,7 +137,7 @@ pub struct Alert {
     pub outage_since: Option<WallTime>,
     /// Peak level. It drops only after an improvement has lasted.
     pub level: Level,
-    /// See [`Wanted::subject`].
+    /// See [`DesiredAlert::subject`].
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) subject: Option<Fingerprint>,
     /// Set while an outage is better than its `level`.
@@ -147,7 +147,7 @@ pub struct Alert {
     /// are notified again.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) sequence: u64,
-    /// See [`crate::Desk::withhold_ends`].
+    /// See [`crate::Dispatcher::withhold_resolved`].
     #[serde(skip)]
     pub(crate) is_end_withheld: bool,
     /// Validity that its client last gave a posted alert.
@@ -255,18 +255,19 @@ impl Alert {
     }
 
     /// Marks the alert as active and updates it. Returns true if the change must be stored immediately.
-    pub(crate) fn want(&mut self, wanted: Wanted, now: Now) -> bool {
+    pub(crate) fn activate(&mut self, desired: DesiredAlert, now: Now) -> bool {
         let before = (self.active, self.expires, self.excuse.clone(), self.excused_until);
         if self.active.is_none() {
             (self.active, self.is_removed) = (Some(now), false);
-            self.outage_since = wanted.outage.map(|outage| outage.since.min(now.wall));
+            self.outage_since = desired.outage.map(|outage| outage.since.min(now.wall));
         }
-        (self.annotations, self.value, self.link) = (wanted.annotations, wanted.value, wanted.link);
-        (self.hold, self.expires) = (wanted.hold, None);
-        if wanted.excuse.is_some() {
-            (self.excuse, self.excused_until) = (wanted.excuse, None);
+        (self.annotations, self.value, self.link) =
+            (desired.annotations, desired.value, desired.generator_url);
+        (self.hold, self.expires) = (desired.pending_for, None);
+        if desired.suppression.is_some() {
+            (self.excuse, self.excused_until) = (desired.suppression, None);
         } else if self.excuse.is_some()
-            && *self.excused_until.get_or_insert(now.time.plus(wanted.grace)) <= now.time
+            && *self.excused_until.get_or_insert(now.time.plus(desired.grace)) <= now.time
         {
             (self.excuse, self.excused_until) = (None, None);
         }

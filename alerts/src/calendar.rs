@@ -4,7 +4,7 @@ use jiff::{Timestamp, ZonedDateTime, tz::TimeZone};
 use model::{
     WallTime,
     decode::{texts, word},
-    kind::{Key, SCALAR, SCALARS, Table, Takes},
+    kind::{Key, SCALAR, SCALARS, Table, ValueType},
 };
 use serde_json::Value;
 
@@ -27,7 +27,7 @@ const MONTHS: [&str; 13] = [
 ];
 
 pub(crate) const INTERVAL: &[Key] = &[
-    Key::new("times", Takes::List(100, &Takes::Object(TIMES)), "Ranges within a day."),
+    Key::new("times", ValueType::List(100, &ValueType::Object(TIMES)), "Ranges within a day."),
     Key::new("weekdays", SCALARS, "Days or ranges of days, such as `monday:friday`."),
     Key::new(
         "days_of_month",
@@ -74,14 +74,18 @@ impl Interval {
         });
         let ranges = |key, read: &dyn Fn(&str) -> Option<i16>, example: &str| {
             let one = |text: &String| {
-                range(text, read, key == "weekdays").ok_or_else(|| format!("expected a value or ascending range such as {example}; found {text:.40?}"))
+                range(text, read, key == "weekdays").ok_or_else(|| {
+                    format!(
+                        "expected a value or ascending range such as {example}; found {text:.40?}"
+                    )
+                })
             };
             table
                 .parse(key, |all| texts(all)?.iter().map(one).collect::<Result<Ranges, _>>())
                 .unwrap_or_default()
         };
         let named = |names: &[&str], text: &str| {
-            names.iter().position(|name| name.eq_ignore_ascii_case(text)).map(|place| place as i16)
+            names.iter().position(|name| name.eq_ignore_ascii_case(text)).map(|index| index as i16)
         };
         let month = |text: &str| {
             named(&MONTHS, text)

@@ -5,14 +5,14 @@ use std::{collections::BTreeSet, fmt::Write};
 use model::{Millis, ShardTime, WallTime};
 use serde::{Deserialize, Serialize};
 
-use crate::{Alert, Fingerprint, Labels, Level, NAME, Now, shown};
+use crate::{Alert, Fingerprint, Labels, Level, NAME, Now, format_labels};
 
 /// Maximum number of timeline entries. Beyond it, the oldest entries after the first twenty are dropped.
-const MOMENTS: usize = 100;
+const MAX_TIMELINE_ENTRIES: usize = 100;
 /// Maximum number of alerts listed.
-const MEMBERS: usize = 20;
+const MAX_LISTED_ALERTS: usize = 20;
 /// Identical timeline entries within this window are counted instead of repeated.
-const TOGETHER: Millis = Millis::from_secs(60);
+const MERGE_WINDOW: Millis = Millis::from_secs(60);
 
 /// One cause, from its first alert until its last alert is resolved.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -33,7 +33,7 @@ pub struct Incident {
     /// Number of firing alerts.
     pub firing: usize,
     /// Its first alerts, up to a limit.
-    pub alerts: Vec<Member>,
+    pub alerts: Vec<IncidentAlert>,
     /// Peak number of affected resources.
     pub impact: usize,
     /// The first few affected resources.
@@ -47,12 +47,12 @@ pub struct Incident {
     /// The receivers that a notification has reached.
     pub notified: BTreeSet<String>,
     /// Events in chronological order.
-    pub timeline: Vec<Moment>,
+    pub timeline: Vec<TimelineEntry>,
 }
 
 /// An alert of an incident.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Member {
+pub struct IncidentAlert {
     /// Id of the alert.
     pub fingerprint: Fingerprint,
     /// Labels of the alert.
@@ -63,7 +63,7 @@ pub struct Member {
 
 /// An entry in an incident's timeline.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Moment {
+pub struct TimelineEntry {
     /// Time of the event.
     pub at: WallTime,
     /// Description of the event.
@@ -77,16 +77,16 @@ pub(crate) fn cause_of(alert: &Alert) -> String {
     if alert.label("health_status") == "UNKNOWN" && !alert.is_outage() {
         return "resources that cannot be checked".to_owned();
     }
-    let places = ["cluster", "namespace", "service", "job"]
+    let scopes = ["cluster", "namespace", "service", "job"]
         .into_iter()
         .filter_map(|name| alert.labels.get(name));
-    let named = || places.fold(alert.label(NAME).to_owned(), |all, place| format!("{all} {place}"));
+    let named = || scopes.fold(alert.label(NAME).to_owned(), |all, scope| format!("{all} {scope}"));
     alert.labels.get("resource_id").cloned().unwrap_or_else(named)
 }
 
 impl Incident {
     /// True if an alert that fires now joins this incident. A relapse within five minutes does.
-    pub(crate) fn takes_more(&self, now: ShardTime) -> bool {
+    pub(crate) fn accepts_alerts(&self, now: ShardTime) -> bool {
         self.ended.is_none_or(|ended| now.since(ended.time) < Millis::from_secs(300))
     }
 
@@ -99,11 +99,17 @@ impl Incident {
         let runbook =
             ["runbook_url", "runbook"].into_iter().find_map(|name| alert.annotations.get(name));
         self.runbook = self.runbook.take().or_else(|| runbook.cloned());
-        let is_named = self.alerts.len() < MEMBERS;
-        if is_named && self.alerts.iter().all(|member| member.fingerprint != fingerprint) {
-            self.alerts.push(Member { fingerprint, labels: alert.labels.clone(), fired: now.wall });
+        let is_named = self.alerts.len() < MAX_LISTED_ALERTS;
+        if is_named
+            && self.alerts.iter().all(|incident_alert| incident_alert.fingerprint != fingerprint)
+        {
+            self.alerts.push(IncidentAlert {
+                fingerprint,
+                labels: alert.labels.clone(),
+                fired: now.wall,
+            });
         }
-        self.note(
+        self.add_to_timeline(
             now.wall,
             &format!("fired: {}", if is_named { alert.summary() } else { alert.label(NAME) }),
         );
@@ -119,8 +125,12 @@ impl Incident {
     /// Updates the labels of one of its alerts.
     pub(crate) fn relabel(&mut self, fingerprint: Fingerprint, alert: &Alert) {
         self.retitle(alert);
-        for member in self.alerts.iter_mut().filter(|member| member.fingerprint == fingerprint) {
-            member.labels.clone_from(&alert.labels);
+        for incident_alert in self
+            .alerts
+            .iter_mut()
+            .filter(|incident_alert| incident_alert.fingerprint == fingerprint)
+        {
+            incident_alert.labels.clone_from(&alert.labels);
         }
     }
 
@@ -128,25 +138,29 @@ impl Incident {
         self.firing = self.firing.saturating_sub(1);
         self.ended = Some(now).filter(|_| self.firing == 0);
         let what = if alert.is_outage() { alert.summary() } else { alert.label(NAME) };
-        self.note(now.wall, &format!("resolved: {what}"));
+        self.add_to_timeline(now.wall, &format!("resolved: {what}"));
     }
 
-    pub(crate) fn note(&mut self, at: WallTime, text: &str) {
+    pub(crate) fn add_to_timeline(&mut self, at: WallTime, text: &str) {
         let text = format!("{text:.500}");
-        let mut recent =
-            self.timeline.iter_mut().rev().take(2).filter(|moment| at.since(moment.at) < TOGETHER);
+        let mut recent = self
+            .timeline
+            .iter_mut()
+            .rev()
+            .take(2)
+            .filter(|entry| at.since(entry.at) < MERGE_WINDOW);
         // Entries are not merged across a change of an alert's state.
-        let is_turn = |moment: &Moment| {
+        let is_state_change = |entry: &TimelineEntry| {
             ["fired", "resolved", "got worse", "improved"]
                 .iter()
-                .any(|turn| moment.text.starts_with(turn))
+                .any(|prefix| entry.text.starts_with(prefix))
         };
-        match recent.find(|moment| moment.text == text || is_turn(moment)) {
+        match recent.find(|entry| entry.text == text || is_state_change(entry)) {
             Some(same) if same.text == text => same.times += 1,
-            _ => self.timeline.push(Moment { at, text, times: 1 }),
+            _ => self.timeline.push(TimelineEntry { at, text, times: 1 }),
         }
-        if self.timeline.len() > MOMENTS {
-            self.timeline.remove(MOMENTS / 5);
+        if self.timeline.len() > MAX_TIMELINE_ENTRIES {
+            self.timeline.remove(MAX_TIMELINE_ENTRIES / 5);
         }
     }
 
@@ -166,7 +180,7 @@ impl Incident {
         let lasted = |one: &Self| {
             Millis(one.ended.map_or(now, |ended| ended.wall).since(one.started).0 / 1_000 * 1_000)
         };
-        let taken = self
+        let acknowledged = self
             .taken_by
             .as_ref()
             .zip(self.taken_at)
@@ -179,17 +193,17 @@ impl Incident {
             ("Ended", self.ended.map(|ended| ended.wall.to_string())),
             ("Duration", Some(lasted(self).to_string())),
             ("Notified", Some(Vec::from_iter(self.notified.iter().cloned()).join(", "))),
-            ("Taken by", taken),
+            ("Taken by", acknowledged),
             ("Runbook", self.runbook.clone()),
         ];
-        let mut out = format!("# Incident {}: {}\n\n", self.id, plain(&self.title));
+        let mut out = format!("# Incident {}: {}\n\n", self.id, escape_markdown(&self.title));
         for (name, value) in facts
             .into_iter()
             .filter_map(|(name, value)| Some((name, value.filter(|value| !value.is_empty())?)))
         {
-            let _ = writeln!(out, "- **{name}:** {}", plain(&value));
+            let _ = writeln!(out, "- **{name}:** {}", escape_markdown(&value));
         }
-        let moment = |one: &Moment| {
+        let entry = |one: &TimelineEntry| {
             format!(
                 "{} {}{}",
                 one.at,
@@ -203,8 +217,14 @@ impl Incident {
             .filter(|more| *more > 0)
             .map(|more| format!("and {more} more"));
         for (heading, lines) in [
-            ("Timeline", self.timeline.iter().map(moment).collect::<Vec<_>>()),
-            ("Alerts", self.alerts.iter().map(|member| shown(&member.labels)).collect()),
+            ("Timeline", self.timeline.iter().map(entry).collect::<Vec<_>>()),
+            (
+                "Alerts",
+                self.alerts
+                    .iter()
+                    .map(|incident_alert| format_labels(&incident_alert.labels))
+                    .collect(),
+            ),
             ("Affected", self.affected.iter().cloned().chain(more).collect()),
             (
                 "Earlier incidents of this cause",
@@ -218,7 +238,7 @@ impl Incident {
         ] {
             if !lines.is_empty() {
                 let _ = write!(out, "\n## {heading}\n\n");
-                out.extend(lines.iter().map(|line| format!("- {}\n", plain(line))));
+                out.extend(lines.iter().map(|line| format!("- {}\n", escape_markdown(line))));
             }
         }
         out
@@ -226,7 +246,7 @@ impl Incident {
 }
 
 /// Escapes text for Markdown. An underscore inside a word needs no escaping.
-fn plain(text: &str) -> String {
+fn escape_markdown(text: &str) -> String {
     let (mut out, mut is_in_word) = (String::new(), false);
     for found in text.chars() {
         if "\\`*<&#~".contains(found)

@@ -58,7 +58,7 @@ pub fn labels<N: Into<String>, V: Into<String>>(pairs: impl IntoIterator<Item = 
 
 /// Formats labels as `{name="value", …}`.
 #[must_use]
-pub fn shown(labels: &Labels) -> String {
+pub fn format_labels(labels: &Labels) -> String {
     let pairs: Vec<_> = labels.iter().map(|(name, value)| format!("{name}={value:?}")).collect();
     format!("{{{}}}", pairs.join(", "))
 }

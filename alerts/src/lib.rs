@@ -1,6 +1,6 @@
 //! Alerting logic: alert state, routing, muting and notification scheduling. This crate uses no clock and no network.
 //!
-//! A [`Plan`] is the configuration, and a [`Desk`] the state. The caller stores the dispatcher's changes before sending
+//! A [`DispatchConfig`] is the configuration, and a [`Dispatcher`] the state. The caller stores the dispatcher's changes before sending
 //! its notifications, so that a new leader can resume from the stored state.
 //!
 //! Invariants:
@@ -12,30 +12,32 @@
 
 mod alert;
 mod calendar;
-mod desk;
+mod config;
+mod dispatcher;
+mod escalation;
 mod incident;
 mod labels;
 mod matcher;
 mod objective;
-mod people;
-mod plan;
 mod routing;
 pub mod rules;
 mod scalars;
 mod silence;
 pub mod template;
 
-pub use alert::{Alert, HEALTH, Level, Outage, Posted, Wanted, resource_subject};
-pub use desk::{
-    Acknowledgement, Changes, Desk, Explanation, Group, Hush, INCIDENTS_KEPT, Letter, MOST_ALERTS,
-    Note, Outcome, Receipt, digest, pages,
+pub use alert::{
+    Alert, DesiredAlert, HEALTH_ALERT_NAME, Level, Outage, PostedAlert, resource_subject,
 };
-pub use incident::{Incident, Member, Moment};
-pub use labels::{Fingerprint, Labels, NAME, decode_labels, labels, shown};
+pub use config::{Channel, DispatchConfig, Now};
+pub use dispatcher::{
+    Acknowledgement, Changes, Dispatcher, Explanation, Group, LeaderRequest, MAX_ALERTS,
+    MAX_INCIDENTS, MuteReason, Notification, Outcome, Receipt, digest, pages,
+};
+pub use escalation::{EscalationConfig, Schedule};
+pub use incident::{Incident, IncidentAlert, TimelineEntry};
+pub use labels::{Fingerprint, Labels, NAME, decode_labels, format_labels, labels};
 pub use matcher::Matchers;
 pub use objective::{Burn, Objective};
-pub use people::{People, Schedule};
-pub use plan::{Channel, Now, Plan};
 pub use routing::{Route, Routing};
-pub use scalars::{BOOLEAN, DURATION, LABELS, human_duration, span, truth};
-pub use silence::{Condition, Silence};
+pub use scalars::{BOOLEAN, DURATION, LABELS, human_duration, parse_bool, parse_duration};
+pub use silence::{Silence, SilenceMatcher};

@@ -10,8 +10,8 @@ use crate::{Labels, decode_labels, labels::value};
 const OPERATORS: [(&str, Operator); 4] = [
     ("=~", Operator::Matches),
     ("!~", Operator::MatchesNot),
-    ("!=", Operator::IsNot),
-    ("=", Operator::Is),
+    ("!=", Operator::NotEqual),
+    ("=", Operator::Equal),
 ];
 
 /// Matchers that must all match. A missing label has the empty value.
@@ -21,8 +21,8 @@ pub struct Matchers(pub Vec<Matcher>);
 impl Matchers {
     /// True if all matchers match.
     #[must_use]
-    pub fn admit(&self, labels: &Labels) -> bool {
-        self.0.iter().all(|matcher| matcher.admits(value(labels, &matcher.name)))
+    pub fn matches(&self, labels: &Labels) -> bool {
+        self.0.iter().all(|matcher| matcher.matches(value(labels, &matcher.name)))
     }
 
     /// Decodes the three notations, given the keys that correspond to `matchers`, `match` and `match_re`.
@@ -31,7 +31,7 @@ impl Matchers {
             texts(all)?.iter().map(|one| one.parse()).collect::<Result<Vec<Self>, _>>()
         });
         let mut all: Vec<_> = listed.into_iter().flatten().flat_map(|one| one.0).collect();
-        for (key, operator) in [(equal, Operator::Is), (pattern, Operator::Matches)] {
+        for (key, operator) in [(equal, Operator::Equal), (pattern, Operator::Matches)] {
             let mapped = table.parse(key, |map| {
                 decode_labels(map)?
                     .iter()
@@ -56,7 +56,7 @@ impl FromStr for Matchers {
         let mut all = Vec::new();
         while !rest.trim().is_empty() {
             let (name, operator, value) =
-                next(&mut rest).ok_or_else(|| format!("{text:.80?} is not a valid matcher; expected one such as severity=\"critical\" or team=~\"a|b\""))?;
+                next_matcher(&mut rest).ok_or_else(|| format!("{text:.80?} is not a valid matcher; expected one such as severity=\"critical\" or team=~\"a|b\""))?;
             all.push(Matcher::new(&name, operator, &value)?);
         }
         Ok(Self(all))
@@ -64,7 +64,7 @@ impl FromStr for Matchers {
 }
 
 /// Consumes one matcher and the comma after it.
-fn next(rest: &mut &str) -> Option<(String, Operator, String)> {
+fn next_matcher(rest: &mut &str) -> Option<(String, Operator, String)> {
     let name = token(rest, |found| found.is_whitespace() || "{}!=~,\\\"'`".contains(found))
         .filter(|name| !name.is_empty())?;
     let (after, operator) = OPERATORS

@@ -3,13 +3,13 @@
 use model::{
     Millis, Resource, ResourceType, WallTime,
     decode::{number, word},
-    kind::{Form, Key, SCALAR, Table, Takes},
+    kind::{CustomType, Key, SCALAR, Table, ValueType},
     selector::Selector,
-    uptime::{LONGEST, Span, Tally},
+    uptime::{MAX_PERIOD, Span, UptimeTotals},
 };
 use serde_json::{Value, json};
 
-use crate::{LABELS, Labels, NAME, Wanted, labels};
+use crate::{DesiredAlert, LABELS, Labels, NAME, labels};
 
 const MINUTE: Millis = Millis::from_secs(60);
 /// Severity, long and short window in minutes, and the share of the budget that the long window may consume.
@@ -17,14 +17,18 @@ const WINDOWS: [(&str, u64, u64, f64); 3] =
     [("critical", 60, 5, 0.02), ("critical", 360, 30, 0.05), ("warning", 4_320, 360, 0.1)];
 /// Minimum downtime, in check intervals. One failed check at a one-minute interval would burn a 99.9 % budget at 16.7
 /// times the allowed rate.
-const LEAST_CHECKS: u64 = 3;
+const MIN_FAILED_CHECKS: u64 = 3;
 
 const TARGET_RANGE: [f64; 2] = [50.0, 99.9999];
-const TARGET: Form =
-    Form { read: |value| percent(value, TARGET_RANGE), schema: || percent_schema(TARGET_RANGE) };
+const TARGET: CustomType = CustomType {
+    read: |value| percent(value, TARGET_RANGE),
+    schema: || percent_schema(TARGET_RANGE),
+};
 const SHARE_RANGE: [f64; 2] = [0.0, 100.0];
-const SHARE: Form =
-    Form { read: |value| percent(value, SHARE_RANGE), schema: || percent_schema(SHARE_RANGE) };
+const SHARE: CustomType = CustomType {
+    read: |value| percent(value, SHARE_RANGE),
+    schema: || percent_schema(SHARE_RANGE),
+};
 
 fn percent(value: &Value, [min, max]: [f64; 2]) -> Result<Value, String> {
     let is_valid = (min..=max).contains(&number(value)?);
@@ -54,20 +58,24 @@ pub struct Objective {
 /// Totals of an objective's resources over each window.
 #[derive(Debug, Clone, Default)]
 pub struct Burn {
-    windows: [(Tally, Tally); 3],
+    windows: [(UptimeTotals, UptimeTotals); 3],
     /// The longest check interval of a resource that was down.
     interval: Millis,
 }
 
 impl Objective {
-    /// Longest window that [`Objective::burning`] needs.
-    pub const LOOKS_BACK: Millis = MINUTE.times(4_320);
+    /// Longest window that [`Objective::burn_alert`] needs.
+    pub const LOOKBACK: Millis = MINUTE.times(4_320);
 
     /// The keys of one objective.
     pub const KEYS: &[Key] = &[
         Key::new("name", SCALAR, "Name of the objective.").required(),
-        Key::new("target_percent", Takes::Own(&TARGET), "Availability target, such as 99.9.")
-            .required(),
+        Key::new(
+            "target_percent",
+            ValueType::Custom(&TARGET),
+            "Availability target, such as 99.9.",
+        )
+        .required(),
         Key::new(
             "selector",
             SCALAR,
@@ -76,13 +84,13 @@ impl Objective {
         Key::new("resource_type", SCALAR, "Count only resources of this type."),
         Key::new(
             "period",
-            Takes::Span(MINUTE.times(7 * 1_440), LONGEST),
+            ValueType::Duration(MINUTE.times(7 * 1_440), MAX_PERIOD),
             "Rolling window of the error budget.",
         )
         .defaults_to("30d"),
         Key::new(
             "warning_percent",
-            Takes::Own(&SHARE),
+            ValueType::Custom(&SHARE),
             "Share of the time in WARNING that counts as downtime.",
         )
         .defaults_to("0"),
@@ -111,24 +119,26 @@ impl Objective {
     /// True if the objective covers the resource.
     #[must_use]
     pub fn covers(&self, resource: &Resource) -> bool {
-        self.resource_type.is_none_or(|wanted| wanted == resource.spec.resource_type)
+        self.resource_type.is_none_or(|desired| desired == resource.spec.resource_type)
             && self.selector.matches(&resource.spec.labels)
     }
 
     /// The alert for the first pair of windows in which the budget burns too fast.
     #[must_use]
-    pub fn burning(&self, burn: &Burn) -> Option<Wanted> {
-        let rate = |tally: &Tally| {
-            tally.availability(self.degraded).map_or(0.0, |up| (1.0 - up) / (1.0 - self.target))
+    pub fn burn_alert(&self, burn: &Burn) -> Option<DesiredAlert> {
+        let rate = |uptime_totals: &UptimeTotals| {
+            uptime_totals
+                .availability(self.degraded)
+                .map_or(0.0, |up| (1.0 - up) / (1.0 - self.target))
         };
         WINDOWS.iter().zip(&burn.windows).find_map(
             |((severity, minutes, _, share), (long, short))| {
                 let window = MINUTE.times(*minutes);
                 // With a low target, even a full outage would not reach the standard threshold.
-                let most =
+                let threshold =
                     (share * self.period.0 as f64 / window.0 as f64).min(0.9 / (1.0 - self.target));
                 let is_enough =
-                    long.lost(self.degraded) >= burn.interval.times(LEAST_CHECKS).0 as f64;
+                    long.downtime(self.degraded) >= burn.interval.times(MIN_FAILED_CHECKS).0 as f64;
                 let summary = format!(
                     "{} spends its error budget {:.1} times too fast over {window}",
                     self.name,
@@ -140,14 +150,16 @@ impl Objective {
                     ("service", &self.name),
                     ("severity", severity),
                 ];
-                (is_enough && rate(long) > most && rate(short) > most).then(|| Wanted {
-                    subject: Some(crate::Fingerprint::of(&labels(own))),
-                    labels: labels(
-                        own.into_iter()
-                            .chain(self.labels.iter().map(|(name, value)| (&**name, &**value))),
-                    ),
-                    annotations: labels([("summary", summary)]),
-                    ..Wanted::default()
+                (is_enough && rate(long) > threshold && rate(short) > threshold).then(|| {
+                    DesiredAlert {
+                        subject: Some(crate::Fingerprint::of(&labels(own))),
+                        labels: labels(
+                            own.into_iter()
+                                .chain(self.labels.iter().map(|(name, value)| (&**name, &**value))),
+                        ),
+                        annotations: labels([("summary", summary)]),
+                        ..DesiredAlert::default()
+                    }
                 })
             },
         )
@@ -158,8 +170,8 @@ impl Burn {
     /// Adds the timeline of a resource that is checked every `interval`.
     pub fn add(&mut self, spans: &[Span], interval: Millis, now: WallTime) {
         for ((_, long, short, _), sums) in WINDOWS.iter().zip(&mut self.windows) {
-            let [long, short] =
-                [long, short].map(|minutes| Tally::of(spans, now.minus(MINUTE.times(*minutes))));
+            let [long, short] = [long, short]
+                .map(|minutes| UptimeTotals::of(spans, now.minus(MINUTE.times(*minutes))));
             if long.down + long.degraded > 0 {
                 self.interval = self.interval.max(interval);
             }
@@ -176,13 +188,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_budget_burns_if_both_windows_say_so_and_not_by_one_failed_check() {
+    fn burn_alert_needs_both_windows_and_more_than_one_failed_check() {
         let (document, problems) =
             (json!({"name": "shop", "target_percent": 99.9}), Problems::default());
         let objective =
             Objective::decode(&Table::new(Objective::KEYS, &document, "", &problems).unwrap())
                 .unwrap();
-        let now = WallTime(Objective::LOOKS_BACK.0.cast_signed());
+        let now = WallTime(Objective::LOOKBACK.0.cast_signed());
         let severity = |began: u64, ended: u64| {
             let [began, ended] = [began, ended].map(|minutes| now.minus(MINUTE.times(minutes)));
             let spans = [
@@ -196,7 +208,7 @@ mod tests {
                 MINUTE,
                 now,
             );
-            objective.burning(&burn).map(|wanted| wanted.labels["severity"].clone())
+            objective.burn_alert(&burn).map(|desired| desired.labels["severity"].clone())
         };
         assert_eq!(severity(1, 0), None);
         assert_eq!(severity(3, 0).as_deref(), Some("critical"));

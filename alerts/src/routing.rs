@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use model::{
     Millis, WallTime,
     decode::{nearest, texts, word},
-    kind::{Key, SCALAR, SCALARS, Table, Takes},
+    kind::{Key, SCALAR, SCALARS, Table, ValueType},
 };
 
 use crate::{
@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// Maximum number of entries in each list.
-pub(crate) const MOST: usize = 10_000;
+pub(crate) const MAX_ENTRIES: usize = 10_000;
 const MATCHERS: [&str; 3] = ["matchers", "match", "match_re"];
 
 const ROUTE: &[Key] = &[
@@ -60,7 +60,7 @@ const ROUTE: &[Key] = &[
     ),
     Key::new(
         "routes",
-        Takes::List(MOST, &Takes::Recursive),
+        ValueType::List(MAX_ENTRIES, &ValueType::Recursive),
         "Child routes, with the same keys. They inherit the receiver, grouping and timing.",
     ),
 ];
@@ -84,13 +84,13 @@ const INHIBIT_RULE: &[Key] = &[
     Key::new("equal", SCALARS, "Labels that must have the same value in source and target."),
 ];
 
-const NAMED_INTERVALS: Takes = Takes::List(
-    MOST,
-    &Takes::Object(&[
+const NAMED_INTERVALS: ValueType = ValueType::List(
+    MAX_ENTRIES,
+    &ValueType::Object(&[
         Key::new("name", SCALAR, "Name that routes refer to.").required(),
         Key::new(
             "time_intervals",
-            Takes::List(MOST, &Takes::Object(INTERVAL)),
+            ValueType::List(MAX_ENTRIES, &ValueType::Object(INTERVAL)),
             "Periods. A time is in a period if it meets all of its conditions.",
         ),
     ]),
@@ -101,7 +101,7 @@ const NAMED_INTERVALS: Takes = Takes::List(
 pub struct Routing {
     /// All routes, starting with the root.
     pub(crate) routes: Vec<Route>,
-    pub(crate) inhibitions: Vec<Inhibition>,
+    pub(crate) inhibit_rules: Vec<InhibitRule>,
     intervals: BTreeMap<String, Vec<Interval>>,
 }
 
@@ -129,7 +129,7 @@ pub struct Route {
 
 /// While a source fires, targets with the same values of `equal` are muted.
 #[derive(Debug, Clone)]
-pub(crate) struct Inhibition {
+pub(crate) struct InhibitRule {
     pub(crate) source: Matchers,
     pub(crate) target: Matchers,
     pub(crate) equal: Vec<String>,
@@ -147,11 +147,15 @@ pub(crate) fn one_of(name: String, known: &[&str], what: &str) -> Result<String,
 impl Routing {
     /// The keys that [`Self::decode`] reads.
     pub const KEYS: &[Key] = &[
-        Key::new("route", Takes::Object(ROUTE), "Root of the routing tree. It matches all alerts.")
-            .required(),
+        Key::new(
+            "route",
+            ValueType::Object(ROUTE),
+            "Root of the routing tree. It matches all alerts.",
+        )
+        .required(),
         Key::new(
             "inhibit_rules",
-            Takes::List(MOST, &Takes::Object(INHIBIT_RULE)),
+            ValueType::List(MAX_ENTRIES, &ValueType::Object(INHIBIT_RULE)),
             "Rules that mute alerts while other alerts fire.",
         ),
         Key::new("time_intervals", NAMED_INTERVALS, "Named time intervals for muting routes."),
@@ -161,7 +165,7 @@ impl Routing {
     /// Decodes `route`, `inhibit_rules` and the time intervals of a file that has these receivers.
     pub fn decode(root: &Table<'_>, receivers: &[&str]) -> Self {
         let mut routing = Self {
-            inhibitions: root.each("inhibit_rules", |rule| Some(Inhibition::decode(rule))),
+            inhibit_rules: root.each("inhibit_rules", |rule| Some(InhibitRule::decode(rule))),
             ..Self::default()
         };
         for key in ["mute_time_intervals", "time_intervals"] {
@@ -188,17 +192,17 @@ impl Routing {
                 "active_time_intervals",
                 "continue",
             ]) {
-                let says_nothing = |value: &serde_json::Value| {
+                let is_unset = |value: &serde_json::Value| {
                     *value == false || value.as_array().is_some_and(Vec::is_empty)
                 };
-                if table.raw(key).is_some_and(|value| !says_nothing(value)) {
+                if table.raw(key).is_some_and(|value| !is_unset(value)) {
                     table.problem(
                         key,
                         "the root route must match all alerts at all times; move this into `routes`",
                     );
                 }
             }
-            routing.add(&table, &Route::above_all(&table), receivers);
+            routing.add(&table, &Route::defaults(&table), receivers);
         }
         routing
     }
@@ -238,19 +242,19 @@ impl Routing {
             active,
             matchers,
         };
-        let place = self.routes.len();
+        let index = self.routes.len();
         self.routes.push(route.clone());
-        self.routes[place].children =
+        self.routes[index].children =
             table.each("routes", |child| Some(self.add(child, &route, receivers)));
-        place
+        index
     }
 
     /// Returns the routes that match an alert, in tree order.
     pub fn matching(&self, labels: &Labels) -> impl Iterator<Item = &Route> {
-        self.places(labels).into_iter().map(|place| &self.routes[place])
+        self.matching_indexes(labels).into_iter().map(|index| &self.routes[index])
     }
 
-    pub(crate) fn places(&self, labels: &Labels) -> Vec<usize> {
+    pub(crate) fn matching_indexes(&self, labels: &Labels) -> Vec<usize> {
         let mut found = Vec::new();
         if !self.routes.is_empty() {
             self.descend(0, labels, &mut found);
@@ -258,12 +262,12 @@ impl Routing {
         found
     }
 
-    fn descend(&self, place: usize, labels: &Labels, found: &mut Vec<usize>) {
+    fn descend(&self, index: usize, labels: &Labels, found: &mut Vec<usize>) {
         let before = found.len();
-        for child in self.routes[place]
+        for child in self.routes[index]
             .children
             .iter()
-            .filter(|child| self.routes[**child].matchers.admit(labels))
+            .filter(|child| self.routes[**child].matchers.matches(labels))
         {
             self.descend(*child, labels, found);
             if !self.routes[*child].continues {
@@ -271,7 +275,7 @@ impl Routing {
             }
         }
         if found.len() == before {
-            found.push(place);
+            found.push(index);
         }
     }
 
@@ -294,7 +298,7 @@ impl Routing {
 
 impl Route {
     /// Returns the defaults that the root route inherits.
-    fn above_all(root: &Table<'_>) -> Self {
+    fn defaults(root: &Table<'_>) -> Self {
         Self {
             path: String::new(),
             receiver: String::new(),
@@ -312,7 +316,7 @@ impl Route {
 
     /// Returns the group labels of an alert.
     #[must_use]
-    pub fn group_of(&self, labels: &Labels) -> Labels {
+    pub fn group_labels(&self, labels: &Labels) -> Labels {
         let counts =
             |name: &String| self.group_by.as_ref().is_none_or(|names| names.contains(name));
         labels
@@ -335,7 +339,7 @@ fn group_by(names: Vec<String>) -> Result<Option<BTreeSet<String>>, String> {
     }
 }
 
-impl Inhibition {
+impl InhibitRule {
     fn decode(table: &Table<'_>) -> Self {
         Self {
             source: Matchers::decode(table, ["source_matchers", "source_match", "source_match_re"]),

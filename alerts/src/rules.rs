@@ -7,7 +7,7 @@ mod unit;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use evaluate::{Asking, Evaluation, Written};
+pub use evaluate::{Evaluation, RuleContext, WrittenSeries};
 use model::{
     Millis,
     decode::{Fields, integer, word},
@@ -16,11 +16,11 @@ use promql::Query;
 pub use unit::{Case, Suite};
 
 use crate::{
-    Fingerprint, Labels, decode_labels, span,
+    Fingerprint, Labels, decode_labels, parse_duration,
     template::{Library, Template},
 };
 
-const MOST: usize = 10_000;
+const MAX_ENTRIES: usize = 10_000;
 /// Each rule has a copy of its group's name and labels. This limits the total size of those copies per file.
 const MAX_INHERITED_BYTES: usize = 32 << 20;
 /// Maximum number of actions in a template. The parser recurses for each `else if`, and looks up variables linearly.
@@ -57,9 +57,9 @@ pub struct Rule {
     /// The query, as written.
     pub expr: String,
     /// Value of `for`.
-    pub hold: Millis,
+    pub pending_for: Millis,
     /// Value of `keep_firing_for`.
-    pub keep: Millis,
+    pub keep_firing_for: Millis,
     /// Labels, with templates unexpanded.
     pub labels: Labels,
     /// Annotations, with templates unexpanded.
@@ -79,7 +79,7 @@ pub struct Rule {
 pub fn with_stack<T: Send>(work: impl FnOnce() -> T + Send) -> T {
     std::thread::scope(|scope| {
         let thread =
-            std::thread::Builder::new().stack_size(promql::STACK).spawn_scoped(scope, work);
+            std::thread::Builder::new().stack_size(promql::STACK_SIZE).spawn_scoped(scope, work);
         thread
             .expect("cannot spawn a thread")
             .join()
@@ -106,7 +106,7 @@ struct Reader<'a> {
 impl Reader<'_> {
     fn groups(&mut self, root: &mut Fields<'_>) -> Vec<Group> {
         let mut names = BTreeSet::new();
-        root.each("groups", MOST, |fields| {
+        root.each("groups", MAX_ENTRIES, |fields| {
             let group = self.group(fields);
             if !group.name.is_empty() && !names.insert(group.name.clone()) {
                 fields.problem("name", "another group of this file has this name");
@@ -125,18 +125,19 @@ impl Reader<'_> {
         fields.raw("partial_response_strategy");
         let shared = fields.optional("labels", decode_labels).unwrap_or_default();
         let rules = if self.may_inherit(fields, &name, &shared) {
-            fields.each("rules", MOST, |rule| {
+            fields.each("rules", MAX_ENTRIES, |rule| {
                 Rule::decode(rule, &name, &shared, self).map(|rule| Rule { limit, ..rule })
             })
         } else {
             Vec::new()
         };
-        let interval = fields.optional("interval", span).filter(|interval| interval.0 > 0);
+        let interval =
+            fields.optional("interval", parse_duration).filter(|interval| interval.0 > 0);
         Group {
             name,
             file: self.file.to_owned(),
             interval,
-            query_offset: fields.optional("query_offset", span).unwrap_or_default(),
+            query_offset: fields.optional("query_offset", parse_duration).unwrap_or_default(),
             rules,
         }
     }
@@ -178,7 +179,7 @@ impl Reader<'_> {
 }
 
 /// Makes the origins of otherwise identical rules unique.
-pub fn tell_apart(groups: &mut [Group]) {
+pub fn deduplicate_origins(groups: &mut [Group]) {
     let mut seen = BTreeMap::<String, usize>::new();
     for rule in groups.iter_mut().flat_map(|group| &mut group.rules) {
         let earlier = seen.entry(rule.origin.clone()).or_default();
@@ -212,7 +213,7 @@ impl Rule {
     ) -> Option<Self> {
         // The short form has `name`, `query`, `duration` and `severity`.
         let is_short = fields.raw("alert").is_none() && fields.raw("name").is_some();
-        let [alert, expr, hold] =
+        let [alert, expr, pending_for] =
             if is_short { ["name", "query", "duration"] } else { ["alert", "expr", "for"] };
         let (record, alert, expr) = (
             fields.optional("record", name),
@@ -228,8 +229,8 @@ impl Rule {
         );
         labels.extend(fields.optional("labels", decode_labels).unwrap_or_default());
         let annotations = fields.optional("annotations", decode_labels).unwrap_or_default();
-        let [hold, keep] =
-            [hold, "keep_firing_for"].map(|key| fields.optional(key, span).unwrap_or_default());
+        let [pending_for, keep_firing_for] = [pending_for, "keep_firing_for"]
+            .map(|key| fields.optional(key, parse_duration).unwrap_or_default());
         if labels.contains_key(series::NAME) {
             fields.problem("labels", "`__name__` cannot be set");
         }
@@ -240,7 +241,7 @@ impl Rule {
             Some(name) if name.contains(['{', '}']) => {
                 Some("expected the name of a metric, without braces; put the query in `expr`")
             }
-            Some(_) if !annotations.is_empty() || hold.0 + keep.0 > 0 => {
+            Some(_) if !annotations.is_empty() || pending_for.0 + keep_firing_for.0 > 0 => {
                 Some("a recording rule has no `annotations`, `for` or `keep_firing_for`")
             }
             _ => None,
@@ -259,7 +260,7 @@ impl Rule {
         let (name, (expr, query)) = (alert.or(record)?, expr?);
         let named = |all: Vec<series::Matcher>| {
             all.into_iter()
-                .find(|one| one.name == series::NAME && one.operator == series::Operator::Is)
+                .find(|one| one.name == series::NAME && one.operator == series::Operator::Equal)
                 .map(|one| one.value)
                 .unwrap_or_default()
         };
@@ -270,8 +271,8 @@ impl Rule {
             is_alert,
             origin,
             expr,
-            hold,
-            keep,
+            pending_for,
+            keep_firing_for,
             labels,
             annotations,
             query,
@@ -283,7 +284,7 @@ impl Rule {
 
     /// True if this rule may read the output of `earlier`, which must then be stored first.
     #[must_use]
-    pub fn needs(&self, earlier: &Self) -> bool {
+    pub fn depends_on(&self, earlier: &Self) -> bool {
         self.reads.contains("")
             || self.reads.contains(if earlier.is_alert { evaluate::ALERTS } else { &earlier.name })
     }

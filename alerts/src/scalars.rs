@@ -3,31 +3,31 @@
 use model::{
     Millis,
     decode::word,
-    kind::{Form, Takes},
+    kind::{CustomType, ValueType},
 };
 use serde_json::{Value, json};
 
 const MAX_DURATION: Millis = Millis::from_secs(36_600 * 86_400);
 
-/// The type of a key that [`span`] parses.
-pub const DURATION: Takes = Takes::Own(&Form {
-    read: |value| span(value).map(|found| json!(found)),
+/// The type of a key that [`parse_duration`] parses.
+pub const DURATION: ValueType = ValueType::Custom(&CustomType {
+    read: |value| parse_duration(value).map(|found| json!(found)),
     schema: || json!({"title": "duration", "type": ["string", "integer"]}),
 });
 
-pub(crate) const POSITIVE_DURATION: Takes = Takes::Own(&Form {
-    read: |value| positive(value).map(|found| json!(found)),
+pub(crate) const POSITIVE_DURATION: ValueType = ValueType::Custom(&CustomType {
+    read: |value| parse_positive_duration(value).map(|found| json!(found)),
     schema: || json!({"title": "duration above 0", "type": "string"}),
 });
 
-/// The type of a key that [`truth`] parses.
-pub const BOOLEAN: Takes = Takes::Own(&Form {
-    read: |value| truth(value).map(Value::from),
+/// The type of a key that [`parse_bool`] parses.
+pub const BOOLEAN: ValueType = ValueType::Custom(&CustomType {
+    read: |value| parse_bool(value).map(Value::from),
     schema: || json!({"type": ["boolean", "string"]}),
 });
 
 /// The type of a key that holds [`crate::Labels`].
-pub const LABELS: Takes = Takes::Own(&Form {
+pub const LABELS: ValueType = ValueType::Custom(&CustomType {
     read: |value| crate::decode_labels(value).map(|labels| json!(labels)),
     schema: || json!({"title": "map of strings", "type": "object"}),
 });
@@ -37,7 +37,7 @@ pub const LABELS: Takes = Takes::Own(&Form {
 /// # Errors
 ///
 /// Fails if the value is not a duration, or is longer than a century.
-pub fn span(value: &Value) -> Result<Millis, String> {
+pub fn parse_duration(value: &Value) -> Result<Millis, String> {
     let text = word(value).unwrap_or_default();
     Millis::parse_prometheus(&text).filter(|found| *found <= MAX_DURATION).ok_or_else(|| {
         format!("expected a duration such as 30s, 1h30m or 2d, found {:.40}", value.to_string())
@@ -45,10 +45,10 @@ pub fn span(value: &Value) -> Result<Millis, String> {
 }
 
 /// Parses a duration that must not be zero.
-pub(crate) fn positive(value: &Value) -> Result<Millis, String> {
-    span(value).and_then(
-        |found| if found.0 == 0 { Err("it cannot be zero".to_owned()) } else { Ok(found) },
-    )
+pub(crate) fn parse_positive_duration(value: &Value) -> Result<Millis, String> {
+    parse_duration(value).and_then(|found| {
+        if found.0 == 0 { Err("it cannot be zero".to_owned()) } else { Ok(found) }
+    })
 }
 
 /// Parses a YAML 1.1 boolean, as Prometheus and Alertmanager do.
@@ -56,7 +56,7 @@ pub(crate) fn positive(value: &Value) -> Result<Millis, String> {
 /// # Errors
 ///
 /// Fails if the value is not a boolean.
-pub fn truth(value: &Value) -> Result<bool, String> {
+pub fn parse_bool(value: &Value) -> Result<bool, String> {
     match &*word(value)?.to_ascii_lowercase() {
         "true" | "yes" | "on" => Ok(true),
         "false" | "no" | "off" => Ok(false),

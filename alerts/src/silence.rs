@@ -13,7 +13,7 @@ pub struct Silence {
     /// A UUID; empty in a request to create a silence.
     pub id: String,
     /// Matchers that must all match.
-    pub matchers: Vec<Condition>,
+    pub matchers: Vec<SilenceMatcher>,
     /// Start time.
     pub starts_at: WallTime,
     /// End time.
@@ -29,7 +29,7 @@ pub struct Silence {
 /// A matcher of a silence.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Condition {
+pub struct SilenceMatcher {
     /// Label name.
     pub name: String,
     /// Value or regular expression.
@@ -37,21 +37,21 @@ pub struct Condition {
     /// True if `value` is a regular expression.
     pub is_regex: bool,
     /// False negates the matcher.
-    #[serde(default = "yes")]
+    #[serde(default = "default_true")]
     pub is_equal: bool,
 }
 
-fn yes() -> bool {
+fn default_true() -> bool {
     true
 }
 
-impl Condition {
+impl SilenceMatcher {
     /// Returns the comparison operator.
     #[must_use]
     pub fn operator(&self) -> Operator {
         match (self.is_regex, self.is_equal) {
-            (false, true) => Operator::Is,
-            (false, false) => Operator::IsNot,
+            (false, true) => Operator::Equal,
+            (false, false) => Operator::NotEqual,
             (true, true) => Operator::Matches,
             (true, false) => Operator::MatchesNot,
         }
@@ -82,7 +82,7 @@ impl Silence {
             self.matchers.iter().map(|one| Matcher::new(&one.name, one.operator(), &one.value));
         let all = Matchers(all.collect::<Result<_, _>>()?);
         // As in Alertmanager, `a!="b"` alone is allowed.
-        let narrows = !all.admit(&Labels::new()) || self.matchers.iter().any(|one| !one.is_equal);
+        let narrows = !all.matches(&Labels::new()) || self.matchers.iter().any(|one| !one.is_equal);
         if narrows {
             Ok(all)
         } else {
@@ -103,7 +103,7 @@ impl Silence {
 
     /// True if `next` may keep this silence's id, because it does not change what was muted in the past.
     #[must_use]
-    pub fn may_become(&self, next: &Self, now: WallTime) -> bool {
+    pub fn can_update_to(&self, next: &Self, now: WallTime) -> bool {
         self.matchers == next.matchers
             && match self.state(now) {
                 "active" => self.starts_at.0 / 1_000 == next.starts_at.0 / 1_000,

@@ -23,14 +23,14 @@ use gotmpl::{
     parse::{ListNode, Parser},
 };
 use model::WallTime;
-pub use time::moment;
+pub use time::time_value;
 
 use crate::Labels;
 
 /// Maximum output size in bytes. The rest is truncated.
-const LONGEST: usize = 256 * 1_024;
+const MAX_OUTPUT_BYTES: usize = 256 * 1_024;
 /// Maximum number of field accesses, calls and loop iterations in one render.
-const STEPS: u64 = 1_000_000;
+const MAX_STEPS: u64 = 1_000_000;
 const MAX_BRANCHES: usize = 1_000;
 const MAIN: &str = "";
 
@@ -53,24 +53,24 @@ enum Compiled {
 
 /// State of one render, which template functions can access.
 #[derive(Debug, Clone, Default)]
-pub struct Surroundings {
+pub struct RenderContext {
     /// For `now` and `since`.
     now: WallTime,
     /// For `externalURL`.
     external_url: String,
     /// Results for the `query` function, by query.
-    pub(crate) answers: BTreeMap<String, Value>,
+    pub(crate) query_results: BTreeMap<String, Value>,
     /// The query that had no result yet.
-    pub(crate) asked: Option<String>,
+    pub(crate) pending_query: Option<String>,
     steps: u64,
 }
 
 thread_local! {
     // Functions are shared by all renders and receive only their arguments.
-    static RUN: RefCell<Surroundings> = RefCell::default();
+    static RUN: RefCell<RenderContext> = RefCell::default();
 }
 
-impl Surroundings {
+impl RenderContext {
     /// Creates the context for a render at `now`.
     #[must_use]
     pub fn new(now: WallTime, external_url: &str) -> Self {
@@ -78,7 +78,7 @@ impl Surroundings {
     }
 }
 
-fn fault(text: impl Into<String>) -> TemplateError {
+fn exec_error(text: impl Into<String>) -> TemplateError {
     TemplateError::Exec(text.into())
 }
 
@@ -86,8 +86,8 @@ fn fault(text: impl Into<String>) -> TemplateError {
 fn spend(steps: usize) -> gotmpl::Result<()> {
     RUN.with_borrow_mut(|run| {
         run.steps += steps as u64;
-        if run.steps > STEPS {
-            Err(fault("the template takes too many steps; check it for loops"))
+        if run.steps > MAX_STEPS {
+            Err(exec_error("the template takes too many steps; check it for loops"))
         } else {
             Ok(())
         }
@@ -99,7 +99,9 @@ impl Default for Library {
     fn default() -> Self {
         static BUILT_IN: LazyLock<Library> = LazyLock::new(|| {
             let mut library = Library(BTreeMap::new());
-            library.add(include_str!("template/default.tmpl")).expect("the built-in templates are valid");
+            library
+                .add(include_str!("template/default.tmpl"))
+                .expect("the built-in templates are valid");
             library.0.values_mut().for_each(|tree| tree.is_built_in = true);
             library
         });
@@ -130,23 +132,23 @@ impl Library {
                 is_built_in: false,
             });
         }
-        let (own, mut trees, mut wanted) =
+        let (own, mut trees, mut unresolved) =
             (parse(source)?, BTreeMap::<String, ListNode>::new(), vec![MAIN.to_owned()]);
         let mut is_built_in = own.len() == 1
             && matches!(own[MAIN].body.nodes[..], [gotmpl::parse::Node::Template(_)]);
-        while let Some(name) = wanted.pop() {
+        while let Some(name) = unresolved.pop() {
             let tree = own.get(&name).or_else(|| self.0.get(&name));
             let tree = tree.ok_or_else(|| {
                 format!("the template {name:?} is not defined; add its file to `templates`")
             })?;
             is_built_in &= name == MAIN || tree.is_built_in;
             if trees.insert(name, tree.body.clone()).is_none() {
-                wanted.extend(tree.calls.iter().cloned());
+                unresolved.extend(tree.calls.iter().cloned());
             }
         }
         let compiled = if is_html {
             let empty = gotmpl::html::Template::new("html")
-                .max_range_iters(STEPS)
+                .max_range_iters(MAX_STEPS)
                 .funcs(functions::all().clone());
             // The library escapes nothing unless the root template has its own body.
             let empty = empty.parse(r#"{{ template "" . }}"#).map_err(|why| why.to_string())?;
@@ -158,7 +160,7 @@ impl Library {
             )
         } else {
             let empty = gotmpl::Template::new("text")
-                .max_range_iters(STEPS)
+                .max_range_iters(MAX_STEPS)
                 .funcs(functions::all().clone());
             Compiled::Text(
                 trees.into_iter().fold(empty, |all, (name, tree)| all.add_parse_tree(&name, tree)),
@@ -194,13 +196,13 @@ fn parse_trees(source: &str) -> Result<BTreeMap<String, rewrite::Tree>, String> 
 }
 
 /// A writer that fails once the output limit is reached.
-struct Bounded(String);
+struct BoundedWriter(String);
 
-impl Write for Bounded {
+impl Write for BoundedWriter {
     fn write_str(&mut self, text: &str) -> fmt::Result {
-        let room = LONGEST - self.0.len();
-        self.0.push_str(&text[..text.floor_char_boundary(room)]);
-        if text.len() > room { Err(fmt::Error) } else { Ok(()) }
+        let remaining = MAX_OUTPUT_BYTES - self.0.len();
+        self.0.push_str(&text[..text.floor_char_boundary(remaining)]);
+        if text.len() > remaining { Err(fmt::Error) } else { Ok(()) }
     }
 }
 
@@ -211,23 +213,25 @@ impl Template {
         self.is_built_in
     }
 
-    /// Renders the template. Needs a large stack, such as [`promql::STACK`].
+    /// Renders the template. Needs a large stack, such as [`promql::STACK_SIZE`].
     ///
     /// # Errors
     ///
     /// Fails if the template cannot be executed with this data.
-    pub fn render(&self, data: &Value, around: &mut Surroundings) -> Result<String, String> {
-        let mut out = Bounded(String::new());
-        (around.steps, around.asked) = (0, None);
-        RUN.with_borrow_mut(|run| std::mem::swap(run, around));
+    pub fn render(&self, data: &Value, context: &mut RenderContext) -> Result<String, String> {
+        let mut out = BoundedWriter(String::new());
+        (context.steps, context.pending_query) = (0, None);
+        RUN.with_borrow_mut(|run| std::mem::swap(run, context));
         let outcome = match &*self.compiled {
-            Compiled::Plain(text) => out.write_str(text).map_err(|_| fault("the template's output is too long")),
+            Compiled::Plain(text) => {
+                out.write_str(text).map_err(|_| exec_error("the template's output is too long"))
+            }
             Compiled::Text(all) => all.execute_template_fmt(&mut out, MAIN, data),
             Compiled::Html(all) => all.execute_fmt(&mut out, data),
         };
-        RUN.with_borrow_mut(|run| std::mem::swap(run, around));
+        RUN.with_borrow_mut(|run| std::mem::swap(run, context));
         match outcome {
-            Err(_) if out.0.len() + 4 > LONGEST => Ok(out.0 + "…"),
+            Err(_) if out.0.len() + 4 > MAX_OUTPUT_BYTES => Ok(out.0 + "…"),
             Err(why) => Err(why.to_string()),
             Ok(()) => Ok(out.0),
         }

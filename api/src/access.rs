@@ -1,35 +1,35 @@
 //! Authentication and authorization, shared by REST and gRPC.
 //!
-//! Without `auth:` in the configuration, every caller may do everything. With it, callers may do only what [`table`]
+//! Without `auth:` in the configuration, every caller may do everything. With it, callers may do only what [`permissions`]
 //! grants them.
 
-mod admit;
-mod asked;
 mod audit;
-mod brake;
+mod audit_record;
+mod authorize;
 mod caller;
-mod deed;
+mod context;
 pub(crate) mod me;
-mod pace;
-mod people;
-mod reach;
-mod shares;
+mod oidc_users;
+mod permissions;
+mod quota;
+mod rate_limit;
+mod scope;
 mod sign_in;
-mod table;
+mod throttle;
 mod token;
 pub(crate) mod tokens;
 
-pub(crate) use admit::{admit, guard};
-pub(crate) use asked::Asked;
 pub(crate) use audit::*;
-pub(crate) use brake::Brake;
-pub(crate) use caller::{Caller, Peer, Who};
-pub(crate) use deed::Object;
+pub(crate) use audit_record::Object;
+pub(crate) use authorize::{authorize, guard};
+pub(crate) use caller::{Caller, Peer, Principal};
+pub(crate) use context::RequestContext;
 pub(crate) use me::*;
-pub(crate) use pace::Pace;
-pub use people::{Group, People};
-pub(crate) use reach::Reach;
-pub(crate) use shares::Share;
+pub use oidc_users::{Group, OidcAuth};
+pub(crate) use permissions::{Call, Requirement};
+pub(crate) use quota::QuotaPermit;
+pub(crate) use rate_limit::RateLimits;
+pub(crate) use scope::AccessScope;
 pub(crate) use sign_in::*;
-pub(crate) use table::{Call, Needs};
+pub(crate) use throttle::Throttle;
 pub(crate) use tokens::*;

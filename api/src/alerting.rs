@@ -16,14 +16,14 @@ use axum::{
 };
 pub(crate) use incidents::*;
 use model::WallTime;
-use pager::{Pager, Trouble};
+use pager::{AlertingError, Pager};
 use serde::de::DeserializeOwned;
 pub(crate) use view::IncidentView;
 
 use crate::{
     access::Call,
     body,
-    error::{ApiError, Kind, OwnBody},
+    error::{ApiError, KeepErrorBody, Kind},
     state::ApiState,
 };
 
@@ -36,7 +36,7 @@ pub(crate) fn routes() -> Vec<(Call, &'static str, MethodRouter<ApiState>)> {
         (Call::ListAlerts, "/api/v2/alerts/groups", get(alertmanager::groups)),
         (Call::PostAlerts, "/api/v2/alerts", post(alertmanager::post)),
         (Call::ListAlerts, "/api/v2/silences", get(silences::list)),
-        (Call::ListAlerts, "/api/v2/silence/{id}", get(silences::one)),
+        (Call::ListAlerts, "/api/v2/silence/{id}", get(silences::get_one)),
         (Call::PutSilence, "/api/v2/silences", post(silences::put)),
         (Call::ExpireSilence, "/api/v2/silence/{id}", delete(silences::expire)),
         (Call::FollowLink, "/acknowledge/{id}", get(link::page).post(link::acknowledge)),
@@ -51,51 +51,51 @@ pub(crate) fn pager(api: &ApiState) -> Result<&Pager, ApiError> {
         .ok_or_else(|| ApiError::new(Kind::NotFound, "alerting is not enabled on this node"))
 }
 
-impl From<Trouble> for ApiError {
-    fn from(trouble: Trouble) -> Self {
-        match trouble {
-            Trouble::Unavailable(why) => Self::new(Kind::Unavailable, why),
-            Trouble::Full(why) => Self::new(Kind::TooMany, why),
+impl From<AlertingError> for ApiError {
+    fn from(error: AlertingError) -> Self {
+        match error {
+            AlertingError::Unavailable(why) => Self::new(Kind::Unavailable, why),
+            AlertingError::LimitReached(why) => Self::new(Kind::TooManyRequests, why),
         }
     }
 }
 
 /// An error in Alertmanager's format: a JSON string.
-struct Refusal(StatusCode, String);
+struct AlertmanagerError(StatusCode, String);
 
-impl Refusal {
-    fn bad(why: impl Into<String>) -> Self {
+impl AlertmanagerError {
+    fn bad_request(why: impl Into<String>) -> Self {
         Self(StatusCode::BAD_REQUEST, why.into())
     }
 }
 
-impl From<ApiError> for Refusal {
+impl From<ApiError> for AlertmanagerError {
     fn from(error: ApiError) -> Self {
         Self(error.status(), error.detail().to_owned())
     }
 }
 
-impl From<Trouble> for Refusal {
-    fn from(trouble: Trouble) -> Self {
-        ApiError::from(trouble).into()
+impl From<AlertingError> for AlertmanagerError {
+    fn from(error: AlertingError) -> Self {
+        ApiError::from(error).into()
     }
 }
 
-impl IntoResponse for Refusal {
+impl IntoResponse for AlertmanagerError {
     fn into_response(self) -> Response {
-        (self.0, Extension(OwnBody), Json(self.1)).into_response()
+        (self.0, Extension(KeepErrorBody), Json(self.1)).into_response()
     }
 }
 
 /// Parses a JSON body of limited size. Unknown keys are ignored, as in Alertmanager.
-async fn lenient<T: DeserializeOwned>(
+async fn parse_lenient<T: DeserializeOwned>(
     api: &ApiState,
     request: Request,
-    most: usize,
-) -> Result<T, Refusal> {
-    let bytes = body::whole(request, most, api.limits().request_timeout / 2).await?;
+    max: usize,
+) -> Result<T, AlertmanagerError> {
+    let bytes = body::read_limited(request, max, api.limits().request_timeout / 2).await?;
     serde_json::from_slice(&bytes)
-        .map_err(|why| Refusal::bad(format!("the body cannot be read: {why}")))
+        .map_err(|why| AlertmanagerError::bad_request(format!("the body cannot be read: {why}")))
 }
 
 /// Returns all values of a query parameter.
@@ -105,13 +105,17 @@ fn values(query: Option<&str>, name: &str) -> Vec<String> {
 }
 
 /// Parses the matchers in the `filter` parameter.
-fn filter(query: Option<&str>) -> Result<alerts::Matchers, Refusal> {
+fn filter(query: Option<&str>) -> Result<alerts::Matchers, AlertmanagerError> {
     let all = values(query, "filter");
     if all.concat().len() > 8_192 || all.concat().matches('~').count() > 20 {
-        return Err(Refusal::bad("a filter may have at most 8,192 bytes and 20 regular expressions"));
+        return Err(AlertmanagerError::bad_request(
+            "a filter may have at most 8,192 bytes and 20 regular expressions",
+        ));
     }
     let all = all.iter().map(|one| one.parse::<alerts::Matchers>()).collect::<Result<Vec<_>, _>>();
-    Ok(alerts::Matchers(all.map_err(Refusal::bad)?.into_iter().flat_map(|one| one.0).collect()))
+    Ok(alerts::Matchers(
+        all.map_err(AlertmanagerError::bad_request)?.into_iter().flat_map(|one| one.0).collect(),
+    ))
 }
 
 /// Parses a timestamp from a client. Go's zero time is treated as absent.
@@ -126,7 +130,7 @@ fn time(text: Option<&str>) -> Result<Option<WallTime>, String> {
 }
 
 /// Escapes text for HTML.
-pub(crate) fn escaped(text: &str) -> String {
+pub(crate) fn escape_html(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
@@ -144,6 +148,6 @@ pub(crate) fn html(title: &str, body: &str) -> Response {
     let page = include_str!("alerting/page.html")
         .split("{title}")
         .collect::<Vec<_>>()
-        .join(&escaped(title));
+        .join(&escape_html(title));
     (headers, format!("{page}{body}</main></body></html>\n")).into_response()
 }

@@ -10,42 +10,42 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use model::{ShardId, event::ClusterIdentity, hexadecimal};
-use raft::{Consistency, Contents};
+use raft::{BackupSummary, Consistency};
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 use tokio::{sync::OwnedSemaphorePermit, time::timeout};
 
 use crate::{
-    access::Asked,
+    access::RequestContext,
     error::{ApiError, Kind},
     headers::Stamp,
     query::{Query, number},
 };
 
 /// Response header that describes the backup part, as JSON.
-const DESCRIBED: &str = "bellwether-backup";
+const MANIFEST_HEADER: &str = "bellwether-backup";
 /// Maximum time to wait for another part to be downloaded.
-const PATIENCE: Duration = Duration::from_secs(30);
+const PERMIT_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Content of the [`DESCRIBED`] header. Fields may be added, but never change their meaning.
+/// Content of the [`MANIFEST_HEADER`] header. Fields may be added, but never change their meaning.
 #[derive(Serialize)]
-struct Described<'a> {
+struct PartManifest<'a> {
     cluster: &'a ClusterIdentity,
     shards: u32,
     version: &'static str,
     size: usize,
     sha256: String,
     #[serde(flatten)]
-    contents: &'a Contents,
+    contents: &'a BackupSummary,
 }
 
 /// A response body, with the permit that allows it to be in memory.
-struct Held {
+struct PermittedBytes {
     bytes: Vec<u8>,
-    _turn: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
-impl AsRef<[u8]> for Held {
+impl AsRef<[u8]> for PermittedBytes {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }
@@ -64,7 +64,10 @@ impl AsRef<[u8]> for Held {
         content_type = "application/octet-stream",
         headers(("Bellwether-Backup" = String, description = "Summary of the content, as JSON"))))
 )]
-pub(crate) async fn get_backup(Asked(api): Asked, mut query: Query) -> Result<Response, ApiError> {
+pub(crate) async fn get_backup(
+    RequestContext(api): RequestContext,
+    mut query: Query,
+) -> Result<Response, ApiError> {
     let shard = query.take("shard", number(0, u32::MAX.into()));
     let consistency = query.consistency();
     query.finish()?;
@@ -73,12 +76,15 @@ pub(crate) async fn get_backup(Asked(api): Asked, mut query: Query) -> Result<Re
     if let Some(unknown) = shard.filter(|shard| shard.0 >= shards.shard_count()) {
         return Err(ApiError::new(Kind::NotFound, format!("there is no shard {unknown}")));
     }
-    let turn = timeout(PATIENCE, api.backups().clone().acquire_owned()).await;
-    let Ok(Ok(turn)) = turn else {
-        return Err(ApiError::new(Kind::TooMany, "another backup is in progress; retry later"));
+    let permit = timeout(PERMIT_TIMEOUT, api.backups().clone().acquire_owned()).await;
+    let Ok(Ok(permit)) = permit else {
+        return Err(ApiError::new(
+            Kind::TooManyRequests,
+            "another backup is in progress; retry later",
+        ));
     };
-    let packed = shards.pack(shard, consistency).await?;
-    let described = Described {
+    let packed = shards.export_group(shard, consistency).await?;
+    let manifest = PartManifest {
         cluster: shards.cluster(),
         shards: shards.shard_count(),
         version: env!("CARGO_PKG_VERSION"),
@@ -86,16 +92,18 @@ pub(crate) async fn get_backup(Asked(api): Asked, mut query: Query) -> Result<Re
         sha256: hexadecimal(&Sha256::digest(&packed.bytes)),
         contents: &packed.contents,
     };
-    let described = serde_json::to_vec(&described).ok();
-    let described = described.and_then(|json| HeaderValue::from_bytes(&json).ok());
-    let described =
-        described.ok_or_else(|| ApiError::new(Kind::Internal, "cannot encode the backup's manifest header"))?;
+    let manifest = serde_json::to_vec(&manifest).ok();
+    let manifest = manifest.and_then(|json| HeaderValue::from_bytes(&json).ok());
+    let manifest = manifest.ok_or_else(|| {
+        ApiError::new(Kind::Internal, "cannot encode the backup's manifest header")
+    })?;
     let kind = HeaderValue::from_static("application/octet-stream");
-    let headers = [(CONTENT_TYPE.as_str(), kind), (DESCRIBED, described)];
-    let body = Body::from(Bytes::from_owner(Held { bytes: packed.bytes, _turn: turn }));
+    let headers = [(CONTENT_TYPE.as_str(), kind), (MANIFEST_HEADER, manifest)];
+    let body =
+        Body::from(Bytes::from_owner(PermittedBytes { bytes: packed.bytes, _permit: permit }));
     let stamp = match consistency {
-        Consistency::Linearizable => Stamp::committed(api.own_revision()),
-        Consistency::Stale => Stamp::replicated(api.own_revision(), shards),
+        Consistency::Linearizable => Stamp::committed(api.local_revision()),
+        Consistency::Stale => Stamp::replicated(api.local_revision(), shards),
     };
     Ok((stamp, headers, body).into_response())
 }

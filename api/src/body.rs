@@ -17,7 +17,7 @@ use serde_json::Value;
 use tokio::{sync::OwnedSemaphorePermit, time::timeout};
 
 use crate::{
-    access::{Caller, Share},
+    access::{Caller, QuotaPermit},
     error::{ApiError, Kind},
     state::ApiState,
 };
@@ -30,29 +30,29 @@ pub(crate) struct JsonBody(pub(crate) Value);
 #[derive(Debug)]
 pub(crate) struct LargeJsonBody {
     pub(crate) document: Value,
-    _place: OwnedSemaphorePermit,
-    _share: Share<String>,
+    _permit: OwnedSemaphorePermit,
+    _caller_permit: QuotaPermit<String>,
 }
 
 /// A configuration document. A node processes one at a time.
 #[derive(Debug)]
 pub(crate) struct ConfigBody {
     pub(crate) document: Value,
-    pub(crate) _place: OwnedSemaphorePermit,
+    pub(crate) _permit: OwnedSemaphorePermit,
 }
 
 impl FromRequest<ApiState> for ConfigBody {
     type Rejection = ApiError;
 
     async fn from_request(request: Request, state: &ApiState) -> Result<Self, ApiError> {
-        let Ok(_place) = state.configurations().clone().try_acquire_owned() else {
+        let Ok(_permit) = state.configurations().clone().try_acquire_owned() else {
             let detail = "another configuration is being applied; retry when that has finished";
-            return Err(ApiError::new(Kind::TooMany, detail));
+            return Err(ApiError::new(Kind::TooManyRequests, detail));
         };
         let limits = state.limits();
-        let patience = limits.request_timeout * 6;
-        let document = document(request, limits.config_bytes, patience).await?;
-        Ok(Self { document, _place })
+        let time_limit = limits.request_timeout * 6;
+        let document = read_json(request, limits.config_bytes, time_limit).await?;
+        Ok(Self { document, _permit })
     }
 }
 
@@ -62,7 +62,7 @@ impl FromRequest<ApiState> for JsonBody {
     async fn from_request(request: Request, state: &ApiState) -> Result<Self, ApiError> {
         let limits = state.limits();
         // Leave half of the request timeout for the handler.
-        document(request, limits.body_bytes, limits.request_timeout / 2).await.map(Self)
+        read_json(request, limits.body_bytes, limits.request_timeout / 2).await.map(Self)
     }
 }
 
@@ -72,20 +72,20 @@ impl FromRequest<ApiState> for LargeJsonBody {
     async fn from_request(request: Request, state: &ApiState) -> Result<Self, ApiError> {
         let limits = state.limits();
         let caller = request.extensions().get::<Caller>().cloned().unwrap_or_default();
-        let share = state.pace().large_write(&caller)?;
-        let place = timeout(limits.request_timeout, state.large_writes().clone().acquire_owned());
-        let Ok(Ok(_place)) = place.await else {
+        let quota_permit = state.rate_limits().acquire_large_write(&caller)?;
+        let acquire = timeout(limits.request_timeout, state.large_writes().clone().acquire_owned());
+        let Ok(Ok(_permit)) = acquire.await else {
             let detail = "too many bulk writes are in progress; retry when they have finished";
-            return Err(ApiError::new(Kind::TooMany, detail));
+            return Err(ApiError::new(Kind::TooManyRequests, detail));
         };
-        let document = document(request, limits.large_body_bytes, limits.request_timeout).await?;
-        Ok(Self { document, _place, _share: share })
+        let document = read_json(request, limits.large_body_bytes, limits.request_timeout).await?;
+        Ok(Self { document, _permit, _caller_permit: quota_permit })
     }
 }
 
-async fn document(request: Request, most: usize, patience: Duration) -> Result<Value, ApiError> {
+async fn read_json(request: Request, max: usize, time_limit: Duration) -> Result<Value, ApiError> {
     is_json(request.headers())?;
-    let bytes = whole(request, most, patience).await?;
+    let bytes = read_limited(request, max, time_limit).await?;
     strict::parse(&bytes).map_err(|e| {
         let detail = if bytes.is_empty() { "the body is empty".to_owned() } else { e };
         ApiError::invalid_at("", format!("{detail}; expected one JSON document (RFC 8259)"))
@@ -93,12 +93,12 @@ async fn document(request: Request, most: usize, patience: Duration) -> Result<V
 }
 
 /// Reads a body of any content type, within size and time limits.
-pub(crate) async fn whole(
+pub(crate) async fn read_limited(
     request: Request,
-    most: usize,
-    patience: Duration,
+    max: usize,
+    time_limit: Duration,
 ) -> Result<Bytes, ApiError> {
-    timeout(patience, read(request, most)).await.map_err(|_| {
+    timeout(time_limit, read(request, max)).await.map_err(|_| {
         ApiError::new(Kind::SlowRequest, "timed out reading the request body; send it again")
     })?
 }
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn only_json_is_taken() {
+    fn only_json_content_types_are_accepted() {
         for good in
             ["application/json", "Application/JSON; charset=utf-8", "application/merge-patch+json"]
         {

@@ -2,10 +2,10 @@
 
 mod health;
 mod members;
+pub(crate) mod restart_lock;
 pub(crate) mod state;
-pub(crate) mod turn;
 
 pub(crate) use health::*;
 pub(crate) use members::*;
+pub(crate) use restart_lock::*;
 pub(crate) use state::*;
-pub(crate) use turn::*;

@@ -9,7 +9,7 @@ use axum::{
     Json,
     response::{IntoResponse, Response},
 };
-use model::{Kinds, ShardId, WallTime, hidden::hide_configuration};
+use model::{Kinds, ShardId, WallTime, redact::redact_configuration};
 use raft::ConfigStatus;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -17,12 +17,12 @@ use utoipa::ToSchema;
 
 pub use apply::AppliedConfig;
 pub(crate) use apply::*;
-pub use changes::Before;
+pub use changes::ConfigSnapshot;
 pub use facts::{ConfigChanges, ConfigFacts, ConfigRefusal, ResourceIds};
 
 pub(crate) use history::*;
 
-use crate::{access::Asked, error::ApiError, headers::Stamp, query::NoQuery};
+use crate::{access::RequestContext, error::ApiError, headers::Stamp, query::NoQuery};
 
 /// The active configuration.
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -80,7 +80,7 @@ impl ConfigView {
             applied_by: status.applied_by,
             document: match serde_json::from_str(&text) {
                 Ok(mut document) => {
-                    hide_configuration(&mut document, kinds);
+                    redact_configuration(&mut document, kinds);
                     document
                 }
                 Err(_) if text.is_empty() => Value::Null,
@@ -99,7 +99,10 @@ impl ConfigView {
     get, path = "/api/v1/config", tag = "cluster", operation_id = "getConfiguration",
     responses((status = 200, description = "The configuration", body = ConfigView))
 )]
-pub(crate) async fn get_config(Asked(api): Asked, _: NoQuery) -> Result<Response, ApiError> {
+pub(crate) async fn get_config(
+    RequestContext(api): RequestContext,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
     let read = api.shards().config().await?;
     let facts = (api.hooks().config)();
     Ok((Stamp::of(&read), Json(ConfigView::of(read.value, facts, api.kinds()))).into_response())

@@ -14,13 +14,13 @@ use axum::{
 use futures_util::{FutureExt, StreamExt, future::BoxFuture, stream};
 use model::{
     ResourceId,
-    cost::{Answer, By, DAYS, Day, MAX_ROWS, Question, Spent},
+    cost::{CostQuery, CostReport, Day, GroupBy, MAX_ROWS, RETENTION_DAYS, SpendQuery},
 };
 use raft::Consistency;
 
 use self::view::{CostView, WasteListView};
 use crate::{
-    access::Asked,
+    access::RequestContext,
     error::{ApiError, Kind},
     headers::Stamp,
     query::{Query, number},
@@ -29,12 +29,13 @@ use crate::{
 };
 
 /// Sends a cost query to a source. The error explains why there was no response.
-pub type CostHook =
-    Arc<dyn Fn(ResourceId, Question) -> BoxFuture<'static, Result<Answer, String>> + Send + Sync>;
+pub type CostHook = Arc<
+    dyn Fn(ResourceId, CostQuery) -> BoxFuture<'static, Result<CostReport, String>> + Send + Sync,
+>;
 
-const USUAL_ROWS: usize = 100;
+const DEFAULT_ROWS: usize = 100;
 /// Maximum number of sources queried concurrently.
-const AT_ONCE: usize = 16;
+const MAX_CONCURRENT_SOURCES: usize = 16;
 
 /// Returns cloud costs from the billing exports. Amounts in different currencies are never added together.
 #[utoipa::path(
@@ -53,26 +54,31 @@ const AT_ONCE: usize = 16;
         (status = 422, description = "`from` is after `to`, or outside the retention period", body = crate::error::ProblemView, content_type = "application/problem+json"),
     )
 )]
-pub(crate) async fn get_cost(Asked(api): Asked, mut query: Query) -> Result<Response, ApiError> {
+pub(crate) async fn get_cost(
+    RequestContext(api): RequestContext,
+    mut query: Query,
+) -> Result<Response, ApiError> {
     let today = Day::of(api.shards().now());
-    let (by, to) = (
-        query.take("by", str::parse).unwrap_or(By::Owner),
+    let (group_by, to) = (
+        query.take("by", str::parse).unwrap_or(GroupBy::Owner),
         query.take("to", str::parse::<Day>).unwrap_or(today),
     );
     let from = query.take("from", str::parse).unwrap_or_else(|| to.first_of_month());
     let owner =
         query.take("owner", |owner| if owner.is_empty() { Ok(String::new()) } else { name(owner) });
-    let asked = Spent { by, from, to, owner, resource: query.take("resource", name) };
-    let (limit, partial) = rest(query)?;
-    let earliest = today.plus(-DAYS);
+    let requested =
+        SpendQuery { by: group_by, from, to, owner, resource: query.take("resource", name) };
+    let (limit, partial) = finish_query(query)?;
+    let earliest = today.plus(-RETENTION_DAYS);
     if from > to || from < earliest {
         let detail = format!(
             "`from` is {from}; it must be no later than `to`, {to}, and no earlier than {earliest}"
         );
         return Err(ApiError::new(Kind::Unprocessable, detail));
     }
-    let (stamp, answers) = ask(&api, &Question::Spent(asked.clone()), partial).await?;
-    Ok((stamp, Json(CostView::of(&asked, today, answers, limit))).into_response())
+    let (stamp, responses) =
+        query_sources(&api, &CostQuery::Spent(requested.clone()), partial).await?;
+    Ok((stamp, Json(CostView::of(&requested, today, responses, limit))).into_response())
 }
 
 /// Lists idle, unattached and oversized resources, most expensive first.
@@ -84,10 +90,13 @@ pub(crate) async fn get_cost(Asked(api): Asked, mut query: Query) -> Result<Resp
     ),
     responses((status = 200, description = "Idle, unattached and oversized resources", body = WasteListView))
 )]
-pub(crate) async fn list_waste(Asked(api): Asked, query: Query) -> Result<Response, ApiError> {
-    let (limit, partial) = rest(query)?;
-    let (stamp, answers) = ask(&api, &Question::Waste, partial).await?;
-    Ok((stamp, Json(WasteListView::of(answers, limit))).into_response())
+pub(crate) async fn list_waste(
+    RequestContext(api): RequestContext,
+    query: Query,
+) -> Result<Response, ApiError> {
+    let (limit, partial) = finish_query(query)?;
+    let (stamp, responses) = query_sources(&api, &CostQuery::Waste, partial).await?;
+    Ok((stamp, Json(WasteListView::of(responses, limit))).into_response())
 }
 
 /// Validates the name of an owner or resource.
@@ -97,37 +106,42 @@ fn name(text: &str) -> Result<String, &'static str> {
 }
 
 /// Parses `limit` and `partial`, and rejects unknown parameters.
-fn rest(mut query: Query) -> Result<(usize, bool), ApiError> {
+fn finish_query(mut query: Query) -> Result<(usize, bool), ApiError> {
     let limit = query
         .take("limit", number(1, MAX_ROWS as u64))
         .and_then(|limit| usize::try_from(limit).ok());
     let partial = query.partial();
-    query.finish().map(|()| (limit.unwrap_or(USUAL_ROWS), partial))
+    query.finish().map(|()| (limit.unwrap_or(DEFAULT_ROWS), partial))
 }
 
 /// Queries all sources and returns each result with the source's name.
-async fn ask(
+async fn query_sources(
     api: &ApiState,
-    question: &Question,
+    cost_query: &CostQuery,
     partial: bool,
-) -> Result<(Stamp, Vec<(String, Result<Answer, String>)>), ApiError> {
+) -> Result<(Stamp, Vec<(String, Result<CostReport, String>)>), ApiError> {
     let (stamp, rows) = sources::declared(api, Consistency::Linearizable, partial).await?;
     let specs = rows.iter().map(|row| &row.resource.spec);
-    let knowing =
-        specs.filter(|spec| api.kinds().of(&spec.check).is_some_and(|kind| kind.knows_cost));
-    let given = |answer: Answer| {
-        if answer.is_missing { Err(answer.trouble.unwrap_or_default()) } else { Ok(answer) }
+    let with_cost_data =
+        specs.filter(|spec| api.kinds().of(&spec.check).is_some_and(|kind| kind.supports_cost));
+    let given = |response: CostReport| {
+        if response.is_missing { Err(response.trouble.unwrap_or_default()) } else { Ok(response) }
     };
     let one = |(id, name): (ResourceId, String)| {
-        (api.hooks().cost)(id, question.clone()).map(move |answer| (name, answer.and_then(given)))
+        (api.hooks().cost)(id, cost_query.clone())
+            .map(move |response| (name, response.and_then(given)))
     };
-    let asked: Vec<_> = knowing.map(|spec| one((spec.id.clone(), spec.name.clone()))).collect();
-    let answers: Vec<_> = stream::iter(asked).buffered(AT_ONCE).collect().await;
-    match answers.iter().find_map(|(name, answer)| Some((name, answer.as_ref().err()?))) {
+    let requested: Vec<_> =
+        with_cost_data.map(|spec| one((spec.id.clone(), spec.name.clone()))).collect();
+    let responses: Vec<_> =
+        stream::iter(requested).buffered(MAX_CONCURRENT_SOURCES).collect().await;
+    match responses.iter().find_map(|(name, response)| Some((name, response.as_ref().err()?))) {
         Some((name, why)) if !partial => Err(ApiError::new(
             Kind::Unavailable,
-            format!("the source {name} returned no cost data: {why}; retry, or use `partial=allow`"),
+            format!(
+                "the source {name} returned no cost data: {why}; retry, or use `partial=allow`"
+            ),
         )),
-        _ => Ok((stamp, answers)),
+        _ => Ok((stamp, responses)),
     }
 }

@@ -16,7 +16,7 @@ use utoipa::ToSchema;
 pub(crate) use missed::*;
 
 use crate::{
-    access::Asked,
+    access::RequestContext,
     error::ApiError,
     headers::Stamp,
     query::Query,
@@ -24,8 +24,8 @@ use crate::{
     state::ApiState,
 };
 
-const DEFAULT: Millis = Millis::from_secs(3_600);
-const MAX: Millis = Millis::from_secs(30 * 86_400);
+const DEFAULT_PERIOD: Millis = Millis::from_secs(3_600);
+const MAX_PERIOD: Millis = Millis::from_secs(30 * 86_400);
 
 /// Outcomes of scheduled checks. `expected` is the sum of `ok`, `failed` and all values of `missed`.
 #[derive(Serialize, Deserialize, ToSchema, async_graphql::SimpleObject)]
@@ -79,24 +79,27 @@ impl CoverageView {
     ),
     responses((status = 200, description = "The coverage report", body = CoverageView))
 )]
-pub(crate) async fn get_coverage(Asked(api): Asked, query: Query) -> Result<Response, ApiError> {
-    let (stamp, report) = sum_up(&api, query).await?;
+pub(crate) async fn get_coverage(
+    RequestContext(api): RequestContext,
+    query: Query,
+) -> Result<Response, ApiError> {
+    let (stamp, report) = compute_report(&api, query).await?;
     Ok((stamp, Json(CoverageView::of(report))).into_response())
 }
 
 /// Parses the query and computes the report. Shared with gRPC and GraphQL.
-pub(crate) async fn sum_up(
+pub(crate) async fn compute_report(
     api: &ApiState,
     mut query: Query,
 ) -> Result<(Stamp, CoverageReport), ApiError> {
-    let since = query.take("since", span).unwrap_or(DEFAULT);
+    let since = query.take("since", parse_period).unwrap_or(DEFAULT_PERIOD);
     let id = query.take("resource_id", str::parse::<ResourceId>);
     query.finish()?;
-    let reach = api.caller().reach();
+    let scope = api.caller().scope();
     let read = match &id {
-        None => api.shards().coverage_within(since, reach.selector()).await?,
+        None => api.shards().coverage_within(since, scope.selector()).await?,
         Some(id) => {
-            if !reach.is_all() {
+            if !scope.is_all() {
                 find(api, id, Consistency::Linearizable).await?;
             }
             api.shards().coverage(since, Some(id)).await?
@@ -114,10 +117,10 @@ pub(crate) async fn sum_up(
     }
 }
 
-fn span(text: &str) -> Result<Millis, String> {
+fn parse_period(text: &str) -> Result<Millis, String> {
     let span: Millis = text.parse().map_err(|e: model::time::InvalidDuration| e.to_string())?;
-    if span == Millis(0) || span > MAX {
-        return Err(format!("expected more than 0s and at most {MAX}"));
+    if span == Millis(0) || span > MAX_PERIOD {
+        return Err(format!("expected more than 0s and at most {MAX_PERIOD}"));
     }
     Ok(span)
 }
@@ -130,7 +133,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_report_is_the_contracts() {
+    fn report_has_the_documented_json_format() {
         let missed = BTreeMap::from([(Miss::NoRoute, 1), (Miss::Takeover, 2)]);
         let coverage = Coverage { expected: 10, ok: 6, failed: 1, missed };
         let report = CoverageReport { from: WallTime(0), to: WallTime(1_000), coverage };
@@ -143,10 +146,10 @@ mod tests {
     }
 
     #[test]
-    fn a_window_has_bounds() {
-        assert_eq!(span("1h30m"), Ok(Millis::from_secs(5_400)));
+    fn period_is_validated() {
+        assert_eq!(parse_period("1h30m"), Ok(Millis::from_secs(5_400)));
         for bad in ["", "0s", "31d", "1", "-1h"] {
-            assert!(span(bad).is_err(), "{bad}");
+            assert!(parse_period(bad).is_err(), "{bad}");
         }
     }
 }

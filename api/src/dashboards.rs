@@ -12,13 +12,13 @@ use axum::{
     },
     response::{IntoResponse, Response},
 };
-use raft::BookChange;
+use raft::KvChange;
 use serde::Serialize;
 use serde_json::Value;
 use utoipa::ToSchema;
 
 use crate::{
-    access::{Asked, Object},
+    access::{Object, RequestContext},
     body::JsonBody,
     error::{ApiError, Kind, ProblemView},
     path::WindowPath as Name,
@@ -29,8 +29,8 @@ use document::Dashboard;
 
 const PREFIX: &str = "dashboard/";
 /// The number and size of dashboards are limited because every node holds them in memory.
-const MOST: usize = 200;
-const LARGEST: usize = 64 * 1024;
+const MAX_DASHBOARDS: usize = 200;
+const MAX_DASHBOARD_BYTES: usize = 64 * 1024;
 
 /// A dashboard in a list.
 #[derive(Serialize, ToSchema)]
@@ -47,9 +47,12 @@ pub(crate) struct Listed {
     get, path = "/api/v1/dashboards", tag = "dashboards", operation_id = "listDashboards",
     responses((status = 200, description = "The dashboards", body = Vec<Listed>))
 )]
-pub(crate) async fn list_dashboards(Asked(api): Asked, _: NoQuery) -> Json<Vec<Listed>> {
-    let all = api.shards().open_pages(PREFIX).into_iter().map(|(key, page)| {
-        let title = document(&page)["title"].as_str().unwrap_or_default().to_owned();
+pub(crate) async fn list_dashboards(
+    RequestContext(api): RequestContext,
+    _: NoQuery,
+) -> Json<Vec<Listed>> {
+    let all = api.shards().active_records(PREFIX).into_iter().map(|(key, record)| {
+        let title = document(&record)["title"].as_str().unwrap_or_default().to_owned();
         Listed { name: key[PREFIX.len()..].to_owned(), title }
     });
     Json(all.collect())
@@ -63,11 +66,11 @@ pub(crate) async fn list_dashboards(Asked(api): Asked, _: NoQuery) -> Json<Vec<L
         headers(("ETag" = String, description = "For `If-Match`"))))
 )]
 pub(crate) async fn get_dashboard(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     Name(name): Name,
     _: NoQuery,
 ) -> Result<Response, ApiError> {
-    Ok(shown(&page(&api, &name).ok_or_else(|| not_found(&name))?))
+    Ok(to_response(&load_record(&api, &name).ok_or_else(|| not_found(&name))?))
 }
 
 /// Saves a dashboard.
@@ -86,30 +89,30 @@ pub(crate) async fn get_dashboard(
     )
 )]
 pub(crate) async fn put_dashboard(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     Name(name): Name,
     headers: HeaderMap,
     _: NoQuery,
     JsonBody(body): JsonBody,
 ) -> Result<Response, ApiError> {
     let new = serde_json::to_vec(&Dashboard::read(&body)?).expect("a dashboard is plain data");
-    if new.len() > LARGEST {
-        let detail = format!("a dashboard may have at most {LARGEST} bytes; split it");
+    if new.len() > MAX_DASHBOARD_BYTES {
+        let detail = format!("a dashboard may have at most {MAX_DASHBOARD_BYTES} bytes; split it");
         return Err(ApiError::new(Kind::Unprocessable, detail));
     }
-    let _turn = api.dashboards().acquire().await;
+    let _permit = api.dashboards().acquire().await;
     api.shards().meta_barrier().await?;
-    let before = page(&api, &name);
-    if headers.get(IF_MATCH).is_some_and(|wanted| *wanted != tag(before.as_deref())) {
+    let before = load_record(&api, &name);
+    if headers.get(IF_MATCH).is_some_and(|wanted| *wanted != etag_of(before.as_deref())) {
         let detail = format!("the dashboard {name} was modified since it was read; reload it");
         return Err(ApiError::new(Kind::Precondition, detail));
     }
-    if before.is_none() && api.shards().open_page_count(PREFIX) >= MOST {
-        let detail = format!("the limit of {MOST} dashboards is reached; delete one");
+    if before.is_none() && api.shards().active_record_count(PREFIX) >= MAX_DASHBOARDS {
+        let detail = format!("the limit of {MAX_DASHBOARDS} dashboards is reached; delete one");
         return Err(ApiError::new(Kind::Unprocessable, detail));
     }
     write(&api, &name, before.as_deref(), Some(&new)).await?;
-    Ok(shown(&new))
+    Ok(to_response(&new))
 }
 
 /// Deletes a dashboard.
@@ -119,12 +122,12 @@ pub(crate) async fn put_dashboard(
     responses((status = 204, description = "The dashboard is deleted"))
 )]
 pub(crate) async fn delete_dashboard(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     Name(name): Name,
     _: NoQuery,
 ) -> Result<StatusCode, ApiError> {
     api.shards().meta_barrier().await?;
-    let before = page(&api, &name).ok_or_else(|| not_found(&name))?;
+    let before = load_record(&api, &name).ok_or_else(|| not_found(&name))?;
     write(&api, &name, Some(&before), None).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -135,30 +138,37 @@ async fn write(
     before: Option<&[u8]>,
     after: Option<&[u8]>,
 ) -> Result<(), ApiError> {
-    let open = vec![(format!("{PREFIX}{name}"), after.map(Arc::from))];
-    let [before, after] = [before, after].map(|page| page.map_or(Value::Null, document));
-    api.remember(Object { name, before, after }).await?;
-    api.shards().write_book(BookChange { open, ..BookChange::default() }).await?;
+    let active = vec![(format!("{PREFIX}{name}"), after.map(Arc::from))];
+    let [before, after] = [before, after].map(|record| record.map_or(Value::Null, document));
+    api.write_audit_record(Object { name, before, after }).await?;
+    api.shards().write_kv(KvChange { active, ..KvChange::default() }).await?;
     // Wait for the write to be applied locally, so that the caller can read it back from this node.
     let _ = api.shards().meta_barrier().await;
     Ok(())
 }
 
-fn page(api: &ApiState, name: &str) -> Option<Arc<[u8]>> {
+fn load_record(api: &ApiState, name: &str) -> Option<Arc<[u8]>> {
     let wanted = format!("{PREFIX}{name}");
-    api.shards().open_pages(&wanted).into_iter().find(|(key, _)| *key == wanted).map(|page| page.1)
+    api.shards()
+        .active_records(&wanted)
+        .into_iter()
+        .find(|(key, _)| *key == wanted)
+        .map(|record| record.1)
 }
 
-fn document(page: &[u8]) -> Value {
-    serde_json::from_slice(page).unwrap_or_default()
+fn document(record: &[u8]) -> Value {
+    serde_json::from_slice(record).unwrap_or_default()
 }
 
-fn tag(page: Option<&[u8]>) -> String {
-    page.map_or_else(|| "\"none\"".to_owned(), |page| format!("\"{:08x}\"", crc32c::crc32c(page)))
+fn etag_of(record: Option<&[u8]>) -> String {
+    record.map_or_else(
+        || "\"none\"".to_owned(),
+        |record| format!("\"{:08x}\"", crc32c::crc32c(record)),
+    )
 }
 
-fn shown(page: &[u8]) -> Response {
-    ([(ETAG, tag(Some(page)))], Json(document(page))).into_response()
+fn to_response(record: &[u8]) -> Response {
+    ([(ETAG, etag_of(Some(record)))], Json(document(record))).into_response()
 }
 
 fn not_found(name: &str) -> ApiError {

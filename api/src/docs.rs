@@ -15,7 +15,7 @@ pub(crate) use describe::{document, operations};
 
 use serde_json::json;
 
-use crate::{headers::Outside, query::NoQuery};
+use crate::{headers::ForwardedPrefix, query::NoQuery};
 
 const PAGE: &str = include_str!("docs/page.html");
 /// Allows only the page's inline scripts and styles, and requests to this node.
@@ -35,18 +35,21 @@ pub(crate) struct Document(Bytes);
 )]
 pub(crate) async fn openapi(
     Extension(Document(bytes)): Extension<Document>,
-    outside: Outside,
+    outside: ForwardedPrefix,
     _: NoQuery,
 ) -> impl IntoResponse {
-    ([(CONTENT_TYPE, HeaderValue::from_static("application/json"))], seen_from(&outside, bytes))
+    (
+        [(CONTENT_TYPE, HeaderValue::from_static("application/json"))],
+        with_server_url(&outside, bytes),
+    )
 }
 
 /// Adds `servers` if a proxy serves the API under a path prefix. Otherwise clients use the document's own location.
-fn seen_from(outside: &Outside, document: Bytes) -> Bytes {
-    let Some(rest) = document.strip_prefix(b"{").filter(|_| outside.is_elsewhere()) else {
+fn with_server_url(proxy_prefix: &ForwardedPrefix, document: Bytes) -> Bytes {
+    let Some(rest) = document.strip_prefix(b"{").filter(|_| proxy_prefix.is_set()) else {
         return document;
     };
-    let servers = json!([{ "url": outside.path("") }]);
+    let servers = json!([{ "url": proxy_prefix.path("") }]);
     [format!("{{\"servers\":{servers},").as_bytes(), rest].concat().into()
 }
 

@@ -13,11 +13,11 @@ use axum::{
 use model::decode::{Problem as FieldProblem, Problems};
 
 pub(crate) use kind::Kind;
-pub(crate) use mapping::refusal;
-pub(crate) use problem::{FieldView, OwnBody, ProblemView, render};
+pub(crate) use mapping::rejection_error;
+pub(crate) use problem::{FieldView, KeepErrorBody, ProblemView, render};
 
 /// Maximum number of field errors in a response. A 1 MiB body can have hundreds of thousands.
-const MOST: usize = 100;
+const MAX_FIELD_ERRORS: usize = 100;
 
 /// An error response: the cause, and what the client can do about it.
 #[derive(Debug, Clone)]
@@ -45,8 +45,11 @@ impl ApiError {
         let detail = match &errors[..] {
             [only] if only.pointer.is_empty() => only.detail.clone(),
             [only] => format!("{}: {}", only.pointer, only.detail),
-            several if several.len() > MOST => {
-                format!("{} fields are invalid; `errors` lists the first {MOST}", several.len())
+            several if several.len() > MAX_FIELD_ERRORS => {
+                format!(
+                    "{} fields are invalid; `errors` lists the first {MAX_FIELD_ERRORS}",
+                    several.len()
+                )
             }
             several => format!("{} fields are invalid; `errors` lists them", several.len()),
         };
@@ -61,7 +64,7 @@ impl ApiError {
 
     /// Sets the field errors.
     pub(crate) fn with_errors(mut self, mut errors: Vec<FieldProblem>) -> Self {
-        errors.truncate(MOST);
+        errors.truncate(MAX_FIELD_ERRORS);
         self.0.errors = errors;
         self
     }
@@ -72,16 +75,16 @@ impl ApiError {
     }
 
     /// Rewrites the pointers of the field errors.
-    pub(crate) fn renamed(mut self, name: impl Fn(&str) -> String) -> Self {
-        for fault in &mut self.0.errors {
-            let renamed = name(&fault.pointer);
+    pub(crate) fn map_pointers(mut self, name: impl Fn(&str) -> String) -> Self {
+        for error in &mut self.0.errors {
+            let renamed = name(&error.pointer);
             // With a single field error, the detail also starts with the pointer.
-            if !fault.pointer.is_empty()
-                && let Some(rest) = self.0.detail.strip_prefix(&fault.pointer)
+            if !error.pointer.is_empty()
+                && let Some(rest) = self.0.detail.strip_prefix(&error.pointer)
             {
                 self.0.detail = format!("{renamed}{rest}");
             }
-            fault.pointer = renamed;
+            error.pointer = renamed;
         }
         self
     }

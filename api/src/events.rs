@@ -14,12 +14,12 @@ use serde_json::{Value, json};
 pub(crate) mod view;
 
 use crate::{
-    access::Asked,
+    access::RequestContext,
     error::ApiError,
-    headers::{Outside, Stamp, liking},
+    headers::{ForwardedPrefix, Stamp, accept_quality},
+    json_stream,
     path::ResourcePath,
-    pieces,
-    query::{Query, number, truth},
+    query::{Query, boolean, number},
     resources::{RESOURCES, find, not_found},
     state::ApiState,
 };
@@ -27,8 +27,8 @@ use view::EventView;
 
 /// Media type of the list if the client requests it (CloudEvents JSON format, section 4).
 const BATCH: &str = "application/cloudevents-batch+json";
-const DEFAULT: u64 = 100;
-const MAX: u64 = 1_000;
+const DEFAULT_LIMIT: u64 = 100;
+const MAX_LIMIT: u64 = 1_000;
 /// The largest value that every JSON parser can hold in a signed integer.
 const MAX_SEQUENCE: u64 = i64::MAX.unsigned_abs();
 
@@ -50,20 +50,20 @@ const MAX_SEQUENCE: u64 = i64::MAX.unsigned_abs();
         headers(("Link" = String, description = "The next page, `rel=\"next\"`"))))
 )]
 pub(crate) async fn list_events(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     ResourcePath(id): ResourcePath,
-    outside: Outside,
+    proxy_prefix: ForwardedPrefix,
     headers: HeaderMap,
     query: Query,
 ) -> Result<Response, ApiError> {
-    let history = history(&api, &id, query).await?;
-    let next = next_page(&outside, &id, &history);
-    let History { stamp, events, with_inputs, .. } = history;
+    let event_page = read_events(&api, &id, query).await?;
+    let next = next_page(&proxy_prefix, &id, &event_page);
+    let EventPage { stamp, events, with_inputs, .. } = event_page;
     let shards = api.shards().clone();
-    let shown = pieces::array(events, move |piece, record| {
-        serde_json::to_writer(piece, &shown(record, shards.cluster(), with_inputs))
+    let shown = json_stream::array(events, move |chunk, record| {
+        serde_json::to_writer(chunk, &to_cloudevent(record, shards.cluster(), with_inputs))
     });
-    if liking(&headers, BATCH) > liking(&headers, "application/json") {
+    if accept_quality(&headers, BATCH) > accept_quality(&headers, "application/json") {
         let kind = HeaderValue::from_static("application/cloudevents-batch+json; charset=utf-8");
         return Ok((stamp, next, [(CONTENT_TYPE, kind)], shown).into_response());
     }
@@ -71,7 +71,7 @@ pub(crate) async fn list_events(
 }
 
 /// A page of a resource's events.
-pub(crate) struct History {
+pub(crate) struct EventPage {
     pub(crate) stamp: Stamp,
     pub(crate) events: Vec<OutboxRecord>,
     /// True if the inputs of each decision are included.
@@ -83,7 +83,11 @@ pub(crate) struct History {
 }
 
 /// Returns the event as published, with its decision inputs if requested.
-pub(crate) fn shown(record: &OutboxRecord, cluster: &ClusterIdentity, with_inputs: bool) -> Value {
+pub(crate) fn to_cloudevent(
+    record: &OutboxRecord,
+    cluster: &ClusterIdentity,
+    with_inputs: bool,
+) -> Value {
     let mut event = record.event.to_cloudevent(cluster);
     if let Some(from) = record.event.decided_from.as_deref().filter(|_| with_inputs) {
         // Added to `data`, because a CloudEvent attribute cannot be an object.
@@ -93,39 +97,39 @@ pub(crate) fn shown(record: &OutboxRecord, cluster: &ClusterIdentity, with_input
 }
 
 /// Parses the query and reads a page of events. Shared with gRPC and GraphQL.
-pub(crate) async fn history(
+pub(crate) async fn read_events(
     api: &ApiState,
     id: &ResourceId,
     mut query: Query,
-) -> Result<History, ApiError> {
+) -> Result<EventPage, ApiError> {
     let after = Sequence(query.take("after", number(0, MAX_SEQUENCE)).unwrap_or(0));
-    let limit = query.take("limit", number(1, MAX)).unwrap_or(DEFAULT);
-    let with_inputs = query.take("decided_from", truth).unwrap_or_default();
+    let limit = query.take("limit", number(1, MAX_LIMIT)).unwrap_or(DEFAULT_LIMIT);
+    let with_inputs = query.take("decided_from", boolean).unwrap_or_default();
     let consistency = query.consistency();
     query.finish()?;
-    let most = usize::try_from(limit).unwrap_or(usize::MAX);
-    if !api.caller().reach().is_all() {
+    let max = usize::try_from(limit).unwrap_or(usize::MAX);
+    if !api.caller().scope().is_all() {
         find(api, id, consistency).await?;
     }
-    let read = api.shards().events(id, after, most, consistency).await?;
+    let read = api.shards().events(id, after, max, consistency).await?;
     let stamp = Stamp::of(&read);
     let mut events = read.value.ok_or_else(|| not_found(id).with_headers(stamp.headers()))?;
-    let reach = api.caller().reach();
-    if !reach.is_all() {
+    let scope = api.caller().scope();
+    if !scope.is_all() {
         for record in &mut events {
-            reach.clean(api.shards(), &mut record.event);
+            scope.redact_event(api.shards(), &mut record.event);
         }
     }
-    let full = events.len() >= most;
+    let full = events.len() >= max;
     let next = events.last().filter(|_| full).map(|last| last.event.sequence);
-    Ok(History { stamp, events, with_inputs, limit, consistency, next })
+    Ok(EventPage { stamp, events, with_inputs, limit, consistency, next })
 }
 
-fn next_page(outside: &Outside, id: &ResourceId, page: &History) -> HeaderMap {
+fn next_page(proxy_prefix: &ForwardedPrefix, id: &ResourceId, page: &EventPage) -> HeaderMap {
     let inputs = if page.with_inputs { "&decided_from=true" } else { "" };
     let stale = if page.consistency == Consistency::Stale { "&consistency=stale" } else { "" };
     let (limit, more) = (page.limit, format!("{inputs}{stale}"));
-    let here = outside.path(&format!("{RESOURCES}/{id}/events"));
+    let here = proxy_prefix.path(&format!("{RESOURCES}/{id}/events"));
     let link =
         page.next.map(|after| format!("<{here}?after={after}&limit={limit}{more}>; rel=\"next\""));
     let value = link.map(|link| HeaderValue::from_str(&link).expect("the link is visible ASCII"));

@@ -2,8 +2,8 @@
 //!
 //! Invariant: each field is resolved by the same code, with the same permissions, as its REST endpoint.
 
-mod bounds;
 mod introspection;
+mod limits;
 mod query;
 mod resource;
 mod socket;
@@ -18,10 +18,10 @@ use axum::{
 };
 
 use crate::{
-    access::{Asked, Call},
+    access::{Call, RequestContext},
     body::JsonBody,
     error::ApiError,
-    layer::{AT_ONCE, spared},
+    layer::{BUFFERED_READ_BYTES, reserve_memory},
     query::NoQuery,
     state::ApiState,
 };
@@ -30,53 +30,57 @@ type Schema = async_graphql::Schema<query::Query, EmptyMutation, subscription::S
 
 static SCHEMA: LazyLock<Schema> = LazyLock::new(|| {
     Schema::build(query::Query, EmptyMutation, subscription::Subscription)
-        .limit_depth(bounds::DEPTH)
-        .limit_complexity(bounds::COST)
+        .limit_depth(limits::MAX_DEPTH)
+        .limit_complexity(limits::MAX_COST)
         .finish()
 });
 
 /// Returns the routes, each with its call.
 pub(crate) fn routes() -> Vec<(Call, &'static str, MethodRouter<ApiState>)> {
     vec![
-        (Call::AskGraphql, "/graphql", post(ask)),
+        (Call::AskGraphql, "/graphql", post(execute_query)),
         (Call::OpenGraphql, "/graphql", get(socket::open)),
     ]
 }
 
-async fn ask(
-    Asked(api): Asked,
+async fn execute_query(
+    RequestContext(api): RequestContext,
     _: NoQuery,
     JsonBody(body): JsonBody,
 ) -> Result<Json<async_graphql::Response>, ApiError> {
-    let expected = "expected an object with `query`, and optionally `variables` and `operationName`";
+    let expected =
+        "expected an object with `query`, and optionally `variables` and `operationName`";
     let request = Some(body).filter(|body| body["query"].is_string());
     let request = request.and_then(|body| serde_json::from_value::<Request>(body).ok());
     let mut request = request.ok_or_else(|| ApiError::invalid_at("", expected))?;
-    let _under_way = spared(&api, AT_ONCE)?;
-    Ok(Json(match bounds::check(&mut request) {
+    let _memory_guard = reserve_memory(&api, BUFFERED_READ_BYTES)?;
+    Ok(Json(match limits::check(&mut request) {
         Ok(_) => SCHEMA.execute(request.data(api.clone())).await,
-        Err(refused) => async_graphql::Response::from_errors(vec![refused]),
+        Err(error) => async_graphql::Response::from_errors(vec![error]),
     }))
 }
 
 /// Returns the caller's API state if the caller may make `call`.
-fn asked<'a>(context: &Context<'a>, call: Call) -> async_graphql::Result<&'a ApiState> {
+fn authorized<'a>(context: &Context<'a>, call: Call) -> async_graphql::Result<&'a ApiState> {
     let api = context.data::<ApiState>()?;
-    api.caller().may(call)?;
+    api.caller().authorize(call)?;
     Ok(api)
 }
 
 impl From<ApiError> for async_graphql::Error {
     /// Adds the same `type` and `status` that the error has in the REST API.
     fn from(error: ApiError) -> Self {
-        let faults = error
+        let field_errors = error
             .errors()
             .iter()
             .map(|fault| format!("{}: {}", fault.pointer.trim_start_matches('?'), fault.detail));
-        let faults = Some(faults.collect::<Vec<_>>().join("; ")).filter(|all| !all.is_empty());
-        Self::new(faults.unwrap_or_else(|| error.detail().to_owned())).extend_with(|_, more| {
-            more.set("type", error.kind().uri());
-            more.set("status", error.status().as_u16());
-        })
+        let field_errors =
+            Some(field_errors.collect::<Vec<_>>().join("; ")).filter(|all| !all.is_empty());
+        Self::new(field_errors.unwrap_or_else(|| error.detail().to_owned())).extend_with(
+            |_, more| {
+                more.set("type", error.kind().uri());
+                more.set("status", error.status().as_u16());
+            },
+        )
     }
 }

@@ -3,22 +3,22 @@
 //! Invariant: a service only converts the request, calls the shared function and converts the result.
 
 mod cluster;
-mod count;
+mod convert;
 mod coverage;
 mod document;
-mod fault;
+mod encode;
+mod error;
 mod guard;
 mod health;
+mod instrument;
+mod interceptor;
 mod maintenance;
+mod message_timeout;
 mod otlp;
-mod reply;
 mod resources;
 mod serve;
-mod show;
 mod sources;
-mod surround;
 mod watch;
-mod whole;
 
 pub use serve::serve_grpc;
 pub use watch::Message as WatchMessage;

@@ -2,17 +2,17 @@
 
 mod accept;
 mod etag;
+mod forwarded_prefix;
 mod key;
-mod outside;
 mod stamp;
 
 use axum::http::HeaderName;
 
-pub(crate) use accept::liking;
+pub(crate) use accept::accept_quality;
 pub(crate) use etag::{EntityTag, Expected, WriteCondition, unchanged};
+pub(crate) use forwarded_prefix::{FORWARDED_PREFIX, ForwardedPrefix};
 pub(crate) use key::IdempotencyKey;
-pub(crate) use outside::{FORWARDED_PREFIX, Outside};
-pub(crate) use stamp::{Stamp, joined};
+pub(crate) use stamp::{Stamp, join_shard_ids};
 
 pub(crate) const REVISION: HeaderName = HeaderName::from_static("bellwether-revision");
 pub(crate) const CONSISTENCY: HeaderName = HeaderName::from_static("bellwether-consistency");

@@ -11,7 +11,7 @@ use axum::{
 pub(crate) use reload::*;
 
 use crate::{
-    access::Asked,
+    access::RequestContext,
     error::{ApiError, Kind},
     headers::Stamp,
     query::Query,
@@ -32,8 +32,11 @@ pub(crate) fn is_ready(api: &ApiState) -> bool {
     params(("verbose" = Option<String>, Query, description = "List the individual checks", pattern = "^(|true|false|1|0)$")),
     responses((status = 200, description = "The process is alive", body = String, content_type = "text/plain"))
 )]
-pub(crate) async fn livez(Asked(state): Asked, query: Query) -> Result<Response, ApiError> {
-    answer(&state, query, &checks::live())
+pub(crate) async fn livez(
+    RequestContext(state): RequestContext,
+    query: Query,
+) -> Result<Response, ApiError> {
+    probe_response(&state, query, &checks::live())
 }
 
 /// Prometheus-compatible alias of `/livez`.
@@ -42,8 +45,11 @@ pub(crate) async fn livez(Asked(state): Asked, query: Query) -> Result<Response,
     params(("verbose" = Option<String>, Query, description = "List the individual checks", pattern = "^(|true|false|1|0)$")),
     responses((status = 200, description = "The process is alive", body = String, content_type = "text/plain"))
 )]
-pub(crate) async fn healthy(Asked(state): Asked, query: Query) -> Result<Response, ApiError> {
-    answer(&state, query, &checks::live())
+pub(crate) async fn healthy(
+    RequestContext(state): RequestContext,
+    query: Query,
+) -> Result<Response, ApiError> {
+    probe_response(&state, query, &checks::live())
 }
 
 /// Readiness probe. Returns 503 while the node is loading, catching up with what was committed before it started, or
@@ -54,8 +60,11 @@ pub(crate) async fn healthy(Asked(state): Asked, query: Query) -> Result<Respons
     params(("verbose" = Option<String>, Query, description = "List the individual checks", pattern = "^(|true|false|1|0)$")),
     responses((status = 200, description = "The node is ready", body = String, content_type = "text/plain"))
 )]
-pub(crate) async fn readyz(Asked(state): Asked, query: Query) -> Result<Response, ApiError> {
-    answer(&state, query, &checks::ready(&state))
+pub(crate) async fn readyz(
+    RequestContext(state): RequestContext,
+    query: Query,
+) -> Result<Response, ApiError> {
+    probe_response(&state, query, &checks::ready(&state))
 }
 
 /// Prometheus-compatible alias of `/readyz`.
@@ -64,8 +73,11 @@ pub(crate) async fn readyz(Asked(state): Asked, query: Query) -> Result<Response
     params(("verbose" = Option<String>, Query, description = "List the individual checks", pattern = "^(|true|false|1|0)$")),
     responses((status = 200, description = "The node is ready", body = String, content_type = "text/plain"))
 )]
-pub(crate) async fn ready(Asked(state): Asked, query: Query) -> Result<Response, ApiError> {
-    answer(&state, query, &checks::ready(&state))
+pub(crate) async fn ready(
+    RequestContext(state): RequestContext,
+    query: Query,
+) -> Result<Response, ApiError> {
+    probe_response(&state, query, &checks::ready(&state))
 }
 
 /// Startup probe: succeeds once the node has started. It depends neither on other nodes nor on readiness.
@@ -74,11 +86,14 @@ pub(crate) async fn ready(Asked(state): Asked, query: Query) -> Result<Response,
     params(("verbose" = Option<String>, Query, description = "List the individual checks", pattern = "^(|true|false|1|0)$")),
     responses((status = 200, description = "The node has started", body = String, content_type = "text/plain"))
 )]
-pub(crate) async fn startupz(Asked(state): Asked, query: Query) -> Result<Response, ApiError> {
-    answer(&state, query, &checks::started())
+pub(crate) async fn startupz(
+    RequestContext(state): RequestContext,
+    query: Query,
+) -> Result<Response, ApiError> {
+    probe_response(&state, query, &checks::started())
 }
 
-fn answer(
+fn probe_response(
     state: &ApiState,
     mut query: Query,
     checks: &[ReadinessCheck],
@@ -91,13 +106,15 @@ fn answer(
     let verbose = query.take("verbose", read).unwrap_or_default();
     query.finish()?;
     // Hide the reasons from anonymous callers: they contain node names and paths.
-    let (verbose, known) = (verbose && state.caller().is_known(), state.caller().is_known());
+    let (verbose, is_authenticated) =
+        (verbose && state.caller().is_authenticated(), state.caller().is_authenticated());
     let failed = checks.iter().any(|check| check.required && !check.ok);
     if failed {
-        let why = if known { checks::failures(checks, verbose) } else { UNREADY.to_owned() };
+        let why =
+            if is_authenticated { checks::failures(checks, verbose) } else { UNREADY.to_owned() };
         return Err(ApiError::new(Kind::Unavailable, why));
     }
-    let body = if verbose { checks::listed(checks) } else { "ok\n".to_owned() };
-    let stamp = Stamp::own(state.own_revision());
+    let body = if verbose { checks::format_checks(checks) } else { "ok\n".to_owned() };
+    let stamp = Stamp::local(state.local_revision());
     Ok((stamp, [(CACHE_CONTROL, "no-store")], body).into_response())
 }

@@ -11,9 +11,9 @@ use parking_lot::RwLock;
 use url::{Host, Url};
 
 /// Domains that are not in the public DNS: they are local to a machine, a company or a Kubernetes cluster.
-const PRIVATE: [&str; 4] = ["localhost", "internal", "svc", "cluster.local"];
+const PRIVATE_DOMAINS: [&str; 4] = ["localhost", "internal", "svc", "cluster.local"];
 /// Maximum length of a name, including a leading `*.` and a trailing dot.
-const LONGEST: usize = 256;
+const MAX_NAME_BYTES: usize = 256;
 
 /// The configured host names. Cheap to clone.
 #[derive(Debug, Clone, Default)]
@@ -37,7 +37,7 @@ pub(crate) struct ExternalUrl {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HostName {
     name: String,
-    is_below: bool,
+    is_wildcard: bool,
 }
 
 impl Hosts {
@@ -63,14 +63,14 @@ impl Hosts {
     }
 
     /// Checks if `host` (without a port) is accepted. Returns `None` if it is not a valid host.
-    pub(crate) fn include(&self, host: &str) -> Option<bool> {
+    pub(crate) fn accepts(&self, host: &str) -> Option<bool> {
         // An IPv6 literal or an empty host cannot be used for rebinding.
         if host.is_empty() || host.starts_with('[') {
             return Some(true);
         }
         let Host::Domain(name) = Host::parse(host).ok()? else { return Some(true) };
         let name = without_root(&name);
-        let is_private = || PRIVATE.iter().any(|domain| is_below(name, domain));
+        let is_private = || PRIVATE_DOMAINS.iter().any(|domain| is_subdomain(name, domain));
         let is_known = || {
             let external = self.external();
             let external = external.iter().flat_map(|external| &external.host);
@@ -82,7 +82,7 @@ impl Hosts {
 
 impl HostName {
     fn covers(&self, name: &str) -> bool {
-        if self.is_below { is_below(name, &self.name) } else { name == self.name }
+        if self.is_wildcard { is_subdomain(name, &self.name) } else { name == self.name }
     }
 }
 
@@ -91,11 +91,13 @@ impl FromStr for HostName {
 
     /// Parses a name, accepting any case, international characters and a trailing dot.
     fn from_str(text: &str) -> Result<Self, String> {
-        let (is_below, name) = text.strip_prefix("*.").map_or((false, text), |name| (true, name));
-        let host = (text.len() <= LONGEST && !name.contains('*')).then(|| Host::parse(name).ok());
+        let (is_wildcard, name) =
+            text.strip_prefix("*.").map_or((false, text), |name| (true, name));
+        let host =
+            (text.len() <= MAX_NAME_BYTES && !name.contains('*')).then(|| Host::parse(name).ok());
         match host.flatten() {
-            Some(Host::Domain(name)) => Ok(Self { name: without_root(&name).to_owned(), is_below }),
-            Some(address) if !is_below => Ok(Self { name: address.to_string(), is_below }),
+            Some(Host::Domain(name)) => Ok(Self { name: without_root(&name).to_owned(), is_wildcard }),
+            Some(address) if !is_wildcard => Ok(Self { name: address.to_string(), is_wildcard }),
             _ => {
                 Err("expected a host name without a port, such as monitor.example.org, or *.example.org for all subdomains"
                     .to_owned())
@@ -109,7 +111,7 @@ fn without_root(name: &str) -> &str {
     name.strip_suffix('.').unwrap_or(name)
 }
 
-fn is_below(name: &str, domain: &str) -> bool {
+fn is_subdomain(name: &str, domain: &str) -> bool {
     name.strip_suffix(domain).is_some_and(|rest| rest.len() > 1 && rest.ends_with('.'))
 }
 
@@ -122,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn what_no_stranger_can_own_is_taken() {
+    fn addresses_and_private_names_are_accepted() {
         for host in [
             "127.0.0.1",
             "10.0.0.7",
@@ -138,12 +140,12 @@ mod tests {
             "bellwether-0.bellwether.monitoring.svc.cluster.local.",
             "",
         ] {
-            assert_eq!(hosts(&[]).include(host), Some(true), "{host}");
+            assert_eq!(hosts(&[]).accepts(host), Some(true), "{host}");
         }
     }
 
     #[test]
-    fn any_other_name_is_a_strangers() {
+    fn other_names_are_rejected() {
         for host in [
             "evil.example",
             "EVIL.example.",
@@ -155,15 +157,15 @@ mod tests {
             "n1.local",
             "xn--mller-kva.example",
         ] {
-            assert_eq!(hosts(&["monitor.example"]).include(host), Some(false), "{host}");
+            assert_eq!(hosts(&["monitor.example"]).accepts(host), Some(false), "{host}");
         }
         for host in ["a b", "me@evil.example", "evil.example/a", "1.2.3.4.5"] {
-            assert_eq!(hosts(&[]).include(host), None, "{host}");
+            assert_eq!(hosts(&[]).accepts(host), None, "{host}");
         }
     }
 
     #[test]
-    fn names_are_told_as_people_write_them() {
+    fn configured_names_are_normalized() {
         let known = hosts(&["Monitor.Example.org.", "müller.example", "*.Bücher.example"]);
         for (host, is_taken) in [
             ("monitor.example.org", true),
@@ -175,7 +177,7 @@ mod tests {
             ("bücher.example", false),
             ("ebücher.example", false),
         ] {
-            assert_eq!(known.include(host), Some(is_taken), "{host}");
+            assert_eq!(known.accepts(host), Some(is_taken), "{host}");
         }
         assert!("10.0.0.7".parse::<HostName>().is_ok());
         let long = format!("{}example", "a.".repeat(200));

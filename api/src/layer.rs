@@ -1,21 +1,21 @@
 //! HTTP middleware: request ids, metrics, limits and security checks.
 
-mod accompany;
-mod admit;
-mod count;
+mod concurrency;
+mod csrf;
 mod deadline;
-mod foreign;
+mod finalize;
 mod host;
+mod instrument;
 mod panics;
 mod prefix;
 mod shed;
 
-pub(crate) use accompany::accompany;
-pub(crate) use admit::{admit, admitted};
-pub(crate) use count::count;
+pub(crate) use concurrency::{acquire_request_permit, limit_concurrency};
+pub(crate) use csrf::{check_site, reject_cross_site};
 pub(crate) use deadline::deadline;
-pub(crate) use foreign::{check_site, refuse_foreign_pages};
-pub(crate) use host::{check_host, refuse_unknown_hosts};
+pub(crate) use finalize::finalize_response;
+pub(crate) use host::{check_host, reject_unknown_hosts};
+pub(crate) use instrument::record_metrics;
 pub(crate) use panics::catch_panics;
 pub(crate) use prefix::with_external_prefix;
-pub(crate) use shed::{AT_ONCE, LargeReads, shed, spared};
+pub(crate) use shed::{BUFFERED_READ_BYTES, LargeReads, reserve_memory, shed};

@@ -23,13 +23,13 @@ mod grpc;
 mod headers;
 mod health;
 mod hosts;
+mod json_stream;
 mod layer;
 mod limits;
 mod maintenance;
 mod metrics;
 mod pages;
 mod path;
-mod pieces;
 mod prometheus;
 mod query;
 mod recent;
@@ -46,8 +46,10 @@ mod view;
 mod waiting;
 mod watch;
 
-pub use access::{Group, People};
-pub use config::{AppliedConfig, Before, ConfigChanges, ConfigFacts, ConfigRefusal, ResourceIds};
+pub use access::{Group, OidcAuth};
+pub use config::{
+    AppliedConfig, ConfigChanges, ConfigFacts, ConfigRefusal, ConfigSnapshot, ResourceIds,
+};
 pub use cost::CostHook;
 pub use grpc::{WatchMessage, serve_grpc, v1};
 pub use hosts::{HostName, Hosts};
@@ -56,10 +58,13 @@ pub use pages::Pages;
 pub use routes::router;
 pub use serve::{Certificates, serve, serve_local};
 pub use sinks::{
-    SubscriptionAction, SubscriptionCall, SubscriptionFault, SubscriptionHook, SubscriptionStatus,
+    SubscriptionAction, SubscriptionCall, SubscriptionHook, SubscriptionHookError,
+    SubscriptionStatus,
 };
 pub use state::{
-    Access, ApiState, ConfigHook, DeclarationContext, Declarations, Hooks, ReadConfig, Readiness,
-    ReadinessCheck, Reload, Shortage,
+    Access, ApiState, ConfigHook, DeclarationContext, Declarations, Hooks, MemoryPressureHook,
+    ReadConfig, Readiness, ReadinessCheck, Reload,
 };
-pub use waiting::{Found, Founded, WaitingHooks, serve_waiting, serve_waiting_locally};
+pub use waiting::{
+    BootstrapHook, BootstrappedCluster, WaitingHooks, serve_waiting, serve_waiting_locally,
+};

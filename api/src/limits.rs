@@ -30,7 +30,7 @@ pub struct Limits {
     /// Timeout of a request, except for streams.
     pub request_timeout: Duration,
     /// Time for which a watcher may leave 256 KiB of changes unread before it is disconnected.
-    pub watch_patience: Duration,
+    pub slow_watcher_timeout: Duration,
     /// Interval between heartbeats on a watch.
     pub heartbeat: Duration,
     /// Time for which a connection may accept no bytes, or a new connection may send none.
@@ -49,7 +49,7 @@ impl Limits {
     /// Returns how long a client may leave response data unread on one HTTP/2 stream. It is long because slow readers
     /// send rare, large window updates. An unread gRPC watch ends itself in half this time, so that the client can
     /// still receive the reason.
-    pub(crate) fn stream_patience(&self) -> Duration {
+    pub(crate) fn stream_stall_timeout(&self) -> Duration {
         2 * (self.stall + self.heartbeat)
     }
 }
@@ -69,7 +69,7 @@ impl Default for Limits {
             calls_per_second: 2_000,
             connections: 16_384,
             request_timeout: Duration::from_secs(10),
-            watch_patience: Duration::from_secs(5),
+            slow_watcher_timeout: Duration::from_secs(5),
             heartbeat: Duration::from_secs(15),
             stall: Duration::from_secs(30),
             grace: Duration::from_secs(4),

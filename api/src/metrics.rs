@@ -2,7 +2,6 @@
 //!
 //! All metric names of this crate are defined in this file.
 
-mod census;
 mod export;
 mod gauges;
 mod grpc;
@@ -10,13 +9,14 @@ mod http;
 mod labels;
 mod own;
 mod plain;
+mod resource_counts;
 mod text;
 
-pub(crate) use census::Census;
 pub(crate) use export::*;
 pub(crate) use grpc::GrpcMetrics;
 pub(crate) use http::HttpMetrics;
 pub(crate) use own::*;
+pub(crate) use resource_counts::ResourceCountCache;
 
 use axum::http::{HeaderName, HeaderValue, header::CONTENT_TYPE};
 

@@ -16,9 +16,9 @@ use axum::{
 use flate2::read::GzDecoder;
 
 use crate::{
-    access::{Asked, Call},
+    access::{Call, RequestContext},
     error::{ApiError, Kind},
-    headers::{Outside, liking},
+    headers::{ForwardedPrefix, accept_quality},
     state::ApiState,
 };
 
@@ -35,34 +35,34 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; i
 pub(crate) fn routes() -> Vec<(Call, &'static str, MethodRouter<ApiState>)> {
     vec![
         (Call::GetPages, "/", get(root)),
-        (Call::GetPages, "/ui", get(async |outside: Outside| home(&outside))),
+        (Call::GetPages, "/ui", get(async |proxy_prefix: ForwardedPrefix| home(&proxy_prefix))),
         (Call::GetPages, HOME, get(file)),
         (Call::GetPages, "/ui/{*path}", get(file)),
     ]
 }
 
-fn home(outside: &Outside) -> Response {
-    Redirect::to(&outside.path(HOME)).into_response()
+fn home(proxy_prefix: &ForwardedPrefix) -> Response {
+    Redirect::to(&proxy_prefix.path(HOME)).into_response()
 }
 
 /// Redirects browsers to the UI. Other clients get 404.
-async fn root(outside: Outside, headers: HeaderMap) -> Response {
-    if liking(&headers, "text/html") > liking(&headers, "application/json") {
-        home(&outside)
+async fn root(proxy_prefix: ForwardedPrefix, headers: HeaderMap) -> Response {
+    if accept_quality(&headers, "text/html") > accept_quality(&headers, "application/json") {
+        home(&proxy_prefix)
     } else {
         StatusCode::NOT_FOUND.into_response()
     }
 }
 
 async fn file(
-    Asked(api): Asked,
-    outside: Outside,
+    RequestContext(api): RequestContext,
+    proxy_prefix: ForwardedPrefix,
     headers: HeaderMap,
     uri: Uri,
 ) -> Result<Response, ApiError> {
     let find = |wanted: &str| api.hooks().pages.iter().find(|(path, _)| *path == wanted);
     let path = uri.path().strip_prefix(HOME).unwrap_or_default();
-    let guarded = [
+    let security_headers = [
         (CONTENT_SECURITY_POLICY, POLICY),
         (X_CONTENT_TYPE_OPTIONS, "nosniff"),
         (REFERRER_POLICY, "same-origin"),
@@ -71,22 +71,25 @@ async fn file(
         let detail = "this version has no such file; reload the page";
         let (_, packed) = find(path).ok_or_else(|| ApiError::new(Kind::NotFound, detail))?;
         // Asset names contain a content hash, so they can be cached forever.
-        let kept = if path.ends_with(".txt") { "no-cache" } else { "max-age=31536000, immutable" };
-        let about = [(CONTENT_TYPE, kind(path)), (CACHE_CONTROL, kept), (VARY, "accept-encoding")];
-        return Ok(if takes_gzip(&headers) {
-            (guarded, about, [(CONTENT_ENCODING, "gzip")], *packed).into_response()
+        let cache_control =
+            if path.ends_with(".txt") { "no-cache" } else { "max-age=31536000, immutable" };
+        let content_headers =
+            [(CONTENT_TYPE, kind(path)), (CACHE_CONTROL, cache_control), (VARY, "accept-encoding")];
+        return Ok(if accepts_gzip(&headers) {
+            (security_headers, content_headers, [(CONTENT_ENCODING, "gzip")], *packed)
+                .into_response()
         } else {
-            (guarded, about, unpacked(packed)?).into_response()
+            (security_headers, content_headers, decompress(packed)?).into_response()
         });
     }
     // All other paths are routed on the client.
     let detail = "this binary was built without the web UI; install Node.js 20.19 or newer, then rebuild with `make run` or \
      `make package`";
     let (_, index) = find("index.html").ok_or_else(|| ApiError::new(Kind::NotFound, detail))?;
-    let index = String::from_utf8_lossy(&unpacked(index)?)
-        .replace("\"./", &format!("\"{}", outside.path(HOME)));
-    let about = [(CONTENT_TYPE, "text/html; charset=utf-8"), (CACHE_CONTROL, "no-cache")];
-    Ok((guarded, about, index).into_response())
+    let index = String::from_utf8_lossy(&decompress(index)?)
+        .replace("\"./", &format!("\"{}", proxy_prefix.path(HOME)));
+    let content_headers = [(CONTENT_TYPE, "text/html; charset=utf-8"), (CACHE_CONTROL, "no-cache")];
+    Ok((security_headers, content_headers, index).into_response())
 }
 
 fn kind(path: &str) -> &'static str {
@@ -98,12 +101,12 @@ fn kind(path: &str) -> &'static str {
     }
 }
 
-fn takes_gzip(headers: &HeaderMap) -> bool {
+fn accepts_gzip(headers: &HeaderMap) -> bool {
     let lines = headers.get_all(ACCEPT_ENCODING).iter().filter_map(|line| line.to_str().ok());
     lines.flat_map(|line| line.split(',')).any(|coding| coding.trim() == "gzip")
 }
 
-fn unpacked(packed: &[u8]) -> Result<Vec<u8>, ApiError> {
+fn decompress(packed: &[u8]) -> Result<Vec<u8>, ApiError> {
     let mut plain = Vec::new();
     let read = GzDecoder::new(packed).read_to_end(&mut plain);
     read.map(|_| plain).map_err(|why| ApiError::new(Kind::Internal, why.to_string()))

@@ -18,14 +18,14 @@ use axum::{
     response::{IntoResponse, Response},
     routing::{MethodRouter, get, post},
 };
-use history::{Asking, History};
+use history::{History, QueryContext};
 
 use crate::{
     access::Call,
     error::{ApiError, Kind},
     state::ApiState,
 };
-use failure::Failure;
+use failure::PrometheusError;
 use params::Params;
 pub(crate) use params::time;
 
@@ -64,42 +64,51 @@ pub(crate) fn history(api: &ApiState) -> Result<&History, ApiError> {
 
 /// Runs a query on the local store, or forwards it to `history.read_url` if that is set. The closure produces the JSON
 /// for `data`.
-async fn answer(
+async fn run_query(
     api: &ApiState,
     params: Params,
-    question: impl FnOnce(&Params, &Asking<'_>, &mut json::Notes) -> Result<String, Failure>
+    execute: impl FnOnce(
+        &Params,
+        &QueryContext<'_>,
+        &mut json::Annotations,
+    ) -> Result<String, PrometheusError>
     + Send
     + 'static,
-) -> Result<Response, Failure> {
+) -> Result<Response, PrometheusError> {
     let history = history(api)?;
     if let Some(engine) = &history.settings().read_url {
-        let answer = engine.relay(&params.path, params.form(), params.may_post()).await;
-        let answer =
-            answer.map_err(|why| Failure::unavailable(format!("history.read_url: {why}")))?;
-        return Ok(failure::as_it_is((
-            answer.status(),
+        let response = engine.relay(&params.path, params.form(), params.may_post()).await;
+        let response = response
+            .map_err(|why| PrometheusError::unavailable(format!("history.read_url: {why}")))?;
+        return Ok(failure::keep_body((
+            response.status(),
             [(CONTENT_TYPE, "application/json")],
-            Body::from_stream(answer.bytes_stream()),
+            Body::from_stream(response.bytes_stream()),
         )));
     }
-    here(api, params, question).await
+    run_local_query(api, params, execute).await
 }
 
 /// Runs a query on the local store, even if `history.read_url` is set.
-async fn here(
+async fn run_local_query(
     api: &ApiState,
     params: Params,
-    question: impl FnOnce(&Params, &Asking<'_>, &mut json::Notes) -> Result<String, Failure>
+    execute: impl FnOnce(
+        &Params,
+        &QueryContext<'_>,
+        &mut json::Annotations,
+    ) -> Result<String, PrometheusError>
     + Send
     + 'static,
-) -> Result<Response, Failure> {
-    let _under_way = crate::layer::spared(api, 0)?;
-    let patience = params.span("timeout")?.map_or(history::QUERY_TIME, |millis| {
+) -> Result<Response, PrometheusError> {
+    let _memory_guard = crate::layer::reserve_memory(api, 0)?;
+    let time_limit = params.span("timeout")?.map_or(history::QUERY_TIMEOUT, |millis| {
         std::time::Duration::from_millis(millis.max(0).cast_unsigned())
     });
-    let asked = history(api)?.ask(patience, move |asking| {
-        let mut notes = json::Notes { warnings: asking.warnings.clone(), infos: Vec::new() };
-        question(&params, &asking, &mut notes).map(|data| json::success(data, &notes))
+    let running = history(api)?.query(time_limit, move |context| {
+        let mut annotations =
+            json::Annotations { warnings: context.warnings.clone(), infos: Vec::new() };
+        execute(&params, &context, &mut annotations).map(|data| json::success(data, &annotations))
     });
-    Ok(([(CONTENT_TYPE, "application/json")], asked.await??).into_response())
+    Ok(([(CONTENT_TYPE, "application/json")], running.await??).into_response())
 }

@@ -17,9 +17,8 @@ pub(crate) use filter::{FieldsParam, FilterParams, filter};
 pub(crate) use page::{PageParams, PageStart, page, page_link};
 
 /// Maximum number of values for one parameter.
-const VALUES: usize = 50;
-const NOT_TEXT: &str =
-    "is not UTF-8 after percent-decoding; in UTF-8, ü is %C3%BC, not %FC";
+const MAX_VALUES: usize = 50;
+const NOT_UTF8: &str = "is not UTF-8 after percent-decoding; in UTF-8, ü is %C3%BC, not %FC";
 
 /// The query parameters of a request, consumed one by one. Call [`Query::finish`] last.
 #[derive(Debug, Default)]
@@ -43,7 +42,7 @@ impl Query {
         for pair in raw.split('&') {
             if percent_decode_str(pair).decode_utf8().is_err() {
                 let name = pair.split('=').next().unwrap_or_default();
-                query.problem(name, NOT_TEXT);
+                query.problem(name, NOT_UTF8);
             }
         }
         query
@@ -66,15 +65,15 @@ impl Query {
     }
 
     /// Parses a parameter that may be repeated.
-    pub(crate) fn several<T: Ord, E: Display>(
+    pub(crate) fn take_all<T: Ord, E: Display>(
         &mut self,
         name: &'static str,
         read: impl Fn(&str) -> Result<Vec<T>, E>,
     ) -> BTreeSet<T> {
         self.known.push(name);
         let values = self.pairs.iter().filter(|(key, _)| key == name);
-        let outcome = if values.clone().count() > VALUES {
-            Err(format!("is given more than {VALUES} times"))
+        let outcome = if values.clone().count() > MAX_VALUES {
+            Err(format!("is given more than {MAX_VALUES} times"))
         } else {
             values.map(|(_, value)| read(value).map_err(|e| e.to_string())).collect()
         };
@@ -156,7 +155,7 @@ pub(crate) fn number(min: u64, max: u64) -> impl Fn(&str) -> Result<u64, String>
 }
 
 /// Parses `true` or `false`.
-pub(crate) fn truth(text: &str) -> Result<bool, &'static str> {
+pub(crate) fn boolean(text: &str) -> Result<bool, &'static str> {
     text.parse().map_err(|_| "expected `true` or `false`")
 }
 
@@ -211,16 +210,16 @@ mod tests {
     }
 
     #[test]
-    fn a_parameter_in_another_encoding_is_refused_and_not_guessed() {
+    fn non_utf8_parameter_is_rejected() {
         let mut query = Query::parse("name=K%FCche&region=K%C3%BCche");
         query.take("name", text(10));
         assert_eq!(query.take("region", text(10)).as_deref(), Some("Küche"));
-        assert_eq!(problems(&query), [format!("?name: {NOT_TEXT}")]);
+        assert_eq!(problems(&query), [format!("?name: {NOT_UTF8}")]);
         assert!(query.finish().is_err());
     }
 
     #[test]
-    fn an_unknown_parameter_is_refused_with_the_nearest_known() {
+    fn unknown_parameter_is_rejected_with_a_suggestion() {
         let mut query = Query::parse("limt=7");
         query.take("limit", number(1, 10));
         let error = query.finish().unwrap_err();

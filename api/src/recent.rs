@@ -21,21 +21,21 @@ use url::form_urlencoded;
 use utoipa::IntoParams;
 
 use crate::{
-    access::Asked,
+    access::RequestContext,
     error::ApiError,
-    headers::{Outside, Stamp},
-    pieces,
+    headers::{ForwardedPrefix, Stamp},
+    json_stream,
     query::{Query, number, text},
     state::ApiState,
     view::{health_statuses, resource_types},
 };
-use tail::{Tails, was};
+use tail::{Tails, resource_of_event};
 
 const PATH: &str = "/api/v1/infrastructure/events";
-const DEFAULT: u64 = 100;
-const MAX: u64 = 1_000;
+const DEFAULT_LIMIT: u64 = 100;
+const MAX_LIMIT: u64 = 1_000;
 /// Maximum number of events scanned per page.
-const EXAMINED: usize = 20_000;
+const MAX_SCANNED_EVENTS: usize = 20_000;
 
 /// OpenAPI description of the parameters.
 #[derive(IntoParams)]
@@ -80,37 +80,38 @@ struct RecentParams {
         headers(("Link" = String, description = "Link to the next page of older events (`rel=\"next\"`). A short page is not necessarily the last"))))
 )]
 pub(crate) async fn list_recent_events(
-    Asked(api): Asked,
-    outside: Outside,
+    RequestContext(api): RequestContext,
+    outside: ForwardedPrefix,
     uri: Uri,
     query: Query,
 ) -> Result<Response, ApiError> {
-    let (question, limit, start) = Question::read(query, &api)?;
+    let (question, limit, start) = EventFilter::read(query, &api)?;
     let mut tails = Tails::open(api.shards(), start.as_ref()).await?;
-    let found = question.newest(&api, &mut tails, limit, EXAMINED).await?;
-    let next = tails.rest(question.since).await?.map(|rest| link(&outside, &uri, &rest));
+    let found = question.newest(&api, &mut tails, limit, MAX_SCANNED_EVENTS).await?;
+    let next = tails.next_cursor(question.since).await?.map(|rest| link(&outside, &uri, &rest));
     let cluster = api.shards().cluster().clone();
-    let shown = pieces::array(found, move |piece, (event, owner): &(Event, Option<String>)| {
-        let mut shown = event.to_cloudevent(&cluster);
-        if let Some(owner) = owner {
-            shown["data"]["managed_by"] = json!(owner);
-        }
-        serde_json::to_writer(piece, &shown)
-    });
+    let shown =
+        json_stream::array(found, move |piece, (event, owner): &(Event, Option<String>)| {
+            let mut shown = event.to_cloudevent(&cluster);
+            if let Some(owner) = owner {
+                shown["data"]["managed_by"] = json!(owner);
+            }
+            serde_json::to_writer(piece, &shown)
+        });
     let link: HeaderMap = next.map(|next| (LINK, next)).into_iter().collect();
-    Ok((Stamp::replicated(api.own_revision(), api.shards()), link, shown).into_response())
+    Ok((Stamp::replicated(api.local_revision(), api.shards()), link, shown).into_response())
 }
 
 /// Returns the latest transitions visible to the caller, newest first.
-pub(crate) async fn transitions(api: &ApiState, most: usize) -> Result<Vec<Event>, ApiError> {
-    let (question, ..) = Question::read(Query::parse("type=transition"), api)?;
+pub(crate) async fn transitions(api: &ApiState, max: usize) -> Result<Vec<Event>, ApiError> {
+    let (event_filter, ..) = EventFilter::read(Query::parse("type=transition"), api)?;
     let mut tails = Tails::open(api.shards(), None).await?;
-    let found = question.newest(api, &mut tails, most, EXAMINED / 20).await?;
+    let found = event_filter.newest(api, &mut tails, max, MAX_SCANNED_EVENTS / 20).await?;
     Ok(found.into_iter().map(|(event, _)| event).collect())
 }
 
 /// Filter for events.
-struct Question {
+struct EventFilter {
     since: WallTime,
     kind: Option<EventKind>,
     resource_type: Option<ResourceType>,
@@ -119,7 +120,7 @@ struct Question {
     resource: Filter,
 }
 
-impl Question {
+impl EventFilter {
     fn read(mut query: Query, api: &ApiState) -> Result<(Self, usize, Option<Cursor>), ApiError> {
         let now = api.shards().now();
         let since = query.take("since", str::parse::<Millis>);
@@ -129,22 +130,22 @@ impl Question {
             managed_by: query.take("managed_by", text(253)).into_iter().collect(),
             ..Filter::default()
         };
-        let resource = api.caller().reach().narrow(resource);
-        let question = Self {
+        let resource = api.caller().scope().narrow(resource);
+        let event_filter = Self {
             since: since.map_or(WallTime(0), |since| now.minus(since)),
             kind: query.take("type", kind),
             resource_type: query.take("resource_type", str::parse),
             health: query.take("health_status", str::parse),
             resource,
         };
-        let limit = query.take("limit", number(1, MAX)).unwrap_or(DEFAULT);
+        let limit = query.take("limit", number(1, MAX_LIMIT)).unwrap_or(DEFAULT_LIMIT);
         let start = query.take("continue", |token| {
             let invalid =
                 "is not a page token of this list; follow the `Link` of the previous page unchanged";
             token.parse::<Cursor>().map_err(|_| invalid)
         });
         query.finish()?;
-        Ok((question, usize::try_from(limit).unwrap_or(usize::MAX), start))
+        Ok((event_filter, usize::try_from(limit).unwrap_or(usize::MAX), start))
     }
 
     /// Returns up to `limit` matching events, scanning at most `among`.
@@ -159,25 +160,29 @@ impl Question {
         while found.len() < limit && examined < among {
             let Some(event) = tails.newest(self.since).await? else { break };
             examined += 1;
-            found.extend(self.answer(api, event).await);
+            found.extend(self.select_event(api, event).await);
         }
         Ok(found)
     }
 
     /// Returns the event and the owner of its resource if it matches the filter.
-    async fn answer(&self, api: &ApiState, mut event: Event) -> Option<(Event, Option<String>)> {
+    async fn select_event(
+        &self,
+        api: &ApiState,
+        mut event: Event,
+    ) -> Option<(Event, Option<String>)> {
         let is_other = self.kind.is_some_and(|kind| kind != event.kind)
             || self.resource_type.is_some_and(|wanted| wanted != event.resource_type)
             || self.health.is_some_and(|wanted| wanted != event.status);
         if is_other {
             return None;
         }
-        let resource = was(api.shards(), &event).await;
+        let resource = resource_of_event(api.shards(), &event).await;
         let fits = match &resource {
             Some(resource) => self.resource.matches(resource),
             None => self.resource == Filter::default(),
         };
-        api.caller().reach().clean(api.shards(), &mut event);
+        api.caller().scope().redact_event(api.shards(), &mut event);
         fits.then(|| (event, resource.map(|resource| resource.identity.owner.to_string())))
     }
 }
@@ -193,11 +198,11 @@ fn kind(name: &str) -> Result<EventKind, &'static str> {
 }
 
 /// Builds the link to the next page: the same query, continuing where this page ended.
-fn link(outside: &Outside, uri: &Uri, rest: &Cursor) -> HeaderValue {
+fn link(proxy_prefix: &ForwardedPrefix, uri: &Uri, rest: &Cursor) -> HeaderValue {
     let raw = uri.query().unwrap_or_default();
     let kept = form_urlencoded::parse(raw.as_bytes()).filter(|(key, _)| key != "continue");
     let mut query = form_urlencoded::Serializer::new(String::new());
     query.extend_pairs(kept).append_pair("continue", &rest.to_string());
-    let link = format!("<{}?{}>; rel=\"next\"", outside.path(PATH), query.finish());
+    let link = format!("<{}?{}>; rel=\"next\"", proxy_prefix.path(PATH), query.finish());
     HeaderValue::from_str(&link).expect("an encoded link is visible ASCII")
 }

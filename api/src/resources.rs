@@ -1,10 +1,8 @@
 //! Endpoints to list, read, declare and delete resources, and to push observations.
 
-mod as_read;
 mod declaration;
 mod declare;
 mod declare_many;
-mod kept;
 mod list;
 mod metrics;
 mod observation;
@@ -12,8 +10,10 @@ mod observe;
 mod observe_by_time;
 mod observe_many;
 pub(crate) mod policy;
+mod preserve;
 mod read;
 mod remove;
+mod round_trip;
 mod series;
 mod write;
 
@@ -41,13 +41,13 @@ use crate::{
 pub(crate) const RESOURCES: &str = "/api/v1/infrastructure/resources";
 
 /// Fails with 404 if the resource is outside the caller's scope.
-fn is_there(api: &ApiState, id: &ResourceId) -> Result<(), ApiError> {
-    let reach = api.caller().reach();
+fn check_in_scope(api: &ApiState, id: &ResourceId) -> Result<(), ApiError> {
+    let scope = api.caller().scope();
     let is_there = || {
-        let row = api.shards().here(id);
-        row.is_some_and(|row| reach.includes(&row.spec.labels))
+        let row = api.shards().local_resource(id);
+        row.is_some_and(|row| scope.includes(&row.spec.labels))
     };
-    if reach.is_all() || is_there() { Ok(()) } else { Err(not_found(id)) }
+    if scope.is_all() || is_there() { Ok(()) } else { Err(not_found(id)) }
 }
 
 /// Builds the 404 error for a resource.

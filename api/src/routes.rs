@@ -16,30 +16,30 @@ use crate::{
     state::ApiState,
     uptime, watch,
 };
-use guarded::Guarded;
+use guarded::AuthorizedRoutes;
 
 /// Builds the complete API as a service, for [`crate::serve`] or for tests.
 pub fn router(state: ApiState) -> Router {
     let shed = middleware::from_fn_with_state(state.clone(), layer::shed);
-    let routes = questions(&state)
-        .merge(large_questions(&state).layer(shed.clone()))
-        .layer(middleware::from_fn_with_state(state.clone(), layer::admit))
-        .merge(under_any_load(&state))
+    let routes = standard_routes(&state)
+        .merge(large_read_routes(&state).layer(shed.clone()))
+        .layer(middleware::from_fn_with_state(state.clone(), layer::limit_concurrency))
+        .merge(probe_routes(&state))
         .layer(middleware::from_fn_with_state(state.clone(), layer::deadline))
-        .merge(streams(&state).layer(shed.clone()))
+        .merge(stream_routes(&state).layer(shed.clone()))
         .merge(situation_stream(&state))
-        .merge(large_writes(&state).layer(shed))
-        .merge(unhurried(&state))
-        .merge(samples(&state));
+        .merge(bulk_write_routes(&state).layer(shed))
+        .merge(config_routes(&state))
+        .merge(prometheus_routes(&state));
     let (routes, description) = routes.split_for_parts();
     let hosts = state.hooks().hosts.clone();
     let routes = routes
         .layer(Extension(docs::document(description, &state.kinds().schema())))
         .layer(middleware::from_fn(layer::catch_panics))
-        .layer(middleware::from_fn_with_state(hosts.clone(), layer::refuse_foreign_pages))
-        .layer(middleware::from_fn_with_state(hosts.clone(), layer::refuse_unknown_hosts))
-        .layer(middleware::from_fn_with_state(state.clone(), layer::accompany))
-        .layer(middleware::from_fn_with_state(state.clone(), layer::count))
+        .layer(middleware::from_fn_with_state(hosts.clone(), layer::reject_cross_site))
+        .layer(middleware::from_fn_with_state(hosts.clone(), layer::reject_unknown_hosts))
+        .layer(middleware::from_fn_with_state(state.clone(), layer::finalize_response))
+        .layer(middleware::from_fn_with_state(state.clone(), layer::record_metrics))
         // The best compression level would use several MiB per response.
         .layer(CompressionLayer::new().quality(CompressionLevel::Fastest))
         .with_state(state);
@@ -47,8 +47,8 @@ pub fn router(state: ApiState) -> Router {
 }
 
 /// Routes subject to the request timeout and the concurrency limit.
-fn questions(api: &ApiState) -> OpenApiRouter<ApiState> {
-    undescribed(api, [alerting::routes(), graphql::routes()].concat())
+fn standard_routes(api: &ApiState) -> OpenApiRouter<ApiState> {
+    without_openapi(api, [alerting::routes(), graphql::routes()].concat())
         .add(Call::GetDashboards, routes!(dashboards::list_dashboards))
         .add(Call::GetDashboards, routes!(dashboards::get_dashboard))
         .add(Call::PutDashboard, routes!(dashboards::put_dashboard))
@@ -98,12 +98,12 @@ fn questions(api: &ApiState) -> OpenApiRouter<ApiState> {
         .add(Call::SignOut, routes!(access::sign_out))
         .add(Call::GetOpenApi, routes!(docs::openapi))
         .add(Call::GetDocs, routes!(docs::page))
-        .done()
+        .into_router()
 }
 
 /// Routes whose memory use grows with the number of resources. They are also shed under memory pressure.
-fn large_questions(api: &ApiState) -> OpenApiRouter<ApiState> {
-    Guarded::new(api)
+fn large_read_routes(api: &ApiState) -> OpenApiRouter<ApiState> {
+    AuthorizedRoutes::new(api)
         .add(Call::ListResources, routes!(resources::list_resources))
         .add(Call::ListAlerts, routes!(alerting::list_incidents))
         .add(Call::GetUptime, routes!(uptime::get_uptime_summary))
@@ -122,55 +122,64 @@ fn large_questions(api: &ApiState) -> OpenApiRouter<ApiState> {
         .add(Call::GetConfiguration, routes!(config::list_configs))
         .add(Call::ListAudit, routes!(access::list_audit))
         .add(Call::ExportAudit, routes!(access::export_audit))
-        .done()
+        .into_router()
 }
 
 /// Health probes, metrics and the UI. They bypass the concurrency limit, so that they work under overload.
-fn under_any_load(api: &ApiState) -> OpenApiRouter<ApiState> {
-    undescribed(api, pages::routes())
+fn probe_routes(api: &ApiState) -> OpenApiRouter<ApiState> {
+    without_openapi(api, pages::routes())
         .add(Call::GetMetrics, routes!(metrics::get_metrics))
         .add(Call::Health, routes!(health::livez))
         .add(Call::Health, routes!(health::healthy))
         .add(Call::Health, routes!(health::readyz))
         .add(Call::Health, routes!(health::ready))
         .add(Call::Health, routes!(health::startupz))
-        .done()
+        .into_router()
 }
 
 /// Streaming routes, which have no timeout. New streams are shed under memory pressure.
-fn streams(api: &ApiState) -> OpenApiRouter<ApiState> {
-    Guarded::new(api)
+fn stream_routes(api: &ApiState) -> OpenApiRouter<ApiState> {
+    AuthorizedRoutes::new(api)
         .add(Call::WatchResources, routes!(watch::watch_resources))
         .add(Call::GetResourceMetrics, routes!(metrics::get_resource_metrics))
         .add(Call::GetBackup, routes!(backup::get_backup))
-        .done()
+        .into_router()
 }
 
 /// The situation stream. Its data is shared between clients, so it is not shed under memory pressure.
 fn situation_stream(api: &ApiState) -> OpenApiRouter<ApiState> {
-    Guarded::new(api).add(Call::GetSituation, routes!(situation::watch_situation)).done()
+    AuthorizedRoutes::new(api)
+        .add(Call::GetSituation, routes!(situation::watch_situation))
+        .into_router()
 }
 
 /// Bulk writes, which have their own concurrency limit and timeout. They are shed under memory pressure.
-fn large_writes(api: &ApiState) -> OpenApiRouter<ApiState> {
-    Guarded::new(api).add(Call::PutResources, routes!(resources::put_resources)).done()
+fn bulk_write_routes(api: &ApiState) -> OpenApiRouter<ApiState> {
+    AuthorizedRoutes::new(api)
+        .add(Call::PutResources, routes!(resources::put_resources))
+        .into_router()
 }
 
 /// Configuration changes, which have their own, longer timeouts.
-fn unhurried(api: &ApiState) -> OpenApiRouter<ApiState> {
-    Guarded::new(api)
+fn config_routes(api: &ApiState) -> OpenApiRouter<ApiState> {
+    AuthorizedRoutes::new(api)
         .add(Call::Reload, routes!(health::reload))
         .add(Call::ApplyConfiguration, routes!(config::put_config))
         .add(Call::ApplyConfiguration, routes!(config::roll_back))
-        .done()
+        .into_router()
 }
 
 /// Prometheus and OpenTelemetry protocols. The history service limits their time and memory.
-fn samples(api: &ApiState) -> OpenApiRouter<ApiState> {
-    undescribed(api, prometheus::routes()).done()
+fn prometheus_routes(api: &ApiState) -> OpenApiRouter<ApiState> {
+    without_openapi(api, prometheus::routes()).into_router()
 }
 
-fn undescribed(api: &ApiState, all: Vec<(Call, &str, MethodRouter<ApiState>)>) -> Guarded {
-    let add = |routes: Guarded, (call, path, route)| routes.add_undescribed(call, path, route);
-    all.into_iter().fold(Guarded::new(api), add)
+fn without_openapi(
+    api: &ApiState,
+    all: Vec<(Call, &str, MethodRouter<ApiState>)>,
+) -> AuthorizedRoutes {
+    let add = |routes: AuthorizedRoutes, (call, path, route)| {
+        routes.add_without_openapi(call, path, route)
+    };
+    all.into_iter().fold(AuthorizedRoutes::new(api), add)
 }

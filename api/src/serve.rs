@@ -1,11 +1,11 @@
 //! Accepts connections until shutdown, then drains the open ones.
 
+mod chunked;
 mod connection;
+mod idle_timeout;
 pub(crate) mod local;
-mod patient;
-mod portions;
-mod secured;
 mod streams;
+mod tls;
 
 use std::{convert::Infallible, io, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -18,16 +18,16 @@ use tokio::{
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
-    access::{Pace, Peer, Share},
+    access::{Peer, QuotaPermit, RateLimits},
     limits::Limits,
     routes::router,
     state::ApiState,
 };
 use connection::Connection;
-pub use secured::Certificates;
+pub use tls::Certificates;
 
 /// Delay after a failed accept, when the system is out of file descriptors or memory.
-const EXHAUSTED: Duration = Duration::from_millis(100);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Serves the API on a listener until `shutdown` is cancelled.
 ///
@@ -42,38 +42,50 @@ pub async fn serve(
     state: ApiState,
     shutdown: CancellationToken,
 ) -> io::Result<()> {
-    let room = Arc::clone(state.connections());
+    let connection_permits = Arc::clone(state.connections());
     let tls = state.hooks().tls.clone();
-    let pace = state.hooks().access.is_some().then(|| state.pace());
-    let rules = Rules { limits: state.limits(), room, pace, http2_only: false, tls };
+    let rate_limits = state.hooks().access.is_some().then(|| state.rate_limits());
+    let listener_options = ListenerOptions {
+        limits: state.limits(),
+        connection_permits,
+        rate_limits,
+        http2_only: false,
+        tls,
+    };
     let stops = shutdown.clone();
     tokio::select! {
-        outcome = serve_router(listener, router(state.clone()), rules, shutdown) => outcome,
-        never = turn_away(&state, stops) => match never {},
+        outcome = serve_router(listener, router(state.clone()), listener_options, shutdown) => outcome,
+        never = forward_shutdown(&state, stops) => match never {},
     }
 }
 
 /// Serves the API with admin rights on the node's Unix socket until `shutdown` is cancelled.
 pub async fn serve_local(listener: UnixListener, state: ApiState, shutdown: CancellationToken) {
-    let room = Arc::clone(state.connections());
-    let rules = Rules { limits: state.limits(), room, pace: None, http2_only: false, tls: None };
-    local::serve(listener, router(state.clone()), rules, shutdown).await;
+    let connection_permits = Arc::clone(state.connections());
+    let listener_options = ListenerOptions {
+        limits: state.limits(),
+        connection_permits,
+        rate_limits: None,
+        http2_only: false,
+        tls: None,
+    };
+    local::serve(listener, router(state.clone()), listener_options, shutdown).await;
 }
 
 /// Forwards the shutdown signal to the API state, which ends running streams. Never returns.
-pub(crate) async fn turn_away(state: &ApiState, stops: CancellationToken) -> Infallible {
+pub(crate) async fn forward_shutdown(state: &ApiState, stops: CancellationToken) -> Infallible {
     stops.cancelled().await;
     state.shutdown().cancel();
     std::future::pending().await
 }
 
 /// Settings of a listener.
-pub(crate) struct Rules<'a> {
+pub(crate) struct ListenerOptions<'a> {
     pub(crate) limits: &'a Limits,
     /// Connection permits, shared by all listeners.
-    pub(crate) room: Arc<Semaphore>,
+    pub(crate) connection_permits: Arc<Semaphore>,
     /// Per-address connection limits; set if authentication is enabled.
-    pub(crate) pace: Option<&'a Pace>,
+    pub(crate) rate_limits: Option<&'a RateLimits>,
     /// True if HTTP/1 is disabled.
     pub(crate) http2_only: bool,
     /// TLS certificates; `None` for plain text.
@@ -84,26 +96,27 @@ pub(crate) struct Rules<'a> {
 pub(crate) async fn serve_router(
     listener: TcpListener,
     router: Router,
-    rules: Rules<'_>,
+    listener_options: ListenerOptions<'_>,
     shutdown: CancellationToken,
 ) -> io::Result<()> {
     let (tasks, cut_off) = (TaskTracker::new(), CancellationToken::new());
-    let connection = Connection::new(router, &rules, shutdown.clone(), cut_off.clone());
-    let Rules { limits, room, pace, tls, .. } = rules;
+    let connection = Connection::new(router, &listener_options, shutdown.clone(), cut_off.clone());
+    let ListenerOptions { limits, connection_permits, rate_limits, tls, .. } = listener_options;
     let stall = limits.stall;
     loop {
         let accepted = tokio::select! {
             biased;
             () = shutdown.cancelled() => break,
-            accepted = accept(&listener, &room) => accepted,
+            accepted = accept(&listener, &connection_permits) => accepted,
         };
         let (stream, address, permit) = accepted?;
-        let share = match pace.map(|pace| pace.connection(address.ip())) {
-            None => Share::FREE,
-            Some(Some(share)) => share,
-            // Drop the connection: its network already has half of all connections.
-            Some(None) => continue,
-        };
+        let quota_permit =
+            match rate_limits.map(|rate_limits| rate_limits.acquire_connection(address.ip())) {
+                None => QuotaPermit::UNCOUNTED,
+                Some(Some(quota_permit)) => quota_permit,
+                // Drop the connection: its network already has half of all connections.
+                Some(None) => continue,
+            };
         let (connection, tls) = (connection.clone(), tls.clone());
         tasks.spawn(async move {
             if let Err(error) = stream.set_nodelay(true) {
@@ -112,12 +125,14 @@ pub(crate) async fn serve_router(
             let from = Peer::Address(address.ip());
             match tls {
                 None => connection.run(stream, from).await,
-                Some(tls) => match secured::secured(stream, &tls, stall).await {
+                Some(tls) => match tls::accept_tls(stream, &tls, stall).await {
                     Ok(stream) => connection.run(stream, from).await,
-                    Err(error) => tracing::debug!(%error, %from, "TLS handshake with a client failed"),
+                    Err(error) => {
+                        tracing::debug!(%error, %from, "TLS handshake with a client failed");
+                    }
                 },
             }
-            drop((permit, share));
+            drop((permit, quota_permit));
         });
     }
     drop(listener);
@@ -132,23 +147,26 @@ pub(crate) async fn serve_router(
 
 async fn accept(
     listener: &TcpListener,
-    room: &Arc<Semaphore>,
+    connection_permits: &Arc<Semaphore>,
 ) -> io::Result<(TcpStream, SocketAddr, OwnedSemaphorePermit)> {
-    let permit = Arc::clone(room).acquire_owned().await.expect("the semaphore is never closed");
+    let permit = Arc::clone(connection_permits)
+        .acquire_owned()
+        .await
+        .expect("the semaphore is never closed");
     loop {
         match listener.accept().await {
             Ok((stream, address)) => return Ok((stream, address, permit)),
-            Err(error) if is_of_one_connection(&error) => {}
+            Err(error) if is_connection_error(&error) => {}
             Err(error) if error.kind() == io::ErrorKind::InvalidInput => return Err(error),
             Err(error) => {
                 tracing::warn!(%error, "cannot accept a connection");
-                sleep(EXHAUSTED).await;
+                sleep(ACCEPT_RETRY_DELAY).await;
             }
         }
     }
 }
 
-fn is_of_one_connection(error: &io::Error) -> bool {
+fn is_connection_error(error: &io::Error) -> bool {
     matches!(
         error.kind(),
         io::ErrorKind::ConnectionAborted

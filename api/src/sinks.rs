@@ -6,7 +6,8 @@ pub(crate) mod reset;
 pub(crate) mod subscriptions;
 
 pub use hook::{
-    SubscriptionAction, SubscriptionCall, SubscriptionFault, SubscriptionHook, SubscriptionStatus,
+    SubscriptionAction, SubscriptionCall, SubscriptionHook, SubscriptionHookError,
+    SubscriptionStatus,
 };
 pub(crate) use list::*;
 pub(crate) use reset::*;

@@ -6,10 +6,10 @@
 //! - its size does not grow with the number of resources;
 //! - it is computed once per scope, however many clients watch it.
 
+mod cache;
 mod causes;
 mod map;
-mod room;
-mod slow;
+mod refresh;
 mod view;
 
 use std::{convert::Infallible, sync::Arc};
@@ -23,9 +23,9 @@ use futures_util::{Stream, StreamExt, stream};
 use serde_json::json;
 use tokio::time::{Instant, sleep_until};
 
-use crate::{access::Asked, error::ApiError, query::NoQuery, state::ApiState, watch};
-use room::BEAT;
-pub(crate) use room::{Picture, Rooms};
+use crate::{access::RequestContext, error::ApiError, query::NoQuery, state::ApiState, watch};
+use cache::BEAT;
+pub(crate) use cache::{SituationCache, SituationSnapshot};
 pub(crate) use view::SituationView;
 
 /// Returns a summary of current problems, grouped by root cause, from this node's replicas.
@@ -33,8 +33,11 @@ pub(crate) use view::SituationView;
     get, path = "/api/v1/dashboard/situation", tag = "dashboards", operation_id = "getSituation",
     responses((status = 200, description = "The situation", body = SituationView))
 )]
-pub(crate) async fn get_situation(Asked(api): Asked, _: NoQuery) -> Result<Response, ApiError> {
-    Ok(Json(room::picture(&api).await?.shown(&api)).into_response())
+pub(crate) async fn get_situation(
+    RequestContext(api): RequestContext,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
+    Ok(Json(cache::load_snapshot(&api).await?.to_view(&api)).into_response())
 }
 
 /// Streams the situation. A `situation` event is sent at the start and after each change. Otherwise a `beat` event with
@@ -43,8 +46,11 @@ pub(crate) async fn get_situation(Asked(api): Asked, _: NoQuery) -> Result<Respo
     get, path = "/api/v1/dashboard/situation/watch", tag = "dashboards", operation_id = "watchSituation",
     responses((status = 200, description = "Server-sent events", body = Object, content_type = "text/event-stream"))
 )]
-pub(crate) async fn watch_situation(Asked(api): Asked, _: NoQuery) -> Result<Response, ApiError> {
-    let pictures = pictures(api.clone())?;
+pub(crate) async fn watch_situation(
+    RequestContext(api): RequestContext,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
+    let pictures = snapshots(api.clone())?;
     let mut told = None::<Bytes>;
     let frames = pictures.map(move |picture| {
         let age = json!({"at": api.shards().now(), "age_ms": picture.age().0}).to_string();
@@ -59,23 +65,23 @@ pub(crate) async fn watch_situation(Asked(api): Asked, _: NoQuery) -> Result<Res
 }
 
 /// Returns the current situation.
-pub(crate) async fn now(api: &ApiState) -> Result<SituationView, ApiError> {
-    Ok(room::picture(api).await?.shown(api))
+pub(crate) async fn current(api: &ApiState) -> Result<SituationView, ApiError> {
+    Ok(cache::load_snapshot(api).await?.to_view(api))
 }
 
 /// Streams the situation about once a second, until the node stops or the caller's credentials expire.
-pub(crate) fn pictures(
+pub(crate) fn snapshots(
     api: ApiState,
-) -> Result<impl Stream<Item = Arc<Picture>> + Send + use<>, ApiError> {
-    let (permit, stops) = (watch::admit(&api)?, api.shutdown().child_token());
+) -> Result<impl Stream<Item = Arc<SituationSnapshot>> + Send + use<>, ApiError> {
+    let (permit, stops) = (watch::acquire_watch_permits(&api)?, api.shutdown().child_token());
     let all = stream::unfold((api, permit, None), |(api, permit, due)| async move {
         if let Some(due) = due {
             sleep_until(due).await;
         }
-        api.caller().still_counts(api.shards()).then_some(())?;
-        let picture = room::picture(&api).await.ok()?;
-        let due = picture.good_until.min(Instant::now() + BEAT);
-        Some((picture, (api, permit, Some(due))))
+        api.caller().is_still_valid(api.shards()).then_some(())?;
+        let snapshot = cache::load_snapshot(&api).await.ok()?;
+        let due = snapshot.expires_at.min(Instant::now() + BEAT);
+        Some((snapshot, (api, permit, Some(due))))
     });
     Ok(all.take_until(stops.cancelled_owned()))
 }

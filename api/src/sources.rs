@@ -13,7 +13,7 @@ use tokio::task::yield_now;
 use utoipa::ToSchema;
 
 use crate::{
-    access::Asked,
+    access::RequestContext,
     error::ApiError,
     headers::Stamp,
     query::Query,
@@ -22,9 +22,9 @@ use crate::{
 };
 
 /// Maximum number of sources in a response.
-const MOST: usize = 1_000;
+const MAX_SOURCES: usize = 1_000;
 /// Number of resources to count before yielding to other tasks.
-const AT_ONCE: usize = 50_000;
+const COUNT_BATCH_SIZE: usize = 50_000;
 
 /// A discovery source, which finds resources and reports their health.
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -86,7 +86,10 @@ impl SourceView {
     ),
     responses((status = 200, description = "The sources", body = [SourceView]))
 )]
-pub(crate) async fn list_sources(Asked(api): Asked, query: Query) -> Result<Response, ApiError> {
+pub(crate) async fn list_sources(
+    RequestContext(api): RequestContext,
+    query: Query,
+) -> Result<Response, ApiError> {
     let (stamp, sources) = all(&api, query).await?;
     let shown: Vec<SourceView> = sources.iter().map(SourceView::of).collect();
     Ok((stamp, Json(shown)).into_response())
@@ -115,14 +118,14 @@ pub(crate) async fn declared(
 ) -> Result<(Stamp, Vec<Row>), ApiError> {
     // All source ids sort directly after the id for the empty name.
     let before = ResourceId::of_source("");
-    let question = ListQuery {
+    let list_query = ListQuery {
         after: Some(before.clone()),
-        limit: MOST,
+        limit: MAX_SOURCES,
         consistency,
         partial,
-        filter: api.caller().reach().narrow(Filter::default()),
+        filter: api.caller().scope().narrow(Filter::default()),
     };
-    let read = api.shards().list(&question).await?;
+    let read = api.shards().list(&list_query).await?;
     let stamp = Stamp::of(&read);
     let named = |row: &Row| row.resource.id().as_str().starts_with(before.as_str());
     let is_source =
@@ -137,21 +140,21 @@ async fn managed(
     source: &ResourceId,
 ) -> Result<BTreeMap<HealthStatus, u64>, ReadError> {
     let managed = Filter { managed_by: [source.to_string()].into(), ..Filter::default() };
-    let mut question = ListQuery {
-        filter: api.caller().reach().narrow(managed),
-        limit: AT_ONCE,
+    let mut list_query = ListQuery {
+        filter: api.caller().scope().narrow(managed),
+        limit: COUNT_BATCH_SIZE,
         consistency: Consistency::Stale,
         partial: true,
         ..ListQuery::default()
     };
     let mut counts = BTreeMap::from(HealthStatus::ALL.map(|status| (status, 0)));
     loop {
-        let page = api.shards().list(&question).await?.value;
+        let page = api.shards().list(&list_query).await?.value;
         for row in &page.rows {
             *counts.entry(row.resource.status()).or_default() += 1;
         }
-        question.after = page.next;
-        if question.after.is_none() {
+        list_query.after = page.next;
+        if list_query.after.is_none() {
             return Ok(counts);
         }
         yield_now().await;

@@ -15,18 +15,18 @@ use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    access::{Caller, Pace, People},
+    access::{Caller, OidcAuth, RateLimits},
     config::{self, AppliedConfig, ConfigFacts},
     cost::CostHook,
     hosts::Hosts,
     layer::LargeReads,
     limits::Limits,
-    metrics::{Census, GrpcMetrics, HttpMetrics},
+    metrics::{GrpcMetrics, HttpMetrics, ResourceCountCache},
     pages::Pages,
     serve::Certificates,
-    sinks::{SubscriptionFault, SubscriptionHook},
-    situation::Rooms,
-    watch::Recent,
+    sinks::{SubscriptionHook, SubscriptionHookError},
+    situation::SituationCache,
+    watch::RecentChanges,
 };
 
 /// The state of the handlers. Cheap to clone.
@@ -38,21 +38,21 @@ struct Inner {
     hooks: Hooks,
     http: HttpMetrics,
     grpc: GrpcMetrics,
-    census: Census,
+    resource_counts: ResourceCountCache,
     in_flight: Arc<Semaphore>,
     large_writes: Arc<Semaphore>,
     backups: Arc<Semaphore>,
     configurations: Arc<Semaphore>,
     dashboards: Semaphore,
-    greetings: Arc<Semaphore>,
+    pending_websockets: Arc<Semaphore>,
     pushes: Semaphore,
     connections: Arc<Semaphore>,
     watches: Arc<Semaphore>,
     streams: Arc<Semaphore>,
-    recent: Arc<Recent>,
-    rooms: Rooms,
+    recent: Arc<RecentChanges>,
+    situation_cache: SituationCache,
     large_reads: LargeReads,
-    pace: Pace,
+    rate_limits: RateLimits,
 }
 
 /// Returns the context for decoding declarations from the API. Called for each one, so that a reload takes effect
@@ -69,7 +69,7 @@ pub type Readiness = Arc<dyn Fn() -> Vec<ReadinessCheck> + Send + Sync>;
 
 /// Returns the reason to shed memory-intensive reads, if there is one. The argument is the number of bytes reserved by
 /// reads in progress.
-pub type Shortage = Arc<dyn Fn(u64) -> Option<String> + Send + Sync>;
+pub type MemoryPressureHook = Arc<dyn Fn(u64) -> Option<String> + Send + Sync>;
 
 /// The services and callbacks that the node provides to the API.
 #[derive(Clone)]
@@ -99,7 +99,7 @@ pub struct Hooks {
     /// The available check kinds.
     pub kinds: Kinds,
     /// Reports memory pressure, under which lists and watches are rejected.
-    pub short_of_memory: Shortage,
+    pub memory_pressure: MemoryPressureHook,
     /// Cancelled on shutdown: the node becomes unready and watches end with a bookmark.
     pub shutdown: CancellationToken,
     /// The accepted host names.
@@ -116,7 +116,7 @@ pub struct Hooks {
 #[derive(Debug, Clone, Default)]
 pub struct Access {
     /// OpenID Connect authentication, if configured.
-    pub people: Option<People>,
+    pub oidc: Option<OidcAuth>,
 }
 
 /// The context for decoding a declaration.
@@ -171,10 +171,10 @@ impl Default for Hooks {
                 Box::pin(async { Err(vec!["this node has no configuration to reload".to_owned()]) })
             }),
             config: Arc::new(ConfigFacts::default),
-            read_config: Arc::new(config::reads_none),
+            read_config: Arc::new(config::reject_config),
             subscriptions: Arc::new(|call| {
                 let detail = format!("this node runs no sink {:?}", call.sink);
-                Box::pin(async { Err(SubscriptionFault::NotFound(detail)) })
+                Box::pin(async { Err(SubscriptionHookError::NotFound(detail)) })
             }),
             cost: Arc::new(|_, _| Box::pin(async { Err("this node runs no sources".to_owned()) })),
             history: None,
@@ -182,7 +182,7 @@ impl Default for Hooks {
             pages: &[],
             readiness: Arc::new(Vec::new),
             kinds: Kinds::default(),
-            short_of_memory: Arc::new(|_| None),
+            memory_pressure: Arc::new(|_| None),
             shutdown: CancellationToken::new(),
             hosts: Hosts::default(),
             tls: None,
@@ -211,21 +211,21 @@ impl ApiState {
         let inner = Arc::new(Inner {
             http: HttpMetrics::new(),
             grpc: GrpcMetrics::new(),
-            census: Census::default(),
+            resource_counts: ResourceCountCache::default(),
             in_flight: Arc::new(Semaphore::new(hooks.limits.in_flight)),
             large_writes: Arc::new(Semaphore::new(hooks.limits.large_writes)),
             backups: Arc::new(Semaphore::new(1)),
             configurations: Arc::new(Semaphore::new(1)),
             dashboards: Semaphore::new(1),
-            greetings: Arc::new(Semaphore::new((hooks.limits.in_flight / 4).max(1))),
+            pending_websockets: Arc::new(Semaphore::new((hooks.limits.in_flight / 4).max(1))),
             pushes: Semaphore::new((hooks.limits.in_flight / 4).max(1)),
             connections: Arc::new(Semaphore::new(hooks.limits.connections)),
             watches: Arc::new(Semaphore::new(hooks.limits.watches)),
             streams: Arc::new(Semaphore::new(hooks.limits.streams)),
-            recent: Arc::new(Recent::new(shards.shard_count())),
-            rooms: Rooms::default(),
+            recent: Arc::new(RecentChanges::new(shards.shard_count())),
+            situation_cache: SituationCache::default(),
             large_reads: LargeReads::default(),
-            pace: Pace::new(&hooks.limits),
+            rate_limits: RateLimits::new(&hooks.limits),
             shards,
             hooks,
         });
@@ -233,7 +233,7 @@ impl ApiState {
     }
 
     /// Returns the same state, bound to `caller`.
-    pub(crate) fn asked_by(&self, caller: Caller) -> Self {
+    pub(crate) fn with_caller(&self, caller: Caller) -> Self {
         Self(Arc::clone(&self.0), caller)
     }
 
@@ -242,8 +242,8 @@ impl ApiState {
         &self.1
     }
 
-    pub(crate) fn pace(&self) -> &Pace {
-        &self.0.pace
+    pub(crate) fn rate_limits(&self) -> &RateLimits {
+        &self.0.rate_limits
     }
 
     pub(crate) fn large_reads(&self) -> &LargeReads {
@@ -279,8 +279,8 @@ impl ApiState {
         &self.0.grpc
     }
 
-    pub(crate) fn census(&self) -> &Census {
-        &self.0.census
+    pub(crate) fn resource_counts(&self) -> &ResourceCountCache {
+        &self.0.resource_counts
     }
 
     pub(crate) fn in_flight(&self) -> &Arc<Semaphore> {
@@ -308,8 +308,8 @@ impl ApiState {
     }
 
     /// Permits for WebSockets that have not authenticated yet.
-    pub(crate) fn greetings(&self) -> &Arc<Semaphore> {
-        &self.0.greetings
+    pub(crate) fn pending_websockets(&self) -> &Arc<Semaphore> {
+        &self.0.pending_websockets
     }
 
     /// Permits for streamed observations. They are separate, so that streams compete only with each other.
@@ -332,17 +332,17 @@ impl ApiState {
     }
 
     /// Cache of recent changes, shared by all watches.
-    pub(crate) fn recent(&self) -> &Arc<Recent> {
+    pub(crate) fn recent(&self) -> &Arc<RecentChanges> {
         &self.0.recent
     }
 
     /// Cache of the situation.
-    pub(crate) fn rooms(&self) -> &Rooms {
-        &self.0.rooms
+    pub(crate) fn situation_cache(&self) -> &SituationCache {
+        &self.0.situation_cache
     }
 
     /// Returns the highest revision that this node has applied, for responses that read no resource.
-    pub(crate) fn own_revision(&self) -> Revision {
+    pub(crate) fn local_revision(&self) -> Revision {
         let shards = self.shards();
         shards.shard_ids().map(|shard| *shards.applied(shard).borrow()).max().unwrap_or_default()
     }

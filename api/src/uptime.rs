@@ -10,7 +10,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use jiff::{ToSpan, civil::Date, tz::TimeZone};
-use model::{Millis, ResourceId, WallTime, selector::Selector, uptime::LONGEST};
+use model::{Millis, ResourceId, WallTime, selector::Selector, uptime::MAX_PERIOD};
 use pager::Summary;
 use raft::Consistency;
 use utoipa::IntoParams;
@@ -18,7 +18,7 @@ use utoipa::IntoParams;
 pub(crate) use self::view::TimelineView;
 use self::view::{OverviewView, SummaryView};
 use crate::{
-    access::Asked,
+    access::RequestContext,
     alerting::pager,
     error::{ApiError, Kind, ProblemView},
     headers::Stamp,
@@ -56,8 +56,8 @@ impl Terms {
         };
         let month = |text: &str| {
             let is_one = text.len() == 7
-                && text.bytes().enumerate().all(|(place, byte)| {
-                    if place == 4 { byte == b'-' } else { byte.is_ascii_digit() }
+                && text.bytes().enumerate().all(|(index, byte)| {
+                    if index == 4 { byte == b'-' } else { byte.is_ascii_digit() }
                 });
             is_one.then(|| text.to_owned()).ok_or("expected a month such as 2027-01")
         };
@@ -105,32 +105,32 @@ impl Terms {
         let beyond = || {
             ApiError::new(
                 Kind::Unprocessable,
-                format!("the period must begin within the last {LONGEST}"),
+                format!("the period must begin within the last {MAX_PERIOD}"),
             )
         };
         period
-            .filter(|period| period.start <= now && now.since(period.start) <= LONGEST)
+            .filter(|period| period.start <= now && now.since(period.start) <= MAX_PERIOD)
             .ok_or_else(beyond)
     }
 }
 
 /// Parses the `labels` selector and restricts it to the caller's scope.
-fn selected(api: &ApiState, labels: Option<String>) -> Result<Selector, ApiError> {
+fn scoped_selector(api: &ApiState, labels: Option<String>) -> Result<Selector, ApiError> {
     let selector = labels.map_or(Ok(Selector::ALL), |labels| labels.parse());
     Ok(selector
         .map_err(|why| ApiError::new(Kind::Unprocessable, format!("labels: {why}")))?
-        .and(api.caller().reach().selector()))
+        .and(api.caller().scope().selector()))
 }
 
 /// Parses the remaining parameters and computes the summary.
-async fn summed(
+async fn summarize(
     api: &ApiState,
     mut query: Query,
 ) -> Result<(Terms, Range<WallTime>, Summary), ApiError> {
     let (terms, labels) = (Terms::read(&mut query), query.take("labels", text(8_192)));
     query.finish()?;
     let period = terms.period(api.shards().now())?;
-    let summary = pager(api)?.uptime(period.clone(), selected(api, labels)?).await?;
+    let summary = pager(api)?.uptime(period.clone(), scoped_selector(api, labels)?).await?;
     Ok((terms, period, summary))
 }
 
@@ -148,7 +148,7 @@ async fn summed(
     )
 )]
 pub(crate) async fn get_uptime_summary(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     mut query: Query,
 ) -> Result<Json<SummaryView>, ApiError> {
     let percent = |text: &str| {
@@ -158,7 +158,7 @@ pub(crate) async fn get_uptime_summary(
             .ok_or("expected a number from 0 to 100")
     };
     let target = query.take("target_percent", percent).unwrap_or(99.9);
-    let (terms, period, summary) = summed(&api, query).await?;
+    let (terms, period, summary) = summarize(&api, query).await?;
     Ok(Json(SummaryView::of(&summary, &period, terms.degraded(), target)))
 }
 
@@ -176,13 +176,13 @@ pub(crate) async fn get_uptime_summary(
     )
 )]
 pub(crate) async fn get_uptime_report(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     mut query: Query,
 ) -> Result<Response, ApiError> {
     let is_csv = query.take("format", |format| {
         ["html", "csv"].contains(&format).then_some(format == "csv").ok_or("expected html or csv")
     });
-    let (terms, period, summary) = summed(&api, query).await?;
+    let (terms, period, summary) = summarize(&api, query).await?;
     Ok(if is_csv == Some(true) {
         report::csv(&summary, terms.degraded())
     } else {
@@ -200,7 +200,7 @@ pub(crate) async fn get_uptime_report(
     )
 )]
 pub(crate) async fn get_uptime_timeline(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     ResourcePath(id): ResourcePath,
     query: Query,
 ) -> Result<Response, ApiError> {
@@ -228,25 +228,28 @@ pub(crate) async fn timeline(
     responses((status = 200, description = "The overview", body = OverviewView))
 )]
 pub(crate) async fn get_overview(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     query: Query,
 ) -> Result<Json<OverviewView>, ApiError> {
     query.finish()?;
-    let ((_, _, summary), (desk, _)) =
-        (summed(&api, Query::default()).await?, pager(&api)?.desk().await?);
+    let ((_, _, summary), (dispatcher, _)) =
+        (summarize(&api, Query::default()).await?, pager(&api)?.dispatcher().await?);
     let mut by_type = BTreeMap::new();
     summary
         .resources
         .iter()
         .for_each(|(_, kind, _)| *by_type.entry(kind.as_str().to_owned()).or_default() += 1);
-    let reach = api.caller().reach();
-    let is_seen = |alert: &alerts::Alert| {
-        reach.is_all()
-            || alert.label("resource_id").parse().is_ok_and(|id| reach.is_there(api.shards(), &id))
+    let scope = api.caller().scope();
+    let is_visible = |alert: &alerts::Alert| {
+        scope.is_all()
+            || alert
+                .label("resource_id")
+                .parse()
+                .is_ok_and(|id| scope.contains_id(api.shards(), &id))
     };
-    let active = desk
+    let active = dispatcher
         .alerts()
-        .filter(|(_, alert)| alert.is_firing() && alert.excuse.is_none() && is_seen(alert))
+        .filter(|(_, alert)| alert.is_firing() && alert.excuse.is_none() && is_visible(alert))
         .count();
     Ok(Json(OverviewView::of(by_type, &summary.total(), active)))
 }

@@ -135,7 +135,7 @@ pub struct ResourceView<'a> {
 /// Effect of a request on a resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Done {
+pub(crate) enum ResourceChange {
     /// The resource was created.
     Created,
     /// The declaration was changed.
@@ -146,7 +146,7 @@ pub(crate) enum Done {
     Removed,
 }
 
-impl From<DeclareOutcome> for Done {
+impl From<DeclareOutcome> for ResourceChange {
     fn from(outcome: DeclareOutcome) -> Self {
         match outcome {
             DeclareOutcome::Created => Self::Created,
@@ -212,7 +212,7 @@ impl<'a> ResourceView<'a> {
             shard: row.shard,
             term: row.term,
             managed_by: identity.owner.to_string(),
-            check: kinds.shown(&spec.check),
+            check: kinds.redacted(&spec.check),
             interval: spec.interval,
             timeout: spec.timeout,
             failures: spec.policy.failures,
@@ -222,7 +222,7 @@ impl<'a> ResourceView<'a> {
             flapping: spec.policy.flapping.map(FlappingView::from),
             description: spec.description.as_deref().map(Cow::from),
             depends_on: spec.depends_on.iter().map(|id| id.as_str().into()).collect(),
-            problems: spec.concerns(kinds).iter().map(FieldView::from).collect(),
+            problems: spec.warnings(kinds).iter().map(FieldView::from).collect(),
             suppressed_by: state.suppressed_by.as_ref().map(|(id, revision)| SuppressedBy {
                 resource_id: id.as_str().into(),
                 revision: *revision,
@@ -235,7 +235,7 @@ impl<'a> ResourceView<'a> {
 
     /// Adds the effect of a declaration, for the response to it.
     pub(crate) fn declared(self, outcome: DeclareOutcome) -> Self {
-        Self { change: Some(name_of(Done::from(outcome))), ..self }
+        Self { change: Some(name_of(ResourceChange::from(outcome))), ..self }
     }
 }
 

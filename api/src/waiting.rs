@@ -25,15 +25,16 @@ use crate::{
     error::{self, ApiError, Kind},
     headers::REQUEST_ID,
     hosts::Hosts,
-    layer::{refuse_foreign_pages, refuse_unknown_hosts},
+    layer::{reject_cross_site, reject_unknown_hosts},
     limits::Limits,
     query::Query,
-    serve::{Certificates, Rules, local, serve_router},
+    serve::{Certificates, ListenerOptions, local, serve_router},
 };
 
 /// Bootstraps a cluster with this node as its first member. With `true`, it proceeds even if peers are unreachable. The
 /// error gives the reason for a failure.
-pub type Found = Arc<dyn Fn(bool) -> BoxFuture<'static, Result<Founded, String>> + Send + Sync>;
+pub type BootstrapHook =
+    Arc<dyn Fn(bool) -> BoxFuture<'static, Result<BootstrappedCluster, String>> + Send + Sync>;
 
 /// The callbacks and settings that a waiting node provides to the API.
 #[derive(Clone)]
@@ -41,19 +42,19 @@ pub struct WaitingHooks {
     /// Returns a human-readable description of what the node is waiting for.
     pub reason: Arc<dyn Fn() -> String + Send + Sync>,
     /// Bootstraps a cluster.
-    pub found: Found,
+    pub bootstrap: BootstrapHook,
     /// The accepted host names.
     pub hosts: Hosts,
     /// TLS certificates; `None` for plain text.
     pub tls: Option<Certificates>,
     /// True if authentication is enabled. No token exists yet, so a cluster can then only be bootstrapped over the Unix
     /// socket.
-    pub guarded: bool,
+    pub requires_auth: bool,
 }
 
 /// A newly bootstrapped cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Founded {
+pub struct BootstrappedCluster {
     /// Cluster name.
     pub name: String,
     /// Name of the first node.
@@ -75,10 +76,15 @@ pub async fn serve_waiting(
     shutdown: CancellationToken,
 ) -> io::Result<()> {
     let limits = Limits::default();
-    let room = Arc::new(Semaphore::new(limits.connections));
-    let rules =
-        Rules { limits: &limits, room, pace: None, http2_only: false, tls: hooks.tls.clone() };
-    serve_router(listener, router(hooks), rules, shutdown).await
+    let connection_permits = Arc::new(Semaphore::new(limits.connections));
+    let listener_options = ListenerOptions {
+        limits: &limits,
+        connection_permits,
+        rate_limits: None,
+        http2_only: false,
+        tls: hooks.tls.clone(),
+    };
+    serve_router(listener, router(hooks), listener_options, shutdown).await
 }
 
 /// Serves the API of a waiting node on its Unix socket.
@@ -88,9 +94,15 @@ pub async fn serve_waiting_locally(
     shutdown: CancellationToken,
 ) {
     let limits = Limits::default();
-    let room = Arc::new(Semaphore::new(limits.connections));
-    let rules = Rules { limits: &limits, room, pace: None, http2_only: false, tls: None };
-    local::serve(listener, router(hooks), rules, shutdown).await;
+    let connection_permits = Arc::new(Semaphore::new(limits.connections));
+    let listener_options = ListenerOptions {
+        limits: &limits,
+        connection_permits,
+        rate_limits: None,
+        http2_only: false,
+        tls: None,
+    };
+    local::serve(listener, router(hooks), listener_options, shutdown).await;
 }
 
 fn router(hooks: WaitingHooks) -> Router {
@@ -99,10 +111,10 @@ fn router(hooks: WaitingHooks) -> Router {
         .route("/-/healthy", get(live))
         .route("/startupz", get(live))
         .route("/api/v1/cluster/init", post(init))
-        .fallback(waits)
-        .layer(middleware::from_fn_with_state(hooks.hosts.clone(), refuse_foreign_pages))
-        .layer(middleware::from_fn_with_state(hooks.hosts.clone(), refuse_unknown_hosts))
-        .layer(middleware::from_fn(accompany))
+        .fallback(unavailable)
+        .layer(middleware::from_fn_with_state(hooks.hosts.clone(), reject_cross_site))
+        .layer(middleware::from_fn_with_state(hooks.hosts.clone(), reject_unknown_hosts))
+        .layer(middleware::from_fn(finalize_response))
         .with_state(hooks)
 }
 
@@ -110,7 +122,7 @@ async fn live() -> Response {
     ([(CACHE_CONTROL, "no-store")], "ok\n").into_response()
 }
 
-async fn waits(State(hooks): State<WaitingHooks>) -> ApiError {
+async fn unavailable(State(hooks): State<WaitingHooks>) -> ApiError {
     ApiError::new(Kind::Unavailable, (hooks.reason)())
 }
 
@@ -120,19 +132,19 @@ async fn init(
     query: Query,
 ) -> Result<Response, ApiError> {
     let is_local = matches!(from, Some(Extension(Peer::Local(_))));
-    if hooks.guarded && !is_local {
+    if hooks.requires_auth && !is_local {
         let detail = "no token exists before the cluster is bootstrapped; run this on the node's machine: bellwether --server \
          unix:DATA_DIR/api.sock cluster init";
-        return Err(ApiError::new(Kind::Unknown, detail));
+        return Err(ApiError::new(Kind::Unauthenticated, detail));
     }
-    let alone = super::cluster::alone(query)?;
-    match (hooks.found)(alone).await {
-        Ok(founded) => Ok(Json(founded).into_response()),
+    let alone = super::cluster::parse_alone(query)?;
+    match (hooks.bootstrap)(alone).await {
+        Ok(bootstrapped) => Ok(Json(bootstrapped).into_response()),
         Err(why) => Err(ApiError::new(Kind::Conflict, why)),
     }
 }
 
-async fn accompany(request: Request, next: Next) -> Response {
+async fn finalize_response(request: Request, next: Next) -> Response {
     let id = Uuid::new_v4().to_string();
     let mut response = error::render(next.run(request).await, &id);
     let id = HeaderValue::from_str(&id).expect("a UUID is visible ASCII");
@@ -150,13 +162,13 @@ mod tests {
 
     use super::*;
 
-    async fn asked_to_found(host: &str, site: &str) -> StatusCode {
+    async fn init_status(host: &str, site: &str) -> StatusCode {
         let hooks = WaitingHooks {
             reason: Arc::new(|| "waiting for peers".to_owned()),
-            found: Arc::new(|_| Box::pin(async { Err("the hook was called".to_owned()) })),
+            bootstrap: Arc::new(|_| Box::pin(async { Err("the hook was called".to_owned()) })),
             hosts: Hosts::default(),
             tls: None,
-            guarded: false,
+            requires_auth: false,
         };
         let request = Request::post("/api/v1/cluster/init").header("host", host);
         let request = request.header("sec-fetch-site", site).body(Body::empty()).unwrap();
@@ -164,10 +176,10 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_page_of_another_site_founds_no_cluster() {
-        assert_eq!(asked_to_found("n1:7420", "cross-site").await, StatusCode::FORBIDDEN);
-        let rebound = asked_to_found("evil.example:7420", "none").await;
+    async fn cross_site_request_cannot_bootstrap_a_cluster() {
+        assert_eq!(init_status("n1:7420", "cross-site").await, StatusCode::FORBIDDEN);
+        let rebound = init_status("evil.example:7420", "none").await;
         assert_eq!(rebound, StatusCode::MISDIRECTED_REQUEST);
-        assert_eq!(asked_to_found("n1:7420", "none").await, StatusCode::CONFLICT);
+        assert_eq!(init_status("n1:7420", "none").await, StatusCode::CONFLICT);
     }
 }

@@ -3,13 +3,13 @@
 //! Invariant: the id of an event is the cursor of everything sent up to it, so a watch that resumes from any id neither
 //! misses nor repeats a change (SEMANTICS 13).
 
+mod encoder;
 mod feed;
+mod field_filter;
 mod frame;
-mod narrow;
 mod recent;
 mod select;
 mod start;
-mod wire;
 
 use std::{convert::Infallible, sync::Arc};
 
@@ -27,19 +27,19 @@ use raft::Filter;
 use tokio::sync::OwnedSemaphorePermit;
 
 use crate::{
-    access::{Asked, Share},
+    access::{QuotaPermit, RequestContext},
     error::{ApiError, Kind},
     headers::{LAST_EVENT_ID, Stamp},
     query::{FieldsParam, FilterParams, Query, filter},
     state::ApiState,
     view::Fields,
 };
-use feed::{Around, Feed};
-use frame::Frames;
-pub(crate) use recent::{Recent, Told};
+pub(crate) use encoder::{EndReason, TOKEN_INVALID, TOO_SLOW, WatchEncoder};
+use feed::{Feed, FeedContext};
+use frame::SseEncoder;
+pub(crate) use recent::{RecentChanges, SharedChange};
 pub(crate) use select::Kind as WatchKind;
 use start::Start;
-pub(crate) use wire::{End, TOO_SLOW, UNKNOWN, Wire};
 
 const UNBUFFERED: HeaderName = HeaderName::from_static("x-accel-buffering");
 
@@ -65,7 +65,7 @@ const UNBUFFERED: HeaderName = HeaderName::from_static("x-accel-buffering");
     )
 )]
 pub(crate) async fn watch_resources(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     headers: HeaderMap,
     mut query: Query,
 ) -> Result<Response, ApiError> {
@@ -73,42 +73,43 @@ pub(crate) async fn watch_resources(
     let (filter, fields) = (filter(&mut query), query.take("fields", Fields::read));
     query.finish()?;
     let cursor = last_event_id(&headers)?.or(cursor);
-    let (stamp, frames) = begin(&api, cursor, filter, Frames::new(api.kinds(), fields)).await?;
-    Ok((stamp, events(frames.map(Ok::<_, Infallible>))).into_response())
+    let (stamp, sse_encoder) =
+        begin(&api, cursor, filter, SseEncoder::new(api.kinds(), fields)).await?;
+    Ok((stamp, events(sse_encoder.map(Ok::<_, Infallible>))).into_response())
 }
 
 /// Builds a response of server-sent events.
 pub(crate) fn events(
-    frames: impl Stream<Item = Result<Bytes, Infallible>> + Send + 'static,
+    sse_encoder: impl Stream<Item = Result<Bytes, Infallible>> + Send + 'static,
 ) -> Response {
     let headers = [
         (CONTENT_TYPE, HeaderValue::from_static("text/event-stream; charset=utf-8")),
         (CACHE_CONTROL, HeaderValue::from_static("no-store")),
         (UNBUFFERED, HeaderValue::from_static("no")),
     ];
-    (headers, Body::from_stream(frames)).into_response()
+    (headers, Body::from_stream(sse_encoder)).into_response()
 }
 
 /// Starts a watch. Errors here can still be returned as an ordinary response.
-pub(crate) async fn begin<W: Wire>(
+pub(crate) async fn begin<W: WatchEncoder>(
     api: &ApiState,
     cursor: Option<Cursor>,
     filter: Filter,
     out: W,
 ) -> Result<(Stamp, impl Stream<Item = W::Chunk> + Send + use<W>), ApiError> {
-    let (permit, filter) = (admit(api)?, api.caller().reach().narrow(filter));
+    let (permit, filter) = (acquire_watch_permits(api)?, api.caller().scope().narrow(filter));
     let limit = api.limits().list_default;
     let (start, stamp) = Start::find(api.shards(), cursor, &filter, limit).await?;
-    let around = Around {
+    let context = FeedContext {
         shards: api.shards().clone(),
         recent: Arc::clone(api.recent()),
         heartbeat: api.limits().heartbeat,
-        patience: api.limits().watch_patience,
+        slow_client_timeout: api.limits().slow_watcher_timeout,
         // Use a child token to avoid contention: every watch polls it for every message.
         shutdown: api.shutdown().child_token(),
         caller: api.caller().clone(),
     };
-    Ok((stamp, feed::told(Feed::new(around, filter, start, out), permit)))
+    Ok((stamp, feed::into_stream(Feed::new(context, filter, start, out), permit)))
 }
 
 fn last_event_id(headers: &HeaderMap) -> Result<Option<Cursor>, ApiError> {
@@ -120,17 +121,19 @@ fn last_event_id(headers: &HeaderMap) -> Result<Option<Cursor>, ApiError> {
 }
 
 /// Acquires the permits for one watch.
-pub(crate) fn admit(api: &ApiState) -> Result<(OwnedSemaphorePermit, Share<String>), ApiError> {
+pub(crate) fn acquire_watch_permits(
+    api: &ApiState,
+) -> Result<(OwnedSemaphorePermit, QuotaPermit<String>), ApiError> {
     if api.shutdown().is_cancelled() {
         return Err(ApiError::new(Kind::Unavailable, "the node is stopping; use another node"));
     }
-    let share = api.pace().stream(api.caller())?;
+    let quota_permit = api.rate_limits().acquire_stream(api.caller())?;
     let permit = api.watches().clone().try_acquire_owned().map_err(|_| {
-        let most = api.limits().watches;
+        let max = api.limits().watches;
         ApiError::new(
-            Kind::TooMany,
-            format!("{most} watches are open, which is the limit; close one, or use another node"),
+            Kind::TooManyRequests,
+            format!("{max} watches are open, which is the limit; close one, or use another node"),
         )
     });
-    Ok((permit?, share))
+    Ok((permit?, quota_permit))
 }

@@ -10,10 +10,10 @@ use harness::stop::unless_stopped;
 
 use crate::{
     history::History,
-    invariants::{self, Judgement},
+    invariants::{self, CheckResult},
     mechanism::router,
     mutants,
-    progress::say,
+    progress::log_line,
     report,
     runner::{self, Options, Verdict},
     scenario::Scenario,
@@ -105,7 +105,7 @@ impl Common {
     fn options(&self, rounds: u32) -> Options {
         Options {
             rounds,
-            seed: self.seed.unwrap_or_else(drawn),
+            seed: self.seed.unwrap_or_else(random_seed),
             verbose: self.verbose,
             // Make the path absolute, because the node runs in its own directory.
             binary: self.binary.as_ref().map(|path| path.canonicalize().unwrap_or(path.clone())),
@@ -119,7 +119,7 @@ pub async fn main() -> ExitCode {
     match unless_stopped(dispatch(Cli::parse().command)).await {
         Ok(code) => code,
         Err(error) => {
-            say(&format!("error: {error:#}"));
+            log_line(&format!("error: {error:#}"));
             ExitCode::from(2)
         }
     }
@@ -153,7 +153,7 @@ async fn dispatch(command: Command) -> Result<ExitCode> {
             let options = wanted.common.options(wanted.rounds);
             let table = mutants::run(&wanted.bugs, &options).await?;
             print(&table.text);
-            Ok(code(table.all_caught))
+            Ok(exit_code(table.all_caught))
         }
     }
 }
@@ -169,20 +169,20 @@ async fn run_all(
         let (verdict, history) = runner::run(scenario, options).await;
         if verdict.not_run.is_none() {
             let path = report::write(out, &verdict, &history)?;
-            if verdict.broke() {
-                say(&format!("{}\nhistory: {path}", report::details(&verdict)));
+            if verdict.has_failed() {
+                log_line(&format!("{}\nhistory: {path}", report::details(&verdict)));
             }
         }
         verdicts.push(verdict);
     }
     print(&report::table(&verdicts));
-    say(&summary(&verdicts));
-    Ok(code(!verdicts.iter().any(Verdict::broke)))
+    log_line(&summary(&verdicts));
+    Ok(exit_code(!verdicts.iter().any(Verdict::has_failed)))
 }
 
 fn summary(verdicts: &[Verdict]) -> String {
     let count = |which: fn(&Verdict) -> bool| verdicts.iter().filter(|v| which(v)).count();
-    let (held, broken) = (count(Verdict::held), count(Verdict::broke));
+    let (held, broken) = (count(Verdict::held), count(Verdict::has_failed));
     let not_run = count(|verdict| verdict.not_run.is_some());
     let in_part = verdicts.len() - held - broken - not_run;
     let in_part =
@@ -195,7 +195,7 @@ fn replay(file: &std::path::Path) -> Result<ExitCode> {
     let history: History = serde_json::from_slice(&text)
         .with_context(|| format!("{} is not a valid history", file.display()))?;
     let mut held = true;
-    for (letter, Judgement { broken, not_judged }) in runner::judge(&history) {
+    for (letter, CheckResult { broken, not_judged }) in runner::check_invariants(&history) {
         held &= broken.is_empty();
         let word = match &not_judged {
             _ if !broken.is_empty() => "BROKEN",
@@ -205,7 +205,7 @@ fn replay(file: &std::path::Path) -> Result<ExitCode> {
         print(&format!("{letter}  {word}\n"));
         broken.iter().chain(&not_judged).for_each(|what| print(&format!("   {what}\n")));
     }
-    Ok(code(held))
+    Ok(exit_code(held))
 }
 
 fn listing() -> String {
@@ -222,10 +222,12 @@ fn listing() -> String {
     let headings = ["ROW", "SCENARIO", "INVARIANTS", "HERE", "FAULT"];
     let mut text = report::aligned(headings, ALL.iter().zip(&missing).map(row));
     let names = ALL.iter().map(|scenario| scenario.name);
-    text += &report::not_here(names.zip(missing).filter_map(|(name, why)| Some((name, why?))));
+    text += &report::unsupported_list(
+        names.zip(missing).filter_map(|(name, reason)| Some((name, reason?))),
+    );
     text.push('\n');
     for invariant in invariants::ALL {
-        text += &format!(" {}  {}\n", invariant.letter, invariant.says);
+        text += &format!(" {}  {}\n", invariant.letter, invariant.description);
     }
     text
 }
@@ -236,11 +238,11 @@ fn print(text: &str) {
     let _ = std::io::stdout().write_all(text.as_bytes());
 }
 
-fn code(well: bool) -> ExitCode {
-    if well { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+fn exit_code(success: bool) -> ExitCode {
+    if success { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn drawn() -> u64 {
+fn random_seed() -> u64 {
     let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
     u64::from(now.subsec_nanos()) ^ now.as_secs()
 }

@@ -3,21 +3,21 @@
 //! Invariant: this is plain data with a JSON form. Unless a field states otherwise, times are milliseconds since the
 //! start of the run on the harness's monotonic clock.
 
-mod hurt;
+mod faults;
 mod objects;
 mod operation;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use harness::oracle::{Ledger, Told};
+use harness::oracle::{Ledger, ParsedEvent};
 use serde::{Deserialize, Serialize};
 
-pub use hurt::{
-    Asked, Damage, Lag, Minority, Pressure, Question, Sighting, Spared, Steady, TimerNote,
-    Unbounded,
+pub use faults::{
+    Damage, HealthObservation, IsolationSamples, Lag, MemoryPressure, Minority, MinorityRequest,
+    RequestKind, Steady, TimerRecord, Unbounded,
 };
 pub use objects::{Object, Objects};
-pub use operation::{Did, Operation};
+pub use operation::{Operation, RegisterOp};
 
 /// Milliseconds since the run began.
 pub type Moment = u64;
@@ -34,43 +34,43 @@ pub struct History {
     /// Limits and settings for the checkers.
     pub bounds: Bounds,
     /// Faults, in order.
-    pub faults: Vec<FaultNote>,
+    pub faults: Vec<FaultRecord>,
     /// Process starts.
-    pub starts: Vec<Start>,
+    pub starts: Vec<ProcessStart>,
     /// Process exits.
-    pub ends: Vec<End>,
+    pub ends: Vec<ProcessExit>,
     /// Targets and every probe that reached them.
     pub targets: Vec<TargetLog>,
     /// For each target, when its declaration was sent and when it was acknowledged.
     #[serde(default)]
     pub declared: BTreeMap<String, (Moment, Moment)>,
     /// Client writes.
-    pub writes: Vec<WriteNote>,
+    pub writes: Vec<WriteRecord>,
     /// Writes that were rejected although they must always succeed.
     pub refused: Vec<String>,
     /// Linearizable client reads.
-    pub reads: Vec<ReadNote>,
+    pub reads: Vec<ReadRecord>,
     /// Operations of the clients that share registers.
     #[serde(default)]
     pub operations: Vec<Operation>,
     /// Resident memory of each node.
-    pub memory: Vec<Resident>,
+    pub memory: Vec<MemorySample>,
     /// Injected disk corruptions and their outcomes.
     pub damages: Vec<Damage>,
     /// The final state after the last round.
-    pub state: State,
+    pub state: FinalState,
     /// The objects that a discovery source must have found by then, if there is a source.
     #[serde(default)]
     pub objects: Option<Objects>,
     /// The health reported for resources during faults.
     #[serde(default)]
-    pub sightings: Vec<Sighting>,
+    pub sightings: Vec<HealthObservation>,
     /// Violated thresholds that have a hold time.
     #[serde(default)]
-    pub timers: Vec<TimerNote>,
+    pub timers: Vec<TimerRecord>,
     /// Periods in which requests exceeded the node's memory.
     #[serde(default)]
-    pub pressures: Vec<Pressure>,
+    pub pressures: Vec<MemoryPressure>,
     /// Periods in which the harness itself was delayed.
     #[serde(default)]
     pub lags: Vec<Lag>,
@@ -88,7 +88,7 @@ pub struct History {
     pub steady: Vec<Steady>,
     /// Write latencies while another shard was overloaded or being moved.
     #[serde(default)]
-    pub spared: Vec<Spared>,
+    pub spared: Vec<IsolationSamples>,
     /// The tail of each node's log, if an invariant was violated.
     #[serde(default)]
     pub log: String,
@@ -118,7 +118,7 @@ pub struct Bounds {
 
 /// One fault.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct FaultNote {
+pub struct FaultRecord {
     /// When it began.
     pub at: Moment,
     /// The round, from 1.
@@ -129,7 +129,7 @@ pub struct FaultNote {
 
 /// A start of a node's process.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Start {
+pub struct ProcessStart {
     /// The node.
     #[serde(default)]
     pub node: String,
@@ -141,11 +141,11 @@ pub struct Start {
 
 /// A resident memory sample: time, bytes and node.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Resident(pub Moment, pub u64, #[serde(default)] pub String);
+pub struct MemorySample(pub Moment, pub u64, #[serde(default)] pub String);
 
 /// An exit of a node's process.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct End {
+pub struct ProcessExit {
     /// The node.
     #[serde(default)]
     pub node: String,
@@ -175,7 +175,7 @@ pub struct TargetLog {
 
 /// One client write. Each resource has a single writer, whose versions increase.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct WriteNote {
+pub struct WriteRecord {
     /// The resource's id.
     pub id: String,
     /// The version written.
@@ -188,7 +188,7 @@ pub struct WriteNote {
 
 /// One linearizable client read.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct ReadNote {
+pub struct ReadRecord {
     /// The resource's id.
     pub id: String,
     /// When it was sent.
@@ -201,7 +201,7 @@ pub struct ReadNote {
 
 /// The final state, collected after all faults are healed.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub struct State {
+pub struct FinalState {
     /// When the rows were requested.
     pub asked: Moment,
     /// When the rows were returned.
@@ -212,7 +212,7 @@ pub struct State {
     #[serde(default)]
     pub replicas: Vec<Replica>,
     /// All events: in file order for a single file, or deduplicated and ordered by shard and offset for several.
-    pub events: Vec<Told>,
+    pub events: Vec<ParsedEvent>,
     /// Shard and offset of each file's events in file order, if there are several files.
     #[serde(default)]
     pub files: BTreeMap<String, Vec<(u64, u64)>>,
@@ -220,7 +220,7 @@ pub struct State {
     pub torn: Option<String>,
     /// The deduplicated events that an independent consumer read from the topic, in order, if there is a topic.
     #[serde(default)]
-    pub topic: Option<Vec<Told>>,
+    pub topic: Option<Vec<ParsedEvent>>,
     /// Number of duplicate messages in the topic.
     #[serde(default)]
     pub repeats: usize,
@@ -277,7 +277,7 @@ impl History {
     }
 
     /// Returns the times of all process exits.
-    pub fn stops(&self) -> impl Iterator<Item = Moment> {
-        self.ends.iter().map(|end| end.at)
+    pub fn exit_times(&self) -> impl Iterator<Item = Moment> {
+        self.ends.iter().map(|process_exit| process_exit.at)
     }
 }

@@ -5,29 +5,29 @@
 //! invariant that could not be checked is reported with the reason, never as held.
 
 mod acknowledged;
-mod agreement;
 mod blame;
 mod bounded;
+mod convergence;
 mod corruption;
 mod delivered;
+mod discovery;
 mod events;
 #[cfg(test)]
 mod fixture;
-mod found;
 mod gap;
-mod linear;
+mod isolation;
+mod linearizability;
 mod minority;
 mod poller;
 mod porcupine;
-mod spared;
 mod timers;
 
 use serde::{Deserialize, Serialize};
 
 use crate::history::History;
 
-pub(crate) use found::differences;
-pub(crate) use poller::{IN_THE_SOCKET, UNTIL_IT_KNOWS};
+pub(crate) use discovery::differences;
+pub(crate) use poller::{IN_FLIGHT_MS, STALE_LEADER_MS};
 
 /// One invariant.
 #[derive(Debug, Clone, Copy)]
@@ -35,21 +35,21 @@ pub struct Invariant {
     /// Its letter in the fault matrix.
     pub letter: char,
     /// Human-readable statement of the invariant.
-    pub says: &'static str,
+    pub description: &'static str,
     /// The checker.
-    pub check: fn(&History) -> Judgement,
+    pub check: fn(&History) -> CheckResult,
 }
 
 /// The result of checking an invariant against a history.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Judgement {
+pub struct CheckResult {
     /// Descriptions of the violations.
     pub broken: Vec<String>,
     /// The reason the check was incomplete. If set, the invariant does not count as held, even without violations.
     pub not_judged: Option<String>,
 }
 
-impl Judgement {
+impl CheckResult {
     /// Returns true if the check was complete and found no violation.
     #[must_use]
     pub fn held(&self) -> bool {
@@ -57,7 +57,7 @@ impl Judgement {
     }
 }
 
-impl From<Vec<String>> for Judgement {
+impl From<Vec<String>> for CheckResult {
     fn from(broken: Vec<String>) -> Self {
         Self { broken, not_judged: None }
     }
@@ -67,59 +67,63 @@ impl From<Vec<String>> for Judgement {
 pub const ALL: [Invariant; 12] = [
     Invariant {
         letter: 'A',
-        says: "no acknowledged write is lost",
+        description: "no acknowledged write is lost",
         check: |history| acknowledged::violations(history).into(),
     },
     Invariant {
         letter: 'E',
-        says: "events are gapless, ordered and unique",
+        description: "events are gapless, ordered and unique",
         check: |history| events::violations(history).into(),
     },
     Invariant {
         letter: 'P',
-        says: "one accepted result per scheduled check, and the ledger balances",
+        description: "one accepted result per scheduled check, and the ledger balances",
         check: |history| poller::violations(history).into(),
     },
-    Invariant { letter: 'L', says: "linearizable reads are linearizable", check: linear::judge },
+    Invariant {
+        letter: 'L',
+        description: "linearizable reads are linearizable",
+        check: linearizability::check,
+    },
     Invariant {
         letter: 'G',
-        says: "the gap between checks never exceeds their interval plus a bound",
+        description: "the gap between checks never exceeds their interval plus a bound",
         check: |history| gap::violations(history).into(),
     },
     Invariant {
         letter: 'C',
-        says: "reported health converges on the targets' state after faults are healed",
-        check: |history| agreement::violations(history).into(),
+        description: "reported health converges on the targets' state after faults are healed",
+        check: |history| convergence::violations(history).into(),
     },
     Invariant {
         letter: 'D',
-        says: "corruption is detected and never served",
+        description: "corruption is detected and never served",
         check: |history| corruption::violations(history).into(),
     },
     Invariant {
         letter: 'M',
-        says: "memory is bounded and no process exits unexpectedly",
+        description: "memory is bounded and no process exits unexpectedly",
         check: |history| bounded::violations(history).into(),
     },
     Invariant {
         letter: 'U',
-        says: "a fault of the monitor is never reported as a failure of the target",
+        description: "a fault of the monitor is never reported as a failure of the target",
         check: |history| blame::violations(history).into(),
     },
     Invariant {
         letter: 'T',
-        says: "a consumer of the topic gets every event, in order, exactly once after deduplication",
-        check: delivered::judge,
+        description: "a consumer of the topic gets every event, in order, exactly once after deduplication",
+        check: delivered::check,
     },
     Invariant {
         letter: 'S',
-        says: "overloading or moving one shard slows writes to other shards by at most 20%",
-        check: spared::judge,
+        description: "overloading or moving one shard slows writes to other shards by at most 20%",
+        check: isolation::check,
     },
     Invariant {
         letter: 'F',
-        says: "discovered resources match the source's API, and none is ever wrongly removed",
-        check: found::judge,
+        description: "discovered resources match the source's API, and none is ever wrongly removed",
+        check: discovery::check,
     },
 ];
 

@@ -15,53 +15,53 @@ use crate::history::{Lag, Moment};
 
 const TICK: Duration = Duration::from_millis(20);
 /// Minimum delay of a tick that is recorded.
-const NOTED: Duration = Duration::from_millis(100);
+const MIN_LAG: Duration = Duration::from_millis(100);
 /// Niceness difference between the nodes and the harness.
-const ABOVE: i32 = 10;
+const NICE_OFFSET: i32 = 10;
 
 /// Gives the harness a higher priority than the nodes, if permitted. Otherwise its targets could respond late and
 /// correctly be reported as slow.
-pub(crate) fn put_above(nodes: &mut [Node]) {
+pub(crate) fn prioritize_harness(nodes: &mut [Node]) {
     let now = getpriority_process(None).unwrap_or(0);
     // Raise the priority only once, and keep the nodes from inheriting it.
-    if now <= -ABOVE || setpriority_process(None, now - ABOVE).is_ok() {
+    if now <= -NICE_OFFSET || setpriority_process(None, now - NICE_OFFSET).is_ok() {
         for node in nodes {
-            node.launcher().wrap(["nice", "-n", &ABOVE.to_string()]);
+            node.launcher().wrap(["nice", "-n", &NICE_OFFSET.to_string()]);
         }
     }
 }
 
 /// Records scheduling delays of the harness until dropped.
 #[derive(Debug)]
-pub(crate) struct Lags {
-    noted: Arc<Mutex<Vec<Lag>>>,
+pub(crate) struct LagMonitor {
+    recorded: Arc<Mutex<Vec<Lag>>>,
     task: JoinHandle<()>,
 }
 
-impl Lags {
-    pub(crate) fn start(began: Instant) -> Self {
-        let noted = Arc::<Mutex<Vec<Lag>>>::default();
-        let notes = Arc::clone(&noted);
+impl LagMonitor {
+    pub(crate) fn start(started_at: Instant) -> Self {
+        let recorded = Arc::<Mutex<Vec<Lag>>>::default();
+        let shared = Arc::clone(&recorded);
         let task = tokio::spawn(async move {
             loop {
                 let from = Instant::now();
                 tokio::time::sleep(TICK).await;
                 let late = from.elapsed().saturating_sub(TICK);
-                if late >= NOTED {
-                    let until = millis(began.elapsed());
-                    notes.lock().push(Lag { from: until.saturating_sub(millis(late)), until });
+                if late >= MIN_LAG {
+                    let until = millis(started_at.elapsed());
+                    shared.lock().push(Lag { from: until.saturating_sub(millis(late)), until });
                 }
             }
         });
-        Self { noted, task }
+        Self { recorded, task }
     }
 
-    pub(crate) fn noted(&self) -> Vec<Lag> {
-        self.noted.lock().clone()
+    pub(crate) fn recorded(&self) -> Vec<Lag> {
+        self.recorded.lock().clone()
     }
 }
 
-impl Drop for Lags {
+impl Drop for LagMonitor {
     fn drop(&mut self) {
         self.task.abort();
     }

@@ -8,7 +8,6 @@
 //! Invariant: a verdict depends only on the history, and a scenario that this machine cannot run is reported as "not
 //! run", never as passed.
 
-pub mod arena;
 pub mod cli;
 pub mod history;
 pub mod invariants;
@@ -21,4 +20,5 @@ pub mod runner;
 pub mod scenario;
 pub mod scenarios;
 pub mod soak;
+pub mod testbed;
 pub mod workload;

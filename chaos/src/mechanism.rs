@@ -19,10 +19,10 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
-pub(crate) use network::NARROW;
+pub(crate) use network::BANDWIDTH_LIMIT;
 pub use network::{Dropped, NETWORK, Network};
 pub use power_cut::{POWER_CUT, cut};
-pub use small_fs::{Filler, SMALL_FS, SmallFs, free};
+pub use small_fs::{Filler, SMALL_FS, SmallFs, free_bytes};
 pub use strace::{Injection, STRACE, Tracer};
 
 /// One way to inject a fault.
@@ -39,18 +39,18 @@ pub struct Mechanism {
 /// # Errors
 ///
 /// Fails if the command is missing or unsuccessful, with its standard error.
-pub(crate) fn tool(program: &str, arguments: &[&str]) -> Result<()> {
+pub(crate) fn run_tool(program: &str, arguments: &[&str]) -> Result<()> {
     let output = Command::new(program).args(arguments).output();
     let output = output.with_context(|| format!("cannot run {program}"))?;
-    let words = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{program} {}: {}", arguments.join(" "), words.trim());
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "{program} {}: {}", arguments.join(" "), stderr.trim());
     Ok(())
 }
 
 /// Explains why a mechanism that needs root is unavailable. The underlying error is included only for root.
-pub(crate) fn lacking(why: &anyhow::Error, needs: &str) -> String {
+pub(crate) fn unavailable_reason(reason: &anyhow::Error, needs: &str) -> String {
     if rustix::process::geteuid().is_root() {
-        format!("{why:#}; it needs {needs}")
+        format!("{reason:#}; it needs {needs}")
     } else {
         format!("it needs root, {needs}")
     }

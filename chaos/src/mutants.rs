@@ -10,7 +10,7 @@ use anyhow::{Result, bail};
 
 use crate::{
     mechanism::fail_points::{self, joined},
-    progress::say,
+    progress::log_line,
     report,
     runner::{self, Options, Verdict},
     scenario::Scenario,
@@ -135,7 +135,7 @@ pub struct Outcome {
 }
 
 /// Baseline verdicts without a bug, by scenario and helper fail points.
-type Sound = BTreeMap<(&'static str, &'static str), Verdict>;
+type Baselines = BTreeMap<(&'static str, &'static str), Verdict>;
 
 /// Runs each bug's scenario, first without the bug as a baseline and then with it.
 ///
@@ -149,21 +149,21 @@ pub async fn run(wanted: &[String], options: &Options) -> Result<Outcome> {
     }
     let binary = Some(fail_points::binary(options.binary.as_deref())?);
     let options = Options { binary, ..options.clone() };
-    let (mut rows, mut sound, mut all_caught) = (Vec::new(), Sound::new(), true);
+    let (mut rows, mut baselines, mut all_caught) = (Vec::new(), Baselines::new(), true);
     for mutant in ALL.iter().filter(|m| wanted.is_empty() || wanted.iter().any(|w| w == m.name)) {
-        let without = without(mutant, &options, &mut sound).await?;
-        if !holds(&without) {
+        let baseline_verdict = baseline(mutant, &options, &mut baselines).await?;
+        if !holds(&baseline_verdict) {
             all_caught = false;
-            rows.push(not_shown(mutant, &without));
+            rows.push(inconclusive_row(mutant, &baseline_verdict));
             continue;
         }
-        say(&format!("with the bug {}", mutant.name));
-        let verdict = one(mutant, &joined(mutant.with, mutant.bug), &options).await?;
+        log_line(&format!("with the bug {}", mutant.name));
+        let verdict = run_with_points(mutant, &joined(mutant.with, mutant.bug), &options).await?;
         all_caught &= is_caught(&verdict);
         let row = row(mutant, &verdict);
         // Report progress, because the final table may be an hour away.
         let [name, _, _, caught, round, ..] = &row;
-        say(&format!("{name}: {caught}, round {round}"));
+        log_line(&format!("{name}: {caught}, round {round}"));
         rows.push(row);
     }
     let headings =
@@ -171,22 +171,26 @@ pub async fn run(wanted: &[String], options: &Options) -> Result<Outcome> {
     Ok(Outcome { text: report::aligned(headings, rows), all_caught })
 }
 
-async fn without(mutant: &Mutant, options: &Options, sound: &mut Sound) -> Result<Verdict> {
+async fn baseline(
+    mutant: &Mutant,
+    options: &Options,
+    baselines: &mut Baselines,
+) -> Result<Verdict> {
     let key = (mutant.scenario, mutant.with);
-    if let Some(known) = sound.get(&key) {
+    if let Some(known) = baselines.get(&key) {
         return Ok(known.clone());
     }
-    say(&format!("without a bug, with fail points {:?}", mutant.with));
-    let verdict = one(mutant, mutant.with, options).await?;
-    sound.insert(key, verdict.clone());
+    log_line(&format!("without a bug, with fail points {:?}", mutant.with));
+    let verdict = run_with_points(mutant, mutant.with, options).await?;
+    baselines.insert(key, verdict.clone());
     Ok(verdict)
 }
 
 fn holds(verdict: &Verdict) -> bool {
-    !verdict.broke() && verdict.not_run.is_none()
+    !verdict.has_failed() && verdict.not_run.is_none()
 }
 
-async fn one(mutant: &Mutant, points: &str, options: &Options) -> Result<Verdict> {
+async fn run_with_points(mutant: &Mutant, points: &str, options: &Options) -> Result<Verdict> {
     let scenario: Scenario =
         scenarios::select(&[mutant.scenario.to_owned()]).map_err(anyhow::Error::msg)?.remove(0);
     let points = joined(&format!("seed={}", options.seed), points);
@@ -215,14 +219,14 @@ fn row(mutant: &Mutant, verdict: &Verdict) -> [String; 7] {
 }
 
 /// Returns the row for a bug whose baseline failed or could not run, so that the result would prove nothing.
-fn not_shown(mutant: &Mutant, without: &Verdict) -> [String; 7] {
-    let (word, why) = match &without.not_run {
-        Some(why) => ("not run", why.clone()),
-        None => ("NOT HELD", report::details(without).replace('\n', "; ")),
+fn inconclusive_row(mutant: &Mutant, baseline_verdict: &Verdict) -> [String; 7] {
+    let (word, reason) = match &baseline_verdict.not_run {
+        Some(reason) => ("not run", reason.clone()),
+        None => ("NOT HELD", report::details(baseline_verdict).replace('\n', "; ")),
     };
     let [name, scenario, word] = [mutant.name, mutant.scenario, word].map(str::to_owned);
     let nothing = String::new;
-    [name, scenario, word, "NOT SHOWN".to_owned(), nothing(), nothing(), why]
+    [name, scenario, word, "NOT SHOWN".to_owned(), nothing(), nothing(), reason]
 }
 
 #[cfg(test)]
@@ -230,7 +234,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_bug_names_a_scenario_that_is_there() {
+    fn every_bug_names_an_existing_scenario() {
         for mutant in ALL {
             assert!(scenarios::select(&[mutant.scenario.to_owned()]).is_ok(), "{}", mutant.name);
         }

@@ -8,7 +8,7 @@ use std::{
 use crate::{runner::Options, scenario::Scenario};
 
 /// Writes a line to standard error.
-pub fn say(text: &str) {
+pub fn log_line(text: &str) {
     let _ = writeln!(std::io::stderr(), "{text}");
 }
 
@@ -24,7 +24,7 @@ pub struct Progress {
 impl Progress {
     pub(crate) fn start(scenario: &Scenario, options: &Options) -> Self {
         let Scenario { row, name, fault, .. } = scenario;
-        say(&format!("row {row} {name}: {fault}; seed {}", options.seed));
+        log_line(&format!("row {row} {name}: {fault}; seed {}", options.seed));
         let redraw = std::io::stderr().is_terminal() && !options.verbose;
         Self { name, rounds: options.rounds, redraw, drawn: Cell::new(false) }
     }
@@ -35,7 +35,7 @@ impl Progress {
                 write!(std::io::stderr(), "\r  {}: round {round} of {}", self.name, self.rounds);
             self.drawn.set(true);
         } else {
-            say(&format!("  {}: round {round} of {}", self.name, self.rounds));
+            log_line(&format!("  {}: round {round} of {}", self.name, self.rounds));
         }
     }
 }
@@ -43,7 +43,7 @@ impl Progress {
 impl Drop for Progress {
     fn drop(&mut self) {
         if self.drawn.get() {
-            say("");
+            log_line("");
         }
     }
 }

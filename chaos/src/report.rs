@@ -5,10 +5,10 @@ use std::{fs, path::Path};
 use anyhow::{Context, Result};
 use comfy_table::{ContentArrangement, Table, presets::NOTHING};
 
-use crate::{history::History, invariants::Judgement, runner::Verdict};
+use crate::{history::History, invariants::CheckResult, runner::Verdict};
 
 /// Maximum number of violations printed per invariant. The verdict file has all of them.
-const SHOWN: usize = 5;
+const MAX_VIOLATIONS_SHOWN: usize = 5;
 
 /// Creates the output directory and checks that it is writable, before minutes are spent on the run.
 ///
@@ -17,7 +17,8 @@ const SHOWN: usize = 5;
 /// Fails if it is not writable.
 pub fn prepare(dir: &Path) -> Result<()> {
     let tried = fs::create_dir_all(dir).and_then(|()| tempfile::tempfile_in(dir));
-    let remedy = || format!("cannot write to {}; choose another directory with --out", dir.display());
+    let remedy =
+        || format!("cannot write to {}; choose another directory with --out", dir.display());
     tried.map(drop).with_context(remedy)
 }
 
@@ -66,13 +67,13 @@ pub fn table(verdicts: &[Verdict]) -> String {
             ]
         }),
     );
-    table + &not_here(reasons) + &not_judged(verdicts)
+    table + &unsupported_list(reasons) + &unchecked_list(verdicts)
 }
 
 /// Lists the invariants that could not be checked, with the reasons.
-fn not_judged(verdicts: &[Verdict]) -> String {
+fn unchecked_list(verdicts: &[Verdict]) -> String {
     let of = |verdict: &Verdict| -> String {
-        let line = |(letter, why)| format!("  {} {letter}: {why}\n", verdict.scenario);
+        let line = |(letter, reason)| format!("  {} {letter}: {reason}\n", verdict.scenario);
         verdict.not_judged().map(line).collect()
     };
     let lines: String = verdicts.iter().map(of).collect();
@@ -80,18 +81,18 @@ fn not_judged(verdicts: &[Verdict]) -> String {
 }
 
 /// Scenarios that this machine cannot run, each with the reason.
-pub(crate) fn not_here<'a>(reasons: impl Iterator<Item = (&'a str, String)>) -> String {
-    let line = |(name, why): (&str, String)| format!("  {name}: {why}\n");
+pub(crate) fn unsupported_list<'a>(reasons: impl Iterator<Item = (&'a str, String)>) -> String {
+    let line = |(name, reason): (&str, String)| format!("  {name}: {reason}\n");
     let lines: String = reasons.map(line).collect();
     if lines.is_empty() { lines } else { format!("\nnot run on this machine:\n{lines}") }
 }
 
 /// Returns the invariants' letters, marked `!` if violated and `?` if not checked.
 fn letters(verdict: &Verdict) -> String {
-    let mark = |(letter, found): &(char, Judgement)| match found {
-        Judgement { broken, .. } if !broken.is_empty() => format!("{letter}!"),
-        Judgement { not_judged: Some(_), .. } => format!("{letter}?"),
-        Judgement { .. } => letter.to_string(),
+    let mark = |(letter, found): &(char, CheckResult)| match found {
+        CheckResult { broken, .. } if !broken.is_empty() => format!("{letter}!"),
+        CheckResult { not_judged: Some(_), .. } => format!("{letter}?"),
+        CheckResult { .. } => letter.to_string(),
     };
     verdict.invariants.iter().map(mark).collect::<Vec<_>>().join(" ")
 }
@@ -101,7 +102,7 @@ fn outcome(verdict: &Verdict) -> String {
         Verdict { not_run: Some(_), .. } => "not run".to_owned(),
         verdict if verdict.held() => "held".to_owned(),
         Verdict { failed: Some(_), .. } => "FAILED".to_owned(),
-        verdict if verdict.broke() => "BROKEN".to_owned(),
+        verdict if verdict.has_failed() => "BROKEN".to_owned(),
         verdict => {
             let letters: String = verdict.not_judged().map(|(letter, _)| letter).collect();
             format!("{letters} not checked")
@@ -114,9 +115,10 @@ fn outcome(verdict: &Verdict) -> String {
 pub fn details(verdict: &Verdict) -> String {
     let mut lines: Vec<String> = verdict.failed.iter().cloned().collect();
     for (letter, broken) in verdict.broken() {
-        let shown = broken.iter().take(SHOWN);
+        let shown = broken.iter().take(MAX_VIOLATIONS_SHOWN);
         lines.extend(shown.map(|what| format!("{letter}: {what}")));
-        if let Some(more) = broken.len().checked_sub(SHOWN).filter(|more| *more > 0) {
+        if let Some(more) = broken.len().checked_sub(MAX_VIOLATIONS_SHOWN).filter(|more| *more > 0)
+        {
             lines.push(format!("{letter}: and {more} more"));
         }
     }
@@ -138,7 +140,7 @@ mod tests {
             failed: None,
             invariants: vec![
                 ('A', broken.iter().map(|&b| b.to_owned()).collect::<Vec<_>>().into()),
-                ('E', Judgement::default()),
+                ('E', CheckResult::default()),
             ],
         }
     }
@@ -153,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_not_run_is_told_and_never_as_held() {
+    fn skipped_scenario_is_reported_and_never_as_held() {
         let verdict = Verdict { not_run: Some("strace is missing".into()), ..verdict(&[]) };
         let table = table(&[verdict]);
         assert!(table.contains("not run  4"), "{table}");
@@ -165,10 +167,10 @@ mod tests {
     }
 
     #[test]
-    fn what_was_not_judged_is_told_and_never_as_held() {
+    fn unchecked_invariant_is_reported_and_never_as_held() {
         let mut verdict = verdict(&[]);
         verdict.invariants[1].1.not_judged = Some("there is no Go".to_owned());
-        assert!(!verdict.held() && !verdict.broke());
+        assert!(!verdict.held() && !verdict.has_failed());
         let table = table(&[verdict]);
         assert!(table.contains("A E?        3       E not checked  4"), "{table}");
         assert!(table.ends_with("not checked:\n  kill E: there is no Go\n"), "{table}");
@@ -176,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_that_cannot_be_written_is_refused_with_the_remedy() {
+    fn unwritable_directory_is_rejected_with_the_remedy() {
         let dir = tempfile::tempdir().unwrap();
         prepare(&dir.path().join("made")).unwrap();
         let file = dir.path().join("file");

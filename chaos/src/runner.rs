@@ -11,18 +11,18 @@ use harness::{Node, cluster::name};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    arena::Arena,
     history::History,
-    invariants::{self, Judgement},
+    invariants::{self, CheckResult},
     progress::Progress,
     scenario::{Fault, Scenario},
+    testbed::Testbed,
     workload::Clients,
 };
 
 pub(crate) use prepare::prepare;
 
 /// Number of lines of each node's log that are saved after a failed run.
-const LOG_KEPT: usize = 2_000;
+const SAVED_LOG_LINES: usize = 2_000;
 
 /// Run options.
 #[derive(Debug, Clone)]
@@ -57,20 +57,20 @@ pub struct Verdict {
     /// The error, if a required step failed, such as restarting a node.
     pub failed: Option<String>,
     /// Each invariant's letter and result, in matrix order.
-    pub invariants: Vec<(char, Judgement)>,
+    pub invariants: Vec<(char, CheckResult)>,
 }
 
 impl Verdict {
     /// Returns true if a step failed or an invariant was violated.
     #[must_use]
-    pub fn broke(&self) -> bool {
+    pub fn has_failed(&self) -> bool {
         self.failed.is_some() || self.broken().next().is_some()
     }
 
     /// Returns true if the scenario ran and every invariant was checked and held.
     #[must_use]
     pub fn held(&self) -> bool {
-        let all = self.invariants.iter().all(|(_, judgement)| judgement.held());
+        let all = self.invariants.iter().all(|(_, result)| result.held());
         self.not_run.is_none() && self.failed.is_none() && all
     }
 
@@ -86,12 +86,12 @@ impl Verdict {
         all.filter_map(|(letter, found)| Some((*letter, found.not_judged.as_deref()?)))
     }
 
-    fn not_run(scenario: &Scenario, seed: u64, why: String) -> Self {
-        Self { not_run: Some(why), ..Self::begun(scenario, seed) }
+    fn not_run(scenario: &Scenario, seed: u64, reason: String) -> Self {
+        Self { not_run: Some(reason), ..Self::initial(scenario, seed) }
     }
 
     /// Creates the initial verdict of a run.
-    pub(crate) fn begun(scenario: &Scenario, seed: u64) -> Self {
+    pub(crate) fn initial(scenario: &Scenario, seed: u64) -> Self {
         Self {
             row: scenario.row,
             scenario: scenario.name.to_owned(),
@@ -103,7 +103,7 @@ impl Verdict {
             invariants: scenario
                 .checks()
                 .iter()
-                .map(|i| (i.letter, Judgement::default()))
+                .map(|i| (i.letter, CheckResult::default()))
                 .collect(),
         }
     }
@@ -111,57 +111,58 @@ impl Verdict {
 
 /// Runs the checkers of the invariants that the history lists.
 #[must_use]
-pub fn judge(history: &History) -> Vec<(char, Judgement)> {
-    let judged = invariants::select(&history.invariants).into_iter();
-    judged.map(|invariant| (invariant.letter, (invariant.check)(history))).collect()
+pub fn check_invariants(history: &History) -> Vec<(char, CheckResult)> {
+    let checked = invariants::select(&history.invariants).into_iter();
+    checked.map(|invariant| (invariant.letter, (invariant.check)(history))).collect()
 }
 
 /// Runs a scenario, and returns its verdict and history.
 pub async fn run(scenario: &Scenario, options: &Options) -> (Verdict, History) {
-    if let Some(why) = scenario.missing(options.binary.as_deref()) {
-        let verdict = Verdict::not_run(scenario, options.seed, why);
+    if let Some(reason) = scenario.missing(options.binary.as_deref()) {
+        let verdict = Verdict::not_run(scenario, options.seed, reason);
         return (verdict, History::default());
     }
-    let began = Instant::now();
-    let mut verdict = Verdict::begun(scenario, options.seed);
+    let started_at = Instant::now();
+    let mut verdict = Verdict::initial(scenario, options.seed);
     let history = match prepare(scenario, options, scenario.begin).await {
-        Err(why) => {
-            verdict.failed = Some(format!("cannot set up the scenario: {why:#}"));
+        Err(reason) => {
+            verdict.failed = Some(format!("cannot set up the scenario: {reason:#}"));
             History::default()
         }
-        Ok((mut arena, mut fault)) => {
-            rounds(scenario, options, &mut arena, fault.as_mut(), &mut verdict).await;
-            let mut history = std::mem::take(&mut arena.history);
-            if verdict.broke() || options.verbose {
-                history.log = logs(&arena);
+        Ok((mut testbed, mut fault)) => {
+            rounds(scenario, options, &mut testbed, fault.as_mut(), &mut verdict).await;
+            let mut history = std::mem::take(&mut testbed.history);
+            if verdict.has_failed() || options.verbose {
+                history.log = logs(&testbed);
             }
-            end(arena, fault);
+            tear_down(testbed, fault);
             history
         }
     };
-    verdict.seconds = began.elapsed().as_secs_f64();
+    verdict.seconds = started_at.elapsed().as_secs_f64();
     (verdict, history)
 }
 
 /// Tears down a run in this order: the processes, the fault's mounts, the directories under them.
-pub(crate) fn end<F>(mut arena: Arena, fault: F) {
-    for node in &mut arena.cluster.nodes {
+pub(crate) fn tear_down<F>(mut testbed: Testbed, fault: F) {
+    for node in &mut testbed.cluster.nodes {
         let _ = node.kill();
     }
     drop(fault);
-    drop(arena);
+    drop(testbed);
 }
 
 /// Returns the tail of each node's log.
-pub(crate) fn logs(arena: &Arena) -> String {
-    let log = |(n, node): (usize, &Node)| format!("== {}\n{}\n", name(n), node.log(LOG_KEPT));
-    arena.nodes().iter().enumerate().map(log).collect()
+pub(crate) fn logs(testbed: &Testbed) -> String {
+    let log =
+        |(n, node): (usize, &Node)| format!("== {}\n{}\n", name(n), node.log(SAVED_LOG_LINES));
+    testbed.nodes().iter().enumerate().map(log).collect()
 }
 
 async fn rounds(
     scenario: &Scenario,
     options: &Options,
-    arena: &mut Arena,
+    testbed: &mut Testbed,
     fault: &mut dyn Fault,
     verdict: &mut Verdict,
 ) {
@@ -169,23 +170,23 @@ async fn rounds(
     for round in 1..=options.rounds {
         progress.round(round);
         verdict.rounds = round;
-        arena.round = round;
-        arena.crowd.stir(options.seed ^ u64::from(round));
-        arena.clients.iter().for_each(Clients::wake);
+        testbed.round = round;
+        testbed.targets.start_flipping(options.seed ^ u64::from(round));
+        testbed.clients.iter().for_each(Clients::resume_writes);
         let limit = scenario.round_timeout;
         let done = tokio::time::timeout(limit, async {
-            fault.round(arena).await?;
-            arena.look().await
+            fault.round(testbed).await?;
+            testbed.inspect().await
         });
         let done = done.await.unwrap_or_else(|_| bail!("the round took over {limit:?}"));
-        if let Err(why) = done {
-            verdict.failed = Some(format!("round {round}: {why:#}"));
+        if let Err(reason) = done {
+            verdict.failed = Some(format!("round {round}: {reason:#}"));
             // Save the probes recorded so far, which may help the diagnosis.
-            arena.history.targets = arena.crowd.logs(arena.began);
+            testbed.history.targets = testbed.targets.logs(testbed.started_at);
             return;
         }
-        verdict.invariants = tokio::task::block_in_place(|| judge(&arena.history));
-        if verdict.broke() {
+        verdict.invariants = tokio::task::block_in_place(|| check_invariants(&testbed.history));
+        if verdict.has_failed() {
             return;
         }
     }
@@ -196,7 +197,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_verdict_follows_from_the_history_and_survives_json() {
+    fn verdict_depends_only_on_the_history_and_survives_json() {
         let history = History {
             invariants: "AC".to_owned(),
             targets: vec![crate::history::TargetLog { id: "gone".into(), ..Default::default() }],
@@ -204,8 +205,8 @@ mod tests {
         };
         let read: History =
             serde_json::from_str(&serde_json::to_string(&history).unwrap()).unwrap();
-        let judged = judge(&read);
-        assert_eq!(judged.iter().map(|(letter, _)| *letter).collect::<String>(), "AC");
-        assert!(judged[0].1.held() && judged[1].1.broken.len() == 1);
+        let checked = check_invariants(&read);
+        assert_eq!(checked.iter().map(|(letter, _)| *letter).collect::<String>(), "AC");
+        assert!(checked[0].1.held() && checked[1].1.broken.len() == 1);
     }
 }

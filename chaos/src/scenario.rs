@@ -7,7 +7,6 @@ use futures_util::future::BoxFuture;
 use harness::{Config, Node, consumer::Consumer};
 
 use crate::{
-    arena::Arena,
     history::Bounds,
     invariants,
     mechanism::{
@@ -15,6 +14,7 @@ use crate::{
         cgroup::{Controller, Group},
         fail_points,
     },
+    testbed::Testbed,
     workload::Workload,
 };
 
@@ -53,12 +53,12 @@ pub struct Scenario {
     /// The mechanisms that the machine must support.
     pub needs: &'static [Mechanism],
     /// Sets up the fault before the nodes' first start.
-    pub begin: fn(&mut Site<'_>) -> Result<Box<dyn Fault>>,
+    pub begin: fn(&mut Setup<'_>) -> Result<Box<dyn Fault>>,
 }
 
 /// The environment before the nodes start. A scenario may mount over a disk (`node.disk()`), wrap a launcher or extend
 /// the configuration.
-pub struct Site<'a> {
+pub struct Setup<'a> {
     /// The nodes, not started yet.
     pub nodes: &'a mut [Node],
     /// The configuration shared by all nodes, written before the first start.
@@ -73,7 +73,7 @@ pub struct Site<'a> {
     pub consumer: Option<Consumer>,
 }
 
-impl Site<'_> {
+impl Setup<'_> {
     /// Returns the first node.
     pub fn node(&mut self) -> &mut Node {
         &mut self.nodes[0]
@@ -94,19 +94,19 @@ impl Site<'_> {
 /// A fault injector. Its resources (a mount, a cgroup) are released when it is dropped, after the nodes have exited.
 pub trait Fault: Send {
     /// Runs one round: injects the fault, heals it, and leaves the nodes ready. The invariants are checked afterwards.
-    fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>>;
+    fn round<'a>(&'a mut self, testbed: &'a mut Testbed) -> BoxFuture<'a, Result<()>>;
 }
 
 impl Scenario {
     /// Defaults. A scenario overrides the fields that differ.
-    pub const USUAL: Self = Self {
+    pub const DEFAULTS: Self = Self {
         row: 0,
         name: "",
         fault: "",
         invariants: "AEPLCMU",
         nodes: 1,
         network: false,
-        workload: Workload::USUAL,
+        workload: Workload::STANDARD,
         gap: 0,
         memory: 1_024,
         clock_moves: false,
@@ -134,11 +134,11 @@ impl Scenario {
     #[must_use]
     pub fn missing(&self, binary: Option<&Path>) -> Option<String> {
         let mut needs = self.needs.iter().chain(self.network.then_some(&NETWORK));
-        let lacking = needs.find_map(|mechanism| {
-            (mechanism.probe)().err().map(|why| format!("{}: {why}", mechanism.name))
+        let unsupported = needs.find_map(|mechanism| {
+            (mechanism.probe)().err().map(|reason| format!("{}: {reason}", mechanism.name))
         });
         let fail_points = || self.fail_points.then(|| fail_points::binary(binary).err()).flatten();
-        lacking.or_else(|| fail_points().map(|why| format!("fail points: {why}")))
+        unsupported.or_else(|| fail_points().map(|reason| format!("fail points: {reason}")))
     }
 
     pub(crate) fn checks(&self) -> Vec<invariants::Invariant> {

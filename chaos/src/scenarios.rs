@@ -11,9 +11,10 @@ mod disk_lost;
 mod dns;
 mod exhausted;
 mod follower_kill;
-mod held;
+mod hold_timers;
 mod hot_shard;
 mod hung_disk;
+mod impairments;
 mod io_error;
 mod kubernetes;
 mod leader_kill;
@@ -23,7 +24,6 @@ mod majority_kill;
 mod membership;
 mod memory;
 mod misread;
-mod narrow;
 mod one_way;
 mod overload;
 mod partition;
@@ -33,10 +33,10 @@ mod replica;
 mod restart;
 mod samples;
 mod slow_disk;
+mod slow_link;
 mod starved;
 mod torn_tail;
 mod victim;
-mod weather;
 
 use crate::scenario::Scenario;
 
@@ -45,7 +45,7 @@ pub const ALL: &[Scenario] = &[
     restart::KILL,
     restart::KILL_LONG,
     restart::KILL_POINTS,
-    held::KILL_TIMERS,
+    hold_timers::KILL_TIMERS,
     leader_kill::LEADER,
     restart::LEADER_POINTS,
     samples::SAMPLES,
@@ -57,9 +57,9 @@ pub const ALL: &[Scenario] = &[
     partition::RING,
     one_way::ONE_WAY,
     loss::LOSS,
-    weather::REORDER,
-    weather::DELAY,
-    narrow::NARROW_LINK,
+    impairments::REORDER,
+    impairments::DELAY,
+    slow_link::NARROW_LINK,
     clock::CLOCK,
     clock::CLOCK_OF_THREE,
     disk_full::FULL,
@@ -77,17 +77,17 @@ pub const ALL: &[Scenario] = &[
     misread::MISREAD,
     disk_lost::LOST,
     broker::BROKER,
-    broker::NODES_TOO,
-    broker::LINKS_TOO,
-    broker::OF_ONE,
-    broker::WELL,
+    broker::WITH_NODE_FAULTS,
+    broker::WITH_PARTITIONS,
+    broker::SINGLE_NODE,
+    broker::GRACEFUL,
     broker::EMPTIED,
-    broker::REFUSING,
+    broker::REJECTING,
     kubernetes::KUBERNETES,
     clouds::CLOUDS,
     dns::DNS,
-    memory::SHORT,
-    memory::SHORT_OF_THREE,
+    memory::LOW_MEMORY,
+    memory::LOW_MEMORY_OF_THREE,
     starved::STARVED,
     starved::STARVED_OF_THREE,
     overload::OVERLOAD,
@@ -110,19 +110,21 @@ pub const ALL: &[Scenario] = &[
 ///
 /// Fails if a name or row matches no scenario.
 pub fn select(wanted: &[String]) -> Result<Vec<Scenario>, String> {
-    for word in wanted {
-        if !ALL.iter().any(|scenario| answers(scenario, word)) {
-            return Err(format!("unknown scenario {word}; run `bellwether-chaos list` to list the scenarios"));
+    for selector in wanted {
+        if !ALL.iter().any(|scenario| is_selected_by(scenario, selector)) {
+            return Err(format!(
+                "unknown scenario {selector}; run `bellwether-chaos list` to list the scenarios"
+            ));
         }
     }
     let asked = |scenario: &&Scenario| {
-        wanted.is_empty() || wanted.iter().any(|word| answers(scenario, word))
+        wanted.is_empty() || wanted.iter().any(|selector| is_selected_by(scenario, selector))
     };
     Ok(ALL.iter().filter(asked).copied().collect())
 }
 
-fn answers(scenario: &Scenario, word: &str) -> bool {
-    scenario.name == word || scenario.row.to_string() == word
+fn is_selected_by(scenario: &Scenario, selector: &str) -> bool {
+    scenario.name == selector || scenario.row.to_string() == selector
 }
 
 #[cfg(test)]
@@ -133,7 +135,7 @@ mod tests {
     use crate::invariants;
 
     #[test]
-    fn every_scenario_has_a_name_of_its_own_and_known_invariants() {
+    fn scenario_names_are_unique_and_invariants_are_known() {
         let names: BTreeSet<_> = ALL.iter().map(|scenario| scenario.name).collect();
         assert_eq!(names.len(), ALL.len());
         for scenario in ALL {
@@ -144,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn scenarios_are_found_by_row_and_by_name_and_others_are_named() {
+    fn scenarios_are_selected_by_row_or_name_and_unknown_ones_are_reported() {
         assert_eq!(select(&["1".to_owned()]).unwrap()[0].row, 1);
         assert_eq!(select(&["kill".to_owned()]).unwrap()[0].name, "kill");
         assert!(select(&["xyz".to_owned()]).err().unwrap().contains("xyz"));

@@ -23,17 +23,17 @@ use std::{
 use anyhow::{Context, Result, bail, ensure};
 
 use self::{
-    draw::{Draw, Drawn},
+    draw::{FaultPicker, SoakFault},
     sample::{Period, Samples},
 };
 use crate::{
-    arena::Arena,
     history::{History, Unbounded},
     mechanism::limits,
-    progress::say,
+    progress::log_line,
     report,
     runner::{self, Options, Verdict},
     scenario::Scenario,
+    testbed::Testbed,
     workload::Workload,
 };
 
@@ -43,19 +43,19 @@ pub use outcome::Outcome;
 /// the scenarios that inject those faults.
 const INVARIANTS: &str = "AEPLGCMU";
 /// The node whose process is never stopped.
-const SPARED: usize = 2;
+const PROTECTED_NODE: usize = 2;
 /// Time limit for a fault, including recovery.
-const HEALS: Duration = Duration::from_secs(150);
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(150);
 /// Time limit for the first check of every target.
-const CHECKED: Duration = Duration::from_secs(60);
-const LOOK: Duration = Duration::from_secs(1);
+const FIRST_CHECK_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Number of fault-free intervals at the start and the end. They establish each target's check phase, and let the slots
 /// of the last fault end.
-const QUIET: u32 = 3;
+const QUIET_INTERVALS: u32 = 3;
 /// Mean interval between target flips in milliseconds, which gives thousands of events per hour.
 const FLIP_EVERY: u64 = 500;
 /// One in this many targets is always down. Half of all are always up, and the rest flip.
-const DOWN: usize = 50;
+const DOWN_RATIO: usize = 50;
 /// A client's pause between writes or reads, in milliseconds. It is long because the soak's main load is checks.
 const PAUSE: u64 = 1_000;
 
@@ -76,7 +76,7 @@ pub struct Soak {
 
 impl Soak {
     fn scenario(&self, faults: &[Scenario]) -> Scenario {
-        let (up, down) = (self.resources / 2, self.resources / DOWN);
+        let (up, down) = (self.resources / 2, self.resources / DOWN_RATIO);
         let workload = Workload {
             http: self.resources - up - down,
             tcp: 0,
@@ -96,7 +96,7 @@ impl Soak {
             network: faults.iter().any(|fault| fault.network),
             workload,
             gap: faults.iter().map(|fault| fault.gap).max().unwrap_or_default(),
-            ..Scenario::USUAL
+            ..Scenario::DEFAULTS
         }
     }
 
@@ -104,16 +104,16 @@ impl Soak {
         Duration::from_millis(self.interval)
     }
 
-    fn tell(&self, missing: &[(&'static str, String)]) {
+    fn print_plan(&self, missing: &[(&'static str, String)]) {
         let Self { options, resources, every, .. } = self;
         let (faults, interval) = (options.rounds, self.interval());
-        say(&format!(
+        log_line(&format!(
             "soak: {resources} targets, each checked every {interval:?}; {faults} faults, one every \
              {every:?}; seed {}",
             options.seed
         ));
-        for (fault, why) in missing {
-            say(&format!("  not injected: {fault}: {why}"));
+        for (fault, reason) in missing {
+            log_line(&format!("  not injected: {fault}: {reason}"));
         }
     }
 }
@@ -125,19 +125,19 @@ impl Soak {
 /// Fails if the results cannot be written.
 pub async fn run(soak: &Soak) -> Result<Outcome> {
     report::prepare(&soak.results)?;
-    limits::raise_own();
-    let began = Instant::now();
+    limits::raise_own_file_limit();
+    let started_at = Instant::now();
     let (faults, missing) = draw::possible();
     let scenario = soak.scenario(&faults);
-    soak.tell(&missing);
+    soak.print_plan(&missing);
     let mut samples = Samples::create(&outcome::file(soak, "samples.jsonl"))?;
-    let mut verdict = Verdict::begun(&scenario, soak.options.seed);
-    let history = lived(soak, &scenario, &faults, &mut samples, &mut verdict).await;
+    let mut verdict = Verdict::initial(&scenario, soak.options.seed);
+    let history = record_history(soak, &scenario, &faults, &mut samples, &mut verdict).await;
     let outcome = tokio::task::block_in_place(|| {
         if verdict.failed.is_none() {
-            verdict.invariants = runner::judge(&history);
+            verdict.invariants = runner::check_invariants(&history);
         }
-        verdict.seconds = began.elapsed().as_secs_f64();
+        verdict.seconds = started_at.elapsed().as_secs_f64();
         Outcome::of(verdict, &history, samples.periods, missing)
     });
     outcome.write(soak, &history)?;
@@ -146,83 +146,88 @@ pub async fn run(soak: &Soak) -> Result<Outcome> {
 
 /// Runs the cluster from first start to final inspection and returns the history. Records an early failure in
 /// `verdict`.
-async fn lived(
+async fn record_history(
     soak: &Soak,
     scenario: &Scenario,
     faults: &[Scenario],
     samples: &mut Samples,
     verdict: &mut Verdict,
 ) -> History {
-    let place = runner::prepare(scenario, &soak.options, |site| Draw::begin(faults, site));
-    let (mut arena, mut draw) = match place.await {
-        Ok(place) => place,
-        Err(why) => {
-            verdict.failed = Some(format!("cannot set up the soak test: {why:#}"));
+    let prepared =
+        runner::prepare(scenario, &soak.options, |setup| FaultPicker::begin(faults, setup));
+    let (mut testbed, mut fault_picker) = match prepared.await {
+        Ok(prepared) => prepared,
+        Err(reason) => {
+            verdict.failed = Some(format!("cannot set up the soak test: {reason:#}"));
             return History::default();
         }
     };
-    if let Err(why) = through(soak, &mut arena, &mut draw, samples).await {
-        verdict.failed = Some(format!("fault {}: {why:#}", arena.round));
-        arena.history.targets = arena.crowd.logs(arena.began);
+    if let Err(reason) = run_faults(soak, &mut testbed, &mut fault_picker, samples).await {
+        verdict.failed = Some(format!("fault {}: {reason:#}", testbed.round));
+        testbed.history.targets = testbed.targets.logs(testbed.started_at);
     }
-    verdict.rounds = arena.round;
-    let mut history = std::mem::take(&mut arena.history);
-    history.log = runner::logs(&arena);
-    runner::end(arena, draw);
+    verdict.rounds = testbed.round;
+    let mut history = std::mem::take(&mut testbed.history);
+    history.log = runner::logs(&testbed);
+    runner::tear_down(testbed, fault_picker);
     history
 }
 
 /// Injects all faults, from the first check to the final inspection.
-async fn through(
+async fn run_faults(
     soak: &Soak,
-    arena: &mut Arena,
-    draw: &mut Draw,
+    testbed: &mut Testbed,
+    fault_picker: &mut FaultPicker,
     samples: &mut Samples,
 ) -> Result<()> {
-    until_all_are_checked(arena).await?;
-    arena.run(soak.interval() * QUIET).await?;
-    arena.crowd.stir(soak.options.seed);
+    until_all_are_checked(testbed).await?;
+    testbed.run(soak.interval() * QUIET_INTERVALS).await?;
+    testbed.targets.start_flipping(soak.options.seed);
     for number in 1..=soak.options.rounds {
-        let began = Instant::now();
-        arena.round = number;
-        let mut period = hurt(arena, draw.draw()).await?;
-        arena.run(soak.every.saturating_sub(began.elapsed())).await?;
-        period.at = arena.now();
-        period.nodes = sample::costs(arena).await?;
-        say(&format!("  {period} (of {})", soak.options.rounds));
+        let started_at = Instant::now();
+        testbed.round = number;
+        let mut period = inject_fault(testbed, fault_picker.draw()).await?;
+        testbed.run(soak.every.saturating_sub(started_at.elapsed())).await?;
+        period.at = testbed.now();
+        period.nodes = sample::costs(testbed).await?;
+        log_line(&format!("  {period} (of {})", soak.options.rounds));
         samples.add(period)?;
     }
-    arena.crowd.calm().await;
-    arena.run(soak.interval() * QUIET).await?;
-    say("  all faults are done; collecting the final state");
-    arena.look().await
+    testbed.targets.stop_flipping().await;
+    testbed.run(soak.interval() * QUIET_INTERVALS).await?;
+    log_line("  all faults are done; collecting the final state");
+    testbed.inspect().await
 }
 
-async fn until_all_are_checked(arena: &mut Arena) -> Result<()> {
+async fn until_all_are_checked(testbed: &mut Testbed) -> Result<()> {
     let started = Instant::now();
     loop {
-        let logs = arena.crowd.logs(arena.began);
+        let logs = testbed.targets.logs(testbed.started_at);
         let unchecked = logs.iter().filter(|target| target.probes.is_empty()).count();
         if unchecked == 0 {
             return Ok(());
         }
         let waited = started.elapsed();
-        ensure!(waited < CHECKED, "{unchecked} targets are not checked after {waited:?}");
-        arena.run(LOOK).await?;
+        ensure!(
+            waited < FIRST_CHECK_TIMEOUT,
+            "{unchecked} targets are not checked after {waited:?}"
+        );
+        testbed.run(POLL_INTERVAL).await?;
     }
 }
 
 /// Injects one fault and returns when the cluster has recovered.
-async fn hurt(arena: &mut Arena, drawn: &mut Drawn) -> Result<Period> {
-    let (from, round) = (arena.now(), arena.round);
-    let (notes, starts) = (arena.history.faults.len(), arena.history.starts.len());
-    arena.spared = drawn.ends_a_process().then_some(SPARED);
-    let Drawn { scenario, fault } = drawn;
-    let done = tokio::time::timeout(HEALS, fault.round(arena)).await;
-    let done = done.unwrap_or_else(|_| bail!("the cluster has not recovered after {HEALS:?}"));
+async fn inject_fault(testbed: &mut Testbed, soak_fault: &mut SoakFault) -> Result<Period> {
+    let (from, round) = (testbed.now(), testbed.round);
+    let (notes, starts) = (testbed.history.faults.len(), testbed.history.starts.len());
+    testbed.protected = soak_fault.ends_a_process().then_some(PROTECTED_NODE);
+    let SoakFault { scenario, fault } = soak_fault;
+    let done = tokio::time::timeout(RECOVERY_TIMEOUT, fault.round(testbed)).await;
+    let done =
+        done.unwrap_or_else(|_| bail!("the cluster has not recovered after {RECOVERY_TIMEOUT:?}"));
     done.with_context(|| scenario.name)?;
-    let until = arena.now();
-    let history = &mut arena.history;
+    let until = testbed.now();
+    let history = &mut testbed.history;
     if !scenario.invariants.contains('G') {
         history.unbounded.push(Unbounded { from, until });
     }

@@ -3,18 +3,18 @@
 //! Invariant: acknowledgements and responses are recorded outside the node before anything is concluded from them.
 
 mod clients;
-mod crowd;
-mod hungry;
+mod custom_target;
+mod slow_readers;
 mod stopwatch;
-mod watched;
+mod targets;
 
 pub use clients::Clients;
-pub(crate) use clients::{Notes, version};
-pub use crowd::Crowd;
-pub(crate) use crowd::since;
-pub(crate) use hungry::Hungry;
-pub(crate) use stopwatch::{Stopwatch, write};
-pub use watched::Watched;
+pub(crate) use clients::{ClientLog, version};
+pub use custom_target::CustomTarget;
+pub(crate) use slow_readers::SlowReaders;
+pub(crate) use stopwatch::{TimedWriters, write};
+pub use targets::TargetSet;
+pub(crate) use targets::since;
 
 /// The size of a workload.
 #[derive(Debug, Clone, Copy)]
@@ -41,7 +41,7 @@ pub struct Workload {
 
 impl Workload {
     /// The default workload.
-    pub const USUAL: Self = Self {
+    pub const STANDARD: Self = Self {
         http: 30,
         tcp: 10,
         always_up: 6,
@@ -54,6 +54,6 @@ impl Workload {
     };
 
     /// A light workload, for faults that need the CPUs or the bandwidth themselves.
-    pub const LITTLE: Self =
-        Self { http: 8, tcp: 4, always_up: 2, always_down: 2, writers: 1, ..Self::USUAL };
+    pub const LIGHT: Self =
+        Self { http: 8, tcp: 4, always_up: 2, always_down: 2, writers: 1, ..Self::STANDARD };
 }

@@ -37,7 +37,7 @@ impl Address {
     }
 
     /// Returns the socket address. The interface index is looked up each time, because it may change at runtime.
-    pub fn at(&self, port: u16) -> Result<SocketAddr, ProbeError> {
+    pub fn socket_addr(&self, port: u16) -> Result<SocketAddr, ProbeError> {
         let Some(interface) = &self.interface else {
             return Ok(SocketAddr::new(self.ip, port));
         };
@@ -84,10 +84,13 @@ mod tests {
     }
 
     #[test]
-    fn an_interface_is_found_by_its_name_and_one_that_is_not_there_is_this_hosts_trouble() {
-        let here = Address::parse("fe80::1%lo").expect("an address").at(80).expect("there is a lo");
+    fn interface_is_resolved_by_name_and_a_missing_one_is_a_miss() {
+        let here = Address::parse("fe80::1%lo")
+            .expect("an address")
+            .socket_addr(80)
+            .expect("there is a lo");
         assert!(matches!(here, SocketAddr::V6(v6) if v6.scope_id() > 0 && v6.port() == 80));
-        let gone = Address::parse("fe80::1%gone0").expect("an address").at(80);
+        let gone = Address::parse("fe80::1%gone0").expect("an address").socket_addr(80);
         let detail = r#"this host has no interface "gone0""#;
         assert_eq!(gone, Err(ProbeError::missed(Miss::NoRoute, detail)));
     }

@@ -52,8 +52,10 @@ impl AddressPolicy {
 
     /// Returns an error unless a check may connect to `peer`. Sends nothing.
     pub fn permit(&self, peer: SocketAddr) -> Result<(), ProbeError> {
-        let ip = unwrapped(peer.ip());
-        let Some(what) = self.closed((ip, peer.port()), is_here) else { return Ok(()) };
+        let ip = embedded_ipv4(peer.ip());
+        let Some(what) = self.blocked_reason((ip, peer.port()), is_local_address) else {
+            return Ok(());
+        };
         let shown = if peer.port() == 0 { peer.ip().to_string() } else { peer.to_string() };
         let detail = format!(
             "checks that are declared over the API may not reach {shown}, {what}; to allow it, list {ip} in \
@@ -62,11 +64,11 @@ impl AddressPolicy {
         Err(ProbeError::missed(Miss::Permission, detail))
     }
 
-    /// Describes the address if it is blocked. `is_here` returns true for addresses of this host.
-    fn closed(
+    /// Describes the address if it is blocked. `is_local` returns true for addresses of this host.
+    fn blocked_reason(
         &self,
         (ip, port): (IpAddr, u16),
-        is_here: impl FnOnce(IpAddr) -> bool,
+        is_local: impl FnOnce(IpAddr) -> bool,
     ) -> Option<&'static str> {
         if METADATA.contains(&ip) {
             let is_named = self.allow.contains(&IpNet::from(ip));
@@ -75,7 +77,7 @@ impl AddressPolicy {
         if self.allow.iter().any(|net| net.contains(&ip)) {
             return None;
         }
-        let is_own = || self.own_ports.contains(&port) && is_here(ip);
+        let is_own = || self.own_ports.contains(&port) && is_local(ip);
         special(ip).or_else(|| is_own().then_some("a port of this node itself"))
     }
 }
@@ -98,7 +100,7 @@ fn special(ip: IpAddr) -> Option<&'static str> {
 }
 
 /// Extracts the IPv4 address that an IPv6 address embeds or that a gateway would translate it to.
-fn unwrapped(ip: IpAddr) -> IpAddr {
+fn embedded_ipv4(ip: IpAddr) -> IpAddr {
     let IpAddr::V6(v6) = ip else { return ip };
     let (high, low) = match v6.segments() {
         // Unspecified and loopback.
@@ -115,7 +117,7 @@ fn unwrapped(ip: IpAddr) -> IpAddr {
 
 /// Returns true if the address belongs to this host: a socket can connect from no other. If any address can be bound
 /// (`net.ipv4.ip_nonlocal_bind`), the connect step fails. Sends nothing, since UDP has no handshake.
-fn is_here(ip: IpAddr) -> bool {
+fn is_local_address(ip: IpAddr) -> bool {
     const ANY_PORT: u16 = 9;
     UdpSocket::bind((ip, 0)).and_then(|socket| socket.connect((ip, ANY_PORT))).is_ok()
 }

@@ -32,19 +32,19 @@ impl Budget {
     }
 
     /// Returns the remaining time.
-    pub fn left(self) -> Duration {
+    pub fn remaining(self) -> Duration {
         self.until.saturating_duration_since(Instant::now())
     }
 
     /// Returns the elapsed time.
-    pub fn used(self) -> Duration {
+    pub fn elapsed(self) -> Duration {
         self.started.elapsed()
     }
 
     /// Returns an even share of the remaining time, for one of `attempts`.
     pub fn share(self, attempts: usize) -> Self {
         let attempts = u32::try_from(attempts.max(1)).unwrap_or(u32::MAX);
-        self.at_most(self.left() / attempts)
+        self.at_most(self.remaining() / attempts)
     }
 
     /// Returns a budget that ends no later than `limit` from now.
@@ -58,11 +58,11 @@ impl Budget {
     pub async fn run<T>(
         self,
         work: impl Future<Output = Result<T, ProbeError>>,
-        late: impl FnOnce() -> ProbeError,
+        on_timeout: impl FnOnce() -> ProbeError,
     ) -> Result<T, ProbeError> {
         match timeout_at(self.until, work).await {
             Ok(done) => done,
-            Err(_) => Err(late()),
+            Err(_) => Err(on_timeout()),
         }
     }
 }
@@ -76,18 +76,18 @@ mod tests {
         let deadline = Instant::now() + Duration::from_secs(10);
         let budget = Budget::until(deadline);
         assert!(budget.end() < deadline);
-        assert!(budget.left() > Duration::from_millis(9_900));
-        let half = budget.share(2).left();
+        assert!(budget.remaining() > Duration::from_millis(9_900));
+        let half = budget.share(2).remaining();
         assert!(half > Duration::from_millis(4_900) && half < Duration::from_secs(5), "{half:?}");
     }
 
     #[tokio::test]
     async fn a_deadline_in_the_past_leaves_nothing() {
         let budget = Budget::until(Instant::now());
-        assert_eq!(budget.left(), Duration::ZERO);
-        let late = budget
+        assert_eq!(budget.remaining(), Duration::ZERO);
+        let on_timeout = budget
             .run(std::future::pending::<Result<(), ProbeError>>(), || ProbeError::failed("late"))
             .await;
-        assert_eq!(late, Err(ProbeError::failed("late")));
+        assert_eq!(on_timeout, Err(ProbeError::failed("late")));
     }
 }

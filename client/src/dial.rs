@@ -31,7 +31,7 @@ use crate::{
 };
 
 /// Delay before the next address is tried in parallel (RFC 8305, section 8).
-const NEXT_ATTEMPT: Duration = Duration::from_millis(250);
+const CONNECTION_ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 
 impl Dialer<'_> {
     /// Connects to the first address that the address policy allows and that accepts.
@@ -47,7 +47,7 @@ impl Dialer<'_> {
                 timings.connect = Some(time);
                 Ok((stream, peer))
             }
-            Err(fault) => Err(starved(endpoint, budget, timings).unwrap_or(fault)),
+            Err(error) => Err(slow_resolver_error(endpoint, budget, timings).unwrap_or(error)),
         }
     }
 }
@@ -58,7 +58,7 @@ async fn first_to_accept(
 ) -> Result<(TcpStream, SocketAddr, Duration), ProbeError> {
     let mut trying = FuturesUnordered::new();
     let (mut next_at, mut has_more) = (Instant::now(), true);
-    let mut fault: Option<ProbeError> = None;
+    let mut error: Option<ProbeError> = None;
     while has_more || !trying.is_empty() {
         let next = async {
             sleep_until(next_at).await;
@@ -69,21 +69,21 @@ async fn first_to_accept(
             Some(done) = trying.next() => match done {
                 Ok(connected) => return Ok(connected),
                 Err(later) => {
-                    fault = Some(ProbeError::last_of(fault, later));
+                    error = Some(ProbeError::last_of(error, later));
                     next_at = Instant::now();
                 }
             },
             found = next, if has_more => match found {
                 Some(peer) => {
                     trying.push(connect_to(peer, budget));
-                    let attempts = u32::try_from(peers.left() + 1).unwrap_or(u32::MAX);
-                    next_at = Instant::now() + NEXT_ATTEMPT.min(budget.left() / attempts);
+                    let attempts = u32::try_from(peers.remaining() + 1).unwrap_or(u32::MAX);
+                    next_at = Instant::now() + CONNECTION_ATTEMPT_DELAY.min(budget.remaining() / attempts);
                 }
                 None => has_more = false,
             },
         }
     }
-    Err(peers.exhausted(fault))
+    Err(peers.exhausted(error))
 }
 
 async fn connect_to(
@@ -97,9 +97,13 @@ async fn connect_to(
 
 /// Returns a miss if resolution used most of the budget, because the time that remained proves nothing about the
 /// target.
-fn starved(endpoint: &Endpoint, budget: Budget, timings: &Timings) -> Option<ProbeError> {
+fn slow_resolver_error(
+    endpoint: &Endpoint,
+    budget: Budget,
+    timings: &Timings,
+) -> Option<ProbeError> {
     let resolving = timings.resolve?;
-    (budget.left().is_zero() && resolving > budget.used() / 2).then(|| {
+    (budget.remaining().is_zero() && resolving > budget.elapsed() / 2).then(|| {
         let detail =
             format!("resolving {} took {} ms of the time", endpoint.host, resolving.as_millis());
         ProbeError::missed(Miss::Resolver, detail)
@@ -108,7 +112,8 @@ fn starved(endpoint: &Endpoint, budget: Budget, timings: &Timings) -> Option<Pro
 
 async fn connect(peer: SocketAddr, budget: Budget) -> Result<TcpStream, ProbeError> {
     let connecting = async {
-        let stream = TcpStream::connect(peer).await.map_err(|error| refused(&error, peer))?;
+        let stream =
+            TcpStream::connect(peer).await.map_err(|error| classify_connect_error(&error, peer))?;
         // A connection to a closed local port in the ephemeral range can connect to itself.
         if reached_itself(&stream, peer) {
             return Err(ProbeError::io(
@@ -132,7 +137,7 @@ fn reached_itself(stream: &TcpStream, peer: SocketAddr) -> bool {
 
 /// Classifies a connect error. "Network unreachable" can come from a router (a failure) or from a missing local route
 /// (a miss).
-fn refused(error: &io::Error, peer: SocketAddr) -> ProbeError {
+fn classify_connect_error(error: &io::Error, peer: SocketAddr) -> ProbeError {
     if error.kind() == io::ErrorKind::NetworkUnreachable && has_route(peer) {
         return ProbeError::failed(format!("network unreachable: {peer}"));
     }
@@ -159,16 +164,16 @@ mod tests {
         let unreachable = io::Error::from(io::ErrorKind::NetworkUnreachable);
         let here = SocketAddr::from(([127, 0, 0, 1], 9));
         assert_eq!(
-            refused(&unreachable, here),
+            classify_connect_error(&unreachable, here),
             ProbeError::failed("network unreachable: 127.0.0.1:9")
         );
         // A socket cannot send to the broadcast address without `SO_BROADCAST`.
         let nowhere = SocketAddr::from(([255, 255, 255, 255], 9));
-        assert!(!refused(&unreachable, nowhere).is_failure());
+        assert!(!classify_connect_error(&unreachable, nowhere).is_failure());
     }
 
     #[tokio::test]
-    async fn a_port_of_this_host_where_nobody_listens_does_not_answer_itself() {
+    async fn self_connection_is_detected() {
         // Bind the source port, then connect to that same port.
         let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
         socket.bind(([127, 0, 0, 1], 0).into()).expect("a free port");
@@ -178,16 +183,16 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_resolver_that_leaves_no_time_is_to_blame() {
+    async fn resolver_that_uses_up_the_budget_is_a_miss() {
         let endpoint = Endpoint::parse("shop.example:80").expect("a name and a port");
         let spent = Budget::until(Instant::now());
         let slow = Timings { resolve: Some(Duration::from_secs(2)), ..Timings::default() };
         let detail = "resolving shop.example took 2000 ms of the time";
         let expected = Some(ProbeError::missed(Miss::Resolver, detail));
-        assert_eq!(starved(&endpoint, spent, &slow), expected);
+        assert_eq!(slow_resolver_error(&endpoint, spent, &slow), expected);
         let quick = Timings { resolve: Some(Duration::ZERO), ..Timings::default() };
-        assert_eq!(starved(&endpoint, spent, &quick), None);
+        assert_eq!(slow_resolver_error(&endpoint, spent, &quick), None);
         let plenty = Budget::until(Instant::now() + Duration::from_secs(10));
-        assert_eq!(starved(&endpoint, plenty, &slow), None);
+        assert_eq!(slow_resolver_error(&endpoint, plenty, &slow), None);
     }
 }

@@ -32,7 +32,7 @@ use tokio::time::{Instant, timeout};
 
 use self::{
     addresses::MAX_ADDRESSES,
-    answer::{Answer, lasts, merge},
+    answer::{Answer, cache_ttl, merge},
     cache::Cache,
     config::{RESOLV_CONF, Settings},
     hosts::{HOSTS, Hosts},
@@ -42,15 +42,15 @@ use crate::{address::Address, budget::Budget, error::ProbeError, files::Stamp};
 
 pub use self::{
     addresses::Addresses,
-    question::{Question, REPEAT},
+    question::{Question, RETRANSMIT_INTERVAL},
     records::records,
-    servers::{Said, code_name},
+    servers::{DnsResponse, code_name},
 };
 
 /// Interval at which the two files are checked for changes.
-const RECHECK: Duration = Duration::from_secs(5);
+const RELOAD_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Time to wait for the AAAA answer after the A query returned NXDOMAIN.
-const NO_SUCH_NAME: Duration = Duration::from_millis(200);
+const AAAA_AFTER_NXDOMAIN_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Resolves names. Answers are cached for no longer than their TTL.
 pub struct Resolver {
@@ -59,7 +59,7 @@ pub struct Resolver {
 }
 
 struct Loaded {
-    looked: Instant,
+    checked_at: Instant,
     stamps: [Option<Stamp>; 2],
     state: Arc<State>,
 }
@@ -68,7 +68,7 @@ struct Loaded {
 struct State {
     hosts: Result<Hosts, String>,
     servers: Result<Servers, String>,
-    known: Cache,
+    cache: Cache,
     search: Vec<Name>,
     ndots: usize,
     without_ipv6: bool,
@@ -87,21 +87,23 @@ impl Resolver {
         let mut state = State::new(hosts, Ok(settings.clone()));
         let servers = servers.iter().map(|server| (Address::from(server.ip()), server.port()));
         state.servers = Ok(Servers::at(servers.collect(), settings));
-        let loaded = Loaded { looked: Instant::now(), stamps: [None; 2], state: Arc::new(state) };
+        let loaded =
+            Loaded { checked_at: Instant::now(), stamps: [None; 2], state: Arc::new(state) };
         Self { loaded: Mutex::new(loaded), follows_files: false }
     }
 
     /// Resolves a name to at least one address.
     pub async fn addresses(&self, name: &str, budget: Budget) -> Result<Addresses, ProbeError> {
-        let shown = names::shown(name);
+        let shown = names::to_unicode(name);
         let parsed = names::parse(name);
-        let parsed = parsed.ok_or_else(|| ProbeError::failed(format!("{shown} is not a valid DNS name")))?;
+        let parsed =
+            parsed.ok_or_else(|| ProbeError::failed(format!("{shown} is not a valid DNS name")))?;
         let late = || ProbeError::missed(Miss::Resolver, format!("timed out resolving {shown}"));
         budget.run(self.state().addresses(&shown, &parsed, budget), late).await
     }
 
     /// Returns the addresses of one family that are known without a query: from the hosts file, or for `localhost`.
-    pub fn without_servers(
+    pub fn lookup_local(
         &self,
         name: &Name,
         family: RecordType,
@@ -109,20 +111,20 @@ impl Resolver {
         if !matches!(family, RecordType::A | RecordType::AAAA) {
             return Ok(None);
         }
-        let known = self.state().without_servers(name)?.unwrap_or_default();
+        let known = self.state().lookup_local(name)?.unwrap_or_default();
         let of_family = |ip: &IpAddr| ip.is_ipv4() == (family == RecordType::A);
         let known: Vec<IpAddr> = known.iter().map(Address::ip).filter(of_family).collect();
         Ok((!known.is_empty()).then_some(known))
     }
 
     /// Queries the system's name servers for exactly this name.
-    pub async fn ask(
+    pub async fn query(
         &self,
         name: &Name,
         kind: RecordType,
         budget: Budget,
-    ) -> Result<Said, ProbeError> {
-        self.state().servers()?.ask(name, kind, budget).await
+    ) -> Result<DnsResponse, ProbeError> {
+        self.state().servers()?.query(name, kind, budget).await
     }
 
     /// The hosts and ports in the SRV records of a full name; none if it does not exist. The query uses TCP, since a
@@ -135,7 +137,7 @@ impl Resolver {
         let mut parsed = names::parse(name)
             .ok_or_else(|| ProbeError::failed(format!("{name} is not a valid DNS name")))?;
         parsed.set_fqdn(true);
-        let question = Question::new(&parsed, RecordType::SRV)?.by_stream_only();
+        let question = Question::new(&parsed, RecordType::SRV)?.over_tcp_only();
         let response = self.state().servers()?.send(question, RecordType::SRV, budget).await?;
         let services = response.message.answers.iter().filter_map(|record| match &record.data {
             RData::SRV(service) => {
@@ -147,7 +149,7 @@ impl Resolver {
     }
 
     /// Returns the search list expansions of a short name, or only the name itself if it has enough dots.
-    pub fn written_out(&self, name: &Name) -> Vec<Name> {
+    pub fn search_candidates(&self, name: &Name) -> Vec<Name> {
         let state = self.state();
         let mut candidates = state.candidates(name);
         if dots(name) >= state.ndots {
@@ -163,8 +165,8 @@ impl Resolver {
 
     fn state(&self) -> Arc<State> {
         let mut loaded = self.loaded.lock();
-        if self.follows_files && loaded.looked.elapsed() >= RECHECK {
-            loaded.looked = Instant::now();
+        if self.follows_files && loaded.checked_at.elapsed() >= RELOAD_CHECK_INTERVAL {
+            loaded.checked_at = Instant::now();
             if loaded.is_outdated(stamps()) {
                 *loaded = load();
             }
@@ -187,7 +189,7 @@ impl State {
             Err(_) => (Vec::new(), 1, false),
         };
         let servers = settings.map(Servers::new);
-        Self { hosts, servers, known: Cache::default(), search, ndots, without_ipv6 }
+        Self { hosts, servers, cache: Cache::default(), search, ndots, without_ipv6 }
     }
 
     fn servers(&self) -> Result<&Servers, ProbeError> {
@@ -200,7 +202,7 @@ impl State {
         name: &Name,
         budget: Budget,
     ) -> Result<Addresses, ProbeError> {
-        if let Some(addresses) = self.without_servers(name)? {
+        if let Some(addresses) = self.lookup_local(name)? {
             return Ok(Addresses::of(addresses));
         }
         let mut worst = Answer::NoSuchName;
@@ -222,7 +224,7 @@ impl State {
     }
 
     /// Looks up a name in the hosts file, and resolves `localhost` as RFC 6761 specifies.
-    fn without_servers(&self, name: &Name) -> Result<Option<Vec<Address>>, ProbeError> {
+    fn lookup_local(&self, name: &Name) -> Result<Option<Vec<Address>>, ProbeError> {
         let hosts = self.hosts.as_ref();
         let hosts = hosts.map_err(|detail| ProbeError::missed(Miss::Resolver, detail.clone()))?;
         if let Some(found) = hosts.get(name) {
@@ -242,8 +244,8 @@ impl State {
         let searched =
             self.search.iter().filter_map(|domain| name.clone().append_domain(domain).ok());
         let mut candidates: Vec<Name> = searched.filter(|name| *name != absolute).collect();
-        let place = if dots(name) >= self.ndots { 0 } else { candidates.len() };
-        candidates.insert(place, absolute);
+        let index = if dots(name) >= self.ndots { 0 } else { candidates.len() };
+        candidates.insert(index, absolute);
         candidates
     }
 
@@ -259,10 +261,10 @@ impl State {
             Either::Right((first, other)) => (first, other, false),
         };
         let other = match first {
-            Answer::Addresses(found) => return Ok(Addresses::soon(found, other).await),
+            Answer::Addresses(found) => return Ok(Addresses::with_pending(found, other).await),
             // Some servers never respond to AAAA queries.
             Answer::NoSuchName if is_v4 => {
-                timeout(NO_SUCH_NAME, other).await.unwrap_or(Answer::NoSuchName)
+                timeout(AAAA_AFTER_NXDOMAIN_TIMEOUT, other).await.unwrap_or(Answer::NoSuchName)
             }
             _ => other.await,
         };
@@ -286,20 +288,20 @@ impl State {
         if self.without_ipv6 && family == RecordType::AAAA {
             return Answer::NoAddress;
         }
-        if let Some(known) = self.known.get(&name, family) {
+        if let Some(known) = self.cache.get(&name, family) {
             return known;
         }
-        let asked = match self.servers() {
-            Ok(servers) => servers.ask(&name, family, budget).await,
-            Err(fault) => Err(fault),
+        let result = match self.servers() {
+            Ok(servers) => servers.query(&name, family, budget).await,
+            Err(error) => Err(error),
         };
-        let said = match asked {
-            Ok(said) => said,
-            Err(fault) => return Answer::Broken(fault.into_detail()),
+        let response = match result {
+            Ok(response) => response,
+            Err(error) => return Answer::Broken(error.into_detail()),
         };
-        let answer = Answer::of(&said, &name, family).at_most(MAX_ADDRESSES);
-        if let Some(time) = lasts(&said, family) {
-            self.known.keep(name, family, answer.clone(), std::time::Instant::now() + time);
+        let answer = Answer::of(&response, &name, family).at_most(MAX_ADDRESSES);
+        if let Some(time) = cache_ttl(&response, family) {
+            self.cache.insert(name, family, answer.clone(), std::time::Instant::now() + time);
         }
         answer
     }
@@ -312,7 +314,7 @@ fn dots(name: &Name) -> usize {
 fn load() -> Loaded {
     let stamps = stamps();
     let state = State::new(Hosts::read(fs::read(HOSTS)), Settings::read(fs::read(RESOLV_CONF)));
-    Loaded { looked: Instant::now(), stamps, state: Arc::new(state) }
+    Loaded { checked_at: Instant::now(), stamps, state: Arc::new(state) }
 }
 
 fn stamps() -> [Option<Stamp>; 2] {

@@ -73,7 +73,7 @@ impl ProbeError {
 
     /// Classifies a socket error.
     pub fn io(error: &io::Error, phase: Phase, peer: impl fmt::Display) -> Self {
-        if let Some(miss) = own_doing(error) {
+        if let Some(miss) = local_miss(error) {
             return Self::missed(miss, format!("{error} ({peer})"));
         }
         match error.kind() {
@@ -88,7 +88,7 @@ impl ProbeError {
             }
             io::ErrorKind::TimedOut => Self::timed_out(phase, peer),
             io::ErrorKind::HostUnreachable => Self::failed(format!("host unreachable: {peer}")),
-            _ => Self::failed(format!("{} {phase} ({peer})", bare(error))),
+            _ => Self::failed(format!("{} {phase} ({peer})", without_os_code(error))),
         }
     }
 
@@ -112,9 +112,9 @@ impl ProbeError {
     }
 
     /// Like [`Self::or_later`], with an optional earlier error.
-    pub fn last_of(former: Option<Self>, later: Self) -> Self {
-        match former {
-            Some(former) => former.or_later(later),
+    pub fn last_of(earlier: Option<Self>, later: Self) -> Self {
+        match earlier {
+            Some(earlier) => earlier.or_later(later),
             None => later,
         }
     }
@@ -139,7 +139,7 @@ pub fn cause<'a, E: Error + 'static>(error: &'a (dyn Error + 'static)) -> Option
 
 /// Returns the miss if the error is local. "Host unreachable" counts as a failure, because the network reports a host
 /// that is down in the same way.
-fn own_doing(error: &io::Error) -> Option<Miss> {
+fn local_miss(error: &io::Error) -> Option<Miss> {
     match error.kind() {
         io::ErrorKind::NetworkUnreachable | io::ErrorKind::NetworkDown => {
             return Some(Miss::NoRoute);
@@ -160,7 +160,7 @@ fn own_doing(error: &io::Error) -> Option<Miss> {
 }
 
 /// Formats an error without the `(os error N)` suffix.
-fn bare(error: &io::Error) -> String {
+fn without_os_code(error: &io::Error) -> String {
     let text = error.to_string();
     match text.rfind(" (os error") {
         Some(end) => text[..end].to_lowercase(),
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn semantics_4_what_the_target_did_is_a_failure() {
+    fn semantics_4_errors_of_the_target_are_failures() {
         for (errno, reason) in [
             (Errno::CONNREFUSED, "connection refused by 10.0.0.1:80"),
             (Errno::CONNRESET, "connection reset by 10.0.0.1:80 while connecting"),
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn semantics_4_what_this_host_could_not_do_is_a_miss() {
+    fn semantics_4_local_errors_are_misses() {
         for (errno, miss) in [
             (Errno::NETUNREACH, Miss::NoRoute),
             (Errno::NETDOWN, Miss::NoRoute),
@@ -211,10 +211,10 @@ mod tests {
     }
 
     #[test]
-    fn a_targets_failure_is_not_forgotten_over_a_later_miss() {
-        let refused = io(Errno::CONNREFUSED);
+    fn failure_takes_precedence_over_a_later_miss() {
+        let refused_error = io(Errno::CONNREFUSED);
         let no_route = io(Errno::NETUNREACH);
-        assert_eq!(refused.clone().or_later(no_route.clone()), refused);
-        assert_eq!(no_route.or_later(refused.clone()), refused);
+        assert_eq!(refused_error.clone().or_later(no_route.clone()), refused_error);
+        assert_eq!(no_route.or_later(refused_error.clone()), refused_error);
     }
 }

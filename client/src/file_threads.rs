@@ -14,25 +14,25 @@ use tokio::{
 
 /// Number of per-name locks at which unused ones are removed. Each user is a probe or a sink, and not many more than
 /// this run at once.
-const NAMES: usize = 1_024;
+const MAX_NAME_LOCKS: usize = 1_024;
 
 /// A concurrency limit for reading one class of files.
 pub struct FileThreads {
-    places: Semaphore,
+    permits: Semaphore,
     /// One lock per file name.
-    turns: Mutex<BTreeMap<String, Weak<Semaphore>>>,
+    name_locks: Mutex<BTreeMap<String, Weak<Semaphore>>>,
 }
 
 /// The limit for files that checks read.
-pub static OF_CHECKS: FileThreads = FileThreads::new(8);
+pub static CHECK_FILE_THREADS: FileThreads = FileThreads::new(8);
 /// The limit for files that sinks read, separate so that sinks never wait for checks.
-pub static OF_SINKS: FileThreads = FileThreads::new(4);
+pub static SINK_FILE_THREADS: FileThreads = FileThreads::new(4);
 
 impl FileThreads {
     /// Creates a limit of `threads` concurrent operations.
     #[must_use]
     pub const fn new(threads: usize) -> Self {
-        Self { places: Semaphore::const_new(threads), turns: Mutex::new(BTreeMap::new()) }
+        Self { permits: Semaphore::const_new(threads), name_locks: Mutex::new(BTreeMap::new()) }
     }
 
     /// Runs `work` on a blocking thread once a permit and the lock for `name` are free. If the caller is cancelled, the
@@ -47,26 +47,26 @@ impl FileThreads {
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, JoinError> {
         // Neither semaphore is ever closed.
-        let turn = self.turn(name).acquire_owned().await;
-        let place = self.places.acquire().await;
+        let name_lock = self.name_lock(name).acquire_owned().await;
+        let permit = self.permits.acquire().await;
         spawn_blocking(move || {
-            let _held = (turn, place);
+            let _held = (name_lock, permit);
             work()
         })
         .await
     }
 
-    fn turn(&self, name: &str) -> Arc<Semaphore> {
-        let mut turns = self.turns.lock();
-        if let Some(turn) = turns.get(name).and_then(Weak::upgrade) {
-            return turn;
+    fn name_lock(&self, name: &str) -> Arc<Semaphore> {
+        let mut name_locks = self.name_locks.lock();
+        if let Some(name_lock) = name_locks.get(name).and_then(Weak::upgrade) {
+            return name_lock;
         }
-        if turns.len() >= NAMES {
-            turns.retain(|_, turn| turn.strong_count() > 0);
+        if name_locks.len() >= MAX_NAME_LOCKS {
+            name_locks.retain(|_, name_lock| name_lock.strong_count() > 0);
         }
-        let turn = Arc::new(Semaphore::new(1));
-        turns.insert(name.to_owned(), Arc::downgrade(&turn));
-        turn
+        let name_lock = Arc::new(Semaphore::new(1));
+        name_locks.insert(name.to_owned(), Arc::downgrade(&name_lock));
+        name_lock
     }
 }
 
@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     const BRIEF: Duration = Duration::from_millis(50);
-    const PATIENCE: Duration = Duration::from_secs(10);
+    const TEST_TIMEOUT: Duration = Duration::from_secs(10);
 
     static FEW: FileThreads = FileThreads::new(2);
 
@@ -94,7 +94,7 @@ mod tests {
         let hung: Vec<mpsc::Sender<()>> = futures_util::future::join_all(hung).await;
         assert!(timeout(BRIEF, FEW.run("c", || 1)).await.is_err(), "none is free");
         drop(hung);
-        let done = timeout(PATIENCE, FEW.run("c", || 7)).await;
+        let done = timeout(TEST_TIMEOUT, FEW.run("c", || 7)).await;
         assert_eq!(done.expect("one is free").unwrap(), 7);
     }
 
@@ -108,19 +108,19 @@ mod tests {
         for _ in 0..3 {
             assert!(timeout(BRIEF, TWO.run("hung", || 1)).await.is_err(), "the first still reads");
         }
-        let other = timeout(PATIENCE, TWO.run("other", || 7)).await;
+        let other = timeout(TEST_TIMEOUT, TWO.run("other", || 7)).await;
         assert_eq!(other.expect("others have a thread").unwrap(), 7);
         drop(free);
-        let done = timeout(PATIENCE, TWO.run("hung", || 2)).await;
+        let done = timeout(TEST_TIMEOUT, TWO.run("hung", || 2)).await;
         assert_eq!(done.expect("it is read again").unwrap(), 2);
     }
 
     #[test]
-    fn names_that_nobody_uses_are_forgotten() {
+    fn unused_name_locks_are_removed() {
         let threads = FileThreads::new(1);
-        for n in 0..3 * NAMES {
-            drop(threads.turn(&n.to_string()));
+        for n in 0..3 * MAX_NAME_LOCKS {
+            drop(threads.name_lock(&n.to_string()));
         }
-        assert!(threads.turns.lock().len() <= NAMES);
+        assert!(threads.name_locks.lock().len() <= MAX_NAME_LOCKS);
     }
 }

@@ -10,7 +10,7 @@ use std::{fs::Metadata, path::Path, time::SystemTime};
 use model::Miss;
 
 use self::reads::READS;
-use crate::{budget::Budget, error::ProbeError, file_threads::OF_CHECKS};
+use crate::{budget::Budget, error::ProbeError, file_threads::CHECK_FILE_THREADS};
 
 const MAX_CERTIFICATES: u64 = 4 * 1024 * 1024;
 
@@ -28,9 +28,9 @@ impl Stamp {
     }
 
     /// Like [`Self::of`], on a file thread, for files that may be on a network mount.
-    pub(crate) async fn of_distant(path: &Path) -> Option<Self> {
+    pub(crate) async fn of_async(path: &Path) -> Option<Self> {
         let (name, path) = (path.display().to_string(), path.to_owned());
-        OF_CHECKS.run(&name, move || Self::of(&path)).await.ok().flatten()
+        CHECK_FILE_THREADS.run(&name, move || Self::of(&path)).await.ok().flatten()
     }
 }
 
@@ -46,7 +46,7 @@ pub(crate) async fn certificates(path: &Path) -> Result<Vec<u8>, ProbeError> {
 }
 
 /// Awaits file access within the budget, since a network mount may hang.
-pub async fn in_time<T>(
+pub async fn with_timeout<T>(
     work: impl Future<Output = Result<T, ProbeError>>,
     budget: Budget,
 ) -> Result<T, ProbeError> {

@@ -29,7 +29,7 @@ impl Closer {
 
     /// Shuts down the write side and drains the connection until the server closes it.
     pub(crate) fn close(&self, mut stream: TcpStream) {
-        let Ok(place) = Arc::clone(&self.0).try_acquire_owned() else { return };
+        let Ok(permit) = Arc::clone(&self.0).try_acquire_owned() else { return };
         tokio::spawn(async move {
             let ending = async {
                 stream.shutdown().await.ok();
@@ -37,7 +37,7 @@ impl Closer {
                 tokio::io::copy(&mut rest, &mut tokio::io::sink()).await.ok();
             };
             timeout(CLOSE_TIMEOUT, ending).await.ok();
-            drop(place);
+            drop(permit);
         });
     }
 }

@@ -10,7 +10,7 @@ use std::{
 
 use model::{
     Miss,
-    origins::{AllowedOrigin, Place},
+    origins::{AllowedOrigin, SecretDestination},
     spec::Origin,
 };
 use serde::Deserialize;
@@ -47,7 +47,7 @@ impl Secrets {
         &self,
         secret: &SecretRef,
         declared: Origin,
-        to: &[Place],
+        to: &[SecretDestination],
         budget: Budget,
     ) -> Result<Vec<u8>, ProbeError> {
         self.authorize_all(secret, declared, to)?;
@@ -59,7 +59,12 @@ impl Secrets {
     ///
     /// # Errors
     /// The secret is unknown or may not be sent there.
-    pub fn file(&self, name: &str, declared: Origin, to: &[Place]) -> Result<&Path, String> {
+    pub fn file(
+        &self,
+        name: &str,
+        declared: Origin,
+        to: &[SecretDestination],
+    ) -> Result<&Path, String> {
         self.authorize_all(&SecretRef::Named(name.to_owned()), declared, to)
             .and_then(|()| self.entry(name))
             .map(|secret| secret.file.as_path())
@@ -74,7 +79,7 @@ impl Secrets {
         &self,
         secret: &SecretRef,
         declared: Origin,
-        to: &Place,
+        to: &SecretDestination,
     ) -> Result<(), ProbeError> {
         let name = match (secret, declared) {
             (SecretRef::Named(name), _) => name,
@@ -109,7 +114,7 @@ impl Secrets {
             SecretRef::File(path) => PathBuf::from(path),
             SecretRef::Named(name) => self.entry(name)?.file.clone(),
         };
-        let text = files::in_time(files::read(&path, MAX_SECRET_BYTES), budget).await?;
+        let text = files::with_timeout(files::read(&path, MAX_SECRET_BYTES), budget).await?;
         let text = text.strip_prefix("\u{feff}".as_bytes()).map(<[u8]>::to_vec).unwrap_or(text);
         Ok((path, text))
     }
@@ -119,7 +124,7 @@ impl Secrets {
         &self,
         secret: &SecretRef,
         declared: Origin,
-        to: &[Place],
+        to: &[SecretDestination],
     ) -> Result<(), ProbeError> {
         if to.is_empty() {
             let (SecretRef::Named(name) | SecretRef::File(name)) = secret;
@@ -128,7 +133,7 @@ impl Secrets {
                 format!("the secret `{name}` has no destination"),
             ));
         }
-        to.iter().try_for_each(|place| self.authorize(secret, declared, place))
+        to.iter().try_for_each(|destination| self.authorize(secret, declared, destination))
     }
 
     fn entry(&self, name: &str) -> Result<&Secret, ProbeError> {
@@ -180,8 +185,12 @@ impl TryFrom<BTreeMap<String, String>> for BasicAuth {
     type Error = &'static str;
 
     fn try_from(mut keys: BTreeMap<String, String>) -> Result<Self, Self::Error> {
-        let username = keys.remove("username").ok_or("a user name and a password are both required")?;
+        let username =
+            keys.remove("username").ok_or("a user name and a password are both required")?;
         let password = SecretRef::of(keys.remove("password_file"), keys.remove("password_secret"));
-        Ok(Self { username, password: password.ok_or("a user name and a password are both required")? })
+        Ok(Self {
+            username,
+            password: password.ok_or("a user name and a password are both required")?,
+        })
     }
 }

@@ -9,8 +9,11 @@ pub const DURATION: Metric = Metric::new("duration_ms", "ms", "Duration of the w
 /// The `resolve_ms` metric.
 pub const RESOLVE: Metric = Metric::new("resolve_ms", "ms", "Name resolution.");
 /// The `connect_ms` metric.
-pub const CONNECT: Metric =
-    Metric::new("connect_ms", "ms", "The TCP handshake with the address that accepted the connection.");
+pub const CONNECT: Metric = Metric::new(
+    "connect_ms",
+    "ms",
+    "The TCP handshake with the address that accepted the connection.",
+);
 /// The `tls_ms` metric.
 pub const TLS: Metric = Metric::new("tls_ms", "ms", "The TLS handshake.");
 /// The `first_byte_ms` metric.
@@ -67,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_not_reached_is_absent() {
+    fn phases_that_were_not_reached_are_absent() {
         let mut metrics = Metrics::default();
         Timings { connect: Some(Duration::from_micros(1_500)), ..Timings::default() }
             .record(&mut metrics);

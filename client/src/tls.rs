@@ -8,10 +8,10 @@ mod accept;
 mod certificate;
 mod client;
 mod config;
-mod judge;
 mod pem;
 mod reasons;
 mod roots;
+mod verifier;
 
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -28,7 +28,7 @@ use tokio::{
 };
 use tokio_rustls::{TlsConnector, client::TlsStream};
 
-use self::{accept::Witness, client::Introduction, judge::Judge, roots::Roots};
+use self::{accept::DeferredVerifier, client::ClientAuth, roots::Roots, verifier::ChainVerifier};
 use crate::{
     budget::Budget,
     error::{Phase, ProbeError, cause},
@@ -45,7 +45,7 @@ pub use roots::{CaFile, Trust};
 /// Timeout for sending `close_notify`.
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(10);
 /// Time to wait for the server to reject the client certificate.
-const REFUSAL: Duration = Duration::from_millis(500);
+const REJECTION_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The TLS library supports none of the default protocol versions.
 #[derive(Debug, thiserror::Error)]
@@ -61,13 +61,13 @@ pub struct Identity {
 
 /// The base configuration and trusted roots that all TLS probes share.
 pub struct Tls {
-    usual: ClientConfig,
+    base_config: ClientConfig,
     roots: Roots,
 }
 
 /// A check's trusted CAs and client certificate, loaded from their files.
 pub struct TlsCredentials {
-    judge: Option<Arc<Judge>>,
+    verifier: Option<Arc<ChainVerifier>>,
     client: Option<Arc<rustls::sign::CertifiedKey>>,
 }
 
@@ -76,13 +76,13 @@ pub struct TlsCredentials {
 pub struct Peer {
     address: SocketAddr,
     /// Absent without TLS.
-    introduction: Option<Arc<Introduction>>,
+    client_auth: Option<Arc<ClientAuth>>,
 }
 
 /// A session whose certificate has not been verified yet.
 pub struct Session {
     stream: TlsStream<TcpStream>,
-    witness: Arc<Witness>,
+    proof: Arc<DeferredVerifier>,
     peer: Peer,
 }
 
@@ -106,8 +106,8 @@ impl Identity {
 impl Tls {
     pub(crate) fn new() -> Result<Self, SetupError> {
         let provider = Arc::new(aws_lc_rs::default_provider());
-        let usual = usual(&provider)?;
-        Ok(Self { usual, roots: Roots::new(provider) })
+        let config = base_config(&provider)?;
+        Ok(Self { base_config: config, roots: Roots::new(provider) })
     }
 
     /// Returns the trust setting of a check. A CA file is read when the check runs.
@@ -122,12 +122,12 @@ impl Tls {
         client: Option<&ClientFiles>,
         budget: Budget,
     ) -> Result<TlsCredentials, ProbeError> {
-        let judge = self.roots.judge(trust, budget).await?;
+        let verifier = self.roots.verifier(trust, budget).await?;
         let client = match client {
-            Some(files) => Some(files.read(self.usual.crypto_provider(), budget).await?),
+            Some(files) => Some(files.read(self.base_config.crypto_provider(), budget).await?),
             None => None,
         };
-        Ok(TlsCredentials { judge, client })
+        Ok(TlsCredentials { verifier, client })
     }
 
     /// Starts TLS on a connection and verifies the server as the credentials require. The [`Peer`] classifies later
@@ -159,20 +159,22 @@ impl Tls {
         timings: &mut Timings,
     ) -> Result<Session, ProbeError> {
         let started = Instant::now();
-        let provider = Arc::clone(self.usual.crypto_provider());
-        let witness = Arc::new(Witness::new(provider, credentials.judge.is_some()));
-        let introduction = Arc::new(Introduction::new(credentials.client.clone()));
-        let peer = Peer { address, introduction: Some(Arc::clone(&introduction)) };
-        let mut config = self.usual.clone();
-        config.dangerous().set_certificate_verifier(Arc::clone(&witness) as _);
-        config.client_auth_cert_resolver = introduction;
+        let provider = Arc::clone(self.base_config.crypto_provider());
+        let proof = Arc::new(DeferredVerifier::new(provider, credentials.verifier.is_some()));
+        let client_auth = Arc::new(ClientAuth::new(credentials.client.clone()));
+        let peer = Peer { address, client_auth: Some(Arc::clone(&client_auth)) };
+        let mut config = self.base_config.clone();
+        config.dangerous().set_certificate_verifier(Arc::clone(&proof) as _);
+        config.client_auth_cert_resolver = client_auth;
         config.alpn_protocols = protocols.iter().map(|protocol| protocol.to_vec()).collect();
         let connector = TlsConnector::from(Arc::new(config));
         let handshake = connector.connect(identity.name.clone(), stream);
-        let work = async { handshake.await.map_err(|error| peer.fault(&error, Phase::Handshake)) };
+        let work = async {
+            handshake.await.map_err(|error| peer.classify_error(&error, Phase::Handshake))
+        };
         let stream = budget.run(work, || ProbeError::timed_out(Phase::Handshake, address)).await?;
         timings.tls = Some(started.elapsed());
-        Ok(Session { stream, witness, peer })
+        Ok(Session { stream, proof, peer })
     }
 }
 
@@ -184,7 +186,7 @@ pub fn no_protocol() -> ProbeError {
 impl Peer {
     /// Creates a peer without TLS.
     pub fn plain(address: SocketAddr) -> Self {
-        Self { address, introduction: None }
+        Self { address, client_auth: None }
     }
 
     /// Its address.
@@ -194,30 +196,30 @@ impl Peer {
 
     /// Returns true if the connection uses TLS.
     pub fn is_secured(&self) -> bool {
-        self.introduction.is_some()
+        self.client_auth.is_some()
     }
 
     /// Classifies an error of the stream to this peer.
-    pub fn fault(&self, error: &io::Error, phase: Phase) -> ProbeError {
-        let Some(introduction) = &self.introduction else {
+    pub fn classify_error(&self, error: &io::Error, phase: Phase) -> ProbeError {
+        let Some(client_auth) = &self.client_auth else {
             return ProbeError::io(error, phase, self.address);
         };
         match cause::<rustls::Error>(error) {
-            Some(tls) => ProbeError::failed(reasons::session(tls, introduction)),
-            None => self.explained(ProbeError::io(error, phase, self.address)),
+            Some(tls) => ProbeError::failed(reasons::session(tls, client_auth)),
+            None => self.with_certificate_hint(ProbeError::io(error, phase, self.address)),
         }
     }
 
     /// Returns true if the peer requested a client certificate and the check has none.
     pub fn wants_certificate(&self) -> bool {
-        self.introduction.as_ref().is_some_and(|shown| shown.lacks_certificate())
+        self.client_auth.as_ref().is_some_and(|shown| shown.is_certificate_missing())
     }
 
     /// Adds the likely cause, a missing client certificate, to the error of a connection that ended early.
-    pub fn explained(&self, fault: ProbeError) -> ProbeError {
-        match fault {
+    pub fn with_certificate_hint(&self, error: ProbeError) -> ProbeError {
+        match error {
             ProbeError::Failed { severity, reason } if self.wants_certificate() => {
-                let reason = format!("{reason}; {}", reasons::WANTS_CERTIFICATE);
+                let reason = format!("{reason}; {}", reasons::CLIENT_CERTIFICATE_REQUIRED);
                 ProbeError::Failed { severity, reason }
             }
             other => other,
@@ -236,19 +238,19 @@ impl Session {
         let (_, connection) = self.stream.get_ref();
         let chain: &[CertificateDer<'_>] = connection.peer_certificates().unwrap_or_default();
         let first = Expiry::of_linked(chain);
-        let Some(judge) = &credentials.judge else {
+        let Some(verifier) = &credentials.verifier else {
             return (first, Ok(()));
         };
         if chain.is_empty() {
             return (None, Err(ProbeError::failed("TLS: the server has no certificate")));
         }
-        if !self.witness.is_satisfied() {
+        if !self.proof.is_key_proven() {
             return (first, Err(ProbeError::failed(reasons::unproven(chain))));
         }
-        match judge.judge(chain, &identity.name) {
+        match verifier.verify(chain, &identity.name) {
             Ok(expiry) => (Some(expiry), Ok(())),
             Err(error) => {
-                let reason = reasons::refused(&error, chain, &identity.text);
+                let reason = reasons::invalid_certificate(&error, chain, &identity.text);
                 (first, Err(ProbeError::failed(reason)))
             }
         }
@@ -277,8 +279,8 @@ impl Session {
 
     /// Like [`Self::close`], but fails if the server rejects the client certificate, which in TLS 1.3 happens only
     /// after the handshake.
-    pub async fn close_if_let_in(mut self, budget: Budget) -> Result<(), ProbeError> {
-        let shown = self.peer.introduction.as_ref().is_some_and(|shown| shown.was_made());
+    pub async fn close_checking_client_auth(mut self, budget: Budget) -> Result<(), ProbeError> {
+        let shown = self.peer.client_auth.as_ref().is_some_and(|shown| shown.was_sent());
         if !shown {
             self.close(budget).await;
             return Ok(());
@@ -289,9 +291,9 @@ impl Session {
             while self.stream.read(&mut rest).await? > 0 {}
             io::Result::Ok(())
         };
-        match timeout_at(budget.at_most(REFUSAL).end(), closing).await {
+        match timeout_at(budget.at_most(REJECTION_TIMEOUT).end(), closing).await {
             Ok(Err(error)) if cause::<rustls::Error>(&error).is_some() => {
-                Err(self.peer.fault(&error, Phase::Handshake))
+                Err(self.peer.classify_error(&error, Phase::Handshake))
             }
             // A server that closes without an alert, or keeps sending, has not rejected the certificate.
             _ => Ok(()),
@@ -299,12 +301,12 @@ impl Session {
     }
 }
 
-fn usual(provider: &Arc<CryptoProvider>) -> Result<ClientConfig, rustls::Error> {
-    let anybody = Arc::new(Witness::new(Arc::clone(provider), true));
+fn base_config(provider: &Arc<CryptoProvider>) -> Result<ClientConfig, rustls::Error> {
+    let accept_any = Arc::new(DeferredVerifier::new(Arc::clone(provider), true));
     let mut config = ClientConfig::builder_with_provider(Arc::clone(provider))
         .with_safe_default_protocol_versions()?
         .dangerous()
-        .with_custom_certificate_verifier(anybody)
+        .with_custom_certificate_verifier(accept_any)
         .with_no_client_auth();
     config.resumption = Resumption::disabled();
     Ok(config)

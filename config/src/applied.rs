@@ -18,14 +18,14 @@ use super::{
     MAX_VALUES, Omitted,
     document::digest,
     files::Reader,
+    location::{Location, LocationTree, Source, Sources, Tree},
     merge::merge,
-    place::{Place, Source, Sources, Spot, Tree},
-    problem::{ConfigProblem, Invalid},
+    problem::{ConfigProblem, InvalidConfig},
     resources, templates,
 };
 
 /// The document is a single Raft log entry, which must fit into one message between nodes.
-const MOST_MIB: usize = 64;
+const MAX_DOCUMENT_MIB: usize = 64;
 
 /// A valid cluster configuration.
 #[derive(Debug)]
@@ -50,34 +50,37 @@ pub fn read(
     local: &[&'static str],
     secrets: &BTreeSet<String>,
 ) -> Result<Applied, Vec<Problem>> {
-    let (problems, (document, faults)) = (Problems::default(), completed(document, kinds));
-    faults.into_iter().for_each(|fault| problems.report(fault.pointer, fault.detail));
+    let (problems, (document, errors)) = (Problems::default(), expand_templates(document, kinds));
+    errors.into_iter().for_each(|error| problems.report(error.pointer, error.detail));
     let resources =
         decode(&document, kinds, omitted, local, secrets, &problems).unwrap_or_default();
     if !problems.is_empty() {
         return Err(problems.into_vec());
     }
     let text = document.to_string();
-    if text.len() > MOST_MIB << 20 {
-        let detail =
-            format!("is larger than {MOST_MIB} MiB after templates are expanded; declare fewer resources");
+    if text.len() > MAX_DOCUMENT_MIB << 20 {
+        let detail = format!(
+            "is larger than {MAX_DOCUMENT_MIB} MiB after templates are expanded; declare fewer resources"
+        );
         return Err(vec![Problem { pointer: String::new(), detail }]);
     }
     Ok(Applied { digest: digest(&document), document: text, resources })
 }
 
 /// Returns the document with templates expanded, and any expansion errors.
-fn completed(document: &Value, kinds: Kinds) -> (Value, Vec<Problem>) {
-    let spot = Spot { source: Sources::default().add(Source::File(String::new())), line: 1 };
-    let mut tree = Tree { value: document.clone(), place: Place::throughout(document, spot) };
-    let faults = templates::expand(&mut tree, kinds, &mut MAX_VALUES.clone(), &Problems::default());
-    templates::take_out(&mut tree);
-    forget_short_forms(&mut tree.value, kinds);
-    (tree.value, faults)
+fn expand_templates(document: &Value, kinds: Kinds) -> (Value, Vec<Problem>) {
+    let location =
+        Location { source: Sources::default().add(Source::File(String::new())), line: 1 };
+    let mut tree =
+        Tree { value: document.clone(), locations: LocationTree::uniform(document, location) };
+    let errors = templates::expand(&mut tree, kinds, &mut MAX_VALUES.clone(), &Problems::default());
+    templates::remove_section(&mut tree);
+    remove_short_keys(&mut tree.value, kinds);
+    (tree.value, errors)
 }
 
 /// Removes short keys such as `url`, which are already expanded and are only valid in files.
-fn forget_short_forms(document: &mut Value, kinds: Kinds) {
+fn remove_short_keys(document: &mut Value, kinds: Kinds) {
     let shorts: Vec<&str> = kinds.targets().into_iter().map(|(target, _)| target).collect();
     let resources = document.get_mut("resources").and_then(Value::as_array_mut);
     for resource in resources.into_iter().flatten().filter_map(Value::as_object_mut) {
@@ -96,10 +99,7 @@ fn decode(
     let mut root = Fields::new(document, "", problems)?;
     for own in local.iter().copied().chain(kinds.sections().map(|section| section.name)) {
         if root.raw(own).is_some() {
-            root.problem(
-                own,
-                "is node-specific; move it to each node's configuration file",
-            );
+            root.problem(own, "is node-specific; move it to each node's configuration file");
         }
     }
     let defaults = root.object("defaults");
@@ -139,7 +139,7 @@ impl Draft {
     pub fn read(
         files: &[PathBuf],
         input: impl Fn() -> std::io::Result<String>,
-    ) -> Result<Self, Invalid> {
+    ) -> Result<Self, InvalidConfig> {
         let (mut sources, mut budget, mut problems) = (Sources::default(), MAX_VALUES, Vec::new());
         let mut reader = Reader::new(&mut sources, &mut budget, &mut problems);
         let mut trees = Vec::new();
@@ -153,26 +153,25 @@ impl Draft {
                     }
                 }
             } else {
-                trees.extend(reader.one(file));
+                trees.extend(reader.read_file(file));
             }
         }
-        let mut whole: Option<Tree> = None;
+        let mut merged: Option<Tree> = None;
         // A file that holds only comments adds nothing.
         for tree in trees.into_iter().filter(|tree| !tree.value.is_null()) {
-            match &mut whole {
-                Some(whole) => problems.extend(merge(whole, tree, &sources)),
-                None => whole = Some(tree),
+            match &mut merged {
+                Some(merged) => problems.extend(merge(merged, tree, &sources)),
+                None => merged = Some(tree),
             }
         }
-        match whole {
+        match merged {
             Some(tree) if problems.is_empty() => Ok(Self { tree, sources }),
             None if problems.is_empty() => {
                 let names: Vec<_> = files.iter().map(|file| file.display().to_string()).collect();
-                let detail =
-                    "is empty; to stop monitoring all resources, write `resources: []`";
-                Err(Invalid::new(vec![ConfigProblem::of_file(names.join(", "), detail)]))
+                let detail = "is empty; to stop monitoring all resources, write `resources: []`";
+                Err(InvalidConfig::new(vec![ConfigProblem::of_file(names.join(", "), detail)]))
             }
-            _ => Err(Invalid::new(problems)),
+            _ => Err(InvalidConfig::new(problems)),
         }
     }
 
@@ -182,15 +181,15 @@ impl Draft {
     }
 
     /// Returns the document in its stored form (templates expanded), and its digest.
-    pub fn whole(&self, kinds: Kinds) -> (Value, String) {
-        let (document, _) = completed(&self.tree.value, kinds);
+    pub fn expanded(&self, kinds: Kinds) -> (Value, String) {
+        let (document, _) = expand_templates(&self.tree.value, kinds);
         let digest = digest(&document);
         (document, digest)
     }
 
     /// Maps the problems that a node reported to files and lines.
-    pub fn locate(&self, problems: Vec<Problem>) -> Invalid {
-        Invalid::new(templates::locate(&self.sources, &self.tree, problems))
+    pub fn locate(&self, problems: Vec<Problem>) -> InvalidConfig {
+        InvalidConfig::new(templates::locate(&self.sources, &self.tree, problems))
     }
 }
 
@@ -208,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_read_as_a_file_and_means_the_same_on_every_node() {
+    fn applied_config_is_expanded_and_is_the_same_on_every_node() {
         let document = json!({
             "defaults": {"interval": "30s"},
             "templates": {"web": {"type": "ENDPOINT", "labels": {"team": "shop"}}},
@@ -229,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_a_nodes_own_is_refused_with_all_else_that_is_wrong() {
+    fn node_specific_sections_are_rejected_along_with_other_errors() {
         let found = problems(&json!({
             "listen": {"http": "127.0.0.1:1"},
             "resorces": [],
@@ -251,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn files_are_put_together_and_faults_are_found_in_them() {
+    fn files_are_merged_and_errors_are_mapped_to_their_lines() {
         let directory = tempfile::tempdir().unwrap();
         let file = |name: &str, text: &str| {
             let path = directory.path().join(name);

@@ -8,16 +8,16 @@ use std::{
 use kit::sink::SinkKind;
 use model::{
     Kinds, ResourceSpec,
-    decode::{Fields, Problems, nearest, shown_key},
-    kind::{Form, Section, Takes},
+    decode::{Fields, Problems, display_key, nearest},
+    kind::{CustomType, Section, ValueType},
     selector::is_plain_value,
     spec::{Defaults, Origin, SpecDecoder},
 };
 use serde_json::{Map, Value};
 
 use crate::{
-    Omitted, Secret, Sink, expanded,
-    place::{Place, Source, Sources},
+    Omitted, Secret, Sink, expand_home,
+    location::{LocationTree, Source, Sources},
     remarks, resources, secrets, sinks,
 };
 
@@ -32,7 +32,7 @@ pub struct Context<'a> {
     pub remarks: &'a Problems,
     pub(crate) concerns: &'a Problems,
     pub(crate) kinds: Kinds,
-    pub(crate) place: &'a Place,
+    pub(crate) locations: &'a LocationTree,
     pub(crate) sources: &'a Sources,
     pub(crate) base: &'a Path,
 }
@@ -68,9 +68,9 @@ impl Context<'_> {
     /// from a variable or flag at the working directory.
     #[must_use]
     pub fn path(&self, pointer: &str, written: &str) -> PathBuf {
-        match self.sources.get(self.place.find(pointer).spot.source) {
-            Source::File(_) => self.base.join(expanded(written)),
-            Source::Override(_) => expanded(written),
+        match self.sources.get(self.locations.find(pointer).location.source) {
+            Source::File(_) => self.base.join(expand_home(written)),
+            Source::Override(_) => expand_home(written),
         }
     }
 
@@ -113,7 +113,7 @@ impl Context<'_> {
             secrets: &scope.secrets.keys().cloned().collect(),
         };
         let path = |pointer: &str, written: &str| self.path(pointer, written);
-        let show = |pointer: &str| self.sources.show(self.place.find(pointer).spot);
+        let show = |pointer: &str| self.sources.show(self.locations.find(pointer).location);
         // Templates are already expanded; this marks the key as known.
         root.raw("templates");
         let specs = resources::decode(root, &decoder, scope.omitted, &path, &show, problems);
@@ -122,9 +122,9 @@ impl Context<'_> {
             (section.name, value.map(|value| section.read(value, problems)).unwrap_or_default())
         };
         let sections = kinds.sections().map(read).collect();
-        missing_entries(kinds, &specs, &sections, problems);
+        report_missing_entries(kinds, &specs, &sections, problems);
         remarks::concerns(kinds, &specs, self.concerns);
-        secrets::outside(kinds, &specs, scope.secrets, self.concerns);
+        secrets::report_disallowed_origins(kinds, &specs, scope.secrets, self.concerns);
         if scope.lint {
             remarks::remarks(kinds, &specs, scope.node, &show, self.remarks);
         }
@@ -133,7 +133,7 @@ impl Context<'_> {
 }
 
 /// Reports checks that name an entry that is missing from their kind's section.
-fn missing_entries(
+fn report_missing_entries(
     kinds: Kinds,
     specs: &[(String, ResourceSpec)],
     sections: &Sections,
@@ -148,14 +148,14 @@ fn missing_entries(
             let hint = nearest(&name, &known);
             problems.report(
                 pointer,
-                format!("`{}:` has no `{}`{hint}", section.name, shown_key(&name)),
+                format!("`{}:` has no `{}`{hint}", section.name, display_key(&name)),
             );
         }
     }
 }
 
 /// The type of a key that [`name`] decodes.
-pub const NAME: Takes = Takes::Own(&Form {
+pub const NAME: ValueType = ValueType::Custom(&CustomType {
     read: |value| name(value).map(Value::from),
     schema: || crate::schema::name(""),
 });

@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use model::{ResourceId, ResourceSpec, decode::Problems};
 
 /// The maximum number of cycle members listed in an error.
-const SHOWN: usize = 50;
+const MAX_SHOWN_MEMBERS: usize = 50;
 /// The search stops after this many cycles. The rest are reported once these are fixed.
 const MAX_CYCLES: usize = 20;
 
@@ -70,8 +70,9 @@ fn walk(
             Colour::Done => {}
             Colour::OnPath if found.len() >= MAX_CYCLES => return,
             Colour::OnPath => {
-                let at = path.iter().position(|(n, _)| *n == next).expect("the node is on the path");
-                found.push(from_smallest(path[at..].iter().map(|(n, _)| *n).collect()));
+                let at =
+                    path.iter().position(|(n, _)| *n == next).expect("the node is on the path");
+                found.push(rotate_to_smallest(path[at..].iter().map(|(n, _)| *n).collect()));
             }
             Colour::Unseen => {
                 colours[next] = Colour::OnPath;
@@ -81,15 +82,16 @@ fn walk(
     }
 }
 
-fn from_smallest(mut cycle: Vec<usize>) -> Vec<usize> {
+fn rotate_to_smallest(mut cycle: Vec<usize>) -> Vec<usize> {
     let smallest = (0..cycle.len()).min_by_key(|n| cycle[*n]).unwrap_or(0);
     cycle.rotate_left(smallest);
     cycle
 }
 
 fn path(ids: &[&ResourceId]) -> String {
-    let mut shown: Vec<String> = ids.iter().take(SHOWN).map(ToString::to_string).collect();
-    if ids.len() > SHOWN {
+    let mut shown: Vec<String> =
+        ids.iter().take(MAX_SHOWN_MEMBERS).map(ToString::to_string).collect();
+    if ids.len() > MAX_SHOWN_MEMBERS {
         shown.push(format!("… ({} in all)", ids.len()));
     }
     shown.push(ids[0].to_string());
@@ -105,14 +107,14 @@ mod tests {
     }
 
     #[test]
-    fn each_cycle_is_found_once_and_diamonds_are_none() {
+    fn each_cycle_is_found_once_and_diamonds_are_not_cycles() {
         assert_eq!(found(&[(0, 1), (0, 2), (1, 3), (2, 3)], 4), [[0; 0]; 0]);
         assert_eq!(found(&[(2, 1), (1, 0), (0, 2)], 3), [[0, 2, 1]]);
         assert_eq!(found(&[(0, 1), (1, 0), (2, 3), (3, 2)], 4), [[0, 1], [2, 3]]);
     }
 
     #[test]
-    fn a_chain_as_long_as_the_document_needs_no_stack() {
+    fn long_chain_does_not_overflow_the_stack() {
         let count = 100_000;
         let next = |n: usize| if n + 1 < count { vec![n + 1] } else { vec![0] };
         assert_eq!(cycles(count, next)[0].len(), count);

@@ -13,10 +13,10 @@ use serde_json::Value;
 use sha2::{Digest, Sha256};
 
 use crate::{
-    ConfigProblem, Context, Invalid, MAX_VALUES,
+    ConfigProblem, Context, InvalidConfig, MAX_VALUES,
     files::Reader,
+    location::{Sources, Tree},
     overrides::{self, Overridable},
-    place::{Sources, Tree},
     sinks, templates,
 };
 
@@ -55,7 +55,7 @@ impl Document {
     ///
     /// # Errors
     /// A file is unreadable or is not YAML.
-    pub fn read(file: &Path) -> Result<Self, Invalid> {
+    pub fn read(file: &Path) -> Result<Self, InvalidConfig> {
         let base = file.parent().map(Path::to_owned).unwrap_or_default();
         Ok(Self { base, ..Self::build(MAX_VALUES, |reader| reader.read(file))? })
     }
@@ -64,18 +64,18 @@ impl Document {
     ///
     /// # Errors
     /// The text is not YAML.
-    pub fn parse(name: &str, text: &str) -> Result<Self, Invalid> {
+    pub fn parse(name: &str, text: &str) -> Result<Self, InvalidConfig> {
         Self::build(MAX_VALUES, |reader| reader.document(name.to_owned(), text))
     }
 
     pub(crate) fn build(
         mut budget: usize,
         read: impl FnOnce(&mut Reader<'_>) -> Option<Tree>,
-    ) -> Result<Self, Invalid> {
+    ) -> Result<Self, InvalidConfig> {
         let (mut sources, mut problems) = (Sources::default(), Vec::new());
         match read(&mut Reader::new(&mut sources, &mut budget, &mut problems)) {
             Some(tree) => Ok(Self { tree, sources, budget, problems, base: PathBuf::new() }),
-            None => Err(Invalid::new(problems)),
+            None => Err(InvalidConfig::new(problems)),
         }
     }
 
@@ -103,7 +103,7 @@ impl Document {
 
     /// Adds a file sink in `node.data_dir`, unless `sinks` is set.
     pub fn add_default_sink(&mut self) {
-        sinks::put_default(&mut self.tree);
+        sinks::add_default(&mut self.tree);
     }
 
     /// The values, for replacing scalars. Keys and items must not be added or removed: their positions would be lost.
@@ -113,10 +113,10 @@ impl Document {
 
     /// Fails with an error at a JSON pointer, in addition to those found so far.
     #[must_use]
-    pub fn reject(mut self, pointer: &str, detail: &str) -> Invalid {
-        let found = self.tree.place.find(pointer);
-        self.problems.push(ConfigProblem::at(&self.sources, found.spot, found.key, detail));
-        Invalid::new(self.problems)
+    pub fn reject(mut self, pointer: &str, detail: &str) -> InvalidConfig {
+        let found = self.tree.locations.find(pointer);
+        self.problems.push(ConfigProblem::at(&self.sources, found.location, found.key, detail));
+        InvalidConfig::new(self.problems)
     }
 
     /// Expands templates and passes the top-level keys to `decode`. Keys that it does not read are errors.
@@ -127,7 +127,7 @@ impl Document {
         mut self,
         kinds: Kinds,
         decode: impl FnOnce(&mut Fields<'_>, &Context<'_>) -> T,
-    ) -> Result<Loaded<T>, Invalid> {
+    ) -> Result<Loaded<T>, InvalidConfig> {
         let [errors, concerns, remarks] = <[Problems; 3]>::default();
         let unexpanded = templates::expand(&mut self.tree, kinds, &mut self.budget, &remarks);
         let Some(mut root) = Fields::new(&self.tree.value, "", &errors) else {
@@ -140,7 +140,7 @@ impl Document {
             remarks: &remarks,
             concerns: &concerns,
             kinds,
-            place: &self.tree.place,
+            locations: &self.tree.locations,
             sources: &self.sources,
             base: &self.base,
         };
@@ -151,11 +151,11 @@ impl Document {
         self.problems.extend(locate(unexpanded));
         self.problems.extend(locate(errors.into_vec()));
         if !self.problems.is_empty() {
-            return Err(Invalid::new(self.problems));
+            return Err(InvalidConfig::new(self.problems));
         }
         let concerns = locate(concerns.into_vec());
-        let remarks = Invalid::new(locate(remarks.into_vec())).problems;
-        templates::take_out(&mut self.tree);
+        let remarks = InvalidConfig::new(locate(remarks.into_vec())).problems;
+        templates::remove_section(&mut self.tree);
         let document = self.tree.value;
         Ok(Loaded { value, digest: digest(&document), document, concerns, warnings, remarks })
     }
@@ -163,9 +163,9 @@ impl Document {
 
 /// Part of the digest. Increment it when a default that is stored in declarations changes, so that upgraded nodes
 /// decode an unchanged document again.
-const READING: u32 = 2;
+const DECODER_VERSION: u32 = 2;
 
 pub(crate) fn digest(document: &Value) -> String {
-    let digest = Sha256::digest(format!("{READING} {document}"));
+    let digest = Sha256::digest(format!("{DECODER_VERSION} {document}"));
     format!("sha256:{}", model::hexadecimal(&digest))
 }

@@ -7,8 +7,8 @@ use std::{
 };
 
 use super::{
+    location::{Children, Location, LocationTree, Source, Sources, Tree},
     merge::merge,
-    place::{Inner, Place, Source, Sources, Spot, Tree},
     problem::ConfigProblem,
     spelling, text, yaml,
 };
@@ -23,9 +23,9 @@ pub(crate) struct Reader<'a> {
     pub(crate) sources: &'a mut Sources,
     pub(crate) budget: &'a mut usize,
     pub(crate) problems: &'a mut Vec<ConfigProblem>,
-    pub(crate) parse: fn(&str, super::place::SourceId, &mut usize) -> yaml::Parsed,
+    pub(crate) parse: fn(&str, super::location::SourceId, &mut usize) -> yaml::Parsed,
     bytes: u64,
-    broken: bool,
+    aborted: bool,
 }
 
 impl<'a> Reader<'a> {
@@ -34,15 +34,15 @@ impl<'a> Reader<'a> {
         budget: &'a mut usize,
         problems: &'a mut Vec<ConfigProblem>,
     ) -> Self {
-        Self { sources, budget, problems, parse: yaml::parse, bytes: MAX_BYTES, broken: false }
+        Self { sources, budget, problems, parse: yaml::parse, bytes: MAX_BYTES, aborted: false }
     }
 
     /// Returns the merged document, or `None` if a file could not be read completely.
     pub(crate) fn read(&mut self, file: &Path) -> Option<Tree> {
-        let main = self.one(file);
+        let main = self.read_file(file);
         let mut extras = Vec::new();
         for path in self.conf_d(file) {
-            extras.extend(self.one(&path));
+            extras.extend(self.read_file(&path));
         }
         let mut tree = main?;
         for extra in extras {
@@ -53,31 +53,31 @@ impl<'a> Reader<'a> {
                 self.problems.extend(merge(&mut tree, extra, self.sources));
             }
         }
-        (!self.broken).then_some(tree)
+        (!self.aborted).then_some(tree)
     }
 
     /// Records the parser's errors and returns its tree.
     fn accept(&mut self, parsed: yaml::Parsed) -> Option<Tree> {
-        self.broken |= parsed.broken;
-        for fault in parsed.faults {
+        self.aborted |= parsed.aborted;
+        for error in parsed.errors {
             self.problems.push(ConfigProblem::at(
                 self.sources,
-                fault.spot,
-                fault.key,
-                fault.detail,
+                error.location,
+                error.key,
+                error.detail,
             ));
         }
         parsed.tree
     }
 
     /// Reads a single file, without `conf.d/`.
-    pub(crate) fn one(&mut self, path: &Path) -> Option<Tree> {
+    pub(crate) fn read_file(&mut self, path: &Path) -> Option<Tree> {
         let name = path.display().to_string();
         let text = match self.text(path) {
             Ok(text) => text,
             Err(detail) => {
                 self.problems.push(ConfigProblem::of_file(name, detail));
-                self.broken = true;
+                self.aborted = true;
                 return None;
             }
         };
@@ -88,11 +88,12 @@ impl<'a> Reader<'a> {
     pub(crate) fn document(&mut self, name: String, text: &str) -> Option<Tree> {
         let source = self.sources.add(Source::File(name));
         let parsed = (self.parse)(text, source, self.budget);
-        let empty = !parsed.broken && parsed.tree.is_none();
+        let empty = !parsed.aborted && parsed.tree.is_none();
         let tree = self.accept(parsed).map(without_extensions).map(spelling::restore);
         if empty {
-            let place = Place { spot: Spot { source, line: 1 }, inner: Inner::Leaf };
-            return Some(Tree { value: serde_json::Value::Null, place });
+            let locations =
+                LocationTree { location: Location { source, line: 1 }, children: Children::Leaf };
+            return Some(Tree { value: serde_json::Value::Null, locations });
         }
         tree
     }
@@ -121,7 +122,7 @@ impl<'a> Reader<'a> {
             Ok(entries) => entries,
             Err(e) if e.kind() == io::ErrorKind::NotFound => return Vec::new(),
             Err(e) => {
-                self.refuse(&directory, format!("cannot be listed: {e}"));
+                self.reject(&directory, format!("cannot be listed: {e}"));
                 return Vec::new();
             }
         };
@@ -131,21 +132,21 @@ impl<'a> Reader<'a> {
             .take(MAX_FILES + 1)
             .collect();
         if paths.len() > MAX_FILES {
-            self.refuse(&directory, format!("contains more than {MAX_FILES} files"));
+            self.reject(&directory, format!("contains more than {MAX_FILES} files"));
             return Vec::new();
         }
         paths.sort_unstable();
         let extension = |path: &Path, wanted: &str| path.extension().is_some_and(|e| e == wanted);
         for path in paths.iter().filter(|path| extension(path, "yml")) {
-            self.refuse(path, "would not be read; rename it to .yaml".to_owned());
+            self.reject(path, "would not be read; rename it to .yaml".to_owned());
         }
         paths.retain(|path| extension(path, "yaml"));
         paths
     }
 
-    fn refuse(&mut self, path: &Path, detail: String) {
+    fn reject(&mut self, path: &Path, detail: String) {
         self.problems.push(ConfigProblem::of_file(path.display().to_string(), detail));
-        self.broken = true;
+        self.aborted = true;
     }
 }
 

@@ -8,13 +8,13 @@ use model::{Kinds, decode::Fields};
 use serde_json::Value;
 
 use crate::{
-    Context, Document, Invalid,
+    Context, Document, InvalidConfig,
     yaml::{to_yaml, yaml_value},
 };
 
 const FILE: &str = "fuzz.yaml";
 /// A low value budget, so that alias bombs fail early.
-const VALUES: usize = 20_000;
+const VALUE_BUDGET: usize = 20_000;
 /// The maximum length of a readable error message, in bytes.
 const MAX_LINE: usize = 2_000;
 
@@ -31,38 +31,38 @@ pub fn document<T: Debug>(
 ) {
     let load = |text: &str| {
         let mut document =
-            Document::build(VALUES, |reader| reader.document(FILE.to_owned(), text))?;
+            Document::build(VALUE_BUDGET, |reader| reader.document(FILE.to_owned(), text))?;
         document.add_default_sink();
         // Warnings are left out of the comparison, because their lines depend on the layout.
         let loaded = document.decode(kinds, &decode)?;
-        Ok::<_, Invalid>((format!("{:?}", loaded.value), loaded.document))
+        Ok::<_, InvalidConfig>((format!("{:?}", loaded.value), loaded.document))
     };
     let text = String::from_utf8_lossy(bytes);
     match load(&text) {
         Ok(first) => {
             for written in [first.1.to_string(), to_yaml(&first.1)] {
-                let again =
-                    load(&written).unwrap_or_else(|invalid| panic!("{invalid}of:\n{written}"));
+                let again = load(&written)
+                    .unwrap_or_else(|invalid_config| panic!("{invalid_config}of:\n{written}"));
                 assert_eq!(again, first, "the round trip differs:\n{written}");
             }
         }
-        Err(invalid) => is_located(&invalid, &text),
+        Err(invalid_config) => assert_located(&invalid_config, &text),
     }
-    stays_itself(&text);
+    assert_round_trip(&text);
 }
 
 /// Asserts that any valid YAML, configuration or not, survives a round trip.
-fn stays_itself(text: &str) {
+fn assert_round_trip(text: &str) {
     let Some(value) = yaml_value(text) else { return };
     for written in [value.to_string(), to_yaml(&value)] {
         assert_eq!(yaml_value(&written), Some(value.clone()), "{written}");
     }
 }
 
-fn is_located(invalid: &Invalid, text: &str) {
+fn assert_located(invalid_config: &InvalidConfig, text: &str) {
     let lines = 1 + text.matches(['\n', '\r']).count();
-    assert!(!invalid.problems.is_empty(), "rejected without a reason");
-    for problem in &invalid.problems {
+    assert!(!invalid_config.problems.is_empty(), "rejected without a reason");
+    for problem in &invalid_config.problems {
         assert_eq!(problem.source, FILE, "{problem}");
         let line = problem.line.and_then(|line| usize::try_from(line).ok());
         assert!(line.is_some_and(|line| (1..=lines + 1).contains(&line)), "{problem}");
@@ -71,5 +71,5 @@ fn is_located(invalid: &Invalid, text: &str) {
         assert!(shown.len() <= MAX_LINE, "{} bytes: {shown}", shown.len());
         assert!(!shown.chars().any(char::is_control), "{shown:?}");
     }
-    let _: Value = serde_json::to_value(&invalid.problems).expect("problems are plain data");
+    let _: Value = serde_json::to_value(&invalid_config.problems).expect("problems are plain data");
 }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 /// Replaces a leading `~/` with the current user's home directory.
-pub fn expanded(written: &str) -> PathBuf {
+pub fn expand_home(written: &str) -> PathBuf {
     let parts = written.strip_prefix("~/").zip(std::env::home_dir());
     parts.map_or_else(|| written.into(), |(rest, home)| home.join(rest))
 }
@@ -13,11 +13,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_folder_of_ones_own_is_meant() {
+    fn only_a_leading_tilde_slash_is_expanded() {
         let home = std::env::home_dir().expect("the test user has a home directory");
-        assert_eq!(expanded("~/.kube/config"), home.join(".kube/config"));
+        assert_eq!(expand_home("~/.kube/config"), home.join(".kube/config"));
         for written in ["~other/a", "a/~/b", "~", "./~/a"] {
-            assert_eq!(expanded(written), PathBuf::from(written));
+            assert_eq!(expand_home(written), PathBuf::from(written));
         }
     }
 }

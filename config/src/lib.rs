@@ -12,11 +12,11 @@ mod files;
 #[doc(hidden)]
 pub mod fuzzing;
 mod home;
+mod location;
+mod location_map;
 mod merge;
 mod omitted;
 pub mod overrides;
-mod place;
-mod places;
 mod problem;
 pub mod prometheus;
 mod remarks;
@@ -35,13 +35,13 @@ pub mod yaml;
 
 pub use context::{Context, NAME, Resources, Scope, Sections, name};
 pub use document::{Document, Loaded};
-pub use home::expanded;
+pub use home::expand_home;
 pub use omitted::Omitted;
-pub use problem::{ConfigProblem, Invalid};
-pub use resources::written_id;
+pub use problem::{ConfigProblem, InvalidConfig};
+pub use resources::declared_id;
 pub use secrets::Secret;
 pub use sinks::Sink;
-pub use sources::written_source_id;
+pub use sources::declared_source_id;
 pub use thresholds::load_thresholds;
 
 /// The maximum number of values in a configuration, after aliases and templates are expanded.

@@ -6,8 +6,8 @@
 use serde_json::{Map, Value};
 
 use super::{
-    place::{Inner, Place, Sources, Tree},
-    places::Places,
+    location::{Children, LocationTree, Sources, Tree},
+    location_map::LocationMap,
     problem::ConfigProblem,
 };
 
@@ -16,72 +16,91 @@ const MAPS: [&str; 2] = ["secrets", "templates"];
 
 /// Merges `extra` into `base`. A key that is set twice is reported with both locations.
 pub(crate) fn merge(base: &mut Tree, extra: Tree, sources: &Sources) -> Vec<ConfigProblem> {
-    let spot = extra.place.spot;
-    let (Value::Object(values), Inner::Map(mut places)) = (extra.value, extra.place.inner) else {
-        return vec![ConfigProblem::at(sources, spot, "", "expected keys and values")];
+    let location = extra.locations.location;
+    let (Value::Object(values), Children::Map(mut children)) =
+        (extra.value, extra.locations.children)
+    else {
+        return vec![ConfigProblem::at(sources, location, "", "expected keys and values")];
     };
-    let Some((base_values, base_places)) = as_map(base) else { return Vec::new() };
+    let Some((base_values, base_children)) = as_map(base) else { return Vec::new() };
     let mut problems = Vec::new();
     for (name, value) in values {
-        let place = places.take(&name).unwrap_or(Place::leaf(spot));
+        let locations = children.take(&name).unwrap_or(LocationTree::leaf(location));
         if base_values.contains_key(&name) {
-            join(base_values, base_places, &name, Tree { value, place }, sources, &mut problems);
+            join(
+                base_values,
+                base_children,
+                &name,
+                Tree { value, locations },
+                sources,
+                &mut problems,
+            );
         } else {
-            base_places.insert(&name, place);
+            base_children.insert(&name, locations);
             base_values.insert(name, value);
         }
     }
     problems
 }
 
-fn as_map(tree: &mut Tree) -> Option<(&mut Map<String, Value>, &mut Places)> {
-    match (&mut tree.value, &mut tree.place.inner) {
-        (Value::Object(values), Inner::Map(places)) => Some((values, places)),
+fn as_map(tree: &mut Tree) -> Option<(&mut Map<String, Value>, &mut LocationMap)> {
+    match (&mut tree.value, &mut tree.locations.children) {
+        (Value::Object(values), Children::Map(places)) => Some((values, places)),
         _ => None,
     }
 }
 
 fn join(
     values: &mut Map<String, Value>,
-    places: &mut Places,
+    children: &mut LocationMap,
     name: &str,
     extra: Tree,
     sources: &Sources,
     problems: &mut Vec<ConfigProblem>,
 ) {
-    let (Some(value), Some(place)) = (values.get_mut(name), places.get_mut(name)) else { return };
-    let first = sources.show(place.spot);
-    let twice = |at: &Place, key: &str, first: &str| {
-        ConfigProblem::at(sources, at.spot, key, format!("is set twice, first in {first}"))
+    let (Some(value), Some(locations)) = (values.get_mut(name), children.get_mut(name)) else {
+        return;
     };
-    match (value, &mut place.inner, extra.value, extra.place.inner) {
-        (Value::Array(all), Inner::List(spots), Value::Array(more), Inner::List(more_spots)) => {
+    let first = sources.show(locations.location);
+    let twice = |at: &LocationTree, key: &str, first: &str| {
+        ConfigProblem::at(sources, at.location, key, format!("is set twice, first in {first}"))
+    };
+    match (value, &mut locations.children, extra.value, extra.locations.children) {
+        (
+            Value::Array(all),
+            Children::List(child_locations),
+            Value::Array(more),
+            Children::List(more_locations),
+        ) => {
             all.extend(more);
-            spots.extend(more_spots);
+            child_locations.extend(more_locations);
         }
         (
             Value::Object(all),
-            Inner::Map(spots),
+            Children::Map(child_locations),
             Value::Object(more),
-            Inner::Map(mut more_spots),
+            Children::Map(mut more_locations),
         ) if MAPS.contains(&name) => {
             for (key, value) in more {
-                let spot = more_spots.take(&key).unwrap_or(Place::leaf(extra.place.spot));
-                if let Some(known) = spots.get(&key) {
+                let location = more_locations
+                    .take(&key)
+                    .unwrap_or(LocationTree::leaf(extra.locations.location));
+                if let Some(known) = child_locations.get(&key) {
                     let path = format!("{name}.{key}");
-                    problems.push(twice(&spot, &path, &sources.show(known.spot)));
+                    problems.push(twice(&location, &path, &sources.show(known.location)));
                 } else {
-                    spots.insert(&key, spot);
+                    child_locations.insert(&key, location);
                     all.insert(key, value);
                 }
             }
         }
         (value @ Value::Null, inner, extra_value, extra_inner) => {
-            (*value, *inner, place.spot) = (extra_value, extra_inner, extra.place.spot);
+            (*value, *inner, locations.location) =
+                (extra_value, extra_inner, extra.locations.location);
         }
         (_, _, Value::Null, _) => {}
         (_, _, _, extra_inner) => {
-            let at = Place { spot: extra.place.spot, inner: extra_inner };
+            let at = LocationTree { location: extra.locations.location, children: extra_inner };
             problems.push(twice(&at, name, &first));
         }
     }
@@ -92,7 +111,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::{place::Source, yaml};
+    use crate::{location::Source, yaml};
 
     fn merged(texts: &[&str]) -> (Tree, Vec<String>) {
         let mut sources = Sources::default();
@@ -119,11 +138,11 @@ mod tests {
             json!({"resources": ["a", "b", "c"], "secrets": {"x": {"file": 1}, "y": {"file": 2}},
                 "sinks": ["s"], "node": {"name": "n1"}})
         );
-        assert_eq!(tree.place.find("/resources/2").key, "resources[1]");
+        assert_eq!(tree.locations.find("/resources/2").key, "resources[1]");
     }
 
     #[test]
-    fn whatever_is_set_twice_names_both_places() {
+    fn duplicate_key_error_names_both_locations() {
         let (_, problems) = merged(&[
             "\nnode: {name: a}\nsecrets:\n  x: {file: 1}\nresources: []\n",
             "node: {region: b}\nsecrets:\n  x: {file: 2}\nresources: {}\n",

@@ -6,8 +6,8 @@ use model::decode::nearest;
 use serde_json::{Map, Value};
 
 use super::{
-    place::{Inner, Place, Source, Sources, Spot, Tree},
-    places::Places,
+    location::{Children, Location, LocationTree, Source, Sources, Tree},
+    location_map::LocationMap,
     problem::ConfigProblem,
 };
 
@@ -62,14 +62,14 @@ pub(crate) fn apply_flag(
     value: &str,
 ) {
     let source = sources.add(Source::Override(flag.to_owned()));
-    set(tree, section, key, Value::from(value), Spot { source, line: 0 });
+    set(tree, section, key, Value::from(value), Location { source, line: 0 });
 }
 
 /// The keys that a variable or a flag has set, such as `node.name`.
 pub(crate) fn overridden(tree: &Tree, sources: &Sources, known: &[Overridable]) -> Vec<String> {
     let is_set = |path: &&(&str, Kind)| {
-        let found = tree.place.find(&format!("/{}", path.0.replace("__", "/")));
-        matches!(sources.get(found.spot.source), Source::Override(_))
+        let found = tree.locations.find(&format!("/{}", path.0.replace("__", "/")));
+        matches!(sources.get(found.location.source), Source::Override(_))
     };
     known.iter().filter(is_set).map(|(path, _)| path.replace("__", ".")).collect()
 }
@@ -110,7 +110,7 @@ fn apply_variable(
     };
     let (section, key) = path.split_once("__").expect("every known path has two parts");
     let source = sources.add(Source::Override(shown.to_owned()));
-    set(tree, section, key, value, Spot { source, line: 0 });
+    set(tree, section, key, value, Location { source, line: 0 });
     Ok(())
 }
 
@@ -129,27 +129,30 @@ fn unknown(path: &str, known: &[Overridable]) -> String {
     format!("does not match a configuration key{hint}")
 }
 
-fn set(tree: &mut Tree, section: &str, key: &str, value: Value, spot: Spot) {
-    let (Value::Object(values), Inner::Map(places)) = (&mut tree.value, &mut tree.place.inner)
+fn set(tree: &mut Tree, section: &str, key: &str, value: Value, location: Location) {
+    let (Value::Object(values), Children::Map(children)) =
+        (&mut tree.value, &mut tree.locations.children)
     else {
         return;
     };
     // A new section gets the document's location, so that its other keys behave as if nothing were overridden.
-    let root = tree.place.spot;
-    let empty = || Place { spot: root, inner: Inner::Map(Places::default()) };
+    let root = tree.locations.location;
+    let empty = || LocationTree { location: root, children: Children::Map(LocationMap::default()) };
     let section_value = values.entry(section).or_insert(Value::Null);
-    if places.get(section).is_none() {
-        places.insert(section, empty());
+    if children.get(section).is_none() {
+        children.insert(section, empty());
     }
-    let Some(section_place) = places.get_mut(section) else { return };
+    let Some(section_locations) = children.get_mut(section) else { return };
     if section_value.is_null() {
         *section_value = Value::Object(Map::new());
-        section_place.inner = empty().inner;
+        section_locations.children = empty().children;
     }
     // A section that is not a mapping is left unchanged: the decoder reports it at its line.
-    if let (Value::Object(values), Inner::Map(places)) = (section_value, &mut section_place.inner) {
+    if let (Value::Object(values), Children::Map(children)) =
+        (section_value, &mut section_locations.children)
+    {
         values.insert(key.to_owned(), value);
-        places.insert(key, Place::leaf(spot));
+        children.insert(key, LocationTree::leaf(location));
     }
 }
 
@@ -178,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn variables_take_the_place_of_scalars_and_keep_their_type() {
+    fn variables_override_scalars_with_the_declared_type() {
         let (tree, problems) = overridden(
             "node: {name: a, zone: z}\nlisten:\n",
             &[
@@ -198,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn unknown_variables_are_errors_with_the_nearest_known_one() {
+    fn unknown_variable_is_an_error_with_a_suggestion() {
         let (_, problems) = overridden(
             "a: 1\n",
             &[("BELLWETHER_NODE__NAEM", "x"), ("BELLWETHER_CLUSTER__SHARDS", "many")],

@@ -4,10 +4,10 @@ use std::fmt;
 
 use serde::Serialize;
 
-use super::place::{Place, Source, Sources, Spot};
+use super::location::{Location, LocationTree, Source, Sources};
 
 /// The maximum number of problems in text output. JSON output has all of them.
-const SHOWN: usize = 200;
+const MAX_SHOWN_PROBLEMS: usize = 200;
 
 /// A single error or warning.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -22,12 +22,12 @@ pub struct ConfigProblem {
     pub detail: String,
     /// The sort key.
     #[serde(skip)]
-    order: Option<Spot>,
+    order: Option<Location>,
 }
 
 /// All errors of an invalid configuration.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub struct Invalid {
+pub struct InvalidConfig {
     /// Sorted by file and line; never empty.
     pub problems: Vec<ConfigProblem>,
 }
@@ -42,30 +42,30 @@ impl ConfigProblem {
     /// Creates a problem at a location.
     pub(crate) fn at(
         sources: &Sources,
-        spot: Spot,
+        location: Location,
         key: impl Into<String>,
         detail: impl Into<String>,
     ) -> Self {
-        let line = match sources.get(spot.source) {
-            Source::File(_) => Some(spot.line),
+        let line = match sources.get(location.source) {
+            Source::File(_) => Some(location.line),
             Source::Override(_) => None,
         };
-        let source = sources.name(spot.source).to_owned();
-        Self { source, line, key: key.into(), detail: detail.into(), order: Some(spot) }
+        let source = sources.name(location.source).to_owned();
+        Self { source, line, key: key.into(), detail: detail.into(), order: Some(location) }
     }
 
     /// Converts a decoder's problem by resolving its pointer to a file and line.
     pub(crate) fn located(
         sources: &Sources,
-        root: &Place,
+        root: &LocationTree,
         problem: model::decode::Problem,
     ) -> Self {
         let found = root.find(&problem.pointer);
-        Self::at(sources, found.spot, found.key, problem.detail)
+        Self::at(sources, found.location, found.key, problem.detail)
     }
 }
 
-impl Invalid {
+impl InvalidConfig {
     /// Sorts the problems by file and line.
     pub fn new(mut problems: Vec<ConfigProblem>) -> Self {
         problems.sort_by_key(|problem| problem.order);
@@ -86,12 +86,12 @@ impl fmt::Display for ConfigProblem {
     }
 }
 
-impl fmt::Display for Invalid {
+impl fmt::Display for InvalidConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for problem in self.problems.iter().take(SHOWN) {
+        for problem in self.problems.iter().take(MAX_SHOWN_PROBLEMS) {
             writeln!(f, "{problem}")?;
         }
-        let more = self.problems.len().saturating_sub(SHOWN);
+        let more = self.problems.len().saturating_sub(MAX_SHOWN_PROBLEMS);
         if more > 0 {
             writeln!(f, "and {more} more; `-o json` lists all of them")?;
         }

@@ -6,9 +6,9 @@ use model::decode::{Fields, Problems};
 use serde_json::Value;
 
 use crate::{
-    ConfigProblem, Invalid, MAX_VALUES,
+    ConfigProblem, InvalidConfig, MAX_VALUES,
     files::Reader,
-    place::{Source, Sources},
+    location::{Source, Sources},
     text, yaml,
 };
 
@@ -30,18 +30,18 @@ pub fn document_with_warnings(
     let (mut sources, mut budget, mut found) = (Sources::default(), MAX_VALUES, Vec::new());
     let mut reader = Reader::new(&mut sources, &mut budget, &mut found);
     reader.parse = yaml::parse_as_written;
-    if let Some(tree) = reader.one(file) {
+    if let Some(tree) = reader.read_file(file) {
         let (problems, empty) = (Problems::default(), serde_json::json!({}));
         if let Some(fields) =
             Fields::new(if tree.value.is_null() { &empty } else { &tree.value }, "", &problems)
         {
-            fields.whole(read);
+            fields.decode_all(read);
         }
-        let locate = |problem| ConfigProblem::located(&sources, &tree.place, problem);
+        let locate = |problem| ConfigProblem::located(&sources, &tree.locations, problem);
         warnings.extend(problems.take_warnings().into_iter().map(locate));
         found.extend(problems.into_vec().into_iter().map(locate));
     }
-    (Invalid::new(found).problems, Invalid::new(warnings).problems)
+    (InvalidConfig::new(found).problems, InvalidConfig::new(warnings).problems)
 }
 
 /// Reads a file of targets in YAML or JSON, in any encoding. Label values keep their spelling, as in Prometheus.
@@ -52,8 +52,8 @@ pub fn parse_yaml(bytes: &[u8]) -> Result<Value, String> {
     let (source, mut budget) =
         (Sources::default().add(Source::File(String::new())), MAX_TARGET_VALUES);
     let parsed = yaml::parse_as_written(&text::decode(bytes.to_vec())?, source, &mut budget);
-    match parsed.faults.first() {
-        Some(fault) => Err(format!("line {}: {}", fault.spot.line, fault.detail)),
+    match parsed.errors.first() {
+        Some(error) => Err(format!("line {}: {}", error.location.line, error.detail)),
         None => Ok(parsed.tree.map_or(Value::Null, |tree| tree.value)),
     }
 }

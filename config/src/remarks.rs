@@ -4,12 +4,12 @@ use std::collections::HashMap;
 
 use model::{CheckSpec, Kinds, ResourceSpec, decode::Problems};
 
-use super::resources::Shower;
+use super::resources::LocationFormatter;
 
 /// Reports settings that have no effect but are accepted because the first release accepted them.
 pub(crate) fn concerns(kinds: Kinds, specs: &[(String, ResourceSpec)], found: &Problems) {
     for (pointer, spec) in specs {
-        for concern in spec.concerns(kinds) {
+        for concern in spec.warnings(kinds) {
             found.report(format!("{pointer}{}", concern.pointer), concern.detail);
         }
     }
@@ -20,12 +20,12 @@ pub(crate) fn remarks(
     kinds: Kinds,
     specs: &[(String, ResourceSpec)],
     node: &str,
-    show: Shower<'_>,
+    show: LocationFormatter<'_>,
     found: &Problems,
 ) {
     let mut watched: HashMap<String, &(String, ResourceSpec)> = HashMap::new();
-    for one in specs {
-        let (pointer, spec) = one;
+    for entry in specs {
+        let (pointer, spec) = entry;
         if let Some(name) = spec.check.node().filter(|name| *name != node) {
             let detail = format!(
                 "has results only if a node `{name}` is in the cluster; this node is `{node}`"
@@ -42,7 +42,7 @@ pub(crate) fn remarks(
                 found.report(pointer, detail);
             }
             None => {
-                watched.insert(spec.check.to_json().to_string(), one);
+                watched.insert(spec.check.to_json().to_string(), entry);
             }
         }
     }

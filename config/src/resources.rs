@@ -16,7 +16,7 @@ use serde_json::Value;
 use super::{
     cycles,
     omitted::{self, Omitted},
-    secrets::NamedFiles,
+    secrets::FileValidator,
     sources,
 };
 
@@ -26,20 +26,20 @@ pub(crate) const MAX_RESOURCES: usize = 250_000;
 const MAX_HINTS: usize = 20;
 
 /// Formats the source location of a JSON pointer.
-pub(crate) type Shower<'a> = &'a dyn Fn(&str) -> String;
+pub(crate) type LocationFormatter<'a> = &'a dyn Fn(&str) -> String;
 
 /// Decodes all resources and sources, each with its JSON pointer.
 pub(crate) fn decode(
     root: &mut Fields<'_>,
     decoder: &SpecDecoder<'_>,
     omitted: Omitted<'_>,
-    place: &dyn Fn(&str, &str) -> PathBuf,
-    show: Shower<'_>,
+    resolve_path: &dyn Fn(&str, &str) -> PathBuf,
+    show: LocationFormatter<'_>,
     problems: &Problems,
 ) -> Vec<(String, ResourceSpec)> {
     let mut specs = Vec::new();
     let mut pointers: HashMap<ResourceId, String> = HashMap::new();
-    let mut files = NamedFiles::of(decoder.kinds);
+    let mut files = FileValidator::of(decoder.kinds);
     let written = root.list("resources", MAX_RESOURCES).into_iter();
     let written = written.map(|(pointer, value)| (pointer, Cow::Borrowed(value)));
     let sources = sources::as_resources(root, decoder.kinds, omitted, show, problems).into_iter();
@@ -50,7 +50,7 @@ pub(crate) fn decode(
                 && omitted::reject(omitted, check, &format!("{pointer}/check"), problems)
         });
         let spec = if is_omitted { None } else { decoder.decode(&value, &pointer, None, problems) };
-        let id = spec.as_ref().map(|spec| spec.id.clone()).or_else(|| written_id(&value));
+        let id = spec.as_ref().map(|spec| spec.id.clone()).or_else(|| declared_id(&value));
         if let Some(first) = id.as_ref().and_then(|id| pointers.get(id)) {
             let id = id.expect("the lookup used this id");
             problems
@@ -58,20 +58,20 @@ pub(crate) fn decode(
             continue;
         }
         if let Some(mut spec) = spec {
-            files.resolve(&mut spec, &pointer, place, problems);
+            files.resolve(&mut spec, &pointer, resolve_path, problems);
             specs.push((pointer.clone(), spec));
         }
         if let Some(id) = id {
             pointers.insert(id, pointer);
         }
     }
-    unknown_parents(&specs, &pointers, problems);
+    report_unknown_parents(&specs, &pointers, problems);
     cycles::report(&specs, &pointers, problems);
     specs
 }
 
 /// Returns the id of a declaration, even if the declaration is otherwise invalid.
-pub fn written_id(value: &Value) -> Option<ResourceId> {
+pub fn declared_id(value: &Value) -> Option<ResourceId> {
     if let Some(id) = value.get("id").filter(|id| !id.is_null()) {
         return ResourceId::new(id.as_str()?).ok();
     }
@@ -80,7 +80,7 @@ pub fn written_id(value: &Value) -> Option<ResourceId> {
     Some(ResourceId::from_natural(&format!("{}:{name}", resource_type.as_str().to_lowercase())))
 }
 
-fn unknown_parents(
+fn report_unknown_parents(
     specs: &[(String, ResourceSpec)],
     pointers: &HashMap<ResourceId, String>,
     problems: &Problems,
@@ -89,7 +89,7 @@ fn unknown_parents(
     let known: BTreeSet<&str> = pointers.keys().map(ResourceId::as_str).collect();
     for (pointer, spec) in specs {
         for (n, parent) in spec.depends_on.iter().enumerate() {
-            if known.contains(parent.as_str()) || may_be_found(parent, pointers) {
+            if known.contains(parent.as_str()) || may_be_discovered(parent, pointers) {
                 continue;
             }
             hints += 1;
@@ -102,7 +102,7 @@ fn unknown_parents(
 
 /// Returns true if a source may discover this id. Discovered resources are not declared, and their id contains the
 /// source's name: `node:prod:n1`.
-fn may_be_found(id: &ResourceId, pointers: &HashMap<ResourceId, String>) -> bool {
+fn may_be_discovered(id: &ResourceId, pointers: &HashMap<ResourceId, String>) -> bool {
     let source = id.as_str().split(':').nth(1).map(ResourceId::of_source);
     source.is_some_and(|source| pointers.contains_key(&source))
 }

@@ -54,7 +54,11 @@ pub fn sinks(kinds: &[SinkKind]) -> Value {
 
 /// The schema of `sources`, for the given kinds.
 fn sources(kinds: Kinds) -> Value {
-    let mut source = object("A discovery source. Exactly one kind must be set.", &[], resource::beside_sources(kinds));
+    let mut source = object(
+        "A discovery source. Exactly one kind must be set.",
+        &[],
+        resource::source_properties(kinds),
+    );
     for kind in kinds.sources() {
         let mut schema = kind.schema();
         schema["properties"]["name"] = name("Name of the source. Defaults to its kind.");
@@ -64,9 +68,9 @@ fn sources(kinds: Kinds) -> Value {
         "type": ["array", "null"], "maxItems": MAX_SOURCES, "items": source})
 }
 
-/// The schema of a string of 1 to `longest` characters.
-fn text(description: &str, longest: usize) -> Value {
-    json!({"description": description, "type": "string", "minLength": 1, "maxLength": longest})
+/// The schema of a string of 1 to `max_len` characters.
+fn text(description: &str, max_len: usize) -> Value {
+    json!({"description": description, "type": "string", "minLength": 1, "maxLength": max_len})
 }
 
 /// The schema of a [name](crate::name).
@@ -78,6 +82,6 @@ fn duration(description: &str) -> Value {
     json!({"description": description, "type": "string", "pattern": DURATION})
 }
 
-fn count(description: &str, most: u64) -> Value {
-    json!({"description": description, "type": "integer", "minimum": 1, "maximum": most})
+fn count(description: &str, max: u64) -> Value {
+    json!({"description": description, "type": "integer", "minimum": 1, "maximum": max})
 }

@@ -10,12 +10,12 @@ use std::{
 use model::{
     Kinds, ResourceSpec,
     decode::{Fields, Problems, child, word},
-    kind::{Holds, Key, Table, Takes},
+    kind::{FileContent, Key, Table, ValueType},
     origins::AllowedOrigin,
 };
 
 /// The maximum size of a secret or certificate file, in bytes.
-const MAX_FILE: u64 = 1 << 20;
+const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// The PEM header of a certificate.
 pub const PEM_CERTIFICATE: &str = "-----BEGIN CERTIFICATE-----";
@@ -35,15 +35,16 @@ pub struct Secret {
 /// The section `secrets`.
 pub const KEY: Key = Key::new(
     "secrets",
-    Takes::Map(1_000, &Takes::Object(SECRET)),
+    ValueType::Map(1_000, &ValueType::Object(SECRET)),
     "Secrets that checks refer to by name.",
 );
 
 const SECRET: &[Key] = &[
-    Key::new("file", Takes::File(Holds::Anything), "File that contains the secret.").required(),
+    Key::new("file", ValueType::File(FileContent::Anything), "File that contains the secret.")
+        .required(),
     Key::new(
         "origins",
-        Takes::List(100, &Takes::Text(300)),
+        ValueType::List(100, &ValueType::Text(300)),
         "Origins that the secret may be sent to, such as `https://api.example.org`, `https://*.shop.example:8443` or \
          `proxy.example:3128` (any protocol). Defaults to those that the checks in this file send it to.",
     ),
@@ -62,7 +63,7 @@ pub(crate) fn decode(
             table.reject("the name of a secret must be 1 to 100 bytes long");
         } else if let Some(path) = table.get::<String>("file") {
             let file = place(&table.at("file"), &path);
-            if let Err(detail) = readable(&file, None) {
+            if let Err(detail) = check_readable(&file, None) {
                 table.problem("file", detail);
             }
             secrets.insert(name.to_owned(), Secret { file, origins });
@@ -72,14 +73,14 @@ pub(crate) fn decode(
 }
 
 /// Reports checks that would send a secret outside its `origins`. Such checks never run.
-pub(crate) fn outside(
+pub(crate) fn report_disallowed_origins(
     kinds: Kinds,
     specs: &[(String, ResourceSpec)],
     secrets: &BTreeMap<String, Secret>,
     found: &Problems,
 ) {
     for (pointer, spec) in specs {
-        for (name, place) in kinds.sends(&spec.check) {
+        for (name, place) in kinds.secrets_used(&spec.check) {
             let origins = secrets.get(&name).map(|secret| &secret.origins);
             let is_bound = origins.is_some_and(|origins| !origins.is_empty());
             if is_bound && !origins.into_iter().flatten().any(|origin| origin.allows(&place)) {
@@ -94,7 +95,7 @@ pub(crate) fn outside(
 
 /// Reports secrets without `origins`. No check can send them in a multi-node cluster, where all checks are declared
 /// over the API.
-pub fn unsendable(secrets: &BTreeMap<String, Secret>, found: &Problems) {
+pub fn report_unsendable(secrets: &BTreeMap<String, Secret>, found: &Problems) {
     for (name, _) in secrets.iter().filter(|(_, secret)| secret.origins.is_empty()) {
         let detail = "is never sent: in a multi-node cluster, checks are declared over the API and may only send a secret to \
          its `origins`; set `origins`";
@@ -103,12 +104,12 @@ pub fn unsendable(secrets: &BTreeMap<String, Secret>, found: &Problems) {
 }
 
 /// Resolves the paths of the files that checks refer to, and caches the result of validating each file.
-pub(crate) struct NamedFiles {
+pub(crate) struct FileValidator {
     kinds: Kinds,
-    seen: HashMap<(PathBuf, Holds), Option<String>>,
+    seen: HashMap<(PathBuf, FileContent), Option<String>>,
 }
 
-impl NamedFiles {
+impl FileValidator {
     /// Creates a validator for checks of these kinds.
     pub(crate) fn of(kinds: Kinds) -> Self {
         Self { kinds, seen: HashMap::new() }
@@ -124,29 +125,30 @@ impl NamedFiles {
     ) {
         let check = format!("{pointer}/check/{}", spec.check.kind());
         let kinds = self.kinds;
-        kinds.files(&mut spec.check, |key, holds, path| {
-            self.one((path, holds), &format!("{check}{key}"), place, problems);
+        kinds.files(&mut spec.check, |key, file_content, path| {
+            self.resolve_file((path, file_content), &format!("{check}{key}"), place, problems);
         });
     }
 
-    fn one(
+    fn resolve_file(
         &mut self,
-        (written, holds): (&mut String, Holds),
+        (written, file_content): (&mut String, FileContent),
         pointer: &str,
         place: &dyn Fn(&str, &str) -> PathBuf,
         problems: &Problems,
     ) {
         let path = place(pointer, written);
-        let result = self.seen.entry((path.clone(), holds)).or_insert_with(|| match holds {
-            Holds::Authorities => authorities(&path).err(),
-            Holds::Certificates => readable(&path, Some(PEM_CERTIFICATE)).err(),
-            Holds::PrivateKey => readable(&path, Some(PEM_KEY)).err(),
-            Holds::Anything => readable(&path, None).err(),
-            Holds::Files => std::fs::read_dir(&path)
-                .err()
-                .map(|why| format!("cannot read the directory {}: {why}", path.display())),
-            Holds::Output => None,
-        });
+        let result =
+            self.seen.entry((path.clone(), file_content)).or_insert_with(|| match file_content {
+                FileContent::CaCertificates => check_ca_file(&path).err(),
+                FileContent::Certificates => check_readable(&path, Some(PEM_CERTIFICATE)).err(),
+                FileContent::PrivateKey => check_readable(&path, Some(PEM_KEY)).err(),
+                FileContent::Anything => check_readable(&path, None).err(),
+                FileContent::Directory => std::fs::read_dir(&path)
+                    .err()
+                    .map(|why| format!("cannot read the directory {}: {why}", path.display())),
+                FileContent::Output => None,
+            });
         if let Some(detail) = result {
             problems.report(pointer, detail.clone());
         }
@@ -159,7 +161,7 @@ impl NamedFiles {
 /// # Errors
 ///
 /// The file is unreadable, empty, too large, or does not contain `marker`.
-pub fn readable(path: &Path, marker: Option<&str>) -> Result<(), String> {
+pub fn check_readable(path: &Path, marker: Option<&str>) -> Result<(), String> {
     let content = content(path)?;
     match marker {
         Some(marker) if !String::from_utf8_lossy(&content).contains(marker) => {
@@ -171,9 +173,9 @@ pub fn readable(path: &Path, marker: Option<&str>) -> Result<(), String> {
 }
 
 /// Validates the CA file of a check. Checks accept more certificate formats than other users of CA files.
-fn authorities(path: &Path) -> Result<(), String> {
-    let is_fit = client::tls::has_certificates(&content(path)?);
-    is_fit.then_some(()).ok_or_else(|| format!("{} contains no PEM certificate", path.display()))
+fn check_ca_file(path: &Path) -> Result<(), String> {
+    let is_valid = client::tls::has_certificates(&content(path)?);
+    is_valid.then_some(()).ok_or_else(|| format!("{} contains no PEM certificate", path.display()))
 }
 
 fn content(path: &Path) -> Result<Vec<u8>, String> {
@@ -184,11 +186,11 @@ fn content(path: &Path) -> Result<Vec<u8>, String> {
     let mut content = Vec::new();
     File::open(path)
         .map_err(failed)?
-        .take(MAX_FILE + 1)
+        .take(MAX_FILE_BYTES + 1)
         .read_to_end(&mut content)
         .map_err(failed)?;
-    if content.len() as u64 > MAX_FILE {
-        return Err(format!("{} is larger than {MAX_FILE} bytes", path.display()));
+    if content.len() as u64 > MAX_FILE_BYTES {
+        return Err(format!("{} is larger than {MAX_FILE_BYTES} bytes", path.display()));
     }
     if content.trim_ascii().is_empty() {
         return Err(format!("{} is empty", path.display()));

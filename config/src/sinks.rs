@@ -5,22 +5,22 @@ use std::path::{Path, PathBuf};
 use kit::sink::SinkKind;
 use model::{
     decode::{Fields, Problems, text},
-    kind::{Context, Holds},
+    kind::{Context, FileContent},
     spec::Origin,
 };
 use serde_json::{Value, json};
 
 use super::{
+    location::{Children, LocationTree, Tree},
+    location_map::LocationMap,
     omitted::{self, Omitted},
-    place::{Inner, Place, Tree},
-    places::Places,
-    secrets::{PEM_CERTIFICATE, PEM_KEY, readable},
+    secrets::{PEM_CERTIFICATE, PEM_KEY, check_readable},
 };
 
 /// The maximum number of sinks.
 pub(crate) const MAX_SINKS: usize = 16;
 /// Reserved sink kinds that this version does not implement.
-const LATER: [&str; 2] = ["kafka", "webhook"];
+const RESERVED_KINDS: [&str; 2] = ["kafka", "webhook"];
 
 /// A destination for events.
 #[derive(Debug, Clone, PartialEq)]
@@ -34,9 +34,10 @@ pub struct Sink {
 }
 
 /// Adds the default sink, a file in the data directory, if the configuration has no `sinks`.
-pub(crate) fn put_default(tree: &mut Tree) {
-    let data_dir = tree.place.find("/node/data_dir").spot;
-    let (Value::Object(values), Inner::Map(places)) = (&mut tree.value, &mut tree.place.inner)
+pub(crate) fn add_default(tree: &mut Tree) {
+    let data_dir = tree.locations.find("/node/data_dir").location;
+    let (Value::Object(values), Children::Map(location_map)) =
+        (&mut tree.value, &mut tree.locations.children)
     else {
         return;
     };
@@ -48,11 +49,12 @@ pub(crate) fn put_default(tree: &mut Tree) {
     values.insert("sinks".to_owned(), json!([{"file": {"path": path}}]));
     // The file inherits the location of `data_dir`, so that its path is resolved in the same way.
     let within = |key: &str, place| {
-        let inner = Inner::Map(Places::new(vec![(key.into(), place)]));
-        Place { spot: data_dir, inner }
+        let children = Children::Map(LocationMap::new(vec![(key.into(), place)]));
+        LocationTree { location: data_dir, children }
     };
-    let sink = within("file", within("path", Place::leaf(data_dir)));
-    places.insert("sinks", Place { spot: data_dir, inner: Inner::List(vec![sink]) });
+    let sink = within("file", within("path", LocationTree::leaf(data_dir)));
+    location_map
+        .insert("sinks", LocationTree { location: data_dir, children: Children::List(vec![sink]) });
 }
 
 /// Decodes the list. `place` resolves relative paths.
@@ -67,10 +69,11 @@ pub(crate) fn decode(
     for (pointer, value) in root.list("sinks", MAX_SINKS) {
         let Some(sink) = sink(value, &pointer, kinds, omitted, place, problems) else { continue };
         if sinks.iter().any(|other| other.name == sink.name) {
-            let detail = format!("a sink named `{}` already exists; set a unique `name`", sink.name);
+            let detail =
+                format!("a sink named `{}` already exists; set a unique `name`", sink.name);
             problems.report(&pointer, detail);
         }
-        if let Some((key, detail)) = sinks.iter().find_map(|other| sink.clash(other)) {
+        if let Some((key, detail)) = sinks.iter().find_map(|other| sink.conflict(other)) {
             problems.report(format!("{pointer}/{}/{key}", sink.kind.name), detail);
         }
         sinks.push(sink);
@@ -80,9 +83,9 @@ pub(crate) fn decode(
 
 impl Sink {
     /// Returns the key and the error if two sinks conflict.
-    fn clash(&self, other: &Self) -> Option<(&'static str, &'static str)> {
+    fn conflict(&self, other: &Self) -> Option<(&'static str, &'static str)> {
         let is_same = self.kind == other.kind;
-        is_same.then(|| self.kind.clash(&self.document, &other.document)).flatten()
+        is_same.then(|| self.kind.conflict(&self.document, &other.document)).flatten()
     }
 }
 
@@ -96,7 +99,7 @@ fn sink(
 ) -> Option<Sink> {
     let mut fields = Fields::new(value, pointer, problems)?;
     let name = fields.optional("name", text(63));
-    fields.later(&LATER);
+    fields.reject_reserved(&RESERVED_KINDS);
     if omitted::reject(omitted, value, pointer, problems) {
         return None;
     }
@@ -106,9 +109,13 @@ fn sink(
     let names: Vec<&str> = kinds.iter().map(|kind| kind.name).collect();
     if set.len() > 1 {
         let names = names.join("` or `");
-        problems.report(pointer, format!("set only one of `{names}`; each sink needs its own list item"));
+        problems.report(
+            pointer,
+            format!("set only one of `{names}`; each sink needs its own list item"),
+        );
     }
-    let is_later = LATER.iter().any(|later| value.get(later).is_some_and(|value| !value.is_null()));
+    let is_later =
+        RESERVED_KINDS.iter().any(|later| value.get(later).is_some_and(|value| !value.is_null()));
     if set.is_empty() && !is_later {
         problems.report(
             pointer,
@@ -116,7 +123,8 @@ fn sink(
         );
     }
     let (kind, value) = set.first()?;
-    let files = |at: &str, holds: Holds, path: String| file(&place(at, &path), holds);
+    let files =
+        |at: &str, file_content: FileContent, path: String| file(&place(at, &path), file_content);
     let secrets = Default::default();
     let context =
         Context { origin: Origin::Config, node: "", secrets: &secrets, files: Some(&files) };
@@ -125,13 +133,17 @@ fn sink(
 }
 
 /// Validates a file that a sink refers to, and returns its path.
-fn file(path: &Path, holds: Holds) -> Result<String, String> {
-    match holds {
-        Holds::Output if path.is_dir() => return Err(format!("{} is a directory", path.display())),
-        Holds::Output | Holds::Files => {}
-        Holds::Anything => readable(path, None)?,
-        Holds::Authorities | Holds::Certificates => readable(path, Some(PEM_CERTIFICATE))?,
-        Holds::PrivateKey => readable(path, Some(PEM_KEY))?,
+fn file(path: &Path, file_content: FileContent) -> Result<String, String> {
+    match file_content {
+        FileContent::Output if path.is_dir() => {
+            return Err(format!("{} is a directory", path.display()));
+        }
+        FileContent::Output | FileContent::Directory => {}
+        FileContent::Anything => check_readable(path, None)?,
+        FileContent::CaCertificates | FileContent::Certificates => {
+            check_readable(path, Some(PEM_CERTIFICATE))?;
+        }
+        FileContent::PrivateKey => check_readable(path, Some(PEM_KEY))?,
     }
     Ok(path.to_string_lossy().into_owned())
 }

@@ -11,13 +11,13 @@ use serde_json::{Map, Value, json};
 
 use super::{
     omitted::{self, Omitted},
-    resources::Shower,
+    resources::LocationFormatter,
 };
 
 /// The maximum number of sources in a configuration.
 pub(crate) const MAX_SOURCES: usize = 1_000;
 /// The resource keys that a source accepts next to its kind.
-pub(crate) const BESIDE: [&str; 11] = [
+pub(crate) const RESOURCE_KEYS: [&str; 11] = [
     "description",
     "labels",
     "region",
@@ -36,7 +36,7 @@ pub(crate) fn as_resources(
     root: &mut Fields<'_>,
     kinds: Kinds,
     omitted: Omitted<'_>,
-    show: Shower<'_>,
+    show: LocationFormatter<'_>,
     problems: &Problems,
 ) -> Vec<(String, Value)> {
     let mut items = root.list("sources", MAX_SOURCES);
@@ -79,7 +79,7 @@ fn resource(
         set.extend(value.get(kind.name).map(|_| kind));
     }
     let beside =
-        BESIDE.iter().filter_map(|key| Some(((*key).to_owned(), fields.raw(key)?.clone())));
+        RESOURCE_KEYS.iter().filter_map(|key| Some(((*key).to_owned(), fields.raw(key)?.clone())));
     let mut resource: Map<String, Value> = beside.collect();
     fields.finish();
     let [kind] = set[..] else {
@@ -123,14 +123,14 @@ fn document(
 }
 
 /// Returns the id of an item of `sources`.
-pub fn written_source_id(item: &Value) -> Option<ResourceId> {
-    let is_kind = |(key, _): &(&String, &Value)| !BESIDE.contains(&key.as_str());
+pub fn declared_source_id(item: &Value) -> Option<ResourceId> {
+    let is_kind = |(key, _): &(&String, &Value)| !RESOURCE_KEYS.contains(&key.as_str());
     let (kind, document) = item.as_object()?.iter().find(is_kind)?;
     Some(ResourceId::of_source(document["name"].as_str().unwrap_or(kind)))
 }
 
 /// Maps a problem in a source's generated `check` back to the pointer in the original document.
-pub(crate) fn as_written(problem: Problem) -> Problem {
+pub(crate) fn with_original_pointer(problem: Problem) -> Problem {
     let parts =
         problem.pointer.strip_prefix("/sources/").and_then(|rest| rest.split_once("/check/"));
     match parts.filter(|(item, _)| !item.contains('/')) {

@@ -3,7 +3,7 @@
 
 use serde_json::Value;
 
-use super::place::{Inner, Place, Tree};
+use super::location::{Children, LocationTree, Tree};
 
 /// The keys within `history` and `alerts` below which every scalar is text.
 const TEXT_KEYS: [&str; 16] = [
@@ -27,23 +27,27 @@ const TEXT_KEYS: [&str; 16] = [
 
 /// Restores the spelling of label values, and of the values that are compared with labels or sent as text.
 pub(crate) fn restore(mut tree: Tree) -> Tree {
-    children(&mut tree.value, &mut tree.place, &mut |section, value, place| match section {
-        "defaults" => resource(value, place),
-        "resources" | "sources" | "templates" => {
-            children(value, place, &mut |_, value, place| resource(value, place));
-        }
-        "history" | "alerts" => settings(value, place, false),
-        _ => {}
-    });
+    children(
+        &mut tree.value,
+        &mut tree.locations,
+        &mut |section, value, locations| match section {
+            "defaults" => resource(value, locations),
+            "resources" | "sources" | "templates" => {
+                children(value, locations, &mut |_, value, locations| resource(value, locations));
+            }
+            "history" | "alerts" => settings(value, locations, false),
+            _ => {}
+        },
+    );
     tree
 }
 
 /// Labels of resources are strings only, so `tier: 1` is converted, too.
-fn resource(value: &mut Value, place: &mut Place) {
-    children(value, place, &mut |key, labels, place| {
+fn resource(value: &mut Value, locations: &mut LocationTree) {
+    children(value, locations, &mut |key, labels, locations| {
         if key == "labels" {
-            children(labels, place, &mut |_, value, place| {
-                respell(value, place);
+            children(labels, locations, &mut |_, value, locations| {
+                respell(value, locations);
                 if value.is_number() || value.is_boolean() {
                     *value = value.to_string().into();
                 }
@@ -52,20 +56,20 @@ fn resource(value: &mut Value, place: &mut Place) {
     });
 }
 
-fn settings(value: &mut Value, place: &mut Place, is_text: bool) {
+fn settings(value: &mut Value, locations: &mut LocationTree, is_text: bool) {
     if is_text {
-        respell(value, place);
+        respell(value, locations);
     }
-    children(value, place, &mut |key, value, place| {
+    children(value, locations, &mut |key, value, locations| {
         // `history.limits.labels` has counts.
         if is_text || key != "limits" {
-            settings(value, place, is_text || TEXT_KEYS.contains(&key));
+            settings(value, locations, is_text || TEXT_KEYS.contains(&key));
         }
     });
 }
 
-fn respell(value: &mut Value, place: &Place) {
-    if let Inner::Spelled(text) = &place.inner {
+fn respell(value: &mut Value, locations: &LocationTree) {
+    if let Children::Spelled(text) = &locations.children {
         *value = Value::from(&**text);
     }
 }
@@ -73,17 +77,20 @@ fn respell(value: &mut Value, place: &Place) {
 /// Visits the entries of a mapping, or the items of a list with an empty key.
 fn children(
     value: &mut Value,
-    place: &mut Place,
-    visit: &mut dyn FnMut(&str, &mut Value, &mut Place),
+    locations: &mut LocationTree,
+    visit: &mut dyn FnMut(&str, &mut Value, &mut LocationTree),
 ) {
-    match (value, &mut place.inner) {
-        (Value::Array(items), Inner::List(places)) => {
-            items.iter_mut().zip(places).for_each(|(item, place)| visit("", item, place));
+    match (value, &mut locations.children) {
+        (Value::Array(items), Children::List(child_locations)) => {
+            items
+                .iter_mut()
+                .zip(child_locations)
+                .for_each(|(item, locations)| visit("", item, locations));
         }
-        (Value::Object(map), Inner::Map(places)) => {
+        (Value::Object(map), Children::Map(child_locations)) => {
             for (key, value) in map {
-                if let Some(place) = places.get_mut(key) {
-                    visit(key, value, place);
+                if let Some(locations) = child_locations.get_mut(key) {
+                    visit(key, value, locations);
                 }
             }
         }

@@ -12,16 +12,16 @@ use std::collections::BTreeMap;
 
 use model::{
     Kinds,
-    decode::{Problem, Problems, child, kind, nearest, shown_key},
+    decode::{Problem, Problems, child, display_key, kind, nearest},
 };
 use serde_json::{Map, Value};
 
 use super::{
-    place::{Inner, Place, Tree},
-    places::Places,
+    location::{Children, LocationTree, Tree},
+    location_map::LocationMap,
 };
 pub(crate) use blame::locate;
-use fill::{Budget, fill, forget_nulls};
+use fill::{Budget, fill, remove_nulls};
 
 /// The maximum number of templates.
 pub(crate) const MAX_TEMPLATES: usize = 1_000;
@@ -39,25 +39,27 @@ pub(crate) fn expand(
     let templates = Templates::of(tree, kinds, budget, &mut problems);
     let namespace = tree.value.pointer("/defaults/namespace").and_then(Value::as_str);
     let namespace = namespace.map(str::to_owned);
-    let (Value::Object(root), Inner::Map(places)) = (&mut tree.value, &mut tree.place.inner) else {
+    let (Value::Object(root), Children::Map(child_locations)) =
+        (&mut tree.value, &mut tree.locations.children)
+    else {
         return problems;
     };
     let mut budget = Budget(budget);
-    let (sources, spots) = list(root, places, "sources");
-    for (n, (value, place)) in sources.iter_mut().zip(spots).enumerate() {
+    let (sources, source_locations) = list(root, child_locations, "sources");
+    for (n, (value, place)) in sources.iter_mut().zip(source_locations).enumerate() {
         if let Err(detail) = templates.apply(value, place, &mut budget) {
             problems.push(Problem { pointer: format!("/sources/{n}/use"), detail });
         }
     }
-    let (resources, places) = list(root, places, "resources");
-    for (n, (value, place)) in resources.iter_mut().zip(places.iter_mut()).enumerate() {
+    let (resources, child_locations) = list(root, child_locations, "resources");
+    for (n, (value, place)) in resources.iter_mut().zip(child_locations.iter_mut()).enumerate() {
         let pointer = format!("/resources/{n}");
         match templates.apply(value, place, &mut budget) {
-            Ok(()) => problems.extend(target::put(kinds, value, place, &pointer)),
+            Ok(()) => problems.extend(target::move_into_check(kinds, value, place, &pointer)),
             Err(detail) => problems.push(Problem { pointer: child(&pointer, "use"), detail }),
         }
     }
-    for remark in ids::tell_apart(resources, places, namespace.as_deref()) {
+    for remark in ids::disambiguate(resources, child_locations, namespace.as_deref()) {
         remarks.report(remark.pointer, remark.detail);
     }
     problems
@@ -66,11 +68,16 @@ pub(crate) fn expand(
 /// Returns the items of a list and their locations.
 fn list<'a>(
     root: &'a mut Map<String, Value>,
-    places: &'a mut Places,
+    child_locations: &'a mut LocationMap,
     name: &str,
-) -> (&'a mut [Value], &'a mut [Place]) {
-    match (root.get_mut(name), places.get_mut(name).map(|place| &mut place.inner)) {
-        (Some(Value::Array(items)), Some(Inner::List(places))) => (items, places),
+) -> (&'a mut [Value], &'a mut [LocationTree]) {
+    match (
+        root.get_mut(name),
+        child_locations.get_mut(name).map(|locations| &mut locations.children),
+    ) {
+        (Some(Value::Array(items)), Some(Children::List(child_locations))) => {
+            (items, child_locations)
+        }
         _ => (&mut [], &mut []),
     }
 }
@@ -82,40 +89,42 @@ struct Templates {
 }
 
 struct Template {
-    whole: Tree,
+    expanded: Tree,
     /// The length of the template chain that ends here.
     depth: usize,
 }
 
 impl Templates {
     fn of(tree: &Tree, kinds: Kinds, budget: &mut usize, problems: &mut Vec<Problem>) -> Self {
-        let written = match written(tree) {
+        let written = match declared_templates(tree) {
             Ok(written) => written,
             Err(detail) => {
                 problems.push(Problem { pointer: "/templates".to_owned(), detail });
                 BTreeMap::new()
             }
         };
-        let (mut whole, mut budget) = (Self { kinds, by_name: BTreeMap::new() }, Budget(budget));
+        let (mut expanded, mut budget) = (Self { kinds, by_name: BTreeMap::new() }, Budget(budget));
         for (name, tree) in &written {
             let pointer = child("/templates", name);
-            let fault = if tree.value.is_object() {
-                let done = whole.complete(name, &written, &mut Vec::new(), &mut budget);
+            let error = if tree.value.is_object() {
+                let done = expanded.expand(name, &written, &mut Vec::new(), &mut budget);
                 done.err().map(|detail| (child(&pointer, "use"), detail))
             } else {
                 Some((pointer, format!("expected keys and values, found {}", kind(&tree.value))))
             };
-            if let Some((pointer, detail)) = fault {
+            if let Some((pointer, detail)) = error {
                 problems.push(Problem { pointer, detail });
                 // Register the invalid template, so that resources that use it get no second error.
-                whole.by_name.insert(name.clone(), Template { whole: tree.clone(), depth: 0 });
+                expanded
+                    .by_name
+                    .insert(name.clone(), Template { expanded: tree.clone(), depth: 0 });
             }
         }
-        whole
+        expanded
     }
 
     /// Expands a template, after expanding the templates that it uses.
-    fn complete(
+    fn expand(
         &mut self,
         name: &str,
         written: &BTreeMap<String, Tree>,
@@ -128,7 +137,7 @@ impl Templates {
         let is_known = path.iter().any(|known| known == name);
         path.push(name.to_owned());
         if is_known {
-            let names: Vec<String> = path.iter().map(|name| shown_key(name)).collect();
+            let names: Vec<String> = path.iter().map(|name| display_key(name)).collect();
             return Err(format!("uses itself: {}", names.join(" → ")));
         }
         if path.len() > MAX_DEPTH {
@@ -137,17 +146,17 @@ impl Templates {
         let known = || written.keys().map(String::as_str).collect::<Vec<_>>();
         let tree = written.get(name).ok_or_else(|| unknown(name, &known()))?;
         budget.charge(&tree.value)?;
-        let (mut whole, mut depth) = (tree.clone(), 1);
-        for base in uses(&whole.value)? {
-            self.complete(&base, written, path, budget)?;
+        let (mut expanded, mut depth) = (tree.clone(), 1);
+        for base in uses(&expanded.value)? {
+            self.expand(&base, written, path, budget)?;
             depth = depth.max(self.by_name.get(&base).map_or(0, |base| base.depth) + 1);
         }
         path.pop();
         if depth > MAX_DEPTH {
             return Err(too_deep());
         }
-        self.apply(&mut whole.value, &mut whole.place, budget)?;
-        self.by_name.insert(name.to_owned(), Template { whole, depth });
+        self.apply(&mut expanded.value, &mut expanded.locations, budget)?;
+        self.by_name.insert(name.to_owned(), Template { expanded, depth });
         Ok(())
     }
 
@@ -155,7 +164,7 @@ impl Templates {
     fn apply(
         &self,
         value: &mut Value,
-        place: &mut Place,
+        locations: &mut LocationTree,
         budget: &mut Budget<'_>,
     ) -> Result<(), String> {
         let names = uses(value)?;
@@ -163,16 +172,16 @@ impl Templates {
         if let Value::Object(map) = value {
             map.remove("use");
         }
-        let own = target::in_check(self.kinds, value)?;
+        let own = target::keys_set_in_check(self.kinds, value)?;
         // The last template has precedence, so it is applied first.
         for name in names.iter().rev() {
             let known = || self.by_name.keys().map(String::as_str).collect::<Vec<_>>();
-            let from = &self.by_name.get(name).ok_or_else(|| unknown(name, &known()))?.whole;
-            fill((value, place), (&from.value, &from.place), budget)?;
+            let from = &self.by_name.get(name).ok_or_else(|| unknown(name, &known()))?.expanded;
+            fill((value, locations), (&from.value, &from.locations), budget)?;
         }
-        target::forget(value, &own);
+        target::remove_keys(value, &own);
         if !names.is_empty() {
-            forget_nulls(value);
+            remove_nulls(value);
         }
         Ok(())
     }
@@ -183,26 +192,29 @@ fn too_deep() -> String {
 }
 
 fn unknown(name: &str, known: &[&str]) -> String {
-    format!("there is no template `{}`{}", shown_key(name), nearest(name, known))
+    format!("there is no template `{}`{}", display_key(name), nearest(name, known))
 }
 
 /// Copies the entries of `templates:`. There are few, and the originals are needed for error messages.
-fn written(tree: &Tree) -> Result<BTreeMap<String, Tree>, String> {
+fn declared_templates(tree: &Tree) -> Result<BTreeMap<String, Tree>, String> {
     let Some(value) = tree.value.get("templates").filter(|value| !value.is_null()) else {
         return Ok(BTreeMap::new());
     };
-    let (Value::Object(map), Inner::Map(places)) = (value, &tree.place.inner) else {
+    let (Value::Object(map), Children::Map(child_locations)) = (value, &tree.locations.children)
+    else {
         return Err(format!("expected keys and values, found {}", kind(value)));
     };
     if map.len() > MAX_TEMPLATES {
         return Err(format!("at most {MAX_TEMPLATES} are allowed, found {}", map.len()));
     }
-    let Some(Inner::Map(places)) = places.get("templates").map(|place| &place.inner) else {
+    let Some(Children::Map(child_locations)) =
+        child_locations.get("templates").map(|locations| &locations.children)
+    else {
         return Ok(BTreeMap::new());
     };
     let of = |(name, value): (&String, &Value)| {
-        let place = places.get(name)?.clone();
-        Some((name.clone(), Tree { value: value.clone(), place }))
+        let locations = child_locations.get(name)?.clone();
+        Some((name.clone(), Tree { value: value.clone(), locations }))
     };
     Ok(map.iter().filter_map(of).collect())
 }
@@ -221,7 +233,7 @@ fn uses(value: &Value) -> Result<Vec<String>, String> {
 }
 
 /// Removes `templates` from an expanded document.
-pub(crate) fn take_out(tree: &mut Tree) {
+pub(crate) fn remove_section(tree: &mut Tree) {
     if let Value::Object(map) = &mut tree.value {
         map.remove("templates");
     }

@@ -16,8 +16,8 @@ use model::{
 use serde_json::json;
 
 use super::{
+    location::{Source, Sources},
     overrides::Overridable,
-    place::{Source, Sources},
     *,
 };
 
@@ -70,7 +70,7 @@ impl Files {
         Self(directory)
     }
 
-    fn try_load(&self) -> Result<Loaded<Agent>, Invalid> {
+    fn try_load(&self) -> Result<Loaded<Agent>, InvalidConfig> {
         Document::read(&self.0.path().join("b.yaml"))?.decode(KINDS, decode)
     }
 
@@ -79,14 +79,14 @@ impl Files {
     }
 
     fn problems(&self) -> Vec<String> {
-        let invalid = self.try_load().unwrap_err();
+        let invalid_config = self.try_load().unwrap_err();
         let directory = format!("{}/", self.0.path().display());
-        invalid.problems.iter().map(|p| p.to_string().replace(&directory, "")).collect()
+        invalid_config.problems.iter().map(|p| p.to_string().replace(&directory, "")).collect()
     }
 }
 
 #[test]
-fn an_agent_loads_checks_from_files_and_the_environment() {
+fn agent_loads_checks_from_files_and_the_environment() {
     let files = Files::new(&[
         (
             "b.yaml",
@@ -117,7 +117,7 @@ fn an_agent_loads_checks_from_files_and_the_environment() {
 }
 
 #[test]
-fn an_agent_rejects_sections_and_kinds_that_it_does_not_have() {
+fn agent_rejects_unsupported_sections_and_kinds() {
     let text = "history: {}\nsinks: [{pulsar: {}}]\nsources: [{aws: {}}]\n\
                 resources: [{type: DATABASE, name: d, check: {postgres: {}}}]\n";
     assert_eq!(
@@ -181,7 +181,7 @@ fn sections_that_are_set_twice_name_both_files() {
 }
 
 #[test]
-fn files_that_cannot_be_read_are_problems_of_their_own() {
+fn unreadable_and_malformed_files_are_reported() {
     assert!(Files::new(&[]).problems()[0].starts_with("b.yaml: cannot be read: "));
     let found = Files::new(&[("b.yaml", "# nothing\n")]).problems();
     assert!(found[0].starts_with("b.yaml:1: this is not a configuration"), "{found:?}");
@@ -200,7 +200,7 @@ fn files_that_cannot_be_read_are_problems_of_their_own() {
 }
 
 #[test]
-fn semantics_19_a_configuration_over_64_mib_is_refused() {
+fn semantics_19_a_configuration_over_64_mib_is_rejected() {
     let files = Files::new(&[]);
     let file = fs::File::create(files.0.path().join("b.yaml")).unwrap();
     file.set_len((64 << 20) + 1).unwrap();
@@ -233,7 +233,7 @@ fn semantics_28_files_that_a_check_names_must_be_readable() {
 }
 
 #[test]
-fn the_digest_is_of_the_merged_document_and_not_of_its_layout() {
+fn digest_ignores_layout() {
     let one = Files::new(&[("b.yaml", "node: {name: a, region: z}\n")]).load();
     let two = Files::new(&[("b.yaml", "# c\nnode:\n  region: z\n  name: \"a\"\n")]).load();
     let three = Files::new(&[("b.yaml", "node: {name: b}\n")]).load();

@@ -21,13 +21,13 @@ pub(crate) fn decode(bytes: Vec<u8>) -> Result<String, String> {
             let at = error.utf8_error().valid_up_to();
             let (before, byte) = (&error.as_bytes()[..at], error.as_bytes()[at]);
             let line = before.iter().filter(|byte| **byte == b'\n').count() + 1;
-            format!("line {line} is not UTF-8 text: {}; {REMEDY}", told(byte))
+            format!("line {line} is not UTF-8 text: {}; {REMEDY}", describe_byte(byte))
         }),
     }
 }
 
 /// Describes an invalid byte. In Latin-1 and Windows-1252, bytes from 0xa0 up equal their Unicode code points.
-fn told(byte: u8) -> String {
+fn describe_byte(byte: u8) -> String {
     match byte {
         0xa0.. => {
             format!("it has the byte 0x{byte:02x}, which is `{}` in Latin-1", char::from(byte))
@@ -54,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn utf_16_is_read_with_and_without_its_mark() {
+    fn utf_16_is_read_with_and_without_a_byte_order_mark() {
         let text = "name: Büro 🛰\n";
         for write in [u16::to_le_bytes, u16::to_be_bytes] {
             assert_eq!(decode(utf16_of(text, write)).unwrap(), text);
@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_in_an_old_code_page_is_named_with_its_line() {
+    fn legacy_encoding_is_reported_with_its_line() {
         let told = |bytes: &[u8]| decode(bytes.to_vec()).unwrap_err();
         assert_eq!(
             told(b"a: 1\nname: B\xfcro\n"),

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, path::Path};
 
 use model::{decode::Problems, spec::candidate_thresholds, threshold::Threshold};
 
-use super::{ConfigProblem, Invalid, files::Reader, place::Sources};
+use super::{ConfigProblem, InvalidConfig, files::Reader, location::Sources};
 
 /// The maximum number of values in the file, after aliases are expanded.
 const MAX_VALUES: usize = 10_000;
@@ -14,17 +14,17 @@ const MAX_VALUES: usize = 10_000;
 /// # Errors
 ///
 /// Every problem, each with its file, line and key.
-pub fn load_thresholds(file: &Path) -> Result<BTreeMap<String, Threshold>, Invalid> {
+pub fn load_thresholds(file: &Path) -> Result<BTreeMap<String, Threshold>, InvalidConfig> {
     let (mut sources, mut budget) = (Sources::default(), MAX_VALUES);
     let mut problems = Vec::new();
-    let Some(tree) = Reader::new(&mut sources, &mut budget, &mut problems).one(file) else {
-        return Err(Invalid::new(problems));
+    let Some(tree) = Reader::new(&mut sources, &mut budget, &mut problems).read_file(file) else {
+        return Err(InvalidConfig::new(problems));
     };
     let decoded = Problems::default();
     let found = candidate_thresholds(&tree.value, &decoded);
     let located = decoded.into_vec().into_iter();
-    problems.extend(located.map(|p| ConfigProblem::located(&sources, &tree.place, p)));
-    if problems.is_empty() { Ok(found) } else { Err(Invalid::new(problems)) }
+    problems.extend(located.map(|p| ConfigProblem::located(&sources, &tree.locations, p)));
+    if problems.is_empty() { Ok(found) } else { Err(InvalidConfig::new(problems)) }
 }
 
 #[cfg(test)]
@@ -36,11 +36,12 @@ mod tests {
         let file = directory.path().join("t.yaml");
         std::fs::write(&file, text).unwrap();
         let prefix = format!("{}/", directory.path().display());
-        load_thresholds(&file).map_err(|invalid| invalid.to_string().replace(&prefix, ""))
+        load_thresholds(&file)
+            .map_err(|invalid_config| invalid_config.to_string().replace(&prefix, ""))
     }
 
     #[test]
-    fn candidates_are_read_as_a_declaration_writes_them() {
+    fn candidate_thresholds_use_the_resource_syntax() {
         let found = read("thresholds:\n  cpu_usage_percent: { warning: 80, for: 1m }\n").unwrap();
         assert_eq!(found["cpu_usage_percent"].warning, Some(80.0));
         assert_eq!(read("thresholds: {}\n").unwrap().len(), 0);

@@ -12,22 +12,22 @@ use std::borrow::Cow;
 
 use saphyr_parser::{Event, Parser};
 
-use super::place::{Source, SourceId, Sources, Spot, Tree};
+use super::location::{Location, Source, SourceId, Sources, Tree};
 use builder::Builder;
-use invisible::invisible;
+use invisible::find_hidden_cause;
 pub use write::{plain_or_quoted, to_yaml};
 
 /// The maximum nesting depth.
 pub(crate) const MAX_DEPTH: usize = 64;
 
 /// The maximum number of errors per file. Each error costs a scan of the sibling keys.
-pub(crate) const MAX_FAULTS: usize = 1_000;
+pub(crate) const MAX_ERRORS: usize = 1_000;
 
 /// An error in a YAML file.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Fault {
+pub(crate) struct YamlError {
     /// The location of the error.
-    pub(crate) spot: Spot,
+    pub(crate) location: Location,
     /// The affected key, or an empty string.
     pub(crate) key: String,
     /// The message.
@@ -40,9 +40,9 @@ pub(crate) struct Parsed {
     /// The document, or `None` if the file has none or parsing was aborted.
     pub(crate) tree: Option<Tree>,
     /// All errors.
-    pub(crate) faults: Vec<Fault>,
+    pub(crate) errors: Vec<YamlError>,
     /// True if parsing stopped before the end of the file.
-    pub(crate) broken: bool,
+    pub(crate) aborted: bool,
 }
 
 /// Returns the budget cost of a scalar. A long string uses as much memory as many short ones.
@@ -68,12 +68,12 @@ fn build(text: &str, mut builder: Builder<'_>) -> Parsed {
     while let Some(next) = parser.next_event() {
         let done = match next {
             Ok((Event::StreamEnd, _)) => break,
-            Ok((event, span)) => builder.take(event, line(span.start.line())),
+            Ok((event, span)) => builder.handle(event, line(span.start.line())),
             Err(error) => {
                 let at = error.marker().line();
                 let (at, cause) =
-                    invisible(text, at).unwrap_or_else(|| (at, error.info().to_owned()));
-                builder.break_off(line(at), format!("is not valid YAML: {cause}"))
+                    find_hidden_cause(text, at).unwrap_or_else(|| (at, error.info().to_owned()));
+                builder.abort(line(at), format!("is not valid YAML: {cause}"))
             }
         };
         if done.is_break() {
@@ -113,5 +113,5 @@ fn line(line: usize) -> u32 {
 pub(crate) fn yaml_value(text: &str) -> Option<serde_json::Value> {
     let source = Sources::default().add(Source::File(String::new()));
     let parsed = parse(text, source, &mut 100_000);
-    parsed.tree.filter(|_| parsed.faults.is_empty()).map(|tree| tree.value)
+    parsed.tree.filter(|_| parsed.errors.is_empty()).map(|tree| tree.value)
 }

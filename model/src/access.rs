@@ -19,13 +19,13 @@ pub enum Role {
 
 /// The right that an API call requires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Right {
+pub enum AccessRight {
     /// Read resources.
-    See,
+    Read,
     /// Push results.
     Report,
     /// Declare resources and schedule maintenance.
-    Change,
+    Write,
     /// Administer the cluster and its access control.
     Manage,
 }
@@ -36,12 +36,14 @@ impl Role {
 
     /// Returns true if the role has the right.
     #[must_use]
-    pub const fn has(self, right: Right) -> bool {
-        match (self, right) {
+    pub const fn has(self, access_right: AccessRight) -> bool {
+        match (self, access_right) {
             (Self::Admin, _)
-            | (Self::Viewer, Right::See)
-            | (Self::Reporter, Right::Report)
-            | (Self::Operator, Right::See | Right::Report | Right::Change) => true,
+            | (Self::Viewer, AccessRight::Read)
+            | (Self::Reporter, AccessRight::Report)
+            | (Self::Operator, AccessRight::Read | AccessRight::Report | AccessRight::Write) => {
+                true
+            }
             (Self::Viewer | Self::Reporter | Self::Operator, _) => false,
         }
     }
@@ -80,7 +82,8 @@ mod tests {
     #[test]
     fn each_role_has_its_rights_and_no_more() {
         let rights = |role: Role| {
-            [Right::See, Right::Report, Right::Change, Right::Manage].map(|right| role.has(right))
+            [AccessRight::Read, AccessRight::Report, AccessRight::Write, AccessRight::Manage]
+                .map(|access_right| role.has(access_right))
         };
         assert_eq!(rights(Role::Viewer), [true, false, false, false]);
         assert_eq!(rights(Role::Reporter), [false, true, false, false]);
@@ -89,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn roles_are_read_as_they_are_written() {
+    fn role_names_round_trip() {
         for role in Role::ALL {
             assert_eq!(role.to_string().parse(), Ok(role));
         }

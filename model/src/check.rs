@@ -7,31 +7,31 @@ use std::{fmt, sync::OnceLock};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::{Millis, decode::Problem, hidden::hide, released::checks::Stored};
+use crate::{Millis, decode::Problem, legacy::checks::StoredCheck, redact::redact_document};
 
 /// First rules version whose nodes can read checks of any kind, and preserve unknown ones.
-const DOCUMENTS: u32 = 3;
+const DOCUMENT_RULES: u32 = 3;
 /// First rules version whose nodes support resources fed by sources.
-const FED: u32 = 4;
+const FEED_RULES: u32 = 4;
 /// The check kind of resources that a source feeds. Only sources can declare it.
 pub(crate) const SOURCE: &str = "source";
 
-/// One check, as declared. [`CheckSpec::to_json`] returns it in full; API clients get [`crate::kind::Kinds::shown`].
+/// One check, as declared. [`CheckSpec::to_json`] returns it in full; API clients get [`crate::kind::Kinds::redacted`].
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
-#[serde(from = "Stored", into = "Stored")]
+#[serde(from = "StoredCheck", into = "StoredCheck")]
 pub struct CheckSpec {
     kind: Box<str>,
     /// The document as JSON text, which is compact and canonical.
     document: Box<str>,
-    runs: Runs,
-    concerns: Concerns,
+    runs: RunsOn,
+    warnings: WarningCache,
 }
 
 /// The check's warnings, cached on first use because every list shows them. They are derived from the other fields.
 #[derive(Clone, Default)]
-struct Concerns(OnceLock<Box<[Problem]>>);
+struct WarningCache(OnceLock<Box<[Problem]>>);
 
-impl PartialEq for Concerns {
+impl PartialEq for WarningCache {
     fn eq(&self, _: &Self) -> bool {
         true
     }
@@ -39,7 +39,7 @@ impl PartialEq for Concerns {
 
 /// The place where a check runs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Runs {
+pub enum RunsOn {
     /// On the leader of the resource's shard.
     Anywhere,
     /// Only on the named node.
@@ -53,9 +53,9 @@ pub enum Runs {
 impl CheckSpec {
     /// Creates a check of this kind.
     #[must_use]
-    pub fn new(kind: &str, document: &Value, runs: Runs) -> Self {
+    pub fn new(kind: &str, document: &Value, runs_on: RunsOn) -> Self {
         let (kind, document) = (kind.into(), document.to_string().into());
-        Self::from_parts((kind, document, runs))
+        Self::from_parts((kind, document, runs_on))
     }
 
     /// Creates the check of a resource that a source feeds. `object`, if the source has one, distinguishes an object
@@ -66,7 +66,7 @@ impl CheckSpec {
             Some(object) => json!({ "feed": feed, "object": object }),
             None => json!({ "feed": feed }),
         };
-        Self::new(SOURCE, &document, Runs::Fed(feed.into()))
+        Self::new(SOURCE, &document, RunsOn::Fed(feed.into()))
     }
 
     /// Returns the kind's name, as used in documents and metrics.
@@ -83,70 +83,70 @@ impl CheckSpec {
 
     pub(crate) fn set_document(&mut self, document: &Value) {
         self.document = document.to_string().into();
-        self.concerns = Concerns::default();
+        self.warnings = WarningCache::default();
     }
 
     /// Returns the warnings, computing them with `find` on the first call.
-    pub(crate) fn concerns(&self, find: impl FnOnce() -> Vec<Problem>) -> &[Problem] {
-        self.concerns.0.get_or_init(|| find().into())
+    pub(crate) fn warnings(&self, find: impl FnOnce() -> Vec<Problem>) -> &[Problem] {
+        self.warnings.0.get_or_init(|| find().into())
     }
 
     /// Returns true if a node probes the resource, instead of receiving its results.
     #[must_use]
     pub const fn is_probed(&self) -> bool {
-        matches!(self.runs, Runs::Anywhere | Runs::On(_))
+        matches!(self.runs, RunsOn::Anywhere | RunsOn::On(_))
     }
 
     /// Returns true if any node may run the check.
     #[must_use]
-    pub const fn is_for_anybody(&self) -> bool {
-        matches!(self.runs, Runs::Anywhere)
+    pub const fn runs_anywhere(&self) -> bool {
+        matches!(self.runs, RunsOn::Anywhere)
     }
 
     /// Returns the maximum time between reports, for a push check.
     #[must_use]
     pub const fn ttl(&self) -> Option<Millis> {
-        if let Runs::Reported(ttl) = self.runs { Some(ttl) } else { None }
+        if let RunsOn::Reported(ttl) = self.runs { Some(ttl) } else { None }
     }
 
     /// Returns the node that the check is pinned to, if any.
     #[must_use]
     pub fn node(&self) -> Option<&str> {
-        if let Runs::On(node) = &self.runs { Some(node) } else { None }
+        if let RunsOn::On(node) = &self.runs { Some(node) } else { None }
     }
 
     /// Returns the feed that reports on the resource, if any.
     #[must_use]
     pub fn feed(&self) -> Option<&str> {
-        if let Runs::Fed(feed) = &self.runs { Some(feed) } else { None }
+        if let RunsOn::Fed(feed) = &self.runs { Some(feed) } else { None }
     }
 
     /// Returns the check as users declare it, without defaults.
     #[must_use]
     pub fn to_json(&self) -> Value {
-        self.around(self.document())
+        self.wrap_in_kind(self.document())
     }
 
-    pub(crate) fn around(&self, document: Value) -> Value {
+    pub(crate) fn wrap_in_kind(&self, document: Value) -> Value {
         Value::Object([(self.kind().to_owned(), document)].into_iter().collect())
     }
 
     /// Returns the first rules version ([`crate::health::RULES`]) whose nodes can read this check.
     #[must_use]
     pub fn readable_since(&self) -> u32 {
-        match Stored::from(self.clone()) {
-            _ if self.feed().is_some() => FED,
-            Stored::Document(_) => DOCUMENTS,
+        match StoredCheck::from(self.clone()) {
+            _ if self.feed().is_some() => FEED_RULES,
+            StoredCheck::Document(_) => DOCUMENT_RULES,
             _ => 1,
         }
     }
 
-    pub(crate) fn into_parts(self) -> (Box<str>, Box<str>, Runs) {
+    pub(crate) fn into_parts(self) -> (Box<str>, Box<str>, RunsOn) {
         (self.kind, self.document, self.runs)
     }
 
-    pub(crate) fn from_parts((kind, document, runs): (Box<str>, Box<str>, Runs)) -> Self {
-        Self { kind, document, runs, concerns: Concerns::default() }
+    pub(crate) fn from_parts((kind, document, runs_on): (Box<str>, Box<str>, RunsOn)) -> Self {
+        Self { kind, document, runs: runs_on, warnings: WarningCache::default() }
     }
 }
 
@@ -154,7 +154,7 @@ impl CheckSpec {
 impl fmt::Debug for CheckSpec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut shown = self.to_json();
-        hide(&mut shown);
+        redact_document(&mut shown);
         fmt::Display::fmt(&shown, f)
     }
 }

@@ -12,7 +12,7 @@ use crate::{ResourceId, WallTime};
 /// Maximum number of rows in a result.
 pub const MAX_ROWS: usize = 5_000;
 /// Days of cost history that are retained: this month and at least the two before.
-pub const DAYS: i32 = 93;
+pub const RETENTION_DAYS: i32 = 93;
 const DAY: i64 = 86_400_000;
 
 /// A calendar day, as days since 1970. Formatted as `2026-12-01`.
@@ -86,18 +86,18 @@ impl<'de> Deserialize<'de> for Day {
 
 /// A cost query to a source.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Question {
+pub enum CostQuery {
     /// Spending in a period.
-    Spent(Spent),
+    Spent(SpendQuery),
     /// Resources that cost money but are barely used.
     Waste,
 }
 
 /// A query for spending between two days, inclusive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Spent {
+pub struct SpendQuery {
     /// The dimension to group by.
-    pub by: By,
+    pub by: GroupBy,
     /// The first day.
     pub from: Day,
     /// The last day.
@@ -111,7 +111,7 @@ pub struct Spent {
 /// The dimension by which amounts are grouped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum By {
+pub enum GroupBy {
     /// The value of the owner tag.
     Owner,
     /// The resource.
@@ -124,7 +124,7 @@ pub enum By {
     Account,
 }
 
-impl FromStr for By {
+impl FromStr for GroupBy {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
@@ -135,7 +135,7 @@ impl FromStr for By {
 
 /// The result of a cost query.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct Answer {
+pub struct CostReport {
     /// True if the source is configured to read a billing export.
     pub has_export: bool,
     /// The last day in the export.
@@ -185,7 +185,7 @@ pub struct Waste {
 impl Waste {
     /// Orders by currency, then by descending cost. Resources without a known cost come last.
     #[must_use]
-    pub fn dearest_first(&self, other: &Self) -> Ordering {
+    pub fn cmp_by_cost(&self, other: &Self) -> Ordering {
         match (self.cost_per_day.first_key_value(), other.cost_per_day.first_key_value()) {
             (Some(own), Some(others)) => own.0.cmp(others.0).then(others.1.total_cmp(own.1)),
             (own, others) => own.is_none().cmp(&others.is_none()),
@@ -197,7 +197,7 @@ impl Waste {
 /// Sums rows with the same key and currency. Days are sorted chronologically; other groups by currency, then by
 /// descending amount.
 #[must_use]
-pub fn added(rows: impl IntoIterator<Item = Row>, by: By) -> Vec<Row> {
+pub fn aggregate(rows: impl IntoIterator<Item = Row>, group_by: GroupBy) -> Vec<Row> {
     let mut sums = BTreeMap::<_, (f64, f64)>::new();
     for row in rows {
         let sum = sums.entry((row.key, row.currency)).or_default();
@@ -210,29 +210,29 @@ pub fn added(rows: impl IntoIterator<Item = Row>, by: By) -> Vec<Row> {
         billed: rounded(billed),
     };
     let mut rows: Vec<Row> = sums.into_iter().map(row).collect();
-    if by != By::Day {
+    if group_by != GroupBy::Day {
         rows.sort_by(|a, b| a.currency.cmp(&b.currency).then(b.effective.total_cmp(&a.effective)));
     }
     rows
 }
 
-/// Truncates to `most` rows and returns true if any were dropped. Each currency keeps its first rows, since amounts in
+/// Truncates to `max` rows and returns true if any were dropped. Each currency keeps its first rows, since amounts in
 /// different currencies cannot be compared.
-pub fn keep_first(rows: &mut Vec<Row>, most: usize) -> bool {
+pub fn truncate_rows(rows: &mut Vec<Row>, max: usize) -> bool {
     let mut counts = BTreeMap::<&str, usize>::new();
-    let rank = |(place, row)| {
+    let rank = |(index, row)| {
         let row: &Row = row;
         let count = counts.entry(&row.currency).or_default();
         *count += 1;
-        (*count, place)
+        (*count, index)
     };
     let mut ranks: Vec<(usize, usize)> = rows.iter().enumerate().map(rank).collect();
     ranks.sort_unstable();
     let mut is_kept = vec![false; rows.len()];
-    ranks.iter().take(most).for_each(|(_, place)| is_kept[*place] = true);
+    ranks.iter().take(max).for_each(|(_, index)| is_kept[*index] = true);
     let mut is_kept = is_kept.into_iter();
     rows.retain(|_| is_kept.next() == Some(true));
-    ranks.len() > most
+    ranks.len() > max
 }
 
 /// Rounds to six decimals, to remove floating-point noise from sums.
@@ -243,7 +243,7 @@ pub fn rounded(amount: f64) -> f64 {
 
 /// Formats an amount for display, such as `1,204.50`.
 #[must_use]
-pub fn money(amount: f64) -> String {
+pub fn format_money(amount: f64) -> String {
     let plain = format!("{:.2}", amount.abs());
     let mut text = String::from(if amount <= -0.005 { "-" } else { "" });
     for (n, digit) in plain.chars().enumerate() {
@@ -277,15 +277,16 @@ mod tests {
     #[test]
     fn currencies_are_never_added_and_each_keeps_its_largest() {
         let rows = [("a", "EUR", 0.1), ("a", "JPY", 900.0), ("a", "EUR", 0.2), ("b", "EUR", 1.0)];
-        let mut rows = added(rows.map(|(key, of, amount)| row(key, of, amount)), By::Owner);
+        let mut rows =
+            aggregate(rows.map(|(key, of, amount)| row(key, of, amount)), GroupBy::Owner);
         assert_eq!(rows, [row("b", "EUR", 1.0), row("a", "EUR", 0.3), row("a", "JPY", 900.0)]);
-        assert!(keep_first(&mut rows, 2));
+        assert!(truncate_rows(&mut rows, 2));
         assert_eq!(rows, [row("b", "EUR", 1.0), row("a", "JPY", 900.0)]);
     }
 
     #[test]
     fn money_is_grouped_in_thousands() {
-        let shown = [0.004, -0.001, 999.995_1, -1_234_567.8, 120.0].map(money);
+        let shown = [0.004, -0.001, 999.995_1, -1_234_567.8, 120.0].map(format_money);
         assert_eq!(shown, ["0.00", "0.00", "1,000.00", "-1,234,567.80", "120.00"]);
     }
 }

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, ops::AddAssign};
 use crate::{
     Miss, ShardTime,
     schedule::Epoch,
-    slots::{Ended, Run},
+    slots::{Run, SlotResult},
 };
 
 /// Slot counts over a window. `expected = ok + failed + Σ missed` is a consistency check, not a definition: the left
@@ -73,12 +73,12 @@ impl Coverage {
         self.ok.saturating_add(self.failed)
     }
 
-    fn count(&mut self, ended: Ended, slots: u64) {
-        let sum = match ended {
+    fn count(&mut self, slot_result: SlotResult, slots: u64) {
+        let sum = match slot_result {
             _ if slots == 0 => return,
-            Ended::Ok => &mut self.ok,
-            Ended::Failed => &mut self.failed,
-            Ended::Missed(reason) => self.missed.entry(reason).or_default(),
+            SlotResult::Ok => &mut self.ok,
+            SlotResult::Failed => &mut self.failed,
+            SlotResult::Missed(reason) => self.missed.entry(reason).or_default(),
         };
         *sum = sum.saturating_add(slots);
     }
@@ -96,10 +96,10 @@ impl EpochSpan {
 impl AddAssign for Coverage {
     fn add_assign(&mut self, other: Self) {
         self.expected = self.expected.saturating_add(other.expected);
-        self.count(Ended::Ok, other.ok);
-        self.count(Ended::Failed, other.failed);
+        self.count(SlotResult::Ok, other.ok);
+        self.count(SlotResult::Failed, other.failed);
         for (reason, slots) in other.missed {
-            self.count(Ended::Missed(reason), slots);
+            self.count(SlotResult::Missed(reason), slots);
         }
     }
 }
@@ -115,9 +115,11 @@ mod tests {
             Epoch { number: 0, start: ShardTime(0), interval: Millis(100), phase: Millis(0) };
         let mut ledger = Ledger::new(epoch);
         let mut runs = Vec::new();
-        for (slot, ended) in [(0, Ended::Ok), (1, Ended::Failed), (5, Ended::Ok)] {
+        for (slot, slot_result) in
+            [(0, SlotResult::Ok), (1, SlotResult::Failed), (5, SlotResult::Ok)]
+        {
             let now = epoch.due(slot);
-            runs.extend(ledger.end(0, slot, ended, Miss::Restart, now).unwrap());
+            runs.extend(ledger.end(0, slot, slot_result, Miss::Restart, now).unwrap());
         }
         runs.extend(ledger.open().copied());
         let to = ledger.watermark(ShardTime(10_000));

@@ -39,7 +39,7 @@ pub struct InvalidCursor;
 impl Cursor {
     /// Rewinds each shard to its position in `other`, if that is earlier.
     #[must_use]
-    pub fn back_to(mut self, other: &Self) -> Self {
+    pub fn rewind_to(mut self, other: &Self) -> Self {
         for (shard, position) in &mut self.shards {
             if let Some(other) = other.shards.get(shard) {
                 *position = (*position).min(*other);
@@ -83,7 +83,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_cursor_survives_being_written_and_read(
+        fn cursor_round_trips(
             incarnation: u64, shards in prop::collection::btree_map(0u32..64, (any::<u64>(), any::<u32>()), 0..64),
         ) {
             let shards = shards
@@ -95,20 +95,20 @@ mod tests {
         }
 
         #[test]
-        fn any_other_text_is_refused_without_a_panic(text in ".{0,80}") {
+        fn any_other_text_is_rejected_without_a_panic(text in ".{0,80}") {
             prop_assert_eq!(text.parse::<Cursor>(), Err(InvalidCursor));
         }
     }
 
     #[test]
-    fn semantics_13_a_cursor_goes_back_where_another_is_and_never_on() {
+    fn semantics_13_rewinding_never_moves_a_cursor_forward() {
         let cursor = |places: [(u32, u64); 2]| {
             let at = |(shard, index)| (ShardId(shard), Position { index, place: 0 });
             Cursor { cluster_incarnation: 1, shards: places.map(at).into() }
         };
         let first = cursor([(0, 100), (1, 7)]);
-        assert_eq!(first.clone().back_to(&cursor([(0, 90), (2, 1)])), cursor([(0, 90), (1, 7)]));
-        assert_eq!(first.clone().back_to(&cursor([(0, 110), (1, 9)])), first);
+        assert_eq!(first.clone().rewind_to(&cursor([(0, 90), (2, 1)])), cursor([(0, 90), (1, 7)]));
+        assert_eq!(first.clone().rewind_to(&cursor([(0, 110), (1, 9)])), first);
     }
 
     #[test]

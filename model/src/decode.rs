@@ -10,11 +10,11 @@ use serde_json::{Map, Value};
 use crate::{Millis, ResourceId};
 
 /// Maximum characters of a key in a message.
-const SHOWN_KEY: usize = 60;
+const MAX_MESSAGE_KEY_CHARS: usize = 60;
 /// Maximum number of unknown keys per object that get a "did you mean" hint.
-const HINTS: usize = 100;
+const MAX_HINTS: usize = 100;
 /// Maximum characters of one key in a pointer. No valid key is longer.
-const POINTER_KEY: usize = 300;
+const MAX_POINTER_KEY_CHARS: usize = 300;
 
 /// One error or warning in a document.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -150,7 +150,7 @@ impl<'a> Fields<'a> {
 
     /// Decodes a nested object with `read`, and reports the keys that it did not use.
     pub fn within<T>(&mut self, key: &'static str, read: impl FnOnce(&mut Self) -> T) -> Option<T> {
-        self.object(key).map(|fields| fields.whole(read))
+        self.object(key).map(|fields| fields.decode_all(read))
     }
 
     /// Like [`Self::within`], for each object in a list of at most `max`.
@@ -162,12 +162,12 @@ impl<'a> Fields<'a> {
     ) -> Vec<T> {
         let objects = self.list(key, max).into_iter();
         objects
-            .filter_map(|(at, value)| Self::new(value, &at, self.problems)?.whole(&mut read))
+            .filter_map(|(at, value)| Self::new(value, &at, self.problems)?.decode_all(&mut read))
             .collect()
     }
 
     /// Decodes this object with `read`, then finishes it.
-    pub fn whole<T>(mut self, read: impl FnOnce(&mut Self) -> T) -> T {
+    pub fn decode_all<T>(mut self, read: impl FnOnce(&mut Self) -> T) -> T {
         let found = read(&mut self);
         self.finish();
         found
@@ -184,7 +184,7 @@ impl<'a> Fields<'a> {
     }
 
     /// Rejects keys that are reserved for a later version.
-    pub fn later(&mut self, keys: &[&'static str]) {
+    pub fn reject_reserved(&mut self, keys: &[&'static str]) {
         for key in keys {
             self.known.push(key);
             if self.map.contains_key(*key) {
@@ -214,8 +214,8 @@ impl<'a> Fields<'a> {
     pub fn finish(self) {
         let unknown = self.map.keys().filter(|key| !self.known.contains(&key.as_str()));
         for (n, key) in unknown.enumerate() {
-            let hint = if n < HINTS { nearest(key, &self.known) } else { String::new() };
-            let shown = shown_key(key);
+            let hint = if n < MAX_HINTS { nearest(key, &self.known) } else { String::new() };
+            let shown = display_key(key);
             self.problems.report(self.at(key), format!("unknown key `{shown}`{hint}"));
         }
     }
@@ -264,7 +264,7 @@ pub(crate) fn entries<'a>(
 /// Returns ", did you mean `x`?" for the nearest candidate, or the list of allowed values.
 #[must_use]
 pub fn nearest(found: &str, known: &[&str]) -> String {
-    let found: String = found.chars().take(SHOWN_KEY).collect();
+    let found: String = found.chars().take(MAX_MESSAGE_KEY_CHARS).collect();
     let best = known
         .iter()
         .map(|candidate| (strsim::normalized_damerau_levenshtein(&found, candidate), candidate))
@@ -279,14 +279,14 @@ pub fn nearest(found: &str, known: &[&str]) -> String {
 /// Returns the JSON pointer of `key` below `pointer` (RFC 6901). An overlong key is truncated.
 #[must_use]
 pub fn child(pointer: &str, key: &str) -> String {
-    let end = key.char_indices().nth(POINTER_KEY).map_or(key.len(), |(end, _)| end);
+    let end = key.char_indices().nth(MAX_POINTER_KEY_CHARS).map_or(key.len(), |(end, _)| end);
     format!("{pointer}/{}", key[..end].replace('~', "~0").replace('/', "~1"))
 }
 
 /// Truncates an untrusted key and replaces its control characters, for use in messages.
 #[must_use]
-pub fn shown_key(key: &str) -> String {
-    let shown = key.chars().take(SHOWN_KEY);
+pub fn display_key(key: &str) -> String {
+    let shown = key.chars().take(MAX_MESSAGE_KEY_CHARS);
     shown.map(|c| if c.is_control() { '\u{fffd}' } else { c }).collect()
 }
 
@@ -370,7 +370,7 @@ pub fn duration(min: Millis, max: Millis) -> impl Fn(&Value) -> Result<Millis, S
 /// Decodes a size from `min` to `max` bytes: a number, or a string such as `2GiB`.
 pub fn size(min: u64, max: u64) -> impl Fn(&Value) -> Result<u64, String> {
     move |value| {
-        let bytes = whole(value).or_else(|| crate::size::parse(value.as_str()?));
+        let bytes = as_unsigned(value).or_else(|| crate::size::parse(value.as_str()?));
         let bytes = bytes
             .ok_or_else(|| expected("a size in whole units, such as 1536MiB or 20GiB", value))?;
         if bytes < min || bytes > max {
@@ -384,7 +384,7 @@ pub fn size(min: u64, max: u64) -> impl Fn(&Value) -> Result<u64, String> {
 /// Decodes an integer from `min` to `max`.
 pub fn integer(min: u64, max: u64) -> impl Fn(&Value) -> Result<u64, String> {
     move |value| {
-        let number = whole(value).ok_or_else(|| expected("a whole number", value))?;
+        let number = as_unsigned(value).ok_or_else(|| expected("a whole number", value))?;
         if number < min || number > max {
             return Err(format!("{number} is outside {min} to {max}"));
         }
@@ -394,12 +394,16 @@ pub fn integer(min: u64, max: u64) -> impl Fn(&Value) -> Result<u64, String> {
 
 /// Returns the value as an unsigned integer. JSON has one number type, so `537.0` equals `537` (JSON Schema 2020-12,
 /// 4.2.3).
-pub fn whole(value: &Value) -> Option<u64> {
+pub fn as_unsigned(value: &Value) -> Option<u64> {
     /// 2^53: from here on, floats cannot represent every integer.
     const EXACT: f64 = 9_007_199_254_740_992.0;
     value.as_u64().or_else(|| {
         let number = value.as_f64().filter(|n| n.fract() == 0.0 && (0.0..EXACT).contains(n))?;
-        #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it is a non-negative integer")]
+        #[expect(
+            clippy::cast_possible_truncation,
+            clippy::cast_sign_loss,
+            reason = "it is a non-negative integer"
+        )]
         Some(number as u64)
     })
 }
@@ -445,7 +449,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_number_without_a_fraction_is_whole_however_it_is_written() {
+    fn number_without_a_fraction_is_an_integer() {
         let read = integer(1, u64::MAX);
         assert_eq!(read(&json!(537)), Ok(537));
         assert_eq!(read(&json!(537.0)), Ok(537));
@@ -456,13 +460,13 @@ mod tests {
     }
 
     #[test]
-    fn all_problems_are_found_at_once_with_their_places() {
+    fn all_problems_are_reported_at_once_with_their_pointers() {
         let document = json!({"interval": 5, "naem": "x", "later": 1});
         let problems = Problems::default();
         let mut fields = Fields::new(&document, "/resources/0", &problems).unwrap();
         fields.required("name", text(10));
         fields.optional("interval", duration(Millis(1), Millis(10)));
-        fields.later(&["later"]);
+        fields.reject_reserved(&["later"]);
         fields.finish();
         let found: Vec<_> = problems
             .into_vec()
@@ -481,7 +485,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_of_others_are_shown_short_and_clean() {
+    fn untrusted_keys_are_truncated_and_sanitized() {
         let document = json!({"a\u{1b}[31m": 1, "k".repeat(100_000): 1});
         let problems = Problems::default();
         Fields::new(&document, "", &problems).unwrap().finish();
@@ -492,7 +496,7 @@ mod tests {
     }
 
     #[test]
-    fn pointers_escape_as_rfc_6901_says() {
+    fn pointers_are_escaped_as_in_rfc_6901() {
         assert_eq!(child("/a", "b/c~d"), "/a/b~1c~0d");
     }
 }

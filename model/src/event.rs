@@ -6,7 +6,7 @@ use uuid::Uuid;
 
 use crate::{
     Generation, Health, HealthStatus, Incarnation, Metrics, Offset, ResourceId, ResourceType,
-    Revision, Sequence, ShardId, Term, WallTime, grow, health::Input,
+    Revision, Sequence, ShardId, Term, WallTime, health::Input, schema_evolution,
 };
 
 /// The type of an event.
@@ -74,7 +74,7 @@ pub struct Event {
     pub decided_from: Option<Box<DecidedFrom>>,
 }
 
-grow::marked!(Event, "Event");
+schema_evolution::marked!(Event, "Event");
 
 /// The inputs of a decision (SEMANTICS 3).
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn semantics_8_an_event_id_names_cluster_life_resource_life_and_sequence() {
+    fn semantics_8_event_id_depends_on_the_cluster_incarnation_and_the_sequence() {
         let first = event(1).id(&cluster(1));
         assert_eq!(first, event(1).id(&cluster(1)));
         assert_ne!(first, event(2).id(&cluster(1)));
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn the_payload_is_the_contracts() {
+    fn payload_matches_the_contract() {
         let json = event(1).to_cloudevent(&cluster(1));
         assert_eq!(json["source"], "//home/shard/3");
         assert_eq!(json["clusterid"], Uuid::from_u128(1).to_string());
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn an_event_names_the_parent_that_it_follows_from() {
+    fn suppressed_event_names_its_parent() {
         assert_eq!(event(1).to_cloudevent(&cluster(1)).get("suppressedby"), None);
         let parent = ("node:prod:n1".parse().unwrap(), Revision(7));
         let follows = Event { suppressed_by: Some(parent), ..event(1) };

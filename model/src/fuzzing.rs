@@ -28,10 +28,10 @@ pub fn selector(bytes: &[u8]) {
     assert!(written.len() <= MAX_SELECTOR, "written with {} bytes", written.len());
     assert_eq!(written.parse(), Ok(selector.clone()), "{written:?} does not round-trip");
     assert_eq!(selector.is_empty(), text.trim().is_empty());
-    selects_what_it_says(&selector);
+    check_matches(&selector);
 }
 
-fn selects_what_it_says(selector: &Selector) {
+fn check_matches(selector: &Selector) {
     let wanted = selector.equalities().map(|(key, value)| (key, Box::<str>::from(value)));
     let equal: Labels = wanted.collect();
     if selector.matches(&equal) {
@@ -50,15 +50,15 @@ fn selects_what_it_says(selector: &Selector) {
 ///
 /// If that does not hold.
 pub fn cursor(bytes: &[u8]) {
-    reads_back(&String::from_utf8_lossy(bytes));
+    check_round_trip(&String::from_utf8_lossy(bytes));
     // Any client can compute the checksum, so the code behind it must be fuzzed too.
     let mut sealed = vec![1];
     sealed.extend(bytes);
     sealed.extend(crc32c::crc32c(&sealed).to_le_bytes());
-    reads_back(&URL_SAFE_NO_PAD.encode(sealed));
+    check_round_trip(&URL_SAFE_NO_PAD.encode(sealed));
 }
 
-fn reads_back(text: &str) {
+fn check_round_trip(text: &str) {
     match text.parse::<Cursor>() {
         Ok(cursor) => {
             let written = cursor.to_string();
@@ -122,12 +122,12 @@ mod tests {
     }
 
     #[test]
-    fn any_bytes_are_a_selector_or_refused() {
+    fn any_bytes_are_a_selector_or_rejected() {
         mutate::short("selector", 20_000, super::selector);
     }
 
     #[test]
-    fn any_bytes_are_a_cursor_or_refused() {
+    fn any_bytes_are_a_cursor_or_rejected() {
         mutate::short("cursor", 20_000, super::cursor);
     }
 }

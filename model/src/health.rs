@@ -3,24 +3,25 @@
 //! Invariant: the same state, policy, time and input give the same result on every replica.
 
 mod flapping;
-mod limits;
+mod observed;
 mod pending;
-mod seen;
 mod streak;
+mod thresholds;
 
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Metrics, Millis, Outcome, Policy, ShardTime, grow,
-    outcome::{Severity, clean},
-    sighting::Sighting,
+    Metrics, Millis, Outcome, Policy, ShardTime,
+    observation::SourceObservation,
+    outcome::{Severity, sanitize},
+    schema_evolution,
     threshold::ThresholdState,
 };
 use flapping::Flaps;
+use observed::ObservedFaults;
 pub use pending::Pending;
-use seen::Seen;
 use streak::{Streak, Verdict};
 
 /// The latest rules version that this build supports. A Raft group adopts a version once all its nodes support it
@@ -113,7 +114,7 @@ pub enum Input {
     /// The resource had a failure that could not be recorded at the time. The next check re-evaluates it.
     Troubled(String),
     /// The resource's source reported this observation.
-    Seen(Sighting),
+    Seen(SourceObservation),
     /// The resource's source reported no change.
     Still,
     /// The resource's root cause has recovered, but the resource has not.
@@ -154,15 +155,15 @@ pub struct Health {
     awaits_check: bool,
     /// The last observation from the resource's source, if it has one.
     #[serde(default)]
-    seen: Option<Box<Seen>>,
+    seen: Option<Box<ObservedFaults>>,
 }
 
-grow::marked!(Health, "Health");
+schema_evolution::marked!(Health, "Health");
 
 /// The legacy encoding of the fields after `beneath`. The encoding of its field types must not change; new fields go in
 /// [`Health`].
 #[derive(Deserialize)]
-pub(crate) struct FormerHealth {
+pub(crate) struct LegacyHealth {
     reason: String,
     streak: Streak,
     thresholds: BTreeMap<String, ThresholdState>,
@@ -170,8 +171,8 @@ pub(crate) struct FormerHealth {
     maintenance: Option<String>,
 }
 
-impl FormerHealth {
-    pub(crate) fn beneath(self, beneath: HealthStatus) -> Health {
+impl LegacyHealth {
+    pub(crate) fn into_health(self, beneath: HealthStatus) -> Health {
         let Self { reason, streak, thresholds, flaps, maintenance } = self;
         Health { beneath, reason, streak, thresholds, flaps, maintenance, ..Health::default() }
     }
@@ -197,7 +198,7 @@ impl Default for Health {
 
 /// The set of current problems, independent of their wording.
 #[derive(PartialEq, Eq)]
-struct Wrong {
+struct ProblemSet {
     mute: bool,
     check: Option<Severity>,
     limits: Vec<(String, Severity)>,
@@ -207,19 +208,19 @@ struct Wrong {
 impl Health {
     /// Creates the state of a new resource under this rules version.
     #[must_use]
-    pub fn by(rules: u32) -> Self {
+    pub fn with_rules(rules: u32) -> Self {
         Self { rules, ..Self::default() }
     }
 
     /// Sets the rules version for future decisions.
-    pub fn judge_by(&mut self, rules: u32) {
+    pub fn set_rules(&mut self, rules: u32) {
         self.rules = rules;
     }
 
     /// Returns true if the resource can still be reported as stale: its health is known or, from rules version 2 on, it
     /// has not been reported as stale yet.
     #[must_use]
-    pub fn can_fall_silent(&self) -> bool {
+    pub fn can_go_stale(&self) -> bool {
         self.beneath != HealthStatus::Unknown || self.rules >= 2 && !self.mute
     }
 
@@ -253,14 +254,14 @@ impl Health {
     pub fn overlaid(&self, reason: &str) -> Self {
         Self {
             beneath: HealthStatus::Critical,
-            reason: clean(reason),
+            reason: sanitize(reason),
             maintenance: None,
             ..self.clone()
         }
     }
 
     /// Records the reason that there is no result yet, if there is none.
-    pub fn hinder(&mut self, why: &str) {
+    pub fn set_unchecked_reason(&mut self, why: &str) {
         if self.rules >= 2 && self.is_unchecked() {
             self.reason = format!("not checked yet: {why}");
         }
@@ -304,52 +305,52 @@ impl Health {
 
     /// Applies one input. Returns the change to publish, if any.
     pub fn observe(&mut self, policy: &Policy, now: ShardTime, input: &Input) -> Option<Change> {
-        let (from, wrong) = (self.status(), self.wrong());
+        let (from, problems) = (self.status(), self.problems());
         match input {
             Input::Observed(outcome, metrics) => self.observed(policy, now, outcome, metrics, true),
             Input::Checked(outcome, metrics, interval) => {
                 let counts = self.is_spaced(now, metrics, *interval);
                 self.observed(policy, now, outcome, metrics, counts);
             }
-            Input::Silent(reason) | Input::Parked(reason) => self.silent(reason),
-            Input::MaintenanceBegan(name) => self.maintain(Some(name.clone())),
-            Input::MaintenanceEnded => self.maintain(None),
+            Input::Silent(reason) | Input::Parked(reason) => self.mark_stale(reason),
+            Input::MaintenanceBegan(name) => self.set_maintenance(Some(name.clone())),
+            Input::MaintenanceEnded => self.set_maintenance(None),
             Input::MaintenanceOver => self.await_check(),
             Input::Troubled(reason) => {
-                (self.beneath, self.reason) = (HealthStatus::Critical, clean(reason));
+                (self.beneath, self.reason) = (HealthStatus::Critical, sanitize(reason));
             }
             Input::Redeclared => self.redeclared(policy),
-            Input::Seen(sighting) => self.sighted(policy, now, sighting),
-            Input::Still => self.still(policy, now),
+            Input::Seen(sighting) => self.apply_observation(policy, now, sighting),
+            Input::Still => self.apply_unchanged(policy, now),
             Input::Alone => {
                 // The parent is not named, because some readers may not have access to it.
                 let still = format!("did not recover with what it depends on: {}", self.reason);
-                self.reason = clean(&still);
+                self.reason = sanitize(&still);
             }
         }
         let to = self.status();
         // Removing a threshold is not worth an event.
         let declared = matches!(input, Input::Redeclared);
-        let news = from != to
+        let is_change = from != to
             || matches!(input, Input::Alone)
-            || !declared && self.tells_more() && wrong != self.wrong();
-        news.then_some(Change { from, to })
+            || !declared && self.reports_problem_changes() && problems != self.problems();
+        is_change.then_some(Change { from, to })
     }
 
     /// Returns true if a change of problems is published even when the status stays the same.
-    fn tells_more(&self) -> bool {
+    fn reports_problem_changes(&self) -> bool {
         self.rules >= 2 && self.maintenance.is_none() && !self.flaps.is_holding()
     }
 
-    fn wrong(&self) -> Wrong {
+    fn problems(&self) -> ProblemSet {
         let check = match self.streak.verdict() {
             Verdict::Failing(severity) => Some(severity),
             Verdict::Unknown | Verdict::Passing => None,
         };
         let limits =
             self.thresholds.iter().filter_map(|(name, state)| Some((name.clone(), state.level?)));
-        let seen = self.seen.as_ref().map(|seen| seen.wrong()).unwrap_or_default();
-        Wrong { mute: self.mute, check, limits: limits.collect(), seen }
+        let observed_faults = self.seen.as_ref().map(|seen| seen.problems()).unwrap_or_default();
+        ProblemSet { mute: self.mute, check, limits: limits.collect(), seen: observed_faults }
     }
 
     /// Returns true if a check started at least half an interval after the last counted one. After a restart, failover
@@ -379,46 +380,46 @@ impl Health {
     ) {
         self.streak.record(policy, outcome, counts);
         self.mute &= self.streak.verdict() == Verdict::Unknown;
-        let gone = self.measure(policy, now, metrics);
+        let gone = self.evaluate_thresholds(policy, now, metrics);
         if self.awaits_check && self.streak.verdict() != Verdict::Unknown {
-            self.maintain(None);
+            self.set_maintenance(None);
         }
         let raw = self.raw_condition();
         self.beneath = self.flaps.settle(policy.flapping, now, raw);
         self.reason = self.explain(policy, metrics, raw, gone);
     }
 
-    fn maintain(&mut self, window: Option<String>) {
+    fn set_maintenance(&mut self, window: Option<String>) {
         (self.maintenance, self.awaits_check) = (window, false);
     }
 
     /// Resets the streak: results from during maintenance do not reflect the current health.
     fn await_check(&mut self) {
         if self.maintenance.is_none() || self.beneath == HealthStatus::Unknown {
-            return self.maintain(None);
+            return self.set_maintenance(None);
         }
         (self.streak, self.counted, self.awaits_check) = (Streak::default(), None, true);
     }
 
-    fn silent(&mut self, reason: &str) {
-        let reason = self.last_seen(reason);
+    fn mark_stale(&mut self, reason: &str) {
+        let reason = self.with_last_status(reason);
         self.streak = Streak::default();
         for state in self.thresholds.values_mut() {
-            state.fall_silent();
+            state.mark_stale();
         }
-        self.flaps.fall_silent();
+        self.flaps.mark_stale();
         if self.awaits_check {
-            self.maintain(None);
+            self.set_maintenance(None);
         }
         // Staleness is reported once, not again as it gets longer.
         self.mute = self.rules >= 2;
         self.counted = None;
         self.beneath = HealthStatus::Unknown;
-        self.reason = clean(&reason);
+        self.reason = sanitize(&reason);
     }
 
     fn redeclared(&mut self, policy: &Policy) {
-        self.thresholds.retain(|name, _| policy.limit_of(name).is_some());
+        self.thresholds.retain(|name, _| policy.threshold_for(name).is_some());
         if policy.flapping.is_none() {
             self.flaps = Flaps::default();
         }

@@ -3,10 +3,10 @@
 //! Invariant: code that decodes, stores, documents or displays checks uses only this description, and never refers to a
 //! kind by name.
 
-mod hidden;
 mod key;
 mod metric;
 mod read;
+mod redact;
 pub mod schema;
 mod table;
 #[cfg(test)]
@@ -23,14 +23,14 @@ use serde_json::{Map, Value};
 
 use crate::{
     CheckSpec,
-    check::{Runs, SOURCE},
-    decode::{Fields, Problem, Problems, child, nearest, shown_key},
-    origins::Place,
+    check::{RunsOn, SOURCE},
+    decode::{Fields, Problem, Problems, child, display_key, nearest},
+    origins::SecretDestination,
 };
 
-pub use key::{Absent, Blank, Form, Holds, Key, Section, Takes};
-pub use metric::{Metric, can_have};
-pub use read::{Context, Files};
+pub use key::{Absent, Blank, CustomType, FileContent, Key, Section, ValueType};
+pub use metric::{Metric, can_match};
+pub use read::{Context, ResolveFile};
 pub use table::Table;
 pub use types::{PATH, SCALAR, SCALARS};
 
@@ -49,37 +49,37 @@ pub trait Check: DeserializeOwned + 'static {
     /// True if the kind discovers resources, and so is declared below `sources:`.
     const IS_SOURCE: bool = false;
     /// True if the kind supports cost queries.
-    const KNOWS_COST: bool = false;
+    const SUPPORTS_COST: bool = false;
 
     /// Rejects combinations of keys that conflict. A key whose own value was rejected is `null`.
-    fn refuse(document: &Map<String, Value>, found: &mut Findings) {
+    fn validate(document: &Map<String, Value>, found: &mut KeyProblems) {
         let _ = (document, found);
     }
 
     /// Removes redundant keys, so that equivalent documents have one canonical form.
-    fn simplify(document: &mut Map<String, Value>) {
+    fn normalize(document: &mut Map<String, Value>) {
         let _ = document;
     }
 
     /// Reports settings that never work or have no effect, but that the first release accepted.
-    fn concerns(&self, found: &mut Findings) {
+    fn warnings(&self, found: &mut KeyProblems) {
         let _ = found;
     }
 
     /// Returns where the check runs.
-    fn runs(&self) -> Runs {
-        Runs::Anywhere
+    fn runs(&self) -> RunsOn {
+        RunsOn::Anywhere
     }
 
     /// Returns the entries of the node's `secrets:` map that the check sends, paired with each destination.
-    fn sends(&self) -> Vec<(String, Place)> {
+    fn secrets_used(&self) -> Vec<(String, SecretDestination)> {
         Vec::new()
     }
 
-    /// Returns true if the check sends to the same destinations as `former`. Only then may redacted secrets be
+    /// Returns true if the check sends to the same destinations as `previous`. Only then may redacted secrets be
     /// restored.
-    fn reaches_as(&self, former: &Self) -> bool {
-        let _ = former;
+    fn has_same_destinations(&self, previous: &Self) -> bool {
+        let _ = previous;
         false
     }
 }
@@ -100,13 +100,13 @@ pub struct Kind {
     /// True if the kind discovers resources, and so is declared below `sources:`.
     pub is_source: bool,
     /// True if the kind supports cost queries.
-    pub knows_cost: bool,
-    refuse: Refuse,
-    simplify: fn(&mut Map<String, Value>),
-    concerns: fn(Value, &mut Findings),
-    runs: fn(Value) -> Result<Runs, String>,
-    sends: fn(Value) -> Vec<(String, Place)>,
-    reaches_as: fn(Value, Value) -> bool,
+    pub supports_cost: bool,
+    validate: ValidateFn,
+    normalize: fn(&mut Map<String, Value>),
+    warnings: fn(Value, &mut KeyProblems),
+    runs: fn(Value) -> Result<RunsOn, String>,
+    secrets_used: fn(Value) -> Vec<(String, SecretDestination)>,
+    has_same_destinations: fn(Value, Value) -> bool,
 }
 
 impl Kind {
@@ -120,19 +120,21 @@ impl Kind {
             metrics: C::METRICS,
             section: C::SECTION,
             is_source: C::IS_SOURCE,
-            knows_cost: C::KNOWS_COST,
-            refuse: C::refuse,
-            simplify: C::simplify,
-            concerns: |document, found| {
+            supports_cost: C::SUPPORTS_COST,
+            validate: C::validate,
+            normalize: C::normalize,
+            warnings: |document, found| {
                 if let Ok(check) = typed::<C>(document) {
-                    check.concerns(found);
+                    check.warnings(found);
                 }
             },
             runs: |document| typed::<C>(document).map(|check| check.runs()),
-            sends: |document| typed::<C>(document).map(|check| check.sends()).unwrap_or_default(),
-            reaches_as: |document, former| {
-                let both = typed::<C>(document).ok().zip(typed::<C>(former).ok());
-                both.is_some_and(|(check, former)| check.reaches_as(&former))
+            secrets_used: |document| {
+                typed::<C>(document).map(|check| check.secrets_used()).unwrap_or_default()
+            },
+            has_same_destinations: |document, previous| {
+                let both = typed::<C>(document).ok().zip(typed::<C>(previous).ok());
+                both.is_some_and(|(check, previous)| check.has_same_destinations(&previous))
             },
         }
     }
@@ -145,10 +147,10 @@ impl Kind {
         pointer: &str,
         problems: &Problems,
     ) -> Option<CheckSpec> {
-        let mut document = document(self.keys, self.refuse, context, (value, pointer), problems)?;
-        document.as_object_mut().into_iter().for_each(self.simplify);
+        let mut document = document(self.keys, self.validate, context, (value, pointer), problems)?;
+        document.as_object_mut().into_iter().for_each(self.normalize);
         match (self.runs)(document.clone()) {
-            Ok(runs) => Some(CheckSpec::new(self.name, &document, runs)),
+            Ok(runs_on) => Some(CheckSpec::new(self.name, &document, runs_on)),
             Err(detail) => {
                 problems.report(pointer, detail);
                 None
@@ -164,20 +166,20 @@ impl fmt::Debug for Kind {
 }
 
 /// Rejects combinations of keys that conflict. A key whose own value was rejected is `null`.
-pub type Refuse = fn(&Map<String, Value>, &mut Findings);
+pub type ValidateFn = fn(&Map<String, Value>, &mut KeyProblems);
 
 /// Decodes the document at a pointer by its keys, and reports every problem.
 pub fn document(
     keys: &'static [Key],
-    refuse: Refuse,
+    validate: ValidateFn,
     context: &Context<'_>,
     (value, pointer): (&Value, &str),
     problems: &Problems,
 ) -> Option<Value> {
     let before = problems.len();
     let document = read::Reader { context, problems }.object(keys, value, pointer)?;
-    let mut found = Findings::at(pointer);
-    refuse(&document, &mut found);
+    let mut found = KeyProblems::at(pointer);
+    validate(&document, &mut found);
     found.problems.into_iter().for_each(|one| problems.report(one.pointer, one.detail));
     (problems.len() == before).then_some(Value::Object(document))
 }
@@ -189,12 +191,12 @@ fn typed<C: Check>(document: Value) -> Result<C, String> {
 
 /// Collects the problems of a check, each with its JSON pointer.
 #[derive(Debug)]
-pub struct Findings {
+pub struct KeyProblems {
     at: String,
     problems: Vec<Problem>,
 }
 
-impl Findings {
+impl KeyProblems {
     fn at(pointer: &str) -> Self {
         Self { at: pointer.to_owned(), problems: Vec::new() }
     }
@@ -248,9 +250,9 @@ impl Kinds {
     /// Returns true if any node may run the check on behalf of another. Sources cannot, nor can checks that need a
     /// section of a node's own configuration.
     #[must_use]
-    pub fn can_travel(self, check: &CheckSpec) -> bool {
+    pub fn can_run_remotely(self, check: &CheckSpec) -> bool {
         let kind = self.of(check).filter(|kind| !kind.is_source && kind.section.is_none());
-        kind.is_some() && check.is_for_anybody()
+        kind.is_some() && check.runs_anywhere()
     }
 
     /// Decodes `{ http: { … } }` and the like.
@@ -263,12 +265,15 @@ impl Kinds {
         let (name, value) = fields.variant()?;
         let pointer = fields.at(name);
         if name == SOURCE {
-            problems.report(pointer, "is reserved for resources that a source discovers, and cannot be declared");
+            problems.report(
+                pointer,
+                "is reserved for resources that a source discovers, and cannot be declared",
+            );
             return None;
         }
         let Some(kind) = self.get(name) else {
             let known: Vec<&str> = self.iter().map(|kind| kind.name).collect();
-            let detail = format!("unknown check `{}`{}", shown_key(name), nearest(name, &known));
+            let detail = format!("unknown check `{}`{}", display_key(name), nearest(name, &known));
             problems.report(pointer, detail);
             return None;
         };
@@ -283,21 +288,21 @@ impl Kinds {
 
     /// Returns the warnings about an accepted check, with pointers relative to the resource's declaration.
     #[must_use]
-    pub fn concerns(self, check: &CheckSpec) -> Vec<Problem> {
+    pub fn warnings(self, check: &CheckSpec) -> Vec<Problem> {
         let find = || {
-            let mut found = Findings::at(&child("/check", check.kind()));
+            let mut found = KeyProblems::at(&child("/check", check.kind()));
             if let Some(kind) = self.of(check) {
-                (kind.concerns)(check.document(), &mut found);
+                (kind.warnings)(check.document(), &mut found);
             }
             found.problems
         };
-        check.concerns(find).to_vec()
+        check.warnings(find).to_vec()
     }
 
     /// Returns the entries of the node's `secrets:` map that a check sends, paired with each destination.
     #[must_use]
-    pub fn sends(self, check: &CheckSpec) -> Vec<(String, Place)> {
-        self.of(check).map(|kind| (kind.sends)(check.document())).unwrap_or_default()
+    pub fn secrets_used(self, check: &CheckSpec) -> Vec<(String, SecretDestination)> {
+        self.of(check).map(|kind| (kind.secrets_used)(check.document())).unwrap_or_default()
     }
 
     /// Iterates over the sections of the node's configuration that belong to kinds.
@@ -311,8 +316,8 @@ impl Kinds {
         let kind = self.of(check)?;
         let section = kind.section.as_ref()?;
         let mut found = None;
-        visit::visit(kind.keys, &mut check.document(), "", &mut |takes, pointer, value| {
-            if let (Takes::Entry, Some(name)) = (takes, value.as_str()) {
+        visit::visit(kind.keys, &mut check.document(), "", &mut |value_type, pointer, value| {
+            if let (ValueType::Entry, Some(name)) = (value_type, value.as_str()) {
                 found = Some((section, pointer.to_owned(), name.to_owned()));
             }
         });
@@ -346,7 +351,7 @@ pub fn open<C: Check>(check: &CheckSpec) -> Result<C, String> {
     let is_unknown = |key: &&String| C::KEYS.iter().all(|known| known.name != **key);
     let unknown = document.as_object().and_then(|keys| keys.keys().find(is_unknown));
     if let Some(key) = unknown {
-        let key = shown_key(key);
+        let key = display_key(key);
         return Err(format!("this node's version does not know `{key}` of `{}` checks", C::NAME));
     }
     typed(document).map_err(|error| format!("this node's version cannot read the check: {error}"))

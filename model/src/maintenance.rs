@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// Maximum number of resource ids in one window.
-pub const MAX_NAMED: usize = 10_000;
+pub const MAX_RESOURCE_IDS: usize = 10_000;
 
 /// A maintenance window as requested.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,7 +45,7 @@ impl Maintenance {
                 .map_err(|e| e.to_string())
         });
         let mut resource_ids = BTreeSet::new();
-        for (pointer, value) in fields.list("resource_ids", MAX_NAMED) {
+        for (pointer, value) in fields.list("resource_ids", MAX_RESOURCE_IDS) {
             match resource_id(value) {
                 Ok(id) => {
                     resource_ids.insert(id);
@@ -123,7 +123,7 @@ impl Span {
 
     /// Returns true if the span contains `now`.
     #[must_use]
-    pub fn holds(&self, now: ShardTime) -> bool {
+    pub fn contains(&self, now: ShardTime) -> bool {
         self.starts <= now && now < self.ends
     }
 }
@@ -131,8 +131,8 @@ impl Span {
 impl ShardMaintenance {
     /// Returns true if the window is active for a resource at `now`.
     #[must_use]
-    pub fn holds(&self, now: ShardTime, id: &ResourceId, labels: &Labels) -> bool {
-        self.window.as_ref().is_some_and(|(_, span)| span.holds(now)) && self.covers(id, labels)
+    pub fn is_active_for(&self, now: ShardTime, id: &ResourceId, labels: &Labels) -> bool {
+        self.window.as_ref().is_some_and(|(_, span)| span.contains(now)) && self.covers(id, labels)
     }
 
     /// Returns true if the window covers the resource, regardless of time.
@@ -159,12 +159,12 @@ mod tests {
         let window = Maintenance::decode("m1", fields, wall, &problems).unwrap();
         let span = Span::accepted(&window, ShardTime(5_000), wall);
         assert_eq!(span, Span { starts: ShardTime(65_000), ends: ShardTime(125_000) });
-        assert!(!span.holds(ShardTime(64_999)) && span.holds(ShardTime(65_000)));
-        assert!(!span.holds(ShardTime(125_000)));
+        assert!(!span.contains(ShardTime(64_999)) && span.contains(ShardTime(65_000)));
+        assert!(!span.contains(ShardTime(125_000)));
     }
 
     #[test]
-    fn a_window_that_selects_nothing_or_ends_first_is_refused() {
+    fn window_that_selects_nothing_or_ends_before_it_starts_is_rejected() {
         for body in [
             json!({"ends_at": "2026-01-01T00:00:00Z"}),
             json!({"selector": "", "ends_at": "2020-01-01T00:00:00Z"}),

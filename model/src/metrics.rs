@@ -72,10 +72,10 @@ impl Metrics {
         }
         let fits = |name: &str, value: f64| value.is_finite() && name.len() <= MAX_NAME;
         if self.extra.len() > MAX_EXTRA || !self.extra.iter().all(|(name, v)| fits(name, *v)) {
-            let mut room = MAX_EXTRA;
+            let mut remaining = MAX_EXTRA;
             Arc::make_mut(&mut self.extra).retain(|name, value| {
-                let keep = fits(name, *value) && room > 0;
-                room -= usize::from(keep);
+                let keep = fits(name, *value) && remaining > 0;
+                remaining -= usize::from(keep);
                 keep
             });
         }

@@ -14,7 +14,7 @@ pub struct AllowedOrigin {
     protocol: Option<Protocol>,
     host: String,
     /// True for a wildcard, which matches all subdomains but not the host itself.
-    below: bool,
+    is_wildcard: bool,
     port: u16,
 }
 
@@ -30,7 +30,7 @@ enum Protocol {
 
 /// A server or proxy that can read a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Place {
+pub struct SecretDestination {
     protocol: Protocol,
     host: String,
     port: u16,
@@ -38,7 +38,7 @@ pub struct Place {
 
 /// The settings besides the URL that determine the destinations of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Reach {
+pub struct RequestRouting {
     /// The names from the `Host` header and `server_name`. One address may serve many sites.
     names: Vec<String>,
     proxy: Option<Url>,
@@ -48,14 +48,16 @@ pub struct Reach {
 impl AllowedOrigin {
     /// Returns true if the origin matches the destination.
     #[must_use]
-    pub fn allows(&self, place: &Place) -> bool {
-        let is_host = if self.below {
-            let rest = place.host.strip_suffix(&self.host);
+    pub fn allows(&self, destination: &SecretDestination) -> bool {
+        let is_host = if self.is_wildcard {
+            let rest = destination.host.strip_suffix(&self.host);
             rest.is_some_and(|rest| rest.len() > 1 && rest.ends_with('.'))
         } else {
-            place.host == self.host
+            destination.host == self.host
         };
-        is_host && place.port == self.port && self.protocol.is_none_or(|own| own == place.protocol)
+        is_host
+            && destination.port == self.port
+            && self.protocol.is_none_or(|own| own == destination.protocol)
     }
 }
 
@@ -78,16 +80,17 @@ impl FromStr for AllowedOrigin {
         let has_port = text.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
         let more = url.path() != "/" || url.query().is_some() || url.fragment().is_some();
         let host = url.host_str().unwrap_or_default();
-        let (below, host) = host.strip_prefix("*.").map_or((false, host), |rest| (true, rest));
+        let (is_wildcard, host) =
+            host.strip_prefix("*.").map_or((false, host), |rest| (true, rest));
         if more || text.contains('@') || host.is_empty() || host.contains('*') {
             return Err(EXPECTED);
         }
         let port = url.port_or_known_default().filter(|_| has_scheme || has_port);
-        Ok(Self { protocol, host: host.to_owned(), below, port: port.ok_or(EXPECTED)? })
+        Ok(Self { protocol, host: host.to_owned(), is_wildcard, port: port.ok_or(EXPECTED)? })
     }
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for SecretDestination {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { protocol, host, port } = self;
         match (protocol, port) {
@@ -100,7 +103,7 @@ impl fmt::Display for Place {
     }
 }
 
-impl Reach {
+impl RequestRouting {
     /// Creates the settings. `names` are the host names in `Host` headers and certificates.
     #[must_use]
     pub fn new(names: Vec<String>, proxy: Option<Url>, verify: bool) -> Self {
@@ -110,26 +113,26 @@ impl Reach {
     /// Returns every party that can read a request to this URL. A proxy is one of them unless the request uses verified
     /// TLS.
     #[must_use]
-    pub fn places(&self, url: &Url) -> Vec<Place> {
+    pub fn destinations(&self, url: &Url) -> Vec<SecretDestination> {
         let protocol = match url.scheme() {
             "https" if self.verify => Protocol::Https,
             "https" => Protocol::Unverified,
             _ => Protocol::Http,
         };
         let port = url.port_or_known_default().unwrap_or_default();
-        let place = |host: &str| Place { protocol, host: host.to_owned(), port };
-        let named = self.names.iter().map(|name| place(&bare(name)));
-        let own = url.host_str().map(place);
+        let destination = |host: &str| SecretDestination { protocol, host: host.to_owned(), port };
+        let named = self.names.iter().map(|name| destination(&bare(name)));
+        let own = url.host_str().map(destination);
         let proxy = self.proxy().filter(|_| protocol != Protocol::Https);
         own.into_iter().chain(named).chain(proxy).collect()
     }
 
     /// Returns the proxy, which is the destination of its own password.
     #[must_use]
-    pub fn proxy(&self) -> Option<Place> {
+    pub fn proxy(&self) -> Option<SecretDestination> {
         let url = self.proxy.as_ref()?;
         let (host, port) = (url.host_str()?.to_owned(), url.port_or_known_default()?);
-        Some(Place { protocol: Protocol::Http, host, port })
+        Some(SecretDestination { protocol: Protocol::Http, host, port })
     }
 }
 
@@ -145,15 +148,15 @@ fn bare(name: &str) -> String {
 mod tests {
     use super::*;
 
-    fn reach(names: &[&str], proxy: Option<&str>, verify: bool) -> Reach {
+    fn routing_of(names: &[&str], proxy: Option<&str>, verify: bool) -> RequestRouting {
         let names = names.iter().map(|name| (*name).to_owned()).collect();
-        Reach { names, proxy: proxy.map(|url| url.parse().unwrap()), verify }
+        RequestRouting { names, proxy: proxy.map(|url| url.parse().unwrap()), verify }
     }
 
     fn is_allowed(origin: &str, url: &str) -> bool {
         let origin: AllowedOrigin = origin.parse().unwrap_or_else(|e| panic!("{origin}: {e}"));
-        let places = reach(&[], None, true).places(&url.parse().unwrap());
-        places.iter().all(|place| origin.allows(place))
+        let destinations = routing_of(&[], None, true).destinations(&url.parse().unwrap());
+        destinations.iter().all(|destination| origin.allows(destination))
     }
 
     #[test]
@@ -184,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_origin_is_refused() {
+    fn invalid_origin_is_rejected() {
         for text in [
             "",
             "*",
@@ -202,24 +205,24 @@ mod tests {
     }
 
     #[test]
-    fn whoever_a_request_passes_by_is_a_place() {
-        let shown = |reach: Reach, url: &str| -> Vec<String> {
-            reach.places(&url.parse().unwrap()).iter().map(ToString::to_string).collect()
+    fn every_party_that_can_read_a_request_is_a_destination() {
+        let shown = |routing: RequestRouting, url: &str| -> Vec<String> {
+            routing.destinations(&url.parse().unwrap()).iter().map(ToString::to_string).collect()
         };
         let proxy = Some("http://proxy.example:3128");
         let url = "https://10.0.0.1:8443/";
-        let site = reach(&["shop.example:1", "other.example"], proxy, true);
+        let site = routing_of(&["shop.example:1", "other.example"], proxy, true);
         assert_eq!(
             shown(site, url),
             ["https://10.0.0.1:8443", "https://shop.example:8443", "https://other.example:8443"]
         );
-        let unverified = reach(&[], proxy, false);
+        let unverified = routing_of(&[], proxy, false);
         assert_eq!(shown(unverified, url), ["10.0.0.1:8443", "http://proxy.example:3128"]);
-        let odd = reach(&["evil.example:80@a.shop.example"], None, true);
-        let odd = odd.places(&"https://a.shop.example/".parse().unwrap());
+        let odd = routing_of(&["evil.example:80@a.shop.example"], None, true);
+        let odd = odd.destinations(&"https://a.shop.example/".parse().unwrap());
         let below: AllowedOrigin = "https://*.shop.example".parse().unwrap();
         assert!(below.allows(&odd[0]) && !below.allows(&odd[1]), "{odd:?}");
-        let clear = shown(reach(&[], proxy, true), "http://shop.example/");
+        let clear = shown(routing_of(&[], proxy, true), "http://shop.example/");
         assert_eq!(clear, ["http://shop.example", "http://proxy.example:3128"]);
     }
 }

@@ -62,24 +62,26 @@ impl Outcome {
     #[must_use]
     pub fn sanitized(self) -> Self {
         match self {
-            Self::Passed { message } => Self::Passed { message: cleaned(message) },
-            Self::Failed { severity, reason } => Self::Failed { severity, reason: cleaned(reason) },
+            Self::Passed { message } => Self::Passed { message: into_sanitized(message) },
+            Self::Failed { severity, reason } => {
+                Self::Failed { severity, reason: into_sanitized(reason) }
+            }
         }
     }
 }
 
-fn cleaned(text: String) -> String {
-    if is_clean(&text) { text } else { clean(&text) }
+fn into_sanitized(text: String) -> String {
+    if is_sanitized(&text) { text } else { sanitize(&text) }
 }
 
-fn is_clean(text: &str) -> bool {
+fn is_sanitized(text: &str) -> bool {
     text.len() <= MAX_REASON && !text.chars().any(char::is_control)
 }
 
 /// Truncates a text at a character boundary and replaces control characters.
 #[must_use]
-pub fn clean(text: &str) -> String {
-    if is_clean(text) {
+pub fn sanitize(text: &str) -> String {
+    if is_sanitized(text) {
         return text.to_owned();
     }
     let mut kept = String::with_capacity(text.len().min(MAX_REASON));
@@ -191,7 +193,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_target_cannot_write_control_characters_or_novels_into_reasons() {
+    fn reasons_are_truncated_and_free_of_control_characters() {
         let Outcome::Failed { reason, .. } =
             Outcome::critical(format!("\u{1b}[31m{}", "é".repeat(1_000))).sanitized()
         else {

@@ -10,7 +10,7 @@ use serde::{
 };
 
 /// Maximum capacity to preallocate from an untrusted length.
-const ANNOUNCED: usize = 64;
+const MAX_PREALLOCATED: usize = 64;
 
 /// Values by name, sorted by name. Serialized as a map in every format.
 ///
@@ -22,8 +22,8 @@ impl<V> Pairs<V> {
     /// Returns the value for a name.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&V> {
-        let place = self.0.binary_search_by(|(found, _)| (**found).cmp(name));
-        place.ok().map(|place| &self.0[place].1)
+        let index = self.0.binary_search_by(|(found, _)| (**found).cmp(name));
+        index.ok().map(|index| &self.0[index].1)
     }
 
     /// Returns true if the name is present.
@@ -52,8 +52,8 @@ impl<V> Pairs<V> {
     /// Sets the value for a name. This copies all pairs, so use `collect` to add many.
     pub fn insert(&mut self, name: &str, value: V) {
         match self.0.binary_search_by(|(found, _)| (**found).cmp(name)) {
-            Ok(place) => self.0[place].1 = value,
-            Err(place) => self.change(|pairs| pairs.insert(place, (name.into(), value))),
+            Ok(index) => self.0[index].1 = value,
+            Err(index) => self.change(|pairs| pairs.insert(index, (name.into(), value))),
         }
     }
 
@@ -102,13 +102,13 @@ impl<V: Serialize> Serialize for Pairs<V> {
 
 impl<'de, V: Deserialize<'de>> Deserialize<'de> for Pairs<V> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_map(Reading(PhantomData))
+        deserializer.deserialize_map(PairsVisitor(PhantomData))
     }
 }
 
-struct Reading<V>(PhantomData<V>);
+struct PairsVisitor<V>(PhantomData<V>);
 
-impl<'de, V: Deserialize<'de>> Visitor<'de> for Reading<V> {
+impl<'de, V: Deserialize<'de>> Visitor<'de> for PairsVisitor<V> {
     type Value = Pairs<V>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -116,7 +116,7 @@ impl<'de, V: Deserialize<'de>> Visitor<'de> for Reading<V> {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Pairs<V>, A::Error> {
-        let mut pairs = Vec::with_capacity(map.size_hint().unwrap_or(0).min(ANNOUNCED));
+        let mut pairs = Vec::with_capacity(map.size_hint().unwrap_or(0).min(MAX_PREALLOCATED));
         while let Some(pair) = map.next_entry::<Box<str>, V>()? {
             pairs.push(pair);
         }
@@ -139,7 +139,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_is_a_map_like_any_other(some in some(), name in "[a-c]{0,2}", value: u32) {
+        fn behaves_like_a_btree_map(some in some(), name in "[a-c]{0,2}", value: u32) {
             let mut tree: BTreeMap<String, u32> = some.iter().cloned().collect();
             let mut pairs: Pairs<u32> = some.into_iter().collect();
             for _ in 0..2 {
@@ -157,7 +157,7 @@ mod tests {
         }
 
         #[test]
-        fn records_and_documents_are_those_of_a_tree(some in some()) {
+        fn serializes_like_a_btree_map(some in some()) {
             let tree: BTreeMap<String, u32> = some.iter().cloned().collect();
             let pairs: Pairs<u32> = some.into_iter().collect();
             let record = postcard::to_stdvec(&tree).unwrap();
@@ -170,13 +170,13 @@ mod tests {
     }
 
     #[test]
-    fn what_is_out_of_order_or_twice_is_put_in_order_and_the_last_counts() {
+    fn unsorted_input_is_sorted_and_the_last_duplicate_wins() {
         let read: Pairs<u32> = serde_json::from_str(r#"{"b": 1, "a": 2, "b": 3}"#).unwrap();
         assert_eq!(read.iter().collect::<Vec<_>>(), [("a", &2), ("b", &3)]);
     }
 
     #[test]
-    fn a_length_that_a_message_only_claims_takes_no_memory() {
+    fn untrusted_length_allocates_no_memory() {
         let claimed = postcard::to_stdvec(&u64::MAX).unwrap();
         assert!(postcard::from_bytes::<Pairs<u32>>(&claimed).is_err());
     }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Generation, Health, HealthStatus, Incarnation, Metrics, Miss, Pairs, ResourceId, ResourceSpec,
-    Revision, Sequence, ShardTime, Term, WallTime, grow, slots::Ledger,
+    Revision, Sequence, ShardTime, Term, WallTime, schema_evolution, slots::Ledger,
 };
 
 /// Labels by key, as in Kubernetes.
@@ -72,7 +72,7 @@ resource_types! {
 
 impl ResourceType {
     /// Iterates over the types that users may declare. Only sources create the others.
-    pub fn declared() -> impl Iterator<Item = Self> {
+    pub fn declarable() -> impl Iterator<Item = Self> {
         Self::ALL.iter().copied().filter(|one| *one != Self::Workload)
     }
 }
@@ -191,7 +191,7 @@ pub struct ResourceState {
     pub missed: Option<Miss>,
 }
 
-grow::marked!(ResourceState, "ResourceState");
+schema_evolution::marked!(ResourceState, "ResourceState");
 
 impl Resource {
     /// Returns the resource's id.
@@ -218,7 +218,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_names_of_all_types_read_back() {
+    fn all_type_names_round_trip() {
         for t in ResourceType::ALL {
             assert_eq!(t.as_str().to_lowercase().parse(), Ok(*t));
         }

@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_is_as_well_as_what_carries_it() {
+    fn cluster_health_follows_its_base_layer() {
         use HealthStatus::{Critical, Healthy, Maintenance, Unknown, Warning};
         assert_eq!(overall(&[Healthy, Healthy], &[Healthy]), Healthy);
         assert_eq!(overall(&[Healthy, Critical], &[]), Warning);

@@ -7,7 +7,7 @@ use crate::{Millis, ResourceId, ShardTime};
 
 /// The first slot of an epoch is due within this time even if the interval is long, so that a new resource gets its
 /// first result quickly.
-const FIRST_WITHIN: Millis = Millis::from_secs(10);
+const MAX_FIRST_SLOT_DELAY: Millis = Millis::from_secs(10);
 
 /// A schedule, which lasts until the interval changes (SEMANTICS 6).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,11 +69,11 @@ impl Epoch {
 
     /// Returns true if slot 0 is an extra slot before the regular grid, because the grid starts late.
     fn starts_early(&self) -> bool {
-        self.phase >= FIRST_WITHIN
+        self.phase >= MAX_FIRST_SLOT_DELAY
     }
 
     fn early_phase(&self) -> Millis {
-        Millis(self.phase.0 % FIRST_WITHIN.0)
+        Millis(self.phase.0 % MAX_FIRST_SLOT_DELAY.0)
     }
 }
 
@@ -92,7 +92,7 @@ mod tests {
     proptest! {
         #[test]
         fn semantics_6_slots_are_due_in_order_and_at_most_an_interval_apart(epoch in any_epoch()) {
-            prop_assert!(epoch.due(0).since(epoch.start) <= epoch.interval.min(FIRST_WITHIN));
+            prop_assert!(epoch.due(0).since(epoch.start) <= epoch.interval.min(MAX_FIRST_SLOT_DELAY));
             for slot in 0..5 {
                 let gap = epoch.due(slot + 1).since(epoch.due(slot));
                 prop_assert!(gap.0 > 0 && gap <= epoch.interval);

@@ -1,7 +1,7 @@
 //! Label selectors in Kubernetes syntax: `a=b,c!=d,e in (x,y),f notin (z),g,!h`. Keys and values that Kubernetes does
 //! not allow are quoted, as in `team="Shop & Web"`; a backslash escapes a quote or another backslash.
 
-mod read;
+mod parse;
 
 use std::{borrow::Cow, collections::BTreeSet, fmt, str::FromStr};
 
@@ -112,7 +112,7 @@ impl FromStr for Selector {
     type Err = InvalidSelector;
 
     fn from_str(text: &str) -> Result<Self, InvalidSelector> {
-        read::selector(text)
+        parse::selector(text)
     }
 }
 
@@ -155,8 +155,8 @@ impl fmt::Display for Selector {
             match requirement {
                 Requirement::In(key, values) => write_set(f, key, "in", "=", values)?,
                 Requirement::NotIn(key, values) => write_set(f, key, "notin", "!=", values)?,
-                Requirement::Exists(key) => f.write_str(&shown_key(key))?,
-                Requirement::Absent(key) => write!(f, "!{}", shown_key(key))?,
+                Requirement::Exists(key) => f.write_str(&format_key(key))?,
+                Requirement::Absent(key) => write!(f, "!{}", format_key(key))?,
             }
         }
         Ok(())
@@ -170,23 +170,23 @@ fn write_set(
     sign: &str,
     values: &BTreeSet<String>,
 ) -> fmt::Result {
-    let key = shown_key(key);
+    let key = format_key(key);
     if let (1, Some(value)) = (values.len(), values.first()) {
-        return write!(f, "{key}{sign}{}", shown_value(value));
+        return write!(f, "{key}{sign}{}", format_value(value));
     }
-    let values: Vec<Cow<'_, str>> = values.iter().map(|value| shown_value(value)).collect();
+    let values: Vec<Cow<'_, str>> = values.iter().map(|value| format_value(value)).collect();
     write!(f, "{key} {word} ({})", values.join(","))
 }
 
 /// Formats a key for a selector, quoted if necessary.
 #[must_use]
-pub fn shown_key(key: &str) -> Cow<'_, str> {
+pub fn format_key(key: &str) -> Cow<'_, str> {
     if is_plain_key(key) { Cow::Borrowed(key) } else { Cow::Owned(quoted(key)) }
 }
 
 /// Formats a value for a selector, quoted if necessary.
 #[must_use]
-pub fn shown_value(value: &str) -> Cow<'_, str> {
+pub fn format_value(value: &str) -> Cow<'_, str> {
     if is_plain_value(value) { Cow::Borrowed(value) } else { Cow::Owned(quoted(value)) }
 }
 
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_what_is_not_a_selector() {
+    fn invalid_selectors_are_rejected() {
         for bad in [
             "a=b=c",
             "=x",
@@ -283,7 +283,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_text_is_read_or_refused_and_what_is_read_is_written_back(text in ".{0,60}") {
+        fn any_text_is_rejected_or_round_trips(text in ".{0,60}") {
             if let Ok(selector) = text.parse::<Selector>() {
                 prop_assert_eq!(selector.to_string().parse::<Selector>().unwrap(), selector);
             }

@@ -6,7 +6,7 @@ use crate::{Miss, ShardTime, schedule::Epoch};
 
 /// The result of a slot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Ended {
+pub enum SlotResult {
     /// The check passed.
     Ok,
     /// The check failed, because of the target.
@@ -25,7 +25,7 @@ pub struct Run {
     /// The slot after the last.
     pub to: u64,
     /// Their result.
-    pub ended: Ended,
+    pub ended: SlotResult,
 }
 
 /// An epoch that has ended, with its number of slots.
@@ -47,13 +47,13 @@ pub struct Ledger {
 
 /// The reason that a result for a slot is rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum Refused {
+pub enum SlotRejection {
     /// The slot already has a result (SEMANTICS 6).
     #[error("slot {0} has ended already")]
     Repeated(u64),
     /// The slot belongs to an earlier epoch.
     #[error("epoch {0} is over")]
-    FormerEpoch(u32),
+    StaleEpoch(u32),
     /// The slot is not due yet; a correct scheduler never reports this.
     #[error("slot {0} is not due yet")]
     Early(u64),
@@ -99,13 +99,13 @@ impl Ledger {
         &mut self,
         epoch: u32,
         slot: u64,
-        ended: Ended,
+        slot_result: SlotResult,
         gap: Miss,
         now: ShardTime,
-    ) -> Result<Vec<Run>, Refused> {
+    ) -> Result<Vec<Run>, SlotRejection> {
         self.check(epoch, slot, now)?;
         let mut closed = self.end_before(slot, gap);
-        closed.extend(self.append(slot, slot.saturating_add(1), ended));
+        closed.extend(self.append(slot, slot.saturating_add(1), slot_result));
         Ok(closed)
     }
 
@@ -114,15 +114,15 @@ impl Ledger {
     /// # Errors
     ///
     /// The slot has already ended, belongs to an earlier epoch, or is not due.
-    pub fn check(&self, epoch: u32, slot: u64, now: ShardTime) -> Result<(), Refused> {
+    pub fn check(&self, epoch: u32, slot: u64, now: ShardTime) -> Result<(), SlotRejection> {
         if epoch != self.epoch.number {
-            return Err(Refused::FormerEpoch(epoch));
+            return Err(SlotRejection::StaleEpoch(epoch));
         }
         if slot < self.next {
-            return Err(Refused::Repeated(slot));
+            return Err(SlotRejection::Repeated(slot));
         }
         if self.epoch.due(slot) > now {
-            return Err(Refused::Early(slot));
+            return Err(SlotRejection::Early(slot));
         }
         Ok(())
     }
@@ -132,7 +132,7 @@ impl Ledger {
         if slot <= self.next {
             return Vec::new();
         }
-        self.append(self.next, slot, Ended::Missed(gap)).into_iter().collect()
+        self.append(self.next, slot, SlotResult::Missed(gap)).into_iter().collect()
     }
 
     /// Ends the current epoch at `now`, marks its open slots as missed (`Changed`), and starts `epoch`.
@@ -145,14 +145,14 @@ impl Ledger {
         (closed, over)
     }
 
-    fn append(&mut self, from: u64, to: u64, ended: Ended) -> Option<Run> {
+    fn append(&mut self, from: u64, to: u64, slot_result: SlotResult) -> Option<Run> {
         self.next = to;
         match &mut self.open {
-            Some(open) if open.ended == ended => {
+            Some(open) if open.ended == slot_result => {
                 open.to = to;
                 None
             }
-            _ => self.open.replace(Run { epoch: self.epoch.number, from, to, ended }),
+            _ => self.open.replace(Run { epoch: self.epoch.number, from, to, ended: slot_result }),
         }
     }
 }
@@ -172,10 +172,19 @@ mod tests {
     fn semantics_6_a_slot_ends_once_and_never_before_it_is_due() {
         let mut ledger = Ledger::new(epoch(0, 0));
         let now = ShardTime(250);
-        assert_eq!(ledger.end(0, 3, Ended::Ok, Miss::Restart, now), Err(Refused::Early(3)));
-        assert_eq!(ledger.end(0, 2, Ended::Ok, Miss::Restart, now).unwrap().len(), 1);
-        assert_eq!(ledger.end(0, 2, Ended::Ok, Miss::Restart, now), Err(Refused::Repeated(2)));
-        assert_eq!(ledger.end(1, 3, Ended::Ok, Miss::Restart, now), Err(Refused::FormerEpoch(1)));
+        assert_eq!(
+            ledger.end(0, 3, SlotResult::Ok, Miss::Restart, now),
+            Err(SlotRejection::Early(3))
+        );
+        assert_eq!(ledger.end(0, 2, SlotResult::Ok, Miss::Restart, now).unwrap().len(), 1);
+        assert_eq!(
+            ledger.end(0, 2, SlotResult::Ok, Miss::Restart, now),
+            Err(SlotRejection::Repeated(2))
+        );
+        assert_eq!(
+            ledger.end(1, 3, SlotResult::Ok, Miss::Restart, now),
+            Err(SlotRejection::StaleEpoch(1))
+        );
     }
 
     #[derive(Debug, Clone)]
@@ -203,16 +212,16 @@ mod tests {
                     Step::End { ahead, ok } => {
                         let slot = ledger.next() + ahead;
                         now = now.max(ledger.epoch().due(slot));
-                        let ended = if ok { Ended::Ok } else { Ended::Failed };
+                        let slot_result = if ok { SlotResult::Ok } else { SlotResult::Failed };
                         let number = ledger.epoch().number;
-                        runs.extend(ledger.end(number, slot, ended, Miss::Restart, now).unwrap());
+                        runs.extend(ledger.end(number, slot, slot_result, Miss::Restart, now).unwrap());
                     }
                     Step::Restart => {
                         now = now.plus(Millis(130));
                         let next = epoch(ledger.epoch().number + 1, now.0);
-                        let (closed, ended) = ledger.restart(next, now);
+                        let (closed, slot_result) = ledger.restart(next, now);
                         runs.extend(closed);
-                        over.push(ended);
+                        over.push(slot_result);
                     }
                 }
             }

@@ -1,14 +1,16 @@
 //! The declaration of a resource: its identity, its check and its health policy.
 
-mod concerns;
 mod decode;
+mod warnings;
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use crate::{CheckSpec, Labels, Millis, ResourceId, ResourceType, grow, threshold::Threshold};
+use crate::{
+    CheckSpec, Labels, Millis, ResourceId, ResourceType, schema_evolution, threshold::Threshold,
+};
 
 pub use decode::{Defaults, Origin, SpecDecoder, candidate_thresholds};
 
@@ -50,7 +52,7 @@ pub struct ResourceSpec {
     /// The timeout of one check, including name resolution and reading a body.
     pub timeout: Millis,
     /// The rules that determine its health.
-    #[serde(with = "grow")]
+    #[serde(with = "schema_evolution")]
     pub policy: Policy,
     /// A free-form description.
     pub description: Option<String>,
@@ -58,7 +60,7 @@ pub struct ResourceSpec {
     pub probe_region: Option<String>,
 }
 
-grow::marked!(ResourceSpec, "ResourceSpec");
+schema_evolution::marked!(ResourceSpec, "ResourceSpec");
 
 /// The rules that turn observations into health.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -87,7 +89,7 @@ pub struct Flapping {
 /// The interval at which a source confirms that its feeds are current.
 pub const FEED_INTERVAL: Millis = Millis::from_secs(5);
 /// A feed counts as failed after this long without a confirmation.
-pub const FEED_SILENCE: Millis = Millis::from_secs(60);
+pub const FEED_TIMEOUT: Millis = Millis::from_secs(60);
 
 impl ResourceSpec {
     /// Creates the spec of a discovered resource, whose health comes from the faults that `feed` reports.
@@ -107,7 +109,7 @@ impl ResourceSpec {
         let policy = Policy {
             failures: 1,
             successes: 1,
-            stale_after: FEED_SILENCE,
+            stale_after: FEED_TIMEOUT,
             thresholds: BTreeMap::new(),
             flapping: None,
         };

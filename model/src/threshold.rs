@@ -95,7 +95,7 @@ impl ThresholdState {
     }
 
     /// Returns the pending levels, each with the earliest time at which it can become active.
-    pub(crate) fn awaited(
+    pub(crate) fn pending(
         self,
         threshold: &Threshold,
     ) -> impl Iterator<Item = (Severity, ShardTime)> + use<> {
@@ -110,7 +110,7 @@ impl ThresholdState {
     }
 
     /// Resets the hold times of pending levels, because the value is no longer known.
-    pub fn fall_silent(&mut self) {
+    pub fn mark_stale(&mut self) {
         (self.warning_since, self.critical_since) = (None, None);
     }
 }
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_that_goes_to_and_fro_between_the_limits_violates_the_milder_one() {
+    fn value_that_oscillates_between_the_limits_violates_the_warning_level() {
         let values = [(0, 94.0), (10, 96.0), (20, 94.0), (30, 96.0)];
         assert_eq!(run(&cpu(), &values).level, Some(Severity::Warning));
     }

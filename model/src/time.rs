@@ -243,7 +243,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations_read_as_people_write_them() {
+    fn durations_are_parsed() {
         for (text, millis) in
             [("250ms", 250), ("30s", 30_000), ("1h30m", 5_400_000), ("2d", 172_800_000), ("0s", 0)]
         {
@@ -299,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn durations_are_written_as_they_are_read() {
+    fn durations_round_trip() {
         for millis in [0, 1, 999, 1_000, 61_001, 5_400_000, 90_061_007] {
             assert_eq!(Millis(millis).to_string().parse(), Ok(Millis(millis)));
         }

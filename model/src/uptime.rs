@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::{HealthStatus, Millis, WallTime};
 
 /// Maximum period of an uptime query.
-pub const LONGEST: Millis = Millis::from_secs(93 * 86_400);
+pub const MAX_PERIOD: Millis = Millis::from_secs(93 * 86_400);
 
 /// A health status that lasts until the next mark.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,13 +36,17 @@ pub struct Span {
 /// The reason of a span in which checks were missed.
 pub const NOT_CHECKED: &str = "not checked";
 
-/// Builds the health timeline of a resource within a period. `marks` must be sorted; `blind` lists the ranges without
+/// Builds the health timeline of a resource within a period. `marks` must be sorted; `unchecked` lists the ranges without
 /// checks, in any order. The time before the first mark is omitted.
 #[must_use]
-pub fn timeline(marks: &[Mark], blind: &[Range<WallTime>], period: &Range<WallTime>) -> Vec<Span> {
-    let mut blind = blind.to_vec();
-    blind.sort_by_key(|gap| gap.start);
-    let (mut spans, mut gaps) = (Vec::new(), blind.iter().peekable());
+pub fn timeline(
+    marks: &[Mark],
+    unchecked: &[Range<WallTime>],
+    period: &Range<WallTime>,
+) -> Vec<Span> {
+    let mut unchecked = unchecked.to_vec();
+    unchecked.sort_by_key(|gap| gap.start);
+    let (mut spans, mut gaps) = (Vec::new(), unchecked.iter().peekable());
     let ends = marks.iter().skip(1).map(|mark| mark.at).chain([period.end]);
     for (mark, end) in marks.iter().zip(ends) {
         let (mut from, end) = (mark.at.max(period.start), end.min(period.end));
@@ -70,7 +74,7 @@ fn extend(spans: &mut Vec<Span>, time: Range<WallTime>, status: HealthStatus, re
 
 /// Milliseconds by health, for one resource or many. Totals can be added; ratios cannot.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Tally {
+pub struct UptimeTotals {
     /// HEALTHY.
     pub up: u64,
     /// WARNING.
@@ -83,21 +87,21 @@ pub struct Tally {
     pub maintenance: u64,
 }
 
-impl Tally {
+impl UptimeTotals {
     /// Sums the spans from `from` on.
     #[must_use]
     pub fn of(spans: &[Span], from: WallTime) -> Self {
-        let mut tally = Self::default();
+        let mut uptime_totals = Self::default();
         for span in spans {
             *match span.status {
-                HealthStatus::Healthy => &mut tally.up,
-                HealthStatus::Warning => &mut tally.degraded,
-                HealthStatus::Critical => &mut tally.down,
-                HealthStatus::Unknown => &mut tally.unknown,
-                HealthStatus::Maintenance => &mut tally.maintenance,
+                HealthStatus::Healthy => &mut uptime_totals.up,
+                HealthStatus::Warning => &mut uptime_totals.degraded,
+                HealthStatus::Critical => &mut uptime_totals.down,
+                HealthStatus::Unknown => &mut uptime_totals.unknown,
+                HealthStatus::Maintenance => &mut uptime_totals.maintenance,
             } += span.time.end.since(span.time.start.max(from)).0;
         }
-        tally
+        uptime_totals
     }
 
     /// Returns the time with known health, excluding maintenance.
@@ -108,14 +112,14 @@ impl Tally {
 
     /// Returns the downtime, in which WARNING time is weighted by `degraded`, from 0 to 1.
     #[must_use]
-    pub fn lost(&self, degraded: f64) -> f64 {
+    pub fn downtime(&self, degraded: f64) -> f64 {
         self.down as f64 + self.degraded as f64 * degraded
     }
 
     /// Returns 1 − downtime / (total − maintenance − unknown), or `None` if no time is known.
     #[must_use]
     pub fn availability(&self, degraded: f64) -> Option<f64> {
-        (self.known() > 0).then(|| 1.0 - self.lost(degraded) / self.known() as f64)
+        (self.known() > 0).then(|| 1.0 - self.downtime(degraded) / self.known() as f64)
     }
 
     /// Returns 1 − unknown / (total − maintenance), or `None` if all time was maintenance.
@@ -132,7 +136,7 @@ impl Tally {
     }
 }
 
-impl AddAssign for Tally {
+impl AddAssign for UptimeTotals {
     fn add_assign(&mut self, other: Self) {
         self.up += other.up;
         self.degraded += other.degraded;
@@ -153,16 +157,16 @@ mod tests {
         #[test]
         fn a_timeline_equals_a_count_of_each_moment(
             marks in prop::collection::vec((0..60_i64, 0..5_usize), 0..8),
-            blind in prop::collection::vec((0..60_i64, 0..15_i64), 0..5),
+            unchecked in prop::collection::vec((0..60_i64, 0..15_i64), 0..5),
         ) {
             let mark = |(at, n): (i64, usize)| Mark { at: WallTime(at), status: HealthStatus::ALL[n], reason: String::new() };
             let mut marks: Vec<Mark> = marks.into_iter().map(mark).collect();
             marks.sort_by_key(|mark| mark.at);
-            let blind: Vec<_> = blind.into_iter().map(|(at, long)| WallTime(at)..WallTime(at + long)).collect();
-            let spans = timeline(&marks, &blind, &(WallTime(10)..WallTime(50)));
+            let unchecked: Vec<_> = unchecked.into_iter().map(|(at, long)| WallTime(at)..WallTime(at + long)).collect();
+            let spans = timeline(&marks, &unchecked, &(WallTime(10)..WallTime(50)));
             for moment in (0..60).map(WallTime) {
                 let shown = marks.iter().rfind(|mark| mark.at <= moment).map(|mark| mark.status);
-                let is_blind = blind.iter().any(|gap| gap.contains(&moment)) && shown != Some(HealthStatus::Maintenance);
+                let is_blind = unchecked.iter().any(|gap| gap.contains(&moment)) && shown != Some(HealthStatus::Maintenance);
                 let expected = shown.filter(|_| (10..50).contains(&moment.0)).map(|shown| if is_blind { HealthStatus::Unknown } else { shown });
                 let found: Vec<_> = spans.iter().filter(|span| span.time.contains(&moment)).map(|span| span.status).collect();
                 prop_assert_eq!(found, Vec::from_iter(expected));

@@ -2,7 +2,6 @@
 
 mod alerting;
 pub(crate) mod args;
-mod ask;
 mod audit;
 mod backup;
 mod bench;
@@ -24,6 +23,7 @@ mod maintenance;
 mod offsets;
 mod output;
 mod pending;
+mod prompt;
 mod quantity;
 mod query;
 mod replay;
@@ -54,7 +54,7 @@ use crate::run;
 
 /// The time to wait for file-reading threads at shutdown. On a hung mount they never finish and would keep the process
 /// alive.
-const LAST: Duration = Duration::from_secs(2);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Runs the command.
 pub(crate) fn execute(cli: Cli) -> ExitCode {
@@ -74,12 +74,12 @@ pub(crate) fn execute(cli: Cli) -> ExitCode {
         Command::Events(EventsCommand::Verify { files, .. }) if !files.is_empty() => {
             verify::run(&files, &output)
         }
-        Command::Sources(args) if args.dry_run => waited(sources::rehearse(&args, &output)),
+        Command::Sources(args) if args.dry_run => block_on(sources::run_dry(&args, &output)),
         Command::Backup(command) if !matches!(command, BackupCommand::Create { .. }) => {
-            waited(backup::offline(&command, &output))
+            block_on(backup::offline(&command, &output))
         }
         command => Client::new(cli.common.server, &cli.common.credentials)
-            .and_then(|client| waited(ask(command, &client, &output))),
+            .and_then(|client| block_on(run_remote(command, &client, &output))),
     };
     match result {
         Ok(verdict) => verdict.into(),
@@ -92,14 +92,18 @@ pub(crate) fn execute(cli: Cli) -> ExitCode {
     }
 }
 
-fn waited(work: impl Future<Output = Result<Verdict, CliError>>) -> Result<Verdict, CliError> {
+fn block_on(work: impl Future<Output = Result<Verdict, CliError>>) -> Result<Verdict, CliError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|e| CliError::Failed(format!("cannot start: {e}")))?;
     runtime.block_on(Box::pin(work))
 }
 
 /// Runs the commands that send requests to a node.
-async fn ask(command: Command, client: &Client, output: &Output) -> Result<Verdict, CliError> {
+async fn run_remote(
+    command: Command,
+    client: &Client,
+    output: &Output,
+) -> Result<Verdict, CliError> {
     match command {
         Command::Get(args) => get::run(&args, client, output).await,
         Command::Describe { id } => describe::run(&id, client, output).await,
@@ -113,7 +117,9 @@ async fn ask(command: Command, client: &Client, output: &Output) -> Result<Verdi
         Command::Events(EventsCommand::Verify { topic, .. }) if topic.is_given() => {
             verify::run_topic(&topic, client, output).await
         }
-        Command::Events(EventsCommand::Verify { .. }) => verify::run_own(client, output).await,
+        Command::Events(EventsCommand::Verify { .. }) => {
+            verify::run_node_files(client, output).await
+        }
         Command::Events(EventsCommand::Replay(args)) => replay::run(&args, client, output).await,
         Command::Coverage(args) => coverage::run(&args, client, output).await,
         Command::Maintenance(command) => maintenance::run(&command, client, output).await,
@@ -154,7 +160,7 @@ fn run_node(args: args::RunArgs) -> ExitCode {
     match run::runtime() {
         Ok(runtime) => {
             let code = runtime.block_on(Box::pin(run::run(args)));
-            runtime.shutdown_timeout(LAST);
+            runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
             code
         }
         Err(e) => {

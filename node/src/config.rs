@@ -17,18 +17,17 @@ mod variables;
 use std::{collections::BTreeMap, ffi::OsString, net::SocketAddr, path::PathBuf};
 
 pub(crate) use config::{
-    ConfigProblem, Invalid, Secret, Sink,
+    ConfigProblem, InvalidConfig, Secret, Sink,
     applied::Draft,
-    expanded, load_thresholds,
+    declared_id, declared_source_id, expand_home, load_thresholds,
     overrides::as_environment,
     prometheus::{document, document_with_warnings},
-    written_id, written_source_id,
 };
 use config::{Context, Document, Loaded, Resources, Scope, Sections, overrides, secrets};
 use model::{
     ResourceSpec,
     decode::Fields,
-    kind::{Key, Table, Takes},
+    kind::{Key, Table, ValueType},
     spec::Defaults,
 };
 use serde_json::Value;
@@ -50,12 +49,12 @@ pub(crate) const KEYS: &[Key] = &[
     targets::KEY,
     Key::new(
         "history",
-        Takes::Object(history::KEYS),
+        ValueType::Object(history::KEYS),
         "Storage, scraping and remote write of samples. Must be the same on all nodes.",
     ),
     Key::new(
         "alerts",
-        Takes::Object(pager::KEYS),
+        ValueType::Object(pager::KEYS),
         "Alerting: rules, routing, on-call schedules and objectives.",
     ),
 ];
@@ -106,7 +105,7 @@ pub(crate) struct Config {
 
 /// The inputs that a configuration is loaded from.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Origins {
+pub(crate) struct ConfigInputs {
     /// The main file. If `None`, the embedded quick start is used.
     pub(crate) file: Option<PathBuf>,
     /// The environment. Only `BELLWETHER_SECTION__KEY` variables are used.
@@ -119,7 +118,7 @@ pub(crate) struct Origins {
 
 impl Config {
     /// Frees the document and its resources once the shards store them. A second copy would double their memory use.
-    pub(crate) fn forget_resources(&mut self) {
+    pub(crate) fn release_resources(&mut self) {
         self.resources = Vec::new();
         self.document = Value::Null;
     }
@@ -129,8 +128,8 @@ impl Config {
     /// # Errors
     ///
     /// Every problem, each with its file, line and key.
-    pub(crate) fn load(origins: &Origins) -> Result<Self, Invalid> {
-        Self::examine(origins, false).map(|(config, _)| config)
+    pub(crate) fn load(config_inputs: &ConfigInputs) -> Result<Self, InvalidConfig> {
+        Self::load_inner(config_inputs, false).map(|(config, _)| config)
     }
 
     /// Like [`Self::load`], and also returns remarks on settings that may be unintended.
@@ -139,33 +138,38 @@ impl Config {
     ///
     /// Every problem, each with its file, line and key.
     pub(crate) fn load_with_remarks(
-        origins: &Origins,
-    ) -> Result<(Self, Vec<ConfigProblem>), Invalid> {
-        Self::examine(origins, true)
+        config_inputs: &ConfigInputs,
+    ) -> Result<(Self, Vec<ConfigProblem>), InvalidConfig> {
+        Self::load_inner(config_inputs, true)
     }
 
-    fn examine(origins: &Origins, lint: bool) -> Result<(Self, Vec<ConfigProblem>), Invalid> {
-        let document = read(origins)?;
+    fn load_inner(
+        config_inputs: &ConfigInputs,
+        lint: bool,
+    ) -> Result<(Self, Vec<ConfigProblem>), InvalidConfig> {
+        let document = read(config_inputs)?;
         let overridden = document.overridden(variables::KNOWN);
         let Loaded { value: mut config, document, digest, concerns, warnings, remarks } =
             document.decode(KINDS, |root, context| decode(root, context, lint))?;
         config.warnings.extend(warnings);
         // Absolute, because the path is reported to clients with another working directory.
-        let file = origins.file.clone().map(|file| std::path::absolute(&file).unwrap_or(file));
+        let file =
+            config_inputs.file.clone().map(|file| std::path::absolute(&file).unwrap_or(file));
         Ok((Self { document, digest, file, concerns, overridden, ..config }, remarks))
     }
 }
 
-fn read(origins: &Origins) -> Result<Document, Invalid> {
-    let mut document = origins.file.as_deref().map_or_else(quickstart::read, Document::read)?;
-    document.apply_environment(variables::KNOWN, &origins.environment);
-    if let Some(address) = &origins.listen_http {
+fn read(config_inputs: &ConfigInputs) -> Result<Document, InvalidConfig> {
+    let mut document =
+        config_inputs.file.as_deref().map_or_else(quickstart::read, Document::read)?;
+    document.apply_environment(variables::KNOWN, &config_inputs.environment);
+    if let Some(address) = &config_inputs.listen_http {
         document.apply_flag("--listen-http", ("listen", "http"), address);
     }
-    if let Some(path) = &origins.data_dir {
+    if let Some(path) = &config_inputs.data_dir {
         document.apply_flag("--data-dir", ("node", "data_dir"), &overrides::absolute(path));
     }
-    if origins.file.is_none()
+    if config_inputs.file.is_none()
         && let Err(detail) = quickstart::substitute(document.value_mut())
     {
         return Err(document.reject("/listen/http", detail));
@@ -175,31 +179,35 @@ fn read(origins: &Origins) -> Result<Document, Invalid> {
 }
 
 fn decode(root: &mut Fields<'_>, context: &Context<'_>, lint: bool) -> Config {
-    let place = |pointer: &str, written: &str| context.path(pointer, written);
+    let resolve_path = |pointer: &str, written: &str| context.path(pointer, written);
     let problems = context.problems;
     let table = Table::of(root, KEYS);
     let cluster = sections::cluster(&table.section("cluster"));
-    let node = sections::node(&table.section("node"), &place);
-    let listen = sections::listen(&table.section("listen"), &place);
-    let auth = auth::decode(root, &table, &place);
+    let node = sections::node(&table.section("node"), &resolve_path);
+    let listen = sections::listen(&table.section("listen"), &resolve_path);
+    let auth = auth::decode(root, &table, &resolve_path);
     let defaults = context.defaults(root);
-    let peers = peers::decode(&table, &place);
+    let peers = peers::decode(&table, &resolve_path);
     let secrets = context.secrets(root);
     let targets = targets::decode(&table);
     let omitted = &omitted();
     let sinks = context.sinks(root, SINKS, omitted);
-    let reading = history::Reading { place: &place, parse_yaml: config::prometheus::parse_yaml };
+    let reading = history::SettingsContext {
+        resolve_path: &resolve_path,
+        parse_yaml: config::prometheus::parse_yaml,
+    };
     let history = history::Settings::decode(&table.section("history"), &reading);
-    let (alerts, warnings) = alerts::decode(&table.section("alerts"), &listen, &place, problems);
+    let (alerts, warnings) =
+        alerts::decode(&table.section("alerts"), &listen, &resolve_path, problems);
     let region = node.region.as_deref();
     let scope =
         Scope { node: &node.name, region, defaults: &defaults, secrets: &secrets, omitted, lint };
     let Resources { specs: resources, sections } = context.resources(root, &scope);
     if lint && !peers.addresses.is_empty() {
-        secrets::unsendable(&secrets, context.remarks);
+        secrets::report_unsendable(&secrets, context.remarks);
     }
-    check_as_a_whole(root, &peers, &listen, &resources);
-    sections::later_sections(root);
+    validate_across_sections(root, &peers, &listen, &resources);
+    sections::reject_reserved_sections(root);
     Config {
         cluster,
         node,
@@ -224,7 +232,12 @@ fn decode(root: &mut Fields<'_>, context: &Context<'_>, lint: bool) -> Config {
 }
 
 /// Validates constraints that span sections.
-fn check_as_a_whole(root: &Fields<'_>, peers: &Peers, listen: &Listen, resources: &[ResourceSpec]) {
+fn validate_across_sections(
+    root: &Fields<'_>,
+    peers: &Peers,
+    listen: &Listen,
+    resources: &[ResourceSpec],
+) {
     let is_source = |spec: &ResourceSpec| KINDS.of(&spec.check).is_some_and(|kind| kind.is_source);
     for (key, sources) in [("resources", false), ("sources", true)] {
         if !peers.addresses.is_empty() && resources.iter().any(|spec| is_source(spec) == sources) {
@@ -244,10 +257,10 @@ fn check_as_a_whole(root: &Fields<'_>, peers: &Peers, listen: &Listen, resources
         root.problem("listen", detail);
     }
     // Only IP addresses count, because a host name may resolve to this machine.
-    let is_elsewhere =
+    let is_remote =
         |peer: &String| peer.parse::<SocketAddr>().is_ok_and(|peer| !peer.ip().is_loopback());
-    let hides = listen.peer.ip().is_loopback() && listen.advertise.is_none();
-    if hides && peers.tls.is_some() && peers.addresses.iter().any(is_elsewhere) {
+    let is_loopback_only = listen.peer.ip().is_loopback() && listen.advertise.is_none();
+    if is_loopback_only && peers.tls.is_some() && peers.addresses.iter().any(is_remote) {
         let detail = format!(
             "listen.peer is {}, which nodes on other machines cannot reach; set it to an address \
              of this machine that they can reach",

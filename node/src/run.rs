@@ -1,23 +1,23 @@
 //! Runs a node: opens the store, loads the configuration, and starts the actors and the API. On a stop signal, shuts
 //! them down in reverse order.
 
-mod announce;
+mod admin_socket;
 mod banner;
 mod cluster;
 mod cost;
-mod elsewhere;
+mod health_log;
 mod hooks;
 mod limits;
-mod local;
 mod memory;
 mod names;
 mod reload;
-mod shown;
+mod remote_checks;
+mod resume_apply;
+mod server_cert;
 mod signals;
 mod subscriptions;
 mod telemetry;
 mod threads;
-mod unfinished;
 mod wiring;
 
 pub(crate) use wiring::{client, probes};
@@ -37,32 +37,34 @@ use crate::{
     cli::args::RunArgs,
     config::{Config, Grpc, Listen},
 };
-use cluster::{Member, Network, Waited};
+use cluster::{Member, Network, WaitOutcome};
 use limits::Descriptors;
 use memory::Memory;
 use reload::Reloader;
-pub(crate) use shown::Shown;
+pub(crate) use server_cert::ServerCert;
 use telemetry::NodeMetrics;
 pub(crate) use threads::runtime;
 
 /// The timeout for transferring leadership at shutdown.
-const YIELD: std::time::Duration = std::time::Duration::from_secs(5);
+const LEADER_TRANSFER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
 /// The timeout for transferring any remaining leadership after the actors have stopped.
-const YIELD_REST: std::time::Duration = std::time::Duration::from_secs(1);
+const FINAL_LEADER_TRANSFER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(1);
 
 /// An error that prevents a node from running.
 #[derive(Debug, thiserror::Error)]
 enum RunError {
     #[error("{0}")]
     Configuration(String),
-    #[error("cannot listen on {address}: {source}; stop the process that uses it, or set listen.{key}")]
+    #[error(
+        "cannot listen on {address}: {source}; stop the process that uses it, or set listen.{key}"
+    )]
     Listen { key: &'static str, address: std::net::SocketAddr, source: std::io::Error },
     #[error(transparent)]
     Peers(#[from] net::ListenError),
     #[error("cannot use {path}: {source}; check that data_dir exists and is writable")]
     Key { path: std::path::PathBuf, source: std::io::Error },
     #[error(transparent)]
-    Descriptors(#[from] limits::TooFew),
+    Descriptors(#[from] limits::TooFewDescriptors),
     #[error(transparent)]
     Open(#[from] raft::OpenError),
     #[error("the configuration could not be stored: {0}")]
@@ -91,56 +93,56 @@ pub(crate) async fn run(args: RunArgs) -> ExitCode {
             banner::problems(&problems);
             ExitCode::FAILURE
         }
-        Err(fault) => {
-            error!("{fault}");
+        Err(error) => {
+            error!("{error}");
             ExitCode::FAILURE
         }
     }
 }
 
 async fn try_run(args: RunArgs) -> Result<(), RunError> {
-    let origins = args.origins();
-    let config =
-        Config::load(&origins).map_err(|invalid| RunError::Configuration(invalid.to_string()))?;
+    let config_inputs = args.config_inputs();
+    let config = Config::load(&config_inputs)
+        .map_err(|invalid| RunError::Configuration(invalid.to_string()))?;
     let exposed = config.listen.check_exposure(config.auth.is_some(), args.insecure);
-    exposed.map_err(|refusal| RunError::Configuration(refusal.to_string()))?;
+    exposed.map_err(|message| RunError::Configuration(message.to_string()))?;
     let mut signals = signals::Signals::install().map_err(RunError::Signals)?;
-    threads::make_ahead().await;
+    threads::prestart_blocking_threads().await;
     let descriptors = limits::share_descriptors()?;
     // Bind before opening the store, so that a port conflict fails fast.
     let listener = listen("http", config.listen.http).await?;
     let (metrics, stop) = (NodeMetrics::new(), CancellationToken::new());
-    let shown = show(&config, &stop)?;
+    let server_cert = load_server_cert(&config, &stop)?;
     let network = Network::open(&config, &metrics.peers, &stop).await?;
     if network.is_some() && args.accept_data_loss {
-        let refusal = "--accept-data-loss is only for a single node: remove `tls` and `peers` from its configuration for this \
+        let message = "--accept-data-loss is only for a single node: remove `tls` and `peers` from its configuration for this \
          start; in a multi-node cluster, replace the node instead (run `bellwether cluster replace NODE` against \
          another node) and start it with an empty data_dir, so that it joins as a new node";
-        return Err(RunError::Configuration(refusal.to_owned()));
+        return Err(RunError::Configuration(message.to_owned()));
     }
-    try_grpc(&config.listen).await?;
-    let waited = match &network {
+    check_grpc_port(&config.listen).await?;
+    let wait_outcome = match &network {
         Some(network) => {
-            let doors = (listener.try_clone()?, shown.clone());
-            network.settle(&config, doors, signals.stop()).await?
+            let listeners = (listener.try_clone()?, server_cert.clone());
+            network.wait_for_cluster(&config, listeners, signals.stop()).await?
         }
-        None => Waited::Nothing,
+        None => WaitOutcome::NotNeeded,
     };
-    let joined = match waited {
-        Waited::Nothing => None,
-        Waited::Joined(joined) => Some(joined),
-        Waited::Stopped => return Ok(()),
+    let joined = match wait_outcome {
+        WaitOutcome::NotNeeded => None,
+        WaitOutcome::Joined(joined) => Some(joined),
+        WaitOutcome::Stopped => return Ok(()),
     };
     // Bind gRPC last, so that explicitly configured ports win. A node that waits to join does not serve gRPC.
     let grpc = listen_for_grpc(&config.listen).await?;
-    signals.end_while_loading().map_err(RunError::Signals)?;
+    signals.exit_while_loading().map_err(RunError::Signals)?;
     let options = options(&config, args.accept_data_loss, (network.as_ref(), joined.as_ref()));
     let shards = Shards::open(options).await?;
     // Do not accept leadership until the actors are running.
-    shards.accept_leads(false);
+    shards.accept_leadership(false);
     let facts = match &network {
         Some(network) => network.facts(),
-        None => cluster::facts_alone(&config),
+        None => cluster::standalone_facts(&config),
     };
     let others = (network.as_ref(), &shards);
     let announcement =
@@ -148,10 +150,11 @@ async fn try_run(args: RunArgs) -> Result<(), RunError> {
     let member = Member::start(others, (facts, joined.as_ref(), announcement), &stop);
     let served = async {
         let history = wiring::history(&config, &shards).map_err(RunError::History)?;
-        let doors = ((listener, grpc, shown), signals, descriptors);
+        let listeners = ((listener, grpc, server_cert), signals, descriptors);
         let pager = Pager::start(shards.clone(), history.clone(), config.alerts.clone())
             .map_err(RunError::Alerting)?;
-        let served = serve(config, origins, (&shards, &history, &pager), doors, metrics).await;
+        let served =
+            serve(config, config_inputs, (&shards, &history, &pager), listeners, metrics).await;
         pager.stop().await;
         history.stop().await;
         served
@@ -165,12 +168,15 @@ async fn try_run(args: RunArgs) -> Result<(), RunError> {
 }
 
 /// Loads the server certificate, and reloads it on changes until the node stops.
-fn show(config: &Config, stop: &CancellationToken) -> Result<Option<Certificates>, RunError> {
+fn load_server_cert(
+    config: &Config,
+    stop: &CancellationToken,
+) -> Result<Option<Certificates>, RunError> {
     let Some(files) = &config.listen.tls else { return Ok(None) };
-    let shown = Shown::load(files)
+    let server_cert = ServerCert::load(files)
         .map_err(|why| RunError::Configuration(format!("listen.tls cannot be used: {why}")))?;
-    let certificates = shown.certificates();
-    tokio::spawn(stop.clone().run_until_cancelled_owned(shown.keep_fresh()));
+    let certificates = server_cert.certificates();
+    tokio::spawn(stop.clone().run_until_cancelled_owned(server_cert.watch_files()));
     Ok(Some(certificates))
 }
 
@@ -184,18 +190,18 @@ async fn listen(key: &'static str, address: std::net::SocketAddr) -> Result<ApiL
 
 /// Checks that a configured gRPC address is free before bootstrapping or joining. The port is released again, because a
 /// waiting node does not serve gRPC.
-async fn try_grpc(places: &Listen) -> Result<(), RunError> {
-    match places.grpc {
+async fn check_grpc_port(addresses: &Listen) -> Result<(), RunError> {
+    match addresses.grpc {
         Grpc::At(address) => listen("grpc", address).await.map(drop),
-        Grpc::Usual => Ok(()),
+        Grpc::DefaultPort => Ok(()),
     }
 }
 
 /// Binds the gRPC port. If no address is configured and the default port is in use, the node runs without gRPC.
-async fn listen_for_grpc(places: &Listen) -> Result<Option<ApiListener>, RunError> {
-    match listen("grpc", places.grpc()).await {
-        Err(fault) if places.grpc == Grpc::Usual => {
-            warn!("gRPC is disabled: {fault}");
+async fn listen_for_grpc(addresses: &Listen) -> Result<Option<ApiListener>, RunError> {
+    match listen("grpc", addresses.grpc()).await {
+        Err(error) if addresses.grpc == Grpc::DefaultPort => {
+            warn!("gRPC is disabled: {error}");
             Ok(None)
         }
         listener => listener.map(Some),
@@ -216,7 +222,7 @@ impl ApiListener {
 /// Loads the configuration, serves until a stop signal, and stops the components that it started.
 async fn serve(
     mut config: Config,
-    origins: crate::config::Origins,
+    config_inputs: crate::config::ConfigInputs,
     (shards, history, pager): (&Shards, &History, &Pager),
     ((listener, grpc, tls), mut signals, descriptors): (
         (ApiListener, Option<ApiListener>, Option<Certificates>),
@@ -234,28 +240,33 @@ async fn serve(
         paging.configure(settings);
     });
     let reloader =
-        Arc::new(Reloader::new(origins, known, (shards.clone(), configure), metrics.clone()));
+        Arc::new(Reloader::new(config_inputs, known, (shards.clone(), configure), metrics.clone()));
     let declared = config.resources.len();
-    config.forget_resources();
+    config.release_resources();
     signals.loaded();
     let client = wiring::client(&config, config.auth.is_some())?;
     let probes = wiring::probes(&config, Arc::clone(&client));
     // The concurrency limit for probes run on behalf of other nodes, in addition to those of this node's shards.
-    let lent = (descriptors.probes / 4).max(16);
+    let remote_probe_limit = (descriptors.probes / 4).max(16);
     let sources = cost::Sources::default();
     sources.register_calls(shards);
     history.register_calls();
-    let own = elsewhere::Own::of(&config);
+    let local_node = remote_checks::LocalNode::of(&config);
     let settings = Settings {
         shards: shards.clone(),
-        build_probe: elsewhere::build_probe(probes, own, lent, (shards, &sources)),
-        places: descriptors.probes,
+        build_probe: remote_checks::build_probe(
+            probes,
+            local_node,
+            remote_probe_limit,
+            (shards, &sources),
+        ),
+        max_concurrent_probes: descriptors.probes,
         sinks: wiring::sinks(&config, shards, &client).await?,
         metrics: metrics.actors.clone(),
         publish_metrics: metrics.publishing.clone(),
     };
     let actors = Arc::new(Actors::start(settings).await?);
-    shards.accept_leads(true);
+    shards.accept_leadership(true);
     let memory = Memory::watch(config.node.memory_limit);
     let (draining, stop) = (CancellationToken::new(), CancellationToken::new());
     metrics.reloaded(stored);
@@ -263,13 +274,13 @@ async fn serve(
     let tokens = [draining.clone(), stop.clone()];
     let hooks =
         hooks::hooks(&actors, &reloader, (shards, history, pager), &metrics, guards, tokens);
-    let access = config.auth.as_ref().map(|auth| Access { people: auth.people.clone() });
+    let access = config.auth.as_ref().map(|auth| Access { oidc: auth.oidc.clone() });
     let mut hooks = Hooks { hosts, tls, access, cost: sources.hook(shards), ..hooks };
     if let Some(calls) = config.auth.as_ref().and_then(|auth| auth.calls_per_second) {
         hooks.limits.calls_per_second = calls;
     }
     let state = ApiState::new(shards.clone(), hooks);
-    let clients = threads::ForClients::new().map_err(RunError::Api)?;
+    let clients = threads::ApiRuntime::new().map_err(RunError::Api)?;
     let (listener, grpc) = {
         let _there = clients.handle().enter();
         (listener.into_tokio()?, grpc.map(ApiListener::into_tokio).transpose()?)
@@ -278,20 +289,21 @@ async fn serve(
         info!(%address, "gRPC is served");
     }
     let (rest, stops) = (api::serve(listener, state.clone(), stop.clone()), stop.clone());
-    let own = config.auth.as_ref().and_then(|_| {
+    let local_node = config.auth.as_ref().and_then(|_| {
         let _there = clients.handle().enter();
-        local::listen(&config.node.data_dir)
+        admin_socket::listen(&config.node.data_dir)
     });
-    let own =
-        own.map(|own| clients.handle().spawn(api::serve_local(own, state.clone(), stop.clone())));
+    let local_node = local_node.map(|local_node| {
+        clients.handle().spawn(api::serve_local(local_node, state.clone(), stop.clone()))
+    });
     let mut api = clients.handle().spawn(async move {
         match grpc {
             Some(grpc) => tokio::try_join!(rest, api::serve_grpc(grpc, state, stops)).map(drop),
             None => rest.await,
         }
     });
-    let announcing = tokio::spawn(announce::transitions(shards.clone(), stop.clone()));
-    let finishing = unfinished::finish(shards.clone(), Arc::clone(&reloader), stop.clone());
+    let announcing = tokio::spawn(health_log::transitions(shards.clone(), stop.clone()));
+    let finishing = resume_apply::finish(shards.clone(), Arc::clone(&reloader), stop.clone());
     let finishing = tokio::spawn(finishing);
     banner::ready(&config, declared, shards);
     let early = tokio::select! {
@@ -299,21 +311,21 @@ async fn serve(
         ended = &mut api => Some(ended),
     };
     info!("the node is stopping: running probes finish, then everything is stored");
-    tokio::spawn(signals.insist(early.is_none()));
+    tokio::spawn(signals.exit_on_second_signal(early.is_none()));
     draining.cancel();
     // Stop notifications while still the leader, so that delivery results can be recorded for the next leader.
     pager.stop_sending().await;
     // Transfer leadership, which stops each shard's actors. The API stops after the actors, so that requests are served
     // while probes still report.
-    shards.yield_leads(YIELD).await;
+    shards.transfer_all_leadership(LEADER_TRANSFER_TIMEOUT).await;
     actors.stop().await;
     // Transfer any leadership that was gained meanwhile or could not be transferred: no probes run here any more.
-    shards.yield_leads(YIELD_REST).await;
+    shards.transfer_all_leadership(FINAL_LEADER_TRANSFER_TIMEOUT).await;
     stop.cancel();
     let _ = announcing.await;
     let _ = finishing.await;
-    if let Some(own) = own {
-        let _ = own.await;
+    if let Some(local_node) = local_node {
+        let _ = local_node.await;
     }
     let ended = match early {
         Some(ended) => ended,
@@ -343,8 +355,8 @@ fn options(
             Some(network) => Arc::new(network.links.clone()),
             None => Arc::clone(&alone.transport),
         },
-        alone: network.is_none(),
-        keeps_journal: true,
+        standalone: network.is_none(),
+        journal_enabled: true,
         joins: joined.map(cluster::joins),
         ..alone
     }

@@ -17,10 +17,10 @@ const DEFAULT: &str = "info,openraft=error,ractor=warn,kube_client=off";
 
 /// Initialises logging. `RUST_LOG` sets the filter, such as `debug` or `bellwether_raft=debug,info`.
 pub(crate) fn init() {
-    let (filter, fault) = match std::env::var("RUST_LOG") {
+    let (filter, error) = match std::env::var("RUST_LOG") {
         Ok(text) if !text.is_empty() => match EnvFilter::try_new(&text) {
             Ok(filter) => (filter, None),
-            Err(fault) => (EnvFilter::new(DEFAULT), Some(fault)),
+            Err(error) => (EnvFilter::new(DEFAULT), Some(error)),
         },
         _ => (EnvFilter::new(DEFAULT), None),
     };
@@ -35,8 +35,8 @@ pub(crate) fn init() {
     } else {
         registry.with(layer.json().flatten_event(true)).try_init()
     };
-    if let Some(fault) = fault {
-        tracing::warn!(%fault, "RUST_LOG is invalid; using the level info");
+    if let Some(error) = error {
+        tracing::warn!(%error, "RUST_LOG is invalid; using the level info");
     }
 }
 

@@ -61,7 +61,7 @@ impl Node {
         write_config(directory, port, node, resources);
         let node = Self::begin(directory, port);
         let until = Instant::now() + Duration::from_secs(30);
-        while node.call("GET", "/readyz", "").is_none_or(|answer| answer.0 != 200) {
+        while node.call("GET", "/readyz", "").is_none_or(|response| response.0 != 200) {
             let log = std::fs::read_to_string(directory.join("log")).unwrap();
             assert!(Instant::now() < until, "not ready: {log}");
             std::thread::sleep(Duration::from_millis(50));
@@ -85,9 +85,9 @@ impl Node {
              Content-Type: application/json\r\nContent-Length: {length}\r\n\r\n{body}"
         )
         .ok()?;
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).ok()?;
-        let (head, body) = answer.split_once("\r\n\r\n")?;
+        let mut response = String::new();
+        stream.read_to_string(&mut response).ok()?;
+        let (head, body) = response.split_once("\r\n\r\n")?;
         Some((head.split(' ').nth(1)?.parse().ok()?, body.to_owned()))
     }
 
@@ -100,10 +100,10 @@ impl Node {
     }
 }
 
-fn eventually<T>(mut look: impl FnMut() -> Option<T>) -> T {
+fn eventually<T>(mut poll: impl FnMut() -> Option<T>) -> T {
     let until = Instant::now() + Duration::from_secs(30);
     loop {
-        if let Some(found) = look() {
+        if let Some(found) = poll() {
             return found;
         }
         assert!(Instant::now() < until, "timed out waiting for the condition");
@@ -119,28 +119,28 @@ fn prlimit_of(pid: Pid) -> Rlimit {
 }
 
 /// Runs a node that must fail to start, and returns its exit code and standard error.
-fn refused(directory: &Path, shell: &str, node: &str) -> (i32, String) {
+fn failed_start(directory: &Path, shell: &str, node: &str) -> (i32, String) {
     let file = write_config(directory, free_port(), node, "");
     let output = Command::new("sh")
         .args(["-c", &format!("{shell} exec \"$0\" run --config \"$1\"")])
         .args([env!("CARGO_BIN_EXE_bellwether"), &file])
         .output()
         .unwrap();
-    let told = String::from_utf8(output.stderr).unwrap();
-    let Some(code) = output.status.code() else { panic!("{}: {told}", output.status) };
-    (code, told)
+    let stderr = String::from_utf8(output.stderr).unwrap();
+    let Some(code) = output.status.code() else { panic!("{}: {stderr}", output.status) };
+    (code, stderr)
 }
 
 #[test]
-fn too_few_descriptors_are_refused_at_the_start_with_the_remedy() {
+fn low_descriptor_limit_fails_startup_with_a_remedy() {
     let directory = tempfile::tempdir().unwrap();
-    let (code, told) = refused(directory.path(), "ulimit -n 100;", "zone: a");
-    assert_eq!(code, 1, "{told}");
-    assert!(told.contains("only 100 files") && told.contains("LimitNOFILE"), "{told}");
+    let (code, stderr) = failed_start(directory.path(), "ulimit -n 100;", "zone: a");
+    assert_eq!(code, 1, "{stderr}");
+    assert!(stderr.contains("only 100 files") && stderr.contains("LimitNOFILE"), "{stderr}");
 }
 
 #[test]
-fn without_descriptors_checks_are_missed_and_the_node_comes_back() {
+fn without_descriptors_checks_are_missed_and_the_node_recovers() {
     let directory = tempfile::tempdir().unwrap();
     let target = TcpListener::bind("127.0.0.1:0").unwrap();
     let at = target.local_addr().unwrap();
@@ -163,7 +163,10 @@ fn without_descriptors_checks_are_missed_and_the_node_comes_back() {
         assert!(Instant::now() < until, "{coverage}");
         std::thread::sleep(Duration::from_millis(200));
     };
-    assert_eq!(coverage["failed"], 0, "a local shortage must not count against the target: {coverage}");
+    assert_eq!(
+        coverage["failed"], 0,
+        "a local shortage must not count against the target: {coverage}"
+    );
     let (status, row) = node.call("GET", &format!("{RESOURCES}/endpoint:t"), "").unwrap();
     assert!(status == 200 && row.contains("HEALTHY"), "{row}");
 }
@@ -175,8 +178,8 @@ fn below_the_reserve_a_node_only_reads() {
     for _ in 0..5 {
         // Repeat, because threads that still use the store crash an exiting process only some of the time.
         let directory = tempfile::tempdir().unwrap();
-        let (code, told) = refused(directory.path(), "", endless);
-        assert!(code == 1 && told.contains("the disk is full"), "{told}");
+        let (code, stderr) = failed_start(directory.path(), "", endless);
+        assert!(code == 1 && stderr.contains("the disk is full"), "{stderr}");
     }
     let directory = tempfile::tempdir().unwrap();
     drop(Node::start(directory.path(), "zone: a", ""));
@@ -188,12 +191,12 @@ fn below_the_reserve_a_node_only_reads() {
     assert_eq!(node.call("GET", RESOURCES, "").unwrap().0, 200);
     let (status, text) = node.call("GET", "/readyz?verbose", "").unwrap();
     assert!(status == 200 && text.contains("[!] disk: writes are rejected"), "{status} {text}");
-    let (_, figures) = node.call("GET", "/metrics", "").unwrap();
-    assert!(figures.contains("bellwether_disk_full 1"), "{figures}");
+    let (_, metrics) = node.call("GET", "/metrics", "").unwrap();
+    assert!(metrics.contains("bellwether_disk_full 1"), "{metrics}");
 }
 
 #[test]
-fn a_configuration_that_hangs_keeps_no_node_from_stopping() {
+fn hanging_configuration_file_does_not_block_shutdown() {
     let directory = tempfile::tempdir().unwrap();
     let mut node = Node::start(directory.path(), "zone: a", "");
     let file = directory.path().join("b.yaml");
@@ -210,7 +213,7 @@ fn a_configuration_that_hangs_keeps_no_node_from_stopping() {
 }
 
 #[test]
-fn a_port_that_is_taken_is_refused_before_a_cluster_is_founded() {
+fn port_conflict_fails_startup_before_bootstrap() {
     let directory = tempfile::tempdir().unwrap();
     let mut certs = Command::new(env!("CARGO_BIN_EXE_bellwether"));
     let made = certs.args(["certs", "n1", "--out"]).arg(directory.path()).output().unwrap();
@@ -224,6 +227,6 @@ fn a_port_that_is_taken_is_refused_before_a_cluster_is_founded() {
     );
     std::fs::write(directory.path().join("b.yaml"), text).unwrap();
     let status = Node::begin(directory.path(), 0).end();
-    let told = std::fs::read_to_string(directory.path().join("log")).unwrap();
-    assert!(status.code() == Some(1) && told.contains("set listen.grpc"), "{told}");
+    let stderr = std::fs::read_to_string(directory.path().join("log")).unwrap();
+    assert!(status.code() == Some(1) && stderr.contains("set listen.grpc"), "{stderr}");
 }

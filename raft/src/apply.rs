@@ -5,13 +5,13 @@
 
 mod adopt_config;
 mod audit;
-mod book;
+mod bootstrap;
 mod changes;
 mod context;
 mod events;
 mod feed;
-mod found;
 mod journal;
+mod kv;
 mod maintenance;
 mod nodes;
 mod observe;
@@ -19,14 +19,14 @@ mod parents;
 mod push;
 mod register;
 mod remove;
+mod restart_lock;
+mod retention;
 mod rules;
 mod set_config;
 mod sinks;
 mod term;
 mod tick;
 mod tokens;
-mod trim;
-mod turns;
 mod uptime;
 
 #[cfg(test)]
@@ -35,7 +35,7 @@ mod tests;
 use model::{Owner, Revision, Term, selector::Selector};
 
 use crate::{
-    command::{Applied, Command, Envelope, Proposal, Refusal, Reply},
+    command::{ApplyConfigStep, Command, Envelope, Proposal, Rejection, Reply},
     state::{State, StoredRequest},
     store::{
         disk::{Batch, View},
@@ -47,7 +47,7 @@ pub(crate) use context::Context;
 /// Returns true if the next entry runs retention first. `view` must then contain everything applied so far, so that
 /// every replica deletes the same records.
 pub(crate) fn reads_the_store(state: &State) -> bool {
-    trim::is_due(state)
+    retention::is_due(state)
 }
 
 /// Applies one entry and adds its store writes to `batch`.
@@ -60,49 +60,51 @@ pub(crate) fn apply(
     proposal: &Proposal,
 ) -> std::io::Result<Vec<Reply>> {
     let mut context = Context::new(state, view, keys, batch, at);
-    if trim::is_due(context.state) {
-        trim::trim(&mut context)?;
+    if retention::is_due(context.state) {
+        retention::trim(&mut context)?;
     }
-    let former = context.wall();
+    let previous = context.wall();
     term::advance(&mut context, &proposal.stamp);
     tick::fire_due(&mut context);
     let mut replies = Vec::with_capacity(proposal.envelopes.len());
     for envelope in proposal.envelopes.iter() {
-        replies.push(once(&mut context, envelope)?);
+        replies.push(dispatch_idempotent(&mut context, envelope)?);
     }
-    journal::repeat(&mut context, former);
+    journal::refresh_idle(&mut context, previous);
     journal::write(&mut context);
     context.finish();
     Ok(replies)
 }
 
 /// Runs a command once per idempotency key; a retry gets the stored reply (SEMANTICS 17).
-fn once(context: &mut Context<'_>, envelope: &Envelope) -> std::io::Result<Reply> {
+fn dispatch_idempotent(context: &mut Context<'_>, envelope: &Envelope) -> std::io::Result<Reply> {
     let Some(request) = &envelope.request else {
         return Ok(dispatch(context, &envelope.command));
     };
-    if let Some(reply) = context.answered(request)? {
+    if let Some(reply) = context.stored_reply(request)? {
         return Ok(reply);
     }
-    if context.state.requests.holds_another(request) {
-        return Ok(Reply::Refused(Refusal::KeyReused));
+    if context.state.requests.is_key_reused(request) {
+        return Ok(Reply::Rejected(Rejection::KeyReused));
     }
     let reply = dispatch(context, &envelope.command);
     let outcome = StoredRequest { at: context.now(), reply };
-    context.keep_request(request, &outcome);
+    context.store_request(request, &outcome);
     Ok(outcome.reply)
 }
 
 fn dispatch(context: &mut Context<'_>, command: &Command) -> Reply {
-    let founded = context.state.head.cluster.is_some();
-    if !founded && !matches!(command, Command::Found(_) | Command::TermStarted | Command::Tick) {
-        return Reply::Refused(Refusal::WrongGroup);
+    let bootstrapped = context.state.head.cluster.is_some();
+    if !bootstrapped
+        && !matches!(command, Command::Bootstrap(_) | Command::TermStarted | Command::Tick)
+    {
+        return Reply::Rejected(Rejection::WrongGroup);
     }
     if context.is_meta() != is_for_meta(command) && !is_for_all(command) {
-        return Reply::Refused(Refusal::WrongGroup);
+        return Reply::Rejected(Rejection::WrongGroup);
     }
     match command {
-        Command::Found(founding) => found::apply(context, founding),
+        Command::Bootstrap(founding) => bootstrap::apply(context, founding),
         Command::RaiseRules(version) => rules::raise(context, *version),
         Command::TermStarted | Command::Tick => Reply::Done,
         Command::Register(registration) => register::apply(context, registration),
@@ -116,11 +118,13 @@ fn dispatch(context: &mut Context<'_>, command: &Command) -> Reply {
         Command::Audited(audited) => audit::apply(context, audited),
         Command::SinkCursor(advance) => sinks::advance(context, advance),
         Command::ChangeSink(change) => sinks::change(context, change),
-        Command::Troubled { resource, reason } => tick::troubled(context, resource, reason),
+        Command::RecordOutage { resource, reason } => {
+            tick::record_outage(context, resource, reason)
+        }
         Command::SetMaintenance { name, window } => {
             maintenance::set(context, name, window.as_ref(), &Selector::ALL)
         }
-        Command::AdoptWithin { name, version, window, within } => {
+        Command::AdoptScopedMaintenance { name, version, window, within } => {
             maintenance::adopt(context, name, *version, (Some(window), within))
         }
         Command::AdoptMaintenance { name, version, window } => {
@@ -133,56 +137,58 @@ fn dispatch(context: &mut Context<'_>, command: &Command) -> Reply {
         Command::AdoptConfig { version, parts } => {
             adopt_config::adopt(context, *version, 0..*parts, &Owner::Config)
         }
-        Command::Applied(step) => match &**step {
-            Applied::Document { document, by } => set_config::apply(context, document, Some(by)),
-            Applied::Stage { version, part, specs } => {
-                adopt_config::stage(context, *version, APPLIED | part, specs)
+        Command::ApplyConfig(step) => match &**step {
+            ApplyConfigStep::Document { document, by } => {
+                set_config::apply(context, document, Some(by))
             }
-            Applied::Adopt { version, parts } => {
-                let parts = APPLIED..APPLIED.saturating_add(*parts);
+            ApplyConfigStep::Stage { version, part, specs } => {
+                adopt_config::stage(context, *version, APPLIED_PART_BASE | part, specs)
+            }
+            ApplyConfigStep::Adopt { version, parts } => {
+                let parts = APPLIED_PART_BASE..APPLIED_PART_BASE.saturating_add(*parts);
                 adopt_config::adopt(context, *version, parts, &Owner::Applied)
             }
         },
         Command::AdmitNode { key, facts } => nodes::admit(context, key, facts),
-        Command::LetIn { key, facts, shown } => nodes::let_in(context, key, facts, shown),
-        Command::ShowKey { node, key } => nodes::show_key(context, *node, *key),
+        Command::JoinNode { key, facts, shown } => nodes::join(context, key, facts, shown),
+        Command::RegisterNodeKey { node, key } => nodes::register_key(context, *node, *key),
         Command::AllowNode { node } => nodes::allow(context, *node),
         Command::DescribeNode { node, facts } => nodes::describe(context, *node, facts),
-        Command::StandNode { node, standing, left } => {
-            nodes::stand(context, *node, *standing, *left)
+        Command::SetNodeState { node, standing, left } => {
+            nodes::set_state(context, *node, *standing, *left)
         }
         Command::ReplaceNode { node, left } => nodes::replace(context, *node, *left),
-        Command::Turn(change) => turns::apply(context, *change),
-        Command::Book(change) => book::apply(context, change),
+        Command::RestartLock(change) => restart_lock::apply(context, *change),
+        Command::Kv(change) => kv::apply(context, change),
         Command::Samples(batch) => journal::samples(context, batch),
         Command::Forwarded { receiver, upto } => journal::forwarded(context, receiver, upto),
     }
 }
 
 /// First part number of a configuration from `config apply`, so that its parts do not collide with those of a file.
-const APPLIED: u32 = 1 << 31;
+const APPLIED_PART_BASE: u32 = 1 << 31;
 
 fn is_for_meta(command: &Command) -> bool {
-    if let Command::Applied(step) = command {
-        return matches!(**step, Applied::Document { .. });
+    if let Command::ApplyConfig(step) = command {
+        return matches!(**step, ApplyConfigStep::Document { .. });
     }
     if let Command::Audited(audited) = command {
-        return audited.asked.is_for_meta();
+        return audited.action.is_for_meta();
     }
     matches!(
         command,
         Command::SetMaintenance { .. }
             | Command::SetConfig(_)
             | Command::AdmitNode { .. }
-            | Command::LetIn { .. }
-            | Command::ShowKey { .. }
+            | Command::JoinNode { .. }
+            | Command::RegisterNodeKey { .. }
             | Command::AllowNode { .. }
             | Command::DescribeNode { .. }
-            | Command::StandNode { .. }
+            | Command::SetNodeState { .. }
             | Command::ReplaceNode { .. }
-            | Command::Turn(_)
+            | Command::RestartLock(_)
             | Command::Samples(_)
-            | Command::Book(_)
+            | Command::Kv(_)
             | Command::Forwarded { .. }
     )
 }
@@ -190,6 +196,6 @@ fn is_for_meta(command: &Command) -> bool {
 fn is_for_all(command: &Command) -> bool {
     matches!(
         command,
-        Command::Found(_) | Command::TermStarted | Command::Tick | Command::RaiseRules(_)
+        Command::Bootstrap(_) | Command::TermStarted | Command::Tick | Command::RaiseRules(_)
     )
 }

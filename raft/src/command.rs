@@ -4,11 +4,11 @@
 
 mod applied;
 mod audit;
-mod book;
+mod kv;
 mod node;
 mod reply;
+mod restart_lock;
 mod source;
-mod turn;
 
 use std::sync::Arc;
 
@@ -18,14 +18,14 @@ use model::{
 };
 use serde::{Deserialize, Serialize};
 
-pub use applied::Applied;
-pub use audit::{Asked, Audited, Deed, Token};
-pub use book::BookChange;
-pub(crate) use node::FOUNDER;
-pub use node::{KeyDigest, NodeFacts, NodeStanding, Shown};
-pub use reply::{DeclareOutcome, Refusal, Reply, ReportReply};
-pub use source::{FeedSight, Feeding, Finding};
-pub use turn::{NodeRun, TurnChange};
+pub use applied::ApplyConfigStep;
+pub use audit::{AuditRecord, Audited, AuditedAction, Token};
+pub use kv::KvChange;
+pub(crate) use node::BOOTSTRAP_NODE;
+pub use node::{CertIdentity, KeyDigest, NodeDescription, NodeStanding};
+pub use reply::{DeclareOutcome, Rejection, Reply, ReportReply};
+pub use restart_lock::{NodeRun, RestartLockChange};
+pub use source::{FeedStatus, SourceBatch, SourceUpdate};
 
 /// One log entry: a timestamp and an ordered list of commands.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -93,7 +93,7 @@ impl From<Command> for Envelope {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Command {
     /// Bootstraps a group: the first command of its log.
-    Found(Founding),
+    Bootstrap(BootstrapParams),
     /// A leader's first command: opens its term in the replicated state.
     TermStarted,
     /// Advances time, so that due timers fire.
@@ -147,17 +147,17 @@ pub enum Command {
         /// The join key, which the node generates once.
         key: String,
         /// The node's self-reported information.
-        facts: Box<NodeFacts>,
+        facts: Box<NodeDescription>,
     },
     /// `meta`: updates a node's self-reported information.
     DescribeNode {
         /// The node.
         node: NodeId,
         /// The new information.
-        facts: Box<NodeFacts>,
+        facts: Box<NodeDescription>,
     },
     /// `meta`: marks a node as active, draining or removed.
-    StandNode {
+    SetNodeState {
         /// The node.
         node: NodeId,
         /// The new state.
@@ -171,23 +171,23 @@ pub enum Command {
     /// Switches to this rules version, which all nodes of the group support (SEMANTICS 3).
     RaiseRules(u32),
     /// Shard: records a problem that a resource had while the node could not write.
-    Troubled {
+    RecordOutage {
         /// The resource.
         resource: ResourceId,
         /// The problem and its time range.
         reason: String,
     },
     /// `meta`: joins a node and assigns its id, unless its certificate is banned.
-    LetIn {
+    JoinNode {
         /// The join key, which the node generates once.
         key: String,
         /// The node's self-reported information.
-        facts: Box<NodeFacts>,
+        facts: Box<NodeDescription>,
         /// The identity in its certificate.
-        shown: Shown,
+        shown: CertIdentity,
     },
     /// `meta`: registers the key of a node's renewed certificate.
-    ShowKey {
+    RegisterNodeKey {
         /// The node.
         node: NodeId,
         /// The digest of the certificate's public key.
@@ -201,15 +201,15 @@ pub enum Command {
     /// In a source's own shard: starts a new run of the source. The log index of this entry is the run's epoch.
     StartSource(ResourceId),
     /// Shard: a batch of updates from a source.
-    Feed(Box<Feeding>),
+    Feed(Box<SourceBatch>),
     /// Shard: removes a source and all resources that it discovered.
     DropSource(ResourceId),
     /// Shard: reports which parents of its resources are down or have recovered.
-    Parents(Vec<ParentSight>),
+    Parents(Vec<ParentStatus>),
     /// A change that is recorded in the audit log together with its caller.
     Audited(Box<Audited>),
     /// Shard: adopts a maintenance window whose creator has a limited scope.
-    AdoptWithin {
+    AdoptScopedMaintenance {
         /// The window's name.
         name: String,
         /// The version that `meta` assigned.
@@ -220,14 +220,14 @@ pub enum Command {
         within: Selector,
     },
     /// A step of a cluster-wide `config apply`.
-    Applied(Box<Applied>),
+    ApplyConfig(Box<ApplyConfigStep>),
     /// `meta`: changes the restart lock.
-    Turn(TurnChange),
+    RestartLock(RestartLockChange),
     /// `meta`: removes a lost node, and allows the next node with its name or certificate to replace it.
     ReplaceNode {
         /// Its id.
         node: NodeId,
-        /// The number of removed nodes when the safety check ran; see [`Command::StandNode`].
+        /// The number of removed nodes when the safety check ran; see [`Command::SetNodeState`].
         left: usize,
     },
     /// `meta`: a batch of samples, in an encoding that only the TSDB reads.
@@ -240,12 +240,12 @@ pub enum Command {
         upto: Vec<u64>,
     },
     /// `meta`: changes the key-value store that holds the alerting state.
-    Book(Box<BookChange>),
+    Kv(Box<KvChange>),
 }
 
 /// The parameters with which a group is bootstrapped.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Founding {
+pub struct BootstrapParams {
     /// The cluster that the group belongs to.
     pub cluster: ClusterIdentity,
     /// The number of shards. It never changes.
@@ -382,7 +382,7 @@ pub struct SinkAdvance {
 
 /// The status of a parent of resources in this shard. The parent may be in another shard (SEMANTICS 5).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ParentSight {
+pub struct ParentStatus {
     /// The parent.
     pub parent: ResourceId,
     /// Its revision when it was observed to be down, or `None` once it has recovered.

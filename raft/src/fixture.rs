@@ -8,7 +8,9 @@ use std::{
     },
 };
 
-use model::{CheckSpec, Millis, Owner, Policy, ResourceSpec, ResourceType, WallTime, check::Runs};
+use model::{
+    CheckSpec, Millis, Owner, Policy, ResourceSpec, ResourceType, WallTime, check::RunsOn,
+};
 use serde_json::json;
 
 use crate::{
@@ -31,7 +33,7 @@ pub(crate) fn spec(id: &str) -> ResourceSpec {
         labels: [("team", "shop".into())].into_iter().collect(),
         region: None,
         depends_on: Vec::new(),
-        check: CheckSpec::new("tcp", &json!({"address": "127.0.0.1:1"}), Runs::Anywhere),
+        check: CheckSpec::new("tcp", &json!({"address": "127.0.0.1:1"}), RunsOn::Anywhere),
         interval: Millis::from_secs(1),
         timeout: Millis::from_secs(1),
         description: None,

@@ -16,9 +16,9 @@ use crate::{
     },
     store::{
         keys::Keys,
-        record::{Record, decode, encode, seal, show},
+        record::{Record, decode, encode, format_key, seal},
         snapshot::Content,
-        types::{Applied, LogEntry, StoredLogId, StoredVote},
+        types::{AppliedState, LogEntry, StoredLogId, StoredVote},
         watermark::Watermarks,
     },
 };
@@ -28,27 +28,27 @@ type Read = fn(&[u8], &[u8]);
 
 /// Every kind of record, in the order of the input's first byte.
 const KINDS: [Read; 21] = [
-    kept::<LogEntry>,
-    kept::<StoredVote>,
-    kept::<StoredLogId>,
-    kept::<Applied>,
-    kept::<Head>,
-    kept::<StoredSpec>,
-    kept::<ResourceState>,
-    kept::<Run>,
-    kept::<ClosedEpoch>,
-    kept::<OutboxRecord>,
-    kept::<u64>,
-    kept::<SinkCursor>,
-    kept::<ChangeRecord>,
-    kept::<ResourceId>,
-    kept::<StoredRequest>,
-    kept::<ShardMaintenance>,
-    kept::<MetaMaintenance>,
-    kept::<StoredConfig>,
-    kept::<Vec<ResourceSpec>>,
-    kept::<Watermarks>,
-    kept::<Content>,
+    check_record::<LogEntry>,
+    check_record::<StoredVote>,
+    check_record::<StoredLogId>,
+    check_record::<AppliedState>,
+    check_record::<Head>,
+    check_record::<StoredSpec>,
+    check_record::<ResourceState>,
+    check_record::<Run>,
+    check_record::<ClosedEpoch>,
+    check_record::<OutboxRecord>,
+    check_record::<u64>,
+    check_record::<SinkCursor>,
+    check_record::<ChangeRecord>,
+    check_record::<ResourceId>,
+    check_record::<StoredRequest>,
+    check_record::<ShardMaintenance>,
+    check_record::<MetaMaintenance>,
+    check_record::<StoredConfig>,
+    check_record::<Vec<ResourceSpec>>,
+    check_record::<Watermarks>,
+    check_record::<Content>,
 ];
 
 /// Checks that stored bytes either decode or fail with an error that names their key, and that a decoded record
@@ -62,21 +62,25 @@ pub fn record(bytes: &[u8]) {
     KINDS[usize::from(*kind) % KINDS.len()](&key, body);
 }
 
-fn kept<R: Record>(key: &[u8], bytes: &[u8]) {
+fn check_record<R: Record>(key: &[u8], bytes: &[u8]) {
     if let Ok(record) = decode::<R>(key, bytes) {
-        reads_back(key, &record);
+        assert_round_trip(key, &record);
     }
     // Corruption under a valid checksum, as caused by a bug or by faulty memory.
     let sealed = seal(key, [&[R::VERSION], bytes].concat());
     match decode::<R>(key, &sealed) {
-        Ok(record) => reads_back(key, &record),
-        Err(damaged) => assert!(damaged.to_string().contains(&show(key)), "{damaged}"),
+        Ok(record) => assert_round_trip(key, &record),
+        Err(damaged) => assert!(damaged.to_string().contains(&format_key(key)), "{damaged}"),
     }
     let foreign = [key, b"x"].concat();
-    assert!(decode::<R>(&foreign, &sealed).is_err(), "decoded under the wrong key {}", show(&foreign));
+    assert!(
+        decode::<R>(&foreign, &sealed).is_err(),
+        "decoded under the wrong key {}",
+        format_key(&foreign)
+    );
 }
 
-fn reads_back<R: Record>(key: &[u8], record: &R) {
+fn assert_round_trip<R: Record>(key: &[u8], record: &R) {
     let written = encode(key, record);
     let again = decode::<R>(key, &written).unwrap_or_else(|damaged| panic!("{damaged}"));
     assert_eq!(encode(key, &again), written, "the record does not round-trip");
@@ -85,7 +89,7 @@ fn reads_back<R: Record>(key: &[u8], record: &R) {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn any_stored_bytes_are_a_record_or_refused_with_their_key() {
+    fn any_stored_bytes_decode_or_fail_with_their_key() {
         mutate::short("record", 20_000, super::record);
     }
 }

@@ -2,15 +2,15 @@
 
 pub(crate) mod applier;
 pub(crate) mod batcher;
-pub(crate) mod beat;
 pub(crate) mod elections;
 mod freshness;
 pub(crate) mod handover;
+pub(crate) mod heartbeat;
+mod heartbeat_gate;
 pub(crate) mod machine;
 pub(crate) mod members;
 pub(crate) mod peer;
 pub(crate) mod report;
-mod silence;
 pub(crate) mod slowdown;
 pub(crate) mod workers;
 
@@ -33,22 +33,24 @@ use crate::{
     command::Envelope,
     store::{
         disk::{Disk, Fatal},
+        disk_space::DiskSpace,
         log::LogStore,
-        room::Room,
     },
 };
-use batcher::{Answer, Batcher, Pending};
-use beat::Beats;
-use elections::Calls;
-use handover::{HandOver, Turns};
+use batcher::{Batcher, Committed, Pending};
+use elections::ElectionTimer;
+use handover::{HandOver, TransferPermits};
+use heartbeat::HeartbeatTick;
+use heartbeat_gate::HeartbeatGate;
 use machine::{Machine, Raft, Replica};
-use peer::{Arriving, Doubts, Heard, Memory, PeerTransport, Peers, Pieces};
-use silence::Silence;
+use peer::{
+    ChunkLocks, LeaderContact, PeerTransport, Peers, RejectionLog, SnapshotMemory, SnapshotReceiver,
+};
 use slowdown::Slowdown;
 use workers::Workers;
 
 /// Capacity of the proposal queue. Beyond it, proposals fail as overloaded.
-const QUEUE: usize = 16_384;
+const QUEUE_CAPACITY: usize = 16_384;
 
 /// This node's role in a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -97,16 +99,16 @@ pub(crate) struct Group {
     pub(crate) raft: Raft,
     pub(crate) peers: Peers,
     pub(crate) handover: HandOver,
-    pub(crate) turns: Turns,
+    pub(crate) transfer_permits: TransferPermits,
     pub(crate) workers: Workers,
-    pub(crate) silence: Silence,
+    pub(crate) gate: HeartbeatGate,
     /// The snapshot being received from the leader.
-    pub(crate) arriving: Arriving,
+    pub(crate) snapshot_receiver: SnapshotReceiver,
     /// Tracks leader contact and votes, to time elections.
-    pub(crate) calls: Calls,
-    pub(crate) heard: parking_lot::Mutex<Heard>,
-    was_alone: bool,
-    pub(crate) room: Option<Arc<Room>>,
+    pub(crate) election_timer: ElectionTimer,
+    pub(crate) contact: parking_lot::Mutex<LeaderContact>,
+    was_sole_voter: bool,
+    pub(crate) disk_space: Option<Arc<DiskSpace>>,
     role: watch::Receiver<Role>,
     inbox: parking_lot::Mutex<Option<mpsc::Sender<Pending>>>,
     batcher: parking_lot::Mutex<Option<JoinHandle<()>>>,
@@ -114,15 +116,15 @@ pub(crate) struct Group {
 
 /// The policy for purging a group's log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Shortening {
+pub(crate) struct PurgePolicy {
     /// Number of entries between snapshots.
-    pub(crate) after: u64,
+    pub(crate) snapshot_after: u64,
     /// Number of entries retained behind a snapshot, for slightly lagging replicas.
-    pub(crate) kept: u64,
+    pub(crate) retained: u64,
 }
 
-impl Shortening {
-    pub(crate) const USUAL: Self = Self { after: 20_000, kept: 2_000 };
+impl PurgePolicy {
+    pub(crate) const DEFAULT: Self = Self { snapshot_after: 20_000, retained: 2_000 };
 }
 
 /// Components shared by all groups of a node.
@@ -133,27 +135,37 @@ pub(crate) struct Shared {
     pub(crate) workers: Workers,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) fatal: Fatal,
-    pub(crate) room: Option<Arc<Room>>,
+    pub(crate) disk_space: Option<Arc<DiskSpace>>,
     pub(crate) transport: Arc<dyn PeerTransport>,
-    pub(crate) beats: Beats,
+    pub(crate) heartbeat_tick: HeartbeatTick,
     pub(crate) slowdown: Slowdown,
-    pub(crate) pieces: Pieces,
-    pub(crate) memory: Memory,
-    pub(crate) turns: Turns,
+    pub(crate) chunk_locks: ChunkLocks,
+    pub(crate) memory: SnapshotMemory,
+    pub(crate) transfer_permits: TransferPermits,
     /// If true, a group without members is initialised with this node as its sole voter instead of waiting to be added.
-    pub(crate) founds: bool,
-    pub(crate) shortening: Shortening,
-    pub(crate) keeps_journal: bool,
+    pub(crate) bootstraps: bool,
+    pub(crate) purge_policy: PurgePolicy,
+    pub(crate) journal_enabled: bool,
 }
 
 impl Shared {
     /// Builds a group's network factory.
-    fn peers(&self, group: u64, silence: &Silence, replica: &Replica) -> Peers {
+    fn peers(&self, group: u64, heartbeat_gate: &HeartbeatGate, replica: &Replica) -> Peers {
         let transport = Arc::clone(&self.transport);
-        let (beats, pieces) = (self.beats.clone(), self.pieces.clone());
-        let (sending, silence) = (replica.sending.clone(), silence.clone());
-        let (doubts, slowdown) = (Doubts::default(), self.slowdown.clone());
-        Peers { group, transport, beats, pieces, sending, silence, doubts, slowdown }
+        let (heartbeat_tick, chunk_locks) = (self.heartbeat_tick.clone(), self.chunk_locks.clone());
+        let (sending, heartbeat_gate) =
+            (replica.outgoing_snapshots.clone(), heartbeat_gate.clone());
+        let (rejections, slowdown) = (RejectionLog::default(), self.slowdown.clone());
+        Peers {
+            group,
+            transport,
+            heartbeat_tick,
+            chunk_locks,
+            sending,
+            gate: heartbeat_gate,
+            rejections,
+            slowdown,
+        }
     }
 }
 
@@ -165,13 +177,13 @@ impl Group {
         replica: Arc<Replica>,
         shared: &Shared,
     ) -> Result<Self, OpenError> {
-        let silence = Silence::default();
-        let peers = shared.peers(group, &silence, &replica);
-        let (raft, was_alone) =
+        let heartbeat_gate = HeartbeatGate::default();
+        let peers = shared.peers(group, &heartbeat_gate, &replica);
+        let (raft, was_sole_voter) =
             start(peers.clone(), shared, log.clone(), Arc::clone(&replica)).await?;
         let shard = ShardId(u32::try_from(group.saturating_sub(1)).unwrap_or(u32::MAX));
         let (role, role_seen) = watch::channel(Role::Follower { leader: None });
-        let (inbox, pending) = mpsc::channel(QUEUE);
+        let (inbox, pending) = mpsc::channel(QUEUE_CAPACITY);
         let handover = HandOver::default();
         let batcher = Batcher {
             shard,
@@ -181,11 +193,11 @@ impl Group {
             log: log.clone(),
             clock: Arc::clone(&shared.clock),
             inbox: pending,
-            room: shared.room.clone(),
+            disk_space: shared.disk_space.clone(),
             fatal: Arc::clone(&shared.fatal),
             consensus: raft.server_metrics(),
             role,
-            silence: silence.clone(),
+            gate: heartbeat_gate.clone(),
             slowdown: shared.slowdown.clone(),
             paused: handover.paused(),
         };
@@ -196,15 +208,18 @@ impl Group {
             log,
             peers,
             handover,
-            turns: shared.turns.clone(),
+            transfer_permits: shared.transfer_permits.clone(),
             workers: shared.workers.clone(),
-            silence,
-            arriving: Arriving::new(shared.memory.clone()),
-            calls: Calls::new(shared.slowdown.clone(), Arc::clone(&shared.transport)),
-            heard: parking_lot::Mutex::default(),
-            was_alone,
+            gate: heartbeat_gate,
+            snapshot_receiver: SnapshotReceiver::new(shared.memory.clone()),
+            election_timer: ElectionTimer::new(
+                shared.slowdown.clone(),
+                Arc::clone(&shared.transport),
+            ),
+            contact: parking_lot::Mutex::default(),
+            was_sole_voter,
             raft,
-            room: shared.room.clone(),
+            disk_space: shared.disk_space.clone(),
             role: role_seen,
             inbox: parking_lot::Mutex::new(Some(inbox)),
             batcher: parking_lot::Mutex::new(Some(batcher)),
@@ -212,13 +227,13 @@ impl Group {
     }
 
     /// Returns true if this node was the group's sole voter when it was opened.
-    pub(crate) fn was_alone(&self) -> bool {
-        self.was_alone
+    pub(crate) fn was_sole_voter(&self) -> bool {
+        self.was_sole_voter
     }
 
     /// Stretches a timeout by the slowdown of this node or of the leader, whichever is larger.
     pub(crate) fn scale(&self, base: Duration) -> Duration {
-        self.calls.factor().scale(base)
+        self.election_timer.factor().scale(base)
     }
 
     pub(crate) fn role(&self) -> watch::Receiver<Role> {
@@ -230,20 +245,20 @@ impl Group {
         *self.role.borrow()
     }
 
-    pub(crate) async fn propose(&self, envelope: Envelope) -> Result<Answer, ProposeError> {
-        if let Some(refusal) = self.room.as_ref().and_then(|room| room.refusal()) {
-            return Err(refusal);
+    pub(crate) async fn propose(&self, envelope: Envelope) -> Result<Committed, ProposeError> {
+        if let Some(rejection) = self.disk_space.as_ref().and_then(|space| space.rejection()) {
+            return Err(rejection);
         }
-        let (answer, answered) = oneshot::channel();
+        let (reply_tx, reply_rx) = oneshot::channel();
         let inbox = self.inbox.lock().clone();
         let Some(inbox) = inbox else { return Err(ProposeError::Stopping(self.shard)) };
         let size = envelope.size();
-        inbox.try_send(Pending { envelope, size, answer }).map_err(|refused| match refused {
+        inbox.try_send(Pending { envelope, size, reply_tx }).map_err(|refused| match refused {
             mpsc::error::TrySendError::Full(_) => ProposeError::Overloaded(self.shard),
             mpsc::error::TrySendError::Closed(_) => ProposeError::Stopping(self.shard),
         })?;
         drop(inbox);
-        answered.await.unwrap_or(Err(ProposeError::Unknown(self.shard)))
+        reply_rx.await.unwrap_or(Err(ProposeError::Unknown(self.shard)))
     }
 
     /// Waits for in-flight proposals, then stops consensus.
@@ -261,9 +276,10 @@ impl Group {
 /// Loads a group's applied state, verifying every record.
 pub(crate) async fn load(group: u64, shared: &Shared) -> Result<Arc<Replica>, OpenError> {
     let (disk, fatal) = (Arc::clone(&shared.disk), Arc::clone(&shared.fatal));
-    let loaded = shared.workers.applier.beside(move || Replica::load(group, disk, fatal)).await;
+    let loaded =
+        shared.workers.applier.run_blocking(move || Replica::load(group, disk, fatal)).await;
     let replica = loaded.flatten().map_err(|error| OpenError::Corrupt(error.to_string()))?;
-    replica.state.write().keeps_journal = shared.keeps_journal;
+    replica.state.write().journal_enabled = shared.journal_enabled;
     Ok(replica)
 }
 
@@ -277,10 +293,10 @@ async fn start(
     let failed = |detail: String| OpenError::Consensus { group, detail };
     let node = shared.node.0;
     let config =
-        Arc::new(config(group, shared.shortening).validate().map_err(|e| failed(e.to_string()))?);
+        Arc::new(config(group, shared.purge_policy).validate().map_err(|e| failed(e.to_string()))?);
     let (machine, starting) = Machine::starting(replica, shared.workers.applier.clone());
     let raft = Raft::new(node, config, peers, log, machine).await;
-    starting.over();
+    starting.finish();
     let raft = raft.map_err(|e| failed(e.to_string()))?;
     let voters = raft.with_raft_state(|state| {
         state.membership_state.effective().voter_ids().collect::<Vec<u64>>()
@@ -290,7 +306,7 @@ async fn start(
     if alone {
         // The only voter need not wait for an election timeout.
         raft.trigger().elect(false).await.map_err(|e| failed(e.to_string()))?;
-    } else if voters.is_empty() && shared.founds {
+    } else if voters.is_empty() && shared.bootstraps {
         let members = std::collections::BTreeMap::from([(node, BasicNode::default())]);
         raft.initialize(members).await.map_err(|e| failed(e.to_string()))?;
         alone = true;
@@ -305,9 +321,9 @@ fn read_index(slowdown: &Slowdown) -> LinearizerOption {
 
 /// openraft (0.10.0-alpha.37) cannot change its timing at run time. It drops heartbeat responses after
 /// `heartbeat_interval` and votes after `election_timeout_min`, and rejects writes when no quorum has
-/// responded for `election_timeout_max`. So these lie beyond our longest lease, and [`beat`],
+/// responded for `election_timeout_max`. So these lie beyond our longest lease, and [`heartbeat`],
 /// [`elections`] and [`peer`] enforce the timing of SEMANTICS 25.
-fn config(group: u64, shortening: Shortening) -> Config {
+fn config(group: u64, purge_policy: PurgePolicy) -> Config {
     let longest = millis(LEASE * MAX_SLOWDOWN);
     Config {
         cluster_name: format!("group-{group}"),
@@ -316,8 +332,8 @@ fn config(group: u64, shortening: Shortening) -> Config {
         election_timeout_min: longest + millis(LEASE),
         election_timeout_max: 2 * longest,
         install_snapshot_timeout: 60_000,
-        snapshot_policy: SnapshotPolicy::LogsSinceLast(shortening.after),
-        max_in_snapshot_log_to_keep: shortening.kept,
+        snapshot_policy: SnapshotPolicy::LogsSinceLast(purge_policy.snapshot_after),
+        max_in_snapshot_log_to_keep: purge_policy.retained,
         enable_leader_restore: Some(bug!("bug-leader-restore")),
         enable_pre_vote: Some(true),
         // Resend entries to a replica that lost the end of its log. By default openraft would shut down the leader's

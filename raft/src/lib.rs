@@ -15,14 +15,14 @@
 
 mod apply;
 mod base;
+mod cluster;
 mod command;
 #[cfg(test)]
 mod fixture;
-mod fleet;
 #[doc(hidden)]
 pub mod fuzzing;
 mod group;
-mod node;
+mod groups;
 mod shards;
 #[cfg(test)]
 mod simulation;
@@ -37,49 +37,52 @@ pub use base::{
     name::GroupName,
     stalls::Stalls,
 };
-pub use command::{
-    Applied, Asked, Audited, BookChange, Command, DeclareOutcome, Deed, Envelope, FeedSight,
-    Feeding, Finding, KeyDigest, NodeFacts, NodeRun, NodeStanding, ParentSight, Precondition, Push,
-    Refusal, Registration, Removal, Reply, Report, ReportBody, ReportReply, Shown, SinkChange,
-    Token, TurnChange,
-};
-pub use fleet::{
+pub use cluster::{
     calls::legacy as legacy_calls,
     placement,
+    restart_lock::RestartPermission,
     survey::{
-        DiskReport, NodeReport, SinkHealth, SinkSource, SinkState, SinkStatus, SinkSurvey, Survey,
+        DiskReport, NodeReport, SinkHealth, SinkHealthFn, SinkState, SinkStatus, SinkSurvey, Survey,
     },
-    turns::TurnAnswer,
+};
+pub use command::{
+    ApplyConfigStep, AuditRecord, Audited, AuditedAction, CertIdentity, Command, DeclareOutcome,
+    Envelope, FeedStatus, KeyDigest, KvChange, NodeDescription, NodeRun, NodeStanding,
+    ParentStatus, Precondition, Push, Registration, Rejection, Removal, Reply, Report, ReportBody,
+    ReportReply, RestartLockChange, SinkChange, SourceBatch, SourceUpdate, Token,
 };
 pub use group::{
     Leadership, Role,
-    batcher::Answer,
-    handover::Hold,
-    members::MembersError,
-    peer::{Alone, Call, Haste, LONGEST_CALL, MOST_BYTES, PeerError, PeerTransport},
+    batcher::Committed,
+    handover::LeadershipGuard,
+    members::MembershipError,
+    peer::{
+        Call, MAX_CALL_BYTES, MAX_CALL_TIMEOUT, PeerError, PeerTransport, Priority,
+        StandaloneTransport,
+    },
     report::GroupReport,
 };
-pub use node::{
-    Joins, Options,
-    config::{Application, ConfigOutcome, NewConfig},
+pub use groups::{
+    JoinAssignment, Options,
+    config::{ConfigApplyParams, ConfigOutcome, NewConfig},
     journal::JournalPage,
-    maintain::MaintenanceOutcome,
+    maintenance::MaintenanceOutcome,
     query::{
-        AuditPage, Change, ChangePage, ConfigStatus, ConfigVersion, Consistency, Contents,
-        CoverageReport, ListQuery, MaintenanceView, OutboxPage, Packed, Page, Read, Row, Served,
-        ShardStatus,
+        AuditPage, BackupSummary, Change, ChangePage, ConfigStatus, ConfigVersion, Consistency,
+        CoverageReport, GroupBackup, ListQuery, MaintenanceView, OutboxPage, Page, Read,
+        ReadFreshness, Row, ShardStatus,
     },
-    restore::{RestoreError, Restoring},
+    restore::{BackupRestorer, RestoreError},
 };
-pub use shards::{Author, Shards};
+pub use shards::{AuditedWriter, Shards};
 pub use state::{
     AuditLine, ChangeKind, Filter, FilterFields, Gap, JournalEntry, NodeRecord, OutboxRecord,
-    Reading, Shot, SinkCursor, Turn, Turns,
-    acquaintance::{Acquaintance, Stranger},
+    ResourceSample, ResourceUpdate, RestartClaim, RestartLock, SinkCursor,
+    peer_identity::{NotAMember, PeerMembership},
 };
 pub use store::{
     disk::{Batch, Disk, Fatal, MemoryDisk, RocksDisk, Space, View, Visit, Write},
+    disk_space::{DataDirSpace, DiskGauge, FsSpace},
     identity::is_fresh,
-    privacy::{HISTORY, make_private, replace},
-    room::{DiskRoom, Extent, Gauge},
+    permissions::{HISTORY, make_private, replace_atomically},
 };

@@ -4,13 +4,13 @@
 //! is compiled once in this crate instead of in every caller's.
 
 mod access;
-mod author;
+mod audited;
 mod backup;
-mod book;
 mod changes;
 mod documents;
 mod journal;
-mod leads;
+mod kv;
+mod leadership;
 mod nodes;
 mod resources;
 mod sinks;
@@ -25,17 +25,17 @@ use model::{NodeId, ResourceId, ShardId, WallTime, event::ClusterIdentity};
 
 use crate::{
     base::{clock::Clock, error::OpenError, name::GroupName, stalls::Stalls},
-    fleet::Fleet,
-    node::{Groups, Options, query::ShardStatus},
-    store::room::DiskRoom,
+    cluster::ClusterManager,
+    groups::{Groups, Options, query::ShardStatus},
+    store::disk_space::DataDirSpace,
 };
 
-pub use author::Author;
+pub use audited::AuditedWriter;
 
 /// The handle on all groups of this node. Clones share it.
 #[derive(Clone)]
 pub struct Shards {
-    fleet: Arc<Fleet>,
+    manager: Arc<ClusterManager>,
 }
 
 impl Shards {
@@ -45,7 +45,9 @@ impl Shards {
     /// # Errors
     /// The directory cannot be used. The message names the remedy.
     pub fn open(options: Options) -> BoxFuture<'static, Result<Self, OpenError>> {
-        Box::pin(async move { Ok(Self { fleet: Arc::new(Fleet::open(options).await?) }) })
+        Box::pin(
+            async move { Ok(Self { manager: Arc::new(ClusterManager::open(options).await?) }) },
+        )
     }
 
     /// Waits for in-flight proposals, makes them durable, and stops.
@@ -102,8 +104,8 @@ impl Shards {
 
     /// Returns true if this node can reach the leader of at least one shard (SEMANTICS 16).
     #[must_use]
-    pub fn is_led(&self) -> bool {
-        self.groups().is_led()
+    pub fn has_any_leader(&self) -> bool {
+        self.groups().has_any_leader()
     }
 
     /// Returns the groups that are still catching up since this node started. Always empty once it has caught up.
@@ -114,14 +116,14 @@ impl Shards {
 
     /// Returns the disk space of the data directory, or `None` for an in-memory node.
     #[must_use]
-    pub fn disk_room(&self) -> Option<DiskRoom> {
-        self.groups().disk_room()
+    pub fn disk_usage(&self) -> Option<DataDirSpace> {
+        self.groups().disk_usage()
     }
 
     /// Returns true if an fsync has been pending for so long that other nodes should take over leadership.
     #[must_use]
-    pub fn disk_hangs(&self) -> bool {
-        self.groups().workers.sync.hangs()
+    pub fn is_disk_stalled(&self) -> bool {
+        self.groups().workers.sync.is_stalled()
     }
 
     /// The time in which this process could not run.
@@ -144,17 +146,17 @@ impl Shards {
 
     /// Publishes an event for each period in which this node's disk was full, once there is space again. Runs until the
     /// node closes.
-    pub fn tell_trouble(&self) -> BoxFuture<'_, ()> {
-        Box::pin(self.groups().tell_trouble())
+    pub fn record_disk_full_periods(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.groups().record_disk_full_periods())
     }
 
     /// Raises the rules version of the groups that this node leads once all nodes support it. Returns when all groups
     /// are current or the node closes.
     pub fn raise_rules(&self) -> BoxFuture<'_, ()> {
-        Box::pin(self.fleet.raise_rules())
+        Box::pin(self.manager.raise_rules())
     }
 
     pub(crate) fn groups(&self) -> &Groups {
-        &self.fleet.groups
+        &self.manager.groups
     }
 }

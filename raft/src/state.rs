@@ -3,20 +3,20 @@
 //! Invariant: memory and store agree after every batch. Indexes and timers are derived from the rows and rebuilt on
 //! load.
 
-pub(crate) mod acquaintance;
 mod audit;
-mod book;
 mod change;
 mod filter;
 mod index;
 mod journal;
+mod kv;
 mod latest;
 mod load;
 mod nodes;
+pub(crate) mod peer_identity;
 mod requests;
+mod restart_lock;
 mod sources;
 mod timers;
-mod turns;
 mod versions;
 
 use std::{collections::BTreeMap, sync::Arc};
@@ -37,22 +37,22 @@ use crate::{
 };
 pub(crate) use audit::AuditHead;
 pub use audit::AuditLine;
-pub(crate) use book::{Book, BookPage, SIXTH, Unled};
 pub use change::ChangeKind;
 pub(crate) use change::ChangeRecord;
 pub use filter::{Filter, FilterFields};
 pub(crate) use index::Index;
 pub(crate) use journal::Forwarded;
-pub use journal::{Gap, JournalEntry, Reading, Shot};
-pub(crate) use latest::{Latest, place_of};
+pub use journal::{Gap, JournalEntry, ResourceSample, ResourceUpdate};
+pub(crate) use kv::{ALERTING_RULES, KvStore, KvValue, LeaderlessPeriod};
+pub(crate) use latest::{LatestChanges, last_change_position};
 pub(crate) use load::{StoredSpec, check, load, verify};
 pub use nodes::NodeRecord;
-pub(crate) use nodes::left;
+pub(crate) use nodes::count_removed;
 pub(crate) use requests::{Requests, StoredRequest};
+pub use restart_lock::{RestartClaim, RestartLock};
 pub(crate) use sources::{FeedRecord, SourceRecord, is_fed_by};
 pub(crate) use timers::{TimerKey, Timers};
-pub use turns::{Turn, Turns};
-pub(crate) use versions::NEVER;
+pub(crate) use versions::IMPOSSIBLE_VERSION;
 
 /// A group's time, term, counters and retention floors: one small record that every batch rewrites.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -144,8 +144,8 @@ impl Record for SinkCursor {
     const VERSION: u8 = 2;
 
     fn migrate(version: u8, bytes: &[u8]) -> Option<Self> {
-        let former = (version == 1).then(|| postcard::from_bytes(bytes).ok())??;
-        let SinkCursorV1 { epoch, offset, position } = former;
+        let previous = (version == 1).then(|| postcard::from_bytes(bytes).ok())??;
+        let SinkCursorV1 { epoch, offset, position } = previous;
         let position = Some(position).filter(|position| !position.is_empty());
         Some(Self { epoch, session: 0, offset, position })
     }
@@ -162,12 +162,12 @@ pub(crate) struct MetaMaintenance {
 
 /// Records that a resource's last event was suppressed by a parent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Unpaged {
+pub(crate) struct Suppression {
     /// The time at which it gets its own event unless it has recovered. `None` while it is still suppressed.
     pub(crate) due: Option<ShardTime>,
 }
 
-impl Record for Unpaged {
+impl Record for Suppression {
     const VERSION: u8 = 1;
 }
 
@@ -201,13 +201,13 @@ impl Record for StoredConfig {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct State {
     /// True if this node writes a journal for its TSDB. It does not affect replicated state.
-    pub(crate) keeps_journal: bool,
+    pub(crate) journal_enabled: bool,
     pub(crate) head: Head,
     /// The last applied log index, which the in-memory state matches exactly.
     pub(crate) applied: u64,
     pub(crate) resources: BTreeMap<ResourceId, Arc<Resource>>,
     pub(crate) index: Index,
-    pub(crate) latest: Latest,
+    pub(crate) latest: LatestChanges,
     pub(crate) timers: Timers,
     pub(crate) maintenance: BTreeMap<String, ShardMaintenance>,
     pub(crate) sinks: BTreeMap<String, SinkCursor>,
@@ -221,13 +221,13 @@ pub(crate) struct State {
     /// The parents of this shard's resources that are down, each with its revision at that time.
     pub(crate) parents_down: BTreeMap<ResourceId, Revision>,
     /// Resources whose paging was suppressed by a parent.
-    pub(crate) unpaged: BTreeMap<ResourceId, Unpaged>,
+    pub(crate) suppressed: BTreeMap<ResourceId, Suppression>,
     /// The API tokens, in `meta`.
     pub(crate) tokens: BTreeMap<String, Arc<Token>>,
     pub(crate) audit: AuditHead,
     /// The restart lock, in `meta`.
-    pub(crate) turns: Turns,
-    pub(crate) book: Book,
+    pub(crate) restart_lock: RestartLock,
+    pub(crate) kv: KvStore,
 }
 
 impl State {
@@ -236,7 +236,7 @@ impl State {
         let (now, id, labels) = (self.head.time, resource.id(), &resource.spec.labels);
         self.maintenance
             .iter()
-            .find(|(_, window)| window.holds(now, id, labels))
+            .find(|(_, window)| window.is_active_for(now, id, labels))
             .map(|(name, _)| name.as_str())
     }
 
@@ -250,7 +250,7 @@ impl State {
         let is_push =
             spec.check.ttl().is_some() && self.head.rules_version >= model::health::PUSH_RULES;
         // A push check becomes overdue even if it is already UNKNOWN for another reason.
-        let can_expire = health.can_fall_silent() || is_push && !health.is_overdue();
+        let can_expire = health.can_go_stale() || is_push && !health.is_overdue();
         // A discovered resource becomes stale when its feed times out.
         if !can_expire || spec.check.feed().is_some() {
             return None;

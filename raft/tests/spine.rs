@@ -4,11 +4,11 @@ use std::{path::Path, sync::Arc};
 
 use bellwether_raft::{
     ChangeKind, Command, Consistency, DeclareOutcome, Filter, ListQuery, OpenError, Options,
-    Precondition, Refusal, Registration, Removal, Reply, Report, ReportBody, ReportReply, Shards,
+    Precondition, Registration, Rejection, Removal, Reply, Report, ReportBody, ReportReply, Shards,
 };
 use model::{
     CheckSpec, HealthStatus, Millis, Owner, Policy, ResourceSpec, ResourceType, Sequence,
-    check::Runs, outcome::Outcome,
+    check::RunsOn, outcome::Outcome,
 };
 use serde_json::json;
 
@@ -22,7 +22,7 @@ fn spec(id: &str) -> ResourceSpec {
         labels: [("team", "shop".into())].into_iter().collect(),
         region: None,
         depends_on: Vec::new(),
-        check: CheckSpec::new("tcp", &json!({"address": "127.0.0.1:1"}), Runs::Anywhere),
+        check: CheckSpec::new("tcp", &json!({"address": "127.0.0.1:1"}), RunsOn::Anywhere),
         interval: Millis(100),
         timeout: Millis(100),
         description: None,
@@ -121,7 +121,7 @@ async fn a_declared_resource_is_read_listed_and_removed() {
         precondition: Precondition::None,
     };
     let refused = shards.remove(removal.clone(), None).await.unwrap().reply;
-    assert_eq!(refused, Reply::Refused(Refusal::OwnedBy(Owner::Api)));
+    assert_eq!(refused, Reply::Rejected(Rejection::OwnedBy(Owner::Api)));
     let removal = Removal { owner: Owner::Api, ..removal };
     assert!(matches!(shards.remove(removal, None).await.unwrap().reply, Reply::Removed { .. }));
     assert_eq!(get(&shards, "a").await, None);
@@ -129,7 +129,7 @@ async fn a_declared_resource_is_read_listed_and_removed() {
 }
 
 #[tokio::test]
-async fn semantics_17_a_repeated_request_is_answered_from_its_outcome() {
+async fn semantics_17_a_retried_request_gets_the_stored_reply() {
     let shards = Shards::open(Options::in_memory("home", 1)).await.unwrap();
     let registration =
         Registration { spec: spec("a"), owner: Owner::Api, precondition: Precondition::Absent };
@@ -138,12 +138,12 @@ async fn semantics_17_a_repeated_request_is_answered_from_its_outcome() {
     let again = shards.declare(registration.clone(), key).await.unwrap().reply;
     assert_eq!(first, again);
     let fresh = shards.declare(registration, Some("k2".to_owned())).await.unwrap().reply;
-    assert!(matches!(fresh, Reply::Refused(Refusal::Precondition(Some(_)))));
+    assert!(matches!(fresh, Reply::Rejected(Rejection::Precondition(Some(_)))));
     shards.close().await;
 }
 
 #[tokio::test]
-async fn semantics_6_a_slot_takes_one_result_and_a_former_life_none() {
+async fn semantics_6_duplicate_results_and_results_for_an_old_incarnation_are_stale() {
     let shards = Shards::open(Options::in_memory("home", 1)).await.unwrap();
     let (_, old) = declare(&shards, "a").await;
     let (slot, reply) = report(&shards, "a", Outcome::critical("refused")).await;
@@ -199,7 +199,7 @@ async fn everything_acknowledged_survives_a_restart() {
 }
 
 #[tokio::test]
-async fn a_configuration_is_adopted_as_a_whole_and_leaves_others_alone() {
+async fn a_configuration_is_adopted_atomically_and_skips_other_owners() {
     let shards = Shards::open(Options::in_memory("home", 4)).await.unwrap();
     declare(&shards, "mine").await;
     let first = [spec("a"), spec("b"), spec("mine")];

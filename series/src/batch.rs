@@ -6,19 +6,19 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Histogram, Labels, LabelsRef,
-    codec::{Damaged, Reader, Writer},
+    codec::{Corrupt, Reader, Writer},
 };
 
 const VERSION: u8 = 1;
 /// Maximum uncompressed size of a batch.
-const MOST_BYTES: usize = 256 << 20;
+const MAX_BATCH_BYTES: usize = 256 << 20;
 
 const FLOAT: u8 = 0;
 const HISTOGRAM: u8 = 1;
 const EXEMPLAR: u8 = 2;
 const METADATA: u8 = 3;
 /// Flag in an entry's kind: it has the same labels as the previous entry.
-const SAME: u8 = 0x80;
+const SAME_LABELS: u8 = 0x80;
 
 /// Payload of an entry.
 #[derive(Debug, Clone, PartialEq)]
@@ -84,7 +84,7 @@ impl Batch {
             Datum::Exemplar(_) => EXEMPLAR,
             Datum::Metadata(_) => METADATA,
         };
-        self.bytes.push(if same { kind | SAME } else { kind });
+        self.bytes.push(if same { kind | SAME_LABELS } else { kind });
         if !same {
             self.bytes.sized(labels.0.as_bytes());
             self.labels = Some(self.bytes.len() - labels.0.len()..self.bytes.len());
@@ -103,7 +103,7 @@ impl Batch {
 
     /// Adds a float.
     pub fn push_float(&mut self, labels: &Labels, time: i64, value: f64) {
-        self.push(labels.lend(), time, &Datum::Float(value));
+        self.push(labels.view(), time, &Datum::Float(value));
     }
 
     /// Returns the uncompressed size in bytes.
@@ -138,13 +138,13 @@ impl Batch {
     /// # Errors
     ///
     /// Fails if the bytes are not a valid batch.
-    pub fn unpack(packed: &[u8]) -> Result<Self, Damaged> {
+    pub fn unpack(packed: &[u8]) -> Result<Self, Corrupt> {
         let mut reader = Reader(packed);
         let (version, size) = (reader.byte()?, reader.size()?);
-        if version != VERSION || size > MOST_BYTES {
-            return Err(Damaged);
+        if version != VERSION || size > MAX_BATCH_BYTES {
+            return Err(Corrupt);
         }
-        let bytes = zstd::bulk::decompress(reader.0, size).map_err(|_| Damaged)?;
+        let bytes = zstd::bulk::decompress(reader.0, size).map_err(|_| Corrupt)?;
         Ok(Self { bytes, ..Self::default() })
     }
 }
@@ -152,21 +152,21 @@ impl Batch {
 fn entry<'a>(
     reader: &mut Reader<'a>,
     last: &mut (LabelsRef<'a>, i64),
-) -> Result<Entry<'a>, Damaged> {
+) -> Result<Entry<'a>, Corrupt> {
     let kind = reader.byte()?;
-    if kind & SAME == 0 {
+    if kind & SAME_LABELS == 0 {
         last.0 = LabelsRef(reader.text()?);
     }
     last.1 = last.1.wrapping_add(reader.signed()?);
-    let datum = match kind & !SAME {
+    let datum = match kind & !SAME_LABELS {
         FLOAT => Datum::Float(reader.float()?),
         HISTOGRAM => Datum::Histogram(reader.record()?),
         METADATA => Datum::Metadata(reader.record()?),
         EXEMPLAR => {
-            let labels = LabelsRef(reader.text()?).keep();
+            let labels = LabelsRef(reader.text()?).to_labels();
             Datum::Exemplar(Exemplar { labels, value: reader.float()? })
         }
-        _ => return Err(Damaged),
+        _ => return Err(Corrupt),
     };
     Ok(Entry { labels: last.0, time: last.1, datum })
 }
@@ -176,7 +176,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_kind_of_entry_reads_back() {
+    fn every_kind_of_entry_round_trips() {
         let (one, other) = (Labels::of([("a", "1")]), Labels::of([("b", "2")]));
         let exemplar = Datum::Exemplar(Exemplar { labels: other.clone(), value: 0.5 });
         let histogram = Histogram { positive: vec![(-3, 2.0)], ..Histogram::default() };
@@ -186,7 +186,7 @@ mod tests {
             (&other, 7, Datum::Histogram(Box::new(histogram))),
             (&one, 7, Datum::Metadata(Box::default())),
         ]
-        .map(|(labels, time, datum)| Entry { labels: labels.lend(), time, datum });
+        .map(|(labels, time, datum)| Entry { labels: labels.view(), time, datum });
         let mut batch = Batch::default();
         given.iter().for_each(|entry| batch.push(entry.labels, entry.time, &entry.datum));
         assert_eq!(Batch::unpack(&batch.pack()).unwrap().entries().collect::<Vec<_>>(), given);

@@ -8,11 +8,11 @@ use serde::{Serialize, de::DeserializeOwned};
 /// Stored bytes are corrupt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("stored samples are damaged")]
-pub struct Damaged;
+pub struct Corrupt;
 
-impl From<Damaged> for std::io::Error {
-    fn from(damaged: Damaged) -> Self {
-        Self::new(std::io::ErrorKind::InvalidData, damaged)
+impl From<Corrupt> for std::io::Error {
+    fn from(corrupt: Corrupt) -> Self {
+        Self::new(std::io::ErrorKind::InvalidData, corrupt)
     }
 }
 
@@ -60,15 +60,15 @@ impl<'a> Reader<'a> {
         self.0.is_empty()
     }
 
-    pub(crate) fn bytes(&mut self, count: usize) -> Result<&'a [u8], Damaged> {
-        self.0.split_off(..count).ok_or(Damaged)
+    pub(crate) fn bytes(&mut self, count: usize) -> Result<&'a [u8], Corrupt> {
+        self.0.split_off(..count).ok_or(Corrupt)
     }
 
-    pub(crate) fn byte(&mut self) -> Result<u8, Damaged> {
-        self.0.split_off_first().copied().ok_or(Damaged)
+    pub(crate) fn byte(&mut self) -> Result<u8, Corrupt> {
+        self.0.split_off_first().copied().ok_or(Corrupt)
     }
 
-    pub(crate) fn unsigned(&mut self) -> Result<u64, Damaged> {
+    pub(crate) fn unsigned(&mut self) -> Result<u64, Corrupt> {
         let mut number = 0;
         for digit in 0..10 {
             let byte = self.byte()?;
@@ -77,32 +77,32 @@ impl<'a> Reader<'a> {
                 return Ok(number);
             }
         }
-        Err(Damaged)
+        Err(Corrupt)
     }
 
-    pub(crate) fn size(&mut self) -> Result<usize, Damaged> {
-        usize::try_from(self.unsigned()?).map_err(|_| Damaged)
+    pub(crate) fn size(&mut self) -> Result<usize, Corrupt> {
+        usize::try_from(self.unsigned()?).map_err(|_| Corrupt)
     }
 
-    pub(crate) fn signed(&mut self) -> Result<i64, Damaged> {
+    pub(crate) fn signed(&mut self) -> Result<i64, Corrupt> {
         let number = self.unsigned()?;
         Ok((number >> 1).cast_signed() ^ -(number & 1).cast_signed())
     }
 
-    pub(crate) fn float(&mut self) -> Result<f64, Damaged> {
-        self.bytes(8)?.try_into().map(f64::from_le_bytes).map_err(|_| Damaged)
+    pub(crate) fn float(&mut self) -> Result<f64, Corrupt> {
+        self.bytes(8)?.try_into().map(f64::from_le_bytes).map_err(|_| Corrupt)
     }
 
-    pub(crate) fn sized(&mut self) -> Result<&'a [u8], Damaged> {
+    pub(crate) fn sized(&mut self) -> Result<&'a [u8], Corrupt> {
         let count = self.size()?;
         self.bytes(count)
     }
 
-    pub(crate) fn text(&mut self) -> Result<&'a str, Damaged> {
-        str::from_utf8(self.sized()?).map_err(|_| Damaged)
+    pub(crate) fn text(&mut self) -> Result<&'a str, Corrupt> {
+        str::from_utf8(self.sized()?).map_err(|_| Corrupt)
     }
 
-    pub(crate) fn record<T: DeserializeOwned>(&mut self) -> Result<T, Damaged> {
-        postcard::from_bytes(self.sized()?).map_err(|_| Damaged)
+    pub(crate) fn record<T: DeserializeOwned>(&mut self) -> Result<T, Corrupt> {
+        postcard::from_bytes(self.sized()?).map_err(|_| Corrupt)
     }
 }

@@ -4,7 +4,7 @@ use std::{collections::HashMap, ops::RangeInclusive, sync::Arc};
 
 use crate::{
     Histogram, Samples,
-    codec::{Damaged, Reader, Writer, row},
+    codec::{Corrupt, Reader, Writer, row},
 };
 
 /// In-memory buffer of recent samples.
@@ -19,7 +19,7 @@ pub(crate) struct Head {
 
 /// A copy of one series from the head, which is decoded after the lock is released.
 #[derive(Debug, Default)]
-pub(crate) struct Excerpt {
+pub(crate) struct SeriesSnapshot {
     floats: Vec<u8>,
     histograms: Vec<u8>,
 }
@@ -53,15 +53,15 @@ impl Head {
         self.last(id).is_some() || self.histograms.contains_key(&id)
     }
 
-    pub(crate) fn excerpt(&self, id: u32) -> Excerpt {
-        Excerpt {
+    pub(crate) fn snapshot(&self, id: u32) -> SeriesSnapshot {
+        SeriesSnapshot {
             floats: self.floats.get(id as usize).map(|rows| rows.bytes.clone()).unwrap_or_default(),
             histograms: self.histograms.get(&id).cloned().unwrap_or_default(),
         }
     }
 }
 
-impl Excerpt {
+impl SeriesSnapshot {
     pub(crate) fn size(&self) -> usize {
         size_of::<Self>() + self.floats.len() + self.histograms.len()
     }
@@ -71,7 +71,7 @@ impl Excerpt {
         &self,
         range: &RangeInclusive<i64>,
         into: &mut Samples,
-    ) -> Result<(), Damaged> {
+    ) -> Result<(), Corrupt> {
         row::read(&self.floats, range, into)?;
         read_histograms(&self.histograms, range, into)
     }
@@ -81,7 +81,7 @@ pub(crate) fn read_histograms(
     bytes: &[u8],
     range: &RangeInclusive<i64>,
     into: &mut Samples,
-) -> Result<(), Damaged> {
+) -> Result<(), Corrupt> {
     let mut reader = Reader(bytes);
     while !reader.is_empty() {
         let (time, histogram): (i64, Histogram) = reader.record()?;

@@ -6,14 +6,14 @@ use serde::{Deserialize, Serialize};
 pub const CUSTOM_SCHEMA: i32 = -53;
 
 /// Maximum number of buckets, and of custom bounds.
-const MOST_BUCKETS: usize = 16_384;
+const MAX_BUCKETS: usize = 16_384;
 
 /// Index and count of each bucket, sorted by index.
 pub type Buckets = Vec<(i32, f64)>;
 
 /// The sender's counter reset hint for a sample.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Reset {
+pub enum ResetHint {
     /// No hint.
     #[default]
     Unknown,
@@ -45,7 +45,7 @@ pub struct Histogram {
     /// The custom bounds, without infinity.
     pub bounds: Vec<f64>,
     /// Counter reset hint.
-    pub reset: Reset,
+    pub reset: ResetHint,
 }
 
 impl Histogram {
@@ -77,13 +77,13 @@ impl Histogram {
     }
 
     /// Validates a received histogram, and returns the error, if any.
-    pub(crate) fn fault(&self) -> Option<&'static str> {
+    pub(crate) fn validation_error(&self) -> Option<&'static str> {
         let buckets = || self.positive.iter().chain(&self.negative);
         let is_ordered = |side: &Buckets| side.is_sorted_by(|lower, upper| lower.0 < upper.0);
         if !(self.is_custom() || (-4..=8).contains(&self.schema)) {
             return Some("the schema of a histogram is unknown");
         }
-        if buckets().count() > MOST_BUCKETS || self.bounds.len() > MOST_BUCKETS {
+        if buckets().count() > MAX_BUCKETS || self.bounds.len() > MAX_BUCKETS {
             return Some("a histogram has more than 16,384 buckets");
         }
         if buckets().any(|(_, count)| *count < 0.0) || self.count < 0.0 || self.zero_count < 0.0 {

@@ -19,7 +19,7 @@ pub(crate) type Values = HashMap<Box<str>, RoaringBitmap>;
 #[derive(Debug, Default)]
 pub(crate) struct Index {
     ids: HashMap<Labels, u32>,
-    known: Vec<Known>,
+    entries: Vec<SeriesEntry>,
     free: Vec<u32>,
     pub(crate) postings: HashMap<Box<str>, Values>,
     pub(crate) bytes: usize,
@@ -27,14 +27,14 @@ pub(crate) struct Index {
 
 /// A series, and a time range that contains all of its samples.
 #[derive(Debug, Clone)]
-pub(crate) struct Known {
+pub(crate) struct SeriesEntry {
     pub(crate) labels: Labels,
     pub(crate) first: i64,
     pub(crate) last: i64,
 }
 
-impl Known {
-    pub(crate) fn meets(&self, range: &RangeInclusive<i64>) -> bool {
+impl SeriesEntry {
+    pub(crate) fn overlaps(&self, range: &RangeInclusive<i64>) -> bool {
         self.first <= *range.end() && self.last >= *range.start()
     }
 }
@@ -48,35 +48,35 @@ impl Index {
         self.ids.get(labels.0).copied()
     }
 
-    pub(crate) fn get(&self, id: u32) -> &Known {
-        &self.known[id as usize]
+    pub(crate) fn get(&self, id: u32) -> &SeriesEntry {
+        &self.entries[id as usize]
     }
 
     pub(crate) fn ids(&self) -> impl Iterator<Item = u32> {
         self.ids.values().copied()
     }
 
-    pub(crate) fn with(&self, name: &str, value: &str) -> Option<&RoaringBitmap> {
+    pub(crate) fn postings_for(&self, name: &str, value: &str) -> Option<&RoaringBitmap> {
         self.postings.get(name)?.get(value)
     }
 
     /// Returns the id of a series, assigning one if it is new.
-    pub(crate) fn enter(&mut self, labels: LabelsRef<'_>) -> u32 {
-        self.find(labels).unwrap_or_else(|| self.add(labels.keep()))
+    pub(crate) fn get_or_insert(&mut self, labels: LabelsRef<'_>) -> u32 {
+        self.find(labels).unwrap_or_else(|| self.add(labels.to_labels()))
     }
 
     /// Extends the time range of a series.
-    pub(crate) fn widen(&mut self, id: u32, first: i64, last: i64) {
-        let known = &mut self.known[id as usize];
-        (known.first, known.last) = (known.first.min(first), known.last.max(last));
+    pub(crate) fn extend_range(&mut self, id: u32, first: i64, last: i64) {
+        let entry = &mut self.entries[id as usize];
+        (entry.first, entry.last) = (entry.first.min(first), entry.last.max(last));
     }
 
     fn add(&mut self, labels: Labels) -> u32 {
-        let known = Known { labels: labels.clone(), first: i64::MAX, last: i64::MIN };
-        let id = self.free.pop().unwrap_or(self.known.len() as u32);
-        match self.known.get_mut(id as usize) {
-            Some(slot) => *slot = known,
-            None => self.known.push(known),
+        let entry = SeriesEntry { labels: labels.clone(), first: i64::MAX, last: i64::MIN };
+        let id = self.free.pop().unwrap_or(self.entries.len() as u32);
+        match self.entries.get_mut(id as usize) {
+            Some(slot) => *slot = entry,
+            None => self.entries.push(entry),
         }
         for (name, value) in labels.iter() {
             let values = self.postings.entry(name.into()).or_default();
@@ -86,13 +86,13 @@ impl Index {
             });
             ids.insert(id);
         }
-        self.bytes += size(labels.lend());
+        self.bytes += size(labels.view());
         self.ids.insert(labels, id);
         id
     }
 
     pub(crate) fn remove(&mut self, id: u32) {
-        let labels = std::mem::take(&mut self.known[id as usize].labels);
+        let labels = std::mem::take(&mut self.entries[id as usize].labels);
         for (name, value) in labels.iter() {
             let Some(values) = self.postings.get_mut(name) else { continue };
             if values.get_mut(value).is_some_and(|ids| ids.remove(id) && ids.is_empty()) {
@@ -103,10 +103,10 @@ impl Index {
                 self.postings.remove(name);
             }
         }
-        self.bytes -= size(labels.lend());
+        self.bytes -= size(labels.view());
         self.ids.remove(&labels);
-        self.known[id as usize] =
-            Known { labels: Labels::default(), first: i64::MAX, last: i64::MIN };
+        self.entries[id as usize] =
+            SeriesEntry { labels: Labels::default(), first: i64::MAX, last: i64::MIN };
         self.free.push(id);
     }
 
@@ -114,16 +114,17 @@ impl Index {
     /// is empty.
     pub(crate) fn select(&self, matchers: &[Matcher]) -> RoaringBitmap {
         let mut order: Vec<&Matcher> = matchers.iter().collect();
-        order.sort_by_key(|matcher| (matcher.values().is_none(), matcher.admits("")));
-        let Some((first, rest)) = order.split_first().filter(|(first, _)| !first.admits("")) else {
+        order.sort_by_key(|matcher| (matcher.values().is_none(), matcher.matches("")));
+        let Some((first, rest)) = order.split_first().filter(|(first, _)| !first.matches(""))
+        else {
             return RoaringBitmap::new();
         };
         rest.iter().fold(self.unlike_absent(first), |found, matcher| {
             let values = self.postings.get(&*matcher.name).map_or(0, HashMap::len);
             if matcher.values().is_none() && found.len() < values as u64 {
-                let meets = |id: &u32| matcher.admits(self.get(*id).labels.get(&matcher.name));
+                let meets = |id: &u32| matcher.matches(self.get(*id).labels.get(&matcher.name));
                 found.iter().filter(meets).collect()
-            } else if matcher.admits("") {
+            } else if matcher.matches("") {
                 found - self.unlike_absent(matcher)
             } else {
                 found & self.unlike_absent(matcher)
@@ -137,10 +138,10 @@ impl Index {
         if let Some(wanted) = matcher.values() {
             return wanted.iter().filter_map(|value| values.get(&**value)).union();
         }
-        let absent = matcher.admits("");
+        let absent = matcher.matches("");
         values
             .iter()
-            .filter(|(value, _)| matcher.admits(value) != absent)
+            .filter(|(value, _)| matcher.matches(value) != absent)
             .map(|(_, ids)| ids)
             .union()
     }

@@ -58,11 +58,11 @@ fn put(packed: &mut String, text: &str) {
 
 fn take<'a>(packed: &mut &'a str) -> Option<&'a str> {
     let mut length = 0;
-    for (place, digit) in packed.bytes().take(5).enumerate() {
-        length |= usize::from(digit & (MORE - 1)) << (6 * place);
+    for (position, digit) in packed.bytes().take(5).enumerate() {
+        length |= usize::from(digit & (MORE - 1)) << (6 * position);
         if digit & MORE == 0 {
             let text;
-            (text, *packed) = packed.get(place + 1..)?.split_at_checked(length)?;
+            (text, *packed) = packed.get(position + 1..)?.split_at_checked(length)?;
             return Some(text);
         }
     }
@@ -90,7 +90,7 @@ impl<'a> LabelsRef<'a> {
 
     /// Returns an owned copy.
     #[must_use]
-    pub fn keep(self) -> Labels {
+    pub fn to_labels(self) -> Labels {
         Labels(self.0.into())
     }
 }
@@ -102,24 +102,24 @@ impl Labels {
         pairs.reverse();
         pairs.sort_by_key(|pair| pair.0);
         pairs.dedup_by_key(|pair| pair.0);
-        Packer::default().sorted(pairs.into_iter()).keep()
+        Packer::default().sorted(pairs.into_iter()).to_labels()
     }
 
     /// Returns a borrowed view.
     #[must_use]
-    pub fn lend(&self) -> LabelsRef<'_> {
+    pub fn view(&self) -> LabelsRef<'_> {
         LabelsRef(&self.0)
     }
 
     /// Returns names and values, sorted by name.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.lend().iter()
+        self.view().iter()
     }
 
     /// Returns the value of a label; empty if it is missing.
     #[must_use]
     pub fn get(&self, name: &str) -> &str {
-        self.lend().get(name)
+        self.view().get(name)
     }
 
     /// Returns the metric name; empty if it is missing.
@@ -138,7 +138,7 @@ impl Labels {
     #[must_use]
     pub fn filter(&self, wanted: impl Fn(&str) -> bool) -> Self {
         let mut packer = Packer(String::with_capacity(self.0.len()));
-        packer.sorted(self.iter().filter(|(name, _)| wanted(name))).keep()
+        packer.sorted(self.iter().filter(|(name, _)| wanted(name))).to_labels()
     }
 
     pub(crate) fn packed(&self) -> &str {
@@ -169,8 +169,8 @@ impl PartialOrd for Labels {
 impl fmt::Display for LabelsRef<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}{{", self.get(NAME))?;
-        for (place, (name, value)) in self.iter().filter(|(name, _)| *name != NAME).enumerate() {
-            write!(f, "{}{name}={value:?}", if place == 0 { "" } else { ", " })?;
+        for (position, (name, value)) in self.iter().filter(|(name, _)| *name != NAME).enumerate() {
+            write!(f, "{}{name}={value:?}", if position == 0 { "" } else { ", " })?;
         }
         f.write_str("}")
     }
@@ -184,7 +184,7 @@ impl fmt::Debug for LabelsRef<'_> {
 
 impl fmt::Display for Labels {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(&self.lend(), f)
+        fmt::Display::fmt(&self.view(), f)
     }
 }
 
@@ -199,7 +199,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn any_text_of_any_length_reads_back() {
+    fn any_text_of_any_length_round_trips() {
         let long = "ä\0\"".repeat(3_000);
         let labels = Labels::of([("z", "1"), ("größe", &*long), ("empty", ""), ("z", "2")]);
         assert_eq!(labels.iter().collect::<Vec<_>>(), [("größe", &*long), ("z", "2")]);
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_that_comes_twice_is_named() {
+    fn duplicate_label_name_is_reported() {
         assert_eq!(Packer::default().pack(&mut [("a", "1"), ("b", "2"), ("a", "")]), Err("a"));
     }
 }

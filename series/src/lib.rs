@@ -8,24 +8,24 @@
 //! - values are stored bit for bit;
 //! - data with a bad checksum is reported and never served.
 
+mod admission;
 mod batch;
+mod block;
 mod codec;
-mod gate;
 mod head;
 mod histogram;
 mod index;
 mod labels;
 mod matcher;
-mod part;
 mod sample;
 mod store;
 
+pub use admission::{Admission, AdmissionController, Limits};
 pub use batch::{Batch, Datum, Entry, Exemplar, Metadata};
-pub use codec::Damaged;
-pub use gate::{Admission, Gate, Limits};
-pub use histogram::{Buckets, CUSTOM_SCHEMA, Histogram, Reset};
+pub use block::Block;
+pub use codec::Corrupt;
+pub use histogram::{Buckets, CUSTOM_SCHEMA, Histogram, ResetHint};
 pub use labels::{Labels, LabelsRef, NAME, Packer};
 pub use matcher::{Matcher, Operator, pattern};
-pub use part::Part;
 pub use sample::{DAY, STALE, Samples, is_stale};
-pub use store::{Policy, Rollup, Selection, Store, TooMany, Top, Usage};
+pub use store::{Cardinality, Policy, Rollup, Selection, SelectionTooLarge, Store, Usage};

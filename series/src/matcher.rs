@@ -3,15 +3,15 @@
 use regex::{Regex, RegexBuilder};
 
 /// Maximum size in bytes of a compiled regex.
-const COMPILED: usize = 2 << 20;
+const MAX_REGEX_BYTES: usize = 2 << 20;
 
 /// Comparison operator of a matcher.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Operator {
     /// `=`
-    Is,
+    Equal,
     /// `!=`
-    IsNot,
+    NotEqual,
     /// `=~`
     Matches,
     /// `!~`
@@ -35,16 +35,16 @@ enum Test {
     /// Sorted.
     OneOf(Vec<String>),
     Anything,
-    Something,
+    NonEmpty,
     Pattern(Regex),
 }
 
 impl Matcher {
     /// Creates the matcher `name="value"`.
     #[must_use]
-    pub fn is(name: &str, value: &str) -> Self {
+    pub fn equal(name: &str, value: &str) -> Self {
         let test = Test::OneOf(vec![value.to_owned()]);
-        Self { name: name.to_owned(), operator: Operator::Is, value: value.to_owned(), test }
+        Self { name: name.to_owned(), operator: Operator::Equal, value: value.to_owned(), test }
     }
 
     /// Creates a matcher with any operator.
@@ -53,11 +53,11 @@ impl Matcher {
     ///
     /// Fails if the regex is invalid.
     pub fn new(name: &str, operator: Operator, value: &str) -> Result<Self, String> {
-        let plain = Self { operator, ..Self::is(name, value) };
+        let plain = Self { operator, ..Self::equal(name, value) };
         let test = match (operator, value) {
-            (Operator::Is | Operator::IsNot, _) => return Ok(plain),
+            (Operator::Equal | Operator::NotEqual, _) => return Ok(plain),
             (_, ".*") => Test::Anything,
-            (_, ".+") => Test::Something,
+            (_, ".+") => Test::NonEmpty,
             _ => match alternatives(value) {
                 Some(values) => Test::OneOf(values),
                 None => Test::Pattern(pattern(value)?),
@@ -68,11 +68,11 @@ impl Matcher {
 
     /// True if the value matches.
     #[must_use]
-    pub fn admits(&self, value: &str) -> bool {
+    pub fn matches(&self, value: &str) -> bool {
         let hit = match &self.test {
             Test::OneOf(values) => values.binary_search_by(|one| one.as_str().cmp(value)).is_ok(),
             Test::Anything => true,
-            Test::Something => !value.is_empty(),
+            Test::NonEmpty => !value.is_empty(),
             Test::Pattern(pattern) => pattern.is_match(value),
         };
         hit == self.is_positive()
@@ -81,13 +81,13 @@ impl Matcher {
     /// Returns all matching values, if they can be looked up directly in the index.
     pub(crate) fn values(&self) -> Option<&[String]> {
         match &self.test {
-            Test::OneOf(values) if self.is_positive() && !self.admits("") => Some(values),
+            Test::OneOf(values) if self.is_positive() && !self.matches("") => Some(values),
             _ => None,
         }
     }
 
     fn is_positive(&self) -> bool {
-        matches!(self.operator, Operator::Is | Operator::Matches)
+        matches!(self.operator, Operator::Equal | Operator::Matches)
     }
 }
 
@@ -115,7 +115,11 @@ fn alternatives(text: &str) -> Option<Vec<String>> {
 pub fn pattern(text: &str) -> Result<Regex, String> {
     let translated = from_re2(text);
     let build = |text: &str| {
-        RegexBuilder::new(text).size_limit(COMPILED).dfa_size_limit(COMPILED).octal(true).build()
+        RegexBuilder::new(text)
+            .size_limit(MAX_REGEX_BYTES)
+            .dfa_size_limit(MAX_REGEX_BYTES)
+            .octal(true)
+            .build()
     };
     // Compile it on its own first if it could close the enclosing group.
     let alone = if translated.contains(')') { build(&translated).map(drop) } else { Ok(()) };
@@ -139,7 +143,7 @@ fn from_re2(text: &str) -> String {
                 out.push_str(&rest[..taken]);
             }
             '[' | '&' | '~' if in_class => out.extend(['\\', found]),
-            '{' if !in_class && !counts(rest) => out.push_str("\\{"),
+            '{' if !in_class && !is_repetition(rest) => out.push_str("\\{"),
             _ => {
                 in_class = found == '[' || in_class && found != ']';
                 out.push(found);
@@ -181,7 +185,7 @@ fn escape(rest: &str, out: &mut String) -> usize {
 }
 
 /// True if the brace at the start opens `{2}`, `{2,}` or `{2,5}`.
-fn counts(rest: &str) -> bool {
+fn is_repetition(rest: &str) -> bool {
     let after = rest[1..].trim_start_matches(|c: char| c.is_ascii_digit() || c == ',');
     rest[1..].starts_with(|c: char| c.is_ascii_digit()) && after.starts_with('}')
 }
@@ -191,7 +195,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn patterns_mean_what_they_mean_in_prometheus() {
+    fn patterns_have_prometheus_semantics() {
         for (pattern, value, matches) in [
             ("a.c", "a\nc", true),
             ("b", "abc", false),
@@ -204,12 +208,12 @@ mod tests {
             (r"[[:digit:][]+\p{Lu}", "4[Ä", true),
         ] {
             let matcher = Matcher::new("x", Operator::Matches, pattern).unwrap();
-            assert_eq!(matcher.admits(value), matches, "{pattern}");
+            assert_eq!(matcher.matches(value), matches, "{pattern}");
         }
     }
 
     #[test]
-    fn a_pattern_that_blows_up_or_breaks_out_is_refused() {
+    fn oversized_or_unbalanced_pattern_is_rejected() {
         assert!(pattern("((a{100}){100}){100}").unwrap_err().contains("size limit"));
         assert!(pattern("a)|(b").unwrap_err().contains("unopened group"));
     }

@@ -67,8 +67,8 @@ impl Samples {
     /// Retains the floats for which `wanted` returns true.
     pub fn retain(&mut self, mut wanted: impl FnMut(i64, f64) -> bool) {
         let mut kept = 0;
-        for place in 0..self.times.len() {
-            let (time, value) = (self.times[place], self.values[place]);
+        for position in 0..self.times.len() {
+            let (time, value) = (self.times[position], self.values[position]);
             (self.times[kept], self.values[kept]) = (time, value);
             kept += usize::from(wanted(time, value));
         }
@@ -77,7 +77,7 @@ impl Samples {
     }
 
     /// Sorts and deduplicates by time. The surviving sample does not depend on arrival order.
-    pub(crate) fn settle(&mut self) {
+    pub(crate) fn sort_and_dedup(&mut self) {
         if !self.times.is_sorted_by(|earlier, later| earlier < later) {
             let mut all: Vec<_> = self.floats().collect();
             all.sort_by_key(|(time, value)| (*time, !value.to_bits()));

@@ -4,15 +4,15 @@
 //! - a reader always finds a sample in the head, in the head being flushed, or in a block;
 //! - no file is read or written under the lock that readers and the writer share.
 
+mod compaction;
 mod describe;
-mod mend;
-mod notes;
+mod exemplars;
+mod flush;
+mod repair;
 mod rollup;
-mod seal;
 mod select;
 #[cfg(test)]
 mod tests;
-mod tidy;
 
 use std::{
     fs, io,
@@ -26,49 +26,49 @@ use std::{
 use parking_lot::{Mutex, RwLock};
 use tracing::warn;
 
-use crate::{Batch, Datum, LabelsRef, Part, head::Head, index::Index};
-pub use describe::{Top, Usage};
-use notes::Notes;
+use crate::{Batch, Block, Datum, LabelsRef, head::Head, index::Index};
+pub use compaction::Policy;
+pub use describe::{Cardinality, Usage};
+use exemplars::ExemplarsAndMetadata;
 pub use rollup::Rollup;
-pub use select::{Selection, TooMany};
-pub use tidy::Policy;
+pub use select::{Selection, SelectionTooLarge};
 
 /// A time series database in one directory.
 #[derive(Debug)]
 pub struct Store {
     directory: PathBuf,
     pub(crate) inner: RwLock<Inner>,
-    notes: Mutex<Notes>,
+    exemplars_and_metadata: Mutex<ExemplarsAndMetadata>,
     /// Sequence number of the next file.
     next: AtomicU64,
-    sealing: Mutex<()>,
+    flush_lock: Mutex<()>,
     /// Held while replacing blocks or freeing series ids.
-    tidying: Mutex<()>,
+    compaction_lock: Mutex<()>,
     closing: AtomicBool,
     /// Blocks whose files have been deleted, with their sizes.
-    deleted: Mutex<Vec<(Weak<Part>, u64)>>,
+    deleted: Mutex<Vec<(Weak<Block>, u64)>>,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Inner {
     pub(crate) index: Index,
     pub(crate) head: Head,
-    sealed: Option<Arc<Head>>,
+    flushing: Option<Arc<Head>>,
     /// Days of the quarantined blocks.
-    aside: Vec<i64>,
+    quarantined_days: Vec<i64>,
     /// Sorted by first timestamp.
-    parts: Vec<Arc<Part>>,
+    blocks: Vec<Arc<Block>>,
 }
 
 impl Inner {
-    fn add(&mut self, parts: impl IntoIterator<Item = Part>) {
-        self.parts.extend(parts.into_iter().map(Arc::new));
-        self.parts.sort_by_key(|part| part.summary.first);
+    fn add(&mut self, blocks: impl IntoIterator<Item = Block>) {
+        self.blocks.extend(blocks.into_iter().map(Arc::new));
+        self.blocks.sort_by_key(|block| block.summary.first);
     }
 
     /// Returns the memory used by series, regardless of the samples in the head.
     pub(crate) fn series_bytes(&self) -> usize {
-        self.index.bytes + self.parts.iter().map(|part| part.memory()).sum::<usize>()
+        self.index.bytes + self.blocks.iter().map(|block| block.memory()).sum::<usize>()
     }
 }
 
@@ -83,10 +83,10 @@ impl Store {
         let store = Self {
             directory: directory.to_owned(),
             inner: RwLock::default(),
-            notes: Mutex::default(),
+            exemplars_and_metadata: Mutex::default(),
             next: AtomicU64::new(0),
-            sealing: Mutex::default(),
-            tidying: Mutex::default(),
+            flush_lock: Mutex::default(),
+            compaction_lock: Mutex::default(),
             closing: AtomicBool::new(false),
             deleted: Mutex::default(),
         };
@@ -100,28 +100,28 @@ impl Store {
                 _ => {}
             }
         }
-        store.note_aside();
+        store.refresh_quarantined();
         Ok(store)
     }
 
     fn load(&self, path: &Path) -> io::Result<()> {
         match self.read_table(path) {
-            Ok(part) => self.inner.write().add([part]),
+            Ok(block) => self.inner.write().add([block]),
             Err(error) if error.kind() == io::ErrorKind::InvalidData => {
                 warn!(file = %path.display(), "a history file is damaged and was quarantined");
-                fs::rename(path, path.with_extension(mend::ASIDE))?;
+                fs::rename(path, path.with_extension(repair::QUARANTINE_EXTENSION))?;
             }
             Err(error) => return Err(error),
         }
         Ok(())
     }
 
-    fn read_table(&self, path: &Path) -> io::Result<Part> {
-        Part::open(path, |page, summary| {
+    fn read_table(&self, path: &Path) -> io::Result<Block> {
+        Block::open(path, |page, summary| {
             let index = &mut self.inner.write().index;
             let enter = |labels: &LabelsRef<'_>| {
-                let id = index.enter(*labels);
-                index.widen(id, summary.first, summary.last);
+                let id = index.get_or_insert(*labels);
+                index.extend_range(id, summary.first, summary.last);
                 id
             };
             page.iter().map(enter).collect()
@@ -138,27 +138,27 @@ impl Store {
     pub fn append_within(&self, batch: &Batch, series_bytes: usize) -> u64 {
         let inner = &mut *self.inner.write();
         let is_full = inner.series_bytes() > series_bytes;
-        let (Inner { index, head, .. }, mut last, mut left_out) = (inner, None, 0);
+        let (Inner { index, head, .. }, mut last, mut dropped) = (inner, None, 0);
         for entry in batch.entries() {
             if matches!(entry.datum, Datum::Exemplar(_) | Datum::Metadata(_)) {
-                self.notes.lock().take(entry);
+                self.exemplars_and_metadata.lock().insert(entry);
                 continue;
             }
             if is_full && index.find(entry.labels).is_none() {
-                left_out += 1;
+                dropped += 1;
                 continue;
             }
             let known = last.filter(|(labels, _)| *labels == entry.labels);
-            let id = known.map_or_else(|| index.enter(entry.labels), |(_, id)| id);
+            let id = known.map_or_else(|| index.get_or_insert(entry.labels), |(_, id)| id);
             last = Some((entry.labels, id));
-            index.widen(id, entry.time, entry.time);
+            index.extend_range(id, entry.time, entry.time);
             match &entry.datum {
                 Datum::Float(value) => head.push(id, entry.time, *value),
                 Datum::Histogram(histogram) => head.push_histogram(id, entry.time, histogram),
                 Datum::Exemplar(_) | Datum::Metadata(_) => {}
             }
         }
-        left_out
+        dropped
     }
 
     /// Aborts a running compaction and prevents new ones.
@@ -171,8 +171,8 @@ impl Store {
         self.directory.join(format!("{day}_{}.part", self.next.fetch_add(1, Ordering::Relaxed)))
     }
 
-    fn parts(&self) -> Vec<Arc<Part>> {
-        self.inner.read().parts.clone()
+    fn blocks(&self) -> Vec<Arc<Block>> {
+        self.inner.read().blocks.clone()
     }
 }
 

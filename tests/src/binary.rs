@@ -10,7 +10,7 @@ use std::{
 
 use anyhow::{Context, Result, bail};
 
-const REMEDY: &str = "run: cargo build -p bellwether-node --bin bellwether";
+const BUILD_HINT: &str = "run: cargo build -p bellwether-node --bin bellwether";
 
 /// Returns the binary built with the caller's cargo profile: next to the current executable, or above `deps` for tests.
 ///
@@ -18,16 +18,17 @@ const REMEDY: &str = "run: cargo build -p bellwether-node --bin bellwether";
 ///
 /// Fails, with the build command, if the binary is missing or older than one of its sources.
 pub fn path() -> Result<PathBuf> {
-    let own = std::env::current_exe().context("cannot determine the path of the current executable")?;
-    let folder = own.parent().context("the executable is not in a target directory")?;
-    let profile = if folder.ends_with("deps") { folder.parent() } else { Some(folder) };
+    let own =
+        std::env::current_exe().context("cannot determine the path of the current executable")?;
+    let directory = own.parent().context("the executable is not in a target directory")?;
+    let profile = if directory.ends_with("deps") { directory.parent() } else { Some(directory) };
     let profile = profile.context("the test binary is not in a target directory")?;
     let binary = profile.join("bellwether");
     let Ok(built) = modified(&binary) else {
-        bail!("{} is missing; {REMEDY}", binary.display());
+        bail!("{} is missing; {BUILD_HINT}", binary.display());
     };
     if let Some(source) = newer_source(&profile.join("bellwether.d"), built) {
-        bail!("{} is older than {}; {REMEDY}", binary.display(), source.display());
+        bail!("{} is older than {}; {BUILD_HINT}", binary.display(), source.display());
     }
     Ok(binary)
 }
@@ -59,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn a_source_newer_than_the_binary_is_named() {
+    fn a_source_newer_than_the_binary_is_reported() {
         let dir = tempfile::tempdir().unwrap();
         let (source, list) = (dir.path().join("a.rs"), dir.path().join("bellwether.d"));
         fs::write(&source, "").unwrap();

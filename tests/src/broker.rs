@@ -1,6 +1,6 @@
 //! A standalone Apache Pulsar broker for one test, on loopback or on the test's private network.
 
-mod gate;
+mod auth;
 
 use std::{
     net::{IpAddr, Ipv4Addr},
@@ -13,7 +13,7 @@ use anyhow::{Context, Result, bail};
 use reqwest::Response;
 use serde_json::Value;
 
-pub use gate::Gate;
+pub use auth::BrokerAuth;
 
 use crate::{
     component::{self, Missing},
@@ -23,11 +23,11 @@ use crate::{
 };
 
 /// Startup timeout, with headroom for a busy machine.
-const START: Duration = Duration::from_secs(90);
+const START_TIMEOUT: Duration = Duration::from_secs(90);
 /// Maximum number of log lines shown after a failed start.
-const MOST_FAULTS: usize = 20;
+const MAX_ERROR_LINES: usize = 20;
 /// Timeout for admin API requests.
-const ANSWER: Duration = Duration::from_secs(20);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 const LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
 /// A running broker. It is killed on drop, and when this process exits.
@@ -39,7 +39,7 @@ pub struct Broker {
     ip: IpAddr,
     port: u16,
     http: u16,
-    gate: Option<Gate>,
+    auth: Option<BrokerAuth>,
 }
 
 impl Broker {
@@ -67,7 +67,7 @@ impl Broker {
     ///
     /// Fails if the broker does not become ready.
     pub async fn start_at(program: PathBuf, ip: IpAddr) -> Result<Self> {
-        Self::begin(program, ip, tempfile::tempdir()?, |_| Ok(None)).await
+        Self::start_with(program, ip, tempfile::tempdir()?, |_| Ok(None)).await
     }
 
     /// Starts a broker that stores its data in `directory`.
@@ -76,7 +76,7 @@ impl Broker {
     ///
     /// Fails if the broker does not become ready.
     pub async fn start_in(program: PathBuf, directory: tempfile::TempDir) -> Result<Self> {
-        Self::begin(program, LOOPBACK, directory, |_| Ok(None)).await
+        Self::start_with(program, LOOPBACK, directory, |_| Ok(None)).await
     }
 
     /// Starts a broker that requires token authentication and serves TLS.
@@ -85,21 +85,22 @@ impl Broker {
     ///
     /// Fails if the broker does not become ready.
     pub async fn secured(program: PathBuf) -> Result<Self> {
-        Self::begin(program, LOOPBACK, tempfile::tempdir()?, |directory| {
-            Gate::new(directory).map(Some)
+        Self::start_with(program, LOOPBACK, tempfile::tempdir()?, |directory| {
+            BrokerAuth::new(directory).map(Some)
         })
         .await
     }
 
-    async fn begin(
+    async fn start_with(
         program: PathBuf,
         ip: IpAddr,
         directory: tempfile::TempDir,
-        gate: impl FnOnce(&Path) -> Result<Option<Gate>>,
+        broker_auth: impl FnOnce(&Path) -> Result<Option<BrokerAuth>>,
     ) -> Result<Self> {
         let (port, http) = (free_port()?, free_port()?);
-        let gate = gate(directory.path())?;
-        let mut broker = Self { process: None, program, directory, ip, port, http, gate };
+        let broker_auth = broker_auth(directory.path())?;
+        let mut broker =
+            Self { process: None, program, directory, ip, port, http, auth: broker_auth };
         broker.launch().await?;
         Ok(broker)
     }
@@ -109,8 +110,8 @@ impl Broker {
     /// # Errors
     ///
     /// Fails if the broker was started without authentication.
-    pub fn gate(&self) -> Result<&Gate> {
-        self.gate.as_ref().context("the broker was started without authentication")
+    pub fn auth(&self) -> Result<&BrokerAuth> {
+        self.auth.as_ref().context("the broker was started without authentication")
     }
 
     /// Starts or restarts the broker with its existing data.
@@ -120,37 +121,37 @@ impl Broker {
     /// Fails if the broker does not become ready.
     pub async fn launch(&mut self) -> Result<()> {
         let mut command = Command::new("nice");
-        command.args(["-n", &raised().to_string()]).arg(&self.program);
+        command.args(["-n", &priority_boost().to_string()]).arg(&self.program);
         command.arg(self.directory.path().join("pulsar"));
         command.args([self.port.to_string(), self.http.to_string()]);
         command.args(["bindAddress", "advertisedAddress"].map(|key| format!("{key}={}", self.ip)));
-        command.args(self.gate.as_ref().map(Gate::settings).transpose()?.unwrap_or_default());
+        command.args(self.auth.as_ref().map(BrokerAuth::settings).transpose()?.unwrap_or_default());
         let output = self.directory.path().join("output");
         self.process = Some(Process::start("the broker", &mut command, &output)?);
-        let serves = eventually("the broker is ready", START, || self.is_well()).await;
-        serves.with_context(|| self.last_words())
+        let serves = eventually("the broker is ready", START_TIMEOUT, || self.check_health()).await;
+        serves.with_context(|| self.error_log())
     }
 
     /// Returns the errors and warnings from the broker's log, followed by its output.
-    fn last_words(&self) -> String {
+    fn error_log(&self) -> String {
         let read = |path: &str| {
             let text = std::fs::read_to_string(self.directory.path().join(path));
             text.unwrap_or_default()
         };
         let log = read("pulsar/pulsar.log");
-        let faults = log.lines().filter(|line| {
+        let errors = log.lines().filter(|line| {
             line.contains(" ERROR ") || line.starts_with("Caused by") || line.contains(" WARN ")
         });
-        let faults: Vec<&str> = faults.take(MOST_FAULTS).collect();
-        format!("{}\n{}", faults.join("\n"), read("output"))
+        let errors: Vec<&str> = errors.take(MAX_ERROR_LINES).collect();
+        format!("{}\n{}", errors.join("\n"), read("output"))
     }
 
     /// Checks that the broker is healthy and has created the default namespace. A new broker reports healthy before the
     /// namespace exists.
-    async fn is_well(&self) -> Result<()> {
-        let answer = self.get("brokers/health").await?.text().await?;
-        if answer.trim() != "ok" {
-            bail!("the health check returned {answer}");
+    async fn check_health(&self) -> Result<()> {
+        let response = self.get("brokers/health").await?.text().await?;
+        if response.trim() != "ok" {
+            bail!("the health check returned {response}");
         }
         self.get("namespaces/public/default").await?.error_for_status()?;
         Ok(())
@@ -180,10 +181,11 @@ impl Broker {
     pub async fn create(&self, topic: &str, partitions: u32) -> Result<()> {
         let url = self.admin(&format!("persistent/{topic}/partitions"));
         let put = || reqwest::Client::new().put(&url).header("content-type", "application/json");
-        eventually("the topic is created", ANSWER, async || {
-            let answer = put().body(partitions.to_string()).timeout(ANSWER).send().await?;
-            if answer.status() != reqwest::StatusCode::CONFLICT {
-                answer.error_for_status()?;
+        eventually("the topic is created", REQUEST_TIMEOUT, async || {
+            let response =
+                put().body(partitions.to_string()).timeout(REQUEST_TIMEOUT).send().await?;
+            if response.status() != reqwest::StatusCode::CONFLICT {
+                response.error_for_status()?;
             }
             Ok::<_, anyhow::Error>(())
         })
@@ -196,9 +198,9 @@ impl Broker {
     ///
     /// Fails if the request fails, for example because the topic does not exist.
     pub async fn partitions(&self, topic: &str) -> Result<u64> {
-        let answer = self.get(&format!("persistent/{topic}/partitions")).await?;
-        let answer: Value = answer.error_for_status()?.json().await?;
-        answer["partitions"].as_u64().context("the response has no partition count")
+        let response = self.get(&format!("persistent/{topic}/partitions")).await?;
+        let response: Value = response.error_for_status()?.json().await?;
+        response["partitions"].as_u64().context("the response has no partition count")
     }
 
     /// Deletes a topic and all its partitions, even if it is in use.
@@ -208,7 +210,12 @@ impl Broker {
     /// Fails if the request fails.
     pub async fn delete(&self, topic: &str) -> Result<()> {
         let url = self.admin(&format!("persistent/{topic}/partitions?force=true"));
-        reqwest::Client::new().delete(url).timeout(ANSWER).send().await?.error_for_status()?;
+        reqwest::Client::new()
+            .delete(url)
+            .timeout(REQUEST_TIMEOUT)
+            .send()
+            .await?
+            .error_for_status()?;
         Ok(())
     }
 
@@ -262,10 +269,10 @@ impl Broker {
 
     async fn get(&self, path: &str) -> Result<Response> {
         let mut request = reqwest::Client::new().get(self.admin(path));
-        if let Some(gate) = &self.gate {
-            request = request.bearer_auth(gate.token(ANSWER)?);
+        if let Some(broker_auth) = &self.auth {
+            request = request.bearer_auth(broker_auth.token(REQUEST_TIMEOUT)?);
         }
-        Ok(request.timeout(ANSWER).send().await?)
+        Ok(request.timeout(REQUEST_TIMEOUT).send().await?)
     }
 
     /// Returns the number of messages in a topic, as counted by the broker.
@@ -286,18 +293,20 @@ impl Broker {
     /// Fails if the request fails or the property is missing.
     pub async fn property(&self, topic: &str, n: u64, name: &str) -> Result<String> {
         let query = format!("initialPosition=earliest&messagePosition={n}");
-        let answer = self.get(&format!("persistent/{topic}/examinemessage?{query}")).await?;
-        let answer = answer.error_for_status()?;
+        let response = self.get(&format!("persistent/{topic}/examinemessage?{query}")).await?;
+        let response = response.error_for_status()?;
         let properties =
-            answer.headers().get("X-Pulsar-PROPERTY").context("the message has no properties")?;
+            response.headers().get("X-Pulsar-PROPERTY").context("the message has no properties")?;
         let properties: Value = serde_json::from_slice(properties.as_bytes())?;
-        let value = properties[name].as_str().with_context(|| format!("the message has no property {name}"))?;
+        let value = properties[name]
+            .as_str()
+            .with_context(|| format!("the message has no property {name}"))?;
         Ok(value.to_owned())
     }
 }
 
 /// Returns how far this process's priority is raised. The broker is CPU-heavy at startup and must not inherit that
 /// priority.
-fn raised() -> i32 {
+fn priority_boost() -> i32 {
     rustix::process::getpriority_process(None).map_or(0, |priority| (-priority).max(0))
 }

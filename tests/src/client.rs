@@ -22,12 +22,12 @@ const MAX_PAGES: usize = 1_000;
 pub struct Client {
     base: String,
     http: reqwest::Client,
-    patience: Duration,
+    timeout: Duration,
 }
 
 /// An HTTP response with any status.
 #[derive(Debug, Clone)]
-pub struct Answer {
+pub struct HttpResponse {
     /// The HTTP status.
     pub status: StatusCode,
     /// The headers.
@@ -36,7 +36,7 @@ pub struct Answer {
     pub text: String,
 }
 
-impl Answer {
+impl HttpResponse {
     /// Parses the body as JSON; null if it is not valid JSON.
     #[must_use]
     pub fn json(&self) -> Value {
@@ -51,7 +51,7 @@ impl Answer {
 
     /// Returns true if a retry of the request may succeed.
     #[must_use]
-    pub fn may_succeed_later(&self) -> bool {
+    pub fn is_retryable(&self) -> bool {
         matches!(self.status.as_u16(), 429 | 502 | 503 | 504 | 507)
     }
 
@@ -74,14 +74,17 @@ impl Client {
     /// Panics if the machine has no TLS root certificates, which reqwest needs even for plain HTTP.
     #[must_use]
     pub fn new(base: &str) -> Self {
-        let http = reqwest::Client::builder().no_proxy().build().expect("the default HTTP client can be built");
-        Self::by(http, base)
+        let http = reqwest::Client::builder()
+            .no_proxy()
+            .build()
+            .expect("the default HTTP client can be built");
+        Self::with_http_client(http, base)
     }
 
     /// Creates a client that uses a custom HTTP client.
     #[must_use]
-    pub fn by(http: reqwest::Client, base: &str) -> Self {
-        Self { base: base.to_owned(), http, patience: TIMEOUT }
+    pub fn with_http_client(http: reqwest::Client, base: &str) -> Self {
+        Self { base: base.to_owned(), http, timeout: TIMEOUT }
     }
 
     /// Returns a client that sends a bearer token with each request.
@@ -90,15 +93,15 @@ impl Client {
     ///
     /// Fails if the token is not a valid header value.
     pub fn with_token(&self, token: &str) -> Result<Self> {
-        let shown = HeaderMap::from_iter([(AUTHORIZATION, format!("Bearer {token}").parse()?)]);
-        let http = reqwest::Client::builder().no_proxy().default_headers(shown).build()?;
+        let headers = HeaderMap::from_iter([(AUTHORIZATION, format!("Bearer {token}").parse()?)]);
+        let http = reqwest::Client::builder().no_proxy().default_headers(headers).build()?;
         Ok(Self { http, ..self.clone() })
     }
 
     /// Returns a client with the given request timeout.
     #[must_use]
-    pub fn patient(&self, patience: Duration) -> Self {
-        Self { patience, ..self.clone() }
+    pub fn with_timeout(&self, timeout: Duration) -> Self {
+        Self { timeout, ..self.clone() }
     }
 
     /// Sends a request.
@@ -112,9 +115,9 @@ impl Client {
         path: &str,
         headers: &[(&str, &str)],
         body: Option<String>,
-    ) -> Result<Answer> {
+    ) -> Result<HttpResponse> {
         let mut request =
-            self.http.request(method, format!("{}{path}", self.base)).timeout(self.patience);
+            self.http.request(method, format!("{}{path}", self.base)).timeout(self.timeout);
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
@@ -123,7 +126,7 @@ impl Client {
         }
         let response = request.send().await?;
         let (status, headers) = (response.status(), response.headers().clone());
-        Ok(Answer { status, headers, text: response.text().await? })
+        Ok(HttpResponse { status, headers, text: response.text().await? })
     }
 
     /// Sends a GET request.
@@ -131,13 +134,13 @@ impl Client {
     /// # Errors
     ///
     /// Fails if no response is received.
-    pub async fn get(&self, path: &str) -> Result<Answer> {
+    pub async fn get(&self, path: &str) -> Result<HttpResponse> {
         self.send(Method::GET, path, &[], None).await
     }
 
     /// Returns true if `/readyz` succeeds.
     pub async fn is_ready(&self) -> bool {
-        self.get("/readyz").await.is_ok_and(|answer| answer.status.is_success())
+        self.get("/readyz").await.is_ok_and(|response| response.status.is_success())
     }
 
     /// Declares a resource.
@@ -145,7 +148,7 @@ impl Client {
     /// # Errors
     ///
     /// Fails if no response is received; the write may still have been applied.
-    pub async fn put(&self, id: &str, declaration: &Value, key: &str) -> Result<Answer> {
+    pub async fn put(&self, id: &str, declaration: &Value, key: &str) -> Result<HttpResponse> {
         let path = format!("{RESOURCES}/{id}");
         let headers = [("idempotency-key", key)];
         self.send(Method::PUT, &path, &headers, Some(declaration.to_string())).await
@@ -167,9 +170,9 @@ impl Client {
         let started = Instant::now();
         for tries in 1.. {
             let why = match self.put(id, declaration, key).await {
-                Ok(answer) if answer.status.is_success() => return Ok(tries),
-                Ok(answer) if answer.may_succeed_later() => answer.text,
-                Ok(answer) => bail!("{id} was rejected: {} {}", answer.status, answer.text),
+                Ok(response) if response.status.is_success() => return Ok(tries),
+                Ok(response) if response.is_retryable() => response.text,
+                Ok(response) => bail!("{id} was rejected: {} {}", response.status, response.text),
                 Err(lost) => lost.to_string(),
             };
             ensure!(started.elapsed() < limit, "{id} was not acknowledged within {limit:?}: {why}");
@@ -183,7 +186,7 @@ impl Client {
     /// # Errors
     ///
     /// Fails if no response is received.
-    pub async fn delete(&self, id: &str, key: &str) -> Result<Answer> {
+    pub async fn delete(&self, id: &str, key: &str) -> Result<HttpResponse> {
         let path = format!("{RESOURCES}/{id}");
         self.send(Method::DELETE, &path, &[("idempotency-key", key)], None).await
     }
@@ -234,8 +237,8 @@ impl Client {
     /// Fails if the request fails.
     pub async fn events(&self, id: &str, after: u64) -> Result<Vec<Value>> {
         let path = format!("{RESOURCES}/{id}/events?after={after}&limit=1000");
-        let answer = self.get(&path).await?.success()?;
-        answer.json().as_array().cloned().context("not a list of events")
+        let response = self.get(&path).await?.success()?;
+        response.json().as_array().cloned().context("not a list of events")
     }
 
     /// Opens a watch, from a cursor or from the beginning. `filter` is a query string such as `resource_type=HOST`.
@@ -262,7 +265,7 @@ impl Client {
     /// # Errors
     ///
     /// Fails if no response is received.
-    pub async fn observe(&self, id: &str, observation: &Value) -> Result<Answer> {
+    pub async fn observe(&self, id: &str, observation: &Value) -> Result<HttpResponse> {
         let path = format!("{RESOURCES}/{id}/observations");
         self.send(Method::POST, &path, &[], Some(observation.to_string())).await
     }
@@ -272,7 +275,7 @@ impl Client {
     /// # Errors
     ///
     /// Fails if no response is received.
-    pub async fn put_maintenance(&self, name: &str, window: &Value) -> Result<Answer> {
+    pub async fn put_maintenance(&self, name: &str, window: &Value) -> Result<HttpResponse> {
         let path = format!("{MAINTENANCE}/{name}");
         self.send(Method::PUT, &path, &[], Some(window.to_string())).await
     }
@@ -282,7 +285,7 @@ impl Client {
     /// # Errors
     ///
     /// Fails if no response is received.
-    pub async fn end_maintenance(&self, name: &str) -> Result<Answer> {
+    pub async fn end_maintenance(&self, name: &str) -> Result<HttpResponse> {
         self.send(Method::DELETE, &format!("{MAINTENANCE}/{name}"), &[], None).await
     }
 

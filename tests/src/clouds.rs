@@ -1,10 +1,10 @@
 //! Three mock clouds on loopback: moto, gcplocal and our own Azure mock, each behind a fault-injecting proxy.
 
-mod answers;
 pub mod aws;
 mod azure;
 mod faults;
 mod gaps;
+mod messages;
 mod proxy;
 mod world;
 
@@ -21,10 +21,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use self::{aws::Moto, azure::Azure, proxy::Behind};
+use self::{aws::Moto, azure::Azure, proxy::Backend};
 pub use self::{
     faults::{Fault, Rule},
-    proxy::{Count, Proxy},
+    proxy::{CallCounts, Proxy},
     world::{ACCOUNTS, PROJECT, SUBSCRIPTION, World},
 };
 use crate::{
@@ -35,7 +35,7 @@ use crate::{
 };
 
 /// Environment variables that direct every call to a cloud or metadata service to a closed loopback port.
-pub const NOWHERE: [(&str, &str); 5] = [
+pub const ISOLATED_ENV: [(&str, &str); 5] = [
     ("AWS_ENDPOINT_URL", "http://127.0.0.1:9"),
     ("AWS_EC2_METADATA_DISABLED", "true"),
     ("GOOGLE_ENDPOINT_URL", "http://127.0.0.1:9"),
@@ -44,7 +44,7 @@ pub const NOWHERE: [(&str, &str); 5] = [
 ];
 /// The node's AWS secret access key and its Azure client secret.
 pub const SECRETS: [&str; 2] = ["aws-secret-of-the-node", "azure-secret-of-the-node"];
-const START: Duration = Duration::from_secs(90);
+const START_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// A cloud provider.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -106,9 +106,9 @@ impl Clouds {
         let ((moto, aws), (gcplocal, google)) = tokio::try_join!(aws, google)?;
         let azure = Arc::new(Azure::default());
         let proxy = Proxy::start([
-            Behind::Server(aws.clone()),
-            Behind::Server(google.clone()),
-            Behind::Azure(Arc::clone(&azure)),
+            Backend::Server(aws.clone()),
+            Backend::Server(google.clone()),
+            Backend::Azure(Arc::clone(&azure)),
         ])
         .await?;
         let key = json!({"type": "authorized_user", "client_id": "monitor", "client_secret": "s", "refresh_token": "r",
@@ -181,6 +181,6 @@ async fn serve(
         Process::start(name, command.arg(port.to_string()).args(more), &directory.join(name))?;
     let url = format!("http://127.0.0.1:{port}");
     let client = Client::new(&url);
-    process.until_ready(START, async || client.get("/").await.is_ok()).await?;
+    process.until_ready(START_TIMEOUT, async || client.get("/").await.is_ok()).await?;
     Ok((process, url))
 }

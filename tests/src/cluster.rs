@@ -8,20 +8,20 @@ use tempfile::TempDir;
 
 use crate::{
     Client, Config, Node, binary,
-    config::{Membership, Place},
+    config::{ListenAddresses, Membership},
     eventually,
     oracle::EventFile,
 };
 
 /// Time limit for every shard to reach three voters.
-const FORMED: Duration = Duration::from_secs(90);
+const FORMATION_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// A test cluster. Its nodes are killed on drop.
 #[derive(Debug)]
 pub struct Cluster {
     /// The nodes, ordered by name.
     pub nodes: Vec<Node>,
-    places: Vec<Place>,
+    addresses: Vec<ListenAddresses>,
     certificates: TempDir,
     config: Config,
     binary: PathBuf,
@@ -34,8 +34,8 @@ impl Cluster {
     ///
     /// Fails if the binary is missing, or a directory or port cannot be allocated.
     pub fn prepare(count: usize, config: &Config) -> Result<Self> {
-        let places = (0..count).map(|_| Place::loopback()).collect::<Result<_>>()?;
-        Self::prepare_at(places, config, binary::path()?)
+        let addresses = (0..count).map(|_| ListenAddresses::loopback()).collect::<Result<_>>()?;
+        Self::prepare_at(addresses, config, binary::path()?)
     }
 
     /// Like [`Cluster::prepare`], with the given addresses and binary.
@@ -43,11 +43,15 @@ impl Cluster {
     /// # Errors
     ///
     /// Same as [`Cluster::prepare`].
-    pub fn prepare_at(places: Vec<Place>, config: &Config, binary: PathBuf) -> Result<Self> {
+    pub fn prepare_at(
+        addresses: Vec<ListenAddresses>,
+        config: &Config,
+        binary: PathBuf,
+    ) -> Result<Self> {
         let certificates = tempfile::Builder::new().prefix("bellwether-").tempdir()?;
         let config = config.clone();
-        let mut cluster = Self { nodes: Vec::new(), places, certificates, config, binary };
-        for n in 0..cluster.places.len() {
+        let mut cluster = Self { nodes: Vec::new(), addresses, certificates, config, binary };
+        for n in 0..cluster.addresses.len() {
             let node = cluster.node(n)?;
             cluster.nodes.push(node);
         }
@@ -59,10 +63,10 @@ impl Cluster {
     /// # Errors
     ///
     /// Same as [`Cluster::prepare`].
-    pub fn alone(config: &Config, binary: PathBuf) -> Result<Self> {
+    pub fn single_node(config: &Config, binary: PathBuf) -> Result<Self> {
         let certificates = tempfile::Builder::new().prefix("bellwether-").tempdir()?;
-        let nodes = vec![Node::prepare_of(config, binary.clone())?];
-        Ok(Self { nodes, places: Vec::new(), certificates, config: config.clone(), binary })
+        let nodes = vec![Node::prepare_with_binary(config, binary.clone())?];
+        Ok(Self { nodes, addresses: Vec::new(), certificates, config: config.clone(), binary })
     }
 
     /// Replaces the configuration file of every node.
@@ -85,7 +89,7 @@ impl Cluster {
         for node in &mut cluster.nodes {
             node.start_process()?;
         }
-        cluster.found().await?;
+        cluster.bootstrap().await?;
         cluster.formed().await?;
         Ok(cluster)
     }
@@ -96,7 +100,7 @@ impl Cluster {
     ///
     /// Same as [`Cluster::prepare`].
     pub fn add(&mut self) -> Result<&mut Node> {
-        self.add_at(Place::loopback()?)
+        self.add_at(ListenAddresses::loopback()?)
     }
 
     /// Like [`Cluster::add`], with the given addresses.
@@ -104,23 +108,23 @@ impl Cluster {
     /// # Errors
     ///
     /// Same as [`Cluster::prepare`].
-    pub fn add_at(&mut self, place: Place) -> Result<&mut Node> {
-        self.places.push(place);
+    pub fn add_at(&mut self, place: ListenAddresses) -> Result<&mut Node> {
+        self.addresses.push(place);
         let node = self.node(self.nodes.len())?;
         self.nodes.push(node);
         self.nodes.last_mut().context("a node was just added")
     }
 
     fn node(&self, n: usize) -> Result<Node> {
-        let (place, config) = (self.places[n], self.config_of(n));
+        let (place, config) = (self.addresses[n], self.config_of(n));
         let node = Node::prepare_at(place.http, &config, self.binary.clone())?;
-        self.certify(&node, &name(n))?;
+        self.issue_certificate(&node, &name(n))?;
         Ok(node)
     }
 
     fn config_of(&self, n: usize) -> Config {
         let config = self.config.clone();
-        match self.places.get(n) {
+        match self.addresses.get(n) {
             None => config,
             Some(place) => config.grpc(place.grpc.port()).member(self.membership(n, &name(n))),
         }
@@ -132,17 +136,17 @@ impl Cluster {
         Membership {
             name: name.to_owned(),
             zone: format!("z{}", n + 1),
-            peer: self.places[n].peer,
+            peer: self.addresses[n].peer,
             peers: self.peers(),
             certificates: self.certificates.path().to_owned(),
         }
     }
 
     fn peers(&self) -> Vec<SocketAddr> {
-        self.places.iter().map(|place| place.peer).collect()
+        self.addresses.iter().map(|place| place.peer).collect()
     }
 
-    fn certify(&self, node: &Node, name: &str) -> Result<()> {
+    fn issue_certificate(&self, node: &Node, name: &str) -> Result<()> {
         let mut certs = node.command();
         let made = certs.arg("certs").arg("--out").arg(self.certificates.path()).arg(name);
         let made = made.output()?;
@@ -155,9 +159,9 @@ impl Cluster {
     /// # Errors
     ///
     /// Returns the last error on timeout.
-    pub async fn found(&self) -> Result<()> {
+    pub async fn bootstrap(&self) -> Result<()> {
         let first = &self.nodes[0];
-        eventually("the cluster is bootstrapped", FORMED, async || {
+        eventually("the cluster is bootstrapped", FORMATION_TIMEOUT, async || {
             let init = first.cli(&["cluster", "init"])?;
             ensure!(init.status.success(), "{}", String::from_utf8_lossy(&init.stderr));
             Ok(())
@@ -181,10 +185,10 @@ impl Cluster {
     ///
     /// Same as [`Cluster::formed`].
     pub async fn formed_of(&self, voters: usize) -> Result<()> {
-        eventually("all groups are fully placed", FORMED, async || {
+        eventually("all groups are fully placed", FORMATION_TIMEOUT, async || {
             for node in self.nodes.iter().filter(|node| node.pid().is_some()) {
-                let shown = status(&node.client()).await?;
-                is_formed(&shown, voters)?;
+                let cluster_status = status(&node.client()).await?;
+                is_formed(&cluster_status, voters)?;
                 ensure!(node.client().is_ready().await, "a node is not ready");
             }
             Ok(())
@@ -201,7 +205,7 @@ impl Cluster {
     /// The gRPC URL of node `n`.
     #[must_use]
     pub fn grpc(&self, n: usize) -> String {
-        format!("http://{}", self.places[n].grpc)
+        format!("http://{}", self.addresses[n].grpc)
     }
 
     /// Merges the event files of all nodes. Also returns the number of events that appear in several files.
@@ -219,9 +223,9 @@ impl Cluster {
     /// # Errors
     ///
     /// Fails if the status lists no known node.
-    pub async fn leading_most(&self) -> Result<usize> {
-        let shown = status(&self.nodes[0].client()).await?;
-        let nodes = shown["nodes"].as_array().context("no nodes")?;
+    pub async fn busiest_leader(&self) -> Result<usize> {
+        let cluster_status = status(&self.nodes[0].client()).await?;
+        let nodes = cluster_status["nodes"].as_array().context("no nodes")?;
         let most = nodes.iter().max_by_key(|node| node["leads"].as_u64()).context("no node")?;
         let name = most["name"].as_str().unwrap_or_default();
         let place = name.strip_prefix('n').and_then(|n| n.parse::<usize>().ok());
@@ -242,9 +246,9 @@ pub fn name(n: usize) -> String {
 /// Fails if there is no leader within a minute.
 pub async fn leader_of_meta(client: &Client) -> Result<usize> {
     eventually("meta has a leader", Duration::from_secs(60), async || {
-        let shown = status(client).await?;
-        let nodes = shown["nodes"].as_array().map(Vec::as_slice).unwrap_or_default();
-        let leader = nodes.iter().find(|node| node["node_id"] == shown["meta"]["leader"]);
+        let cluster_status = status(client).await?;
+        let nodes = cluster_status["nodes"].as_array().map(Vec::as_slice).unwrap_or_default();
+        let leader = nodes.iter().find(|node| node["node_id"] == cluster_status["meta"]["leader"]);
         (0..nodes.len())
             .find(|n| leader.is_some_and(|node| node["name"] == name(*n)))
             .context("the status shows no leader")
@@ -267,16 +271,16 @@ pub async fn status(client: &Client) -> Result<Value> {
 /// # Errors
 ///
 /// Returns the first violation.
-pub fn is_formed(shown: &Value, voters: usize) -> Result<()> {
-    let shards = shown["shards"].as_array().context("no shards")?;
-    for group in shards.iter().chain([&shown["meta"]]) {
+pub fn is_formed(cluster_status: &Value, voters: usize) -> Result<()> {
+    let shards = cluster_status["shards"].as_array().context("no shards")?;
+    for group in shards.iter().chain([&cluster_status["meta"]]) {
         let has = group["voters"].as_array().map_or(0, Vec::len);
         ensure!(has == voters && !group["leader"].is_null(), "{group}");
     }
-    let nodes = shown["nodes"].as_array().context("no nodes")?;
+    let nodes = cluster_status["nodes"].as_array().context("no nodes")?;
     for node in nodes {
         ensure!(node["error"].is_null(), "{node}");
     }
-    ensure!(shown["moves"] == Value::Array(Vec::new()), "{}", shown["moves"]);
+    ensure!(cluster_status["moves"] == Value::Array(Vec::new()), "{}", cluster_status["moves"]);
     Ok(())
 }

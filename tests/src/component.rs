@@ -17,7 +17,7 @@ pub struct Missing(pub String);
 /// Fails with a one-line reason if the component is not available on this machine.
 pub async fn find(name: &str) -> Result<PathBuf, Missing> {
     let wanted = name.to_owned();
-    let ran = tokio::task::spawn_blocking(move || find_now(&wanted)).await;
+    let ran = tokio::task::spawn_blocking(move || find_blocking(&wanted)).await;
     ran.unwrap_or_else(|panic| Err(Missing(format!("{name}: {panic}"))))
 }
 
@@ -26,8 +26,8 @@ pub async fn find(name: &str) -> Result<PathBuf, Missing> {
 /// # Errors
 ///
 /// Same as [`find`].
-pub fn find_now(name: &str) -> Result<PathBuf, Missing> {
-    let output = ask(&scripts().join("components"), name);
+pub fn find_blocking(name: &str) -> Result<PathBuf, Missing> {
+    let output = run_script(&scripts().join("components"), name);
     let output = output.map_err(|e| Missing(format!("{name}: cannot run the script: {e}")))?;
     if output.status.success() {
         let path = String::from_utf8_lossy(&output.stdout).trim().to_owned();
@@ -38,7 +38,7 @@ pub fn find_now(name: &str) -> Result<PathBuf, Missing> {
     Err(Missing(last.trim_start_matches("components: ").to_owned()))
 }
 
-fn ask(script: &Path, name: &str) -> std::io::Result<Output> {
+fn run_script(script: &Path, name: &str) -> std::io::Result<Output> {
     let mut command = Command::new(script);
     command.arg(name).stdin(Stdio::null()).output()
 }
@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_component_that_nobody_knows_is_missing_with_a_reason() {
+    async fn an_unknown_component_is_missing_with_a_reason() {
         let missing = find("no-such-component").await.unwrap_err();
         assert!(missing.to_string().contains("unknown component no-such-component"), "{missing}");
     }

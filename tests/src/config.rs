@@ -17,7 +17,7 @@ pub struct Config {
     cluster: String,
     shards: Option<u32>,
     /// Additional keys under `cluster`.
-    clustered: String,
+    cluster_extra: String,
     region: Option<String>,
     grpc: Option<u16>,
     listen: String,
@@ -81,14 +81,14 @@ impl Config {
     /// Sets the node that bootstraps the cluster automatically.
     #[must_use]
     pub fn founder(mut self, name: &str) -> Self {
-        self.clustered += &format!(", founder: {name}");
+        self.cluster_extra += &format!(", founder: {name}");
         self
     }
 
     /// Enables automatic replacement of a node that has lost its disk.
     #[must_use]
-    pub fn replacing_the_lost(mut self) -> Self {
-        self.clustered += ", replace_lost: true";
+    pub fn replace_lost(mut self) -> Self {
+        self.cluster_extra += ", replace_lost: true";
         self
     }
 
@@ -174,7 +174,7 @@ impl Config {
              listen: {{ http: \"{http}\", grpc: \"{grpc}\"{peer}{} }}\n",
             self.cluster,
             self.shards.unwrap_or(16),
-            self.clustered,
+            self.cluster_extra,
             self.region.as_deref().unwrap_or("eu-1"),
             Value::from(dir.join("data").display().to_string()),
             self.listen,
@@ -205,7 +205,7 @@ impl Config {
 
 /// The addresses that a node listens on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Place {
+pub struct ListenAddresses {
     /// The HTTP listener.
     pub http: SocketAddr,
     /// The gRPC listener.
@@ -214,7 +214,7 @@ pub struct Place {
     pub peer: SocketAddr,
 }
 
-impl Place {
+impl ListenAddresses {
     /// Allocates free loopback ports.
     ///
     /// # Errors
@@ -227,7 +227,7 @@ impl Place {
 
     /// Uses the default ports on an IP address dedicated to this node.
     #[must_use]
-    pub fn alone_at(ip: IpAddr) -> Self {
+    pub fn default_ports(ip: IpAddr) -> Self {
         let at = |port| (ip, port).into();
         Self { http: at(7420), grpc: at(7421), peer: at(7422) }
     }
@@ -240,7 +240,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_document_names_the_port_and_keeps_everything_in_its_directory() {
+    fn the_rendered_config_uses_the_given_port_and_directory() {
         let config = Config::new().timing("1s", "500ms").resource(json!({"name": "a"}));
         let yaml = config.render(Path::new("/t/x"), ([127, 0, 0, 1], 81).into());
         for line in [

@@ -13,11 +13,11 @@ use tempfile::TempDir;
 
 use crate::{
     component::{self, Missing},
-    oracle::{EventFile, Told},
+    oracle::{EventFile, ParsedEvent},
 };
 
 const PROGRAM: &str = include_str!("consumer.py");
-const STRANGER: &str = include_str!("stranger.py");
+const FOREIGN_PRODUCER: &str = include_str!("stranger.py");
 
 /// A running consumer. It is killed on drop.
 #[derive(Debug)]
@@ -27,7 +27,7 @@ pub struct Consumer {
     topic: String,
     directory: TempDir,
     /// The number of times it was started.
-    lives: u32,
+    starts: u32,
     child: Option<Child>,
 }
 
@@ -36,9 +36,9 @@ pub struct Consumer {
 pub struct Consumed {
     /// The events in arrival order, deduplicated by shard and offset. An event that differs from an earlier one at the
     /// same position is retained.
-    pub events: Vec<Told>,
+    pub events: Vec<ParsedEvent>,
     /// The number of duplicates in the topic.
-    pub repeats: usize,
+    pub duplicates: usize,
 }
 
 impl Consumer {
@@ -48,7 +48,7 @@ impl Consumer {
     ///
     /// Fails if it is not available on this machine.
     pub fn available() -> Result<PathBuf, Missing> {
-        component::find_now("pulsar-client")
+        component::find_blocking("pulsar-client")
     }
 
     /// Publishes messages that are not Bellwether events to these partitions, from an independent producer.
@@ -57,7 +57,8 @@ impl Consumer {
     ///
     /// Fails if the producer fails.
     pub fn send_foreign(python: &Path, url: &str, partitions: &[String]) -> Result<()> {
-        let sent = Command::new(python).args(["-c", STRANGER, url]).args(partitions).output()?;
+        let sent =
+            Command::new(python).args(["-c", FOREIGN_PRODUCER, url]).args(partitions).output()?;
         ensure!(sent.status.success(), "{}", String::from_utf8_lossy(&sent.stderr));
         Ok(())
     }
@@ -71,7 +72,7 @@ impl Consumer {
         let directory = tempfile::tempdir()?;
         std::fs::write(directory.path().join("consumer.py"), PROGRAM)?;
         let (python, url, topic) = (python.to_owned(), url.to_owned(), topic.to_owned());
-        let mut consumer = Self { python, url, topic, directory, lives: 0, child: None };
+        let mut consumer = Self { python, url, topic, directory, starts: 0, child: None };
         consumer.resume()?;
         Ok(consumer)
     }
@@ -83,12 +84,12 @@ impl Consumer {
     /// Fails if the consumer cannot subscribe.
     pub fn resume(&mut self) -> Result<()> {
         self.stop();
-        self.lives += 1;
+        self.starts += 1;
         let path = |name: &str| self.directory.path().join(name);
         let log = std::fs::File::create(path("log"))?;
         let mut command = Command::new(&self.python);
-        command.arg(path("consumer.py")).args([&self.url, &self.topic]).arg(self.file(self.lives));
-        command.arg(self.lives.to_string());
+        command.arg(path("consumer.py")).args([&self.url, &self.topic]).arg(self.file(self.starts));
+        command.arg(self.starts.to_string());
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(log);
         let child = self.child.insert(command.spawn().context("cannot start the consumer")?);
         let output = child.stdout.take().context("the consumer has no stdout")?;
@@ -112,10 +113,10 @@ impl Consumer {
     ///
     /// Fails if a message violates the event contract.
     pub fn consumed(&self) -> Result<Consumed> {
-        let read = |life| std::fs::read_to_string(self.file(life)).unwrap_or_default();
+        let read = |run| std::fs::read_to_string(self.file(run)).unwrap_or_default();
         // Drop a partial last line: a consumer killed while writing it receives that message again.
         let whole = |text: String| text[..text.rfind('\n').map_or(0, |end| end + 1)].to_owned();
-        let whole: String = (1..=self.lives).map(|life| whole(read(life))).collect();
+        let whole: String = (1..=self.starts).map(|run| whole(read(run))).collect();
         // A redelivered message is not a duplicate in the topic.
         let (mut messages, mut lines) = (BTreeSet::new(), String::new());
         for line in whole.lines() {
@@ -127,20 +128,20 @@ impl Consumer {
         }
         let all = EventFile::parse(&lines)?.events;
         let (count, mut places) = (all.len(), BTreeMap::new());
-        let mut is_new = |event: &Told| match places.entry((event.shard, event.offset)) {
+        let mut is_new = |event: &ParsedEvent| match places.entry((event.shard, event.offset)) {
             Entry::Vacant(place) => {
                 place.insert(event.clone());
                 true
             }
             Entry::Occupied(first) => first.get() != event,
         };
-        let events: Vec<Told> = all.into_iter().filter(|event| is_new(event)).collect();
-        let repeats = count - events.len();
-        Ok(Consumed { events, repeats })
+        let events: Vec<ParsedEvent> = all.into_iter().filter(|event| is_new(event)).collect();
+        let duplicates = count - events.len();
+        Ok(Consumed { events, duplicates })
     }
 
-    fn file(&self, life: u32) -> PathBuf {
-        self.directory.path().join(format!("events-{life}"))
+    fn file(&self, run: u32) -> PathBuf {
+        self.directory.path().join(format!("events-{run}"))
     }
 
     fn log(&self) -> String {

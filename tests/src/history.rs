@@ -1,17 +1,17 @@
 //! Metrics history support for tests and benchmarks: synthetic hosts, a real Prometheus, and a client for the
 //! Prometheus API, which nodes also serve.
 
-mod fleet;
 mod prometheus;
+mod synthetic;
 
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
 
-use crate::Answer;
-pub use fleet::{Fleet, INTERVAL};
+use crate::HttpResponse;
 pub use prometheus::Prometheus;
+pub use synthetic::{INTERVAL, SyntheticHosts};
 
 /// The current Unix time in milliseconds.
 #[must_use]
@@ -43,12 +43,12 @@ impl Api {
         }
     }
 
-    async fn send(request: reqwest::RequestBuilder) -> Result<Answer> {
-        let answer = request.timeout(Duration::from_secs(120)).send().await?;
-        Ok(Answer {
-            status: answer.status(),
-            headers: answer.headers().clone(),
-            text: answer.text().await?,
+    async fn send(request: reqwest::RequestBuilder) -> Result<HttpResponse> {
+        let response = request.timeout(Duration::from_secs(120)).send().await?;
+        Ok(HttpResponse {
+            status: response.status(),
+            headers: response.headers().clone(),
+            text: response.text().await?,
         })
     }
 
@@ -62,7 +62,7 @@ impl Api {
         path: &str,
         headers: &[(&str, &str)],
         body: Vec<u8>,
-    ) -> Result<Answer> {
+    ) -> Result<HttpResponse> {
         let request = self.http.post(format!("{}{path}", self.url)).body(body);
         Self::send(
             headers.iter().fold(request, |request, (name, value)| request.header(*name, *value)),
@@ -75,7 +75,7 @@ impl Api {
     /// # Errors
     ///
     /// Fails if no response is received.
-    pub async fn send_samples(&self, body: Vec<u8>) -> Result<Answer> {
+    pub async fn send_samples(&self, body: Vec<u8>) -> Result<HttpResponse> {
         self.post(
             "/api/v1/write",
             &[("content-type", "application/x-protobuf"), ("content-encoding", "snappy")],
@@ -90,16 +90,16 @@ impl Api {
     ///
     /// Fails if the samples are rejected, or not stored within a minute.
     pub async fn write(&self, body: &[u8]) -> Result<()> {
-        let answer = crate::eventually(
+        let response = crate::eventually(
             "the remote write gets a final response",
             Duration::from_secs(60),
             async || {
-                let answer = self.send_samples(body.to_vec()).await?;
-                ensure!(!answer.status.is_server_error(), "{}", answer.text);
-                Ok(answer)
+                let response = self.send_samples(body.to_vec()).await?;
+                ensure!(!response.status.is_server_error(), "{}", response.text);
+                Ok(response)
             },
         );
-        answer.await?.success().map(drop)
+        response.await?.success().map(drop)
     }
 
     /// Posts a form to a path under `/api/v1/`.
@@ -107,7 +107,7 @@ impl Api {
     /// # Errors
     ///
     /// Fails if no response is received.
-    pub async fn ask(&self, path: &str, form: &[(&str, &str)]) -> Result<Answer> {
+    pub async fn post_form(&self, path: &str, form: &[(&str, &str)]) -> Result<HttpResponse> {
         Self::send(self.http.post(format!("{}/api/v1/{path}", self.url)).form(form)).await
     }
 
@@ -116,7 +116,7 @@ impl Api {
     /// # Errors
     ///
     /// Fails if no response is received.
-    pub async fn get(&self, path: &str, query: &[(&str, &str)]) -> Result<Answer> {
+    pub async fn get(&self, path: &str, query: &[(&str, &str)]) -> Result<HttpResponse> {
         Self::send(self.http.get(format!("{}/api/v1/{path}", self.url)).query(query)).await
     }
 
@@ -126,13 +126,13 @@ impl Api {
     ///
     /// Fails if the query fails or returns a warning.
     pub async fn query(&self, query: &str, time: i64) -> Result<Value> {
-        let mut answer = self
-            .ask("query", &[("query", query), ("time", &seconds(time))])
+        let mut response = self
+            .post_form("query", &[("query", query), ("time", &seconds(time))])
             .await?
             .success()?
             .json();
-        ensure!(answer["warnings"].is_null(), "{query}: {}", answer["warnings"]);
-        Ok(answer["data"]["result"].take())
+        ensure!(response["warnings"].is_null(), "{query}: {}", response["warnings"]);
+        Ok(response["data"]["result"].take())
     }
 
     /// Returns the current value of a query that yields exactly one series.

@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// Timeout for startup and key rotation, with headroom for a busy machine.
-const LIMIT: Duration = Duration::from_secs(60);
+const READY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A running provider. It is killed on drop, and when this process exits.
 ///
@@ -62,8 +62,8 @@ impl IdentityProvider {
         let process = Process::start("the identity provider", &mut command, &log)?;
         let issuer = format!("http://127.0.0.1:{port}");
         let mut started = Self { process, issuer, _directory: directory };
-        let place = started.keys_at();
-        started.process.until_ready(LIMIT, async || text(&place).await.is_ok()).await?;
+        let url = started.jwks_url();
+        started.process.until_ready(READY_TIMEOUT, async || text(&url).await.is_ok()).await?;
         Ok(started)
     }
 
@@ -78,12 +78,12 @@ impl IdentityProvider {
     /// # Errors
     ///
     /// Fails if the published keys do not change.
-    pub async fn change_keys(&mut self) -> Result<()> {
-        let place = self.keys_at();
-        let former = text(&place).await?;
+    pub async fn rotate_keys(&mut self) -> Result<()> {
+        let url = self.jwks_url();
+        let former = text(&url).await?;
         self.process.signal(Signal::HUP)?;
-        eventually("the identity provider has a new key", LIMIT, async || {
-            ensure!(text(&place).await? != former, "the keys are unchanged");
+        eventually("the identity provider has a new key", READY_TIMEOUT, async || {
+            ensure!(text(&url).await? != former, "the keys are unchanged");
             anyhow::Ok(())
         })
         .await
@@ -98,12 +98,12 @@ impl IdentityProvider {
         self.process.kill()
     }
 
-    fn keys_at(&self) -> String {
+    fn jwks_url(&self) -> String {
         format!("{}/jwks", self.issuer)
     }
 }
 
 async fn text(url: &str) -> Result<String> {
-    let http = reqwest::Client::builder().no_proxy().timeout(LIMIT).build()?;
+    let http = reqwest::Client::builder().no_proxy().timeout(READY_TIMEOUT).build()?;
     Ok(http.get(url).send().await?.error_for_status()?.text().await?)
 }

@@ -30,7 +30,7 @@ use access::Access;
 use part::Settings;
 
 /// Startup timeout for each component, with headroom for a busy machine.
-const START: Duration = Duration::from_secs(90);
+const START_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// The paths of the control plane's executables.
 #[derive(Debug, Clone)]
@@ -103,11 +103,11 @@ impl ControlPlane {
         let health = part.health(port);
         let serves = async || {
             // The API server creates the default namespace after it becomes ready.
-            self.api.is_well(&health).await
+            self.api.is_healthy(&health).await
                 && (part != Part::Server
                     || self.api.get("/api/v1/namespaces/default").await.is_ok())
         };
-        process.until_ready(START, serves).await?;
+        process.until_ready(START_TIMEOUT, serves).await?;
         self.running.insert(part, process);
         Ok(())
     }
@@ -129,9 +129,10 @@ impl ControlPlane {
     ///
     /// Fails if etcd returns an error.
     pub async fn compact(&self) -> Result<()> {
-        let status = self.ask_store("maintenance/status", &json!({})).await?;
+        let status = self.etcd_request("maintenance/status", &json!({})).await?;
         let revision = &status["header"]["revision"];
-        self.ask_store("kv/compaction", &json!({"revision": revision, "physical": true})).await?;
+        self.etcd_request("kv/compaction", &json!({"revision": revision, "physical": true}))
+            .await?;
         Ok(())
     }
 
@@ -139,10 +140,11 @@ impl ControlPlane {
         format!("http://127.0.0.1:{}", self.ports[&Part::Store])
     }
 
-    async fn ask_store(&self, what: &str, question: &Value) -> Result<Value> {
+    async fn etcd_request(&self, what: &str, body: &Value) -> Result<Value> {
         let url = format!("{}/v3/{what}", self.store());
-        let answer = reqwest::Client::new().post(url).json(question).timeout(START).send().await?;
-        Ok(answer.error_for_status()?.json().await?)
+        let response =
+            reqwest::Client::new().post(url).json(body).timeout(START_TIMEOUT).send().await?;
+        Ok(response.error_for_status()?.json().await?)
     }
 
     /// An API client with admin rights.
@@ -171,8 +173,8 @@ impl ControlPlane {
     /// # Errors
     ///
     /// Fails if the file cannot be written.
-    pub fn kubeconfig(&self, user: User, way: Option<SocketAddr>) -> Result<PathBuf> {
-        self.access.kubeconfig_by(user, way)
+    pub fn kubeconfig(&self, user: User, proxy: Option<SocketAddr>) -> Result<PathBuf> {
+        self.access.kubeconfig_via(user, proxy)
     }
 
     /// Writes a kubeconfig for a service account.
@@ -211,8 +213,8 @@ impl ControlPlane {
     pub fn kubectl(&self, arguments: &[&str]) -> Result<String> {
         let mut command = self.command(&self.programs.kubernetes.join("kubectl"));
         let output = command.args(arguments).output()?;
-        let said = String::from_utf8_lossy(&output.stderr);
-        ensure!(output.status.success(), "kubectl {arguments:?}: {said}");
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        ensure!(output.status.success(), "kubectl {arguments:?}: {stderr}");
         Ok(String::from_utf8(output.stdout)?)
     }
 

@@ -30,7 +30,7 @@ pub mod targets;
 pub mod wait;
 pub mod watch;
 
-pub use client::{Answer, Client};
+pub use client::{Client, HttpResponse};
 pub use cluster::Cluster;
 pub use config::Config;
 pub use launcher::Launcher;

@@ -17,9 +17,9 @@ use tempfile::TempDir;
 use crate::{Client, Config, binary, launcher::Launcher, ports::free_port, wait::eventually};
 
 /// Time limit for `/readyz` to succeed after a start.
-const READY: Duration = Duration::from_secs(60);
+const READY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Number of log lines shown on failure.
-const TAIL: usize = 40;
+const LOG_TAIL_LINES: usize = 40;
 
 /// A node with its own directory and address.
 #[derive(Debug)]
@@ -38,7 +38,7 @@ impl Node {
     ///
     /// Fails if the binary is missing, or a directory or port cannot be allocated.
     pub fn prepare(config: &Config) -> Result<Self> {
-        Self::prepare_of(config, binary::path()?)
+        Self::prepare_with_binary(config, binary::path()?)
     }
 
     /// Like [`Node::prepare`], with the given binary, which is not checked for staleness.
@@ -46,11 +46,11 @@ impl Node {
     /// # Errors
     ///
     /// Fails if a directory or port cannot be allocated.
-    pub fn prepare_of(config: &Config, binary: PathBuf) -> Result<Self> {
+    pub fn prepare_with_binary(config: &Config, binary: PathBuf) -> Result<Self> {
         Self::prepare_at((Ipv4Addr::LOCALHOST, free_port()?).into(), config, binary)
     }
 
-    /// Like [`Node::prepare_of`], with the given HTTP address.
+    /// Like [`Node::prepare_with_binary`], with the given HTTP address.
     ///
     /// # Errors
     ///
@@ -189,7 +189,7 @@ impl Node {
     /// # Errors
     ///
     /// Fails with the command's stderr.
-    pub fn locally(&self, arguments: &[&str]) -> Result<String> {
+    pub fn cli_via_socket(&self, arguments: &[&str]) -> Result<String> {
         let socket = format!("unix:{}", self.data_dir().display());
         let done = self.cli(&[&["--server", &socket], arguments].concat())?;
         ensure!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
@@ -201,7 +201,8 @@ impl Node {
     /// # Errors
     /// The command fails.
     pub fn token(&self, arguments: &[&str]) -> Result<String> {
-        let output = self.locally(&[&["token", "create", "-o", "json"], arguments].concat())?;
+        let output =
+            self.cli_via_socket(&[&["token", "create", "-o", "json"], arguments].concat())?;
         let created: serde_json::Value = serde_json::from_str(&output)?;
         Ok(created["token"].as_str().context("no token")?.to_owned())
     }
@@ -263,15 +264,15 @@ impl Node {
     /// The last lines of the node's log.
     #[must_use]
     pub fn log_tail(&self) -> String {
-        self.log(TAIL)
+        self.log(LOG_TAIL_LINES)
     }
 
-    /// Returns up to `most` lines from the end of the node's log.
+    /// Returns up to `max_lines` lines from the end of the node's log.
     #[must_use]
-    pub fn log(&self, most: usize) -> String {
+    pub fn log(&self, max_lines: usize) -> String {
         let log = fs::read_to_string(self.log_file()).unwrap_or_default();
         let lines: Vec<&str> = log.lines().collect();
-        lines[lines.len().saturating_sub(most)..].join("\n")
+        lines[lines.len().saturating_sub(max_lines)..].join("\n")
     }
 
     /// Returns a command for the binary, without the test's own `BELLWETHER_*` variables.
@@ -287,7 +288,7 @@ impl Node {
             }
         }
         // Test nodes must not pick up this machine's cloud credentials or reach a real cloud.
-        command.envs(crate::clouds::NOWHERE);
+        command.envs(crate::clouds::ISOLATED_ENV);
         command.current_dir(self.dir.path()).stdin(Stdio::null()).env("NO_COLOR", "1");
         command
     }
@@ -321,7 +322,7 @@ impl Node {
     /// # Errors
     ///
     /// Fails if the status cannot be queried.
-    pub fn ended(&mut self) -> Result<Option<ExitStatus>> {
+    pub fn exit_status(&mut self) -> Result<Option<ExitStatus>> {
         let status = self.child.as_mut().map(Child::try_wait).transpose()?.flatten();
         if status.is_some() {
             self.child = None;
@@ -335,11 +336,11 @@ impl Node {
             if client.is_ready().await {
                 return Ok(());
             }
-            if let Some(status) = self.ended()? {
+            if let Some(status) = self.exit_status()? {
                 bail!("the node exited with {status}:\n{}", self.log_tail());
             }
-            if started.elapsed() > READY {
-                bail!("the node is not ready after {READY:?}:\n{}", self.log_tail());
+            if started.elapsed() > READY_TIMEOUT {
+                bail!("the node is not ready after {READY_TIMEOUT:?}:\n{}", self.log_tail());
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
         }

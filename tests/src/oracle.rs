@@ -5,13 +5,13 @@ mod events;
 mod probes;
 
 pub use coverage::{Ledger, adds_up};
-pub use events::{EventFile, Told};
+pub use events::{EventFile, ParsedEvent};
 pub use probes::{Bounds, within_bounds};
 
 use anyhow::{Result, bail};
 
 /// Maximum number of violations included in one error.
-const SHOWN: usize = 20;
+const MAX_REPORTED: usize = 20;
 
 /// Combines violations into one error that lists the first few.
 ///
@@ -22,6 +22,6 @@ pub fn none(what: &str, violations: &[String]) -> Result<()> {
     if violations.is_empty() {
         return Ok(());
     }
-    let shown = &violations[..violations.len().min(SHOWN)];
+    let shown = &violations[..violations.len().min(MAX_REPORTED)];
     bail!("{what}: {} violations:\n{}", violations.len(), shown.join("\n"))
 }

@@ -15,9 +15,9 @@ use std::{
 use anyhow::{Result, bail};
 
 /// Lower ports are left to system services.
-const LOWEST: u32 = 10_240;
+const MIN_PORT: u32 = 10_240;
 /// Start of the ephemeral range if the kernel does not report it.
-const USUAL: u32 = 32_768;
+const DEFAULT_EPHEMERAL_START: u32 = 32_768;
 
 /// The next port to try. It starts at a random position so that concurrent processes choose different ports, and
 /// advances round-robin so that a port need not be bound immediately.
@@ -44,14 +44,14 @@ pub fn free_port() -> Result<u16> {
 }
 
 fn range() -> std::ops::Range<u32> {
-    let told = std::fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range");
-    let told = told.unwrap_or_default();
-    let mut bounds = told.split_whitespace().map_while(|bound| bound.parse::<u32>().ok());
+    let setting = std::fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range");
+    let setting = setting.unwrap_or_default();
+    let mut bounds = setting.split_whitespace().map_while(|bound| bound.parse::<u32>().ok());
     match (bounds.next(), bounds.next()) {
-        (Some(first), _) if first > LOWEST => LOWEST..first,
+        (Some(first), _) if first > MIN_PORT => MIN_PORT..first,
         // The ephemeral range starts at the bottom, so use the ports above it.
         (Some(_), Some(last)) if last < 65_000 => last + 1..65_536,
-        _ => LOWEST..USUAL,
+        _ => MIN_PORT..DEFAULT_EPHEMERAL_START,
     }
 }
 
@@ -60,14 +60,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ports_differ_and_are_none_that_a_connection_gets() {
+    fn ports_are_distinct_and_outside_the_ephemeral_range() {
         let (one, other) = (free_port().unwrap(), free_port().unwrap());
         assert_ne!(one, other);
         assert!(range().contains(&one.into()) && range().contains(&other.into()));
     }
 
     #[test]
-    fn a_port_that_somebody_listens_on_is_passed_over() {
+    fn a_port_in_use_is_skipped() {
         let taken = TcpListener::bind((Ipv4Addr::LOCALHOST, free_port().unwrap())).unwrap();
         let port = taken.local_addr().unwrap().port();
         NEXT.store(u32::from(port) - range().start, Ordering::Relaxed);

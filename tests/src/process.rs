@@ -1,19 +1,19 @@
 //! Child processes of tests, and process and host resource usage read from `/proc` (proc(5)).
 
-mod started;
+mod child;
 
 use std::fs;
 
 use anyhow::{Context, Result};
 
-pub use started::{Process, below};
+pub use child::{Process, traced_command};
 
 /// The unit of times in `/proc`: USER_HZ, which Linux's ABI fixes at 100.
 const TICKS_PER_SECOND: f64 = 100.0;
 
 /// The resource usage of a process so far.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct Cost {
+pub struct ResourceUsage {
     /// CPU time in user and system mode, in seconds.
     pub cpu_seconds: f64,
     /// Resident memory, in bytes.
@@ -25,11 +25,11 @@ pub struct Cost {
 /// # Errors
 ///
 /// Fails if the process or `/proc` does not exist.
-pub fn cost(pid: u32) -> Result<Cost> {
+pub fn resource_usage(pid: u32) -> Result<ResourceUsage> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
     let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
     let resident = field(&status, "VmRSS:").context("no VmRSS")?;
-    Ok(Cost { cpu_seconds: cpu_seconds(&stat)?, resident_bytes: resident * 1024 })
+    Ok(ResourceUsage { cpu_seconds: cpu_seconds(&stat)?, resident_bytes: resident * 1024 })
 }
 
 /// Sums fields 14 and 15 (utime and stime). Fields are counted after the parenthesised command, which may contain any
@@ -37,7 +37,8 @@ pub fn cost(pid: u32) -> Result<Cost> {
 fn cpu_seconds(stat: &str) -> Result<f64> {
     let (_, rest) = stat.rsplit_once(')').context("no command in stat")?;
     let mut fields = rest.split_whitespace().skip(11);
-    let mut ticks = || -> Result<f64> { Ok(fields.next().context("stat has too few fields")?.parse()?) };
+    let mut ticks =
+        || -> Result<f64> { Ok(fields.next().context("stat has too few fields")?.parse()?) };
     Ok((ticks()? + ticks()?) / TICKS_PER_SECOND)
 }
 
@@ -136,14 +137,14 @@ mod tests {
     }
 
     #[test]
-    fn idle_time_and_waiting_for_disks_are_not_use() {
+    fn idle_and_iowait_do_not_count_as_cpu_usage() {
         let before = CpuTime::parse("cpu 10 0 10 70 10 0 0 0 0 0\n").unwrap();
         let after = CpuTime::parse("cpu 20 0 20 140 20 0 0 0 0 0\n").unwrap();
         assert!((after.percent_since(before) - 20.0).abs() < 1e-9);
     }
 
     #[test]
-    fn the_fullest_file_system_counts() {
+    fn disk_usage_is_that_of_the_fullest_file_system() {
         let df = "Filesystem 1024-blocks Used Available Capacity Mounted on\n\
                   /dev/a 100 15 85 15% /\n/dev/b 100 60 40 60% /data\n";
         assert_eq!(fullest(df), Some(60.0));
@@ -151,7 +152,7 @@ mod tests {
 
     #[test]
     fn this_process_has_used_memory() {
-        let cost = cost(std::process::id()).unwrap();
+        let cost = resource_usage(std::process::id()).unwrap();
         assert!(cost.resident_bytes > 100_000 && cost.cpu_seconds >= 0.0);
     }
 }

@@ -50,13 +50,13 @@ impl Proxy {
         self.address
     }
 
-    /// Stops forwarding until [`Proxy::flow`] is called. Connections stay open, and new ones are accepted.
+    /// Stops forwarding until [`Proxy::resume`] is called. Connections stay open, and new ones are accepted.
     pub fn stall(&self) {
         self.state.send_modify(|state| state.stalls = true);
     }
 
     /// Resumes forwarding, starting with the buffered data.
-    pub fn flow(&self) {
+    pub fn resume(&self) {
         self.state.send_modify(|state| state.stalls = false);
     }
 
@@ -84,13 +84,17 @@ async fn connection(client: TcpStream, server: SocketAddr, mut state: Receiver<S
     let (cuts, own) = (state.borrow().cuts, state.clone());
     tokio::select! {
         // I/O errors are ignored: the side that closed the connection knows the reason.
-        _ = pass(client, server, own) => {}
+        _ = forward(client, server, own) => {}
         _ = state.wait_for(|state| state.cuts != cuts) => {}
     }
 }
 
-async fn pass(client: TcpStream, server: SocketAddr, mut state: Receiver<State>) -> io::Result<()> {
-    flows(&mut state).await;
+async fn forward(
+    client: TcpStream,
+    server: SocketAddr,
+    mut state: Receiver<State>,
+) -> io::Result<()> {
+    wait_while_stalled(&mut state).await;
     let server = TcpStream::connect(server).await?;
     let (from_client, to_client) = client.into_split();
     let (from_server, to_server) = server.into_split();
@@ -107,7 +111,7 @@ async fn copy(
     let mut chunk = vec![0; CHUNK];
     loop {
         let length = from.read(&mut chunk).await?;
-        flows(&mut state).await;
+        wait_while_stalled(&mut state).await;
         if length == 0 {
             return to.shutdown().await;
         }
@@ -116,7 +120,7 @@ async fn copy(
 }
 
 /// Waits until forwarding is enabled. An error means that the proxy is shutting down, which also ends this task.
-async fn flows(state: &mut Receiver<State>) {
+async fn wait_while_stalled(state: &mut Receiver<State>) {
     let _ = state.wait_for(|state| !state.stalls).await;
 }
 
@@ -141,26 +145,26 @@ mod tests {
         address
     }
 
-    async fn says(stream: &mut TcpStream) -> io::Result<usize> {
+    async fn read_some(stream: &mut TcpStream) -> io::Result<usize> {
         stream.read(&mut [0; 8]).await
     }
 
     #[tokio::test]
-    async fn a_connection_stalls_and_goes_on_until_it_is_cut() {
+    async fn a_connection_stalls_resumes_and_is_cut() {
         let proxy = Proxy::start(echo().await).await.unwrap();
         let mut stream = TcpStream::connect(proxy.address()).await.unwrap();
         stream.write_all(b"one").await.unwrap();
-        assert_eq!(says(&mut stream).await.unwrap(), 3);
+        assert_eq!(read_some(&mut stream).await.unwrap(), 3);
         proxy.stall();
         stream.write_all(b"four").await.unwrap();
-        let silent = timeout(Duration::from_millis(100), says(&mut stream)).await;
+        let silent = timeout(Duration::from_millis(100), read_some(&mut stream)).await;
         assert!(silent.is_err(), "{silent:?}");
-        proxy.flow();
-        assert_eq!(says(&mut stream).await.unwrap(), 4);
+        proxy.resume();
+        assert_eq!(read_some(&mut stream).await.unwrap(), 4);
         proxy.cut();
-        assert_eq!(says(&mut stream).await.unwrap(), 0, "the connection is closed");
+        assert_eq!(read_some(&mut stream).await.unwrap(), 0, "the connection is closed");
         let mut next = TcpStream::connect(proxy.address()).await.unwrap();
         next.write_all(b"again").await.unwrap();
-        assert_eq!(says(&mut next).await.unwrap(), 5);
+        assert_eq!(read_some(&mut next).await.unwrap(), 5);
     }
 }

@@ -72,13 +72,16 @@ impl Receiver {
     /// Fails if the port cannot be bound.
     pub fn listen(
         ip: IpAddr,
-        answer: impl Fn(&Call) -> Reply + Send + Sync + 'static,
+        response: impl Fn(&Call) -> Reply + Send + Sync + 'static,
     ) -> Result<Self> {
         let listener = std::net::TcpListener::bind((ip, 0))?;
         listener.set_nonblocking(true)?;
-        let (listener, calls, answer) =
-            (TcpListener::from_std(listener)?, Arc::new(Mutex::new(Vec::new())), Arc::new(answer));
-        let (url, kept) = (format!("http://{}", listener.local_addr()?), Arc::clone(&calls));
+        let (listener, calls, response) = (
+            TcpListener::from_std(listener)?,
+            Arc::new(Mutex::new(Vec::new())),
+            Arc::new(response),
+        );
+        let (url, recorded) = (format!("http://{}", listener.local_addr()?), Arc::clone(&calls));
         let handle = move |method, uri: Uri, headers, body: Bytes| {
             let call = Call {
                 at: Instant::now(),
@@ -87,8 +90,8 @@ impl Receiver {
                 headers,
                 body: serde_json::from_slice(&body).unwrap_or_default(),
             };
-            let Reply { status, body, retry_after, delay } = answer(&call);
-            kept.lock().push(call);
+            let Reply { status, body, retry_after, delay } = response(&call);
+            recorded.lock().push(call);
             async move {
                 tokio::time::sleep(delay).await;
                 (

@@ -20,14 +20,14 @@ pub async fn unless_stopped<T>(work: impl Future<Output = Result<T>>) -> Result<
     // Install the handlers first: `work` may block this task for a long time.
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
-    let (tell, stopped) = oneshot::channel();
+    let (sender, stopped) = oneshot::channel();
     let listening = tokio::spawn(async move {
         let by = select! {
             _ = interrupt.recv() => "SIGINT",
             _ = terminate.recv() => "SIGTERM",
         };
         // The receiver is gone if the work has already completed.
-        let _ = tell.send(by);
+        let _ = sender.send(by);
         select! {
             _ = interrupt.recv() => {}
             _ = terminate.recv() => {}
@@ -51,13 +51,13 @@ mod tests {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn who_is_asked_to_end_drops_what_it_holds() {
+    async fn a_signal_drops_the_work_and_what_it_owns() {
         let held = Arc::new(());
         let gone = Arc::downgrade(&held);
-        let (tell, began) = oneshot::channel();
+        let (sender, began) = oneshot::channel();
         let work = tokio::spawn(unless_stopped(async move {
             let _held = held;
-            tell.send(()).unwrap();
+            sender.send(()).unwrap();
             pending::<Result<()>>().await
         }));
         began.await.unwrap();

@@ -27,8 +27,8 @@ const TCP: usize = 50;
 const WRITERS: u64 = 4;
 const INTERVAL: Duration = Duration::from_secs(1);
 /// Time limit for one write to be acknowledged while nodes are repeatedly killed.
-const ACKNOWLEDGED: Duration = Duration::from_secs(60);
-const SETTLED: Duration = Duration::from_secs(60);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The last acknowledged version of each resource.
 pub type Acknowledged = BTreeMap<String, u64>;
@@ -90,7 +90,7 @@ impl Storm {
         let client = self.client();
         for (id, _, check) in self.watched() {
             let body = json!({"type": "ENDPOINT", "name": id, "check": check});
-            client.put_until_acknowledged(&id, &body, &id, ACKNOWLEDGED).await?;
+            client.put_until_acknowledged(&id, &body, &id, WRITE_TIMEOUT).await?;
         }
         Ok(())
     }
@@ -108,8 +108,8 @@ impl Storm {
     /// # Errors
     ///
     /// Fails if it is not running.
-    pub async fn kill_after(&mut self, victim: usize, moment: Duration) -> Result<()> {
-        tokio::time::sleep(moment).await;
+    pub async fn kill_after(&mut self, victim: usize, delay: Duration) -> Result<()> {
+        tokio::time::sleep(delay).await;
         self.nodes[victim].kill()?;
         self.kills.push(Instant::now());
         Ok(())
@@ -137,13 +137,13 @@ impl Storm {
     /// # Errors
     ///
     /// Returns the violations.
-    pub async fn judge(&mut self) -> Result<(usize, usize)> {
+    pub async fn verify(&mut self) -> Result<(usize, usize)> {
         let acknowledged = self.stop_writing().await?;
-        self.every_acknowledged_write_is_there(&acknowledged).await?;
-        self.everybody_agrees_with_the_targets().await?;
-        let repeats = self.the_event_files_are_complete().await?;
-        self.the_ledger_agrees_with_the_targets().await?;
-        Ok((acknowledged.len(), repeats))
+        self.verify_acknowledged_writes(&acknowledged).await?;
+        self.verify_health().await?;
+        let duplicates = self.verify_event_files().await?;
+        self.verify_ledger().await?;
+        Ok((acknowledged.len(), duplicates))
     }
 
     async fn stop_writing(&mut self) -> Result<Acknowledged> {
@@ -156,9 +156,9 @@ impl Storm {
         Ok(all)
     }
 
-    async fn every_acknowledged_write_is_there(&self, acknowledged: &Acknowledged) -> Result<()> {
+    async fn verify_acknowledged_writes(&self, acknowledged: &Acknowledged) -> Result<()> {
         let rows = self.client().list("limit=5000").await?;
-        let shown: BTreeMap<&str, Option<&str>> = rows
+        let listed: BTreeMap<&str, Option<&str>> = rows
             .iter()
             .filter_map(|row| {
                 Some((row["resource_id"].as_str()?, row["labels"]["version"].as_str()))
@@ -167,12 +167,12 @@ impl Storm {
         let missing: Vec<String> = acknowledged
             .iter()
             .filter(|(id, version)| {
-                shown.get(id.as_str()) != Some(&Some(version.to_string().as_str()))
+                listed.get(id.as_str()) != Some(&Some(version.to_string().as_str()))
             })
             .map(|(id, version)| {
                 format!(
                     "{id}: version {version} was acknowledged, found {:?}",
-                    shown.get(id.as_str())
+                    listed.get(id.as_str())
                 )
             })
             .collect();
@@ -180,18 +180,18 @@ impl Storm {
     }
 
     /// Stops flipping, and checks that every resource's health converges to its target's state.
-    async fn everybody_agrees_with_the_targets(&mut self) -> Result<()> {
+    async fn verify_health(&mut self) -> Result<()> {
         self.flipper.take().context("the flipper is not running")?.stop().await;
         let client = self.client();
-        eventually("every resource's health matches its target", SETTLED, async || {
+        eventually("every resource's health matches its target", SETTLE_TIMEOUT, async || {
             let rows = client.list("resource_type=ENDPOINT&limit=5000").await?;
-            let shown: BTreeMap<&str, &Value> = rows
+            let listed: BTreeMap<&str, &Value> = rows
                 .iter()
                 .filter_map(|row| Some((row["resource_id"].as_str()?, &row["health_status"])))
                 .collect();
             for (id, target, _) in self.watched() {
                 let wanted = if target.is_up() { "HEALTHY" } else { "CRITICAL" };
-                let found = shown.get(id.as_str()).context("a target is not listed")?;
+                let found = listed.get(id.as_str()).context("a target is not listed")?;
                 ensure!(**found == wanted, "{id} is {found}, its target is {wanted}");
             }
             Ok(())
@@ -199,50 +199,51 @@ impl Storm {
         .await
     }
 
-    async fn the_event_files_are_complete(&self) -> Result<usize> {
+    async fn verify_event_files(&self) -> Result<usize> {
         let client = self.client();
-        let (told, repeats) = eventually("the files have every event", SETTLED, async || {
-            let rows = client.list("limit=5000").await?;
-            let files = self.nodes.iter().map(|node| EventFile::read(&node.events_file()));
-            let (file, repeats) = EventFile::merge(&files.collect::<Result<Vec<_>>>()?)?;
-            let told = file.last_sequences();
-            for row in &rows {
-                let text = |name: &str| row[name].as_str().unwrap_or_default().to_owned();
-                let life = (text("resource_id"), text("incarnation"));
-                let last = told.get(&life).copied();
-                ensure!(last == row["sequence"].as_u64(), "{life:?} ends at {last:?}: {row}");
-            }
-            Ok((file, repeats))
-        })
-        .await?;
-        oracle::none("the event files", &told.violations())?;
+        let (published, duplicates) =
+            eventually("the files have every event", SETTLE_TIMEOUT, async || {
+                let rows = client.list("limit=5000").await?;
+                let files = self.nodes.iter().map(|node| EventFile::read(&node.events_file()));
+                let (file, duplicates) = EventFile::merge(&files.collect::<Result<Vec<_>>>()?)?;
+                let published = file.last_sequences();
+                for row in &rows {
+                    let text = |name: &str| row[name].as_str().unwrap_or_default().to_owned();
+                    let life = (text("resource_id"), text("incarnation"));
+                    let last = published.get(&life).copied();
+                    ensure!(last == row["sequence"].as_u64(), "{life:?} ends at {last:?}: {row}");
+                }
+                Ok((file, duplicates))
+            })
+            .await?;
+        oracle::none("the event files", &published.violations())?;
         let paths = self.nodes.iter().map(|node| node.events_file().display().to_string());
         let arguments: Vec<String> =
             ["events", "verify"].map(str::to_owned).into_iter().chain(paths).collect();
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
         let verify = self.nodes[0].cli(&arguments)?;
         ensure!(verify.status.success(), "events verify: {verify:?}");
-        Ok(repeats)
+        Ok(duplicates)
     }
 
-    async fn the_ledger_agrees_with_the_targets(&self) -> Result<()> {
+    async fn verify_ledger(&self) -> Result<()> {
         let client = self.client();
         oracle::adds_up(&client.coverage(None).await?)?;
         let bounds =
             Bounds { kills: self.kills.clone(), in_flight: INTERVAL, settled: Instant::now() };
         let settled = now_millis();
-        let mut wrong = Vec::new();
+        let mut violations = Vec::new();
         for (id, target, _) in self.watched() {
-            let ledger = eventually("all past slots have ended", SETTLED, async || {
+            let ledger = eventually("all past slots have ended", SETTLE_TIMEOUT, async || {
                 let ledger = oracle::adds_up(&client.coverage(Some(&id)).await?)?;
                 let to = WallTime::parse_rfc3339(&ledger.to).context("`to` is not a timestamp")?;
                 ensure!(to.0 >= settled, "{id}: the watermark is {}", ledger.to);
                 Ok(ledger)
             })
             .await?;
-            wrong.extend(within_bounds(&id, &ledger, &target.log(), &bounds));
+            violations.extend(within_bounds(&id, &ledger, &target.log(), &bounds));
         }
-        oracle::none("probes and ledger", &wrong)
+        oracle::none("probes and ledger", &violations)
     }
 }
 
@@ -293,10 +294,10 @@ async fn put(
     let started = Instant::now();
     loop {
         let client = &clients[random.random_range(0..clients.len())];
-        let patience = Duration::from_millis(500);
-        match client.put_until_acknowledged(id, body, key, patience).await {
+        let timeout = Duration::from_millis(500);
+        match client.put_until_acknowledged(id, body, key, timeout).await {
             Ok(_) => return Ok(()),
-            Err(why) => ensure!(started.elapsed() < ACKNOWLEDGED, "{why:#}"),
+            Err(why) => ensure!(started.elapsed() < WRITE_TIMEOUT, "{why:#}"),
         }
     }
 }

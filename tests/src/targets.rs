@@ -40,7 +40,7 @@ impl Target {
     }
 
     /// Logs a probe, and returns true if the target is up.
-    fn probed(&self) -> bool {
+    fn record_probe(&self) -> bool {
         let up = self.is_up();
         self.locked().push(Probe { at: Instant::now(), up });
         up

@@ -8,14 +8,14 @@ use std::{
 
 use anyhow::{Result, bail};
 
-const PAUSE: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Polls `ask` until it returns `Ok`.
+/// Polls `poll` until it returns `Ok`.
 ///
 /// # Errors
 ///
 /// Fails after `limit`, with `what` and the last error.
-pub async fn eventually<T, E, F, Fut>(what: &str, limit: Duration, mut ask: F) -> Result<T>
+pub async fn eventually<T, E, F, Fut>(what: &str, limit: Duration, mut poll: F) -> Result<T>
 where
     E: Display,
     F: FnMut() -> Fut,
@@ -23,14 +23,14 @@ where
 {
     let started = Instant::now();
     loop {
-        let why = match ask().await {
+        let why = match poll().await {
             Ok(value) => return Ok(value),
             Err(why) => why,
         };
         if started.elapsed() >= limit {
             bail!("timed out after {limit:?} waiting until {what}; last error: {why:#}");
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn the_last_reason_is_named_when_time_is_up() {
+    async fn a_timeout_reports_the_last_error() {
         let never = || async { Err::<(), _>("still asleep") };
         let error = eventually("it wakes", Duration::from_millis(30), never).await.unwrap_err();
         let text = error.to_string();

@@ -7,7 +7,7 @@ use std::{
 };
 
 use client::{AddressPolicy, Client, dns::Resolver, secrets::Secrets};
-use kit::{CheckKind, Finding, Probes, Shared, descriptions};
+use kit::{CheckKind, ProbeResult, Probes, Shared, descriptions};
 use model::{
     Kinds, Miss, Outcome, ResourceSpec,
     decode::Problems,
@@ -28,7 +28,7 @@ pub(crate) const KINDS: [CheckKind; 7] =
 const DESCRIPTIONS: [Kind; 7] = descriptions(&KINDS);
 
 /// A timeout long enough for anything on loopback.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
+pub(crate) const TEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// Tolerance for late timers on a busy machine.
 const SLACK: Duration = Duration::from_secs(1);
 /// A short timeout, for tests that wait for it to expire.
@@ -58,7 +58,7 @@ pub(crate) fn probes_by(resolver: Resolver) -> Probes {
 
 /// Builds the shared state of a node whose address policy allows only `allow` among restricted addresses. It uses these
 /// name servers, and its hosts file maps `shop` to three addresses that lead to loopback.
-pub(crate) fn guarded(allow: &[&str], servers: &[SocketAddr]) -> Shared {
+pub(crate) fn shared_with_policy(allow: &[&str], servers: &[SocketAddr]) -> Shared {
     let address = |text: &&str| text.parse::<IpAddr>().expect("an address").into();
     let policy = AddressPolicy::new(allow.iter().map(address).collect(), Vec::new());
     let resolver = Resolver::fixed(servers, "0.0.0.0 shop\n127.0.0.1 shop\n::1 shop\n", "search .");
@@ -86,60 +86,60 @@ pub(crate) fn spec(check: &Value) -> ResourceSpec {
 }
 
 /// Runs a check and returns its result.
-pub(crate) async fn find(check: Value) -> Finding {
-    find_within(&probes(), check, PATIENCE).await
+pub(crate) async fn run_check(check: Value) -> ProbeResult {
+    run_check_within(&probes(), check, TEST_TIMEOUT).await
 }
 
 /// Runs a check with a timeout, and asserts that it is not exceeded.
-pub(crate) async fn find_within(probes: &Probes, check: Value, time: Duration) -> Finding {
-    find_declared(probes, Origin::Config, check, time).await
+pub(crate) async fn run_check_within(probes: &Probes, check: Value, time: Duration) -> ProbeResult {
+    run_check_from(probes, Origin::Config, check, time).await
 }
 
-/// Like [`find_within`], for a check from `origin`.
-pub(crate) async fn find_declared(
+/// Like [`run_check_within`], for a check from `origin`.
+pub(crate) async fn run_check_from(
     probes: &Probes,
     origin: Origin,
     check: Value,
     time: Duration,
-) -> Finding {
+) -> ProbeResult {
     let probe = probes.build(&spec(&check), origin);
     let deadline = Instant::now() + time;
-    let finding = probe.run(deadline).await;
+    let result = probe.run(deadline).await;
     assert!(Instant::now() <= deadline + SLACK, "{check} took longer than {time:?}");
-    finding
+    result
 }
 
 /// Returns the reason of a failed result.
-pub(crate) fn reason(finding: Finding) -> String {
-    match finding {
-        Finding::Concluded { outcome: Outcome::Failed { reason, .. }, .. } => reason,
+pub(crate) fn reason(result: ProbeResult) -> String {
+    match result {
+        ProbeResult::Concluded { outcome: Outcome::Failed { reason, .. }, .. } => reason,
         other => panic!("the target did not fail: {other:?}"),
     }
 }
 
 /// Returns the cause and detail of a miss.
-pub(crate) fn miss(finding: Finding) -> (Miss, String) {
-    match finding {
-        Finding::Missed { reason, detail } => (reason, detail),
-        other @ Finding::Concluded { .. } => panic!("expected a miss: {other:?}"),
+pub(crate) fn miss(result: ProbeResult) -> (Miss, String) {
+    match result {
+        ProbeResult::Missed { reason, detail } => (reason, detail),
+        other @ ProbeResult::Concluded { .. } => panic!("expected a miss: {other:?}"),
     }
 }
 
 /// Returns a metric of a probe result.
-pub(crate) fn metric(finding: &Finding, name: &str) -> Option<f64> {
-    match finding {
-        Finding::Concluded { metrics, .. } => metrics.get(name),
-        Finding::Missed { .. } => None,
+pub(crate) fn metric(result: &ProbeResult, name: &str) -> Option<f64> {
+    match result {
+        ProbeResult::Concluded { metrics, .. } => metrics.get(name),
+        ProbeResult::Missed { .. } => None,
     }
 }
 
-pub(crate) fn assert_passed(finding: &Finding) {
-    let passed = matches!(finding, Finding::Concluded { outcome, .. } if outcome.is_passed());
-    assert!(passed, "{finding:?}");
+pub(crate) fn assert_passed(result: &ProbeResult) {
+    let passed = matches!(result, ProbeResult::Concluded { outcome, .. } if outcome.is_passed());
+    assert!(passed, "{result:?}");
 }
 
-/// Starts a server that handles each connection with `treat`.
-pub(crate) async fn serve<F>(treat: impl Fn(TcpStream) -> F + Send + 'static) -> SocketAddr
+/// Starts a server that handles each connection with `handler`.
+pub(crate) async fn serve<F>(handler: impl Fn(TcpStream) -> F + Send + 'static) -> SocketAddr
 where
     F: Future<Output = ()> + Send + 'static,
 {
@@ -147,20 +147,20 @@ where
     let address = listener.local_addr().expect("it is bound");
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
-            tokio::spawn(treat(stream));
+            tokio::spawn(handler(stream));
         }
     });
     address
 }
 
 /// Starts a server that reads a request, sends these bytes and closes.
-pub(crate) async fn answering(answer: impl Into<Vec<u8>>) -> SocketAddr {
-    let answer: Arc<[u8]> = answer.into().into();
+pub(crate) async fn serve_response(response: impl Into<Vec<u8>>) -> SocketAddr {
+    let response: Arc<[u8]> = response.into().into();
     serve(move |mut stream| {
-        let answer = Arc::clone(&answer);
+        let response = Arc::clone(&response);
         async move {
             read_head(&mut stream).await;
-            stream.write_all(&answer).await.ok();
+            stream.write_all(&response).await.ok();
             stream.shutdown().await.ok();
             // Wait for the client to close: a reset could overtake the response.
             tokio::io::copy(&mut stream, &mut tokio::io::sink()).await.ok();
@@ -170,7 +170,7 @@ pub(crate) async fn answering(answer: impl Into<Vec<u8>>) -> SocketAddr {
 }
 
 /// Returns the address of a closed port.
-pub(crate) async fn refusing() -> SocketAddr {
+pub(crate) async fn closed_port() -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     listener.local_addr().expect("it is bound")
 }
@@ -221,7 +221,7 @@ pub(crate) mod certificates {
     use super::serve;
 
     /// A certificate authority for one test.
-    pub(crate) struct Authority(CertifiedIssuer<'static, KeyPair>);
+    pub(crate) struct TestCa(CertifiedIssuer<'static, KeyPair>);
 
     /// A certificate with its chain and private key.
     pub(crate) struct Issued {
@@ -239,8 +239,8 @@ pub(crate) mod certificates {
         }
 
         /// Appends a CA certificate to the chain.
-        pub(crate) fn with(mut self, authority: &Authority) -> Self {
-            self.chain.push(authority.0.der().clone());
+        pub(crate) fn with(mut self, test_ca: &TestCa) -> Self {
+            self.chain.push(test_ca.0.der().clone());
             self
         }
 
@@ -257,7 +257,7 @@ pub(crate) mod certificates {
         }
     }
 
-    impl Authority {
+    impl TestCa {
         pub(crate) fn new() -> Self {
             Self::named("a test's authority")
         }
@@ -276,7 +276,7 @@ pub(crate) mod certificates {
         }
 
         /// Cross-signs this CA, which is called `name`, with `other` for `days`.
-        pub(crate) fn vouched_for_by(&self, name: &str, other: &Self, days: u64) -> Self {
+        pub(crate) fn cross_signed_by(&self, name: &str, other: &Self, days: u64) -> Self {
             let key = KeyPair::try_from(self.0.key().serialize_der()).expect("a usable key");
             let issuer = CertifiedIssuer::signed_by(Self::params(name, days), key, &other.0);
             Self(issuer.expect("it can be signed"))
@@ -334,9 +334,9 @@ pub(crate) mod certificates {
 
     /// Presents any certificate, even one that rustls would reject for a server.
     #[derive(Debug)]
-    struct Shown(Arc<CertifiedKey>);
+    struct FixedCertificate(Arc<CertifiedKey>);
 
-    impl ResolvesServerCert for Shown {
+    impl ResolvesServerCert for FixedCertificate {
         fn resolve(&self, _hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
             Some(Arc::clone(&self.0))
         }
@@ -353,31 +353,31 @@ pub(crate) mod certificates {
         (Issued { chain: vec![certificate.der().clone()], key }, file)
     }
 
-    /// Starts a TLS server that handles each session with `treat`.
+    /// Starts a TLS server that handles each session with `handler`.
     pub(crate) async fn serve_tls<F>(
         issued: Issued,
-        treat: impl Fn(TlsStream<TcpStream>) -> F + Send + Sync + 'static,
+        handler: impl Fn(TlsStream<TcpStream>) -> F + Send + Sync + 'static,
     ) -> SocketAddr
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        serve_tls_as(acceptor(issued, None, &[]), treat).await
+        serve_tls_as(acceptor(issued, None, &[]), handler).await
     }
 
     /// Like `serve_tls`, with a custom acceptor.
     pub(crate) async fn serve_tls_as<F>(
         acceptor: TlsAcceptor,
-        treat: impl Fn(TlsStream<TcpStream>) -> F + Send + Sync + 'static,
+        handler: impl Fn(TlsStream<TcpStream>) -> F + Send + Sync + 'static,
     ) -> SocketAddr
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        let treat = Arc::new(treat);
+        let handler = Arc::new(handler);
         serve(move |stream| {
-            let (acceptor, treat) = (acceptor.clone(), Arc::clone(&treat));
+            let (acceptor, handler) = (acceptor.clone(), Arc::clone(&handler));
             async move {
                 if let Ok(session) = acceptor.accept(stream).await {
-                    treat(session).await;
+                    handler(session).await;
                 }
             }
         })
@@ -387,26 +387,26 @@ pub(crate) mod certificates {
     /// Builds an acceptor from a certificate, an optional CA for required client certificates, and ALPN protocols.
     pub(crate) fn acceptor(
         issued: Issued,
-        clients_of: Option<&Authority>,
+        clients_of: Option<&TestCa>,
         protocols: &[&[u8]],
     ) -> TlsAcceptor {
         let provider = Arc::new(aws_lc_rs::default_provider());
         let key = PrivateKeyDer::try_from(issued.key.serialize_der()).expect("a usable key");
         let key = provider.key_provider.load_private_key(key).expect("a usable key");
-        let shown = Shown(Arc::new(CertifiedKey::new(issued.chain, key)));
+        let fixed_certificate = FixedCertificate(Arc::new(CertifiedKey::new(issued.chain, key)));
         let config = ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
             .expect("TLS can be set up");
         let config = match clients_of {
             None => config.with_no_client_auth(),
-            Some(authority) => {
+            Some(test_ca) => {
                 let mut roots = RootCertStore::empty();
-                roots.add(authority.0.der().clone()).expect("it is an authority");
+                roots.add(test_ca.0.der().clone()).expect("it is an authority");
                 let judge = WebPkiClientVerifier::builder_with_provider(roots.into(), provider);
                 config.with_client_cert_verifier(judge.build().expect("there is an authority"))
             }
         };
-        let mut config = config.with_cert_resolver(Arc::new(shown));
+        let mut config = config.with_cert_resolver(Arc::new(fixed_certificate));
         config.alpn_protocols = protocols.iter().map(|protocol| protocol.to_vec()).collect();
         TlsAcceptor::from(Arc::new(config))
     }

@@ -3,13 +3,13 @@
 use std::sync::OnceLock;
 
 /// Evaluates the named fail point. Returns a value if the caller should inject its fault.
-pub type Strike = fn(&'static str) -> Option<u64>;
+pub type FailpointHook = fn(&'static str) -> Option<u64>;
 
-static STRIKE: OnceLock<Strike> = OnceLock::new();
+static HOOK: OnceLock<Strike> = OnceLock::new();
 
 /// Installs the fail point hook. Only the first call has an effect.
-pub fn strike_by(strike: Strike) {
-    STRIKE.get_or_init(|| strike);
+pub fn set_hook(hook: Strike) {
+    STRIKE.get_or_init(|| hook);
 }
 
 /// Evaluates a fail point; see [`failpoint!`](crate::failpoint).

@@ -1,15 +1,15 @@
 //! Warnings about invalid host names in checks.
 
-use model::kind::Findings;
+use model::kind::KeyProblems;
 
 /// Warns if the host in the `address` key, which may include a port, is invalid.
-pub fn address(address: &str, found: &mut Findings) {
+pub fn address(address: &str, found: &mut KeyProblems) {
     host("address", without_port(address), found);
 }
 
 /// Warns if the host in `key` is invalid.
-pub fn host(key: &str, host: &str, found: &mut Findings) {
-    if let Some(why) = why_no_name(host) {
+pub fn host(key: &str, host: &str, found: &mut KeyProblems) {
+    if let Some(why) = invalid_name_reason(host) {
         found.add(key, format!("{host:?} {why}"));
     }
 }
@@ -20,7 +20,7 @@ fn without_port(address: &str) -> &str {
 
 /// Applies those rules of RFC 1035, section 2.3.4, that no IP address violates either. Internationalized names grow
 /// when encoded, so their length is left to the probe.
-fn why_no_name(host: &str) -> Option<&'static str> {
+fn invalid_name_reason(host: &str) -> Option<&'static str> {
     let name = host.strip_suffix('.').unwrap_or(host);
     if host == "." || host.contains('\\') {
         return None;
@@ -45,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_that_no_host_can_have_are_told_and_all_others_are_not() {
+    fn only_invalid_host_names_are_reported() {
         let long = format!("{}.example", "x".repeat(64));
         for (host, word) in [
             ("a b", "space"),
@@ -55,7 +55,7 @@ mod tests {
             ("https://shop.example", "URL"),
             (&long, "63"),
         ] {
-            let why = why_no_name(host).unwrap_or_else(|| panic!("{host} was accepted"));
+            let why = invalid_name_reason(host).unwrap_or_else(|| panic!("{host} was accepted"));
             assert!(why.contains(word), "{host}: {why}");
         }
         for host in [
@@ -71,7 +71,7 @@ mod tests {
             "[2001:db8::1]",
             "fe80::1%eth0",
         ] {
-            assert_eq!(why_no_name(host), None, "{host}");
+            assert_eq!(invalid_name_reason(host), None, "{host}");
         }
     }
 }

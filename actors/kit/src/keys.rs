@@ -1,6 +1,6 @@
 //! Configuration keys shared by several check kinds, and their validation.
 
-use model::kind::{Absent, Findings, Holds, Key, Takes};
+use model::kind::{Absent, FileContent, Key, KeyProblems, ValueType};
 use serde_json::{Map, Value};
 use url::Host;
 
@@ -11,58 +11,58 @@ pub const MIN_DAYS: &str = "WARNING if a certificate of the chain expires in few
 
 /// The `address` key: the target as `host:port`.
 pub const ADDRESS: Key =
-    Key::new("address", Takes::Address, "host:port, with an IPv6 address in brackets.")
+    Key::new("address", ValueType::Address, "host:port, with an IPv6 address in brackets.")
         .required()
         .target();
 /// The `verify` key.
 pub const VERIFY: Key = Key::new(
     "verify",
-    Takes::YesNo,
+    ValueType::Bool,
     "Verify certificates. `min_days` applies even if this is false.",
 )
-.or(Absent::Usual("true"));
+.or(Absent::Implied("true"));
 /// The `ca_file` key.
 pub const CA_FILE: Key = Key::new(
     "ca_file",
-    Takes::File(Holds::Authorities),
+    ValueType::File(FileContent::CaCertificates),
     "CA certificates to trust instead of the system's, as PEM; may be the server's own certificate.",
 );
 /// The `client_cert_file` key.
 pub const CLIENT_CERT_FILE: Key = Key::new(
     "client_cert_file",
-    Takes::File(Holds::Anything),
+    ValueType::File(FileContent::Anything),
     "The client certificate, as PEM, for servers that request one.",
 );
 /// The `client_key_file` key.
 pub const CLIENT_KEY_FILE: Key = Key::new(
     "client_key_file",
-    Takes::File(Holds::Anything),
+    ValueType::File(FileContent::Anything),
     "Its private key, as PEM without a passphrase; in `client_cert_file` if absent.",
 );
 
 /// Rejects a client key without a client certificate.
-pub fn refuse_lone_key(document: &Map<String, Value>, found: &mut Findings) {
+pub fn validate_client_key(document: &Map<String, Value>, found: &mut KeyProblems) {
     if document.contains_key("client_key_file") && !document.contains_key("client_cert_file") {
         found.add("client_key_file", "is the key of client_cert_file; set that, too");
     }
 }
 
 /// Removes `client_key_file` if it equals `client_cert_file`, which is its default.
-pub fn simplify_key(document: &mut Map<String, Value>) {
+pub fn normalize_client_key(document: &mut Map<String, Value>) {
     if document.get("client_key_file") == document.get("client_cert_file") {
         document.remove("client_key_file");
     }
 }
 
 /// Warns about a `ca_file` that is unused because verification is off.
-pub fn idle_authorities(verify: bool, ca_file: Option<&str>, found: &mut Findings) {
+pub fn warn_unused_ca_file(verify: bool, ca_file: Option<&str>, found: &mut KeyProblems) {
     if !verify && ca_file.is_some() {
         found.add("ca_file", "has no effect with `verify: false`; remove one of them");
     }
 }
 
 /// Warns about a `server_name` that no certificate can match.
-pub fn server_name(name: Option<&str>, found: &mut Findings) {
+pub fn server_name(name: Option<&str>, found: &mut KeyProblems) {
     if let Some(name) = name.filter(|name| !is_server_name(name)) {
         found.add("server_name", format!("{name:?} is not a valid name for a certificate"));
     }

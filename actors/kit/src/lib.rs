@@ -16,6 +16,6 @@ mod probe;
 mod prober;
 mod probes;
 
-pub use probe::{Finding, Probe, conclude};
-pub use prober::{CheckKind, Declared, Prober, Shared, descriptions};
+pub use probe::{Probe, ProbeResult, conclude};
+pub use prober::{CheckContext, CheckKind, Prober, Shared, descriptions};
 pub use probes::{Idle, Probes};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use client::ProbeError;
 use futures_util::future::BoxFuture;
-use model::{Metrics, Miss, Outcome, outcome::clean};
+use model::{Metrics, Miss, Outcome, outcome::sanitize};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
@@ -12,7 +12,7 @@ use crate::source::Source;
 
 /// The result of one probe run.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub enum Finding {
+pub enum ProbeResult {
     /// The target was checked.
     Concluded {
         /// The outcome of the check.
@@ -33,7 +33,7 @@ pub enum Finding {
 pub trait Probe: Send + Sync + 'static {
     /// Checks the target. Returns by `deadline`, including name resolution and reading a body. The future may be
     /// dropped at any await.
-    fn run(&self, deadline: Instant) -> BoxFuture<'_, Finding>;
+    fn run(&self, deadline: Instant) -> BoxFuture<'_, ProbeResult>;
 
     /// Returns the discovery source, if any, that runs for as long as this resource is checked. The probe then reports
     /// the health of that source.
@@ -42,14 +42,14 @@ pub trait Probe: Send + Sync + 'static {
     }
 }
 
-/// Converts an outcome or error to a [`Finding`], and sanitizes its texts and metrics.
-pub fn conclude(result: Result<Outcome, ProbeError>, metrics: Metrics) -> Finding {
+/// Converts an outcome or error to a [`ProbeResult`], and sanitizes its texts and metrics.
+pub fn conclude(result: Result<Outcome, ProbeError>, metrics: Metrics) -> ProbeResult {
     let outcome = match result {
         Ok(outcome) => outcome,
         Err(ProbeError::Failed { severity, reason }) => Outcome::Failed { severity, reason },
         Err(ProbeError::Missed { reason, detail }) => {
-            return Finding::Missed { reason, detail: clean(&detail) };
+            return ProbeResult::Missed { reason, detail: sanitize(&detail) };
         }
     };
-    Finding::Concluded { outcome: outcome.sanitized(), metrics: metrics.sanitized() }
+    ProbeResult::Concluded { outcome: outcome.sanitized(), metrics: metrics.sanitized() }
 }

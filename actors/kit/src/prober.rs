@@ -50,12 +50,16 @@ pub trait Prober: Send + Sync + Sized + 'static {
     /// # Errors
     ///
     /// The probe cannot be built. The resource becomes UNKNOWN with the returned reason.
-    fn probe(&self, check: Self::Check, declared: Declared<'_>) -> Result<Arc<dyn Probe>, String>;
+    fn probe(
+        &self,
+        check: Self::Check,
+        context: CheckContext<'_>,
+    ) -> Result<Arc<dyn Probe>, String>;
 }
 
 /// The context in which a check was declared.
 #[derive(Debug, Clone, Copy)]
-pub struct Declared<'a> {
+pub struct CheckContext<'a> {
     /// The resource that the check belongs to.
     pub spec: &'a ResourceSpec,
     /// The origin of the declaration: configuration file or API.
@@ -63,13 +67,14 @@ pub struct Declared<'a> {
 }
 
 /// A type-erased function that builds a probe of one kind.
-pub(crate) type Make = Box<dyn Fn(Declared<'_>) -> Result<Arc<dyn Probe>, String> + Send + Sync>;
+pub(crate) type ProbeFactory =
+    Box<dyn Fn(CheckContext<'_>) -> Result<Arc<dyn Probe>, String> + Send + Sync>;
 
 /// An entry in the list of check kinds in a build.
 #[derive(Clone, Copy)]
 pub struct CheckKind {
     pub(crate) description: Kind,
-    pub(crate) begin: fn(Arc<Shared>) -> Make,
+    pub(crate) init: fn(Arc<Shared>) -> ProbeFactory,
 }
 
 impl CheckKind {
@@ -78,9 +83,9 @@ impl CheckKind {
     pub const fn of<P: Prober>() -> Self {
         Self {
             description: Kind::of::<P::Check>(),
-            begin: |shared| {
+            init: |shared| {
                 let prober = P::new(shared);
-                Box::new(move |declared| prober.probe(open(&declared.spec.check)?, declared))
+                Box::new(move |context| prober.probe(open(&context.spec.check)?, context))
             },
         }
     }

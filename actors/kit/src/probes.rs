@@ -3,17 +3,17 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use futures_util::future::BoxFuture;
-use model::{Miss, ResourceSpec, outcome::clean, spec::Origin};
+use model::{Miss, ResourceSpec, outcome::sanitize, spec::Origin};
 use tokio::time::Instant;
 
 use crate::{
-    probe::{Finding, Probe},
-    prober::{CheckKind, Declared, Make, Shared},
+    probe::{Probe, ProbeResult},
+    prober::{CheckContext, CheckKind, ProbeFactory, Shared},
 };
 
 /// Builds probes and holds their shared state.
 pub struct Probes {
-    kinds: BTreeMap<&'static str, (CheckKind, Make)>,
+    kinds: BTreeMap<&'static str, (CheckKind, ProbeFactory)>,
 }
 
 impl Probes {
@@ -21,31 +21,31 @@ impl Probes {
     #[must_use]
     pub fn new(shared: Shared, kinds: &[CheckKind]) -> Self {
         let shared = Arc::new(shared);
-        let begun = kinds
+        let factories = kinds
             .iter()
-            .map(|kind| (kind.description.name, (*kind, (kind.begin)(Arc::clone(&shared)))));
-        Self { kinds: begun.collect() }
+            .map(|kind| (kind.description.name, (*kind, (kind.init)(Arc::clone(&shared)))));
+        Self { kinds: factories.collect() }
     }
 
     /// Builds the probe of a resource declared at `origin`. If that fails, the returned probe reports the error as a
     /// miss on every run. Files are read when the probe runs, because they may appear later.
     #[must_use]
     pub fn build(&self, spec: &ResourceSpec, origin: Origin) -> Arc<dyn Probe> {
-        self.make(Declared { spec, origin }).unwrap_or_else(|detail| {
-            Arc::new(Idle { reason: Miss::NoProber, detail: clean(&detail) })
+        self.try_build(CheckContext { spec, origin }).unwrap_or_else(|detail| {
+            Arc::new(Idle { reason: Miss::NoProber, detail: sanitize(&detail) })
         })
     }
 
-    fn make(&self, declared: Declared<'_>) -> Result<Arc<dyn Probe>, String> {
-        let check = &declared.spec.check;
-        let Some((kind, make)) = self.kinds.get(check.kind()) else {
+    fn try_build(&self, context: CheckContext<'_>) -> Result<Arc<dyn Probe>, String> {
+        let check = &context.spec.check;
+        let Some((kind, factory)) = self.kinds.get(check.kind()) else {
             return Err(format!("this node's version does not know `{}` checks", check.kind()));
         };
         // The API also rejects this, but the check may come from a cluster member that does not.
-        if declared.origin == Origin::Api && kind.description.names_file(check) {
+        if context.origin == Origin::Api && kind.description.names_file(check) {
             return Err("only the configuration file may name files of the node".to_owned());
         }
-        make(declared)
+        factory(context)
     }
 }
 
@@ -58,8 +58,8 @@ pub struct Idle {
 }
 
 impl Probe for Idle {
-    fn run(&self, _deadline: Instant) -> BoxFuture<'_, Finding> {
-        let finding = Finding::Missed { reason: self.reason, detail: self.detail.clone() };
-        Box::pin(std::future::ready(finding))
+    fn run(&self, _deadline: Instant) -> BoxFuture<'_, ProbeResult> {
+        let result = ProbeResult::Missed { reason: self.reason, detail: self.detail.clone() };
+        Box::pin(std::future::ready(result))
     }
 }

@@ -16,7 +16,7 @@ use uuid::Uuid;
 pub use attributes::Attributes;
 pub use error::SinkError;
 pub use gap::Gap;
-pub use kind::{DeclaredSink, Opening, SinkKind};
+pub use kind::{DeclaredSink, SinkContext, SinkKind};
 pub use subscription::{Subscription, SubscriptionChange, SubscriptionError, Subscriptions};
 
 /// The position up to which a sink has acknowledged a shard's events, as stored in the shard (SEMANTICS 9). The
@@ -32,7 +32,7 @@ pub trait EventSink: Send + Sync + 'static {
     fn kind(&self) -> &'static str;
 
     /// The configured destination: a topic, or a path on this node.
-    fn place(&self) -> String {
+    fn destination(&self) -> String {
         String::new()
     }
 
@@ -72,7 +72,10 @@ pub trait Connection: Send {
     /// # Errors
     ///
     /// The connection has ended.
-    fn read<'a>(&'a mut self, cursor: &'a SinkCursor) -> BoxFuture<'a, Result<Reach, SinkError>>;
+    fn read<'a>(
+        &'a mut self,
+        cursor: &'a SinkCursor,
+    ) -> BoxFuture<'a, Result<SinkProgress, SinkError>>;
 
     /// Sends the next events in order. Returns once they are in flight.
     ///
@@ -86,14 +89,14 @@ pub trait Connection: Send {
     /// # Errors
     ///
     /// The connection has ended.
-    fn receipt(&mut self) -> BoxFuture<'_, Result<Held, SinkError>>;
+    fn receipt(&mut self) -> BoxFuture<'_, Result<SinkPosition, SinkError>>;
 }
 
 /// The progress of a shard, as read from the sink itself.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Reach {
+pub struct SinkProgress {
     /// The position after which sending resumes.
-    pub held: Held,
+    pub held: SinkPosition,
     /// True if the sink has lost events that it had acknowledged, so the cursor must move back.
     pub lost: bool,
     /// The latest event of this cluster incarnation found in the sink, regardless of later cursor resets. `None` if
@@ -107,13 +110,13 @@ pub struct Tail {
     /// Its offset.
     pub offset: Offset,
     /// The event's identity; `None` for a gap.
-    pub told: Option<Told>,
+    pub stamp: Option<EventStamp>,
 }
 
 /// Distinguishes an event from a different one at the same offset, which a shard may produce after reverting to an
 /// earlier state. Both may have the same id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Told {
+pub struct EventStamp {
     /// The event's id.
     pub id: Uuid,
     /// The time at which the event was decided.
@@ -122,7 +125,7 @@ pub struct Told {
 
 /// The position up to which a sink holds a shard's events.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Held {
+pub struct SinkPosition {
     /// The sink holds every event up to this offset.
     pub offset: Offset,
     /// The sink's own position for that offset. `None` if the sink has no positions and so cannot detect loss.

@@ -9,7 +9,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
-use model::{Resource, ResourceId, ResourceSpec, cost, sighting::Sighting};
+use model::{Resource, ResourceId, ResourceSpec, cost, observation::SourceObservation};
 
 /// The label that links a cloud machine with what runs on it: the Kubernetes provider id, in lower case.
 pub const PROVIDER_ID: &str = "provider_id";
@@ -21,7 +21,7 @@ pub trait Source: Send + Sync + 'static {
     fn watch<'a>(&'a self, listener: &'a dyn Listener) -> BoxFuture<'a, ()>;
 
     /// Returns the current state of a resource. It is called often, so it must read only memory.
-    fn look(&self, id: &ResourceId) -> Look;
+    fn lookup(&self, id: &ResourceId) -> ResourceLookup;
 
     /// Returns the source's feeds, such as one per object kind. Every resource whose health the source reports belongs
     /// to one feed.
@@ -34,11 +34,11 @@ pub trait Source: Send + Sync + 'static {
     }
 
     /// Switches to dry-run mode: billable API calls are skipped, and only their cost is reported.
-    fn rehearse(&self) {}
+    fn enable_dry_run(&self) {}
 
     /// Runs a cost query, if the source has cost data. This may be CPU-intensive.
-    fn cost(&self, question: &cost::Question) -> Option<cost::Answer> {
-        let _ = question;
+    fn cost(&self, query: &cost::CostQuery) -> Option<cost::CostReport> {
+        let _ = query;
         None
     }
 }
@@ -49,34 +49,34 @@ pub trait Listener: Send + Sync {
     fn changed(&self, id: ResourceId);
 
     /// A feed has failed or recovered.
-    fn turned(&self);
+    fn feed_changed(&self);
 }
 
 /// The state of a resource according to its source.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Look {
+pub enum ResourceLookup {
     /// The resource exists.
-    There(Box<Found>),
+    Present(Box<DiscoveredResource>),
     /// The resource exists and has its own check. It belongs to no feed.
     Checked(Box<ResourceSpec>),
     /// The resource is missing from a complete list.
     Gone,
     /// The state is not known; the resource is left unchanged.
-    Unsure,
+    Unknown,
 }
 
 /// A resource that a source has discovered.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Found {
+pub struct DiscoveredResource {
     /// The resource's spec; see [`ResourceSpec::fed`].
     pub spec: ResourceSpec,
     /// Its observed health.
-    pub sighting: Sighting,
+    pub sighting: SourceObservation,
     /// The delay after which its state may change through time alone. The scheduled steps of its faults need no lookup.
-    pub again: Option<Duration>,
+    pub recheck_after: Option<Duration>,
     /// The remaining time for which it must exist before it becomes a resource, so that short-lived objects are
     /// ignored.
-    pub early: Option<Duration>,
+    pub settle_time: Option<Duration>,
     /// The [`PROVIDER_ID`] of the machine that it runs on. If another source has discovered that machine, this resource
     /// depends on it.
     pub machine: Option<String>,
@@ -88,16 +88,16 @@ pub struct Feed {
     /// Its name, as in [`ResourceSpec::fed`].
     pub name: String,
     /// Its sync state.
-    pub sight: Sight,
+    pub state: FeedState,
 }
 
 /// The sync state of a feed.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Sight {
+pub enum FeedState {
     /// No complete list has been received yet. Its resources are left unchanged for a while.
-    Opening,
+    Syncing,
     /// The state of all its resources is current.
-    Sees,
+    Synced,
     /// The feed has failed for this reason. Its resources are UNKNOWN, with their last known state.
-    Blind(String),
+    Failed(String),
 }

@@ -9,7 +9,9 @@ use model::{
 use tokio::sync::Notify;
 use uuid::Uuid;
 
-use crate::sink::{Batch, Connection, EventSink, Held, Reach, SinkCursor, SinkError};
+use crate::sink::{
+    Batch, Connection, EventSink, SinkCursor, SinkError, SinkPosition, SinkProgress,
+};
 
 /// Builds a cluster identity. All of them have the same name.
 pub fn cluster(number: u128, incarnation: u64) -> ClusterIdentity {
@@ -45,7 +47,7 @@ pub fn batch(shard: u32, offsets: impl IntoIterator<Item = u64>) -> Batch {
 }
 
 /// Sends a batch over a new connection and waits for the acknowledgement.
-pub async fn append(sink: &dyn EventSink, batch: &Batch) -> Result<Held, SinkError> {
+pub async fn append(sink: &dyn EventSink, batch: &Batch) -> Result<SinkPosition, SinkError> {
     let mut connection = sink.connect(batch.shard).await?;
     connection.send(batch).await?;
     connection.receipt().await
@@ -53,14 +55,14 @@ pub async fn append(sink: &dyn EventSink, batch: &Batch) -> Result<Held, SinkErr
 
 /// A sink that accepts all events, acknowledges none, and never finishes closing.
 #[derive(Default)]
-pub struct Silent {
+pub struct StalledSink {
     /// Notified whenever the sink accepts a batch.
     pub taken: Notify,
 }
 
-struct ToSilent<'a>(&'a Silent);
+struct StalledConnection<'a>(&'a StalledSink);
 
-impl EventSink for Silent {
+impl EventSink for StalledSink {
     fn name(&self) -> &str {
         "silent"
     }
@@ -70,7 +72,7 @@ impl EventSink for Silent {
     }
 
     fn connect(&self, _: ShardId) -> BoxFuture<'_, Result<Box<dyn Connection + '_>, SinkError>> {
-        let connection: Box<dyn Connection + '_> = Box::new(ToSilent(self));
+        let connection: Box<dyn Connection + '_> = Box::new(StalledConnection(self));
         ready(Ok(connection)).boxed()
     }
 
@@ -79,10 +81,13 @@ impl EventSink for Silent {
     }
 }
 
-impl Connection for ToSilent<'_> {
-    fn read<'a>(&'a mut self, cursor: &'a SinkCursor) -> BoxFuture<'a, Result<Reach, SinkError>> {
-        let held = Held { offset: cursor.offset, position: None };
-        ready(Ok(Reach { held, lost: false, tail: None })).boxed()
+impl Connection for StalledConnection<'_> {
+    fn read<'a>(
+        &'a mut self,
+        cursor: &'a SinkCursor,
+    ) -> BoxFuture<'a, Result<SinkProgress, SinkError>> {
+        let sink_position = SinkPosition { offset: cursor.offset, position: None };
+        ready(Ok(SinkProgress { held: sink_position, lost: false, tail: None })).boxed()
     }
 
     fn send<'a>(&'a mut self, _: &'a Batch) -> BoxFuture<'a, Result<(), SinkError>> {
@@ -90,7 +95,7 @@ impl Connection for ToSilent<'_> {
         ready(Ok(())).boxed()
     }
 
-    fn receipt(&mut self) -> BoxFuture<'_, Result<Held, SinkError>> {
+    fn receipt(&mut self) -> BoxFuture<'_, Result<SinkPosition, SinkError>> {
         pending().boxed()
     }
 }

@@ -3,7 +3,7 @@
 use std::{path::Path, sync::Arc, time::Duration};
 
 use bellwether_kit::{
-    CheckKind, Declared, Finding, Probe, Prober, Probes, Shared, conclude, host_names, keys,
+    CheckContext, CheckKind, Probe, ProbeResult, Prober, Probes, Shared, conclude, host_names, keys,
 };
 use client::{
     AddressPolicy, Budget, Client, Phase, ProbeError,
@@ -16,8 +16,8 @@ use client::{
 use futures_util::future::BoxFuture;
 use model::{
     CheckSpec, Metrics, Miss, Outcome, ResourceId, ResourceSpec, ResourceType,
-    check::Runs,
-    kind::{Check, Findings, Key, Metric},
+    check::RunsOn,
+    kind::{Check, Key, KeyProblems, Metric},
     spec::Origin,
 };
 use rustls::{ServerConfig, crypto::aws_lc_rs, pki_types::PrivatePkcs8KeyDer};
@@ -40,11 +40,13 @@ impl Check for LoginCheck {
     const NAME: &'static str = "login";
     const ABOUT: &'static str = "Sends the secret `db` over TLS.";
     // Not `keys::CA_FILE`: a check that names a file is rejected over the API before the policy applies.
-    const KEYS: &'static [Key] =
-        &[keys::ADDRESS, Key::new("ca_file", model::kind::Takes::Text(4_096), "CA certificates.")];
+    const KEYS: &'static [Key] = &[
+        keys::ADDRESS,
+        Key::new("ca_file", model::kind::ValueType::Text(4_096), "CA certificates."),
+    ];
     const METRICS: Option<&'static [Metric]> = Some(&[timings::CONNECT, timings::TLS]);
 
-    fn concerns(&self, found: &mut Findings) {
+    fn warnings(&self, found: &mut KeyProblems) {
         host_names::address(&self.address, found);
     }
 }
@@ -58,12 +60,16 @@ impl Prober for Login {
         Self(shared)
     }
 
-    fn probe(&self, check: LoginCheck, declared: Declared<'_>) -> Result<Arc<dyn Probe>, String> {
+    fn probe(
+        &self,
+        check: LoginCheck,
+        check_context: CheckContext<'_>,
+    ) -> Result<Arc<dyn Probe>, String> {
         let client = Arc::clone(&self.0.client);
         let endpoint = Endpoint::parse(&check.address).ok_or("expected host:port")?;
         let identity = Identity::new(&endpoint.host.to_string())?;
         let trust = client.tls.trust(true, check.ca_file.as_deref());
-        Ok(Arc::new(LoginProbe { client, origin: declared.origin, endpoint, identity, trust }))
+        Ok(Arc::new(LoginProbe { client, origin: check_context.origin, endpoint, identity, trust }))
     }
 }
 
@@ -79,13 +85,14 @@ impl LoginProbe {
     async fn log_in(&self, budget: Budget, timings: &mut Timings) -> Result<Outcome, ProbeError> {
         let Self { client, origin, endpoint, identity, trust } = self;
         let secret = SecretRef::Named("db".to_owned());
-        let password = client.secrets.read(&secret, *origin, &endpoint.places(), budget).await?;
+        let password =
+            client.secrets.read(&secret, *origin, &endpoint.destinations(), budget).await?;
         let credentials = client.tls.credentials(trust, None, budget).await?;
         let connection = client.dialer(*origin).dial(endpoint, budget, timings).await?;
         let (mut stream, peer) =
             client.tls.connect(connection, (identity, &credentials), budget, timings).await?;
         let exchange = async {
-            let broken = |error| peer.fault(&error, Phase::Waiting);
+            let broken = |error| peer.classify_error(&error, Phase::Waiting);
             stream.write_all(&[&password[..], b";"].concat()).await.map_err(broken)?;
             stream.read_u8().await.map_err(broken)
         };
@@ -98,7 +105,7 @@ impl LoginProbe {
 }
 
 impl Probe for LoginProbe {
-    fn run(&self, deadline: Instant) -> BoxFuture<'_, Finding> {
+    fn run(&self, deadline: Instant) -> BoxFuture<'_, ProbeResult> {
         Box::pin(async move {
             let (mut timings, mut metrics) = (Timings::default(), Metrics::default());
             let result = self.log_in(Budget::until(deadline), &mut timings).await;
@@ -135,7 +142,7 @@ async fn server(directory: &Path) -> u16 {
 }
 
 /// Runs the check against `host` at a node with this `targets.allow`. The secret may not go to `other.example`.
-async fn run(host: &str, origin: Origin, allow: &[&str]) -> Finding {
+async fn run(host: &str, origin: Origin, allow: &[&str]) -> ProbeResult {
     let directory = tempfile::tempdir().unwrap();
     let port = server(directory.path()).await;
     let origins = ["db", "alias"].map(|name| format!("{name}.example:{port}").parse().unwrap());
@@ -150,7 +157,7 @@ async fn run(host: &str, origin: Origin, allow: &[&str]) -> Finding {
         json!({"address": format!("{host}:{port}"), "ca_file": directory.path().join("ca.pem")});
     let mut spec =
         ResourceSpec::fed(ResourceId::from_natural("db"), ResourceType::Endpoint, "", "");
-    spec.check = CheckSpec::new("login", &check, Runs::Anywhere);
+    spec.check = CheckSpec::new("login", &check, RunsOn::Anywhere);
     probes.build(&spec, origin).run(Instant::now() + Duration::from_secs(10)).await
 }
 
@@ -158,14 +165,14 @@ async fn run(host: &str, origin: Origin, allow: &[&str]) -> Finding {
 async fn the_address_policy_blocks_a_driver_declared_over_the_api_unless_allowed() {
     let blocked = run("db.example", Origin::Api, &[]).await;
     assert!(
-        matches!(&blocked, Finding::Missed { reason: Miss::Permission, detail } if detail.contains("a loopback address")),
+        matches!(&blocked, ProbeResult::Missed { reason: Miss::Permission, detail } if detail.contains("a loopback address")),
         "{blocked:?}"
     );
     for (origin, allow) in [(Origin::Api, &["127.0.0.1/32"][..]), (Origin::Config, &[])] {
-        let finding = run("db.example", origin, allow).await;
+        let result = run("db.example", origin, allow).await;
         assert!(
-            matches!(&finding, Finding::Concluded { outcome, .. } if outcome.is_passed()),
-            "{finding:?}"
+            matches!(&result, ProbeResult::Concluded { outcome, .. } if outcome.is_passed()),
+            "{result:?}"
         );
     }
 }
@@ -173,9 +180,9 @@ async fn the_address_policy_blocks_a_driver_declared_over_the_api_unless_allowed
 #[tokio::test]
 async fn a_driver_sends_its_secret_only_to_allowed_and_verified_servers() {
     let unlisted = run("other.example", Origin::Config, &[]).await;
-    assert!(matches!(unlisted, Finding::Missed { reason: Miss::Secret, .. }), "{unlisted:?}");
+    assert!(matches!(unlisted, ProbeResult::Missed { reason: Miss::Secret, .. }), "{unlisted:?}");
     let unverified = run("alias.example", Origin::Config, &[]).await;
-    let Finding::Concluded { outcome: Outcome::Failed { reason, .. }, .. } = unverified else {
+    let ProbeResult::Concluded { outcome: Outcome::Failed { reason, .. }, .. } = unverified else {
         panic!("{unverified:?}");
     };
     assert_eq!(reason, "TLS: certificate is for db.example, not for alias.example");

@@ -8,18 +8,18 @@ use raft::{Consistency, Shards};
 use tokio::time::sleep;
 use tracing::{info, warn};
 
-const LOOK: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Removes orphans from a shard until dropped.
 pub(crate) async fn remove(shards: Shards, shard: ShardId) {
     loop {
-        sleep(LOOK).await;
-        for source in shards.sources_here(shard) {
-            if shards.here(&source).is_none() && is_gone(&shards, &source).await {
+        sleep(POLL_INTERVAL).await;
+        for source in shards.local_sources(shard) {
+            if shards.local_resource(&source).is_none() && is_gone(&shards, &source).await {
                 match shards.drop_source(shard, source.clone()).await {
                     Ok(()) => info!(%shard, %source, "removed the resources of a deleted source"),
-                    Err(why) => {
-                        warn!(%shard, %source, %why, "cannot remove the resources of a deleted source; retrying");
+                    Err(error) => {
+                        warn!(%shard, %source, %error, "cannot remove the resources of a deleted source; retrying");
                     }
                 }
             }

@@ -32,14 +32,14 @@ impl LastMinute {
 
     /// Clears the expired buckets and returns the current one.
     fn newest(&mut self) -> &mut u64 {
-        let place = |second: u64| usize::try_from(second).unwrap_or(0) % SECONDS;
+        let index = |second: u64| usize::try_from(second).unwrap_or(0) % SECONDS;
         let now = self.began.elapsed().as_secs();
         let passed = usize::try_from(now - self.newest).unwrap_or(SECONDS);
         for second in (self.newest + 1..=now).take(passed.min(SECONDS)) {
-            self.counts[place(second)] = 0;
+            self.counts[index(second)] = 0;
         }
         self.newest = now;
-        &mut self.counts[place(now)]
+        &mut self.counts[index(now)]
     }
 }
 
@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn what_is_older_than_a_minute_is_forgotten() {
+    async fn counts_older_than_a_minute_expire() {
         let mut minute = LastMinute::default();
         minute.add(3);
         advance(Duration::from_secs(40)).await;

@@ -10,20 +10,20 @@ use raft::{SinkHealth, SinkState};
 use super::minute::LastMinute;
 
 /// Maximum length of a displayed error, in characters.
-const ERROR: usize = 1_000;
+const MAX_ERROR_CHARS: usize = 1_000;
 
 /// Aggregates the reports of one sink's publishers.
 #[derive(Debug)]
 pub struct SinkMonitor {
     name: String,
     kind: &'static str,
-    place: String,
+    destination: String,
     can_be_reset: bool,
-    found: Mutex<Found>,
+    state: Mutex<MonitorState>,
 }
 
 #[derive(Debug, Default)]
-struct Found {
+struct MonitorState {
     /// Shards whose publisher is unhealthy.
     shards: BTreeMap<ShardId, (SinkState, String)>,
     last_error: Option<String>,
@@ -35,23 +35,24 @@ impl SinkMonitor {
     #[must_use]
     pub fn new(sink: &dyn EventSink) -> Self {
         let name = sink.name().to_owned();
-        let (kind, place, can_be_reset) = (sink.kind(), sink.place(), sink.can_be_reset());
-        Self { name, kind, place, can_be_reset, found: Mutex::default() }
+        let (kind, destination, can_be_reset) =
+            (sink.kind(), sink.destination(), sink.can_be_reset());
+        Self { name, kind, destination, can_be_reset, state: Mutex::default() }
     }
 
     /// Returns the sink's current health.
     #[must_use]
     pub fn health(&self) -> SinkHealth {
-        let mut found = self.found.lock();
-        let last_minute = found.acknowledged.total();
-        let worst = found.shards.values().max_by_key(|(state, _)| *state);
+        let mut inner = self.state.lock();
+        let last_minute = inner.acknowledged.total();
+        let worst = inner.shards.values().max_by_key(|(state, _)| *state);
         let state = worst.map_or(SinkState::Ok, |(state, _)| *state);
         let error = worst.map(|(_, error)| error.clone());
-        let last_error = error.or_else(|| found.last_error.clone());
+        let last_error = error.or_else(|| inner.last_error.clone());
         SinkHealth {
             name: self.name.clone(),
             kind: self.kind.to_owned(),
-            place: self.place.clone(),
+            place: self.destination.clone(),
             can_be_reset: self.can_be_reset,
             state,
             last_error,
@@ -60,26 +61,26 @@ impl SinkMonitor {
     }
 
     pub(super) fn acknowledged(&self, events: u64) {
-        self.found.lock().acknowledged.add(events);
+        self.state.lock().acknowledged.add(events);
     }
 
     pub(super) fn report(&self, shard: ShardId, state: SinkState, error: &str) {
-        let error: String = error.chars().take(ERROR).collect();
-        let mut found = self.found.lock();
-        found.last_error = Some(error.clone());
+        let error: String = error.chars().take(MAX_ERROR_CHARS).collect();
+        let mut inner = self.state.lock();
+        inner.last_error = Some(error.clone());
         if state == SinkState::Ok {
-            found.shards.remove(&shard);
+            inner.shards.remove(&shard);
         } else {
-            found.shards.insert(shard, (state, error));
+            inner.shards.insert(shard, (state, error));
         }
     }
 
-    pub(super) fn well(&self, shard: ShardId) {
-        self.found.lock().shards.remove(&shard);
+    pub(super) fn mark_healthy(&self, shard: ShardId) {
+        self.state.lock().shards.remove(&shard);
     }
 
     /// Drops the state of a shard that this node no longer publishes.
     pub(super) fn forget(&self, shard: ShardId) {
-        self.well(shard);
+        self.mark_healthy(shard);
     }
 }

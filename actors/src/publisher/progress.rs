@@ -3,44 +3,44 @@
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, FutureExt, pending};
-use kit::sink::Held;
+use kit::sink::SinkPosition;
 use model::{Offset, ShardId, delivery::Change};
-use raft::{Command, ProposeError, Refusal, Reply, Shards, SinkChange, SinkCursor};
+use raft::{Command, ProposeError, Rejection, Reply, Shards, SinkChange, SinkCursor};
 use tokio::time::{Instant, timeout};
 
-use super::fault::Fault;
+use super::error::PublishError;
 
 /// Minimum interval between cursor proposals (SEMANTICS 9).
-const EVERY: Duration = Duration::from_secs(1);
+const COMMIT_INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout for a proposal; a shard without a quorum never responds.
-const PATIENCE: Duration = Duration::from_secs(5);
+const PROPOSAL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Identifies a cursor.
 #[derive(Clone)]
-pub(super) struct Target {
+pub(super) struct CursorRef {
     pub(super) shards: Shards,
     pub(super) shard: ShardId,
     pub(super) sink: String,
 }
 
 /// A pending proposal, which yields the cursor's new offset.
-type Proposal = BoxFuture<'static, Result<Offset, Fault>>;
+type Proposal = BoxFuture<'static, Result<Offset, PublishError>>;
 
 /// The progress of one session. The last session's progress remains when publishing stops.
 #[derive(Default)]
 pub(super) struct Progress {
     session: u64,
-    held: Option<Held>,
+    held: Option<SinkPosition>,
     /// The highest offset that the sink has ever acknowledged; after a reset, events may be sent again.
-    had: Offset,
+    high_water_mark: Offset,
     /// The replicated cursor offset.
-    told: Option<Offset>,
+    committed: Option<Offset>,
     tried_at: Option<Instant>,
     /// At most one is in flight, because two could commit in either order.
     proposal: Option<Proposal>,
 }
 
-impl Target {
+impl CursorRef {
     pub(super) fn cursor(&self) -> Option<SinkCursor> {
         self.shards.sink_cursor(self.shard, &self.sink)
     }
@@ -50,30 +50,42 @@ impl Target {
         self,
         from: Offset,
         change: Change<String>,
-    ) -> Result<SinkCursor, Fault> {
+    ) -> Result<SinkCursor, PublishError> {
         let Self { shards, shard, sink } = self;
         let command = Command::ChangeSink(SinkChange { sink, from, change });
-        let limit = PATIENCE.mul_f64(shards.cpu_slowdown());
-        let answered = timeout(limit, shards.propose(shard, command)).await;
-        match answered.map_err(|_| Fault::NoQuorum(shard))??.reply {
+        let limit = PROPOSAL_TIMEOUT.mul_f64(shards.cpu_slowdown());
+        let result = timeout(limit, shards.propose(shard, command)).await;
+        match result.map_err(|_| PublishError::NoQuorum(shard))??.reply {
             Reply::Sink(cursor) => Ok(cursor),
-            Reply::Refused(Refusal::SinkOutdated(_)) => Err(Fault::Outdated { shard }),
-            other => Err(Fault::Cursor(format!("{other:?}"))),
+            Reply::Rejected(Rejection::SinkOutdated(_)) => Err(PublishError::Outdated { shard }),
+            other => Err(PublishError::Cursor(format!("{other:?}"))),
         }
     }
 }
 
 impl Progress {
     /// Starts a session with its cursor, the sink's current position and the highest offset that the sink ever had.
-    pub(super) fn begin(&mut self, cursor: &SinkCursor, held: Held, had: Offset) {
-        let (session, told) = (cursor.session, Some(cursor.offset));
-        let had = had.max(self.had).max(self.acknowledged().unwrap_or_default());
-        *self = Self { session, held: Some(held), had, told, ..Self::default() };
+    pub(super) fn begin(
+        &mut self,
+        cursor: &SinkCursor,
+        sink_position: SinkPosition,
+        high_water_mark: Offset,
+    ) {
+        let (session, committed) = (cursor.session, Some(cursor.offset));
+        let high_water_mark =
+            high_water_mark.max(self.high_water_mark).max(self.acknowledged().unwrap_or_default());
+        *self = Self {
+            session,
+            held: Some(sink_position),
+            high_water_mark,
+            committed,
+            ..Self::default()
+        };
     }
 
     /// Returns the highest offset that the sink had at or before the start of this session.
-    pub(super) fn had(&self) -> Offset {
-        self.had
+    pub(super) fn high_water_mark(&self) -> Offset {
+        self.high_water_mark
     }
 
     /// Discards the sink's position as unreliable.
@@ -83,60 +95,63 @@ impl Progress {
 
     /// Returns the offset up to which events are durable in the sink.
     pub(super) fn acknowledged(&self) -> Option<Offset> {
-        self.held.as_ref().map(|held| held.offset)
+        self.held.as_ref().map(|sink_position| sink_position.offset)
     }
 
-    pub(super) fn advance(&mut self, held: Held) {
-        self.held = Some(held);
+    pub(super) fn advance(&mut self, sink_position: SinkPosition) {
+        self.held = Some(sink_position);
     }
 
     /// Returns true if a newer session has started or the sink was reset.
-    pub(super) fn is_over(&self, cursor: Option<&SinkCursor>) -> bool {
+    pub(super) fn is_superseded(&self, cursor: Option<&SinkCursor>) -> bool {
         cursor.is_some_and(|cursor| cursor.session > self.session)
     }
 
     fn is_ahead(&self) -> bool {
-        self.acknowledged() > self.told
+        self.acknowledged() > self.committed
     }
 
     /// Returns when the cursor should next be proposed; `None` if there is no need.
     pub(super) fn due(&self) -> Option<Instant> {
         let due = self.is_ahead() && self.proposal.is_none();
-        due.then(|| self.tried_at.map_or_else(Instant::now, |at| at + EVERY))
+        due.then(|| self.tried_at.map_or_else(Instant::now, |at| at + COMMIT_INTERVAL))
     }
 
     /// Proposes the cursor if it has advanced and no proposal is in flight.
-    pub(super) fn propose(&mut self, target: Target) {
-        let Some(Held { offset, position }) = self.held.clone() else { return };
+    pub(super) fn propose(&mut self, cursor_ref: CursorRef) {
+        let Some(SinkPosition { offset, position }) = self.held.clone() else { return };
         if self.proposal.is_some() || !self.is_ahead() {
             return;
         }
         self.tried_at = Some(Instant::now());
         let change = Change::Tell { session: self.session, offset, position };
-        let told = async move { Ok(target.change(Offset(0), change).await?.offset) };
-        self.proposal = Some(told.boxed());
+        let committed = async move { Ok(cursor_ref.change(Offset(0), change).await?.offset) };
+        self.proposal = Some(committed.boxed());
     }
 
     /// Waits for the proposal in flight to commit. Cancel-safe.
-    pub(super) async fn landed(&mut self) -> Result<(), Fault> {
+    pub(super) async fn wait_committed(&mut self) -> Result<(), PublishError> {
         let Some(proposal) = &mut self.proposal else { return pending().await };
         let outcome = proposal.await;
         self.proposal = None;
-        self.told = Some(outcome?);
+        self.committed = Some(outcome?);
         Ok(())
     }
 
     /// Replicates the sink's position and waits for the commit.
-    pub(super) async fn commit(&mut self, target: &Target) -> Result<(), Fault> {
+    pub(super) async fn commit(&mut self, cursor_ref: &CursorRef) -> Result<(), PublishError> {
         if self.proposal.is_some() {
-            self.landed().await?;
+            self.wait_committed().await?;
         }
-        self.propose(target.clone());
-        if self.proposal.is_some() { self.landed().await } else { Ok(()) }
+        self.propose(cursor_ref.clone());
+        if self.proposal.is_some() { self.wait_committed().await } else { Ok(()) }
     }
 }
 
 /// Returns true for errors that are expected during a leader change or without a quorum.
-pub(super) fn is_usual(fault: &Fault) -> bool {
-    matches!(fault, Fault::Propose(ProposeError::NotLeader { .. } | ProposeError::Unknown(_)))
+pub(super) fn is_expected(error: &PublishError) -> bool {
+    matches!(
+        error,
+        PublishError::Propose(ProposeError::NotLeader { .. } | ProposeError::Unknown(_))
+    )
 }

@@ -2,7 +2,7 @@
 
 use std::{collections::VecDeque, future::pending, time::Duration};
 
-use kit::sink::{Batch, Connection, Gap, Held, SinkError};
+use kit::sink::{Batch, Connection, Gap, SinkError, SinkPosition};
 use model::{Backoff, Offset, Revision, WallTime};
 use raft::bug;
 use tokio::{
@@ -14,23 +14,23 @@ use tracing::{debug, warn};
 
 use super::{
     Publisher, SinkState,
-    fault::Fault,
-    progress::{Progress, is_usual},
+    error::PublishError,
+    progress::{Progress, is_expected},
     step::{self, Step},
-    takeover::Begun,
+    takeover::SessionStart,
 };
 
 /// Maximum events per batch, and maximum unacknowledged events in flight.
-const PAGE: usize = 512;
-const MOST: u64 = 4 * PAGE as u64;
+const BATCH_SIZE: usize = 512;
+const MAX_IN_FLIGHT: u64 = 4 * BATCH_SIZE as u64;
 /// A sink that sends no receipt for this long counts as hung.
-const RECEIPT: Duration = Duration::from_secs(if cfg!(test) { 3 } else { 30 });
+const RECEIPT_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 3 } else { 30 });
 
 /// An idle session that has lasted this long counts as working, which resets the backoff.
-const PROVEN: Duration = Duration::from_secs(5);
+const STABLE_AFTER: Duration = Duration::from_secs(5);
 
 /// A batch that is waiting for its receipt.
-struct Sent {
+struct InFlightBatch {
     last: Offset,
     events: u64,
     gap: Option<Gap>,
@@ -39,13 +39,13 @@ struct Sent {
     at: Instant,
 }
 
-enum Woken {
+enum Wakeup {
     Stop,
-    Again,
+    Applied,
     Closed,
-    Receipt(Result<Held, SinkError>),
-    Told(Result<(), Fault>),
-    Due,
+    Receipt(Result<SinkPosition, SinkError>),
+    Committed(Result<(), PublishError>),
+    CommitDue,
     Hung,
 }
 
@@ -58,10 +58,10 @@ pub(super) struct Session<'a> {
     applied: watch::Receiver<Revision>,
     /// Highest offset sent.
     sent: Offset,
-    flight: VecDeque<Sent>,
+    in_flight: VecDeque<InFlightBatch>,
     began: Instant,
     /// Time of the last receipt, or of the send that the wait began with.
-    moved: Instant,
+    last_progress: Instant,
 }
 
 impl<'a> Session<'a> {
@@ -72,139 +72,155 @@ impl<'a> Session<'a> {
         progress: &'a mut Progress,
         backoff: &'a mut Backoff,
         stop: &CancellationToken,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), PublishError> {
         let applied = publisher.shards.applied(publisher.shard);
-        let Some(begun) = stop.run_until_cancelled(publisher.take_over()).await else {
+        let Some(session_start) = stop.run_until_cancelled(publisher.take_over()).await else {
             return Ok(());
         };
-        let Begun { connection, cursor, held, had } = begun?;
-        let (sent, flight, began) = (held.offset, VecDeque::new(), Instant::now());
-        progress.begin(&cursor, held, had);
-        let moved = began;
-        let session =
-            Self { publisher, progress, backoff, connection, applied, sent, flight, began, moved };
+        let SessionStart { connection, cursor, held: sink_position, high_water_mark } =
+            session_start?;
+        let (sent, in_flight, began) = (sink_position.offset, VecDeque::new(), Instant::now());
+        progress.begin(&cursor, sink_position, high_water_mark);
+        let last_progress = began;
+        let session = Self {
+            publisher,
+            progress,
+            backoff,
+            connection,
+            applied,
+            sent,
+            in_flight,
+            began,
+            last_progress,
+        };
         session.publish(stop).await
     }
 
-    async fn publish(mut self, stop: &CancellationToken) -> Result<(), Fault> {
+    async fn publish(mut self, stop: &CancellationToken) -> Result<(), PublishError> {
         loop {
             self.applied.borrow_and_update();
-            if self.progress.is_over(self.publisher.target().cursor().as_ref()) {
-                return Err(Fault::Outdated { shard: self.publisher.shard });
+            if self.progress.is_superseded(self.publisher.target().cursor().as_ref()) {
+                return Err(PublishError::Outdated { shard: self.publisher.shard });
             }
             if stop.is_cancelled() {
-                if self.flight.is_empty() {
+                if self.in_flight.is_empty() {
                     return Ok(());
                 }
-            } else if self.has_room() && self.send_more().await? {
+            } else if self.has_capacity() && self.send_more().await? {
                 continue;
             }
             match self.wait(stop).await {
-                Woken::Stop | Woken::Again => {}
-                Woken::Closed => return Ok(()),
-                Woken::Receipt(held) => self.received(held?)?,
-                Woken::Told(outcome) => self.told(outcome)?,
-                Woken::Due => self.progress.propose(self.publisher.target()),
-                Woken::Hung => return Err(self.hung()),
+                Wakeup::Stop | Wakeup::Applied => {}
+                Wakeup::Closed => return Ok(()),
+                Wakeup::Receipt(sink_position) => self.received(sink_position?)?,
+                Wakeup::Committed(outcome) => self.on_committed(outcome)?,
+                Wakeup::CommitDue => self.progress.propose(self.publisher.target()),
+                Wakeup::Hung => return Err(self.hung()),
             }
         }
     }
 
-    fn has_room(&self) -> bool {
-        self.flight.iter().map(|sent| sent.events).sum::<u64>() < MOST
+    fn has_capacity(&self) -> bool {
+        self.in_flight.iter().map(|sent| sent.events).sum::<u64>() < MAX_IN_FLIGHT
     }
 
     /// Sends the next batch. Returns true if there was one.
-    async fn send_more(&mut self) -> Result<bool, Fault> {
+    async fn send_more(&mut self) -> Result<bool, PublishError> {
         let Publisher { shards, shard, .. } = self.publisher;
-        let page = shards.outbox(*shard, self.sent, PAGE).await?;
+        let page = shards.outbox(*shard, self.sent, BATCH_SIZE).await?;
         let head = page.head;
         match step::next(*shard, self.sent, shards.now(), page) {
             Step::Wait => Ok(false),
             Step::Send(batch) => self.send(batch).await.map(|()| true),
             Step::Ahead => Err(self.ahead(head)),
-            Step::Missing => Err(Fault::Missing { shard: *shard, offset: self.sent.next() }),
+            Step::Missing => Err(PublishError::Missing { shard: *shard, offset: self.sent.next() }),
         }
     }
 
-    async fn send(&mut self, batch: Batch) -> Result<(), Fault> {
+    async fn send(&mut self, batch: Batch) -> Result<(), PublishError> {
         let last = batch.last().expect("a batch to be sent is not empty");
         if bug!("bug-cursor-ahead") {
-            self.progress.advance(Held { offset: last, position: None });
+            self.progress.advance(SinkPosition { offset: last, position: None });
             self.progress.propose(self.publisher.target());
         }
         let at = Instant::now();
-        let sent = timeout(RECEIPT, self.connection.send(&batch)).await;
+        let sent = timeout(RECEIPT_TIMEOUT, self.connection.send(&batch)).await;
         sent.map_err(|_| self.hung())??;
-        if self.flight.is_empty() {
-            self.moved = at;
+        if self.in_flight.is_empty() {
+            self.last_progress = at;
         }
         let (events, gap) = (batch.events.len() as u64, batch.gap);
         let oldest = batch.events.first().map(|event| event.time);
-        self.flight.push_back(Sent { last, events, gap, oldest, at });
+        self.in_flight.push_back(InFlightBatch { last, events, gap, oldest, at });
         self.sent = last;
         Ok(())
     }
 
     /// Waits until there is something to do.
-    async fn wait(&mut self, stop: &CancellationToken) -> Woken {
-        let (stopping, in_flight) = (stop.is_cancelled(), !self.flight.is_empty());
+    async fn wait(&mut self, stop: &CancellationToken) -> Wakeup {
+        let (stopping, in_flight) = (stop.is_cancelled(), !self.in_flight.is_empty());
         if !in_flight {
-            if self.began.elapsed() > PROVEN {
+            if self.began.elapsed() > STABLE_AFTER {
                 self.backoff.reset();
             }
-            self.publisher.monitor.well(self.publisher.shard);
+            self.publisher.monitor.mark_healthy(self.publisher.shard);
         }
-        let (due, hung) = (self.progress.due(), in_flight.then(|| self.moved + RECEIPT));
+        let (due, hung) =
+            (self.progress.due(), in_flight.then(|| self.last_progress + RECEIPT_TIMEOUT));
         let Self { connection, progress, applied, .. } = self;
         tokio::select! {
             biased;
-            () = stop.cancelled(), if !stopping => Woken::Stop,
-            told = progress.landed() => Woken::Told(told),
-            () = at(due) => Woken::Due,
+            () = stop.cancelled(), if !stopping => Wakeup::Stop,
+            committed = progress.wait_committed() => Wakeup::Committed(committed),
+            () = at(due) => Wakeup::CommitDue,
             // Polled before the timeout, so that a receipt that has arrived always wins.
-            held = connection.receipt() => Woken::Receipt(held),
+            sink_position = connection.receipt() => Wakeup::Receipt(sink_position),
             changed = applied.changed(), if !stopping => match changed {
-                Ok(()) => Woken::Again,
-                Err(_) => Woken::Closed,
+                Ok(()) => Wakeup::Applied,
+                Err(_) => Wakeup::Closed,
             },
-            () = at(hung) => Woken::Hung,
+            () = at(hung) => Wakeup::Hung,
         }
     }
 
-    fn received(&mut self, held: Held) -> Result<(), Fault> {
+    fn received(&mut self, sink_position: SinkPosition) -> Result<(), PublishError> {
         let Publisher { shards, sink, metrics, monitor, shard, .. } = self.publisher;
-        if held.offset > self.sent {
+        if sink_position.offset > self.sent {
             let (sink, sent) = (sink.name().to_owned(), self.sent);
-            return Err(Fault::NeverSent { sink, shard: *shard, held: held.offset, sent });
+            return Err(PublishError::NeverSent {
+                sink,
+                shard: *shard,
+                held: sink_position.offset,
+                sent,
+            });
         }
-        while self.flight.front().is_some_and(|sent| sent.last <= held.offset) {
-            let Some(sent) = self.flight.pop_front() else { break };
+        while self.in_flight.front().is_some_and(|sent| sent.last <= sink_position.offset) {
+            let Some(sent) = self.in_flight.pop_front() else { break };
             metrics.published(sink.name(), sent.events, sent.at.elapsed());
             monitor.acknowledged(sent.events);
             if let Some(oldest) = sent.oldest {
                 metrics.lag(sink.name(), since(oldest, shards.now()));
             }
             if let Some(gap) = sent.gap {
-                self.mourn(gap);
+                self.report_gap(gap);
             }
         }
-        self.progress.advance(held);
-        self.moved = Instant::now();
+        self.progress.advance(sink_position);
+        self.last_progress = Instant::now();
         self.backoff.reset();
-        monitor.well(*shard);
+        monitor.mark_healthy(*shard);
         Ok(())
     }
 
     /// Reports events that the sink will never receive; publishing continues. Events that the sink once had, and has
     /// since lost or delivered to consumers, do not count as lost.
-    fn mourn(&self, gap: Gap) {
+    fn report_gap(&self, gap: Gap) {
         let Publisher { sink, metrics, monitor, shard, .. } = self.publisher;
-        let had = self.progress.had();
-        if gap.to <= had {
+        let high_water_mark = self.progress.high_water_mark();
+        if gap.to <= high_water_mark {
             return;
         }
-        let gap = Gap { from: gap.from.max(had.next()), ..gap };
+        let gap = Gap { from: gap.from.max(high_water_mark.next()), ..gap };
         let (sink, Gap { from, to, .. }) = (sink.name(), gap);
         metrics.lost(sink, gap.events());
         warn!(%shard, sink, %from, %to, "events were deleted by retention before the sink received them");
@@ -217,28 +233,31 @@ impl<'a> Session<'a> {
 
     /// Handles the result of a cursor proposal. A lagging cursor causes duplicates after a failover, but does not block
     /// events.
-    fn told(&self, outcome: Result<(), Fault>) -> Result<(), Fault> {
+    fn on_committed(&self, outcome: Result<(), PublishError>) -> Result<(), PublishError> {
         let shard = self.publisher.shard;
         match outcome {
-            Err(fault @ Fault::Outdated { .. }) => return Err(fault),
-            Err(fault) if is_usual(&fault) => {
-                debug!(%shard, %fault, "cannot store the sink's cursor");
+            Err(error @ PublishError::Outdated { .. }) => return Err(error),
+            Err(error) if is_expected(&error) => {
+                debug!(%shard, %error, "cannot store the sink's cursor");
             }
-            Err(fault) => warn!(%shard, %fault, "cannot store the sink's cursor"),
+            Err(error) => warn!(%shard, %error, "cannot store the sink's cursor"),
             Ok(()) => {}
         }
         Ok(())
     }
 
-    fn hung(&self) -> Fault {
-        Fault::Hung { sink: self.publisher.sink.name().to_owned(), waited: RECEIPT }
+    fn hung(&self) -> PublishError {
+        PublishError::TimedOut {
+            sink: self.publisher.sink.name().to_owned(),
+            waited: RECEIPT_TIMEOUT,
+        }
     }
 
     /// The sink's offsets refer to different events than the shard's, so they must not be stored in the cursor.
-    fn ahead(&mut self, head: Offset) -> Fault {
+    fn ahead(&mut self, head: Offset) -> PublishError {
         self.progress.forget();
         let Publisher { sink, shard, .. } = self.publisher;
-        Fault::Ahead { sink: sink.name().to_owned(), shard: *shard, held: self.sent, head }
+        PublishError::Ahead { sink: sink.name().to_owned(), shard: *shard, held: self.sent, head }
     }
 }
 

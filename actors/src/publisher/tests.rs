@@ -15,7 +15,7 @@ use std::{
 };
 
 use futures_util::future::{BoxFuture, FutureExt, join_all, pending, ready};
-use kit::sink::{Batch, Connection, Held, Reach, SinkError, Tail, Told};
+use kit::sink::{Batch, Connection, EventStamp, SinkError, SinkPosition, SinkProgress, Tail};
 use model::{
     Kinds, Offset, Owner, ShardId, WallTime,
     decode::Problems,
@@ -31,7 +31,7 @@ use tokio_util::sync::CancellationToken;
 use super::*;
 
 /// Timeout for waiting; long enough for anything on one host.
-const PATIENCE: Duration = Duration::from_secs(20);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(20);
 const SHARD: ShardId = ShardId(0);
 
 async fn one_shard() -> Shards {
@@ -81,7 +81,7 @@ async fn caught_up(shards: &Shards, sink: &str) {
             applied.changed().await.unwrap();
         }
     };
-    timeout(PATIENCE, reached).await.expect("the sink catches up");
+    timeout(WAIT_TIMEOUT, reached).await.expect("the sink catches up");
 }
 
 fn publisher(shards: &Shards, sink: Arc<dyn EventSink>) -> Publisher {
@@ -111,7 +111,7 @@ impl Running {
 
     async fn stop(self) {
         self.stop.cancel();
-        timeout(PATIENCE, self.task).await.expect("the publisher stops").unwrap();
+        timeout(WAIT_TIMEOUT, self.task).await.expect("the publisher stops").unwrap();
     }
 
     /// Aborts the publisher as if the process were killed.
@@ -131,13 +131,13 @@ impl Running {
                 tokio::time::sleep(Duration::from_millis(2)).await;
             }
         };
-        timeout(PATIENCE, reached).await.expect("the expected health is reached")
+        timeout(WAIT_TIMEOUT, reached).await.expect("the expected health is reached")
     }
 }
 
 /// The behaviour of the next call to a [`MemorySink`].
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-enum Mood {
+enum Behavior {
     #[default]
     Good,
     /// Fails without storing anything.
@@ -155,18 +155,18 @@ enum Mood {
 /// An in-memory sink with configurable failures that records its calls.
 #[derive(Default)]
 struct MemorySink {
-    mood: Mutex<Mood>,
+    behavior: Mutex<Behavior>,
     batches: Mutex<Vec<Batch>>,
     tails: AtomicU64,
     /// The event that the sink reports as its last.
-    last: Mutex<Option<Told>>,
+    last: Mutex<Option<EventStamp>>,
     /// The highest offset that it received before a reset.
-    formerly: AtomicU64,
+    offset_before_reset: AtomicU64,
 }
 
 impl MemorySink {
-    fn set(&self, mood: Mood) {
-        *self.mood.lock() = mood;
+    fn set(&self, behavior: Behavior) {
+        *self.behavior.lock() = behavior;
     }
 
     /// The offsets of all events, in the order of their arrival.
@@ -185,23 +185,23 @@ impl MemorySink {
         self.batches.lock().retain(|batch| batch.last().is_some_and(|last| last.0 <= to));
     }
 
-    fn held(&self) -> Option<Held> {
+    fn held(&self) -> Option<SinkPosition> {
         let last = self.batches.lock().last().and_then(Batch::last);
-        last.map(|offset| Held { offset, position: Some(format!("m{offset}")) })
+        last.map(|offset| SinkPosition { offset, position: Some(format!("m{offset}")) })
     }
 
-    fn take(&self, batch: &Batch) -> Result<Held, SinkError> {
-        let mood = *self.mood.lock();
+    fn take(&self, batch: &Batch) -> Result<SinkPosition, SinkError> {
+        let behavior = *self.behavior.lock();
         let mut taken = batch.clone();
-        if mood == Mood::TakesHalf {
+        if behavior == Behavior::TakesHalf {
             taken.events.truncate(batch.events.len().div_ceil(2));
         }
-        if mood != Mood::Failing {
+        if behavior != Behavior::Failing {
             self.batches.lock().push(taken);
         }
-        match mood {
-            Mood::Failing | Mood::LosesReceipts | Mood::TakesHalf => Err(unavailable()),
-            Mood::Good | Mood::Hanging | Mood::Unreadable => {
+        match behavior {
+            Behavior::Failing | Behavior::LosesReceipts | Behavior::TakesHalf => Err(unavailable()),
+            Behavior::Good | Behavior::Hanging | Behavior::Unreadable => {
                 Ok(self.held().expect("the sink has the batch"))
             }
         }
@@ -234,7 +234,7 @@ impl EventSink for MemorySink {
 /// A connection to a [`MemorySink`].
 struct MemoryConnection<'a> {
     sink: &'a MemorySink,
-    receipts: VecDeque<Result<Held, SinkError>>,
+    receipts: VecDeque<Result<SinkPosition, SinkError>>,
 }
 
 impl<'a> MemoryConnection<'a> {
@@ -244,34 +244,39 @@ impl<'a> MemoryConnection<'a> {
 }
 
 impl Connection for MemoryConnection<'_> {
-    fn read<'a>(&'a mut self, cursor: &'a SinkCursor) -> BoxFuture<'a, Result<Reach, SinkError>> {
+    fn read<'a>(
+        &'a mut self,
+        cursor: &'a SinkCursor,
+    ) -> BoxFuture<'a, Result<SinkProgress, SinkError>> {
         self.sink.tails.fetch_add(1, Ordering::SeqCst);
-        if *self.sink.mood.lock() == Mood::Unreadable {
+        if *self.sink.behavior.lock() == Behavior::Unreadable {
             return ready(Err(unavailable())).boxed();
         }
-        let held = self.sink.held();
+        let sink_position = self.sink.held();
         let lost = cursor.position.is_some()
-            && held.as_ref().is_none_or(|held| held.offset < cursor.offset);
-        let as_told = Held { offset: cursor.offset, position: cursor.position.clone() };
-        let held = match held {
-            Some(held) => held,
-            None if lost => Held::default(),
-            None => as_told,
+            && sink_position
+                .as_ref()
+                .is_none_or(|sink_position| sink_position.offset < cursor.offset);
+        let from_cursor = SinkPosition { offset: cursor.offset, position: cursor.position.clone() };
+        let sink_position = match sink_position {
+            Some(sink_position) => sink_position,
+            None if lost => SinkPosition::default(),
+            None => from_cursor,
         };
-        let formerly = Offset(self.sink.formerly.load(Ordering::SeqCst));
-        let offset = if formerly == Offset(0) { held.offset } else { formerly };
-        let tail = Some(Tail { offset, told: *self.sink.last.lock() });
-        ready(Ok(Reach { held, lost, tail })).boxed()
+        let formerly = Offset(self.sink.offset_before_reset.load(Ordering::SeqCst));
+        let offset = if formerly == Offset(0) { sink_position.offset } else { formerly };
+        let tail = Some(Tail { offset, stamp: *self.sink.last.lock() });
+        ready(Ok(SinkProgress { held: sink_position, lost, tail })).boxed()
     }
 
     fn send<'a>(&'a mut self, batch: &'a Batch) -> BoxFuture<'a, Result<(), SinkError>> {
-        if *self.sink.mood.lock() != Mood::Hanging {
+        if *self.sink.behavior.lock() != Behavior::Hanging {
             self.receipts.push_back(self.sink.take(batch));
         }
         ready(Ok(())).boxed()
     }
 
-    fn receipt(&mut self) -> BoxFuture<'_, Result<Held, SinkError>> {
+    fn receipt(&mut self) -> BoxFuture<'_, Result<SinkPosition, SinkError>> {
         async move {
             match self.receipts.pop_front() {
                 Some(receipt) => receipt,
@@ -284,17 +289,17 @@ impl Connection for MemoryConnection<'_> {
 
 /// A boot clock that the test advances.
 #[derive(Default)]
-struct HandClock {
+struct ManualClock {
     millis: AtomicU64,
 }
 
-impl HandClock {
+impl ManualClock {
     fn advance(&self, days: u64) {
         self.millis.fetch_add(days * 86_400_000, Ordering::SeqCst);
     }
 }
 
-impl Clock for HandClock {
+impl Clock for ManualClock {
     fn wall(&self) -> WallTime {
         WallTime(1_700_000_000_000)
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use model::{CheckSpec, Owner, ShardId, check::Runs};
+use model::{CheckSpec, Owner, ShardId, check::RunsOn};
 use raft::{Command, Options, Precondition, Registration, Role, Shards};
 use tokio::{
     net::{TcpListener, TcpStream},
@@ -16,9 +16,9 @@ use crate::{
     shard::testing::{build_probe, spec},
 };
 
-const LIMIT: Duration = Duration::from_secs(20);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(20);
 
-struct Bench {
+struct Fixture {
     shards: Shards,
     metrics: Metrics,
     target: TcpListener,
@@ -26,13 +26,13 @@ struct Bench {
 }
 
 /// Starts an actor with a TCP check, which optionally expects a response, of a listening target.
-async fn bench(expect: Option<&str>) -> Bench {
+async fn bench(expect: Option<&str>) -> Fixture {
     let check = |address| serde_json::json!({"address": address, "expect": expect});
-    bench_of(|address| CheckSpec::new("tcp", &check(address), Runs::Anywhere)).await
+    bench_of(|address| CheckSpec::new("tcp", &check(address), RunsOn::Anywhere)).await
 }
 
 /// Starts an actor with this check of a listening target.
-async fn bench_of(check: impl FnOnce(String) -> CheckSpec) -> Bench {
+async fn bench_of(check: impl FnOnce(String) -> CheckSpec) -> Fixture {
     let shards = Shards::open(Options::in_memory("t", 1)).await.unwrap();
     let target = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = target.local_addr().unwrap().to_string();
@@ -44,29 +44,31 @@ async fn bench_of(check: impl FnOnce(String) -> CheckSpec) -> Bench {
     let registration = Registration { spec, owner, precondition };
     let command = Command::Register(Box::new(registration));
     shards.propose(ShardId(0), command).await.unwrap();
-    let Role::Leader(leadership) = *shards.role(ShardId(0)).borrow() else { panic!("this node is the leader") };
+    let Role::Leader(leadership) = *shards.role(ShardId(0)).borrow() else {
+        panic!("this node is the leader")
+    };
     let metrics = Metrics::default();
     let collector = collect(shards.clone(), metrics.clone());
     let of_term = (ShardId(0), leadership.term);
     let reporter = Reporter::new(shards.clone(), metrics.clone(), collector, of_term);
-    let tools = Arc::new(Tools {
+    let resource_context = Arc::new(ResourceContext {
         build_probe: build_probe(),
         pool: Pool::new(8, shards.stalls()),
         reporter,
     });
     let resource = Arc::new(declared(&shards));
-    let arguments = ResourceArguments { resource, tools, parked: None };
+    let arguments = ResourceArguments { resource, tools: resource_context, parked: None };
     let (actor, _) = Actor::spawn(None, ResourceActor, arguments).await.unwrap();
-    Bench { shards, metrics, target, actor }
+    Fixture { shards, metrics, target, actor }
 }
 
-fn declared(shards: &Shards) -> Declared {
-    Declared::from(&*shards.resources(ShardId(0))[0])
+fn declared(shards: &Shards) -> ScheduledResource {
+    ScheduledResource::from(&*shards.resources(ShardId(0))[0])
 }
 
-impl Bench {
+impl Fixture {
     fn run(&self, epoch: u32, slot: u64) {
-        let (due, until) = (Instant::now(), Instant::now() + LIMIT);
+        let (due, until) = (Instant::now(), Instant::now() + WAIT_TIMEOUT);
         self.actor.cast(ResourceMessage::Run { epoch, slot, due, until, permit: None }).unwrap();
     }
 
@@ -85,8 +87,8 @@ impl Bench {
 
     /// Waits until the target is probed.
     async fn probed(&self) -> TcpStream {
-        let asked = timeout(LIMIT, self.target.accept()).await;
-        asked.expect("the target is probed").unwrap().0
+        let accepted = timeout(WAIT_TIMEOUT, self.target.accept()).await;
+        accepted.expect("the target is probed").unwrap().0
     }
 
     /// Waits until the resource's health reason satisfies the predicate.
@@ -97,7 +99,9 @@ impl Bench {
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         };
-        timeout(LIMIT, looking).await.unwrap_or_else(|_| panic!("the reason is {:?}", reason()));
+        timeout(WAIT_TIMEOUT, looking)
+            .await
+            .unwrap_or_else(|_| panic!("the reason is {:?}", reason()));
     }
 
     fn reported(&self) -> u64 {
@@ -111,36 +115,37 @@ impl Bench {
     }
 
     async fn end(self) {
-        self.actor.stop_and_wait(None, Some(LIMIT)).await.unwrap();
+        self.actor.stop_and_wait(None, Some(WAIT_TIMEOUT)).await.unwrap();
         self.shards.close().await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_late_slot_of_the_former_schedule_keeps_none_of_the_new_one_from_running() {
-    let bench = bench(None).await;
-    let mut anew = declared(&bench.shards);
-    let former = anew.epoch.number;
-    anew.epoch.number += 1;
-    bench.actor.cast(ResourceMessage::Redeclared(Arc::new(anew))).unwrap();
-    bench.run(former, 60_000);
+async fn late_slot_of_the_old_schedule_does_not_block_the_new_one() {
+    let fixture = bench(None).await;
+    let mut updated = declared(&fixture.shards);
+    let previous = updated.epoch.number;
+    updated.epoch.number += 1;
+    fixture.actor.cast(ResourceMessage::Updated(Arc::new(updated))).unwrap();
+    fixture.run(previous, 60_000);
     for slot in 0..3 {
-        bench.run(former + 1, slot);
-        bench.probed().await;
+        fixture.run(previous + 1, slot);
+        fixture.probed().await;
     }
-    bench.end().await;
+    fixture.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn semantics_23_a_silent_target_holds_up_no_stop_and_its_slot_is_left_to_the_next_leader() {
-    let bench = bench(Some("hello")).await;
-    bench.run(declared(&bench.shards).epoch.number, 0);
-    let _silent = bench.probed().await;
+async fn semantics_23_unresponsive_target_does_not_delay_a_stop_and_its_slot_is_left_to_the_next_leader()
+ {
+    let fixture = bench(Some("hello")).await;
+    fixture.run(declared(&fixture.shards).epoch.number, 0);
+    let _silent = fixture.probed().await;
     let began = Instant::now();
-    bench.actor.stop_and_wait(None, Some(LIMIT)).await.unwrap();
+    fixture.actor.stop_and_wait(None, Some(WAIT_TIMEOUT)).await.unwrap();
     assert!(began.elapsed() < Duration::from_secs(3), "it took {:?}", began.elapsed());
-    assert_eq!(bench.reported(), 0);
-    bench.shards.close().await;
+    assert_eq!(fixture.reported(), 0);
+    fixture.shards.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -148,19 +153,19 @@ async fn a_resource_that_cannot_be_checked_shows_why_and_is_checked_once_it_can_
     let directory = tempfile::tempdir().unwrap();
     let token = directory.path().join("token");
     let file = token.display().to_string();
-    let bench = bench_of(|address| http(&format!("http://{address}/"), Some(&file))).await;
-    bench.run_due(0).await;
-    bench.until(|reason| reason.starts_with("cannot be checked: cannot read ")).await;
+    let fixture = bench_of(|address| http(&format!("http://{address}/"), Some(&file))).await;
+    fixture.run_due(0).await;
+    fixture.until(|reason| reason.starts_with("cannot be checked: cannot read ")).await;
     std::fs::write(&token, "s3cret").unwrap();
-    bench.run_due(1).await;
-    drop(bench.probed().await);
-    bench.until(|reason| reason.starts_with("connection ")).await;
-    bench.end().await;
+    fixture.run_due(1).await;
+    drop(fixture.probed().await);
+    fixture.until(|reason| reason.starts_with("connection ")).await;
+    fixture.end().await;
     let nowhere = |_| http("http://127.0.0.1:99999/", None);
-    let bench = bench_of(nowhere).await;
-    bench.run_due(0).await;
-    bench.until(|reason| reason.contains("invalid port")).await;
-    bench.end().await;
+    let fixture = bench_of(nowhere).await;
+    fixture.run_due(0).await;
+    fixture.until(|reason| reason.contains("invalid port")).await;
+    fixture.end().await;
 }
 
 fn http(url: &str, token: Option<&str>) -> CheckSpec {
@@ -168,5 +173,5 @@ fn http(url: &str, token: Option<&str>) -> CheckSpec {
     if let Some(file) = token {
         check["bearer_token_file"] = file.into();
     }
-    CheckSpec::new("http", &check, Runs::Anywhere)
+    CheckSpec::new("http", &check, RunsOn::Anywhere)
 }

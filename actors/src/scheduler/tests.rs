@@ -15,18 +15,18 @@ use tokio::{
 use super::*;
 use crate::{metrics::Metrics, report::collect, shard::testing::spec};
 
-const LIMIT: Duration = Duration::from_secs(20);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(20);
 /// Name of the threads that run the wheel.
 const WHEEL: &str = "wheel";
 
 /// A clock that blocks callers on the wheel's threads while the gate is locked, and signals when it does.
-struct Held {
+struct BlockingClock {
     clock: SystemClock,
-    asked: Sender<()>,
+    blocked: Sender<()>,
     gate: Arc<Mutex<()>>,
 }
 
-impl Clock for Held {
+impl Clock for BlockingClock {
     fn wall(&self) -> WallTime {
         self.clock.wall()
     }
@@ -37,7 +37,7 @@ impl Clock for Held {
 
     fn boot_millis(&self) -> u64 {
         if thread::current().name() == Some(WHEEL) && self.gate.try_lock().is_none() {
-            let _ = self.asked.send(());
+            let _ = self.blocked.send(());
             drop(self.gate.lock());
         }
         self.clock.boot_millis()
@@ -45,16 +45,18 @@ impl Clock for Held {
 }
 
 /// Opens a shard with one resource.
-pub(super) async fn shard(clock: impl Clock) -> (Shards, Leadership, Declared) {
+pub(super) async fn shard(clock: impl Clock) -> (Shards, Leadership, ScheduledResource) {
     let options = Options { clock: Arc::new(clock), ..Options::in_memory("t", 1) };
     let shards = Shards::open(options).await.unwrap();
     let (spec, owner) = (spec("a", "127.0.0.1:1"), Owner::Api);
     let registration = Registration { spec, owner, precondition: Precondition::None };
     let command = Command::Register(Box::new(registration));
     shards.propose(ShardId(0), command).await.unwrap();
-    let Role::Leader(leadership) = *shards.role(ShardId(0)).borrow() else { panic!("this node is the leader") };
-    let declared = Declared::from(&*shards.resources(ShardId(0))[0]);
-    (shards, leadership, declared)
+    let Role::Leader(leadership) = *shards.role(ShardId(0)).borrow() else {
+        panic!("this node is the leader")
+    };
+    let scheduled_resource = ScheduledResource::from(&*shards.resources(ShardId(0))[0]);
+    (shards, leadership, scheduled_resource)
 }
 
 fn runtime(name: &str) -> Runtime {
@@ -62,11 +64,11 @@ fn runtime(name: &str) -> Runtime {
 }
 
 #[test]
-fn a_stop_waits_for_a_wheel_that_still_turns() {
+fn stop_waits_for_a_running_wheel() {
     let (wheel, others) = (runtime(WHEEL), runtime("others"));
-    let (asked, asking) = channel();
+    let (blocked, asking) = channel();
     let gate = Arc::new(Mutex::new(()));
-    let clock = Held { clock: SystemClock::new(), asked, gate: Arc::clone(&gate) };
+    let clock = BlockingClock { clock: SystemClock::new(), blocked, gate: Arc::clone(&gate) };
     let (shards, leadership, declared) = others.block_on(shard(clock));
     let metrics = Metrics::default();
     let collector = {
@@ -75,17 +77,18 @@ fn a_stop_waits_for_a_wheel_that_still_turns() {
     };
     let of_term = (ShardId(0), leadership.term);
     let reporter = Reporter::new(shards.clone(), metrics, collector, of_term);
-    let arguments = SchedulerArguments { leadership, reporter, pace: Pace::of_this_machine() };
+    let arguments =
+        SchedulerArguments { leadership, reporter, pace: StartPacer::for_this_machine() };
     let spawning = wheel.spawn(Actor::spawn(None, Scheduler, arguments));
     let (scheduler, _) = others.block_on(spawning).unwrap().unwrap();
 
     let closed = gate.lock();
     scheduler.cast(SchedulerMessage::Schedule(entry(Arc::new(declared), None))).unwrap();
-    asking.recv_timeout(LIMIT).unwrap();
+    asking.recv_timeout(WAIT_TIMEOUT).unwrap();
     let mut stopping = wheel.spawn(async move { scheduler.stop_and_wait(None, None).await });
     let early = others.block_on(async { timeout(Duration::from_millis(200), &mut stopping).await });
     assert!(early.is_err(), "the scheduler stopped before its wheel");
     drop(closed);
-    others.block_on(async { timeout(LIMIT, stopping).await }).unwrap().unwrap().unwrap();
+    others.block_on(async { timeout(WAIT_TIMEOUT, stopping).await }).unwrap().unwrap().unwrap();
     others.block_on(shards.close());
 }

@@ -15,36 +15,36 @@ use tokio::{
 };
 use tokio_util::time::{DelayQueue, delay_queue};
 
-use super::pace::Pace;
+use super::pace::StartPacer;
 use crate::{
     admission::Permit,
-    declared::Declared,
-    report::{News, Reporter},
+    declared::ScheduledResource,
+    report::{Reporter, Urgency},
     resource::ResourceMessage,
 };
 
 /// Timers fire at multiples of this many milliseconds of the boot clock. Slots due within one tick run together, so an
 /// idle CPU wakes once for all of them.
-const BEAT: u64 = 4;
+const TICK_MS: u64 = 4;
 /// Interval at which the timer clock is compared with shard time, to detect a suspend.
-const COMPARED: Duration = Duration::from_secs(10);
+const SUSPEND_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// A delay longer than this means that the node was paused, so all other slots are late, too.
-const HELD_UP: Millis = Millis::from_secs(1);
+const PAUSE_THRESHOLD: Millis = Millis::from_secs(1);
 
 /// The actor that runs the checks of a resource.
 pub(crate) type Runner = ActorRef<ResourceMessage>;
 
 /// A scheduled resource.
 pub(crate) struct Entry {
-    pub(crate) resource: Arc<Declared>,
+    pub(crate) resource: Arc<ScheduledResource>,
     /// `None` for push checks, whose slots are only closed.
     pub(crate) runner: Option<Runner>,
 }
 
 /// A command to the wheel.
-pub(super) enum Order {
+pub(super) enum WheelCommand {
     Schedule(Entry),
-    Forget(ResourceId),
+    Unschedule(ResourceId),
 }
 
 struct Armed {
@@ -52,14 +52,14 @@ struct Armed {
     key: delay_queue::Key,
     slot: u64,
     /// True if the slot has been given a start time by the node's pacer.
-    placed: bool,
+    is_paced: bool,
 }
 
 /// The timers of one shard.
 pub(super) struct Wheel {
     leadership: Leadership,
     reporter: Reporter,
-    pace: Pace,
+    pace: StartPacer,
     queue: DelayQueue<ResourceId>,
     armed: HashMap<ResourceId, Armed>,
     /// While the node is short of CPU, no slot starts until this resolves.
@@ -67,11 +67,11 @@ pub(super) struct Wheel {
 }
 
 impl Wheel {
-    pub(super) fn new(leadership: Leadership, reporter: Reporter, pace: Pace) -> Self {
+    pub(super) fn new(leadership: Leadership, reporter: Reporter, start_pacer: StartPacer) -> Self {
         Self {
             leadership,
             reporter,
-            pace,
+            pace: start_pacer,
             queue: DelayQueue::new(),
             armed: HashMap::new(),
             paused: None,
@@ -79,16 +79,16 @@ impl Wheel {
     }
 
     /// Runs until the command channel closes.
-    pub(super) async fn turn(mut self, mut orders: mpsc::UnboundedReceiver<Order>) {
-        let mut compared = interval(COMPARED);
+    pub(super) async fn run_loop(mut self, mut commands: mpsc::UnboundedReceiver<WheelCommand>) {
+        let mut compared = interval(SUSPEND_CHECK_INTERVAL);
         let mut before = (Instant::now(), self.now());
         loop {
             let is_running = self.paused.is_none() && !self.queue.is_empty();
             tokio::select! {
                 _ = compared.tick() => before = self.wake(before),
-                order = orders.recv() => match order {
-                    Some(Order::Schedule(entry)) => self.schedule(entry),
-                    Some(Order::Forget(id)) => self.forget(&id),
+                command = commands.recv() => match command {
+                    Some(WheelCommand::Schedule(entry)) => self.schedule(entry),
+                    Some(WheelCommand::Unschedule(id)) => self.unschedule(&id),
                     None => return,
                 },
                 Some(()) = OptionFuture::from(self.paused.as_mut()) => self.paused = None,
@@ -102,12 +102,12 @@ impl Wheel {
     /// Runs the slots that became due during a suspend: timers stop while the machine sleeps, but shard time does not.
     fn wake(&mut self, (then, at): (Instant, ShardTime)) -> (Instant, ShardTime) {
         let slept = self.now().since(at).as_duration().saturating_sub(then.elapsed());
-        if slept > HELD_UP.as_duration() {
+        if slept > PAUSE_THRESHOLD.as_duration() {
             let all: Vec<ResourceId> = self.armed.keys().cloned().collect();
             for id in all {
                 if let Some(armed) = self.armed.get_mut(&id) {
                     self.queue.remove(&armed.key);
-                    armed.placed = false;
+                    armed.is_paced = false;
                 }
                 self.due(id);
             }
@@ -125,32 +125,32 @@ impl Wheel {
     }
 
     /// Returns the tick at or after a shard time.
-    fn beat_of(&self, at: ShardTime) -> Instant {
+    fn tick_at(&self, at: ShardTime) -> Instant {
         let boot = self.reporter.shards.clock().boot_millis();
         let left = at.since(self.leadership.shard_time(boot));
-        Instant::now() + Duration::from_millis(until_beat(boot, left.0))
+        Instant::now() + Duration::from_millis(until_tick(boot, left.0))
     }
 
     fn schedule(&mut self, entry: Entry) {
         let id = entry.resource.id().clone();
-        let former = self.armed.remove(&id);
-        if let Some(former) = &former {
-            self.queue.remove(&former.key);
+        let previous = self.armed.remove(&id);
+        if let Some(previous) = &previous {
+            self.queue.remove(&previous.key);
         }
-        let slot = self.first_slot(&entry, former.as_ref());
+        let slot = self.first_slot(&entry, previous.as_ref());
         let at = self.start_of(&entry, slot);
         let key = self.queue.insert_at(id.clone(), at);
-        self.armed.insert(id, Armed { entry, key, slot, placed: true });
+        self.armed.insert(id, Armed { entry, key, slot, is_paced: true });
     }
 
     /// Returns the slot to run next: the current one, late, unless it has already run.
-    fn first_slot(&self, entry: &Entry, former: Option<&Armed>) -> u64 {
-        let Declared { incarnation, epoch, next, .. } = &*entry.resource;
+    fn first_slot(&self, entry: &Entry, previous: Option<&Armed>) -> u64 {
+        let ScheduledResource { incarnation, epoch, next, .. } = &*entry.resource;
         let same_epoch = |armed: &&Armed| {
             armed.entry.resource.incarnation == *incarnation && armed.entry.resource.epoch == *epoch
         };
-        if let Some(former) = former.filter(same_epoch) {
-            return former.slot;
+        if let Some(previous) = previous.filter(same_epoch) {
+            return previous.slot;
         }
         let current = epoch.current(self.now()).unwrap_or(0);
         current.max(*next) + u64::from(bug!("bug-skip-slot"))
@@ -162,16 +162,17 @@ impl Wheel {
         let epoch = &entry.resource.epoch;
         let (now, due) = (self.now(), epoch.due(slot));
         if due > now && slot > 0 {
-            return self.beat_of(due);
+            return self.tick_at(due);
         }
         let half = epoch.due(slot + 1).since(due.max(now)).as_duration() / 2;
         let share = f64::from(u32::try_from(epoch.phase.0 % 1_000).unwrap_or(0)) / 1_000.0;
         let start = Instant::now();
-        let place = self.pace.place(start, half).unwrap_or_else(|| start + half.mul_f64(share));
-        place.max(self.beat_of(due))
+        let paced_start =
+            self.pace.reserve(start, half).unwrap_or_else(|| start + half.mul_f64(share));
+        paced_start.max(self.tick_at(due))
     }
 
-    fn forget(&mut self, id: &ResourceId) {
+    fn unschedule(&mut self, id: &ResourceId) {
         if let Some(armed) = self.armed.remove(id) {
             self.queue.remove(&armed.key);
         }
@@ -187,16 +188,16 @@ impl Wheel {
             if armed.entry.runner.is_some() {
                 self.reporter.count_shed(slot - armed.slot);
             }
-            if !armed.placed && now.since(epoch.due(slot)) > HELD_UP {
+            if !armed.is_paced && now.since(epoch.due(slot)) > PAUSE_THRESHOLD {
                 // After a pause of this node all slots are due at once, and they may share targets.
-                (armed.slot, armed.placed) = (slot, true);
+                (armed.slot, armed.is_paced) = (slot, true);
                 let at = self.start_of(&armed.entry, slot);
                 return self.arm(id, armed, at);
             }
             self.run(&armed.entry, slot);
-            (armed.slot, armed.placed) = (slot + 1, false);
+            (armed.slot, armed.is_paced) = (slot + 1, false);
         }
-        let at = self.beat_of(epoch.due(armed.slot));
+        let at = self.tick_at(epoch.due(armed.slot));
         self.arm(id, armed, at);
     }
 
@@ -214,11 +215,12 @@ impl Wheel {
         let late = self.now().since(epoch.due(slot)).as_duration();
         let due = Instant::now().checked_sub(late).unwrap_or_else(Instant::now);
         let until = self.instant(epoch.due(slot + 1));
-        let told = |permit| ResourceMessage::Run { epoch: epoch.number, slot, due, until, permit };
+        let message =
+            |permit| ResourceMessage::Run { epoch: epoch.number, slot, due, until, permit };
         for _ in 0..failpoint!("mailbox-flood").unwrap_or_default() {
-            let _ = runner.cast(told(None));
+            let _ = runner.cast(message(None));
         }
-        if runner.cast(told(self.admit())).is_err() {
+        if runner.cast(message(self.admit())).is_err() {
             // The actor has crashed and has not been restarted yet.
             self.report(entry, slot, ReportBody::Missed { reason: Miss::Crashed });
         }
@@ -237,15 +239,15 @@ impl Wheel {
 
     fn report(&self, entry: &Entry, slot: u64, body: ReportBody) {
         let (reporter, resource) = (self.reporter.clone(), Arc::clone(&entry.resource));
-        tokio::spawn(async move { reporter.commit(&resource, slot, body, News::None).await });
+        tokio::spawn(async move { reporter.commit(&resource, slot, body, Urgency::None).await });
     }
 }
 
 /// Returns the milliseconds from `boot` to the first tick that is at least `left` away.
-fn until_beat(boot: u64, left: u64) -> u64 {
+fn until_tick(boot: u64, left: u64) -> u64 {
     let at = boot.saturating_add(left);
-    let past = at % BEAT;
-    left.saturating_add(if past == 0 { 0 } else { BEAT - past })
+    let past = at % TICK_MS;
+    left.saturating_add(if past == 0 { 0 } else { TICK_MS - past })
 }
 
 #[cfg(test)]
@@ -261,9 +263,9 @@ mod tests {
 
     /// A clock that can jump forward, as it does during a suspend.
     #[derive(Clone)]
-    struct Moved(Arc<(SystemClock, AtomicU64)>);
+    struct JumpingClock(Arc<(SystemClock, AtomicU64)>);
 
-    impl Clock for Moved {
+    impl Clock for JumpingClock {
         fn wall(&self) -> WallTime {
             self.0.0.wall()
         }
@@ -278,21 +280,21 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn after_a_pause_slots_take_their_place_before_they_run() {
-        let clock = Moved(Arc::new((SystemClock::new(), AtomicU64::new(0))));
-        let (shards, leadership, mut declared) = shard(clock.clone()).await;
-        let (id, interval) = (declared.id().clone(), 10_000);
-        declared.epoch.interval = Millis(interval);
+    async fn slots_are_paced_after_a_suspend() {
+        let clock = JumpingClock(Arc::new((SystemClock::new(), AtomicU64::new(0))));
+        let (shards, leadership, mut scheduled_resource) = shard(clock.clone()).await;
+        let (id, interval) = (scheduled_resource.id().clone(), 10_000);
+        scheduled_resource.epoch.interval = Millis(interval);
         let collector = collect(shards.clone(), Metrics::default());
         let of_term = (ShardId(0), leadership.term);
         let reporter = Reporter::new(shards.clone(), Metrics::default(), collector, of_term);
-        let mut wheel = Wheel::new(leadership, reporter, Pace::of_this_machine());
-        wheel.schedule(Entry { resource: Arc::new(declared), runner: None });
-        let now = |wheel: &Wheel| (wheel.armed[&id].slot, wheel.armed[&id].placed);
+        let mut wheel = Wheel::new(leadership, reporter, StartPacer::for_this_machine());
+        wheel.schedule(Entry { resource: Arc::new(scheduled_resource), runner: None });
+        let now = |wheel: &Wheel| (wheel.armed[&id].slot, wheel.armed[&id].is_paced);
         let first = now(&wheel).0;
         wheel.due(id.clone());
         // The first slot is not due yet or has run; either way, later slots are not paced.
-        wheel.armed.get_mut(&id).unwrap().placed = false;
+        wheel.armed.get_mut(&id).unwrap().is_paced = false;
         let (before, waits) = ((Instant::now(), wheel.now()), now(&wheel));
         wheel.wake(before);
         assert_eq!(now(&wheel), waits, "there was no suspend");
@@ -307,10 +309,10 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_timer_never_fires_early_and_at_most_a_beat_late(boot: u64, left in 0u64..1 << 40) {
-            let waited = until_beat(boot >> 8, left);
-            prop_assert!(waited >= left && waited < left + BEAT);
-            prop_assert!(((boot >> 8) + waited).is_multiple_of(BEAT));
+        fn timer_never_fires_early_and_at_most_one_tick_late(boot: u64, left in 0u64..1 << 40) {
+            let waited = until_tick(boot >> 8, left);
+            prop_assert!(waited >= left && waited < left + TICK_MS);
+            prop_assert!(((boot >> 8) + waited).is_multiple_of(TICK_MS));
         }
     }
 }

@@ -3,7 +3,7 @@
 use raft::Shards;
 
 use crate::{
-    metrics::Metrics, pool::Pool, probe::BuildProbe, report::Collector, scheduler::Pace,
+    metrics::Metrics, pool::Pool, probe::BuildProbe, report::Collector, scheduler::StartPacer,
     sinks::Sinks,
 };
 
@@ -13,7 +13,7 @@ pub(crate) struct Common {
     pub(crate) shards: Shards,
     pub(crate) build_probe: BuildProbe,
     pub(crate) pool: Pool,
-    pub(crate) pace: Pace,
+    pub(crate) pace: StartPacer,
     pub(crate) collector: Collector,
     pub(crate) sinks: Sinks,
     pub(crate) metrics: Metrics,

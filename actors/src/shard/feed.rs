@@ -7,7 +7,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::message::ShardMessage;
 
-const PAGE: usize = 1_024;
+const PAGE_SIZE: usize = 1_024;
 
 pub(super) async fn follow(
     shards: Shards,
@@ -19,7 +19,7 @@ pub(super) async fn follow(
     let mut applied = shards.applied(shard);
     loop {
         applied.borrow_and_update();
-        let Ok(page) = shards.declarations(shard, position, PAGE) else {
+        let Ok(page) = shards.declarations(shard, position, PAGE_SIZE) else {
             // Should not happen while this node applies the shard. If it does, reload from the stored rows.
             let _ = supervisor.cast(ShardMessage::Reload);
             return;

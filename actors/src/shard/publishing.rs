@@ -12,9 +12,9 @@ use super::{common::Common, message::ShardMessage};
 use crate::{publisher::Publisher, sinks::SinkHandle};
 
 /// How long a publisher may take to commit its cursor when its term ends.
-const STOP: Duration = Duration::from_secs(3);
+const STOP_TIMEOUT: Duration = Duration::from_secs(3);
 /// A shard counts as new for this long after its first event. The sinks of a new cluster start well within that time.
-const NEW: Millis = Millis::from_secs(60);
+const NEW_SHARD_AGE: Millis = Millis::from_secs(60);
 
 /// The publisher actors, in the order of the sinks.
 pub(super) struct Publishers {
@@ -37,8 +37,8 @@ impl Publishers {
         Ok(Self { actors, from_start })
     }
 
-    pub(super) fn number_of(&self, who: &ActorCell) -> Option<usize> {
-        self.actors.iter().position(|actor| actor.get_id() == who.get_id())
+    pub(super) fn number_of(&self, failed_actor: &ActorCell) -> Option<usize> {
+        self.actors.iter().position(|actor| actor.get_id() == failed_actor.get_id())
     }
 
     pub(super) async fn restart(
@@ -56,7 +56,8 @@ impl Publishers {
 
     /// Stops all publishers and waits until their cursors are committed.
     pub(super) async fn stop(&self) {
-        let stopping = self.actors.iter().map(|actor| actor.stop_and_wait(None, Some(STOP)));
+        let stopping =
+            self.actors.iter().map(|actor| actor.stop_and_wait(None, Some(STOP_TIMEOUT)));
         futures_util::future::join_all(stopping).await;
     }
 }
@@ -66,15 +67,15 @@ impl Publishers {
 async fn is_new(shards: &Shards, shard: ShardId) -> bool {
     let status = shards.status().into_iter().find(|status| status.shard == shard);
     let Some(status) = status else { return false };
-    match began(shards, shard).await {
-        Some(at) => status.time.since(at) < NEW,
+    match first_event_time(shards, shard).await {
+        Some(at) => status.time.since(at) < NEW_SHARD_AGE,
         None => status.outbox_head == 0,
     }
 }
 
 /// Returns the shard time of the first event; `None` if there is none yet, or if it is no longer stored with an
 /// existing resource.
-async fn began(shards: &Shards, shard: ShardId) -> Option<ShardTime> {
+async fn first_event_time(shards: &Shards, shard: ShardId) -> Option<ShardTime> {
     let first = shards.outbox(shard, Offset(0), 1).await.ok()?.events.pop()?;
     let events = shards.events(&first.resource_id, Sequence(0), 1, Consistency::Stale).await;
     let record = events.ok()?.value?.pop()?;
@@ -170,12 +171,12 @@ mod tests {
     const SHARD: ShardId = ShardId(0);
 
     /// The system clock, with an offset that the test adds to the boot clock.
-    struct Later {
+    struct OffsetClock {
         clock: SystemClock,
         millis: AtomicU64,
     }
 
-    impl Clock for Later {
+    impl Clock for OffsetClock {
         fn wall(&self) -> WallTime {
             self.clock.wall()
         }
@@ -197,15 +198,15 @@ mod tests {
 
     #[tokio::test]
     async fn semantics_9_a_shard_is_new_to_sinks_for_a_minute_after_its_first_event() {
-        let clock = Arc::new(Later { clock: SystemClock::new(), millis: AtomicU64::new(0) });
+        let clock = Arc::new(OffsetClock { clock: SystemClock::new(), millis: AtomicU64::new(0) });
         let shown = Arc::clone(&clock) as Arc<dyn Clock>;
         let options = Options { clock: shown, ..Options::in_memory("t", 1) };
         let shards = Shards::open(options).await.unwrap();
-        clock.millis.store(10 * NEW.0, Ordering::Relaxed);
+        clock.millis.store(10 * NEW_SHARD_AGE.0, Ordering::Relaxed);
         assert!(is_new(&shards, SHARD).await, "the shard has no event yet");
         declare(&shards, "a").await;
         assert!(is_new(&shards, SHARD).await, "the first event is recent");
-        clock.millis.store(11 * NEW.0, Ordering::Relaxed);
+        clock.millis.store(11 * NEW_SHARD_AGE.0, Ordering::Relaxed);
         // Shard time advances only with committed commands.
         declare(&shards, "b").await;
         assert!(!is_new(&shards, SHARD).await, "the shard has been running without a sink");

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use kit::Probes;
-use model::{CheckSpec, Millis, Policy, ResourceSpec, ResourceType, check::Runs};
+use model::{CheckSpec, Millis, Policy, ResourceSpec, ResourceType, check::RunsOn};
 use serde_json::json;
 
 use crate::probe::BuildProbe;
@@ -25,7 +25,7 @@ pub(crate) fn spec(id: &str, address: &str) -> ResourceSpec {
         labels: Default::default(),
         region: None,
         depends_on: Vec::new(),
-        check: CheckSpec::new("tcp", &json!({ "address": address }), Runs::Anywhere),
+        check: CheckSpec::new("tcp", &json!({ "address": address }), RunsOn::Anywhere),
         interval: Millis(200),
         timeout: Millis(200),
         description: None,

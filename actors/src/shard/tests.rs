@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use kit::{sink::EventSink, testing::Silent};
+use kit::{sink::EventSink, testing::StalledSink};
 use model::{Millis, Owner};
 use raft::{Command, Consistency, Options, Precondition, Registration, Role, Shards};
 use tokio::{net::TcpListener, time::timeout};
@@ -13,26 +13,26 @@ use crate::{
     metrics::Metrics,
     pool::Pool,
     publisher::PublishMetrics,
-    report::{News, collect},
-    scheduler::Pace,
+    report::{Urgency, collect},
+    scheduler::StartPacer,
     sinks::Sinks,
 };
 
-const LIMIT: Duration = Duration::from_secs(20);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(20);
 
-struct World {
+struct Fixture {
     shards: Shards,
     supervisor: ActorRef<ShardMessage>,
     metrics: Metrics,
 }
 
 /// Starts a supervised shard with two passing resources.
-async fn world() -> World {
+async fn world() -> Fixture {
     world_with(Vec::new()).await
 }
 
 /// Like [`world`], with these sinks.
-async fn world_with(sinks: Vec<Arc<dyn EventSink>>) -> World {
+async fn world_with(sinks: Vec<Arc<dyn EventSink>>) -> Fixture {
     let shards = Shards::open(Options::in_memory("t", 1)).await.unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
@@ -43,23 +43,25 @@ async fn world_with(sinks: Vec<Arc<dyn EventSink>>) -> World {
         let command = Command::Register(Box::new(registration));
         shards.propose(ShardId(0), command).await.unwrap();
     }
-    let Role::Leader(leadership) = *shards.role(ShardId(0)).borrow() else { panic!("this node is the leader") };
+    let Role::Leader(leadership) = *shards.role(ShardId(0)).borrow() else {
+        panic!("this node is the leader")
+    };
     let metrics = Metrics::default();
     let common = Common {
         shards: shards.clone(),
         build_probe: build_probe(),
         pool: Pool::new(8, shards.stalls()),
-        pace: Pace::of_this_machine(),
+        pace: StartPacer::for_this_machine(),
         collector: collect(shards.clone(), metrics.clone()),
         sinks: Sinks::new(sinks, PublishMetrics::default()),
         metrics: metrics.clone(),
     };
     let arguments = ShardArguments { shard: ShardId(0), leadership, common };
     let (supervisor, _) = Actor::spawn(None, ShardSupervisor, arguments).await.unwrap();
-    World { shards, supervisor, metrics }
+    Fixture { shards, supervisor, metrics }
 }
 
-impl World {
+impl Fixture {
     /// Waits until `more` further slots of a resource have ended.
     async fn slots_end(&self, id: &str, more: u64) {
         let next = self.next(id).await;
@@ -69,7 +71,9 @@ impl World {
                 applied.changed().await.unwrap();
             }
         };
-        timeout(LIMIT, ending).await.unwrap_or_else(|_| panic!("the slots of {id} do not end"));
+        timeout(WAIT_TIMEOUT, ending)
+            .await
+            .unwrap_or_else(|_| panic!("the slots of {id} do not end"));
     }
 
     async fn next(&self, id: &str) -> u64 {
@@ -94,95 +98,95 @@ impl World {
     }
 
     async fn stop(self) {
-        self.supervisor.stop_and_wait(None, Some(LIMIT)).await.unwrap();
+        self.supervisor.stop_and_wait(None, Some(WAIT_TIMEOUT)).await.unwrap();
         self.shards.close().await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_actor_that_crashes_is_started_again_alone_and_its_slots_are_counted() {
-    let world = world().await;
-    world.slots_end("a", 1).await;
+    let fixture = world().await;
+    fixture.slots_end("a", 1).await;
     let crash = ShardMessage::Crash("a".parse().unwrap());
-    world.supervisor.cast(crash).unwrap();
+    fixture.supervisor.cast(crash).unwrap();
     // The actor restarts after one second of backoff, in which about five slots are due.
-    world.slots_end("a", 8).await;
-    world.slots_end("b", 1).await;
-    assert_eq!(world.metrics.restarts.get(), 1);
-    let (crashed, other) = (world.coverage("a").await, world.coverage("b").await);
+    fixture.slots_end("a", 8).await;
+    fixture.slots_end("b", 1).await;
+    assert_eq!(fixture.metrics.restarts.get(), 1);
+    let (crashed, other) = (fixture.coverage("a").await, fixture.coverage("b").await);
     assert!(crashed.adds_up() && other.adds_up(), "{crashed:?} {other:?}");
     let missed = crashed.missed.get(&model::Miss::Crashed).copied().unwrap_or(0);
     assert!(missed >= 1, "{crashed:?}");
     assert_eq!(other.missed.get(&model::Miss::Crashed), None, "{other:?}");
-    let healthy = world.shards.get(&"a".parse().unwrap(), Consistency::Stale).await.unwrap();
+    let healthy = fixture.shards.get(&"a".parse().unwrap(), Consistency::Stale).await.unwrap();
     assert_eq!(healthy.value.unwrap().resource.status(), model::HealthStatus::Healthy);
-    world.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_resource_that_is_removed_is_probed_no_more() {
-    let world = world().await;
-    world.slots_end("b", 1).await;
+async fn removed_resource_is_no_longer_probed() {
+    let fixture = world().await;
+    fixture.slots_end("b", 1).await;
     let removal = raft::Removal {
         id: "b".parse().unwrap(),
         owner: Owner::Api,
         precondition: Precondition::None,
     };
-    world.shards.remove(removal, None).await.unwrap();
-    world.slots_end("a", 3).await;
-    let checks = world.metrics.stale.get();
-    world.slots_end("a", 5).await;
-    assert_eq!(world.metrics.stale.get(), checks, "reports of the removed resource still come");
-    world.stop().await;
+    fixture.shards.remove(removal, None).await.unwrap();
+    fixture.slots_end("a", 3).await;
+    let checks = fixture.metrics.stale.get();
+    fixture.slots_end("a", 5).await;
+    assert_eq!(fixture.metrics.stale.get(), checks, "reports of the removed resource still come");
+    fixture.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn reports_that_wait_for_each_other_land_in_order_and_none_is_lost_at_the_stop() {
-    let world = world().await;
-    world.slots_end("a", 5).await;
-    world.supervisor.stop_and_wait(None, Some(LIMIT)).await.unwrap();
+async fn batched_reports_commit_in_order_and_none_is_lost_at_a_stop() {
+    let fixture = world().await;
+    fixture.slots_end("a", 5).await;
+    fixture.supervisor.stop_and_wait(None, Some(WAIT_TIMEOUT)).await.unwrap();
     for id in ["a", "b"] {
         // A report that was reordered, or dropped at the stop, would count as missed.
-        let coverage = world.coverage(id).await;
+        let coverage = fixture.coverage(id).await;
         assert!(coverage.adds_up() && coverage.missed.is_empty(), "{coverage:?}");
     }
-    let probes: u64 = world.probes();
-    let ended = world.coverage("a").await.ok + world.coverage("b").await.ok;
+    let probes: u64 = fixture.probes();
+    let ended = fixture.coverage("a").await.ok + fixture.coverage("b").await.ok;
     assert_eq!(probes, ended, "a probe ended and its slot is still open");
-    world.shards.close().await;
+    fixture.shards.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn semantics_23_slots_go_on_while_a_stop_waits_for_a_silent_sink() {
-    let sink = Arc::new(Silent::default());
-    let world = world_with(vec![Arc::clone(&sink) as Arc<dyn EventSink>]).await;
-    timeout(LIMIT, sink.taken.notified()).await.expect("the sink receives events");
-    world.slots_end("a", 1).await;
-    let next = world.next("a").await;
-    world.supervisor.stop_and_wait(None, Some(LIMIT)).await.unwrap();
-    let more = world.next("a").await - next;
+async fn semantics_23_checks_continue_while_a_stop_waits_for_an_unresponsive_sink() {
+    let sink = Arc::new(StalledSink::default());
+    let fixture = world_with(vec![Arc::clone(&sink) as Arc<dyn EventSink>]).await;
+    timeout(WAIT_TIMEOUT, sink.taken.notified()).await.expect("the sink receives events");
+    fixture.slots_end("a", 1).await;
+    let next = fixture.next("a").await;
+    fixture.supervisor.stop_and_wait(None, Some(WAIT_TIMEOUT)).await.unwrap();
+    let more = fixture.next("a").await - next;
     assert!(more >= 3, "{more} slots ended within two seconds");
-    world.shards.close().await;
+    fixture.shards.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reports_of_many_slots_share_an_entry() {
-    let world = world().await;
-    world.slots_end("a", 3).await;
-    let Role::Leader(leadership) = *world.shards.role(ShardId(0)).borrow() else {
+    let fixture = world().await;
+    fixture.slots_end("a", 3).await;
+    let Role::Leader(leadership) = *fixture.shards.role(ShardId(0)).borrow() else {
         panic!("this node is the leader")
     };
-    let (shards, metrics) = (world.shards.clone(), world.metrics.clone());
+    let (shards, metrics) = (fixture.shards.clone(), fixture.metrics.clone());
     let collector = collect(shards.clone(), metrics.clone());
     let of_term = (ShardId(0), leadership.term);
     let reporter = Reporter::new(shards, metrics, collector, of_term);
-    let resource = Declared::from(&*world.resource("a").await);
+    let resource = ScheduledResource::from(&*fixture.resource("a").await);
     let body = raft::ReportBody::Missed { reason: model::Miss::Overload };
-    let commits = (0..100).map(|_| reporter.commit(&resource, 0, body.clone(), News::None));
-    let before = *world.shards.applied(ShardId(0)).borrow();
+    let commits = (0..100).map(|_| reporter.commit(&resource, 0, body.clone(), Urgency::None));
+    let before = *fixture.shards.applied(ShardId(0)).borrow();
     futures_util::future::join_all(commits).await;
-    let entries = world.shards.applied(ShardId(0)).borrow().0 - before.0;
+    let entries = fixture.shards.applied(ShardId(0)).borrow().0 - before.0;
     // Reports of the two resources add further entries.
     assert!(entries <= 10, "{entries} entries for a hundred reports");
-    world.stop().await;
+    fixture.stop().await;
 }

@@ -2,20 +2,20 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use alerts::{Alert, Desk, Fingerprint, Outcome};
+use alerts::{Alert, Dispatcher, Fingerprint, Outcome};
 use model::{Millis, WallTime};
 use reqwest::Method;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 use tracing::warn;
 
-use crate::{Settings, Shared, leader_state::LeaderState, settings::Peer};
+use crate::{Settings, Shared, leader_state::LeaderState, settings::ExternalServer};
 
-const LOOK: Duration = Duration::from_secs(1);
-const AGAIN: Millis = Millis::from_secs(60);
-const BATCH: usize = 256;
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const RESEND_INTERVAL: Millis = Millis::from_secs(60);
+const BATCH_SIZE: usize = 256;
 
-impl Peer {
+impl ExternalServer {
     /// Posts JSON to `path` under the server's URL. Returns false if the request should be retried.
     pub(crate) async fn post(&self, shared: &Shared, path: &str, body: Value) -> bool {
         let prepare = || {
@@ -28,7 +28,7 @@ impl Peer {
         let outcome = match tokio::task::block_in_place(prepare) {
             Ok(request) => receivers::call(request.json(&body).timeout(Duration::from_secs(10)))
                 .await
-                .and_then(|answer| answer.accepted())
+                .and_then(|response| response.ensure_success())
                 .err(),
             Err(why) => Some(Outcome::NotSent(why, None)),
         };
@@ -50,23 +50,26 @@ impl Peer {
 pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), number: usize) {
     let mut sent: BTreeMap<Fingerprint, (Version, Instant)> = BTreeMap::new();
     loop {
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
         let due: Vec<_> = {
-            let (desk, now) = (leader.desk.lock(), leader.now().wall);
+            let (dispatcher, now) = (leader.desk.lock(), leader.now().wall);
             sent.retain(|id, (_, at)| {
-                desk.alert(*id).is_some() && at.elapsed() < AGAIN.as_duration()
+                dispatcher.alert(*id).is_some() && at.elapsed() < RESEND_INTERVAL.as_duration()
             });
-            let own = desk.alerts().filter(|(_, alert)| {
-                alert.fired.is_some() && alert.origin != Desk::POSTED && alert.excuse.is_none()
+            let own = dispatcher.alerts().filter(|(_, alert)| {
+                alert.fired.is_some()
+                    && alert.origin != Dispatcher::POSTED
+                    && alert.excuse.is_none()
             });
             let due = own
                 .filter(|(id, alert)| sent.get(id).is_none_or(|(sent, _)| *sent != version(alert)));
-            due.map(|(id, alert)| (id, version(alert), posted(alert, &settings, now))).collect()
+            due.map(|(id, alert)| (id, version(alert), postable_alert(alert, &settings, now)))
+                .collect()
         };
         if due.is_empty() || leader.shared.shards.meta_barrier().await.is_err() {
             continue;
         }
-        for batch in due.chunks(BATCH) {
+        for batch in due.chunks(BATCH_SIZE) {
             if !settings.alertmanagers[number]
                 .post(
                     &leader.shared,
@@ -89,9 +92,9 @@ fn version(alert: &Alert) -> Version {
     (alert.is_firing(), Fingerprint::of(&alert.labels))
 }
 
-fn posted(alert: &Alert, settings: &Settings, now: WallTime) -> Value {
+fn postable_alert(alert: &Alert, settings: &Settings, now: WallTime) -> Value {
     let (mut labels, (began, ended)) = (settings.external_labels.clone(), alert.times());
     labels.extend(alert.labels.clone());
-    let ends = ended.unwrap_or(now.plus(AGAIN.times(4))).max(began);
+    let ends = ended.unwrap_or(now.plus(RESEND_INTERVAL.times(4))).max(began);
     json!({"labels": labels, "annotations": alert.annotations, "startsAt": began, "endsAt": ends, "generatorURL": alert.link})
 }

@@ -13,20 +13,20 @@ use std::{
     sync::Arc,
 };
 
-use alerts::{Alert, Desk, Fingerprint, Level, Now, Outage, Wanted, resource_subject};
-use causes::{Causes, Standing};
+use alerts::{Alert, DesiredAlert, Dispatcher, Fingerprint, Level, Now, Outage, resource_subject};
+use causes::{Causes, DependencyEffect};
 use model::{HealthStatus, Millis, Resource, ResourceId, ResourceSpec, ShardId};
 
 use crate::Settings;
 
 const MINUTE: Millis = Millis::from_secs(60);
 /// Minimum pending time of a resource with a parent, in case the parent is the cause and its failure is detected later.
-const FOR_PARENTS: Millis = Millis::from_secs(15);
+const MIN_PARENT_WAIT: Millis = Millis::from_secs(15);
 /// Maximum number of UNKNOWN resources per shard that get their own alert. The rest share one alert.
-const UNKNOWNS: usize = 100;
+const MAX_UNKNOWN_ALERTS: usize = 100;
 
 /// This node's view of the resources.
-pub(crate) struct Fleet<'a> {
+pub(crate) struct ResourceView<'a> {
     /// Resources that are not HEALTHY, for each shard on which this node has caught up.
     pub(crate) unhealthy: Vec<(ShardId, Vec<Arc<Resource>>)>,
     /// True if `unhealthy` covers every shard.
@@ -39,7 +39,7 @@ pub(crate) struct Fleet<'a> {
 /// Inputs of one alert, cached so that the next pass can skip rebuilding it.
 struct Input {
     spec: Arc<ResourceSpec>,
-    state: (HealthStatus, String, Standing, bool),
+    state: (HealthStatus, String, DependencyEffect, bool),
 }
 
 /// Raises and resolves the health alerts of resources under one configuration.
@@ -52,17 +52,17 @@ pub(crate) struct HealthAlerts {
 impl HealthAlerts {
     pub(crate) fn raise(
         &mut self,
-        desk: &mut Desk,
-        fleet: &Fleet<'_>,
+        dispatcher: &mut Dispatcher,
+        resources: &ResourceView<'_>,
         settings: &Settings,
         now: Now,
     ) {
-        let mut causes = Causes::of(fleet.unhealthy.iter().flat_map(|(_, rows)| rows));
+        let mut causes = Causes::of(resources.unhealthy.iter().flat_map(|(_, rows)| rows));
         let (mut cached, mut unnamed) = (std::mem::take(&mut self.cache), 0);
-        for (shard, rows) in &fleet.unhealthy {
+        for (shard, rows) in &resources.unhealthy {
             let origin = format!("health/{shard}");
-            let mut unchecked = unchecked(desk, &origin, rows, now);
-            unnamed += unchecked.drain(UNKNOWNS.min(unchecked.len())..).count();
+            let mut unchecked = unchecked(dispatcher, &origin, rows, now);
+            unnamed += unchecked.drain(MAX_UNKNOWN_ALERTS.min(unchecked.len())..).count();
             let is_alerted = |row: &&Arc<Resource>| {
                 outage_level(row).is_some()
                     || row.state.suppressed_by.is_some() && is_unchecked(row)
@@ -70,37 +70,45 @@ impl HealthAlerts {
             let mut wanted = BTreeSet::new();
             for row in rows.iter().filter(is_alerted).chain(unchecked) {
                 let key = (row.id().clone(), outage_level(row).is_some());
-                let state =
-                    (row.status(), row.state.health.reason(), causes.take(row), fleet.is_upgraded);
+                let state = (
+                    row.status(),
+                    row.state.health.reason(),
+                    causes.take(row),
+                    resources.is_upgraded,
+                );
                 let unchanged = cached.remove(&key).filter(|(input, id)| {
                     Arc::ptr_eq(&input.spec, &row.spec)
                         && input.state == state
-                        && desk.alert(*id).is_some_and(Alert::is_steady)
+                        && dispatcher.alert(*id).is_some_and(Alert::is_steady)
                 });
-                let id = unchanged
-                    .map(|(_, id)| id)
-                    .or_else(|| desk.want(&origin, want(row, &state.2, fleet, settings), now));
+                let id = unchanged.map(|(_, id)| id).or_else(|| {
+                    dispatcher.raise_one(
+                        &origin,
+                        desired_alert(row, &state.2, resources, settings),
+                        now,
+                    )
+                });
                 wanted.extend(id);
                 self.cache
                     .extend(id.map(|id| (key, (Input { spec: Arc::clone(&row.spec), state }, id))));
             }
-            let others = desk
+            let others = dispatcher
                 .entries_of(&origin)
                 .filter(|(id, alert)| alert.active.is_some() && !wanted.contains(id));
             for id in others.map(|(id, _)| id).collect::<Vec<_>>() {
-                continue_or_end(desk, id, fleet, now);
+                continue_or_resolve(dispatcher, id, resources, now);
             }
             let unhealthy = rows.iter().filter(|row| !has_recovered(row));
             let unhealthy: BTreeSet<_> = unhealthy.map(|row| row.id().as_str()).collect();
-            desk.withhold_ends(&origin, |resource| unhealthy.contains(resource));
+            dispatcher.withhold_resolved(&origin, |resource| unhealthy.contains(resource));
         }
-        if fleet.is_complete {
+        if resources.is_complete {
             let summary = format!(
                 "{unnamed} more resources cannot be checked; see `bellwether get --status UNKNOWN`"
             );
             let many = (unnamed > 0)
-                .then(|| settings.own("BellwetherManyUnknown", "unknown", &[], summary));
-            desk.raise("health", many.into_iter().collect(), Millis(0), now);
+                .then(|| settings.self_alert("BellwetherManyUnknown", "unknown", &[], summary));
+            dispatcher.raise("health", many.into_iter().collect(), Millis(0), now);
         }
     }
 }
@@ -131,20 +139,21 @@ fn is_unchecked(row: &Resource) -> bool {
 
 /// Returns the resources that have been unchecked long enough to alert, starting with those that already fire.
 fn unchecked<'a>(
-    desk: &Desk,
+    dispatcher: &Dispatcher,
     origin: &str,
     rows: &'a [Arc<Resource>],
     now: Now,
 ) -> Vec<&'a Arc<Resource>> {
     // Resources are UNKNOWN until their first check, which needs no alert record. A clock jump must not resolve an
     // alert.
-    let alerted = desk
+    let alerted = dispatcher
         .alerts_of(origin)
         .filter(|alert| alert.is_firing() && !alert.is_outage() && alert.excuse.is_none());
     let alerted: BTreeSet<_> = alerted.map(|alert| alert.label("resource_id")).collect();
     let has_lasted = |row: &&Arc<Resource>| {
         alerted.contains(row.id().as_str())
-            || now.wall.0.abs_diff(row.state.health_since.0) >= MINUTE.max(checks(row, 2)).0
+            || now.wall.0.abs_diff(row.state.health_since.0)
+                >= MINUTE.max(duration_of_checks(row, 2)).0
     };
     let found = rows.iter().filter(|row| is_unchecked(row) && row.state.suppressed_by.is_none());
     let mut found: Vec<_> = found.filter(has_lasted).collect();
@@ -153,7 +162,7 @@ fn unchecked<'a>(
 }
 
 /// Returns the time that `count` checks take, or zero if the resource is not probed.
-fn checks(row: &Resource, count: u32) -> Millis {
+fn duration_of_checks(row: &Resource, count: u32) -> Millis {
     if row.spec.check.is_probed() {
         Millis(row.spec.interval.times(count.into()).0 + row.spec.timeout.0)
     } else {
@@ -161,55 +170,67 @@ fn checks(row: &Resource, count: u32) -> Millis {
     }
 }
 
-fn want(row: &Resource, standing: &Standing, fleet: &Fleet<'_>, settings: &Settings) -> Wanted {
-    let level = outage_level(row)
-        .map(|own| if standing.critical.is_some() { Level::CRITICAL } else { own });
-    let parents = row.spec.depends_on.iter().filter_map(fleet.lookup);
-    let judged = parents.map(|parent| {
-        checks(&parent, parent.spec.policy.failures + 1).clamp(FOR_PARENTS, MINUTE.times(5))
+fn desired_alert(
+    row: &Resource,
+    effect: &DependencyEffect,
+    resources: &ResourceView<'_>,
+    settings: &Settings,
+) -> DesiredAlert {
+    let level =
+        outage_level(row).map(|own| if effect.critical.is_some() { Level::CRITICAL } else { own });
+    let parents = row.spec.depends_on.iter().filter_map(resources.lookup);
+    let parent_waits = parents.map(|parent| {
+        duration_of_checks(&parent, parent.spec.policy.failures + 1)
+            .clamp(MIN_PARENT_WAIT, MINUTE.times(5))
     });
     // The grace period gives time to recover after the cause has, so it does not run while the cause lasts.
     let has_grace = row.state.suppressed_by.is_none();
-    Wanted {
-        labels: text::labels_of(row, level, fleet.is_upgraded, settings),
-        annotations: text::annotations(row, standing),
-        link: format!(
+    DesiredAlert {
+        labels: text::labels_of(row, level, resources.is_upgraded, settings),
+        annotations: text::annotations(row, effect),
+        generator_url: format!(
             "{}/ui/resources/{}",
             settings.external_url,
             text::path_segment(row.id().as_str())
         ),
-        hold: settings.health_for.max(judged.max().unwrap_or_default()),
-        excuse: standing.excuse.clone(),
+        pending_for: settings.health_for.max(parent_waits.max().unwrap_or_default()),
+        suppression: effect.suppression.clone(),
         grace: if has_grace {
-            MINUTE.max(checks(row, row.spec.policy.successes + 1))
+            MINUTE.max(duration_of_checks(row, row.spec.policy.successes + 1))
         } else {
             Millis(0)
         },
         subject: Some(resource_subject(row.id().as_str(), level.is_some())),
         outage: level.map(|level| Outage { level, since: row.state.health_since }),
-        impact: standing.impact.clone(),
-        ..Wanted::default()
+        impact: effect.impact.clone(),
+        ..DesiredAlert::default()
     }
 }
 
 /// Handles an alert that no longer matches the state of its resource. Only recovery or removal resolves it.
-fn continue_or_end(desk: &mut Desk, id: Fingerprint, fleet: &Fleet<'_>, now: Now) {
-    let Some(alert) = desk.alert(id) else { return };
-    let row = ResourceId::new(alert.label("resource_id")).ok().and_then(|id| (fleet.lookup)(&id));
+fn continue_or_resolve(
+    dispatcher: &mut Dispatcher,
+    id: Fingerprint,
+    resources: &ResourceView<'_>,
+    now: Now,
+) {
+    let Some(alert) = dispatcher.alert(id) else { return };
+    let row =
+        ResourceId::new(alert.label("resource_id")).ok().and_then(|id| (resources.lookup)(&id));
     let unhealthy = row.as_ref().filter(|row| !has_recovered(row));
     let Some(row) = unhealthy.filter(|_| alert.is_firing()) else {
-        let annotations = text::ending(alert, row.is_none(), now.wall);
-        return desk.resolve(id, annotations, row.is_none(), now);
+        let annotations = text::resolved_annotations(alert, row.is_none(), now.wall);
+        return dispatcher.resolve(id, annotations, row.is_none(), now);
     };
-    let excuse = match &row.state.suppressed_by {
+    let suppression = match &row.state.suppressed_by {
         _ if row.status() == HealthStatus::Maintenance => {
             Some("the resource is in maintenance".to_owned())
         }
         Some((cause, _)) => Some(format!("it is caused by {cause}")),
         None if alert.is_outage() => None,
-        None => Some(
-            "checks have resumed; the alert resolves when the resource is healthy".to_owned(),
-        ),
+        None => {
+            Some("checks have resumed; the alert resolves when the resource is healthy".to_owned())
+        }
     };
-    desk.excuse(id, excuse, row.state.suppressed_by.is_some());
+    dispatcher.set_suppression(id, suppression, row.state.suppressed_by.is_some());
 }

@@ -5,24 +5,26 @@ use std::sync::Arc;
 use serde_json::json;
 use tokio::time::sleep;
 
-use crate::{Settings, leader_state::LeaderState, settings::Peer};
+use crate::{Settings, leader_state::LeaderState, settings::ExternalServer};
 
 pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>)) {
-    let Some((peer, interval)) = &settings.heartbeat else { return };
+    let Some((external_server, interval)) = &settings.heartbeat else { return };
     let shards = &leader.shared.shards;
     loop {
         // Probe with a write, because a reachable quorum may still be unable to store an alert.
-        let is_well =
-            leader.probe().await && !leader.shared.is_stalled() && delivers(&leader, &settings);
+        let is_healthy =
+            leader.probe().await && !leader.shared.is_stalled() && can_deliver(&leader, &settings);
         let body = json!({"cluster": shards.cluster().name, "status": "alive"});
-        let is_sent = is_well && peer.post(&leader.shared, "", body).await;
+        let is_sent = is_healthy && external_server.post(&leader.shared, "", body).await;
         sleep(if is_sent { interval.as_duration() } else { interval.as_duration() / 4 }).await;
     }
 }
 
 /// Returns false while a notification is undeliverable. The alert about that failure may take the same broken route.
-fn delivers(leader: &LeaderState, settings: &Settings) -> bool {
-    let fails = |peer: &Peer| leader.shared.counts.failing.lock().contains_key(&peer.name);
+fn can_deliver(leader: &LeaderState, settings: &Settings) -> bool {
+    let fails = |external_server: &ExternalServer| {
+        leader.shared.counts.failing.lock().contains_key(&external_server.name)
+    };
     let is_cut_off = !settings.alertmanagers.is_empty() && settings.alertmanagers.iter().all(fails);
     !is_cut_off && !leader.desk.lock().is_undeliverable(leader.now())
 }

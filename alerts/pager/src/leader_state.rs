@@ -2,10 +2,10 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use alerts::{Changes, Desk, Now};
+use alerts::{Changes, Dispatcher, Now};
 use model::{Millis, ShardId, ShardTime, Term};
 use parking_lot::Mutex;
-use raft::{BookChange, Role};
+use raft::{KvChange, Role};
 use tokio::time::{Instant, sleep};
 use tracing::debug;
 
@@ -19,10 +19,10 @@ const MAX_ENTRY_BYTES: usize = 512 * 1_024;
 /// Lives as long as one term of the leader of `meta`.
 pub(crate) struct LeaderState {
     pub(crate) shared: Arc<Shared>,
-    pub(crate) desk: Mutex<Desk>,
+    pub(crate) desk: Mutex<Dispatcher>,
     /// The shards that this node has caught up with at some point in this term. On the others it may be behind the
     /// previous leader, and would resolve alerts that still fire.
-    pub(crate) level: Mutex<BTreeSet<ShardId>>,
+    pub(crate) caught_up: Mutex<BTreeSet<ShardId>>,
     /// Start of the last write that a majority confirmed in this term.
     pub(crate) confirmed: Mutex<Instant>,
     pub(crate) term: Term,
@@ -30,10 +30,10 @@ pub(crate) struct LeaderState {
 }
 
 /// Stores a change, and retries until its term ends.
-pub(crate) async fn store(shared: &Shared, change: BookChange) -> Option<ShardTime> {
+pub(crate) async fn store(shared: &Shared, change: KvChange) -> Option<ShardTime> {
     let leads = || matches!(*shared.shards.meta_role().borrow(), Role::Leader(now) if Some(now.term) == change.term);
     while leads() {
-        match shared.shards.write_book(change.clone()).await {
+        match shared.shards.write_kv(change.clone()).await {
             Ok(time) => return Some(time),
             Err(why) => debug!(%why, "alerts are stored later"),
         }
@@ -57,19 +57,20 @@ impl LeaderState {
 
     pub(crate) async fn store(
         &self,
-        Changes { filed, open, forget_before }: Changes,
+        Changes { archived, live, delete_before }: Changes,
     ) -> Option<()> {
-        let empty = || BookChange { term: Some(self.term), ..BookChange::default() };
-        let (mut change, mut bytes) = (BookChange { forget_before, ..empty() }, 0);
-        let all = filed
+        let empty = || KvChange { term: Some(self.term), ..KvChange::default() };
+        let (mut change, mut bytes) =
+            (KvChange { delete_archived_before: delete_before, ..empty() }, 0);
+        let all = archived
             .into_iter()
             .map(|(key, value)| (key, Some(value), true))
-            .chain(open.into_iter().map(|(key, value)| (key, value, false)));
-        for (key, value, is_filed) in all {
+            .chain(live.into_iter().map(|(key, value)| (key, value, false)));
+        for (key, value, is_archived) in all {
             bytes += key.len() + value.as_ref().map_or(0, |value| value.len());
             match value {
-                Some(value) if is_filed => change.filed.push((key, value)),
-                value => change.open.push((key, value)),
+                Some(value) if is_archived => change.archived.push((key, value)),
+                value => change.active.push((key, value)),
             }
             if bytes >= MAX_ENTRY_BYTES {
                 store(&self.shared, std::mem::replace(&mut change, empty())).await?;

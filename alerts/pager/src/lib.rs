@@ -1,34 +1,34 @@
-//! The alerting service of a node. The `meta` leader owns the [`alerts::Desk`] and stores each decision in the log
+//! The alerting service of a node. The `meta` leader owns the [`alerts::Dispatcher`] and stores each decision in the log
 //! before sending. Every node serves queries from its replica and queues requests for the leader.
 //!
 //! Invariants:
 //! - only one node sends stored alerts, and a deposed leader cannot store an attempt;
 //! - all work runs on dedicated threads, so that an alert storm does not delay checks.
 
-mod ask;
 mod forward;
 mod health;
 mod heartbeat;
-mod lead;
+mod leader;
 mod leader_state;
 mod metrics;
+mod query;
 mod rules;
+mod self_alerts;
 mod send;
 mod settings;
 mod unstored;
 mod uptime;
-mod watchman;
 
 use std::{io, sync::Arc, time::Duration};
 
-use alerts::Desk;
-pub use ask::Trouble;
+use alerts::Dispatcher;
 use history::History;
 use model::{Revision, WallTime};
 use parking_lot::Mutex;
+pub use query::AlertingError;
 use raft::Shards;
 pub use rules::Evaluations;
-pub use settings::{ALERTMANAGER_KEYS, Alertmanager, KEYS, Reading, Settings, files};
+pub use settings::{ALERTMANAGER_KEYS, Alertmanager, KEYS, Settings, SettingsContext, files};
 use tokio::{
     runtime::{Builder, Handle, Runtime},
     sync::{Semaphore, watch},
@@ -36,19 +36,19 @@ use tokio::{
     time::Instant,
 };
 use tokio_util::sync::CancellationToken;
-pub use uptime::{Outage, Standing, Summary};
+pub use uptime::{ObjectiveStatus, Outage, Summary};
 
 /// Time that shutdown waits for in-flight notifications, so that the next leader need not send them again.
-const LAST_WORK: Duration = Duration::from_secs(4);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(4);
 /// A leader that has stored nothing for this long cannot alert.
-const STALL: Duration = Duration::from_secs(30);
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Handle to this node's alerting service. Cheap to clone.
 #[derive(Clone)]
 pub struct Pager(Arc<Shared>);
 
 /// A dispatcher, with the kv store revision and the settings that it was built from.
-type View = (Revision, Arc<Settings>, Arc<Desk>);
+type View = (Revision, Arc<Settings>, Arc<Dispatcher>);
 
 struct Shared {
     shards: Shards,
@@ -84,7 +84,7 @@ impl Pager {
             .thread_name("pager")
             .worker_threads(2)
             .max_blocking_threads(16)
-            .thread_stack_size(promql::STACK);
+            .thread_stack_size(promql::STACK_SIZE);
         let runtime = builder.build()?;
         let shared = Arc::new(Shared {
             started: shards.now(),
@@ -104,7 +104,7 @@ impl Pager {
         runtime.spawn(
             shared.stop.clone().run_until_cancelled_owned(unstored::run(Arc::clone(&shared))),
         );
-        let leading = runtime.spawn(lead::run(Arc::clone(&shared)));
+        let leading = runtime.spawn(leader::run(Arc::clone(&shared)));
         *shared.running.lock() = Some((runtime, Some(leading)));
         Ok(Self(shared))
     }
@@ -141,7 +141,7 @@ impl Pager {
         let leading = self.0.running.lock().as_mut().and_then(|(_, leading)| leading.take());
         if let Some(leading) = leading {
             // Notifications still in flight after the timeout have an unknown outcome.
-            let _ = tokio::time::timeout(LAST_WORK, leading).await;
+            let _ = tokio::time::timeout(DRAIN_TIMEOUT, leading).await;
         }
     }
 
@@ -161,7 +161,7 @@ impl Shared {
 
     /// True if this node is the leader and cannot store its decisions.
     fn is_stalled(&self) -> bool {
-        self.stored.lock().is_some_and(|stored| stored.elapsed() >= STALL)
+        self.stored.lock().is_some_and(|stored| stored.elapsed() >= STALL_TIMEOUT)
     }
 
     fn node_name(&self) -> String {
@@ -171,18 +171,18 @@ impl Shared {
     }
 
     /// Runs an expensive read of the kv store or the shards on a blocking thread.
-    async fn reading<T: Send + 'static>(
+    async fn blocking_read<T: Send + 'static>(
         self: &Arc<Self>,
         work: impl FnOnce(&Self) -> io::Result<T> + Send + 'static,
-    ) -> Result<T, Trouble> {
-        let (turn, shared) = (Arc::clone(&self.readers).acquire_owned().await, Arc::clone(self));
+    ) -> Result<T, AlertingError> {
+        let (permit, shared) = (Arc::clone(&self.readers).acquire_owned().await, Arc::clone(self));
         let done = self.handle.spawn_blocking(move || {
-            let _turn = turn;
+            let _permit = permit;
             work(&shared)
         });
         done.await
             .map_err(io::Error::other)
             .flatten()
-            .map_err(|why| Trouble::Unavailable(why.to_string()))
+            .map_err(|why| AlertingError::Unavailable(why.to_string()))
     }
 }

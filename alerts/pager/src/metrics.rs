@@ -6,7 +6,7 @@ use std::{
     sync::atomic::{AtomicU64, Ordering::Relaxed},
 };
 
-use alerts::{Desk, Outcome, Receipt};
+use alerts::{Dispatcher, Outcome, Receipt};
 use parking_lot::Mutex;
 use prometheus_client::{
     collector::Collector,
@@ -32,17 +32,19 @@ pub(crate) struct Counts {
 }
 
 impl Counts {
-    pub(crate) fn lead(&self, desk: &Desk) {
-        self.gauges[0]
-            .store(desk.alerts().filter(|(_, alert)| alert.is_firing()).count() as u64, Relaxed);
-        self.gauges[1].store(desk.owed() as u64, Relaxed);
+    pub(crate) fn update_gauges(&self, dispatcher: &Dispatcher) {
+        self.gauges[0].store(
+            dispatcher.alerts().filter(|(_, alert)| alert.is_firing()).count() as u64,
+            Relaxed,
+        );
+        self.gauges[1].store(dispatcher.pending_notifications() as u64, Relaxed);
     }
 
-    pub(crate) fn follow(&self) {
+    pub(crate) fn reset_gauges(&self) {
         self.gauges.iter().for_each(|gauge| gauge.store(0, Relaxed));
     }
 
-    pub(crate) fn sent(&self, receipt: &Receipt) {
+    pub(crate) fn record_attempt(&self, receipt: &Receipt) {
         let outcome = match receipt.outcome {
             Outcome::Sent => 0,
             Outcome::NotSent(..) => 1,
@@ -102,7 +104,7 @@ impl Collector for Pager {
         )?;
         // Every configured integration has its series from the start, so that `increase()` counts the first failure.
         let mut attempts = counts.attempts.lock().clone();
-        for channel in self.0.settings().plan.receivers.values().flatten() {
+        for channel in self.0.settings().dispatch.receivers.values().flatten() {
             attempts.entry(label_value(&channel.name)).or_default();
         }
         for (channel, by_outcome) in &attempts {

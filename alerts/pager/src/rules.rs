@@ -10,7 +10,7 @@ use std::{
 
 use alerts::{
     Changes, Now,
-    rules::{Asking, Evaluation, Rule, Written},
+    rules::{Evaluation, Rule, RuleContext, WrittenSeries},
 };
 use model::{Millis, ShardTime, WallTime};
 use serde::{Deserialize, Serialize};
@@ -21,14 +21,14 @@ use tracing::warn;
 use crate::{Settings, Shared, leader_state::LeaderState};
 
 /// Key of the record from which other nodes read the evaluation status.
-const PAGE: &str = "rules";
+const STATUS_KEY: &str = "rules";
 /// Maximum number of rules evaluated while holding one query slot, which other queries wait for.
-const AT_ONCE: usize = 100;
+const MAX_BATCH_RULES: usize = 100;
 
 /// After an evaluation gap this long, queries find no samples, regardless of the state of the targets.
-const GAP: Millis = Millis::from_secs(240);
+const EVALUATION_GAP: Millis = Millis::from_secs(240);
 /// No alert is resolved for this long after such a gap: two scrapes, plus one as a margin.
-const REFILL: Millis = Millis::from_secs(180);
+const GAP_GRACE: Millis = Millis::from_secs(180);
 
 /// Status of the latest rule evaluations.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -43,7 +43,7 @@ impl Evaluations {
     pub(crate) fn stored(shared: &Shared) -> Self {
         shared
             .shards
-            .open_pages(PAGE)
+            .active_records(STATUS_KEY)
             .first()
             .and_then(|(_, bytes)| serde_json::from_slice(bytes).ok())
             .unwrap_or_default()
@@ -54,11 +54,13 @@ pub(crate) async fn publish((leader, _): (Arc<LeaderState>, Arc<Settings>)) {
     loop {
         sleep(Duration::from_secs(10)).await;
         let all = leader.shared.evaluations.lock().clone().unwrap_or_default();
-        let page =
+        let record =
             serde_json::to_vec(&all).ok().filter(|_| all != Evaluations::stored(&leader.shared));
         leader
             .store(Changes {
-                open: Vec::from_iter(page.map(|page| (PAGE.to_owned(), Some(page.into())))),
+                live: Vec::from_iter(
+                    record.map(|record| (STATUS_KEY.to_owned(), Some(record.into()))),
+                ),
                 ..Changes::default()
             })
             .await;
@@ -66,17 +68,17 @@ pub(crate) async fn publish((leader, _): (Arc<LeaderState>, Arc<Settings>)) {
 }
 
 /// Splits rules into consecutive batches in which no rule reads the output of another.
-fn stretches(rules: &[Rule]) -> Vec<Range<usize>> {
+fn independent_batches(rules: &[Rule]) -> Vec<Range<usize>> {
     let mut all: Vec<Range<usize>> = Vec::new();
-    for (place, rule) in rules.iter().enumerate() {
+    for (index, rule) in rules.iter().enumerate() {
         match all.last_mut() {
             Some(last)
-                if last.len() < AT_ONCE
-                    && !rules[last.clone()].iter().any(|earlier| rule.needs(earlier)) =>
+                if last.len() < MAX_BATCH_RULES
+                    && !rules[last.clone()].iter().any(|earlier| rule.depends_on(earlier)) =>
             {
                 last.end += 1;
             }
-            _ => all.push(place..place + 1),
+            _ => all.push(index..index + 1),
         }
     }
     all
@@ -84,9 +86,10 @@ fn stretches(rules: &[Rule]) -> Vec<Range<usize>> {
 
 pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), number: usize) {
     let group = &settings.rules[number];
-    let (interval, stretches) =
-        (group.interval.unwrap_or(settings.evaluation_interval), stretches(&group.rules));
-    let mut written: Vec<Written> = group.rules.iter().map(|_| Written::default()).collect();
+    let (interval, batches) =
+        (group.interval.unwrap_or(settings.evaluation_interval), independent_batches(&group.rules));
+    let mut written_series: Vec<WrittenSeries> =
+        group.rules.iter().map(|_| WrittenSeries::default()).collect();
     let mut refilled = ShardTime(0);
     loop {
         let now = leader.now();
@@ -104,16 +107,18 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), n
             .lock()
             .as_ref()
             .and_then(|all| all.groups.get(&number).copied());
-        if last.is_some_and(|(last, _)| last.0.abs_diff(slot.wall.0) > interval.0 + GAP.0) {
-            refilled = slot.time.plus(REFILL);
+        if last
+            .is_some_and(|(last, _)| last.0.abs_diff(slot.wall.0) > interval.0 + EVALUATION_GAP.0)
+        {
+            refilled = slot.time.plus(GAP_GRACE);
         }
-        for stretch in &stretches {
+        for range in &batches {
             errors.extend(
                 evaluate(
                     (&leader, &settings),
-                    (number, stretch.clone()),
+                    (number, range.clone()),
                     (slot, interval, refilled.since(slot.time)),
-                    &mut written[stretch.clone()],
+                    &mut written_series[range.clone()],
                 )
                 .await,
             );
@@ -147,43 +152,43 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), n
 /// Evaluates a batch of rules, and returns the error of each rule, if any.
 async fn evaluate(
     (leader, settings): (&LeaderState, &Arc<Settings>),
-    (number, stretch): (usize, Range<usize>),
+    (number, range): (usize, Range<usize>),
     (slot, interval, keep): (Now, Millis, Millis),
-    written: &mut [Written],
+    written_series: &mut [WrittenSeries],
 ) -> Vec<Option<String>> {
-    let (history, patience) =
+    let (history, timeout) =
         (&leader.shared.history, interval.as_duration().max(Duration::from_secs(10)));
     let (rules, at) = (
-        &settings.rules[number].rules[stretch.clone()],
+        &settings.rules[number].rules[range.clone()],
         slot.wall.minus(settings.rules[number].query_offset),
     );
     let theirs = Arc::clone(settings);
-    let question = move |asked: history::Asking<'_>| {
-        let asking = Asking {
-            store: asked.store,
-            bounds: &asked.bounds,
+    let query = move |query_context: history::QueryContext<'_>| {
+        let context = RuleContext {
+            store: query_context.store,
+            bounds: &query_context.bounds,
             at,
             external_labels: &theirs.external_labels,
             external_url: &theirs.external_url,
         };
         // Incomplete data would resolve an alert, or record a wrong value permanently.
         let one = |rule: &Rule| {
-            asked
+            query_context
                 .warnings
                 .first()
-                .map_or_else(|| rule.evaluate(&asking), |doubt| Err(doubt.clone()))
+                .map_or_else(|| rule.evaluate(&context), |warning| Err(warning.clone()))
         };
-        theirs.rules[number].rules[stretch].iter().map(one).collect::<Vec<_>>()
+        theirs.rules[number].rules[range].iter().map(one).collect::<Vec<_>>()
     };
     let results = history
-        .ask(patience, question)
+        .query(timeout, query)
         .await
         .unwrap_or_else(|why| rules.iter().map(|_| Err(why.0.clone())).collect());
     let (mut batch, mut errors) = (Batch::default(), Vec::new());
-    for ((rule, result), written) in rules.iter().zip(results).zip(written) {
+    for ((rule, result), written_series) in rules.iter().zip(results).zip(written_series) {
         let series = result.map(|evaluation| match evaluation {
             Evaluation::Recorded(series) => series,
-            Evaluation::Wanted(mut wanted) => {
+            Evaluation::Alerts(mut wanted) => {
                 // Routes written for Alertmanager rely on the external labels.
                 for one in wanted.iter_mut().filter(|_| !settings.external_labels.is_empty()) {
                     one.labels = settings
@@ -193,21 +198,21 @@ async fn evaluate(
                         .chain(std::mem::take(&mut one.labels))
                         .collect();
                 }
-                let mut desk = leader.desk.lock();
-                desk.raise(&rule.origin, wanted, rule.keep.max(keep), slot);
-                Written::states(desk.alerts_of(&rule.origin))
+                let mut dispatcher = leader.desk.lock();
+                dispatcher.raise(&rule.origin, wanted, rule.keep_firing_for.max(keep), slot);
+                WrittenSeries::alerts_series(dispatcher.alerts_of(&rule.origin))
             }
         });
-        errors.push(series.map(|series| written.record(series, at, &mut batch)).err());
+        errors.push(series.map(|series| written_series.record(series, at, &mut batch)).err());
     }
     if !batch.is_empty() {
         let stored = history.record(batch, interval.as_duration() / 2).await;
-        let complaint =
-            stored.map_or_else(|why| Some(why.to_string()), |admission| admission.complaint());
+        let write_error = stored
+            .map_or_else(|why| Some(why.to_string()), |admission| admission.rejection_message());
         for (_, error) in
             rules.iter().zip(&mut errors).filter(|(rule, error)| !rule.is_alert && error.is_none())
         {
-            error.clone_from(&complaint);
+            error.clone_from(&write_error);
         }
     }
     errors

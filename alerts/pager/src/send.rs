@@ -5,10 +5,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use alerts::{Letter, Outcome, Receipt};
+use alerts::{Notification, Outcome, Receipt};
 use model::Term;
-use raft::BookChange;
-use receivers::Post;
+use raft::KvChange;
+use receivers::RenderedMessage;
 use tokio::time::Instant;
 use tracing::{error, info, warn};
 
@@ -24,10 +24,7 @@ pub(crate) struct Lease {
 impl Shared {
     /// True if a majority stores an empty change in this term.
     pub(crate) async fn confirm(&self, term: Term) -> bool {
-        self.shards
-            .write_book(BookChange { term: Some(term), ..BookChange::default() })
-            .await
-            .is_ok()
+        self.shards.write_kv(KvChange { term: Some(term), ..KvChange::default() }).await.is_ok()
     }
 }
 
@@ -35,11 +32,11 @@ impl Shared {
 pub(crate) async fn send(
     shared: Arc<Shared>,
     settings: Arc<Settings>,
-    letter: Letter,
+    notification: Notification,
     lease: Option<Lease>,
 ) -> Receipt {
-    let (receipt, alerts) = (letter.receipt.clone(), letter.alerts.len());
-    let outcome = attempt(&shared, settings, letter, lease)
+    let (receipt, alerts) = (notification.receipt.clone(), notification.alerts.len());
+    let outcome = attempt(&shared, settings, notification, lease)
         .await
         .unwrap_or_else(|why| Outcome::NotSent(why, None));
     let channel = &receipt.channel;
@@ -55,30 +52,33 @@ pub(crate) async fn send(
             warn!(channel, why, "a notification may not have arrived, and is sent again");
         }
     }
-    let receipt = receipt.with(outcome);
-    shared.counts.sent(&receipt);
+    let receipt = receipt.with_outcome(outcome);
+    shared.counts.record_attempt(&receipt);
     receipt
 }
 
 async fn attempt(
     shared: &Shared,
     settings: Arc<Settings>,
-    letter: Letter,
+    notification: Notification,
     lease: Option<Lease>,
 ) -> Result<Outcome, String> {
-    let (channel, now) = (letter.receipt.channel.clone(), shared.shards.now());
-    let integration =
-        Arc::clone(settings.integrations.get(&channel).ok_or("the integration is no longer configured")?);
+    let (channel, now) = (notification.receipt.channel.clone(), shared.shards.now());
+    let integration = Arc::clone(
+        settings.integrations.get(&channel).ok_or("the integration is no longer configured")?,
+    );
     let timeout = integration.channel.timeout.as_duration();
-    let prepare = move || Post::new(integration, letter, &settings.external_url, now);
-    let post = tokio::task::spawn_blocking(prepare).await.map_err(|fault| fault.to_string())??;
-    for (key, why) in &post.faults {
+    let prepare =
+        move || RenderedMessage::new(integration, notification, &settings.external_url, now);
+    let message =
+        tokio::task::spawn_blocking(prepare).await.map_err(|error| error.to_string())??;
+    for (key, why) in &message.template_errors {
         warn!(channel, key, why, "a template failed; sending the default text");
     }
     let deadline = start(shared, lease, timeout).await.ok_or("the leader has changed")? + timeout;
     // Runs as a separate task, so that a panic still produces a receipt.
-    let sending = tokio::spawn(async move { post.send(deadline).await });
-    Ok(sending.await.unwrap_or_else(|fault| Outcome::Unknown(fault.to_string())))
+    let sending = tokio::spawn(async move { message.send(deadline).await });
+    Ok(sending.await.unwrap_or_else(|error| Outcome::Unknown(error.to_string())))
 }
 
 /// Returns the time from which the timeout runs. If storing and rendering were slow, leadership is confirmed again, so

@@ -9,7 +9,8 @@ use std::{
 };
 
 use alerts::{
-    Labels, NAME, Objective, People, Plan, Routing, Wanted, labels, rules, template::Library,
+    DesiredAlert, DispatchConfig, EscalationConfig, Labels, NAME, Objective, Routing, labels,
+    rules, template::Library,
 };
 pub use declared::{ALERTMANAGER_KEYS, KEYS};
 use model::{
@@ -26,7 +27,7 @@ const MAX_RETIRED: usize = 1_000;
 #[derive(Debug, Clone, Default)]
 pub struct Settings {
     /// Routes, receivers and escalation policies.
-    pub plan: Plan,
+    pub dispatch: DispatchConfig,
     /// The groups of all rule files.
     pub rules: Vec<rules::Group>,
     /// Evaluation interval of groups that set none.
@@ -40,18 +41,18 @@ pub struct Settings {
     /// Service level objectives.
     pub objectives: Vec<Objective>,
     /// Configuration shown by the Alertmanager API. Receivers are reduced to their names.
-    pub shown: String,
+    pub redacted_config: String,
     pub(crate) integrations: BTreeMap<String, Arc<Integration>>,
     pub(crate) external_labels: Labels,
     pub(crate) monitoring_labels: Labels,
     pub(crate) health_for: Millis,
-    pub(crate) alertmanagers: Vec<Peer>,
-    pub(crate) heartbeat: Option<(Peer, Millis)>,
+    pub(crate) alertmanagers: Vec<ExternalServer>,
+    pub(crate) heartbeat: Option<(ExternalServer, Millis)>,
 }
 
 /// A server that is not a receiver of any route: an external Alertmanager or the heartbeat target.
 #[derive(Debug, Clone)]
-pub(crate) struct Peer {
+pub(crate) struct ExternalServer {
     pub(crate) name: String,
     /// The URL, or the file that contains it.
     pub(crate) url: Result<String, PathBuf>,
@@ -59,18 +60,18 @@ pub(crate) struct Peer {
 }
 
 /// Reads a YAML file and passes its keys to a decoder. Returns the errors, each with file and line.
-type Document<'a> = &'a dyn Fn(&Path, &mut dyn FnMut(&mut Fields<'_>)) -> Vec<String>;
+type DocumentReader<'a> = &'a dyn Fn(&Path, &mut dyn FnMut(&mut Fields<'_>)) -> Vec<String>;
 
 /// Context for decoding the settings.
-pub struct Reading<'a> {
+pub struct SettingsContext<'a> {
     /// Collects validation errors and warnings.
     pub problems: &'a Problems,
     /// Resolves a path, given its location in the document and its text.
-    pub place: &'a dyn Fn(&str, &str) -> PathBuf,
+    pub resolve_path: &'a dyn Fn(&str, &str) -> PathBuf,
     /// Reads a YAML file.
-    pub document: Document<'a>,
+    pub document: DocumentReader<'a>,
     /// Default for `external_url`.
-    pub own_url: String,
+    pub default_url: String,
 }
 
 /// Contents of a configuration file in Alertmanager's format.
@@ -126,13 +127,13 @@ impl Alertmanager {
                 root.problem("templates", why);
             }
         }
-        let mut reading = receivers::Reading::new(base, &library);
+        let mut context = receivers::ReceiverDecoder::new(base, &library);
         let global = root.section("global");
-        reading.globals(&global);
+        context.globals(&global);
         let mut receivers = BTreeMap::new();
         root.each("receivers", |table| {
             let name: String = table.value("name");
-            let integrations = reading.integrations(table, &name);
+            let integrations = context.integrations(table, &name);
             receivers
                 .insert(name, integrations)
                 .map(|_| table.problem("name", "another receiver has this name"))
@@ -152,11 +153,11 @@ impl Alertmanager {
     }
 }
 
-impl Peer {
-    fn decode(table: &Table<'_>, name: String, reading: &Reading<'_>) -> Option<Self> {
+impl ExternalServer {
+    fn decode(table: &Table<'_>, name: String, context: &SettingsContext<'_>) -> Option<Self> {
         let file = table
             .get::<String>("url_file")
-            .map(|file| (reading.place)(&table.at("url_file"), &file));
+            .map(|file| (context.resolve_path)(&table.at("url_file"), &file));
         let url = table.parse("url", receivers::url);
         if file.is_none() {
             table.require("url");
@@ -167,8 +168,8 @@ impl Peer {
                 table.warn("url", "ignored, because `url_file` is set; remove one of them");
             }
         }
-        let http =
-            Http::decode(table, &(reading.place)(&table.at("http_config"), "")).unwrap_or_default();
+        let http = Http::decode(table, &(context.resolve_path)(&table.at("http_config"), ""))
+            .unwrap_or_default();
         Some(Self { name, url: file.map(Err).or(url.map(|url| Ok(url.into())))?, http })
     }
 }
@@ -176,40 +177,50 @@ impl Peer {
 impl Settings {
     /// Decodes the section, which is declared by [`KEYS`].
     #[must_use]
-    pub fn decode(table: &Table<'_>, reading: &Reading<'_>) -> Self {
+    pub fn decode(table: &Table<'_>, context: &SettingsContext<'_>) -> Self {
         let mut alertmanager = Alertmanager::default();
         if let Some(written) = table.get::<String>("alertmanager_config_file") {
-            let file = (reading.place)(&table.at("alertmanager_config_file"), &written);
-            for problem in (reading.document)(&file, &mut |root| {
+            let file = (context.resolve_path)(&table.at("alertmanager_config_file"), &written);
+            for problem in (context.document)(&file, &mut |root| {
                 alertmanager = Alertmanager::decode(root, &file);
             }) {
                 table.problem("alertmanager_config_file", problem);
             }
         }
         let Alertmanager { routing, receivers, resolve_timeout, shown } = alertmanager;
-        let people =
-            People::decode(table, &receivers.keys().map(String::as_str).collect::<Vec<_>>());
+        let escalation = EscalationConfig::decode(
+            table,
+            &receivers.keys().map(String::as_str).collect::<Vec<_>>(),
+        );
         let channels = receivers
             .iter()
             .map(|(name, all)| (name.clone(), all.iter().map(|one| one.channel.clone()).collect()))
             .collect();
         let heartbeat = table.table("heartbeat").and_then(|beat| {
-            Some((Peer::decode(&beat, "heartbeat".to_owned(), reading)?, beat.value("interval")))
+            Some((
+                ExternalServer::decode(&beat, "heartbeat".to_owned(), context)?,
+                beat.value("interval"),
+            ))
         });
         let explicit_external_url = table.parse("external_url", receivers::url);
         let external_url =
-            explicit_external_url.clone().map_or_else(|| reading.own_url.clone(), String::from);
+            explicit_external_url.clone().map_or_else(|| context.default_url.clone(), String::from);
         Self {
-            plan: Plan { routing, people, receivers: channels, retired: Vec::new() },
+            dispatch: DispatchConfig {
+                routing,
+                escalation,
+                receivers: channels,
+                retired: Vec::new(),
+            },
             integrations: receivers
                 .into_values()
                 .flatten()
                 .map(|one| (one.channel.name.clone(), one))
                 .collect(),
-            shown: shown.unwrap_or_else(|| {
+            redacted_config: shown.unwrap_or_else(|| {
                 "route: {receiver: nobody}\nreceivers: [{name: nobody}]\n".to_owned()
             }),
-            rules: rule_files(table, reading),
+            rules: rule_files(table, context),
             evaluation_interval: table.value("evaluation_interval"),
             resolve_timeout: resolve_timeout.unwrap_or_else(default_resolve_timeout),
             external_url: external_url.trim_end_matches('/').to_owned(),
@@ -218,32 +229,33 @@ impl Settings {
             monitoring_labels: table.value("monitoring_labels"),
             health_for: table.value("health_for"),
             objectives: table.each("objectives", Objective::decode),
-            alertmanagers: alertmanagers(table, reading),
+            alertmanagers: alertmanagers(table, context),
             heartbeat,
         }
     }
 
     /// Builds an alert about the monitor itself, for its operators.
-    pub(crate) fn own(
+    pub(crate) fn self_alert(
         &self,
         name: &str,
         severity: &str,
         about: &[(&str, &str)],
         summary: String,
-    ) -> Wanted {
+    ) -> DesiredAlert {
         let mut all = labels([(NAME, name), ("severity", severity)].iter().chain(about).copied());
         let subject = Some(alerts::Fingerprint::of(&all));
         all.extend(self.monitoring_labels.clone());
-        let (annotations, link) =
+        let (annotations, generator_url) =
             (labels([("summary", summary)]), format!("{}/ui/cluster", self.external_url));
-        Wanted { labels: all, annotations, link, subject, ..Wanted::default() }
+        DesiredAlert { labels: all, annotations, generator_url, subject, ..DesiredAlert::default() }
     }
 
     /// Retains the removed integrations of `former` that open incidents, so that those incidents can still be closed.
     pub(crate) fn retain_removed_channels(&mut self, former: &Self) {
         let mut known: std::collections::BTreeSet<_> =
             self.integrations.values().map(|one| one.channel.destination.clone()).collect();
-        let latest_first = former.plan.receivers.values().flatten().chain(&former.plan.retired);
+        let latest_first =
+            former.dispatch.receivers.values().flatten().chain(&former.dispatch.retired);
         let removed = latest_first.filter(|one| {
             one.opens_incidents && one.send_resolved && known.insert(one.destination.clone())
         });
@@ -252,7 +264,7 @@ impl Settings {
             let suffix = format!(" (removed, {:.6})", channel.destination);
             let name = format!("{}{suffix}", channel.name.trim_end_matches(&suffix));
             self.integrations.insert(name.clone(), Arc::clone(integration));
-            self.plan.retired.push(alerts::Channel { name, ..channel.clone() });
+            self.dispatch.retired.push(alerts::Channel { name, ..channel.clone() });
         }
     }
 }
@@ -262,28 +274,28 @@ fn default_resolve_timeout() -> Millis {
     Table::defaults(&receivers::GLOBAL, &Problems::default()).value("resolve_timeout")
 }
 
-fn rule_files(table: &Table<'_>, reading: &Reading<'_>) -> Vec<rules::Group> {
+fn rule_files(table: &Table<'_>, context: &SettingsContext<'_>) -> Vec<rules::Group> {
     let (mut groups, mut seen) = (Vec::new(), std::collections::BTreeSet::new());
     table.list("rule_files", |at, pattern| {
-        let pattern = (reading.place)(at, &word(pattern)?);
+        let pattern = (context.resolve_path)(at, &word(pattern)?);
         let found = files(&pattern)?;
         if found.is_empty() {
-            reading.problems.warn(at, no_match(&pattern, "rules"));
+            context.problems.warn(at, no_match(&pattern, "rules"));
         }
         for file in found.into_iter().filter(|file| seen.insert(file.clone())) {
-            for problem in (reading.document)(&file, &mut |root| {
+            for problem in (context.document)(&file, &mut |root| {
                 groups.extend(rules::decode(root, &file.to_string_lossy()));
             }) {
-                reading.problems.report(at, problem);
+                context.problems.report(at, problem);
             }
         }
         Ok(())
     });
-    rules::tell_apart(&mut groups);
+    rules::deduplicate_origins(&mut groups);
     groups
 }
 
-fn alertmanagers(table: &Table<'_>, reading: &Reading<'_>) -> Vec<Peer> {
+fn alertmanagers(table: &Table<'_>, context: &SettingsContext<'_>) -> Vec<ExternalServer> {
     let mut names = (0..).map(|index| format!("alertmanagers[{index}]"));
-    table.each("alertmanagers", |one| Peer::decode(one, names.next()?, reading))
+    table.each("alertmanagers", |one| ExternalServer::decode(one, names.next()?, context))
 }

@@ -6,27 +6,27 @@ use alerts::{Burn, Objective};
 use model::{
     HealthStatus, Millis, Resource, ResourceId, ResourceType, WallTime,
     selector::Selector,
-    uptime::{Span, Tally},
+    uptime::{Span, UptimeTotals},
 };
 use tokio::time::sleep;
 
-use crate::{Pager, Settings, Shared, Trouble, leader_state::LeaderState};
+use crate::{AlertingError, Pager, Settings, Shared, leader_state::LeaderState};
 
 /// Maximum number of outages in a summary. The longest ones are listed.
-const OUTAGES: usize = 100;
-const LOOK: Duration = Duration::from_secs(30);
+const MAX_OUTAGES: usize = 100;
+const BUDGET_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Uptime of a set of resources over a period.
 #[derive(Debug, Clone, Default)]
 pub struct Summary {
     /// Totals of each resource.
-    pub resources: Vec<(ResourceId, ResourceType, Tally)>,
+    pub resources: Vec<(ResourceId, ResourceType, UptimeTotals)>,
     /// The longest outages, newest first.
     pub outages: Vec<Outage>,
     /// Total number of outages.
     pub outage_count: usize,
     /// The objectives that cover any of the resources.
-    pub objectives: Vec<Standing>,
+    pub objectives: Vec<ObjectiveStatus>,
 }
 
 /// A period in which a resource was CRITICAL.
@@ -40,11 +40,11 @@ pub struct Outage {
 
 /// Status of an objective.
 #[derive(Debug, Clone)]
-pub struct Standing {
+pub struct ObjectiveStatus {
     /// The objective.
     pub objective: Objective,
     /// Totals over its resources.
-    pub tally: Tally,
+    pub tally: UptimeTotals,
     /// Number of resources that it covers.
     pub resources: usize,
 }
@@ -52,35 +52,34 @@ pub struct Standing {
 impl Summary {
     /// Returns the totals over all resources.
     #[must_use]
-    pub fn total(&self) -> Tally {
-        let mut total = Tally::default();
-        self.resources.iter().for_each(|(_, _, tally)| total += *tally);
+    pub fn total(&self) -> UptimeTotals {
+        let mut total = UptimeTotals::default();
+        self.resources.iter().for_each(|(_, _, uptime_totals)| total += *uptime_totals);
         total
     }
 
     /// Returns the totals by resource type.
     #[must_use]
-    pub fn by_type(&self) -> BTreeMap<ResourceType, Tally> {
-        let mut all: BTreeMap<_, Tally> = BTreeMap::new();
-        for (_, kind, tally) in &self.resources {
-            *all.entry(*kind).or_default() += *tally;
+    pub fn by_type(&self) -> BTreeMap<ResourceType, UptimeTotals> {
+        let mut all: BTreeMap<_, UptimeTotals> = BTreeMap::new();
+        for (_, kind, uptime_totals) in &self.resources {
+            *all.entry(*kind).or_default() += *uptime_totals;
         }
         all
     }
 
     fn add(&mut self, row: &Resource, spans: Vec<Span>) {
-        let tally = Tally::of(&spans, WallTime(0));
-        self.resources.push((row.id().clone(), row.spec.resource_type, tally));
-        for standing in self.objectives.iter_mut().filter(|standing| standing.objective.covers(row))
-        {
-            standing.tally += tally;
-            standing.resources += 1;
+        let uptime_totals = UptimeTotals::of(&spans, WallTime(0));
+        self.resources.push((row.id().clone(), row.spec.resource_type, uptime_totals));
+        for status in self.objectives.iter_mut().filter(|status| status.objective.covers(row)) {
+            status.tally += uptime_totals;
+            status.resources += 1;
         }
         for span in spans.into_iter().filter(|span| span.status == HealthStatus::Critical) {
             self.outage_count += 1;
             self.outages.push(Outage { resource: row.id().clone(), span });
         }
-        if self.outages.len() > 10 * OUTAGES {
+        if self.outages.len() > 10 * MAX_OUTAGES {
             self.keep_longest();
         }
     }
@@ -88,7 +87,7 @@ impl Summary {
     fn keep_longest(&mut self) {
         self.outages
             .sort_by_key(|one| std::cmp::Reverse(one.span.time.end.since(one.span.time.start)));
-        self.outages.truncate(OUTAGES);
+        self.outages.truncate(MAX_OUTAGES);
     }
 }
 
@@ -115,16 +114,20 @@ impl Pager {
         &self,
         period: Range<WallTime>,
         within: Selector,
-    ) -> Result<Summary, Trouble> {
-        self.0.shards.caught_up().await.map_err(|why| Trouble::Unavailable(why.to_string()))?;
+    ) -> Result<Summary, AlertingError> {
+        self.0
+            .shards
+            .caught_up()
+            .await
+            .map_err(|why| AlertingError::Unavailable(why.to_string()))?;
         let sum = move |shared: &Shared| {
             let objectives = shared
                 .settings()
                 .objectives
                 .iter()
-                .map(|one| Standing {
+                .map(|one| ObjectiveStatus {
                     objective: one.clone(),
-                    tally: Tally::default(),
+                    tally: UptimeTotals::default(),
                     resources: 0,
                 })
                 .collect();
@@ -137,10 +140,10 @@ impl Pager {
             summary.keep_longest();
             summary.outages.sort_by_key(|one| std::cmp::Reverse(one.span.time.start));
             summary.resources.sort_by(|a, b| a.0.cmp(&b.0));
-            summary.objectives.retain(|standing| standing.resources > 0);
+            summary.objectives.retain(|status| status.resources > 0);
             Ok(summary)
         };
-        self.0.reading(sum).await
+        self.0.blocking_read(sum).await
     }
 
     /// Returns the health timeline of one resource from the local replica.
@@ -152,7 +155,7 @@ impl Pager {
         &self,
         id: ResourceId,
         period: Range<WallTime>,
-    ) -> Result<Vec<Span>, Trouble> {
+    ) -> Result<Vec<Span>, AlertingError> {
         let read = move |Shared { shards, .. }: &Shared| {
             let mut found = Vec::new();
             shards.timelines(
@@ -163,7 +166,7 @@ impl Pager {
             )?;
             Ok(found)
         };
-        self.0.reading(read).await
+        self.0.blocking_read(read).await
     }
 }
 
@@ -173,23 +176,23 @@ pub(crate) async fn watch_budgets((leader, settings): (Arc<LeaderState>, Arc<Set
         let measure = move |shared: &Shared| {
             let mut burns = vec![Burn::default(); all.len()];
             shared.timelines(
-                &(now.minus(Objective::LOOKS_BACK)..now),
+                &(now.minus(Objective::LOOKBACK)..now),
                 &|row| all.iter().any(|one| one.covers(row)),
                 &mut |row, spans| {
                     let covering = all.iter().zip(&mut burns).filter(|(one, _)| one.covers(row));
                     covering.for_each(|(_, burn)| burn.add(&spans, row.spec.interval, now));
                 },
             )?;
-            Ok(all.iter().zip(&burns).filter_map(|(one, burn)| one.burning(burn)).collect())
+            Ok(all.iter().zip(&burns).filter_map(|(one, burn)| one.burn_alert(burn)).collect())
         };
         if settings.objectives.is_empty() {
             return leader.desk.lock().raise("objectives", Vec::new(), Millis(0), leader.now());
         }
         if leader.shared.shards.caught_up().await.is_ok()
-            && let Ok(wanted) = leader.shared.reading(measure).await
+            && let Ok(wanted) = leader.shared.blocking_read(measure).await
         {
             leader.desk.lock().raise("objectives", wanted, Millis(0), leader.now());
         }
-        sleep(LOOK).await;
+        sleep(BUDGET_INTERVAL).await;
     }
 }

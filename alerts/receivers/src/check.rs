@@ -11,10 +11,10 @@ use model::kind::Table;
 use crate::{Integration, read, url};
 
 /// Validates a setting's text. The error says what was expected.
-pub(crate) type Check = fn(&str) -> Result<(), String>;
+pub(crate) type Validator = fn(&str) -> Result<(), String>;
 
 /// Maximum size in bytes of a secret or certificate file.
-const MAX_FILE: u64 = 4 * 1_024 * 1_024;
+const MAX_FILE_BYTES: u64 = 4 * 1_024 * 1_024;
 
 /// Warns at `key` if a file is missing, unreadable or empty, or if `check` rejects its content.
 pub fn check_file(
@@ -27,7 +27,7 @@ pub fn check_file(
     let outcome = match file.metadata() {
         // Reading a pipe or a device could block startup, or consume the secret.
         Ok(found) if !found.is_file() && !found.is_dir() => Ok(()),
-        Ok(found) if found.len() > MAX_FILE => Err(named("the file is larger than 4 MiB")),
+        Ok(found) if found.len() > MAX_FILE_BYTES => Err(named("the file is larger than 4 MiB")),
         _ => read(file).and_then(|text| {
             if text.is_empty() {
                 return Err(named("the file is empty"));
@@ -42,11 +42,12 @@ pub fn check_file(
 
 /// Warns about empty settings, for example from an unset variable, and about invalid combinations.
 pub(crate) fn combinations(table: &Table<'_>, integration: &Integration) {
-    let Integration { kind, settings, own, .. } = integration;
+    let Integration { kind, settings, own_keys, .. } = integration;
     let is_set = |key: &str| settings.get(key).is_some_and(|setting| !setting.is_empty());
     let mut overridden: Vec<&&str> = Vec::new();
-    for either in kind.needs {
-        let chosen: Vec<_> = either.iter().filter(|key| own.contains(key) && is_set(key)).collect();
+    for either in kind.required {
+        let chosen: Vec<_> =
+            either.iter().filter(|key| own_keys.contains(key) && is_set(key)).collect();
         if let [first, second] = chosen[..] {
             table.warn(
                 second,
@@ -61,7 +62,7 @@ pub(crate) fn combinations(table: &Table<'_>, integration: &Integration) {
         // The receiver's own choice wins over an alternative from `global`.
         overridden.extend(either.iter().filter(|key| !chosen.is_empty() && !chosen.contains(key)));
     }
-    for (key, partner) in kind.partners {
+    for (key, partner) in kind.dependencies {
         if is_set(key) && !overridden.contains(&key) && !is_set(partner) {
             table.warn(key, format!("`{key}` does not work without `{partner}`; set it"));
         }

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use alerts::{BOOLEAN, DURATION, LABELS};
 use model::{
     decode::word,
-    kind::{Absent, Blank, Form, Key, PATH, SCALAR, Takes},
+    kind::{Absent, Blank, CustomType, Key, PATH, SCALAR, ValueType},
 };
 use serde_json::{Value, json};
 
@@ -15,19 +15,19 @@ use crate::{
 };
 
 /// The type of a key that [`url()`] parses.
-pub const URL: Takes = Takes::Own(&Form {
+pub const URL: ValueType = ValueType::Custom(&CustomType {
     read: |value| Ok(url(value)?.as_str().into()),
     schema: || json!({"title": "URL", "type": "string"}),
 });
 
-pub(crate) const TEMPLATE: Takes = Takes::Template(Blank::Keep);
+pub(crate) const TEMPLATE: ValueType = ValueType::Template(Blank::Keep);
 /// A text that describes the outage. The user may disable it with `''`.
-pub(crate) const CONTENT: Takes = Takes::Template(Blank::DefaultUnlessLiteral);
+pub(crate) const CONTENT: ValueType = ValueType::Template(Blank::DefaultUnlessLiteral);
 /// A text that the service requires: the default replaces a blank one.
-pub(crate) const NON_BLANK: Takes = Takes::Template(Blank::Default);
+pub(crate) const NON_BLANK: ValueType = ValueType::Template(Blank::Default);
 
 /// Lists and mappings whose strings are templates.
-pub(crate) const TREE: Takes = Takes::Own(&Form {
+pub(crate) const TREE: ValueType = ValueType::Custom(&CustomType {
     read: |value| match value {
         Value::Array(_) | Value::Object(_) => Ok(value.clone()),
         _ => Err("expected a list, or keys and values".to_owned()),
@@ -36,7 +36,7 @@ pub(crate) const TREE: Takes = Takes::Own(&Form {
 });
 
 /// An integer, which may be negative or quoted.
-pub(crate) const INTEGER: Takes = Takes::Own(&Form {
+pub(crate) const INTEGER: ValueType = ValueType::Custom(&CustomType {
     read: |value| Ok(word(value)?.parse::<i64>().map_err(|_| "expected a whole number")?.into()),
     schema: || json!({"type": ["integer", "string"]}),
 });
@@ -52,7 +52,7 @@ pub(crate) const fn file(name: &'static str) -> Key {
 
 pub(crate) const TLS_CONFIG: Key = Key::new(
     "tls_config",
-    Takes::Object(&[
+    ValueType::Object(&[
         Key::new("ca_file", PATH, "CA certificates (PEM) used to verify the server."),
         Key::new("cert_file", PATH, "Client certificate (PEM). Requires `key_file`."),
         Key::new("key_file", PATH, "Private key (PEM) of the client certificate."),
@@ -64,12 +64,12 @@ pub(crate) const TLS_CONFIG: Key = Key::new(
 
 /// The key that [`crate::Http::decode`] reads.
 pub const HTTP_CONFIG: Key =
-    Key::new("http_config", Takes::Object(HTTP), "HTTP client settings, as in Alertmanager.");
+    Key::new("http_config", ValueType::Object(HTTP), "HTTP client settings, as in Alertmanager.");
 
 const HTTP: &[Key] = &[
     Key::new(
         "basic_auth",
-        Takes::Object(&[
+        ValueType::Object(&[
             Key::new("username", SCALAR, "User name.").required(),
             Key::new("password", SCALAR, "Password."),
             file("password_file"),
@@ -78,7 +78,7 @@ const HTTP: &[Key] = &[
     ),
     Key::new(
         "authorization",
-        Takes::Object(&[
+        ValueType::Object(&[
             Key::new("type", SCALAR, "Authentication scheme.").defaults_to("Bearer"),
             Key::new("credentials", SCALAR, "Credentials, such as a token."),
             file("credentials_file"),
@@ -89,7 +89,7 @@ const HTTP: &[Key] = &[
     file("bearer_token_file"),
     Key::new(
         "http_headers",
-        Takes::Map(usize::MAX, &Takes::Any),
+        ValueType::Map(usize::MAX, &ValueType::Any),
         "Additional headers by name, each with lists of `values`, `secrets` or `files`.",
     ),
     TLS_CONFIG,
@@ -121,7 +121,7 @@ const UNSUPPORTED: [&str; 11] = [
     "wechat_configs",
 ];
 
-const REJECTED: Takes = Takes::Own(&Form {
+const REJECTED: ValueType = ValueType::Custom(&CustomType {
     read: |_| {
         Err("this kind of receiver is not built in; use webhook_configs, or keep an Alertmanager in alerts.alertmanagers".to_owned())
     },
@@ -148,8 +148,8 @@ pub static RECEIVER: LazyLock<Vec<Key>> = LazyLock::new(|| {
                 .defaults_to("10s"),
             HTTP_CONFIG,
         ];
-        let item = Takes::Object([kind.keys, &shared].concat().leak());
-        Key::new(kind.key, Takes::List(100, Box::leak(Box::new(item))), kind.about)
+        let item = ValueType::Object([kind.keys, &shared].concat().leak());
+        Key::new(kind.key, ValueType::List(100, Box::leak(Box::new(item))), kind.about)
     };
     let own = [
         Key::new("name", SCALAR, "Name that routes refer to.").required(),
@@ -174,7 +174,7 @@ pub static GLOBAL: LazyLock<Vec<Key>> = LazyLock::new(|| {
     ];
     let shared = KINDS.iter().flat_map(|kind| kind.keys).filter_map(in_global);
     let ignored = IGNORED.map(|name| {
-        Key::new(name, Takes::Any, "Accepted for compatibility with Alertmanager, and ignored.")
+        Key::new(name, ValueType::Any, "Accepted for compatibility with Alertmanager, and ignored.")
     });
     own.into_iter().chain(shared).chain(ignored).collect()
 });

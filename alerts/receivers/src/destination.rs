@@ -3,7 +3,7 @@
 use alerts::{Labels, digest};
 use model::kind::Table;
 
-use crate::{Reading, kinds::Kind, setting::Setting};
+use crate::{ReceiverDecoder, kinds::Kind, setting::Setting};
 
 /// Keys that select a recipient, in any kind. Other keys only change the content.
 const ADDRESS_KEYS: [&str; 10] = [
@@ -23,12 +23,12 @@ pub(crate) const INCIDENT_KINDS: [&str; 3] =
     ["pagerduty_configs", "opsgenie_configs", "servicenow_configs"];
 
 /// Returns the digest of an integration's address, and true if that address is templated.
-pub(crate) fn of(table: &Table<'_>, kind: &Kind, reading: &Reading<'_>) -> (String, bool) {
+pub(crate) fn of(table: &Table<'_>, kind: &Kind, decoder: &ReceiverDecoder<'_>) -> (String, bool) {
     let mut address = Labels::from([(String::new(), kind.key.to_owned())]);
     for param in kind.params().filter(|param| ADDRESS_KEYS.contains(&param.key.name)) {
         // Use a file's name as written instead of its content, so that nodes agree and secrets can be rotated.
         let (key, written) = (param.key, param.raw(table));
-        let global = || match reading.globals.get(key.global?)? {
+        let global = || match decoder.globals.get(key.global?)? {
             Setting::Plain(value) => Some(value),
             _ => None,
         };

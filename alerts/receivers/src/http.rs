@@ -26,14 +26,14 @@ use crate::{
 };
 
 /// Maximum number of response bytes that are read.
-const LONGEST: usize = 64 * 1_024;
+const MAX_RESPONSE_BYTES: usize = 64 * 1_024;
 /// Shorter than the notification timeout, to distinguish an unreachable server from one that does not respond.
-const CONNECTING: Duration = Duration::from_secs(5);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Upper bound for a retry delay requested by a receiver, in seconds.
-const LONGEST_WAIT: u64 = 3_600;
+const MAX_RETRY_AFTER_SECS: u64 = 3_600;
 
 /// URL components of at least this many bytes are treated as secrets.
-const SECRET: usize = 8;
+const MIN_SECRET_LEN: usize = 8;
 
 /// Contents of the files of [`Tls`].
 type Pems = [Option<String>; 3];
@@ -47,9 +47,9 @@ pub struct Http {
     tls: Tls,
     proxy: Option<(Url, String)>,
     proxy_from_environment: bool,
-    stays: bool,
+    no_redirects: bool,
     http1_only: bool,
-    /// Replaces [`CONNECTING`] for a receiver with a long `timeout`.
+    /// Replaces [`CONNECT_TIMEOUT`] for a receiver with a long `timeout`.
     connect_timeout: Option<Duration>,
     /// Cached client, and the certificates that it was built with.
     client: Arc<Mutex<Option<(Client, Pems)>>>,
@@ -65,13 +65,13 @@ pub(crate) struct Tls {
 
 #[derive(Clone)]
 enum Secret {
-    Written(String),
+    Inline(String),
     File(PathBuf),
 }
 
 /// HTTP response of a receiver.
 #[derive(Debug)]
-pub struct Answer {
+pub struct HttpResponse {
     pub(crate) status: u16,
     pub(crate) body: String,
     pub(crate) retry_after: Option<Millis>,
@@ -108,12 +108,12 @@ impl Secret {
         if let Some(named) = &named {
             check_file(table, file, named, one_line);
         }
-        text.map(Self::Written).or(named.map(Self::File))
+        text.map(Self::Inline).or(named.map(Self::File))
     }
 
     fn text(&self) -> Result<String, String> {
         match self {
-            Self::Written(text) => Ok(text.clone()),
+            Self::Inline(text) => Ok(text.clone()),
             Self::File(file) => read(file),
         }
     }
@@ -138,10 +138,10 @@ impl Tls {
     }
 
     /// Reads the certificate and key files.
-    pub(crate) fn texts(&self) -> Result<Pems, String> {
-        let [authorities, certificate, key] =
+    pub(crate) fn read_pems(&self) -> Result<Pems, String> {
+        let [ca_pem, certificate, key] =
             self.files.each_ref().map(|file| file.as_deref().map(read).transpose());
-        Ok([authorities?, certificate?, key?])
+        Ok([ca_pem?, certificate?, key?])
     }
 }
 
@@ -183,7 +183,7 @@ impl Http {
             tls: Tls::decode(&table.section("tls_config"), base),
             proxy: table.parse("proxy_url", url).map(|url| (url, table.value("no_proxy"))),
             proxy_from_environment: table.value("proxy_from_environment"),
-            stays: !table.value::<bool>("follow_redirects"),
+            no_redirects: !table.value::<bool>("follow_redirects"),
             http1_only: !table.value::<bool>("enable_http2"),
             connect_timeout: None,
             client: Arc::default(),
@@ -192,8 +192,8 @@ impl Http {
 
     /// Gives connecting and the TLS handshake the extra time of a long `timeout`.
     pub(crate) fn with_timeout(self, timeout: Millis) -> Self {
-        let connecting = timeout.as_duration().saturating_sub(CONNECTING);
-        if connecting <= CONNECTING {
+        let connecting = timeout.as_duration().saturating_sub(CONNECT_TIMEOUT);
+        if connecting <= CONNECT_TIMEOUT {
             return self;
         }
         Self { connect_timeout: Some(connecting), client: Arc::default(), ..self }
@@ -205,11 +205,11 @@ impl Http {
     ///
     /// Fails if a file is unusable. The error names the file.
     pub fn request(&self, method: Method, url: &str) -> Result<RequestBuilder, String> {
-        Ok(self.open()?(method, url))
+        Ok(self.request_factory()?(method, url))
     }
 
     /// Reads the files once, and returns a factory for requests.
-    pub(crate) fn open(
+    pub(crate) fn request_factory(
         &self,
     ) -> Result<impl Fn(Method, &str) -> RequestBuilder + Send + Sync + use<>, String> {
         let client = self.client()?;
@@ -241,7 +241,7 @@ impl Http {
 
     fn client(&self) -> Result<Client, String> {
         let (texts, mut known) =
-            (self.tls.texts()?, self.client.lock().unwrap_or_else(PoisonError::into_inner));
+            (self.tls.read_pems()?, self.client.lock().unwrap_or_else(PoisonError::into_inner));
         if let Some((client, _)) = known.as_ref().filter(|(_, former)| *former == texts) {
             return Ok(client.clone());
         }
@@ -249,23 +249,23 @@ impl Http {
         Ok(known.insert((client, texts)).0.clone())
     }
 
-    fn build(&self, [authorities, certificate, key]: &Pems) -> reqwest::Result<Client> {
+    fn build(&self, [ca_pem, certificate, key]: &Pems) -> reqwest::Result<Client> {
         let identity = certificate.as_ref().zip(key.as_ref()).map(|(certificate, key)| {
             Identity::from_pem(format!("{certificate}\n{key}\n").as_bytes())
         });
         let ca_certificates =
-            authorities.as_ref().map(|pem| Certificate::from_pem_bundle(pem.as_bytes()));
+            ca_pem.as_ref().map(|pem| Certificate::from_pem_bundle(pem.as_bytes()));
         let builder = Builder {
             // The sender of a notification applies the receiver's `timeout`.
             timeout: None,
-            connect_timeout: Some(self.connect_timeout.unwrap_or(CONNECTING)),
+            connect_timeout: Some(self.connect_timeout.unwrap_or(CONNECT_TIMEOUT)),
             user_agent: Some(concat!("Bellwether/", env!("CARGO_PKG_VERSION"))),
             proxy: match self.proxy.clone() {
                 Some((url, no_proxy)) => Proxy::Url { url, no_proxy },
                 None if self.proxy_from_environment => Proxy::Environment,
                 None => Proxy::Direct,
             },
-            max_redirects: if self.stays { 0 } else { 4 },
+            max_redirects: if self.no_redirects { 0 } else { 4 },
             ca_certificates: ca_certificates.transpose()?,
             identity: identity.transpose()?,
             insecure_skip_verify: self.tls.insecure_skip_verify,
@@ -283,15 +283,15 @@ fn headers(all: &Value, base: &Path) -> Result<Vec<(String, Secret)>, String> {
         "expected headers such as {X-Team: {values: [shop]}}, with `values`, `secrets` or `files`",
         Vec::new(),
     );
-    for (name, ways) in all.as_object().ok_or(wrong)? {
+    for (name, sources) in all.as_object().ok_or(wrong)? {
         name.parse::<reqwest::header::HeaderName>()
             .map_err(|_| format!("{name:?} is not a valid header name"))?;
-        for (way, values) in ways.as_object().ok_or(wrong)? {
+        for (source, values) in sources.as_object().ok_or(wrong)? {
             for value in texts(values)? {
                 found.push((
                     name.clone(),
-                    match &**way {
-                        "values" | "secrets" => Secret::Written(value),
+                    match &**source {
+                        "values" | "secrets" => Secret::Inline(value),
                         "files" => Secret::File(base.join(value)),
                         _ => return Err(wrong.to_owned()),
                     },
@@ -307,7 +307,7 @@ fn headers(all: &Value, base: &Path) -> Result<Vec<(String, Secret)>, String> {
 /// # Errors
 ///
 /// Fails if no response was received.
-pub async fn call(request: RequestBuilder) -> Result<Answer, Outcome> {
+pub async fn call(request: RequestBuilder) -> Result<HttpResponse, Outcome> {
     let failed = |error: reqwest::Error| match ErrorKind::of(&error) {
         ErrorKind::InvalidRequest => Outcome::Refused(describe(error)),
         ErrorKind::Connect => Outcome::NotSent(describe(error), None),
@@ -321,30 +321,30 @@ pub async fn call(request: RequestBuilder) -> Result<Answer, Outcome> {
         .path()
         .split('/')
         .chain(url.query().unwrap_or_default().split(['&', '=']))
-        .filter(|part| part.len() >= SECRET);
+        .filter(|part| part.len() >= MIN_SECRET_LEN);
     let secrets = parts.map(str::to_owned).collect();
-    let body = read_prefix(&mut response, LONGEST).await.map_err(failed)?;
-    Ok(Answer {
+    let body = read_prefix(&mut response, MAX_RESPONSE_BYTES).await.map_err(failed)?;
+    Ok(HttpResponse {
         status: response.status().as_u16(),
         body: String::from_utf8_lossy(&body).into_owned(),
-        retry_after: retry_after.map(|delay| wait(delay.as_secs())),
+        retry_after: retry_after.map(|delay| retry_delay(delay.as_secs())),
         secrets,
     })
 }
 
 /// Clamps a retry delay requested by a receiver.
-pub(crate) fn wait(seconds: u64) -> Millis {
-    Millis::from_secs(seconds.clamp(1, LONGEST_WAIT))
+pub(crate) fn retry_delay(seconds: u64) -> Millis {
+    Millis::from_secs(seconds.clamp(1, MAX_RETRY_AFTER_SECS))
 }
 
-impl Answer {
+impl HttpResponse {
     /// Returns the body as JSON, or null if it is not JSON.
     pub(crate) fn json(&self) -> Value {
         serde_json::from_str(&self.body).unwrap_or_default()
     }
 
     /// Returns the status and the start of the body, with secrets redacted.
-    pub(crate) fn told(&self) -> String {
+    pub(crate) fn summary(&self) -> String {
         let body =
             self.secrets.iter().fold(self.body.clone(), |body, secret| body.replace(secret, "…"));
         format!("HTTP {} {:.200}", self.status, body.trim().replace(char::is_control, " "))
@@ -357,13 +357,13 @@ impl Answer {
     /// # Errors
     ///
     /// Returns the outcome that the status implies for most servers.
-    pub fn accepted(self) -> Result<Self, Outcome> {
+    pub fn ensure_success(self) -> Result<Self, Outcome> {
         match self.status {
             200..300 => Ok(self),
             // A gateway forwarded the request but got no response.
-            502 | 504 => Err(Outcome::Unknown(self.told())),
-            408 | 425 | 429 | 500.. => Err(Outcome::NotSent(self.told(), self.retry_after)),
-            _ => Err(Outcome::Refused(self.told())),
+            502 | 504 => Err(Outcome::Unknown(self.summary())),
+            408 | 425 | 429 | 500.. => Err(Outcome::NotSent(self.summary(), self.retry_after)),
+            _ => Err(Outcome::Refused(self.summary())),
         }
     }
 }

@@ -17,7 +17,7 @@ use model::{
     kind::{Key, Table},
 };
 
-use crate::{Post, check::Check};
+use crate::{RenderedMessage, check::Validator};
 
 pub(crate) const KINDS: [&Kind; 9] = [
     &email::KIND,
@@ -35,7 +35,7 @@ const SUBJECT: &str = r#"{{ template "__subject" . }}"#;
 const TEXT: &str = r#"{{ template "__text" . }}"#;
 
 /// `Ok` if the notification was delivered.
-type Sent = Result<(), Outcome>;
+type SendResult = Result<(), Outcome>;
 
 /// Definition of one integration kind.
 #[derive(Debug)]
@@ -46,16 +46,16 @@ pub(crate) struct Kind {
     /// Its own keys; all kinds also have `send_resolved`, `timeout` and `http_config`.
     pub(crate) keys: &'static [Key],
     /// Validators for keys whose text is literal or in a file. A failure is a warning.
-    pub(crate) checks: &'static [(&'static str, Check)],
+    pub(crate) validators: &'static [(&'static str, Validator)],
     /// Pairs of a key and another key that it requires.
-    pub(crate) partners: &'static [(&'static str, &'static str)],
+    pub(crate) dependencies: &'static [(&'static str, &'static str)],
     /// Returns the key whose template produces HTML, and so escapes values.
     pub(crate) html: fn(&Table<'_>) -> Option<&'static str>,
     /// At least one key of each list must be set.
-    pub(crate) needs: &'static [&'static [&'static str]],
+    pub(crate) required: &'static [&'static [&'static str]],
     /// Default for `send_resolved`.
     pub(crate) send_resolved: bool,
     /// Minimum time between two notifications, to stay within the service's rate limit.
-    pub(crate) pace: Millis,
-    pub(crate) send: fn(&Post) -> BoxFuture<'_, Sent>,
+    pub(crate) min_interval: Millis,
+    pub(crate) send: fn(&RenderedMessage) -> BoxFuture<'_, SendResult>,
 }

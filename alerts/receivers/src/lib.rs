@@ -10,7 +10,7 @@ mod declared;
 mod destination;
 mod http;
 mod kinds;
-mod post;
+mod message;
 mod setting;
 #[cfg(test)]
 mod tests;
@@ -24,10 +24,10 @@ use std::{
 use alerts::{Channel, template::Library};
 pub use check::{check_file, check_url};
 pub use declared::{GLOBAL, HTTP_CONFIG, RECEIVER, URL};
-pub use http::{Answer, Http, call, url};
+pub use http::{Http, HttpResponse, call, url};
 use kinds::{KINDS, Kind};
+pub use message::RenderedMessage;
 use model::{Millis, kind::Table};
-pub use post::Post;
 use setting::Setting;
 
 const MAX_TIMEOUT: Millis = Millis::from_secs(120);
@@ -40,13 +40,13 @@ pub struct Integration {
     kind: &'static Kind,
     settings: BTreeMap<&'static str, Setting>,
     /// Keys set by the integration itself, as opposed to `global`.
-    own: Vec<&'static str>,
+    own_keys: Vec<&'static str>,
     http: Http,
 }
 
 /// Context for decoding receivers.
 #[derive(Debug)]
-pub struct Reading<'a> {
+pub struct ReceiverDecoder<'a> {
     /// Base directory of relative paths.
     base: &'a Path,
     library: &'a Library,
@@ -55,7 +55,7 @@ pub struct Reading<'a> {
     http: Http,
 }
 
-impl<'a> Reading<'a> {
+impl<'a> ReceiverDecoder<'a> {
     /// Creates a context with no `global` settings, for a file in `base`.
     #[must_use]
     pub fn new(base: &'a Path, library: &'a Library) -> Self {
@@ -78,8 +78,8 @@ impl<'a> Reading<'a> {
     pub fn integrations(&self, table: &Table<'_>, receiver: &str) -> Vec<Arc<Integration>> {
         let mut all = Vec::new();
         for kind in KINDS {
-            let mut names = (0..).map(|place| {
-                format!("{receiver}/{}[{place}]", kind.key.trim_end_matches("_configs"))
+            let mut names = (0..).map(|index| {
+                format!("{receiver}/{}[{index}]", kind.key.trim_end_matches("_configs"))
             });
             all.extend(
                 table.each(kind.key, |one| {
@@ -99,7 +99,7 @@ impl<'a> Reading<'a> {
             })
             .collect();
         let is_there = |key: &&str| settings.contains_key(key) || table.raw(key).is_some();
-        for either in kind.needs.iter().filter(|either| !either.iter().any(is_there)) {
+        for either in kind.required.iter().filter(|either| !either.iter().any(is_there)) {
             table.problem(either[0], format!("`{}` is missing", either.join("` or `")));
         }
         let timeout = table.written("timeout").filter(|timeout: &Millis| timeout.0 > 0);
@@ -111,12 +111,12 @@ impl<'a> Reading<'a> {
         let send_resolved = table.value("send_resolved");
         let http = Http::decode(table, self.base).unwrap_or_else(|| self.http.clone());
         let http = http.with_timeout(timeout);
-        let own = kind
+        let own_keys = kind
             .params()
             .filter(|param| param.raw(table).is_some())
             .map(|param| param.key.name)
             .collect();
-        let at_once = if kind.pace.0 == 0 { 16 } else { 2 };
+        let max_in_flight = if kind.min_interval.0 == 0 { 16 } else { 2 };
         let (destination, is_templated) = destination::of(table, kind, self);
         let opens_incidents = destination::INCIDENT_KINDS.contains(&kind.key);
         let integration = Integration {
@@ -126,13 +126,13 @@ impl<'a> Reading<'a> {
                 is_templated,
                 opens_incidents,
                 send_resolved,
-                at_once,
-                pace: kind.pace,
+                max_in_flight,
+                min_interval: kind.min_interval,
                 timeout,
             },
             kind,
             settings,
-            own,
+            own_keys,
             http,
         };
         check::combinations(table, &integration);

@@ -2,16 +2,16 @@
 
 use std::path::PathBuf;
 
-use alerts::template::{self, Surroundings, Template};
+use alerts::template::{self, RenderContext, Template};
 use model::{
     decode::word,
-    kind::{Blank, Key, Table, Takes, schema::of_value},
+    kind::{Blank, Key, Table, ValueType, schema::of_value},
 };
 use serde_json::Value;
 
 use crate::{
-    Reading,
-    check::{Check, check_file, check_url, one_line},
+    ReceiverDecoder,
+    check::{Validator, check_file, check_url, one_line},
     declared::{URL, in_global},
     http::Tls,
     kinds::Kind,
@@ -27,7 +27,7 @@ pub(crate) enum Setting {
     File(PathBuf),
     Template(Template),
     /// A custom template, its fallback, and a predicate for output that counts as a failure.
-    OrElse(Box<Self>, Template, fn(&str) -> bool),
+    WithFallback(Box<Self>, Template, fn(&str) -> bool),
     List(Vec<Self>),
     Object(Vec<(String, Self)>),
     Tls(Tls),
@@ -37,7 +37,7 @@ pub(crate) enum Setting {
 pub(crate) struct Param {
     pub(crate) key: Key,
     file: Option<Key>,
-    check: Option<Check>,
+    check: Option<Validator>,
 }
 
 impl Kind {
@@ -49,7 +49,11 @@ impl Kind {
                 .iter()
                 .find(|file| file.name.strip_suffix("_file") == Some(key.name))
                 .copied(),
-            check: self.checks.iter().find(|(name, _)| *name == key.name).map(|(_, check)| *check),
+            check: self
+                .validators
+                .iter()
+                .find(|(name, _)| *name == key.name)
+                .map(|(_, check)| *check),
         })
     }
 }
@@ -73,15 +77,16 @@ impl Param {
     pub(crate) fn resolve(
         &self,
         table: &Table<'_>,
-        reading: &Reading<'_>,
+        decoder: &ReceiverDecoder<'_>,
         is_html: bool,
     ) -> Option<Setting> {
-        let blank = if let Takes::Template(blank) = self.key.takes { blank } else { Blank::Keep };
-        let own = self.read(table, reading, is_html);
-        let given = own.or_else(|| reading.globals.get(self.key.global?).cloned());
+        let blank =
+            if let ValueType::Template(blank) = self.key.value_type { blank } else { Blank::Keep };
+        let own = self.read(table, decoder, is_html);
+        let given = own.or_else(|| decoder.globals.get(self.key.global?).cloned());
         let given = given.filter(|given| !(given.is_empty() && blank == Blank::Default));
         let default: Option<Value> = table.default(self.key.name);
-        let found = given.or_else(|| self.compile(default.as_ref()?, reading, is_html).ok())?;
+        let found = given.or_else(|| self.compile(default.as_ref()?, decoder, is_html).ok())?;
         Some(match &found {
             Setting::Template(template) if !template.is_built_in() => {
                 let is_blank: fn(&str) -> bool = match blank {
@@ -91,7 +96,7 @@ impl Param {
                 };
                 let default = default.as_ref().and_then(Value::as_str).unwrap_or_default();
                 let safe = template::Library::default().compile(default, is_html).ok()?;
-                Setting::OrElse(Box::new(found), safe, is_blank)
+                Setting::WithFallback(Box::new(found), safe, is_blank)
             }
             _ => found,
         })
@@ -101,18 +106,18 @@ impl Param {
     pub(crate) fn read(
         &self,
         table: &Table<'_>,
-        reading: &Reading<'_>,
+        decoder: &ReceiverDecoder<'_>,
         is_html: bool,
     ) -> Option<Setting> {
         let name = self.key.name;
-        if matches!(self.key.takes, Takes::Object(_)) {
-            return table.table(name).map(|tls| Setting::Tls(Tls::decode(&tls, reading.base)));
+        if matches!(self.key.value_type, ValueType::Object(_)) {
+            return table.table(name).map(|tls| Setting::Tls(Tls::decode(&tls, decoder.base)));
         }
         let compile = |value| {
-            self.compile(&value, reading, is_html).map_err(|why| table.problem(name, why)).ok()
+            self.compile(&value, decoder, is_html).map_err(|why| table.problem(name, why)).ok()
         };
         let written = table.written::<Value>(name).and_then(compile);
-        let file = self.file.and_then(|key| Some((key.name, path(table, key.name, reading.base)?)));
+        let file = self.file.and_then(|key| Some((key.name, path(table, key.name, decoder.base)?)));
         if written.is_some() && file.is_some() {
             table.problem(name, format!("write `{name}` or `{name}_file`, not both"));
         }
@@ -123,9 +128,9 @@ impl Param {
             table.warn(name, why);
         }
         if let Some((key, file)) = &file {
-            let is_url = of_value(&self.key.takes) == of_value(&URL);
-            let usual: Check = if is_url { check_url } else { one_line };
-            check_file(table, key, file, self.check.unwrap_or(usual));
+            let is_url = of_value(&self.key.value_type) == of_value(&URL);
+            let fallback: Validator = if is_url { check_url } else { one_line };
+            check_file(table, key, file, self.check.unwrap_or(fallback));
         }
         written.or(file.map(|(_, file)| Setting::File(file)))
     }
@@ -133,17 +138,17 @@ impl Param {
     fn compile(
         &self,
         value: &Value,
-        reading: &Reading<'_>,
+        decoder: &ReceiverDecoder<'_>,
         is_html: bool,
     ) -> Result<Setting, String> {
-        match (self.key.takes, value) {
-            (Takes::Template(_), Value::String(text)) if text.trim().is_empty() => {
+        match (self.key.value_type, value) {
+            (ValueType::Template(_), Value::String(text)) if text.trim().is_empty() => {
                 Ok(Setting::Plain("".into()))
             }
-            (Takes::Template(_), Value::String(text)) => {
-                reading.library.compile(text, is_html).map(Setting::Template)
+            (ValueType::Template(_), Value::String(text)) => {
+                decoder.library.compile(text, is_html).map(Setting::Template)
             }
-            (_, Value::Array(_) | Value::Object(_)) => tree(value, reading),
+            (_, Value::Array(_) | Value::Object(_)) => tree(value, decoder),
             _ => Ok(Setting::Plain(value.clone())),
         }
     }
@@ -157,15 +162,15 @@ fn is_blank_html(text: &str) -> bool {
     after_tags.chain([before]).all(|piece| piece.trim().is_empty())
 }
 
-fn tree(value: &Value, reading: &Reading<'_>) -> Result<Setting, String> {
+fn tree(value: &Value, decoder: &ReceiverDecoder<'_>) -> Result<Setting, String> {
     Ok(match value {
-        Value::String(text) => Setting::Template(reading.library.compile(text, false)?),
+        Value::String(text) => Setting::Template(decoder.library.compile(text, false)?),
         Value::Array(all) => {
-            Setting::List(all.iter().map(|one| tree(one, reading)).collect::<Result<_, _>>()?)
+            Setting::List(all.iter().map(|one| tree(one, decoder)).collect::<Result<_, _>>()?)
         }
         Value::Object(all) => Setting::Object(
             all.iter()
-                .map(|(name, one)| Ok((name.clone(), tree(one, reading)?)))
+                .map(|(name, one)| Ok((name.clone(), tree(one, decoder)?)))
                 .collect::<Result<_, String>>()?,
         ),
         other => Setting::Plain(other.clone()),
@@ -178,35 +183,35 @@ impl Setting {
         matches!(self, Self::Plain(Value::String(text)) if text.trim().is_empty())
     }
 
-    /// Returns the value for one notification. Template errors are added to `faults`.
+    /// Returns the value for one notification. Template errors are added to `errors`.
     pub(crate) fn value(
         &self,
         data: &template::Value,
-        around: &mut Surroundings,
-        faults: &mut Vec<String>,
+        context: &mut RenderContext,
+        errors: &mut Vec<String>,
     ) -> Result<Value, String> {
         Ok(match self {
             Self::Plain(value) => value.clone(),
             Self::File(file) => read(file)?.into(),
             Self::Template(template) => template
-                .render(data, around)
-                .map_err(|why| faults.push(why))
+                .render(data, context)
+                .map_err(|why| errors.push(why))
                 .unwrap_or_default()
                 .into(),
-            Self::OrElse(own, usual, is_blank) => {
-                let before = faults.len();
-                let found = own.value(data, around, faults)?;
-                if faults.len() == before && found.as_str().is_some_and(is_blank) {
-                    faults.push(BLANK.to_owned());
+            Self::WithFallback(own, fallback, is_blank) => {
+                let before = errors.len();
+                let found = own.value(data, context, errors)?;
+                if errors.len() == before && found.as_str().is_some_and(is_blank) {
+                    errors.push(BLANK.to_owned());
                 }
-                if faults.len() == before { found } else { usual.render(data, around)?.into() }
+                if errors.len() == before { found } else { fallback.render(data, context)?.into() }
             }
             Self::List(all) => {
-                all.iter().map(|one| one.value(data, around, faults)).collect::<Result<_, _>>()?
+                all.iter().map(|one| one.value(data, context, errors)).collect::<Result<_, _>>()?
             }
             Self::Object(all) => all
                 .iter()
-                .map(|(name, one)| Ok((name.clone(), one.value(data, around, faults)?)))
+                .map(|(name, one)| Ok((name.clone(), one.value(data, context, errors)?)))
                 .collect::<Result<_, String>>()?,
             Self::Tls(_) => Value::Null,
         })

@@ -6,12 +6,12 @@ mod services;
 
 use std::{path::Path, sync::Arc, time::Duration};
 
-use alerts::{Alert, Fingerprint, Letter, Now, Outcome, labels, template::Library};
+use alerts::{Alert, Fingerprint, Notification, Now, Outcome, labels, template::Library};
 use model::{WallTime, decode::Problems, kind::Table};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use crate::{GLOBAL, Integration, Post, RECEIVER, Reading};
+use crate::{GLOBAL, Integration, RECEIVER, ReceiverDecoder, RenderedMessage};
 
 /// A template that prints only white space.
 const BLANK_TEMPLATE: &str = " {{ .CommonAnnotations.absent }}\n";
@@ -19,12 +19,12 @@ const BLANK_TEMPLATE: &str = " {{ .CommonAnnotations.absent }}\n";
 /// The integrations of a valid receiver, and the warnings about it and `global`.
 fn load(base: &Path, global: &Value, receiver: &Value) -> (Vec<Arc<Integration>>, Vec<String>) {
     let (library, problems) = (Library::default(), Problems::default());
-    let mut reading = Reading::new(base, &library);
-    reading.globals(&Table::new(&GLOBAL, global, "/global", &problems).unwrap());
+    let mut decoder = ReceiverDecoder::new(base, &library);
+    decoder.globals(&Table::new(&GLOBAL, global, "/global", &problems).unwrap());
     let mut receiver = receiver.clone();
     receiver["name"] = json!("ops");
     let all =
-        reading.integrations(&Table::new(&RECEIVER, &receiver, "", &problems).unwrap(), "ops");
+        decoder.integrations(&Table::new(&RECEIVER, &receiver, "", &problems).unwrap(), "ops");
     let warnings = problems.take_warnings().into_iter();
     let warnings = warnings.map(|found| format!("{}: {}", found.pointer, found.detail)).collect();
     assert_eq!(problems.into_vec(), []);
@@ -39,10 +39,10 @@ fn alert(severity: &str, is_firing: bool) -> Alert {
     alert
 }
 
-fn letter(group: &str, alerts: Vec<Alert>) -> Letter {
+fn notification(group: &str, alerts: Vec<Alert>) -> Notification {
     let receipt =
         json!({"channel": "", "outcome": "Sent", "slot": "", "group_id": group, "attempt": [1, 1]});
-    Letter {
+    Notification {
         receipt: serde_json::from_value(receipt).unwrap(),
         receiver: "ops".to_owned(),
         id: "m1".to_owned(),
@@ -57,9 +57,10 @@ fn letter(group: &str, alerts: Vec<Alert>) -> Letter {
     }
 }
 
-async fn send(kind: &str, config: &Value, letter: Letter) -> Outcome {
+async fn send(kind: &str, config: &Value, notification: Notification) -> Outcome {
     let receiver = json!({format!("{kind}_configs"): [config]});
     let integration = load(Path::new(""), &json!({}), &receiver).0.remove(0);
-    let post = Post::new(integration, letter, "http://localhost", WallTime(0)).unwrap();
-    post.send(Instant::now() + Duration::from_secs(120)).await
+    let rendered_message =
+        RenderedMessage::new(integration, notification, "http://localhost", WallTime(0)).unwrap();
+    rendered_message.send(Instant::now() + Duration::from_secs(120)).await
 }

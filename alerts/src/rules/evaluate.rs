@@ -3,29 +3,29 @@
 use std::collections::{BTreeSet, HashSet};
 
 use model::WallTime;
-use promql::{Answer, Bounds, Query, Series, Steps};
+use promql::{Query, QueryLimits, QueryValue, Series, Steps};
 use series::{Batch, Datum, STALE, Samples, Store};
 
 use super::Rule;
 use crate::{
-    Alert, Labels, NAME, Wanted, labels,
-    template::{Surroundings, Template, Value, fields, pairs},
+    Alert, DesiredAlert, Labels, NAME, labels,
+    template::{RenderContext, Template, Value, fields, pairs},
 };
 
 /// Name of the metric that lists pending and firing alerts.
 pub(super) const ALERTS: &str = "ALERTS";
 /// Maximum number of queries made by a template of one alert.
-const QUERIES: usize = 10;
+const MAX_TEMPLATE_QUERIES: usize = 10;
 /// Maximum size in bytes of a label and of an annotation.
-const LONGEST: [usize; 2] = [1_024, 8_192];
+const MAX_TEXT_BYTES: [usize; 2] = [1_024, 8_192];
 
 /// Context for evaluating rules.
 #[derive(Debug, Clone, Copy)]
-pub struct Asking<'a> {
+pub struct RuleContext<'a> {
     /// The time series store.
     pub store: &'a Store,
     /// Resource limits of a query.
-    pub bounds: &'a Bounds,
+    pub bounds: &'a QueryLimits,
     /// Evaluation timestamp.
     pub at: WallTime,
     /// External labels, for templates.
@@ -40,23 +40,23 @@ pub enum Evaluation {
     /// Series to be stored.
     Recorded(Vec<Series>),
     /// Alerts to be raised.
-    Wanted(Vec<Wanted>),
+    Alerts(Vec<DesiredAlert>),
 }
 
 /// The series that a rule wrote last. A series that it stops writing gets a staleness marker.
 #[derive(Debug, Default)]
-pub struct Written(HashSet<series::Labels>);
+pub struct WrittenSeries(HashSet<series::Labels>);
 
-impl Asking<'_> {
+impl RuleContext<'_> {
     pub(super) fn vector(&self, query: &Query) -> Result<Vec<Series>, String> {
         Ok(
             match promql::evaluate(self.store, query, Steps::at(self.at.0), self.bounds)
                 .map_err(|why| why.to_string())?
-                .answer
+                .value
             {
-                Answer::Vector(all) => all,
-                Answer::Scalar(value) => vec![one(series::Labels::default(), value)],
-                Answer::Text(_) | Answer::Matrix(_) => Vec::new(),
+                QueryValue::Vector(all) => all,
+                QueryValue::Scalar(value) => vec![one(series::Labels::default(), value)],
+                QueryValue::Text(_) | QueryValue::Matrix(_) => Vec::new(),
             },
         )
     }
@@ -66,21 +66,21 @@ impl Asking<'_> {
         &self,
         template: &Template,
         data: &Value,
-        around: &mut Surroundings,
+        render_context: &mut RenderContext,
     ) -> Result<String, String> {
-        for _ in 0..QUERIES {
-            let text = template.render(data, around);
-            let Some(asked) = around.asked.take() else { return text };
-            let found = self.vector(&Query::parse(&asked).map_err(|why| why.to_string())?)?;
+        for _ in 0..MAX_TEMPLATE_QUERIES {
+            let text = template.render(data, render_context);
+            let Some(query) = render_context.pending_query.take() else { return text };
+            let found = self.vector(&Query::parse(&query).map_err(|why| why.to_string())?)?;
             let samples = found.iter().map(|one| {
                 fields([
                     ("Labels", pairs(&labels(one.labels.iter()))),
                     ("Value", Value::Float(value(one))),
                 ])
             });
-            around.answers.insert(asked, samples.collect::<Vec<_>>().into());
+            render_context.query_results.insert(query, samples.collect::<Vec<_>>().into());
         }
-        Err(format!("the template makes {QUERIES} queries or more"))
+        Err(format!("the template makes {MAX_TEMPLATE_QUERIES} queries or more"))
     }
 }
 
@@ -96,30 +96,31 @@ pub(super) fn value(series: &Series) -> f64 {
 }
 
 impl Rule {
-    /// Evaluates the rule. Needs a stack of [`promql::STACK`].
+    /// Evaluates the rule. Needs a stack of [`promql::STACK_SIZE`].
     ///
     /// # Errors
     ///
     /// Fails if the query fails, a limit is exceeded or labels collide. The rule's alerts then stay unchanged.
-    pub fn evaluate(&self, asking: &Asking<'_>) -> Result<Evaluation, String> {
-        let mut found = asking.vector(&self.query)?;
-        let most = if self.is_alert { self.limit.min(crate::MOST_ALERTS) } else { self.limit };
-        if found.len() > most {
-            return Err(format!("exceeded limit of {most} with {} series", found.len()));
+    pub fn evaluate(&self, context: &RuleContext<'_>) -> Result<Evaluation, String> {
+        let mut found = context.vector(&self.query)?;
+        let max = if self.is_alert { self.limit.min(crate::MAX_ALERTS) } else { self.limit };
+        if found.len() > max {
+            return Err(format!("exceeded limit of {max} with {} series", found.len()));
         }
         let clash = || {
             "vector contains metrics with the same labelset after applying rule labels".to_owned()
         };
         if self.is_alert {
-            let mut around = Surroundings::new(asking.at, asking.external_url);
-            let is_in_time = || std::time::Instant::now() < asking.bounds.deadline;
-            let wanted = found
-                .iter()
-                .map(|series| is_in_time().then(|| self.want(series, asking, &mut around)));
-            let wanted = wanted.collect::<Option<Vec<_>>>().ok_or("its templates take too long")?;
-            let distinct: BTreeSet<_> = wanted.iter().map(|one| &one.labels).collect();
-            return if distinct.len() == wanted.len() {
-                Ok(Evaluation::Wanted(wanted))
+            let mut render_context = RenderContext::new(context.at, context.external_url);
+            let is_in_time = || std::time::Instant::now() < context.bounds.deadline;
+            let desired = found.iter().map(|series| {
+                is_in_time().then(|| self.desired_alert(series, context, &mut render_context))
+            });
+            let desired =
+                desired.collect::<Option<Vec<_>>>().ok_or("its templates take too long")?;
+            let distinct: BTreeSet<_> = desired.iter().map(|one| &one.labels).collect();
+            return if distinct.len() == desired.len() {
+                Ok(Evaluation::Alerts(desired))
             } else {
                 Err(clash())
             };
@@ -136,20 +137,25 @@ impl Rule {
         if distinct.len() == found.len() { Ok(Evaluation::Recorded(found)) } else { Err(clash()) }
     }
 
-    fn want(&self, series: &Series, asking: &Asking<'_>, around: &mut Surroundings) -> Wanted {
+    fn desired_alert(
+        &self,
+        series: &Series,
+        context: &RuleContext<'_>,
+        render_context: &mut RenderContext,
+    ) -> DesiredAlert {
         let mut own = labels(series.labels.iter());
         let data = fields([
             ("Labels", pairs(&own)),
             ("Value", Value::Float(value(series))),
-            ("ExternalLabels", pairs(asking.external_labels)),
-            ("ExternalURL", asking.external_url.into()),
+            ("ExternalLabels", pairs(context.external_labels)),
+            ("ExternalURL", context.external_url.into()),
         ]);
         let [added, annotations] = [0, 1].map(|which| {
             let one = |(name, template): &(String, Template)| {
-                let mut text = asking
-                    .expand(template, &data, around)
+                let mut text = context
+                    .expand(template, &data, render_context)
                     .unwrap_or_else(|why| format!("<error expanding template: {why}>"));
-                text.truncate(text.floor_char_boundary(LONGEST[which]));
+                text.truncate(text.floor_char_boundary(MAX_TEXT_BYTES[which]));
                 (name.clone(), text)
             };
             self.templates[which].iter().map(one).collect::<Labels>()
@@ -158,25 +164,25 @@ impl Rule {
         // Without the rule's own labels, so that editing them does not resolve the alert.
         let subject = Some(crate::Fingerprint::of(&own));
         own.remove(series::NAME);
-        Wanted {
+        DesiredAlert {
             subject,
             labels: labels(
                 own.into_iter().chain(added).chain([(NAME.to_owned(), self.name.clone())]),
             ),
             annotations,
-            value: promql::text(value(series)),
-            link: format!(
+            value: promql::format_value(value(series)),
+            generator_url: format!(
                 "{}/ui/explore?expr={}",
-                asking.external_url,
+                context.external_url,
                 gotmpl::url_encode(&self.expr)
             ),
-            hold: self.hold,
-            ..Wanted::default()
+            pending_for: self.pending_for,
+            ..DesiredAlert::default()
         }
     }
 }
 
-impl Written {
+impl WrittenSeries {
     /// Adds a rule's output to a batch, with staleness markers for series that have disappeared.
     pub fn record(&mut self, all: Vec<Series>, at: WallTime, batch: &mut Batch) {
         let former = std::mem::take(&mut self.0);
@@ -184,7 +190,7 @@ impl Written {
             samples.values.iter().for_each(|value| batch.push_float(&labels, at.0, *value));
             for (_, histogram) in samples.histograms {
                 batch.push(
-                    labels.lend(),
+                    labels.view(),
                     at.0,
                     &Datum::Histogram(Box::new(std::sync::Arc::unwrap_or_clone(histogram))),
                 );
@@ -195,7 +201,7 @@ impl Written {
     }
 
     /// Returns the `ALERTS` series for a rule's alerts.
-    pub fn states<'a>(alerts: impl Iterator<Item = &'a Alert>) -> Vec<Series> {
+    pub fn alerts_series<'a>(alerts: impl Iterator<Item = &'a Alert>) -> Vec<Series> {
         let series = |alert: &Alert| {
             let own = alert.labels.iter().map(|(name, value)| (&**name, &**value));
             one(

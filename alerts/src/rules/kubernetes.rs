@@ -4,7 +4,7 @@
 
 use model::decode::{Fields, word};
 
-use super::{Group, MOST};
+use super::{Group, MAX_ENTRIES};
 
 const KIND: &str = "PrometheusRule";
 
@@ -40,7 +40,7 @@ fn object(
             Some(fields.within("spec", read).unwrap_or_default())
         }
         "List" | "PrometheusRuleList" => {
-            let items = fields.each("items", MOST, |item| object(item, read, skipped));
+            let items = fields.each("items", MAX_ENTRIES, |item| object(item, read, skipped));
             (!items.is_empty()).then(|| items.into_iter().flatten().collect())
         }
         _ => {

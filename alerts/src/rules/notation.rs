@@ -3,7 +3,7 @@
 use series::{Labels, Operator, STALE};
 
 /// Maximum number of values in one series.
-const MOST: usize = 1_000_000;
+const MAX_VALUES: usize = 1_000_000;
 
 /// Parses `name{a="b"}` or `{}`.
 pub(super) fn series(text: &str) -> Result<Labels, String> {
@@ -11,7 +11,7 @@ pub(super) fn series(text: &str) -> Result<Labels, String> {
         return Ok(Labels::default());
     }
     let all = super::with_stack(|| promql::selector(text)).map_err(|why| why.to_string())?;
-    if all.iter().any(|one| one.operator != Operator::Is) {
+    if all.iter().any(|one| one.operator != Operator::Equal) {
         return Err("the labels of a series may only use `=`".to_owned());
     }
     Ok(Labels::of(all.iter().map(|one| (&*one.name, &*one.value))))
@@ -26,17 +26,17 @@ pub(super) fn values(text: &str) -> Result<Vec<Option<f64>>, String> {
     }
     let mut all = Vec::new();
     for word in text.split_whitespace() {
-        let more = expand(word, MOST - all.len());
-        all.extend(more.ok_or_else(|| format!("{word:.40?} is not a value such as 1, 1+2x10, _, _x3 or stale, or expands to more than {MOST} values"))?);
+        let more = expand(word, MAX_VALUES - all.len());
+        all.extend(more.ok_or_else(|| format!("{word:.40?} is not a value such as 1, 1+2x10, _, _x3 or stale, or expands to more than {MAX_VALUES} values"))?);
     }
     Ok(all)
 }
 
-fn expand(word: &str, room: usize) -> Option<Vec<Option<f64>>> {
+fn expand(word: &str, remaining: usize) -> Option<Vec<Option<f64>>> {
     let (value, times) = word
         .split_once('x')
         .map_or((word, Some(0)), |(value, times)| (value, times.parse::<usize>().ok()));
-    let times = times.filter(|times| *times < room)?;
+    let times = times.filter(|times| *times < remaining)?;
     match value {
         "_" => return Some(vec![None; if word == "_" { 1 } else { times }]),
         "stale" => return Some(vec![Some(STALE)]),

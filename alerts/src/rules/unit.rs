@@ -10,19 +10,20 @@ use model::{
     Millis, ShardTime, WallTime,
     decode::{Fields, boolean, texts, word},
 };
-use promql::{Bounds, Query};
+use promql::{Query, QueryLimits};
 use serde_json::Value;
 use series::{Batch, Store};
 
-use super::{Asking, Evaluation, Group, MOST, Written, evaluate::value, notation};
+use super::{
+    Evaluation, Group, MAX_ENTRIES, RuleContext, WrittenSeries, evaluate::value, notation,
+};
 use crate::{
-    Desk, Labels, NAME, Now, decode_labels, labels,
-    scalars::{positive, span},
-    shown,
+    Dispatcher, Labels, NAME, Now, decode_labels, format_labels, labels,
+    scalars::{parse_duration, parse_positive_duration},
 };
 
 const MINUTE: Millis = Millis::from_secs(60);
-const PATIENCE: Duration = Duration::from_secs(120);
+const TEST_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A test file.
 #[derive(Debug)]
@@ -45,20 +46,24 @@ pub struct Case {
     interval: Millis,
     input: Vec<(series::Labels, Vec<Option<f64>>)>,
     alerts: Vec<(Millis, String, BTreeSet<String>)>,
-    queries: Vec<Question>,
+    queries: Vec<ExprTest>,
     external_labels: Labels,
     external_url: String,
 }
 
 #[derive(Debug)]
-struct Question {
+struct ExprTest {
     at: Millis,
     query: (String, Query),
     expected: Vec<(series::Labels, f64)>,
 }
 
 fn alert_text(labels: &Labels, annotations: &Labels) -> String {
-    format!("{} with the annotations {}", shown(labels), shown(&crate::labels(annotations.clone())))
+    format!(
+        "{} with the annotations {}",
+        format_labels(labels),
+        format_labels(&crate::labels(annotations.clone()))
+    )
 }
 
 fn sample_value(value: &Value) -> Result<f64, String> {
@@ -73,17 +78,17 @@ impl Case {
     fn decode(fields: &mut Fields<'_>, interval: Millis) -> Self {
         let series = |text: &Value| notation::series(&word(text)?);
         let start = |value: &Value| {
-            let written = value
+            let written_series = value
                 .as_i64()
                 .map(|seconds| WallTime(seconds.saturating_mul(1_000)))
                 .or_else(|| WallTime::parse_rfc3339(value.as_str()?));
-            written
+            written_series
                 .filter(|at| (WallTime(0)..WallTime::MAX).contains(at))
                 .ok_or_else(|| "expected a time in RFC 3339, or seconds since 1970".to_owned())
         };
-        let alerts = fields.each("alert_rule_test", MOST, |test| {
+        let alerts = fields.each("alert_rule_test", MAX_ENTRIES, |test| {
             let name = test.required("alertname", word).unwrap_or_default();
-            let expected = test.each("exp_alerts", MOST, |alert| {
+            let expected = test.each("exp_alerts", MAX_ENTRIES, |alert| {
                 let [own, annotations] = ["exp_labels", "exp_annotations"]
                     .map(|key| alert.optional(key, decode_labels).unwrap_or_default());
                 Some(alert_text(
@@ -92,20 +97,20 @@ impl Case {
                 ))
             });
             Some((
-                test.optional("eval_time", span).unwrap_or_default(),
+                test.optional("eval_time", parse_duration).unwrap_or_default(),
                 name,
                 expected.into_iter().collect(),
             ))
         });
-        let queries = fields.each("promql_expr_test", MOST, |test| {
-            let expected = test.each("exp_samples", MOST, |sample| {
+        let queries = fields.each("promql_expr_test", MAX_ENTRIES, |test| {
+            let expected = test.each("exp_samples", MAX_ENTRIES, |sample| {
                 Some((
                     sample.optional("labels", series).unwrap_or_default(),
                     sample.optional("value", sample_value).unwrap_or_default(),
                 ))
             });
-            Some(Question {
-                at: test.optional("eval_time", span).unwrap_or_default(),
+            Some(ExprTest {
+                at: test.optional("eval_time", parse_duration).unwrap_or_default(),
                 query: test.required("expr", super::query)?,
                 expected,
             })
@@ -113,8 +118,8 @@ impl Case {
         Self {
             name: fields.optional("name", word).unwrap_or_default(),
             start: fields.optional("start_timestamp", start).unwrap_or_default(),
-            interval: fields.optional("interval", positive).unwrap_or(interval),
-            input: fields.each("input_series", MOST, |one| {
+            interval: fields.optional("interval", parse_positive_duration).unwrap_or(interval),
+            input: fields.each("input_series", MAX_ENTRIES, |one| {
                 one.required("series", series)
                     .zip(one.required("values", |text| notation::values(&word(text)?)))
             }),
@@ -129,28 +134,29 @@ impl Case {
 impl Suite {
     /// Decodes a test file.
     pub fn decode(root: &mut Fields<'_>) -> Self {
-        let interval = root.optional("evaluation_interval", positive).unwrap_or(MINUTE);
+        let interval =
+            root.optional("evaluation_interval", parse_positive_duration).unwrap_or(MINUTE);
         Self {
             rule_files: root.optional("rule_files", texts).unwrap_or_default(),
-            cases: root.each("tests", MOST, |case| Some(Case::decode(case, interval))),
+            cases: root.each("tests", MAX_ENTRIES, |case| Some(Case::decode(case, interval))),
             order: root.optional("group_eval_order", texts).unwrap_or_default(),
             is_fuzzy: root.optional("fuzzy_compare", boolean).unwrap_or(false),
             interval,
         }
     }
 
-    /// Runs a test on an empty store, and returns its failures. Needs a stack of [`promql::STACK`].
+    /// Runs a test on an empty store, and returns its failures. Needs a stack of [`promql::STACK_SIZE`].
     #[must_use]
     pub fn run(&self, case: &Case, groups: &[Group], store: &Store) -> Vec<String> {
-        let bounds = Bounds {
+        let query_limits = QueryLimits {
             bytes: 1 << 30,
-            deadline: Instant::now() + PATIENCE,
+            deadline: Instant::now() + TEST_TIMEOUT,
             cancelled: Arc::default(),
             lookback: 300_000,
         };
-        let asking = Asking {
+        let context = RuleContext {
             store,
-            bounds: &bounds,
+            bounds: &query_limits,
             at: case.start,
             external_labels: &case.external_labels,
             external_url: &case.external_url,
@@ -163,26 +169,27 @@ impl Suite {
             present.for_each(|(at, value)| batch.push_float(labels, at.0, value));
         }
         store.append(&batch);
-        let mut failures = self.play(case, groups, asking).unwrap_or_else(|why| vec![why]);
-        failures.extend(case.queries.iter().filter_map(|question| {
-            self.ask(question, &Asking { at: case.start.plus(question.at), ..asking }).err()
+        let mut failures =
+            self.evaluate_rules(case, groups, context).unwrap_or_else(|why| vec![why]);
+        failures.extend(case.queries.iter().filter_map(|test| {
+            self.check_expr(test, &RuleContext { at: case.start.plus(test.at), ..context }).err()
         }));
         failures
     }
 
     /// Evaluates the rules from the start until the last `eval_time`.
-    fn play(
+    fn evaluate_rules(
         &self,
         case: &Case,
         groups: &[Group],
-        asking: Asking<'_>,
+        context: RuleContext<'_>,
     ) -> Result<Vec<String>, String> {
         let mut groups: Vec<_> = groups.iter().collect();
         groups.sort_by_key(|group| self.order.iter().position(|name| *name == group.name));
         let mut rules: Vec<_> = groups
             .iter()
             .flat_map(|group| {
-                group.rules.iter().map(|rule| (rule, group.query_offset, Written::default()))
+                group.rules.iter().map(|rule| (rule, group.query_offset, WrittenSeries::default()))
             })
             .collect();
         let last = case
@@ -192,33 +199,35 @@ impl Suite {
             .chain(case.queries.iter().map(|test| test.at))
             .max()
             .unwrap_or_default();
-        let (mut desk, mut failures) = (Desk::default(), Vec::new());
+        let (mut dispatcher, mut failures) = (Dispatcher::default(), Vec::new());
         for elapsed in (0..=last.0).step_by(self.interval.0 as usize).map(Millis) {
-            if Instant::now() > asking.bounds.deadline {
-                return Err(format!("the test takes more than {PATIENCE:?}; raise evaluation_interval"));
+            if Instant::now() > context.bounds.deadline {
+                return Err(format!(
+                    "the test takes more than {TEST_TIMEOUT:?}; raise evaluation_interval"
+                ));
             }
             let now = Now { time: ShardTime(elapsed.0), wall: case.start.plus(elapsed) };
-            for (rule, offset, written) in &mut rules {
+            for (rule, offset, written_series) in &mut rules {
                 let (at, mut batch) = (now.wall.minus(*offset), Batch::default());
                 let series = match rule
-                    .evaluate(&Asking { at, ..asking })
+                    .evaluate(&RuleContext { at, ..context })
                     .map_err(|why| format!("{} at {elapsed}: {why}", rule.name))?
                 {
                     Evaluation::Recorded(series) => series,
-                    Evaluation::Wanted(wanted) => {
-                        desk.raise(&rule.origin, wanted, rule.keep, now);
-                        Written::states(desk.alerts_of(&rule.origin))
+                    Evaluation::Alerts(desired) => {
+                        dispatcher.raise(&rule.origin, desired, rule.keep_firing_for, now);
+                        WrittenSeries::alerts_series(dispatcher.alerts_of(&rule.origin))
                     }
                 };
-                written.record(series, at, &mut batch);
-                asking.store.append(&batch);
+                written_series.record(series, at, &mut batch);
+                context.store.append(&batch);
             }
             for (at, name, expected) in case
                 .alerts
                 .iter()
                 .filter(|test| (elapsed.0..elapsed.0 + self.interval.0).contains(&test.0.0))
             {
-                let firing = desk
+                let firing = dispatcher
                     .alerts()
                     .map(|(_, alert)| alert)
                     .filter(|alert| alert.is_firing() && alert.label(NAME) == name);
@@ -239,12 +248,12 @@ impl Suite {
         Ok(failures)
     }
 
-    fn ask(
+    fn check_expr(
         &self,
-        Question { at, query: (expr, query), expected }: &Question,
-        asking: &Asking<'_>,
+        ExprTest { at, query: (expr, query), expected }: &ExprTest,
+        context: &RuleContext<'_>,
     ) -> Result<(), String> {
-        let found = asking.vector(query).map_err(|why| format!("{expr} at {at}: {why}"))?;
+        let found = context.vector(query).map_err(|why| format!("{expr} at {at}: {why}"))?;
         let found: Vec<_> = found.iter().map(|one| (one.labels.clone(), value(one))).collect();
         let is_near = |a: f64, b: f64| {
             a == b
@@ -252,9 +261,9 @@ impl Suite {
                 || self.is_fuzzy && a.to_bits().abs_diff(b.to_bits()) <= 1
         };
         if found.len() == expected.len()
-            && expected
-                .iter()
-                .all(|wanted| found.iter().any(|one| one.0 == wanted.0 && is_near(one.1, wanted.1)))
+            && expected.iter().all(|desired| {
+                found.iter().any(|one| one.0 == desired.0 && is_near(one.1, desired.1))
+            })
         {
             return Ok(());
         }

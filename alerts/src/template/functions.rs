@@ -8,16 +8,16 @@ use regex::{Regex, RegexBuilder};
 use serde_json::json;
 
 use super::{
-    LONGEST, RUN, fault, fields, methods, moment, numbers,
+    MAX_OUTPUT_BYTES, RUN, exec_error, fields, methods, numbers,
     rewrite::{BOUND, GET, PRINT},
-    spend, time,
+    spend, time, time_value,
 };
 
 type Function = fn(&[Value]) -> Result<Value>;
-type OfText = fn(&str) -> String;
-type OfNumber = fn(f64) -> Value;
+type TextFunction = fn(&str) -> String;
+type NumberFunction = fn(f64) -> Value;
 
-const OF_TEXT: [(&str, OfText); 10] = [
+const TEXT_FUNCTIONS: [(&str, TextFunction); 10] = [
     ("toUpper", str::to_uppercase),
     ("toLower", str::to_lowercase),
     ("trimSpace", |text| text.trim().to_owned()),
@@ -30,7 +30,7 @@ const OF_TEXT: [(&str, OfText); 10] = [
     ("tableLink", |query| format!("/graph?g0.expr={}&g0.tab=1", url_encode(query))),
 ];
 
-const OF_NUMBER: [(&str, OfNumber); 7] = [
+const NUMBER_FUNCTIONS: [(&str, NumberFunction); 7] = [
     ("humanize", |value| numbers::decimal(value).into()),
     ("humanize1024", |value| numbers::binary(value).into()),
     ("humanizeDuration", |value| numbers::duration(value).into()),
@@ -40,10 +40,10 @@ const OF_NUMBER: [(&str, OfNumber); 7] = [
     ("toDuration", time::duration),
 ];
 
-const OTHERS: [(&str, Function); 27] = [
+const OTHER_FUNCTIONS: [(&str, Function); 27] = [
     (GET, methods::get),
     (BOUND, bound),
-    (PRINT, |all| match at(all, 0)? {
+    (PRINT, |all| match argument(all, 0)? {
         Value::Float(number) => Ok(numbers::shortest(*number).into()),
         _ => bound(all),
     }),
@@ -56,36 +56,36 @@ const OTHERS: [(&str, Function); 27] = [
         spend(parts.len() * (1 + between.len() / 64))?;
         Ok(parts.iter().map(ToString::to_string).collect::<Vec<_>>().join(between).into())
     }),
-    ("stringSlice", |all| weighed(all.to_vec().into())),
-    ("list", |all| weighed(all.to_vec().into())),
-    ("append", |all| weighed([list(all, 0)?, &all[1..]].concat().into())),
+    ("stringSlice", |all| charge_size(all.to_vec().into())),
+    ("list", |all| charge_size(all.to_vec().into())),
+    ("append", |all| charge_size([list(all, 0)?, &all[1..]].concat().into())),
     ("dict", |all| {
-        weighed(fields(
+        charge_size(fields(
             all.chunks_exact(2).filter_map(|pair| Some((pair[0].as_str()?, pair[1].clone()))),
         ))
     }),
     ("args", |all| {
         let names: Vec<_> = (0..all.len()).map(|place| format!("arg{place}")).collect();
-        weighed(fields(names.iter().map(String::as_str).zip(all.iter().cloned())))
+        charge_size(fields(names.iter().map(String::as_str).zip(all.iter().cloned())))
     }),
-    ("toJson", |all| Ok(to_json(at(all, 0)?).to_string().into())),
+    ("toJson", |all| Ok(to_json(argument(all, 0)?).to_string().into())),
     ("date", |all| {
-        time::method(&moment_of(all)?, "Format", &all[..1])
-            .ok_or_else(|| fault("date: expected a layout and a time"))
+        time::method(&time_argument(all)?, "Format", &all[..1])
+            .ok_or_else(|| exec_error("date: expected a layout and a time"))
     }),
     ("tz", |all| {
-        time::method(&moment_of(all)?, "In", &all[..1])
-            .ok_or_else(|| fault("tz: expected the name of a zone and a time"))
+        time::method(&time_argument(all)?, "In", &all[..1])
+            .ok_or_else(|| exec_error("tz: expected the name of a zone and a time"))
     }),
     ("since", |all| {
-        let now = RUN.with_borrow(|run| moment(Some(run.now))).to_string();
-        time::method(&now, "Sub", all).ok_or_else(|| fault("since: expected a time"))
+        let now = RUN.with_borrow(|run| time_value(Some(run.now))).to_string();
+        time::method(&now, "Sub", all).ok_or_else(|| exec_error("since: expected a time"))
     }),
     ("now", |_| Ok(Value::Float(RUN.with_borrow(|run| run.now.0 as f64 / 1e3)))),
     ("parseDuration", |all| {
         let (sign, span) =
             text(all, 0)?.strip_prefix('-').map_or((1e3, text(all, 0)?), |span| (-1e3, span));
-        Ok(Value::Float(crate::span(&json!(span)).map_err(fault)?.0 as f64 / sign))
+        Ok(Value::Float(crate::parse_duration(&json!(span)).map_err(exec_error)?.0 as f64 / sign))
     }),
     ("externalURL", |_| Ok(RUN.with_borrow(|run| Value::from(&*run.external_url)))),
     ("pathPrefix", |_| Ok("".into())),
@@ -94,13 +94,16 @@ const OTHERS: [(&str, Function); 27] = [
         list(all, 0)?
             .first()
             .cloned()
-            .ok_or_else(|| fault("first() called on vector with no elements"))
+            .ok_or_else(|| exec_error("first() called on vector with no elements"))
     }),
-    ("label", |all| Ok(label(at(all, 1)?, text(all, 0)?).into())),
+    ("label", |all| Ok(label(argument(all, 1)?, text(all, 0)?).into())),
     ("value", |all| {
-        at(all, 0)?.field("Value").cloned().ok_or_else(|| fault("value: expected a sample"))
+        argument(all, 0)?
+            .field("Value")
+            .cloned()
+            .ok_or_else(|| exec_error("value: expected a sample"))
     }),
-    ("strvalue", |all| Ok(label(at(all, 0)?, "__value__").into())),
+    ("strvalue", |all| Ok(label(argument(all, 0)?, "__value__").into())),
     ("sortByLabel", |all| {
         let (name, mut samples) = (text(all, 0)?, list(all, 1)?.to_vec());
         spend(samples.len())?;
@@ -111,13 +114,13 @@ const OTHERS: [(&str, Function); 27] = [
 
 pub(super) fn all() -> &'static FuncMap {
     static ALL: LazyLock<FuncMap> = LazyLock::new(|| {
-        let texts = OF_TEXT.map(|(name, call)| {
+        let texts = TEXT_FUNCTIONS.map(|(name, call)| {
             (name, Arc::new(move |all: &[Value]| Ok(call(text(all, 0)?).into())) as ValueFunc)
         });
-        let numbers = OF_NUMBER.map(|(name, call)| {
+        let numbers = NUMBER_FUNCTIONS.map(|(name, call)| {
             (name, Arc::new(move |all: &[Value]| number(all).map(call)) as ValueFunc)
         });
-        let others = OTHERS.map(|(name, call)| (name, Arc::new(call) as ValueFunc));
+        let others = OTHER_FUNCTIONS.map(|(name, call)| (name, Arc::new(call) as ValueFunc));
         texts
             .into_iter()
             .chain(numbers)
@@ -128,41 +131,43 @@ pub(super) fn all() -> &'static FuncMap {
     &ALL
 }
 
-fn at(all: &[Value], place: usize) -> Result<&Value> {
-    all.get(place).ok_or_else(|| fault("a function call is missing an argument"))
+fn argument(all: &[Value], index: usize) -> Result<&Value> {
+    all.get(index).ok_or_else(|| exec_error("a function call is missing an argument"))
 }
 
-fn text(all: &[Value], place: usize) -> Result<&str> {
-    match at(all, place)? {
+fn text(all: &[Value], index: usize) -> Result<&str> {
+    match argument(all, index)? {
         Value::Nil => Ok(""),
         found => found
             .as_str()
-            .ok_or_else(|| fault(format!("expected a string, found {}", found.type_name()))),
+            .ok_or_else(|| exec_error(format!("expected a string, found {}", found.type_name()))),
     }
 }
 
-fn list(all: &[Value], place: usize) -> Result<&[Value]> {
-    match at(all, place)? {
+fn list(all: &[Value], index: usize) -> Result<&[Value]> {
+    match argument(all, index)? {
         Value::List(found) => Ok(found),
-        found => Err(fault(format!("expected a list, found {}", found.type_name()))),
+        found => Err(exec_error(format!("expected a list, found {}", found.type_name()))),
     }
 }
 
 fn number(all: &[Value]) -> Result<f64> {
-    let found = at(all, 0)?;
+    let found = argument(all, 0)?;
     let written =
         || found.as_str().and_then(|text| text.parse().ok().or_else(|| time::seconds(text)));
     found
         .as_float()
         .or_else(written)
-        .ok_or_else(|| fault(format!("expected a number, found {:.40}", found.to_string())))
+        .ok_or_else(|| exec_error(format!("expected a number, found {:.40}", found.to_string())))
 }
 
 fn bound(all: &[Value]) -> Result<Value> {
     let length = text(all, 0).map_or(0, str::len);
     spend(1 + length / 256)?;
-    match at(all, 0)? {
-        _ if length > 4 * LONGEST => Err(fault("the template builds a string of more than 1 MiB")),
+    match argument(all, 0)? {
+        _ if length > 4 * MAX_OUTPUT_BYTES => {
+            Err(exec_error("the template builds a string of more than 1 MiB"))
+        }
         // `index` returns nil for a missing label.
         Value::Nil => Ok("".into()),
         found => Ok(found.clone()),
@@ -170,7 +175,7 @@ fn bound(all: &[Value]) -> Result<Value> {
 }
 
 /// Charges for the expanded size of a value. Lists share their elements, so a small one may print gigabytes.
-fn weighed(made: Value) -> Result<Value> {
+fn charge_size(made: Value) -> Result<Value> {
     let mut open = vec![&made];
     while let Some(value) = open.pop() {
         spend(1 + value.as_str().map_or(0, str::len) / 16)?;
@@ -185,7 +190,7 @@ fn weighed(made: Value) -> Result<Value> {
 
 fn pattern(text: &str) -> Result<Regex> {
     spend(100)?;
-    RegexBuilder::new(text).size_limit(1 << 20).build().map_err(|why| fault(why.to_string()))
+    RegexBuilder::new(text).size_limit(1 << 20).build().map_err(|why| exec_error(why.to_string()))
 }
 
 fn replace(all: &[Value]) -> Result<Value> {
@@ -200,8 +205,12 @@ fn replace(all: &[Value]) -> Result<Value> {
 fn query(all: &[Value]) -> Result<Value> {
     let query = text(all, 0)?;
     RUN.with_borrow_mut(|run| {
-        run.asked = Some(query.to_owned()).filter(|query| !run.answers.contains_key(query));
-        run.answers.get(query).cloned().ok_or_else(|| fault("`query` is only available in the templates of rules"))
+        run.pending_query =
+            Some(query.to_owned()).filter(|query| !run.query_results.contains_key(query));
+        run.query_results
+            .get(query)
+            .cloned()
+            .ok_or_else(|| exec_error("`query` is only available in the templates of rules"))
     })
 }
 
@@ -210,17 +219,17 @@ fn label<'a>(sample: &'a Value, name: &str) -> &'a str {
 }
 
 /// Returns the second argument as a time. `now` is a number, as in Prometheus.
-fn moment_of(all: &[Value]) -> Result<String> {
-    at(all, 1).map(|found| {
+fn time_argument(all: &[Value]) -> Result<String> {
+    argument(all, 1).map(|found| {
         found.as_float().map_or_else(|| found.to_string(), |seconds| to_time(seconds).to_string())
     })
 }
 
 fn to_time(seconds: f64) -> Value {
     if seconds.is_finite() {
-        moment(Some(WallTime((seconds * 1e3) as i64)))
+        time_value(Some(WallTime((seconds * 1e3) as i64)))
     } else {
-        promql::text(seconds).into()
+        promql::format_value(seconds).into()
     }
 }
 

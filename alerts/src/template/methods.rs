@@ -2,20 +2,20 @@
 
 use gotmpl::{Result, Value};
 
-use super::{fault, fields, spend, time};
+use super::{exec_error, fields, spend, time};
 use crate::NAME;
 
 /// The arguments are a value, a path such as `Alerts.Firing`, and the arguments of the last method.
 pub(super) fn get(arguments: &[Value]) -> Result<Value> {
     let [base, Value::String(path), rest @ ..] = arguments else {
-        return Err(fault("field access without a value"));
+        return Err(exec_error("field access without a value"));
     };
     let (mut found, mut names) = (base.clone(), path.split('.').peekable());
     while let Some(name) = names.next() {
         spend(1)?;
         let arguments = if names.peek().is_none() { rest } else { &[] };
         found = step(&found, name, arguments)?.ok_or_else(|| {
-            fault(format!("can't evaluate field {name} in type {}", found.type_name()))
+            exec_error(format!("can't evaluate field {name} in type {}", found.type_name()))
         })?;
     }
     Ok(found)

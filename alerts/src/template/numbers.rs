@@ -2,12 +2,12 @@
 
 /// Go's `%.4g`.
 pub(super) fn four_digits(value: f64) -> String {
-    general(&format!("{value:.3e}"), 4).unwrap_or_else(|| promql::text(value))
+    general(&format!("{value:.3e}"), 4).unwrap_or_else(|| promql::format_value(value))
 }
 
 /// Go's `%v`.
 pub(super) fn shortest(value: f64) -> String {
-    general(&format!("{value:e}"), 6).unwrap_or_else(|| promql::text(value))
+    general(&format!("{value:e}"), 6).unwrap_or_else(|| promql::format_value(value))
 }
 
 /// Omits the exponent if it is below `long`. Returns `None` for values that are not finite.

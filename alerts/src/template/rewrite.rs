@@ -27,18 +27,18 @@ pub(super) struct Tree {
 }
 
 #[derive(Default)]
-struct Walk {
+struct Rewriter {
     calls: BTreeSet<String>,
     variables: Vec<String>,
 }
 
-type Done = Result<(), String>;
+type RewriteResult = Result<(), String>;
 
 impl Tree {
     pub(super) fn of(mut body: ListNode) -> Result<Self, String> {
-        let mut walk = Walk::default();
-        walk.list(&mut body)?;
-        Ok(Self { body, calls: walk.calls, is_built_in: false })
+        let mut rewriter = Rewriter::default();
+        rewriter.list(&mut body)?;
+        Ok(Self { body, calls: rewriter.calls, is_built_in: false })
     }
 }
 
@@ -53,20 +53,20 @@ fn pipe_of(command: CommandNode) -> PipeNode {
     PipeNode { pos: command.pos, decl: Vec::new(), commands: vec![command], is_assign: false }
 }
 
-impl Walk {
-    fn list(&mut self, list: &mut ListNode) -> Done {
+impl Rewriter {
+    fn list(&mut self, list: &mut ListNode) -> RewriteResult {
         let outer = self.variables.len();
         list.nodes.iter_mut().try_for_each(|node| self.node(node))?;
         self.variables.truncate(outer);
         Ok(())
     }
 
-    fn node(&mut self, node: &mut Node) -> Done {
+    fn node(&mut self, node: &mut Node) -> RewriteResult {
         match node {
             Node::List(list) => self.list(list),
             Node::Action(action) => {
-                let is_kept = !action.pipe.decl.is_empty();
-                self.pipe(&mut action.pipe, is_kept)
+                let is_stored = !action.pipe.decl.is_empty();
+                self.pipe(&mut action.pipe, is_stored)
             }
             Node::If(branch) | Node::Range(branch) | Node::With(branch) => {
                 let outer = self.variables.len();
@@ -88,7 +88,7 @@ impl Walk {
     }
 
     /// A value that is printed instead of stored is bounded by the writer.
-    fn pipe(&mut self, pipe: &mut PipeNode, is_kept: bool) -> Done {
+    fn pipe(&mut self, pipe: &mut PipeNode, is_stored: bool) -> RewriteResult {
         // Go requires these escapers to be last in a pipeline.
         let escapes = |command: &CommandNode| matches!(command.args.first(), Some(Expr::Identifier(_, name)) if name == "html" || name == "urlquery");
         let last = (!pipe.commands.last().is_some_and(escapes)).then(|| call(pipe.pos, PRINT, []));
@@ -96,7 +96,7 @@ impl Walk {
             self.command(&mut command)?;
             pipe.commands.extend([command, call(pipe.pos, BOUND, [])]);
         }
-        if !is_kept {
+        if !is_stored {
             pipe.commands.pop();
             pipe.commands.extend(last);
         }
@@ -104,11 +104,11 @@ impl Walk {
         Ok(())
     }
 
-    fn command(&mut self, command: &mut CommandNode) -> Done {
-        for (place, argument) in std::mem::take(&mut command.args).into_iter().enumerate() {
+    fn command(&mut self, command: &mut CommandNode) -> RewriteResult {
+        for (index, argument) in std::mem::take(&mut command.args).into_iter().enumerate() {
             match self.argument(argument)? {
                 // Arguments after a field belong to its method.
-                (get, true) if place == 0 => command.args = get,
+                (get, true) if index == 0 => command.args = get,
                 (args, true) => command
                     .args
                     .push(Expr::Pipe(command.pos, pipe_of(CommandNode { pos: command.pos, args }))),

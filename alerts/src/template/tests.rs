@@ -9,7 +9,7 @@ fn render(source: &str, is_html: bool) -> Result<String, String> {
             ("Status", status.into()),
             ("Labels", own),
             ("Annotations", pairs(&Labels::new())),
-            ("StartsAt", moment(Some(WallTime(1_782_900_000_500)))),
+            ("StartsAt", time_value(Some(WallTime(1_782_900_000_500)))),
         ])
     };
     let data = fields([
@@ -19,14 +19,14 @@ fn render(source: &str, is_html: bool) -> Result<String, String> {
     let run = || {
         Library::default().compile(source, is_html)?.render(
             &data,
-            &mut Surroundings { now: WallTime(1_782_903_723_500), ..Surroundings::default() },
+            &mut RenderContext { now: WallTime(1_782_903_723_500), ..RenderContext::default() },
         )
     };
     crate::rules::with_stack(run)
 }
 
 #[test]
-fn methods_and_functions_print_what_they_print_in_go() {
+fn methods_and_functions_match_gos_output() {
     for (source, printed) in [
         ("{{ len .Alerts.Firing }} [{{ .One.Labels.none }}{{ index .One.Labels `none` }}]", "1 []"),
         ("{{ (.One.Labels.Remove (stringSlice `a`)).Names | join `,` }}", "alertname,b"),
@@ -69,19 +69,22 @@ fn a_long_chain_of_branches_is_compiled_or_rejected_without_a_stack_overflow() {
 }
 
 #[test]
-fn a_mistake_is_found_before_anything_is_sent() {
-    for (source, told) in [
+fn template_errors_are_reported_at_compile_time() {
+    for (source, expected) in [
         ("{{ nope 1 }}", "function \"nope\""),
         ("{{ $x }}", "undefined variable"),
         ("{{ template `x` }}", "not defined"),
         ("{{ if }}", "template:"),
     ] {
-        assert!(Library::default().compile(source, false).unwrap_err().contains(told), "{source}");
+        assert!(
+            Library::default().compile(source, false).unwrap_err().contains(expected),
+            "{source}"
+        );
     }
 }
 
 #[test]
-fn a_template_that_loops_or_prints_megabytes_ends() {
+fn template_that_loops_or_prints_megabytes_terminates() {
     let doubling: String = (0..60).map(|n| format!("{{{{ define `t{n}` }}}}{{{{ template `t{0}` }}}}{{{{ template `t{0}` }}}}{{{{ end }}}}", n + 1)).collect();
     for source in [
         "{{ define `a` }}{{ template `a` }}{{ end }}{{ template `a` }}",
@@ -94,6 +97,6 @@ fn a_template_that_loops_or_prints_megabytes_ends() {
     }
     assert_eq!(
         render("{{ range 900000 }}0123456789{{ end }}", false).unwrap().len(),
-        LONGEST + "…".len()
+        MAX_OUTPUT_BYTES + "…".len()
     );
 }

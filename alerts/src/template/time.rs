@@ -36,7 +36,7 @@ const LAYOUT: [(&str, &str); 21] = [
 
 /// Converts a time to template data. `None` becomes Go's zero time.
 #[must_use]
-pub fn moment(at: Option<WallTime>) -> Value {
+pub fn time_value(at: Option<WallTime>) -> Value {
     let at = at.and_then(|at| Timestamp::from_millisecond(at.0).ok());
     at.map_or_else(|| ZERO.into(), |at| write(&at.to_zoned_datetime(TimeZone::UTC)))
 }

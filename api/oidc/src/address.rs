@@ -36,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_issuer_is_behind_tls_or_on_this_machine() {
+    fn issuer_must_use_https_or_loopback() {
         for good in [
             "https://login.example",
             "https://login.example/realms/a/",
@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn a_distant_issuer_names_no_place_without_tls() {
+    fn remote_issuer_cannot_use_plain_http_endpoints() {
         let (distant, local) = ("https://login.example", "http://127.0.0.1:8080");
         assert!(endpoint("https://keys.example/a", distant).is_some());
         assert!(endpoint("http://127.0.0.1:8080/keys", local).is_some());

@@ -4,10 +4,10 @@ use std::fmt;
 
 use serde::Deserialize;
 
-use super::{Reason, metadata::Metadata, secrets::Secrets};
+use super::{InvalidCredentials, metadata::Metadata, secrets::Secrets};
 
 /// Maximum length of a provider's error text, in characters.
-const LONGEST: usize = 200;
+const MAX_ERROR_CHARS: usize = 200;
 
 /// Query parameters of the callback (OpenID Connect Core 1.0, sections 3.1.2.5 and 3.1.2.6).
 #[derive(Clone, Default, Deserialize)]
@@ -26,20 +26,28 @@ pub struct Callback {
 
 impl Callback {
     /// Returns the authorization code if the response comes from the provider and belongs to this sign-in.
-    pub(crate) fn code(&self, secrets: &Secrets, metadata: &Metadata) -> Result<&str, Reason> {
+    pub(crate) fn code(
+        &self,
+        secrets: &Secrets,
+        metadata: &Metadata,
+    ) -> Result<&str, InvalidCredentials> {
         if self.state.as_deref() != Some(secrets.state()) {
-            return Err(Reason::OtherSignIn);
+            return Err(InvalidCredentials::SignInMismatch);
         }
         match &self.iss {
-            Some(issuer) if *issuer != metadata.issuer => return Err(Reason::Issuer),
-            None if metadata.names_itself => return Err(Reason::Issuer),
+            Some(issuer) if *issuer != metadata.issuer => return Err(InvalidCredentials::Issuer),
+            None if metadata.names_itself => return Err(InvalidCredentials::Issuer),
             _ => {}
         }
         if let Some(error) = &self.error {
             let description = self.error_description.as_deref();
-            return Err(Reason::Refused(shown(error, description, &[secrets.state()])));
+            return Err(InvalidCredentials::Denied(sanitize_error(
+                error,
+                description,
+                &[secrets.state()],
+            )));
         }
-        self.code.as_deref().ok_or(Reason::OtherSignIn)
+        self.code.as_deref().ok_or(InvalidCredentials::SignInMismatch)
     }
 }
 
@@ -50,12 +58,12 @@ impl fmt::Debug for Callback {
 }
 
 /// Formats a provider's error as one short line, redacting any secrets that it echoes.
-pub(crate) fn shown(error: &str, description: Option<&str>, secrets: &[&str]) -> String {
+pub(crate) fn sanitize_error(error: &str, description: Option<&str>, secrets: &[&str]) -> String {
     let mut text = [error, description.unwrap_or_default()].join(" ");
     for secret in secrets.iter().filter(|secret| !secret.is_empty()) {
         text = text.replace(secret, "…");
     }
-    let text: String = text.chars().filter(|c| !c.is_control()).take(LONGEST).collect();
+    let text: String = text.chars().filter(|c| !c.is_control()).take(MAX_ERROR_CHARS).collect();
     text.trim().to_owned()
 }
 
@@ -65,8 +73,11 @@ mod tests {
 
     #[test]
     fn an_error_is_one_short_line_without_secrets() {
-        let shown = shown("invalid_grant", Some("code abc\r\nis spent"), &["", "abc"]);
+        let shown = sanitize_error("invalid_grant", Some("code abc\r\nis spent"), &["", "abc"]);
         assert_eq!(shown, "invalid_grant code …is spent");
-        assert_eq!(super::shown(&"é".repeat(300), None, &[]).chars().count(), LONGEST);
+        assert_eq!(
+            super::sanitize_error(&"é".repeat(300), None, &[]).chars().count(),
+            MAX_ERROR_CHARS
+        );
     }
 }

@@ -5,7 +5,8 @@ use serde::Deserialize;
 use url::{Url, form_urlencoded};
 
 use super::{
-    Reason, Rejected, Settings, callback::shown, http, metadata::Metadata, secrets::Secrets,
+    AuthError, InvalidCredentials, Settings, callback::sanitize_error, http, metadata::Metadata,
+    secrets::Secrets,
 };
 
 /// An authorization code and the credentials needed to redeem it.
@@ -24,34 +25,34 @@ enum Method {
 }
 
 #[derive(Deserialize)]
-struct Granted {
+struct TokenResponse {
     id_token: Option<String>,
 }
 
 /// Error response of the token endpoint (RFC 6749, section 5.2).
 #[derive(Deserialize)]
-struct Denied {
+struct TokenErrorResponse {
     error: String,
     error_description: Option<String>,
 }
 
 impl Exchange<'_> {
     /// Requests the ID token. The caller must verify it.
-    pub(crate) async fn id_token(&self, metadata: &Metadata) -> Result<String, Rejected> {
+    pub(crate) async fn id_token(&self, metadata: &Metadata) -> Result<String, AuthError> {
         let client = http::client(self.settings).await?;
-        let place = metadata.token_endpoint()?;
+        let url = metadata.token_endpoint()?;
         let secret = self.secret().await?;
         let mut denied = None;
         for method in self.methods(metadata) {
-            let request = self.request(&client, place.clone(), method, &secret);
-            let asked = http::answer(request).await;
+            let request = self.request(&client, url.clone(), method, &secret);
+            let response = http::send(request).await;
             let (status, text) =
-                asked.map_err(|problem| Rejected::Unavailable(format!("{place}: {problem}")))?;
+                response.map_err(|problem| AuthError::Unavailable(format!("{url}: {problem}")))?;
             if status == StatusCode::OK {
-                return granted(&text);
+                return parse_id_token(&text);
             }
-            let Ok(why) = serde_json::from_slice::<Denied>(&text) else {
-                return Err(Rejected::Unavailable(format!("{place} returned {status}")));
+            let Ok(why) = serde_json::from_slice::<TokenErrorResponse>(&text) else {
+                return Err(AuthError::Unavailable(format!("{url} returned {status}")));
             };
             let is_unknown = why.error == "invalid_client";
             denied = Some(why);
@@ -59,7 +60,7 @@ impl Exchange<'_> {
                 break;
             }
         }
-        Err(self.denied(denied, &secret))
+        Err(self.to_error(denied, &secret))
     }
 
     /// Returns the authentication methods to try, in order. Not every provider advertises which one this client must
@@ -69,11 +70,11 @@ impl Exchange<'_> {
             return vec![Method::Form];
         }
         let both = [(Method::Basic, "client_secret_basic"), (Method::Form, "client_secret_post")];
-        let taken = both.into_iter().filter(|(_, name)| metadata.takes(name));
+        let taken = both.into_iter().filter(|(_, name)| metadata.supports_auth_method(name));
         taken.map(|(method, _)| method).collect()
     }
 
-    fn request(&self, client: &Client, place: Url, method: Method, secret: &str) -> RequestBuilder {
+    fn request(&self, client: &Client, url: Url, method: Method, secret: &str) -> RequestBuilder {
         let id = &self.settings.client_id;
         let mut form = form_urlencoded::Serializer::new(String::new());
         form.append_pair("grant_type", "authorization_code")
@@ -87,7 +88,7 @@ impl Exchange<'_> {
             }
         }
         let request = client
-            .post(place)
+            .post(url)
             .header("content-type", "application/x-www-form-urlencoded")
             .header("accept", "application/json")
             .body(form.finish());
@@ -101,42 +102,45 @@ impl Exchange<'_> {
     }
 
     /// Reads the client secret. Returns an empty string for a public client.
-    async fn secret(&self) -> Result<String, Rejected> {
+    async fn secret(&self) -> Result<String, AuthError> {
         let Some(path) = &self.settings.client_secret_file else { return Ok(String::new()) };
-        let content = http::file(path, "client_secret_file").await?;
+        let content = http::read_file(path, "client_secret_file").await?;
         // Editors end a file with a line break, and some begin it with a byte order mark.
         let text = String::from_utf8(content).unwrap_or_default();
         let secret = text.trim_start_matches('\u{feff}').trim();
         if secret.is_empty() || secret.contains(char::is_control) {
-            let problem =
-                format!("client_secret_file {} must contain the secret on a single line", path.display());
-            return Err(Rejected::Misconfigured(problem));
+            let problem = format!(
+                "client_secret_file {} must contain the secret on a single line",
+                path.display()
+            );
+            return Err(AuthError::Misconfigured(problem));
         }
         Ok(secret.to_owned())
     }
 
-    fn denied(&self, denied: Option<Denied>, secret: &str) -> Rejected {
-        let Some(Denied { error, error_description }) = denied else {
+    fn to_error(&self, denied: Option<TokenErrorResponse>, secret: &str) -> AuthError {
+        let Some(TokenErrorResponse { error, error_description }) = denied else {
             let problem = "the provider's metadata lists no supported way to send a client secret; register a different client type";
-            return Rejected::Misconfigured(problem.to_owned());
+            return AuthError::Misconfigured(problem.to_owned());
         };
         let hidden = [self.code, self.secrets.verifier(), secret];
-        let text = shown(&error, error_description.as_deref(), &hidden);
+        let text = sanitize_error(&error, error_description.as_deref(), &hidden);
         if error == "invalid_grant" {
-            return Reason::Refused(text).into();
+            return InvalidCredentials::Denied(text).into();
         }
-        let problem =
-            format!("the provider rejected the token request: {text}; check client_id and client_secret_file");
-        Rejected::Misconfigured(problem)
+        let problem = format!(
+            "the provider rejected the token request: {text}; check client_id and client_secret_file"
+        );
+        AuthError::Misconfigured(problem)
     }
 }
 
-fn granted(text: &[u8]) -> Result<String, Rejected> {
+fn parse_id_token(text: &[u8]) -> Result<String, AuthError> {
     // Discard the serde error: it could quote tokens from the response.
-    let granted: Option<Granted> = serde_json::from_slice(text).ok();
-    let id_token = granted.and_then(|granted| granted.id_token);
+    let token_response: Option<TokenResponse> = serde_json::from_slice(text).ok();
+    let id_token = token_response.and_then(|token_response| token_response.id_token);
     id_token.ok_or_else(|| {
         let problem = "the provider returned no ID token; allow the `openid` scope for this client";
-        Rejected::Misconfigured(problem.to_owned())
+        AuthError::Misconfigured(problem.to_owned())
     })
 }

@@ -9,7 +9,7 @@ use jsonwebtoken::{
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{Reason, claims::Claims};
+use super::{InvalidCredentials, claims::Claims};
 
 /// The keys that verify signatures.
 pub(crate) struct Keys(Vec<Key>);
@@ -35,25 +35,29 @@ pub(crate) struct Header {
 
 impl Keys {
     /// Parses a key set, skipping unsupported keys: providers also publish keys for other purposes.
-    pub(crate) fn of(set: KeySet) -> Self {
-        Self(set.keys.into_iter().filter_map(Key::of).collect())
+    pub(crate) fn from_jwks(set: KeySet) -> Self {
+        Self(set.keys.into_iter().filter_map(Key::from_jwk).collect())
     }
 
     /// Verifies the token's signature and returns its claims.
-    pub(crate) fn verify(&self, header: &Header, token: &str) -> Result<Claims, Reason> {
-        let candidates = || self.0.iter().filter(|key| key.may_be(header));
+    pub(crate) fn verify(
+        &self,
+        header: &Header,
+        token: &str,
+    ) -> Result<Claims, InvalidCredentials> {
+        let candidates = || self.0.iter().filter(|key| key.matches_id(header));
         for key in candidates().filter(|key| key.algorithms.contains(&header.algorithm)) {
             if let Some(claims) = key.verify(header.algorithm, token)? {
                 return Ok(claims);
             }
         }
         let is_known = header.key.is_some() && candidates().any(|key| key.name.is_some());
-        Err(if is_known { Reason::Signature } else { Reason::UnknownKey })
+        Err(if is_known { InvalidCredentials::Signature } else { InvalidCredentials::UnknownKey })
     }
 }
 
 impl Key {
-    fn of(value: Value) -> Option<Self> {
+    fn from_jwk(value: Value) -> Option<Self> {
         let jwk: Jwk = serde_json::from_value(value).ok()?;
         let mut algorithms = match &jwk.algorithm {
             AlgorithmParameters::RSA(_) => AlgorithmFamily::Rsa.algorithms().to_vec(),
@@ -80,7 +84,7 @@ impl Key {
     }
 
     /// Returns true if the key ids match, or if the key or the token has none.
-    fn may_be(&self, header: &Header) -> bool {
+    fn matches_id(&self, header: &Header) -> bool {
         match (&self.name, &header.key) {
             (Some(name), Some(named)) => name == named,
             _ => true,
@@ -88,7 +92,11 @@ impl Key {
     }
 
     /// Returns the claims if this key signed the token.
-    fn verify(&self, algorithm: Algorithm, token: &str) -> Result<Option<Claims>, Reason> {
+    fn verify(
+        &self,
+        algorithm: Algorithm,
+        token: &str,
+    ) -> Result<Option<Claims>, InvalidCredentials> {
         let mut validation = Validation::new(algorithm);
         // Claims are validated in `claims.rs`, which also handles multiple audiences.
         validation.required_spec_claims.clear();
@@ -96,29 +104,31 @@ impl Key {
         match decode(token, &self.key, &validation) {
             Ok(token) => Ok(Some(token.claims)),
             Err(error) if *error.kind() == ErrorKind::InvalidSignature => Ok(None),
-            Err(_) => Err(Reason::Malformed),
+            Err(_) => Err(InvalidCredentials::Malformed),
         }
     }
 }
 
 impl Header {
     /// Parses the header of a token.
-    pub(crate) fn of(token: &str) -> Result<Self, Reason> {
+    pub(crate) fn parse(token: &str) -> Result<Self, InvalidCredentials> {
         #[derive(Deserialize)]
         struct Written {
             alg: String,
             kid: Option<String>,
             typ: Option<String>,
         }
-        let (header, _) = token.split_once('.').ok_or(Reason::Malformed)?;
-        let header = BASE64_URL_SAFE_NO_PAD.decode(header).map_err(|_| Reason::Malformed)?;
-        let header: Written = serde_json::from_slice(&header).map_err(|_| Reason::Malformed)?;
-        if header.typ.is_some_and(|kind| is_of_another_kind(&kind)) {
-            return Err(Reason::Malformed);
+        let (header, _) = token.split_once('.').ok_or(InvalidCredentials::Malformed)?;
+        let header =
+            BASE64_URL_SAFE_NO_PAD.decode(header).map_err(|_| InvalidCredentials::Malformed)?;
+        let header: Written =
+            serde_json::from_slice(&header).map_err(|_| InvalidCredentials::Malformed)?;
+        if header.typ.is_some_and(|kind| is_other_token_type(&kind)) {
+            return Err(InvalidCredentials::Malformed);
         }
-        let algorithm: Algorithm = header.alg.parse().map_err(|_| Reason::Algorithm)?;
+        let algorithm: Algorithm = header.alg.parse().map_err(|_| InvalidCredentials::Algorithm)?;
         if algorithm.family() == AlgorithmFamily::Hmac {
-            return Err(Reason::Algorithm);
+            return Err(InvalidCredentials::Algorithm);
         }
         Ok(Self { algorithm, key: header.kid })
     }
@@ -126,7 +136,7 @@ impl Header {
 
 /// Returns true for explicitly typed JWTs other than access tokens. A logout token, for example, has the same issuer,
 /// subject and audience as an ID token (RFC 8725, section 3.11).
-fn is_of_another_kind(kind: &str) -> bool {
+fn is_other_token_type(kind: &str) -> bool {
     let kind = kind.to_ascii_lowercase();
     let kind = kind.strip_prefix("application/").unwrap_or(&kind);
     kind.ends_with("+jwt") && kind != "at+jwt"

@@ -7,15 +7,15 @@
 //! token's signature is verified. Errors and `Debug` output never contain a token, code or secret.
 
 mod address;
+mod cache;
 mod callback;
 mod claims;
+mod error;
 mod exchange;
 mod groups;
 mod http;
-mod kept;
 mod keys;
 mod metadata;
-mod rejected;
 mod secrets;
 mod settings;
 
@@ -27,16 +27,16 @@ use std::{
 
 use url::Url;
 
+use self::{cache::ProviderCache, claims::Claims, exchange::Exchange, keys::Header};
 pub use self::{
     callback::Callback,
-    rejected::{Reason, Rejected},
+    error::{AuthError, InvalidCredentials},
     secrets::Secrets,
     settings::{InvalidSettings, Settings},
 };
-use self::{claims::Claims, exchange::Exchange, kept::Kept, keys::Header};
 
 /// Maximum size of a token, in bytes.
-const LONGEST_TOKEN: usize = 16 << 10;
+const MAX_TOKEN_BYTES: usize = 16 << 10;
 /// Allowed clock skew between the provider and this node.
 const LEEWAY: Duration = Duration::from_secs(60);
 
@@ -44,12 +44,12 @@ const LEEWAY: Duration = Duration::from_secs(60);
 #[derive(Clone)]
 pub struct Provider {
     settings: Arc<Settings>,
-    kept: Kept,
+    cache: ProviderCache,
 }
 
 /// An authenticated user. Issuer and subject together form a stable identity.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Person {
+pub struct OidcUser {
     /// Issuer URL of the provider.
     pub issuer: String,
     /// The user's id at the provider.
@@ -64,7 +64,7 @@ pub struct Person {
 
 /// A sign-in in progress.
 #[derive(Debug)]
-pub struct Begun {
+pub struct PendingSignIn {
     /// Authorization URL to redirect the browser to.
     pub url: Url,
     /// Single-use secrets, to be stored for this browser only until it returns.
@@ -78,17 +78,17 @@ impl Provider {
     ///
     /// Fails if a setting is invalid.
     pub fn new(settings: Settings) -> Result<Self, InvalidSettings> {
-        let settings = Arc::new(settings.check()?);
-        Ok(Self { kept: Kept::new(Arc::clone(&settings)), settings })
+        let settings = Arc::new(settings.validate()?);
+        Ok(Self { cache: ProviderCache::new(Arc::clone(&settings)), settings })
     }
 
     /// Authenticates an ID token or access token (RFC 9068) issued by the provider.
     ///
     /// # Errors
     ///
-    /// See [`Rejected`] for how to handle each failure.
-    pub async fn person(&self, token: &str) -> Result<Person, Rejected> {
-        self.verified(token, None).await
+    /// See [`AuthError`] for how to handle each failure.
+    pub async fn authenticate(&self, token: &str) -> Result<OidcUser, AuthError> {
+        self.verify(token, None).await
     }
 
     /// Starts a sign-in that returns to `redirect_uri`, which must be registered with the provider.
@@ -96,48 +96,50 @@ impl Provider {
     /// # Errors
     ///
     /// Fails if the provider is unreachable or misconfigured, never because of user input.
-    pub async fn begin(&self, redirect_uri: &Url) -> Result<Begun, Rejected> {
-        let known = self.kept.current().await?;
+    pub async fn begin(&self, redirect_uri: &Url) -> Result<PendingSignIn, AuthError> {
+        let cached = self.cache.current().await?;
         let secrets = Secrets::new();
-        let url = known.metadata.sign_in(&self.settings, redirect_uri, &secrets)?;
-        Ok(Begun { url, secrets })
+        let url = cached.metadata.authorization_url(&self.settings, redirect_uri, &secrets)?;
+        Ok(PendingSignIn { url, secrets })
     }
 
     /// Completes a sign-in and returns the user. `redirect_uri` must be the one passed to [`Provider::begin`].
     ///
     /// # Errors
     ///
-    /// See [`Rejected`] for how to handle each failure.
+    /// See [`AuthError`] for how to handle each failure.
     pub async fn finish(
         &self,
         secrets: &Secrets,
         redirect_uri: &Url,
         callback: &Callback,
-    ) -> Result<Person, Rejected> {
-        let known = self.kept.current().await?;
-        let code = callback.code(secrets, &known.metadata)?;
+    ) -> Result<OidcUser, AuthError> {
+        let cached = self.cache.current().await?;
+        let code = callback.code(secrets, &cached.metadata)?;
         let exchange = Exchange { settings: &self.settings, redirect_uri, code, secrets };
-        let token = exchange.id_token(&known.metadata).await?;
-        self.verified(&token, Some(secrets.nonce())).await
+        let token = exchange.id_token(&cached.metadata).await?;
+        self.verify(&token, Some(secrets.nonce())).await
     }
 
-    async fn verified(&self, token: &str, nonce: Option<&str>) -> Result<Person, Rejected> {
-        if token.len() > LONGEST_TOKEN {
-            return Err(Reason::TooLong.into());
+    async fn verify(&self, token: &str, nonce: Option<&str>) -> Result<OidcUser, AuthError> {
+        if token.len() > MAX_TOKEN_BYTES {
+            return Err(InvalidCredentials::TooLong.into());
         }
         let now = SystemTime::now();
-        let header = Header::of(token)?;
+        let header = Header::parse(token)?;
         // Reject invalid claims before checking the signature, so that an expired token signed by a retired key is
         // reported as expired and triggers no key fetch. The authoritative check is the one on the verified claims
         // below.
-        Claims::unproven(token)?.check(&self.settings, nonce, now)?;
-        let known = self.kept.current().await?;
-        let proven = match known.keys.verify(&header, token) {
-            Err(Reason::UnknownKey) => self.kept.newer(&known).await?.keys.verify(&header, token),
+        Claims::decode_unverified(token)?.validate(&self.settings, nonce, now)?;
+        let cached = self.cache.current().await?;
+        let claims = match cached.keys.verify(&header, token) {
+            Err(InvalidCredentials::UnknownKey) => {
+                self.cache.newer(&cached).await?.keys.verify(&header, token)
+            }
             verified => verified,
         }?;
-        proven.check(&self.settings, nonce, now)?;
-        proven.person(&self.settings)
+        claims.validate(&self.settings, nonce, now)?;
+        claims.user(&self.settings)
     }
 }
 

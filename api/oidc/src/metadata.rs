@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use url::Url;
 
-use super::{Rejected, Settings, address, http, keys::Keys, secrets::Secrets};
+use super::{AuthError, Settings, address, http, keys::Keys, secrets::Secrets};
 
 const WELL_KNOWN: &str = "/.well-known/openid-configuration";
 
@@ -23,34 +23,37 @@ pub(crate) struct Metadata {
 }
 
 /// Fetches the discovery document and the key set that it points to.
-pub(crate) async fn fetch(settings: &Settings) -> Result<(Metadata, Keys), Rejected> {
+pub(crate) async fn fetch(settings: &Settings) -> Result<(Metadata, Keys), AuthError> {
     let client = http::client(settings).await?;
     let issuer = &settings.issuer_url;
     let at = [issuer.trim_end_matches('/'), WELL_KNOWN].concat();
-    let at = Url::parse(&at).map_err(|_| Rejected::Misconfigured(format!("{at} is not a valid URL; check issuer_url")))?;
-    let metadata: Metadata = http::document(&client, &at).await?;
+    let at = Url::parse(&at).map_err(|_| {
+        AuthError::Misconfigured(format!("{at} is not a valid URL; check issuer_url"))
+    })?;
+    let metadata: Metadata = http::get_json(&client, &at).await?;
     if metadata.issuer != *issuer {
         let named = &metadata.issuer;
         let problem = format!(
             "issuer_url is {issuer}, but the provider reports its issuer as {named}; the two must match exactly"
         );
-        return Err(Rejected::Misconfigured(problem));
+        return Err(AuthError::Misconfigured(problem));
     }
     let keys =
-        http::document(&client, &metadata.place("jwks_uri", Some(&metadata.jwks_uri))?).await?;
-    Ok((metadata, Keys::of(keys)))
+        http::get_json(&client, &metadata.endpoint_url("jwks_uri", Some(&metadata.jwks_uri))?)
+            .await?;
+    Ok((metadata, Keys::from_jwks(keys)))
 }
 
 impl Metadata {
     /// Builds the authorization URL (OpenID Connect Core 1.0, section 3.1.2.1).
-    pub(crate) fn sign_in(
+    pub(crate) fn authorization_url(
         &self,
         settings: &Settings,
         redirect_uri: &Url,
         secrets: &Secrets,
-    ) -> Result<Url, Rejected> {
-        let place = self.authorization_endpoint.as_deref();
-        let mut url = self.place("authorization_endpoint", place)?;
+    ) -> Result<Url, AuthError> {
+        let endpoint = self.authorization_endpoint.as_deref();
+        let mut url = self.endpoint_url("authorization_endpoint", endpoint)?;
         url.query_pairs_mut()
             .append_pair("response_type", "code")
             .append_pair("client_id", &settings.client_id)
@@ -64,20 +67,21 @@ impl Metadata {
     }
 
     /// Returns the URL at which codes are exchanged for tokens.
-    pub(crate) fn token_endpoint(&self) -> Result<Url, Rejected> {
-        self.place("token_endpoint", self.token_endpoint.as_deref())
+    pub(crate) fn token_endpoint(&self) -> Result<Url, AuthError> {
+        self.endpoint_url("token_endpoint", self.token_endpoint.as_deref())
     }
 
     /// Returns true if the provider may support this client authentication method.
-    pub(crate) fn takes(&self, method: &str) -> bool {
+    pub(crate) fn supports_auth_method(&self, method: &str) -> bool {
         let methods = self.token_endpoint_auth_methods_supported.as_ref();
         methods.is_none_or(|methods| methods.iter().any(|offered| offered == method))
     }
 
-    fn place(&self, name: &str, place: Option<&str>) -> Result<Url, Rejected> {
-        place.and_then(|place| address::endpoint(place, &self.issuer)).ok_or_else(|| {
-            let problem = format!("the metadata of {} has no {name} with an https:// URL", self.issuer);
-            Rejected::Misconfigured(problem)
+    fn endpoint_url(&self, name: &str, endpoint: Option<&str>) -> Result<Url, AuthError> {
+        endpoint.and_then(|endpoint| address::endpoint(endpoint, &self.issuer)).ok_or_else(|| {
+            let problem =
+                format!("the metadata of {} has no {name} with an https:// URL", self.issuer);
+            AuthError::Misconfigured(problem)
         })
     }
 }

@@ -40,14 +40,12 @@ pub enum InvalidSettings {
     #[error("client_id is empty; set it to the client id registered with the provider")]
     ClientId,
     /// The groups claim is empty.
-    #[error(
-        "groups_claim is empty; set it to the claim that lists groups, usually `groups`"
-    )]
+    #[error("groups_claim is empty; set it to the claim that lists groups, usually `groups`")]
     GroupsClaim,
 }
 
 impl Settings {
-    pub(crate) fn check(mut self) -> Result<Self, InvalidSettings> {
+    pub(crate) fn validate(mut self) -> Result<Self, InvalidSettings> {
         if address::issuer(&self.issuer_url).is_none() {
             return Err(InvalidSettings::Issuer);
         }
@@ -64,7 +62,7 @@ impl Settings {
     }
 
     /// Returns true if tokens for `audience` are accepted.
-    pub(crate) fn is_us(&self, audience: &str) -> bool {
+    pub(crate) fn accepts_audience(&self, audience: &str) -> bool {
         self.client_id == audience || self.also_audiences.iter().any(|also| also == audience)
     }
 }

@@ -13,19 +13,19 @@ use model::{Millis, ShardId, WallTime, hexadecimal};
 use raft::{AuditPage, ReadError, Shards};
 use serde_json::Value;
 
-use super::Asked;
+use super::RequestContext;
 use crate::{
     error::{ApiError, Kind},
     headers::Stamp,
     query::{Query, number},
 };
 
-const ROWS: u64 = 100;
+const DEFAULT_ROWS: u64 = 100;
 const MAX_ROWS: u64 = 1_000;
 /// Default and maximum number of entries in an export.
-const LINES: u64 = 1_000;
+const DEFAULT_LINES: u64 = 1_000;
 const MAX_LINES: u64 = 5_000;
-const LAST: &str = "bellwether-audit-last";
+const LAST_ENTRY_HEADER: &str = "bellwether-audit-last";
 
 /// Lists audit log entries, newest first: the caller, the call, the client address, and the state before and after.
 #[utoipa::path(
@@ -36,9 +36,12 @@ const LAST: &str = "bellwether-audit-last";
     ),
     responses((status = 200, description = "The audit log entries", body = Vec<Object>))
 )]
-pub(crate) async fn list_audit(Asked(api): Asked, mut query: Query) -> Result<Response, ApiError> {
+pub(crate) async fn list_audit(
+    RequestContext(api): RequestContext,
+    mut query: Query,
+) -> Result<Response, ApiError> {
     let since = query.take("since", str::parse::<Millis>);
-    let limit = query.take("limit", number(1, MAX_ROWS)).unwrap_or(ROWS);
+    let limit = query.take("limit", number(1, MAX_ROWS)).unwrap_or(DEFAULT_ROWS);
     query.finish()?;
     let since = since.map_or(WallTime(0), |since| api.shards().now().minus(since)).to_string();
     let newest = logs(api.shards()).map(|log| newest(api.shards(), log, limit));
@@ -49,7 +52,7 @@ pub(crate) async fn list_audit(Asked(api): Asked, mut query: Query) -> Result<Re
     let mut entries: Vec<Value> = entries.filter(|entry| time(entry) >= since).collect();
     entries.sort_by_key(|entry| std::cmp::Reverse(time(entry)));
     entries.truncate(usize::try_from(limit).unwrap_or(usize::MAX));
-    Ok((Stamp::own(api.own_revision()), Json(entries)).into_response())
+    Ok((Stamp::local(api.local_revision()), Json(entries)).into_response())
 }
 
 /// Returns the ids of all audit logs: `None` for `meta`, then each shard.
@@ -58,9 +61,9 @@ fn logs(shards: &Shards) -> impl Iterator<Item = Option<ShardId>> + use<> {
 }
 
 async fn newest(shards: &Shards, log: Option<ShardId>, limit: u64) -> Result<AuditPage, ReadError> {
-    let last = shards.audited(log, u64::MAX, 0).await?.last;
-    let most = usize::try_from(limit).unwrap_or(usize::MAX);
-    shards.audited(log, last.saturating_sub(limit), most).await
+    let last = shards.audit_log(log, u64::MAX, 0).await?.last;
+    let max = usize::try_from(limit).unwrap_or(usize::MAX);
+    shards.audit_log(log, last.saturating_sub(limit), max).await
 }
 
 /// Exports one audit log as stored, one entry per line: `{"sha256":"…","entry":{…}}`. The digest covers the entry's
@@ -76,26 +79,26 @@ async fn newest(shards: &Shards, log: Option<ShardId>, limit: u64) -> Result<Aud
         headers(("Bellwether-Audit-Last" = u64, description = "Number of the last entry in the log"))))
 )]
 pub(crate) async fn export_audit(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     mut query: Query,
 ) -> Result<Response, ApiError> {
     let shard = query.take("shard", number(0, u32::MAX.into()));
     let after = query.take("after", number(0, i64::MAX.unsigned_abs())).unwrap_or(0);
-    let limit = query.take("limit", number(1, MAX_LINES)).unwrap_or(LINES);
+    let limit = query.take("limit", number(1, MAX_LINES)).unwrap_or(DEFAULT_LINES);
     query.finish()?;
     let shard = shard.map(|shard| ShardId(u32::try_from(shard).unwrap_or(u32::MAX)));
     if let Some(unknown) = shard.filter(|shard| shard.0 >= api.shards().shard_count()) {
         return Err(ApiError::new(Kind::NotFound, format!("there is no shard {unknown}")));
     }
-    let most = usize::try_from(limit).unwrap_or(usize::MAX);
-    let page = api.shards().audited(shard, after, most).await?;
+    let max = usize::try_from(limit).unwrap_or(usize::MAX);
+    let page = api.shards().audit_log(shard, after, max).await?;
     let text: String =
-        page.lines.iter().map(|(_, line)| written(&line.digest, &line.entry)).collect();
+        page.lines.iter().map(|(_, line)| format_line(&line.digest, &line.entry)).collect();
     let kind = (CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
-    let last = [(LAST, HeaderValue::from(page.last))];
-    Ok((Stamp::own(api.own_revision()), [kind], last, text).into_response())
+    let last = [(LAST_ENTRY_HEADER, HeaderValue::from(page.last))];
+    Ok((Stamp::local(api.local_revision()), [kind], last, text).into_response())
 }
 
-fn written(digest: &[u8], entry: &str) -> String {
+fn format_line(digest: &[u8], entry: &str) -> String {
     format!("{{\"sha256\":\"{}\",\"entry\":{entry}}}\n", hexadecimal(digest))
 }

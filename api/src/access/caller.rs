@@ -6,7 +6,7 @@ use model::{WallTime, access::Role};
 use raft::Shards;
 use serde_json::{Value, json};
 
-use super::{Call, Reach, admit};
+use super::{AccessScope, Call, authorize};
 use crate::error::ApiError;
 
 /// The origin of a request.
@@ -20,24 +20,24 @@ pub(crate) enum Peer {
 
 /// The caller of a request. Holds `None` if authentication is disabled.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Caller(Option<Arc<Known>>);
+pub(crate) struct Caller(Option<Arc<CallerInfo>>);
 
 /// Identity and permissions of a caller.
 #[derive(Debug)]
-struct Known {
-    who: Who,
+struct CallerInfo {
+    principal: Principal,
     /// `None` for an anonymous caller, who may only make public calls.
     role: Option<Role>,
-    reach: Reach,
+    scope: AccessScope,
     from: Option<Peer>,
     call: Call,
 }
 
 /// The authenticated principal.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Who {
+pub(crate) enum Principal {
     /// No credentials.
-    Stranger,
+    Anonymous,
     /// A cluster token.
     Token {
         /// Public id of the token.
@@ -48,7 +48,7 @@ pub(crate) enum Who {
         is_session: bool,
     },
     /// A user with a token from the OpenID Connect provider.
-    Person {
+    OidcUser {
         /// Subject and issuer. Names and email addresses are not used, because they can be reassigned.
         id: String,
         /// Display name.
@@ -62,105 +62,105 @@ pub(crate) enum Who {
 
 impl Caller {
     pub(super) fn new(
-        who: Who,
-        (role, reach): (Option<Role>, Reach),
+        principal: Principal,
+        (role, scope): (Option<Role>, AccessScope),
         (from, call): (Option<Peer>, Call),
     ) -> Self {
-        Self(Some(Arc::new(Known { who, role, reach, from, call })))
+        Self(Some(Arc::new(CallerInfo { principal, role, scope, from, call })))
     }
 
     /// Returns the set of resources that the caller can access.
-    pub(crate) fn reach(&self) -> &Reach {
-        self.0.as_ref().map_or(Reach::ALL, |known| &known.reach)
+    pub(crate) fn scope(&self) -> &AccessScope {
+        self.0.as_ref().map_or(AccessScope::ALL, |info| &info.scope)
     }
 
     /// Returns true unless the caller is anonymous and thus limited to basic health information.
-    pub(crate) fn is_known(&self) -> bool {
-        self.0.as_ref().is_none_or(|known| known.who != Who::Stranger)
+    pub(crate) fn is_authenticated(&self) -> bool {
+        self.0.as_ref().is_none_or(|info| info.principal != Principal::Anonymous)
     }
 
     /// Authorizes an additional call, other than the one that the request was admitted for.
-    pub(crate) fn may(&self, call: Call) -> Result<(), ApiError> {
-        match self.0.as_ref().map(|known| known.role) {
+    pub(crate) fn authorize(&self, call: Call) -> Result<(), ApiError> {
+        match self.0.as_ref().map(|info| info.role) {
             None => Ok(()),
-            Some(Some(role)) => admit::allow(call, role, self.reach()),
-            Some(None) => Err(admit::unknown("this needs a token")),
+            Some(Some(role)) => authorize::check_permission(call, role, self.scope()),
+            Some(None) => Err(authorize::unauthenticated("this needs a token")),
         }
     }
 
     /// Returns true if the credentials are still valid. Streams can outlive them.
-    pub(crate) fn still_counts(&self, shards: &Shards) -> bool {
-        match self.0.as_ref().map(|known| &known.who) {
-            Some(Who::Token { id, .. }) => {
+    pub(crate) fn is_still_valid(&self, shards: &Shards) -> bool {
+        match self.0.as_ref().map(|info| &info.principal) {
+            Some(Principal::Token { id, .. }) => {
                 let over = |at: Option<WallTime>| at.is_some_and(|at| at <= shards.now());
                 shards.token(id).is_some_and(|token| !over(token.expires_at))
             }
-            Some(Who::Person { until, .. }) => *until > shards.now(),
-            None | Some(Who::Stranger | Who::Local(_)) => true,
+            Some(Principal::OidcUser { until, .. }) => *until > shards.now(),
+            None | Some(Principal::Anonymous | Principal::Local(_)) => true,
         }
     }
 
     /// Returns the display name; empty if authentication is disabled.
     pub(crate) fn name(&self) -> String {
-        let known = self.0.as_ref();
-        known.map_or_else(String::new, |known| match known.who.name() {
-            "" => known.who.id(known.from),
+        let info = self.0.as_ref();
+        info.map_or_else(String::new, |info| match info.principal.name() {
+            "" => info.principal.id(info.from),
             name => name.to_owned(),
         })
     }
 
     /// Returns the key under which the caller is rate-limited; `None` if authentication is disabled.
-    pub(crate) fn payer(&self) -> Option<String> {
-        self.0.as_ref().map(|known| match &known.who {
-            Who::Token { name, is_session: true, .. } => name.clone(),
-            who => who.id(known.from),
+    pub(crate) fn rate_limit_key(&self) -> Option<String> {
+        self.0.as_ref().map(|info| match &info.principal {
+            Principal::Token { name, is_session: true, .. } => name.clone(),
+            principal => principal.id(info.from),
         })
     }
 
     /// Returns the origin of the request, if known.
-    pub(super) fn from(&self) -> Option<Peer> {
+    pub(super) fn peer(&self) -> Option<Peer> {
         self.0.as_ref()?.from
     }
 
-    pub(super) fn who(&self) -> Option<&Who> {
-        self.0.as_ref().map(|known| &known.who)
+    pub(super) fn principal(&self) -> Option<&Principal> {
+        self.0.as_ref().map(|info| &info.principal)
     }
 
     /// Returns the caller's fields for an audit record; `None` if authentication is disabled.
-    pub(super) fn remembered(&self) -> Option<Value> {
-        let Known { who, role, reach, from, call } = &**self.0.as_ref()?;
+    pub(super) fn audit_fields(&self) -> Option<Value> {
+        let CallerInfo { principal, role, scope, from, call } = &**self.0.as_ref()?;
         Some(json!({
-            "who": who.id(None),
-            "name": who.name(),
+            "who": principal.id(None),
+            "name": principal.name(),
             "role": role,
-            "selector": reach.selector(),
+            "selector": scope.selector(),
             "from": from.map(|from| from.to_string()),
             "call": call.name(),
         }))
     }
 
     /// Returns the id, name and role, for showing to the caller.
-    pub(super) fn shown(&self) -> Option<(String, &str, Option<Role>)> {
-        let known = self.0.as_ref()?;
-        Some((known.who.id(known.from), known.who.name(), known.role))
+    pub(super) fn identity(&self) -> Option<(String, &str, Option<Role>)> {
+        let info = self.0.as_ref()?;
+        Some((info.principal.id(info.from), info.principal.name(), info.role))
     }
 }
 
-impl Who {
+impl Principal {
     /// Returns a unique id. For an anonymous caller this is its address.
     fn id(&self, from: Option<Peer>) -> String {
         match self {
-            Self::Stranger => from.map_or_else(|| "stranger".to_owned(), |from| from.to_string()),
+            Self::Anonymous => from.map_or_else(|| "stranger".to_owned(), |from| from.to_string()),
             Self::Token { id, .. } => format!("token:{id}"),
-            Self::Person { id, .. } => id.clone(),
+            Self::OidcUser { id, .. } => id.clone(),
             Self::Local(uid) => format!("local:{uid}"),
         }
     }
 
     fn name(&self) -> &str {
         match self {
-            Self::Token { name, .. } | Self::Person { name, .. } => name,
-            Self::Stranger | Self::Local(_) => "",
+            Self::Token { name, .. } | Self::OidcUser { name, .. } => name,
+            Self::Anonymous | Self::Local(_) => "",
         }
     }
 }

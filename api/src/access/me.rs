@@ -7,7 +7,7 @@ use axum::{
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::Asked;
+use super::RequestContext;
 use crate::{error::ApiError, headers::Stamp, query::NoQuery};
 
 /// The caller's identity and permissions.
@@ -30,13 +30,16 @@ pub struct CallerView {
     get, path = "/api/v1/me", tag = "access", operation_id = "getCaller",
     responses((status = 200, description = "The caller", body = CallerView))
 )]
-pub(crate) async fn get_caller(Asked(api): Asked, _: NoQuery) -> Result<Response, ApiError> {
-    let (id, name, role) = match api.caller().shown() {
+pub(crate) async fn get_caller(
+    RequestContext(api): RequestContext,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
+    let (id, name, role) = match api.caller().identity() {
         Some((id, name, role)) => (Some(id), name.to_owned(), role),
         None => (None, String::new(), Some(model::access::Role::Admin)),
     };
     let role = role.map(|role| role.to_string()).unwrap_or_default();
-    let selector = api.caller().reach().selector().to_string();
-    let stamp = Stamp::own(api.own_revision());
+    let selector = api.caller().scope().selector().to_string();
+    let stamp = Stamp::local(api.local_revision());
     Ok((stamp, Json(CallerView { id, name, role, selector })).into_response())
 }

@@ -9,24 +9,24 @@ use subtle::ConstantTimeEq;
 
 const PREFIX: &str = "bw";
 /// Sizes of the public id and of the secret, in bytes. The secret is as long as its digest.
-const ID: usize = 6;
-const SECRET: usize = 32;
+const ID_BYTES: usize = 6;
+const SECRET_BYTES: usize = 32;
 
 /// A newly generated token. It is displayed once; the cluster stores only a digest.
-pub(super) struct Fresh {
+pub(super) struct NewToken {
     pub(super) id: String,
     pub(super) digest: [u8; 32],
     secret: String,
 }
 
-impl Fresh {
+impl NewToken {
     /// Generates a token.
     ///
     /// # Errors
     ///
     /// Fails if the system's random number generator is unavailable.
     pub(super) fn new() -> Result<Self, getrandom::Error> {
-        let (mut id, mut secret) = ([0; ID], [0; SECRET]);
+        let (mut id, mut secret) = ([0; ID_BYTES], [0; SECRET_BYTES]);
         getrandom::fill(&mut id)?;
         getrandom::fill(&mut secret)?;
         let secret = hexadecimal(&secret);
@@ -36,12 +36,12 @@ impl Fresh {
     /// Returns the full token, including the secret.
     pub(super) fn text(&self) -> String {
         let text = format!("{PREFIX}_{}_{}", self.id, self.secret);
-        format!("{text}_{}", sum(&text))
+        format!("{text}_{}", checksum(&text))
     }
 }
 
 /// Omits the secret.
-impl fmt::Debug for Fresh {
+impl fmt::Debug for NewToken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "token {}", self.id)
     }
@@ -52,7 +52,7 @@ impl fmt::Debug for Fresh {
 /// # Errors
 ///
 /// Fails if the token is malformed, unknown or expired.
-pub(super) fn known(shards: &Shards, text: &str) -> Result<Arc<Token>, &'static str> {
+pub(super) fn verify(shards: &Shards, text: &str) -> Result<Arc<Token>, &'static str> {
     let (id, secret) = parts(text)?;
     let token = shards.token(id).filter(|token| {
         let is_same = token.digest.ct_eq(&digest(secret));
@@ -68,7 +68,7 @@ pub(super) fn known(shards: &Shards, text: &str) -> Result<Arc<Token>, &'static 
 fn parts(text: &str) -> Result<(&str, &str), &'static str> {
     let rest = text.strip_prefix(PREFIX).and_then(|rest| rest.strip_prefix('_'));
     let rest = rest.ok_or("this is not a Bellwether token; those start with bw_")?;
-    let whole = text.rsplit_once('_').filter(|(text, found)| sum(text) == *found);
+    let whole = text.rsplit_once('_').filter(|(text, found)| checksum(text) == *found);
     let parts = whole.and_then(|_| rest.rsplit_once('_')?.0.split_once('_'));
     parts.ok_or("the token is incomplete or mistyped; copy it again")
 }
@@ -77,7 +77,7 @@ fn digest(secret: &str) -> [u8; 32] {
     Sha256::digest(secret).into()
 }
 
-fn sum(text: &str) -> String {
+fn checksum(text: &str) -> String {
     format!("{:08x}", crc32c::crc32c(text.as_bytes()))
 }
 
@@ -86,19 +86,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_is_read_as_it_was_written() {
-        let fresh = Fresh::new().unwrap();
-        let text = fresh.text();
+    fn token_round_trips() {
+        let new_token = NewToken::new().unwrap();
+        let text = new_token.text();
         let (id, secret) = parts(&text).unwrap();
-        assert_eq!((id, digest(secret)), (fresh.id.as_str(), fresh.digest));
+        assert_eq!((id, digest(secret)), (new_token.id.as_str(), new_token.digest));
         assert_eq!(text.len(), 3 + 12 + 1 + 64 + 1 + 8);
-        assert_ne!(Fresh::new().unwrap().text(), text);
-        assert!(!format!("{fresh:?}").contains(&fresh.secret));
+        assert_ne!(NewToken::new().unwrap().text(), text);
+        assert!(!format!("{new_token:?}").contains(&new_token.secret));
     }
 
     #[test]
-    fn what_is_mistyped_or_cut_off_is_told_so() {
-        let text = Fresh::new().unwrap().text();
+    fn mistyped_or_truncated_token_is_detected() {
+        let text = NewToken::new().unwrap().text();
         let other = if text.ends_with('0') { "1" } else { "0" };
         let mistyped = format!("{}{other}", &text[..text.len() - 1]);
         for bad in [&mistyped, &text[..40], "bw_", "bw", "bw__", "bw_a_b"] {

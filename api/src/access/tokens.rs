@@ -7,7 +7,7 @@ use axum::{
 };
 use model::{
     Millis, WallTime,
-    access::{Right, Role},
+    access::{AccessRight, Role},
     decode::{Fields, Problems, duration, text},
     selector::{MAX_SELECTOR, Selector},
 };
@@ -16,10 +16,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use utoipa::ToSchema;
 
-use super::{Asked, deed::Object, token::Fresh};
+use super::{RequestContext, audit_record::Object, token::NewToken};
 use crate::{
     body::JsonBody,
-    error::{ApiError, Kind, refusal},
+    error::{ApiError, Kind, rejection_error},
     headers::Stamp,
     path::NamePath,
     query::NoQuery,
@@ -28,7 +28,7 @@ use crate::{
 
 const MAX_NAME: usize = 100;
 /// Maximum lifetime of a token: ten years.
-const LONGEST: Millis = Millis::from_secs(3_653 * 86_400);
+const MAX_LIFETIME: Millis = Millis::from_secs(3_653 * 86_400);
 
 /// A token, without its secret.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
@@ -83,7 +83,7 @@ impl TokenView {
             name: token.name.clone(),
             role: token.role.to_string(),
             selector: token.within.to_string(),
-            made_at: token.made_at,
+            made_at: token.created_at,
             expires_at: token.expires_at,
             session: token.is_session,
             token: None,
@@ -98,22 +98,23 @@ impl TokenView {
     responses((status = 201, description = "The token", body = TokenView))
 )]
 pub(crate) async fn create_token(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     _: NoQuery,
     JsonBody(body): JsonBody,
 ) -> Result<Response, ApiError> {
-    let fresh = Fresh::new().map_err(|error| ApiError::new(Kind::Internal, error.to_string()))?;
-    let token = read(&body, &fresh, api.shards().now())?;
+    let new_token =
+        NewToken::new().map_err(|error| ApiError::new(Kind::Internal, error.to_string()))?;
+    let token = read(&body, &new_token, api.shards().now())?;
     let shown = TokenView::of(&token);
     let after = json!(shown);
-    let deed = api.deed(Object { name: &token.id, after, before: Value::Null });
-    let made = api.shards().by(deed).add_token(token).await?;
-    made.map_err(|why| refusal(&why, &fresh.id))?;
-    let shown = TokenView { token: Some(fresh.text()), ..shown };
-    Ok((StatusCode::CREATED, Stamp::own(api.own_revision()), Json(shown)).into_response())
+    let audit_record = api.audit_record(Object { name: &token.id, after, before: Value::Null });
+    let made = api.shards().with_audit(audit_record).add_token(token).await?;
+    made.map_err(|why| rejection_error(&why, &new_token.id))?;
+    let shown = TokenView { token: Some(new_token.text()), ..shown };
+    Ok((StatusCode::CREATED, Stamp::local(api.local_revision()), Json(shown)).into_response())
 }
 
-fn read(body: &Value, fresh: &Fresh, now: WallTime) -> Result<Token, ApiError> {
+fn read(body: &Value, new_token: &NewToken, now: WallTime) -> Result<Token, ApiError> {
     let problems = Problems::default();
     let fields = Fields::new(body, "", &problems);
     let read = fields.and_then(|mut fields| {
@@ -123,22 +124,25 @@ fn read(body: &Value, fresh: &Fresh, now: WallTime) -> Result<Token, ApiError> {
             text(MAX_SELECTOR)(value)?.parse::<Selector>().map_err(|error| error.to_string())
         });
         let within = within.unwrap_or_default();
-        let lasts = fields.optional("expires_in", duration(Millis(1_000), LONGEST));
-        if role.is_some_and(|role| role.has(Right::Manage)) && !within.is_empty() {
-            fields.problem("selector", "not allowed for an admin, who can access all resources; remove it");
+        let lifetime = fields.optional("expires_in", duration(Millis(1_000), MAX_LIFETIME));
+        if role.is_some_and(|role| role.has(AccessRight::Manage)) && !within.is_empty() {
+            fields.problem(
+                "selector",
+                "not allowed for an admin, who can access all resources; remove it",
+            );
         }
         fields.finish();
-        Some((name?, role?, within, lasts))
+        Some((name?, role?, within, lifetime))
     });
     match read {
-        Some((name, role, within, lasts)) if problems.is_empty() => Ok(Token {
-            id: fresh.id.clone(),
-            digest: fresh.digest,
+        Some((name, role, within, lifetime)) if problems.is_empty() => Ok(Token {
+            id: new_token.id.clone(),
+            digest: new_token.digest,
             name,
             role,
             within,
-            expires_at: lasts.map(|span| now.plus(span)),
-            made_at: now,
+            expires_at: lifetime.map(|span| now.plus(span)),
+            created_at: now,
             is_session: false,
         }),
         _ => Err(ApiError::from_problems(problems)),
@@ -150,10 +154,13 @@ fn read(body: &Value, fresh: &Fresh, now: WallTime) -> Result<Token, ApiError> {
     get, path = "/api/v1/tokens", tag = "access", operation_id = "listTokens",
     responses((status = 200, description = "The tokens", body = [TokenView]))
 )]
-pub(crate) async fn list_tokens(Asked(api): Asked, _: NoQuery) -> Result<Response, ApiError> {
+pub(crate) async fn list_tokens(
+    RequestContext(api): RequestContext,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
     let tokens = api.shards().tokens().await?;
     let views: Vec<TokenView> = tokens.iter().map(|token| TokenView::of(token)).collect();
-    Ok((Stamp::own(api.own_revision()), Json(views)).into_response())
+    Ok((Stamp::local(api.local_revision()), Json(views)).into_response())
 }
 
 /// Revokes a token. It takes effect immediately on all reachable nodes, which also close streams opened with the token.
@@ -167,18 +174,18 @@ pub(crate) async fn list_tokens(Asked(api): Asked, _: NoQuery) -> Result<Respons
     )
 )]
 pub(crate) async fn revoke_token(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     NamePath(id): NamePath,
     _: NoQuery,
 ) -> Result<Response, ApiError> {
     revoke(&api, &id).await?;
-    Ok((StatusCode::NO_CONTENT, Stamp::own(api.own_revision()).headers()).into_response())
+    Ok((StatusCode::NO_CONTENT, Stamp::local(api.local_revision()).headers()).into_response())
 }
 
 /// Revokes a token on behalf of the caller.
 pub(super) async fn revoke(api: &ApiState, id: &str) -> Result<(), ApiError> {
     let before = api.shards().token(id).map_or(Value::Null, |token| json!(TokenView::of(&token)));
-    let deed = api.deed(Object { name: id, before, after: Value::Null });
-    let revoked = api.shards().by(deed).revoke_token(id).await?;
-    revoked.map_err(|why| refusal(&why, &id))
+    let audit_record = api.audit_record(Object { name: id, before, after: Value::Null });
+    let revoked = api.shards().with_audit(audit_record).revoke_token(id).await?;
+    revoked.map_err(|why| rejection_error(&why, &id))
 }

@@ -1,6 +1,6 @@
 //! Endpoints for incidents, acknowledgements, on-call shifts and notification diagnostics.
 
-use alerts::{Acknowledgement, Incident, NAME, Note};
+use alerts::{Acknowledgement, Incident, LeaderRequest, NAME};
 use axum::{
     Json,
     http::header::CONTENT_TYPE,
@@ -17,11 +17,11 @@ use super::{
     view::{AcknowledgementView, IncidentView, ShiftView, WhyView},
 };
 use crate::{
-    access::{Asked, Object},
+    access::{Object, RequestContext},
     body::JsonBody,
     error::{ApiError, Kind, ProblemView},
     path::NamePath,
-    query::{Query, number, truth},
+    query::{Query, boolean, number},
     state::ApiState,
 };
 
@@ -36,7 +36,10 @@ async fn find(
     let missing = || {
         ApiError::new(
             Kind::NotFound,
-            format!("there is no incident {id}; only the last {} are retained", alerts::INCIDENTS_KEPT),
+            format!(
+                "there is no incident {id}; only the last {} are retained",
+                alerts::MAX_INCIDENTS
+            ),
         )
     };
     pager(api)?.incident(id).await?.ok_or_else(missing)
@@ -52,11 +55,11 @@ async fn find(
     responses((status = 200, description = "The incidents", body = Vec<IncidentView>))
 )]
 pub(crate) async fn list_incidents(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     mut query: Query,
 ) -> Result<Json<Vec<IncidentView>>, ApiError> {
     let (is_open, limit) = (
-        query.take("open", truth).unwrap_or(false),
+        query.take("open", boolean).unwrap_or(false),
         query.take("limit", number(1, 1_000)).unwrap_or(100) as usize,
     );
     query.finish()?;
@@ -71,7 +74,7 @@ pub(crate) async fn incidents(
 ) -> Result<Vec<IncidentView>, ApiError> {
     let found = if is_open {
         pager(api)?
-            .desk()
+            .dispatcher()
             .await?
             .0
             .incidents()
@@ -84,7 +87,7 @@ pub(crate) async fn incidents(
     } else {
         pager(api)?.incidents(limit, |_| true).await?
     };
-    Ok(found.into_iter().map(IncidentView::listed).collect())
+    Ok(found.into_iter().map(IncidentView::summary).collect())
 }
 
 /// Returns an incident with its timeline.
@@ -94,12 +97,12 @@ pub(crate) async fn incidents(
     responses((status = 200, description = "The incident", body = IncidentView))
 )]
 pub(crate) async fn get_incident(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     NamePath(id): NamePath,
     query: Query,
 ) -> Result<Json<IncidentView>, ApiError> {
     let (incident, similar) = find(&api, &id, query).await?;
-    Ok(Json(IncidentView::whole(incident, &similar)))
+    Ok(Json(IncidentView::detailed(incident, &similar)))
 }
 
 /// Returns an incident report in Markdown.
@@ -109,7 +112,7 @@ pub(crate) async fn get_incident(
     responses((status = 200, description = "The report", body = String, content_type = "text/markdown"))
 )]
 pub(crate) async fn get_incident_report(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     NamePath(id): NamePath,
     query: Query,
 ) -> Result<Response, ApiError> {
@@ -132,23 +135,28 @@ pub(crate) async fn get_incident_report(
     )
 )]
 pub(crate) async fn acknowledge_incident(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     NamePath(id): NamePath,
     query: Query,
     JsonBody(body): JsonBody,
 ) -> Result<Json<IncidentView>, ApiError> {
     let problems = Problems::default();
     let read = |fields: &mut Fields<'_>| {
-        let [by, comment] = [("by", 100), ("comment", 300)]
-            .map(|(key, most)| fields.optional(key, characters(most)));
-        let lasts = fields.optional("for_seconds", integer(1, 31_536_000)).map(Millis::from_secs);
-        Acknowledgement { by: name(&api, by), comment: comment.unwrap_or_default(), lasts }
+        let [by, comment] =
+            [("by", 100), ("comment", 300)].map(|(key, max)| fields.optional(key, characters(max)));
+        let duration =
+            fields.optional("for_seconds", integer(1, 31_536_000)).map(Millis::from_secs);
+        Acknowledgement {
+            by: name(&api, by),
+            comment: comment.unwrap_or_default(),
+            lasts: duration,
+        }
     };
-    let how = Fields::new(&body, "", &problems).map(|fields| fields.whole(read));
-    let Some(how) = how.filter(|_| problems.is_empty()) else {
+    let acknowledgement = Fields::new(&body, "", &problems).map(|fields| fields.decode_all(read));
+    let Some(acknowledgement) = acknowledgement.filter(|_| problems.is_empty()) else {
         return Err(ApiError::from_problems(problems));
     };
-    change(&api, &id, query, |number| Note::TakeIncident(number, how)).await
+    change(&api, &id, query, |number| LeaderRequest::TakeIncident(number, acknowledgement)).await
 }
 
 /// Removes the acknowledgement of an incident. All receivers that were notified are notified again.
@@ -161,19 +169,19 @@ pub(crate) async fn acknowledge_incident(
     )
 )]
 pub(crate) async fn release_incident(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     NamePath(id): NamePath,
     query: Query,
 ) -> Result<Json<IncidentView>, ApiError> {
-    change(&api, &id, query, |number| Note::Release(number, name(&api, None))).await
+    change(&api, &id, query, |number| LeaderRequest::Release(number, name(&api, None))).await
 }
 
 /// Returns a decoder for a string with a length limit in characters, as JSON Schema counts it.
-fn characters(most: usize) -> impl Fn(&serde_json::Value) -> Result<String, String> {
+fn characters(max: usize) -> impl Fn(&serde_json::Value) -> Result<String, String> {
     move |value| {
-        Some(text(4 * most)(value)?)
-            .filter(|found| found.chars().count() <= most)
-            .ok_or_else(|| format!("expected at most {most} characters"))
+        Some(text(4 * max)(value)?)
+            .filter(|found| found.chars().count() <= max)
+            .ok_or_else(|| format!("expected at most {max} characters"))
     }
 }
 
@@ -188,7 +196,7 @@ async fn change(
     api: &ApiState,
     id: &str,
     query: Query,
-    note: impl FnOnce(u64) -> Note,
+    leader_request: impl FnOnce(u64) -> LeaderRequest,
 ) -> Result<Json<IncidentView>, ApiError> {
     let (incident, _) = find(api, id, query).await?;
     if let Some(ended) = incident.ended {
@@ -197,11 +205,12 @@ async fn change(
             format!("incident {id} was already resolved at {}", ended.wall),
         ));
     }
-    let note = note(incident.id);
-    api.remember(Object { name: id, after: json!(note), ..Object::default() }).await?;
-    pager(api)?.leave(&note).await?;
+    let leader_request = leader_request(incident.id);
+    api.write_audit_record(Object { name: id, after: json!(leader_request), ..Object::default() })
+        .await?;
+    pager(api)?.submit(&leader_request).await?;
     let (incident, similar) = find(api, id, Query::default()).await?;
-    Ok(Json(IncidentView::whole(incident, &similar)))
+    Ok(Json(IncidentView::detailed(incident, &similar)))
 }
 
 /// Explains why a notification was or was not sent: how an alert was muted, inhibited, grouped or routed, now and in
@@ -212,16 +221,16 @@ async fn change(
     responses((status = 200, description = "The explanation", body = WhyView))
 )]
 pub(crate) async fn why_not(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     NamePath(id): NamePath,
     query: Query,
 ) -> Result<Json<WhyView>, ApiError> {
     query.finish()?;
     let (pager, now) = (pager(&api)?, api.shards().now());
-    let ((desk, is_led), settings, evaluations) =
-        (pager.desk().await?, pager.settings(), pager.evaluations());
-    let alerts = desk.explain(&id, &settings.plan, now);
-    let row = ResourceId::new(&id).ok().and_then(|id| api.shards().here(&id));
+    let ((dispatcher, is_led), settings, evaluations) =
+        (pager.dispatcher().await?, pager.settings(), pager.evaluations());
+    let alerts = dispatcher.explain(&id, &settings.dispatch, now);
+    let row = ResourceId::new(&id).ok().and_then(|id| api.shards().local_resource(&id));
     let mut remarks = Vec::from_iter(row.map(|row| {
         let more = match row.status() {
             HealthStatus::Unknown if alerts.is_empty() && row.spec.check.ttl().is_some() => {
@@ -240,7 +249,8 @@ pub(crate) async fn why_not(
         let failing =
             evaluations.errors.get(&rule.origin).map(|why| format!("the rule fails: {why}"));
         remarks.extend(failing.or_else(|| {
-            desk.alerts_of(&rule.origin)
+            dispatcher
+                .alerts_of(&rule.origin)
                 .all(|alert| alert.active.is_none())
                 .then(|| format!("the rule's query returns no results: {}", rule.expr))
         }));
@@ -249,10 +259,10 @@ pub(crate) async fn why_not(
         "this node has no contact with a leader; no notifications are sent without one".to_owned()
     }));
     // An incident lists only its first alerts, so also search the current ones.
-    let of_it = desk.alerts().filter(|(_, alert)| alert.label("resource_id") == id);
-    let joined: Vec<u64> = of_it.map(|(_, alert)| alert.incident).collect();
-    let is_meant = move |incident: &Incident| {
-        let is_it = |one: &alerts::Member| {
+    let resource_alerts = dispatcher.alerts().filter(|(_, alert)| alert.label("resource_id") == id);
+    let joined: Vec<u64> = resource_alerts.map(|(_, alert)| alert.incident).collect();
+    let is_relevant = move |incident: &Incident| {
+        let matches_id = |one: &alerts::IncidentAlert| {
             one.fingerprint.to_string() == id
                 || one.labels.get(NAME) == Some(&id)
                 || one.labels.get("resource_id") == Some(&id)
@@ -260,13 +270,13 @@ pub(crate) async fn why_not(
         id.parse() == Ok(incident.id)
             || joined.contains(&incident.id)
             || incident.affected.contains(&id)
-            || incident.alerts.iter().any(is_it)
+            || incident.alerts.iter().any(matches_id)
     };
     let incidents = pager
-        .incidents(5, is_meant)
+        .incidents(5, is_relevant)
         .await?
         .into_iter()
-        .map(|one| IncidentView::whole(one, &[]))
+        .map(|one| IncidentView::detailed(one, &[]))
         .collect();
     Ok(Json(WhyView { remarks, alerts: alerts.into_iter().map(Into::into).collect(), incidents }))
 }
@@ -277,12 +287,12 @@ pub(crate) async fn why_not(
     responses((status = 200, description = "The current shifts", body = Vec<ShiftView>))
 )]
 pub(crate) async fn list_on_call(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     query: Query,
 ) -> Result<Json<Vec<ShiftView>>, ApiError> {
     query.finish()?;
     let (settings, now) = (pager(&api)?.settings(), api.shards().now());
-    let shifts = settings.plan.people.schedules.iter().map(|(name, schedule)| {
+    let shifts = settings.dispatch.escalation.schedules.iter().map(|(name, schedule)| {
         let (receiver, until) = schedule.on_call(now);
         let next = schedule.on_call(until).0.to_owned();
         ShiftView {

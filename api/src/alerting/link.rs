@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use alerts::{Acknowledgement, Alert, Desk, Note};
+use alerts::{Acknowledgement, Alert, Dispatcher, LeaderRequest};
 use axum::{
     Extension,
     extract::{RawQuery, Request},
@@ -12,11 +12,11 @@ use axum::{
 };
 use subtle::ConstantTimeEq;
 
-use super::{escaped, html, pager, values};
+use super::{escape_html, html, pager, values};
 use crate::{
-    access::{Asked, Object},
+    access::{Object, RequestContext},
     body,
-    error::{ApiError, OwnBody},
+    error::{ApiError, KeepErrorBody},
     path::NamePath,
     state::ApiState,
 };
@@ -29,34 +29,34 @@ const FORM: &str = r#"<form method="post">
 <button>Acknowledge</button></form>"#;
 
 /// Returns the firing alerts of the group `id`, if the query has the group's key.
-fn firing<'a>(desk: &'a Desk, id: &str, query: Option<&str>) -> Vec<&'a Alert> {
+fn firing<'a>(dispatcher: &'a Dispatcher, id: &str, query: Option<&str>) -> Vec<&'a Alert> {
     let key = values(query, "key").concat();
-    let groups = desk.groups().filter(|group| {
-        group.id == id && bool::from(desk.secret_of(group).as_bytes().ct_eq(key.as_bytes()))
+    let groups = dispatcher.groups().filter(|group| {
+        group.id == id && bool::from(dispatcher.secret_of(group).as_bytes().ct_eq(key.as_bytes()))
     });
-    let alerts = groups.flat_map(alerts::Group::alerts).filter_map(|id| desk.alert(id));
+    let alerts = groups.flat_map(alerts::Group::alerts).filter_map(|id| dispatcher.alert(id));
     alerts.filter(|alert| alert.is_firing()).collect()
 }
 
-async fn desk(api: &ApiState) -> Result<Arc<Desk>, ApiError> {
-    Ok(pager(api)?.desk().await?.0)
+async fn load_dispatcher(api: &ApiState) -> Result<Arc<Dispatcher>, ApiError> {
+    Ok(pager(api)?.dispatcher().await?.0)
 }
 
-fn shown(alerts: &[&Alert]) -> Response {
+fn render_page(alerts: &[&Alert]) -> Response {
     if alerts.is_empty() {
         let page = html(
             "Nothing to acknowledge",
             "<p>These alerts are resolved, or the link is incomplete.</p>",
         );
-        return (StatusCode::NOT_FOUND, Extension(OwnBody), page).into_response();
+        return (StatusCode::NOT_FOUND, Extension(KeepErrorBody), page).into_response();
     }
     let item = |alert: &&Alert| {
         let taken = alert
             .taken_by
             .as_ref()
-            .map(|by| format!(" <b>Taken by {}.</b>", escaped(by)))
+            .map(|by| format!(" <b>Taken by {}.</b>", escape_html(by)))
             .unwrap_or_default();
-        format!("<li>{}{taken}</li>", escaped(alert.summary()))
+        format!("<li>{}{taken}</li>", escape_html(alert.summary()))
     };
     let list = format!("<ul>{}</ul>", alerts.iter().take(20).map(item).collect::<String>());
     if alerts.iter().all(|alert| alert.taken_by.is_some()) {
@@ -72,38 +72,42 @@ fn shown(alerts: &[&Alert]) -> Response {
 }
 
 pub(super) async fn page(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     NamePath(id): NamePath,
     RawQuery(query): RawQuery,
 ) -> Result<Response, ApiError> {
-    Ok(shown(&firing(&*desk(&api).await?, &id, query.as_deref())))
+    Ok(render_page(&firing(&*load_dispatcher(&api).await?, &id, query.as_deref())))
 }
 
 pub(super) async fn acknowledge(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     NamePath(id): NamePath,
     RawQuery(query): RawQuery,
     request: Request,
 ) -> Result<Response, ApiError> {
-    let form = body::whole(request, 8_192, api.limits().request_timeout / 2).await?;
+    let form = body::read_limited(request, 8_192, api.limits().request_timeout / 2).await?;
     let field = |name| {
         values(Some(&String::from_utf8_lossy(&form)), name).concat().replace(char::is_control, " ")
     };
-    if firing(&*desk(&api).await?, &id, query.as_deref())
+    if firing(&*load_dispatcher(&api).await?, &id, query.as_deref())
         .iter()
         .any(|alert| alert.taken_by.is_none())
     {
         let by = Some(field("by"))
             .filter(|by| !by.trim().is_empty())
             .unwrap_or_else(|| "somebody".to_owned());
-        let how = Acknowledgement {
+        let acknowledgement = Acknowledgement {
             by: format!("{:.100} (by link)", by.trim()),
             comment: format!("{:.300}", field("comment")),
             lasts: field("for").parse().ok(),
         };
-        api.remember(Object { name: &id, after: serde_json::json!(how), ..Object::default() })
-            .await?;
-        pager(&api)?.leave(&Note::TakeGroup(id.clone(), how)).await?;
+        api.write_audit_record(Object {
+            name: &id,
+            after: serde_json::json!(acknowledgement),
+            ..Object::default()
+        })
+        .await?;
+        pager(&api)?.submit(&LeaderRequest::TakeGroup(id.clone(), acknowledgement)).await?;
     }
-    page(Asked(api), NamePath(id), RawQuery(query)).await
+    page(RequestContext(api), NamePath(id), RawQuery(query)).await
 }

@@ -1,6 +1,6 @@
 //! Alertmanager-compatible endpoints for silences.
 
-use alerts::{Condition, Silence};
+use alerts::{Silence, SilenceMatcher};
 use axum::{
     Json,
     extract::{RawQuery, Request},
@@ -10,42 +10,42 @@ use model::WallTime;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{Refusal, filter, lenient, pager, time};
+use super::{AlertmanagerError, filter, pager, parse_lenient, time};
 use crate::{
-    access::{Asked, Object},
+    access::{Object, RequestContext},
     path::NamePath,
     state::ApiState,
 };
 
-const BODY: usize = 32 * 1_024;
-const MATCHERS: usize = 32;
+const MAX_BODY_BYTES: usize = 32 * 1_024;
+const MAX_MATCHERS: usize = 32;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Sent {
+struct PostableSilence {
     id: Option<String>,
-    matchers: Vec<Condition>,
+    matchers: Vec<SilenceMatcher>,
     starts_at: Option<String>,
     ends_at: String,
     created_by: String,
     comment: String,
 }
 
-fn shown(silence: &Silence, now: WallTime) -> Value {
+fn to_json(silence: &Silence, now: WallTime) -> Value {
     let mut shown = json!(silence);
     shown["status"] = json!({"state": silence.state(now)});
     shown
 }
 
-async fn find(api: &ApiState, id: &str) -> Result<Silence, Refusal> {
+async fn find(api: &ApiState, id: &str) -> Result<Silence, AlertmanagerError> {
     let found = pager(api)?.silences().await.into_iter().find(|one| one.id == id);
-    found.ok_or_else(|| Refusal(StatusCode::NOT_FOUND, "silence not found".to_owned()))
+    found.ok_or_else(|| AlertmanagerError(StatusCode::NOT_FOUND, "silence not found".to_owned()))
 }
 
 pub(super) async fn list(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     RawQuery(query): RawQuery,
-) -> Result<Json<Value>, Refusal> {
+) -> Result<Json<Value>, AlertmanagerError> {
     let (wanted, now, mut all) =
         (filter(query.as_deref())?, api.shards().now(), pager(&api)?.silences().await);
     let has = |silence: &Silence, wanted: &series::Matcher| {
@@ -61,67 +61,84 @@ pub(super) async fn list(
             one.ends_at,
         )
     });
-    Ok(Json(all.iter().map(|one| shown(one, now)).collect()))
+    Ok(Json(all.iter().map(|one| to_json(one, now)).collect()))
 }
 
-pub(super) async fn one(Asked(api): Asked, NamePath(id): NamePath) -> Result<Json<Value>, Refusal> {
-    Ok(Json(shown(&find(&api, &id).await?, api.shards().now())))
+pub(super) async fn get_one(
+    RequestContext(api): RequestContext,
+    NamePath(id): NamePath,
+) -> Result<Json<Value>, AlertmanagerError> {
+    Ok(Json(to_json(&find(&api, &id).await?, api.shards().now())))
 }
 
 /// Creates or updates a silence. If an update changes the matchers or the elapsed part of the period, the old silence
 /// is expired and a new one is created.
-pub(super) async fn put(Asked(api): Asked, request: Request) -> Result<Json<Value>, Refusal> {
-    let (sent, now) = (lenient::<Sent>(&api, request, BODY).await?, api.shards().now());
-    let starts_at = time(sent.starts_at.as_deref()).map_err(Refusal::bad)?.unwrap_or(now);
-    let ends_at =
-        time(Some(&sent.ends_at)).map_err(Refusal::bad)?.filter(|end| *end > starts_at.max(now));
-    let ends_at = ends_at
-        .ok_or_else(|| Refusal::bad("a silence must end after its start, and in the future"))?;
-    if sent.matchers.len() > MATCHERS {
-        return Err(Refusal::bad(format!("a silence may have at most {MATCHERS} matchers")));
+pub(super) async fn put(
+    RequestContext(api): RequestContext,
+    request: Request,
+) -> Result<Json<Value>, AlertmanagerError> {
+    let (postable_silence, now) = (
+        parse_lenient::<PostableSilence>(&api, request, MAX_BODY_BYTES).await?,
+        api.shards().now(),
+    );
+    let starts_at = time(postable_silence.starts_at.as_deref())
+        .map_err(AlertmanagerError::bad_request)?
+        .unwrap_or(now);
+    let ends_at = time(Some(&postable_silence.ends_at))
+        .map_err(AlertmanagerError::bad_request)?
+        .filter(|end| *end > starts_at.max(now));
+    let ends_at = ends_at.ok_or_else(|| {
+        AlertmanagerError::bad_request("a silence must end after its start, and in the future")
+    })?;
+    if postable_silence.matchers.len() > MAX_MATCHERS {
+        return Err(AlertmanagerError::bad_request(format!(
+            "a silence may have at most {MAX_MATCHERS} matchers"
+        )));
     }
     let id = uuid::Uuid::new_v4().to_string();
     let mut next = Silence {
         id,
-        matchers: sent.matchers,
+        matchers: postable_silence.matchers,
         starts_at,
         ends_at,
         updated_at: now,
-        created_by: sent.created_by,
-        comment: sent.comment,
+        created_by: postable_silence.created_by,
+        comment: postable_silence.comment,
     };
-    next.compile().map_err(Refusal::bad)?;
-    let former = match sent.id.filter(|id| !id.is_empty()) {
+    next.compile().map_err(AlertmanagerError::bad_request)?;
+    let previous = match postable_silence.id.filter(|id| !id.is_empty()) {
         Some(id) => Some(find(&api, &id).await?),
         None => None,
     };
     let mut all = Vec::new();
-    match &former {
-        Some(former) if former.may_become(&next, now) => next.id.clone_from(&former.id),
-        former => {
+    match &previous {
+        Some(previous) if previous.can_update_to(&next, now) => next.id.clone_from(&previous.id),
+        previous => {
             next.starts_at = starts_at.max(now);
             all.extend(
-                former
+                previous
                     .iter()
-                    .filter(|former| former.state(now) != "expired")
-                    .map(|former| former.expired(now)),
+                    .filter(|previous| previous.state(now) != "expired")
+                    .map(|previous| previous.expired(now)),
             );
         }
     }
-    api.remember(Object { name: &next.id, before: json!(former), after: json!(next) }).await?;
-    let answer = json!({"silenceID": next.id});
+    api.write_audit_record(Object { name: &next.id, before: json!(previous), after: json!(next) })
+        .await?;
+    let response = json!({"silenceID": next.id});
     all.push(next);
     pager(&api)?.put_silences(&all).await?;
-    Ok(Json(answer))
+    Ok(Json(response))
 }
 
 pub(super) async fn expire(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     NamePath(id): NamePath,
-) -> Result<StatusCode, Refusal> {
+) -> Result<StatusCode, AlertmanagerError> {
     let (silence, now) = (find(&api, &id).await?, api.shards().now());
     if silence.state(now) != "expired" {
-        api.remember(Object { name: &id, before: json!(silence), ..Object::default() }).await?;
+        api.write_audit_record(Object { name: &id, before: json!(silence), ..Object::default() })
+            .await?;
         pager(&api)?.put_silences(&[silence.expired(now)]).await?;
     }
     Ok(StatusCode::OK)

@@ -78,11 +78,11 @@ pub struct MomentView {
 }
 
 impl IncidentView {
-    pub(super) fn listed(incident: Incident) -> Self {
-        Self::whole(Incident { timeline: Vec::new(), ..incident }, &[])
+    pub(super) fn summary(incident: Incident) -> Self {
+        Self::detailed(Incident { timeline: Vec::new(), ..incident }, &[])
     }
 
-    pub(crate) fn whole(incident: Incident, similar: &[Incident]) -> Self {
+    pub(crate) fn detailed(incident: Incident, similar: &[Incident]) -> Self {
         let state = incident.state().to_owned();
         let alerts = incident.alerts.into_iter().map(|one| MemberView {
             fingerprint: one.fingerprint.to_string(),

@@ -88,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_document_is_read_as_it_is() {
+    fn valid_document_is_parsed() {
         let text = r#"{"a": [1, -2, 2.5, "x\u00e9", true, null], "b": {}}"#;
         assert_eq!(
             parse(text.as_bytes()),
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_has_its_place() {
+    fn errors_include_the_position() {
         let deep = "[".repeat(100_000);
         for (bad, part) in [
             ("{\"a\": 1,\n\"a\": 2}", "key \"a\" is given twice at line 2 column"),

@@ -9,7 +9,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::{
-    access::Asked,
+    access::RequestContext,
     error::{ApiError, Kind},
     headers::Stamp,
     path::NamePath,
@@ -65,23 +65,23 @@ impl From<ClusterHealth> for ClusterHealthView {
     responses((status = 200, description = "The cluster's health", body = ClusterHealthView))
 )]
 pub(crate) async fn get_cluster_health(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     NamePath(cluster_id): NamePath,
     query: Query,
 ) -> Result<Response, ApiError> {
-    let (stamp, health) = rolled_up(&api, &cluster_id, query).await?;
+    let (stamp, health) = aggregate_health(&api, &cluster_id, query).await?;
     Ok((stamp, Json(ClusterHealthView::from(health))).into_response())
 }
 
 /// Parses the query and aggregates the cluster's health. Shared with gRPC.
-pub(crate) async fn rolled_up(
+pub(crate) async fn aggregate_health(
     api: &ApiState,
     cluster_id: &str,
     mut query: Query,
 ) -> Result<(Stamp, ClusterHealth), ApiError> {
     let (consistency, partial) = (query.consistency(), query.partial());
     query.finish()?;
-    let within = api.caller().reach().selector();
+    let within = api.caller().scope().selector();
     let read = api.shards().cluster_health(cluster_id, within, consistency, partial).await?;
     let stamp = Stamp::of(&read);
     let health = read.value.ok_or_else(|| {

@@ -9,8 +9,8 @@ use raft::{GroupName, NodeRecord, NodeStanding};
 use serde_json::json;
 
 use crate::{
-    access::{Asked, Object},
-    error::{ApiError, Kind, refusal},
+    access::{Object, RequestContext},
+    error::{ApiError, Kind, rejection_error},
     headers::Stamp,
     path::NamePath,
     query::{NoQuery, Query},
@@ -27,8 +27,11 @@ use crate::{
             body = crate::error::ProblemView, content_type = "application/problem+json"),
     )
 )]
-pub(crate) async fn init_cluster(Asked(api): Asked, query: Query) -> Result<Response, ApiError> {
-    alone(query)?;
+pub(crate) async fn init_cluster(
+    RequestContext(api): RequestContext,
+    query: Query,
+) -> Result<Response, ApiError> {
+    parse_alone(query)?;
     let (cluster, node) = (api.shards().cluster(), api.shards().node_id());
     let detail = format!(
         "this node is node {node} of cluster {:?} ({}), which is already bootstrapped; other nodes join \
@@ -39,7 +42,7 @@ pub(crate) async fn init_cluster(Asked(api): Asked, query: Query) -> Result<Resp
 }
 
 /// Parses the `alone` query parameter.
-pub(crate) fn alone(mut query: Query) -> Result<bool, ApiError> {
+pub(crate) fn parse_alone(mut query: Query) -> Result<bool, ApiError> {
     let read = |text: &str| match text {
         "" | "true" | "1" => Ok(true),
         "false" | "0" => Ok(false),
@@ -62,11 +65,11 @@ pub(crate) fn alone(mut query: Query) -> Result<bool, ApiError> {
     )
 )]
 pub(crate) async fn drain_node(
-    Asked(state): Asked,
+    RequestContext(state): RequestContext,
     NamePath(node): NamePath,
     _: NoQuery,
 ) -> Result<Response, ApiError> {
-    answered(&state, stand(&state, &node, NodeStanding::Draining).await?)
+    no_content(&state, set_node_state(&state, &node, NodeStanding::Draining).await?)
 }
 
 /// Stops draining a node, so that it receives replicas and leaderships again.
@@ -81,11 +84,11 @@ pub(crate) async fn drain_node(
     )
 )]
 pub(crate) async fn resume_node(
-    Asked(state): Asked,
+    RequestContext(state): RequestContext,
     NamePath(node): NamePath,
     _: NoQuery,
 ) -> Result<Response, ApiError> {
-    answered(&state, stand(&state, &node, NodeStanding::Active).await?)
+    no_content(&state, set_node_state(&state, &node, NodeStanding::Active).await?)
 }
 
 /// Removes a node permanently. Rejected if a group would lose its quorum.
@@ -102,11 +105,11 @@ pub(crate) async fn resume_node(
     )
 )]
 pub(crate) async fn remove_node(
-    Asked(state): Asked,
+    RequestContext(state): RequestContext,
     NamePath(node): NamePath,
     _: NoQuery,
 ) -> Result<Response, ApiError> {
-    answered(&state, remove(&state, &node).await?)
+    no_content(&state, remove(&state, &node).await?)
 }
 
 /// Removes a lost node, and lets the next node that presents its certificate replace it. Rejected if the node is still
@@ -124,11 +127,11 @@ pub(crate) async fn remove_node(
     )
 )]
 pub(crate) async fn replace_node(
-    Asked(state): Asked,
+    RequestContext(state): RequestContext,
     NamePath(node): NamePath,
     _: NoQuery,
 ) -> Result<Response, ApiError> {
-    answered(&state, replace(&state, &node).await?)
+    no_content(&state, replace(&state, &node).await?)
 }
 
 /// Allows a removed node to join again as a new node.
@@ -143,11 +146,11 @@ pub(crate) async fn replace_node(
     )
 )]
 pub(crate) async fn allow_node(
-    Asked(state): Asked,
+    RequestContext(state): RequestContext,
     NamePath(node): NamePath,
     _: NoQuery,
 ) -> Result<Response, ApiError> {
-    answered(&state, allow(&state, &node).await?)
+    no_content(&state, allow(&state, &node).await?)
 }
 
 /// Allows a removed node to rejoin. Looks it up by name first, then by id.
@@ -157,20 +160,21 @@ pub(crate) async fn allow(api: &ApiState, node: &str) -> Result<(), ApiError> {
     let named = removed.iter().find(|(_, record)| record.facts.name.eq_ignore_ascii_case(node));
     let found = named.or_else(|| removed.iter().find(|(id, _)| node.parse() == Ok(id.0)));
     let Some((id, _)) = found else {
-        let detail =
-            format!("no node {node} was removed from this cluster; it can join without being allowed");
+        let detail = format!(
+            "no node {node} was removed from this cluster; it can join without being allowed"
+        );
         return Err(ApiError::new(Kind::NotFound, detail));
     };
-    let deed = api.deed(Object { name: node, ..Object::default() });
-    let allowed = api.shards().by(deed).allow_node(*id).await?;
-    allowed.map_err(|why| refusal(&why, id))
+    let audit_record = api.audit_record(Object { name: node, ..Object::default() });
+    let allowed = api.shards().with_audit(audit_record).allow_node(*id).await?;
+    allowed.map_err(|why| rejection_error(&why, id))
 }
 
 /// Removes a node if every group keeps its quorum.
 pub(crate) async fn remove(api: &ApiState, node: &str) -> Result<(), ApiError> {
     let (id, record) = find(api, node)?;
-    let left = api.shards().nodes_left();
-    let leads = api.shards().leads_of(id).await;
+    let left = api.shards().removed_node_count();
+    let leads = api.shards().leader_count(id).await;
     if leads > 0 {
         let name = &record.facts.name;
         let detail = format!(
@@ -178,7 +182,7 @@ pub(crate) async fn remove(api: &ApiState, node: &str) -> Result<(), ApiError> {
         );
         return Err(ApiError::new(Kind::Conflict, detail));
     }
-    let lost = api.shards().would_lose(id).await?;
+    let lost = api.shards().groups_needing(id).await?;
     if let Some(first) = lost.first() {
         let name = &record.facts.name;
         let detail = format!(
@@ -196,13 +200,14 @@ pub(crate) async fn remove(api: &ApiState, node: &str) -> Result<(), ApiError> {
 pub(crate) async fn replace(api: &ApiState, node: &str) -> Result<(), ApiError> {
     let (id, record) = find(api, node)?;
     let name = &record.facts.name;
-    let deed = api.deed(Object { name, after: json!("replaced"), ..Object::default() });
-    let replaced = api.shards().by(deed).replace_lost(id).await?;
-    replaced.map_err(|why| refusal(&why, name))
+    let audit_record =
+        api.audit_record(Object { name, after: json!("replaced"), ..Object::default() });
+    let replaced = api.shards().with_audit(audit_record).replace_lost(id).await?;
+    replaced.map_err(|why| rejection_error(&why, name))
 }
 
 /// Marks a node as draining or active.
-pub(crate) async fn stand(
+pub(crate) async fn set_node_state(
     api: &ApiState,
     node: &str,
     standing: NodeStanding,
@@ -218,13 +223,14 @@ async fn set(
     left: usize,
 ) -> Result<(), ApiError> {
     let (name, after) = (node.to_string(), json!(standing.to_string()));
-    let deed = api.deed(Object { name: &name, after, ..Object::default() });
-    let changed = api.shards().by(deed).set_standing(node, standing, left).await?;
-    changed.map_err(|why| refusal(&why, &node))
+    let audit_record = api.audit_record(Object { name: &name, after, ..Object::default() });
+    let changed =
+        api.shards().with_audit(audit_record).set_node_state(node, standing, left).await?;
+    changed.map_err(|why| rejection_error(&why, &node))
 }
 
-pub(super) fn answered(api: &ApiState, (): ()) -> Result<Response, ApiError> {
-    let stamp = Stamp::own(api.own_revision());
+pub(super) fn no_content(api: &ApiState, (): ()) -> Result<Response, ApiError> {
+    let stamp = Stamp::local(api.local_revision());
     Ok((StatusCode::NO_CONTENT, stamp.headers()).into_response())
 }
 
@@ -238,7 +244,8 @@ pub(super) fn find(api: &ApiState, node: &str) -> Result<(NodeId, NodeRecord), A
     });
     let found = named.or_else(|| nodes.iter().find(|(known, _)| Some(*known) == id));
     found.cloned().ok_or_else(|| {
-        let detail = format!("there is no node {node}; `bellwether cluster status` lists the nodes");
+        let detail =
+            format!("there is no node {node}; `bellwether cluster status` lists the nodes");
         ApiError::new(Kind::NotFound, detail)
     })
 }

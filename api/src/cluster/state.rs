@@ -7,12 +7,14 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use model::{NodeId, Revision, ShardId, Term};
-use raft::{GroupReport, NodeFacts, NodeRecord, NodeStanding, ShardStatus, Shards, Survey};
+use raft::{GroupReport, NodeDescription, NodeRecord, NodeStanding, ShardStatus, Shards, Survey};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::turn::TurnsView;
-use crate::{access::Asked, error::ApiError, headers::Stamp, query::NoQuery, state::ApiState};
+use super::restart_lock::TurnsView;
+use crate::{
+    access::RequestContext, error::ApiError, headers::Stamp, query::NoQuery, state::ApiState,
+};
 
 /// The state of the cluster, as seen by the responding node.
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -144,13 +146,16 @@ pub struct ClusterShardView {
     get, path = "/api/v1/cluster", tag = "cluster", operation_id = "getCluster",
     responses((status = 200, description = "The cluster", body = ClusterView))
 )]
-pub(crate) async fn get_cluster(Asked(api): Asked, _: NoQuery) -> Result<Response, ApiError> {
-    let view = shown(&api).await;
-    Ok((Stamp::own(api.own_revision()), Json(view)).into_response())
+pub(crate) async fn get_cluster(
+    RequestContext(api): RequestContext,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
+    let view = gather_state(&api).await;
+    Ok((Stamp::local(api.local_revision()), Json(view)).into_response())
 }
 
 /// Gathers the state of the cluster from all nodes.
-pub(crate) async fn shown(api: &ApiState) -> ClusterView {
+pub(crate) async fn gather_state(api: &ApiState) -> ClusterView {
     let survey = api.shards().survey().await;
     ClusterView::of(api.shards(), &survey)
 }
@@ -168,22 +173,22 @@ impl ClusterView {
             name: cluster.name.clone(),
             incarnation: cluster.incarnation,
             node_id: shards.node_id(),
-            nodes: nodes(&known(shards, survey), survey, shards.shard_count()),
+            nodes: nodes(&known_nodes(shards, survey), survey, shards.shard_count()),
             meta: GroupView::of(survey, 0),
             shards: rows.collect(),
             moves: moves.collect(),
-            turns: shards.turns().into(),
+            turns: shards.restart_lock().into(),
         }
     }
 }
 
 /// Returns the nodes recorded in `meta`, plus responding nodes that are not recorded yet, such as one that has just
 /// bootstrapped the cluster.
-fn known(shards: &Shards, survey: &Survey) -> Vec<(NodeId, NodeRecord)> {
+fn known_nodes(shards: &Shards, survey: &Survey) -> Vec<(NodeId, NodeRecord)> {
     let mut nodes = shards.nodes();
     for node in survey.reports.keys() {
         if !nodes.iter().any(|(known, _)| known == node) {
-            nodes.push((*node, NodeRecord::new(NodeFacts::default(), String::new())));
+            nodes.push((*node, NodeRecord::new(NodeDescription::default(), String::new())));
         }
     }
     nodes
@@ -213,7 +218,8 @@ fn node(
     });
     let disk = survey.reports.get(&id).and_then(|report| report.disk);
     let removed = record.standing == NodeStanding::Removed;
-    let silent = || survey.silent.get(&id).cloned().unwrap_or_else(|| "it has left".to_owned());
+    let silent =
+        || survey.unreachable.get(&id).cloned().unwrap_or_else(|| "it has left".to_owned());
     let facts = record.facts.clone();
     ClusterNodeView {
         node_id: id,
@@ -278,12 +284,12 @@ mod tests {
     use super::*;
 
     fn record(name: &str, standing: NodeStanding) -> NodeRecord {
-        let facts = NodeFacts { name: name.to_owned(), ..NodeFacts::default() };
+        let facts = NodeDescription { name: name.to_owned(), ..NodeDescription::default() };
         NodeRecord { standing, ..NodeRecord::new(facts, String::new()) }
     }
 
     #[test]
-    fn nodes_are_counted_from_what_the_leaders_of_their_shards_say() {
+    fn node_counts_come_from_the_reports_of_shard_leaders() {
         let leads = |matched: u64| GroupReport {
             term: 3,
             leads: true,
@@ -298,8 +304,8 @@ mod tests {
         let report =
             NodeReport { node, groups, disk: None, moves: Vec::new(), rules: 0, started, ready };
         let reports = BTreeMap::from([(node, report)]);
-        let silent = BTreeMap::from([(NodeId(2), "refused".to_owned())]);
-        let survey = Survey { reports, silent };
+        let unreachable = BTreeMap::from([(NodeId(2), "refused".to_owned())]);
+        let survey = Survey { reports, unreachable };
         let records = [
             (NodeId(1), record("n1", NodeStanding::Active)),
             (NodeId(2), record("n2", NodeStanding::Active)),

@@ -10,7 +10,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use model::{ResourceId, ResourceSpec, decode::Problem};
-use raft::{Application, ConfigStatus, NewConfig, ProposeError};
+use raft::{ConfigApplyParams, ConfigStatus, NewConfig, ProposeError};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::{
@@ -19,26 +19,26 @@ use tokio::{
 };
 use utoipa::ToSchema;
 
-use super::{Before, ResourceIds, changes::Difference};
+use super::{ConfigSnapshot, ResourceIds, changes::Difference};
 use crate::{
-    access::{Asked, Object},
+    access::{Object, RequestContext},
     body::ConfigBody,
     error::{ApiError, Kind},
     headers::Stamp,
-    query::{Query, number, text, truth},
+    query::{Query, boolean, number, text},
     resources::check_regions,
     state::ApiState,
 };
 
 /// Long enough to stage a 64 MiB document in every shard before it is adopted.
-const PATIENCE: Duration = Duration::from_secs(120);
+const APPLY_TIMEOUT: Duration = Duration::from_secs(120);
 /// Delay before retrying a shard.
-const AGAIN: Duration = Duration::from_millis(500);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// Removing this many resources needs no confirmation, unless none would remain. In a small configuration, even one
 /// exceeds 10%.
-const FEW: usize = 5;
+const ALWAYS_ALLOWED_REMOVALS: usize = 5;
 /// Maximum length of the file name, in bytes.
-const LONGEST: usize = 300;
+const MAX_FILE_NAME_BYTES: usize = 300;
 
 /// A parsed configuration.
 #[derive(Debug, Clone)]
@@ -53,7 +53,7 @@ pub struct AppliedConfig {
 
 /// Options from the query string.
 #[derive(Debug, Default)]
-pub(super) struct Wish {
+pub(super) struct ApplyOptions {
     /// Report the changes without applying them.
     pub(super) dry_run: bool,
     /// Allow removing many resources.
@@ -106,22 +106,22 @@ pub struct AppliedView {
     )
 )]
 pub(crate) async fn put_config(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     mut query: Query,
     body: ConfigBody,
 ) -> Result<Response, ApiError> {
-    let mut wish = wish(&mut query);
-    wish.file = query.take("file", text(LONGEST)).unwrap_or_default();
+    let mut wish = parse_options(&mut query);
+    wish.file = query.take("file", text(MAX_FILE_NAME_BYTES)).unwrap_or_default();
     query.finish()?;
-    let ConfigBody { document, _place } = body;
+    let ConfigBody { document, _permit: _place } = body;
     apply(&api, wish, document).await
 }
 
-pub(super) fn wish(query: &mut Query) -> Wish {
-    Wish {
-        dry_run: query.take("dry_run", truth).unwrap_or_default(),
-        allow_removals: query.take("allow_removals", truth).unwrap_or_default(),
-        replace_file: query.take("replace_file", truth).unwrap_or_default(),
+pub(super) fn parse_options(query: &mut Query) -> ApplyOptions {
+    ApplyOptions {
+        dry_run: query.take("dry_run", boolean).unwrap_or_default(),
+        allow_removals: query.take("allow_removals", boolean).unwrap_or_default(),
+        replace_file: query.take("replace_file", boolean).unwrap_or_default(),
         if_version: query.take("if_version", number(0, u64::MAX)),
         file: String::new(),
     }
@@ -129,38 +129,40 @@ pub(super) fn wish(query: &mut Query) -> Wish {
 
 pub(super) async fn apply(
     api: &ApiState,
-    wish: Wish,
+    options: ApplyOptions,
     document: Value,
 ) -> Result<Response, ApiError> {
     let read = api.hooks().read_config.clone();
     let read = spawn_blocking(move || read(&document)).await;
-    let new = read.map_err(|_| ApiError::new(Kind::Internal, "cannot parse the document: internal error"))?;
+    let new = read
+        .map_err(|_| ApiError::new(Kind::Internal, "cannot parse the document: internal error"))?;
     let new = new.map_err(ApiError::invalid)?;
     let placed = new.resources.iter().enumerate();
     check_regions(api, placed.map(|(place, spec)| (format!("/resources/{place}"), spec)))?;
-    let present = api.shards().config().await?.value;
-    may_replace(&present, &wish)?;
+    let active = api.shards().config().await?.value;
+    check_replacement(&active, &options)?;
     // Catch up first: a lagging node would undercount the removals.
     api.shards().caught_up().await?;
-    let before = Before::of(api.shards());
+    let config_snapshot = ConfigSnapshot::of(api.shards());
     let skipped = api.shards().owned_by_others(&new.resources);
-    let (there, found) = (before.count(), before.difference(&new.resources, &skipped));
-    let mut view = AppliedView::of(present.version, &wish, found, skipped);
-    may_remove(there, &view.removed, &wish)?;
-    if !wish.dry_run {
-        view.version = bring(api, &wish, &present, new).await?;
+    let (existing, found) =
+        (config_snapshot.count(), config_snapshot.difference(&new.resources, &skipped));
+    let mut view = AppliedView::of(active.version, &options, found, skipped);
+    check_removals(existing, &view.removed, &options)?;
+    if !options.dry_run {
+        view.version = roll_out(api, &options, &active, new).await?;
     }
-    Ok((Stamp::committed(api.own_revision()), Json(view)).into_response())
+    Ok((Stamp::committed(api.local_revision()), Json(view)).into_response())
 }
 
-fn may_replace(present: &ConfigStatus, wish: &Wish) -> Result<(), ApiError> {
-    let version = present.version;
-    if let Some(expected) = wish.if_version.filter(|expected| *expected != version) {
-        return Err(overtaken(expected, version));
+fn check_replacement(active: &ConfigStatus, options: &ApplyOptions) -> Result<(), ApiError> {
+    let version = active.version;
+    if let Some(expected) = options.if_version.filter(|expected| *expected != version) {
+        return Err(version_conflict(expected, version));
     }
-    let is_of_a_file = version > 0 && present.applied_by.is_none();
-    if is_of_a_file && !wish.replace_file && !wish.dry_run {
-        let file = if present.origin.is_empty() { "the quick start" } else { &present.origin };
+    let is_of_a_file = version > 0 && active.applied_by.is_none();
+    if is_of_a_file && !options.replace_file && !options.dry_run {
+        let file = if active.origin.is_empty() { "the quick start" } else { &active.origin };
         let detail = format!(
             "the active configuration was loaded by a node from {file}: edit and reload it there, or retry with \
              `replace_file=true` (`--replace-file`), after which the resources in that file are ignored"
@@ -171,56 +173,63 @@ fn may_replace(present: &ConfigStatus, wish: &Wish) -> Result<(), ApiError> {
 }
 
 /// Rejects mass removals, so that a truncated or wrong file cannot stop all monitoring.
-fn may_remove(there: usize, removed: &ResourceIds, wish: &Wish) -> Result<(), ApiError> {
-    let gone = removed.count();
-    let is_much = gone > 0 && (gone == there || gone > FEW.max(there / 10));
-    if !is_much || wish.allow_removals || wish.dry_run {
+fn check_removals(
+    existing: usize,
+    removed: &ResourceIds,
+    options: &ApplyOptions,
+) -> Result<(), ApiError> {
+    let removed_count = removed.count();
+    let is_mass_removal = removed_count > 0
+        && (removed_count == existing
+            || removed_count > ALWAYS_ALLOWED_REMOVALS.max(existing / 10));
+    if !is_mass_removal || options.allow_removals || options.dry_run {
         return Ok(());
     }
     let detail = format!(
-        "this would remove {gone} of {there} resources of the configuration, so nothing was changed; if it is \
+        "this would remove {removed_count} of {existing} resources of the configuration, so nothing was changed; if it is \
          intended, retry with `allow_removals=true` (`--allow-removals`)"
     );
     Err(ApiError::new(Kind::Conflict, detail))
 }
 
-fn overtaken(expected: u64, present: u64) -> ApiError {
+fn version_conflict(expected: u64, active: u64) -> ApiError {
     let detail = format!(
-        "the active version is {present}, not {expected}: the configuration was changed concurrently. Nothing \
+        "the active version is {active}, not {expected}: the configuration was changed concurrently. Nothing \
          was changed; review that change, then apply yours again"
     );
     ApiError::new(Kind::Conflict, detail)
 }
 
 /// Applies the configuration in a separate task, so that a client disconnect cannot leave it half applied.
-async fn bring(
+async fn roll_out(
     api: &ApiState,
-    wish: &Wish,
-    present: &ConfigStatus,
+    options: &ApplyOptions,
+    active: &ConfigStatus,
     new: AppliedConfig,
 ) -> Result<u64, ApiError> {
-    let (before, after) = (json!(present.digest), json!(new.digest));
-    if present.digest != new.digest {
-        api.remember(Object { name: "configuration", before, after }).await?;
+    let (config_snapshot, after) = (json!(active.digest), json!(new.digest));
+    if active.digest != new.digest {
+        api.write_audit_record(Object { name: "configuration", before: config_snapshot, after })
+            .await?;
     }
     let (shards, by) = (api.shards().clone(), api.caller().name());
-    let (file, replaces) = (wish.file.clone(), present.version);
-    let brought = tokio::spawn(async move {
+    let (file, replaces) = (options.file.clone(), active.version);
+    let applied = tokio::spawn(async move {
         let AppliedConfig { digest, document, resources } = &new;
         let new = NewConfig { digest, document, file: &file, resources };
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + APPLY_TIMEOUT;
         loop {
-            let brought = shards.apply_config(new, Application { by: &by, replaces }).await;
+            let applied = shards.apply_config(new, ConfigApplyParams { by: &by, replaces }).await;
             // Retry if a shard is briefly without a leader, rather than leave the configuration half applied.
-            match &brought {
+            match &applied {
                 Err(
                     ProposeError::NotLeader { .. }
                     | ProposeError::Unknown(_)
                     | ProposeError::Overloaded(_),
                 ) if Instant::now() < until => {}
-                _ => return brought,
+                _ => return applied,
             }
-            sleep(AGAIN).await;
+            sleep(RETRY_DELAY).await;
         }
     });
     let late = || {
@@ -228,10 +237,10 @@ async fn bring(
          config status`";
         ApiError::new(Kind::OutcomeUnknown, detail)
     };
-    let brought = timeout(PATIENCE, brought).await.map_err(|_| late())?;
-    match brought.map_err(|_| late())? {
+    let applied = timeout(APPLY_TIMEOUT, applied).await.map_err(|_| late())?;
+    match applied.map_err(|_| late())? {
         Ok(Ok(outcome)) => Ok(outcome.version),
-        Ok(Err(version)) => Err(overtaken(replaces, version)),
+        Ok(Err(version)) => Err(version_conflict(replaces, version)),
         Err(error @ (ProposeError::OlderNodes(_) | ProposeError::DiskFull { .. })) => {
             Err(error.into())
         }
@@ -240,15 +249,20 @@ async fn bring(
 }
 
 impl AppliedView {
-    fn of(version: u64, wish: &Wish, found: Difference, skipped: Vec<ResourceId>) -> Self {
+    fn of(
+        version: u64,
+        options: &ApplyOptions,
+        found: Difference,
+        skipped: Vec<ResourceId>,
+    ) -> Self {
         let Difference { added, changed, removed, unchanged } = found;
-        let (dry_run, skipped) = (wish.dry_run, skipped.into_iter().collect());
+        let (dry_run, skipped) = (options.dry_run, skipped.into_iter().collect());
         Self { version, dry_run, added, changed, removed, unchanged, skipped }
     }
 }
 
 /// Default parser for nodes that do not accept configurations.
-pub(crate) fn reads_none(_: &Value) -> Result<AppliedConfig, Vec<Problem>> {
+pub(crate) fn reject_config(_: &Value) -> Result<AppliedConfig, Vec<Problem>> {
     let detail = "this node does not accept configurations".to_owned();
     Err(vec![Problem { pointer: String::new(), detail }])
 }
@@ -258,12 +272,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn much_is_removed_only_if_that_was_asked_for() {
+    fn mass_removal_requires_allow_removals() {
         let removed = |count: usize| -> ResourceIds {
             (0..count).map(|n| format!("r{n}").parse().unwrap()).collect()
         };
-        let meant = Wish { allow_removals: true, ..Wish::default() };
-        for (there, gone, is_much) in [
+        let meant = ApplyOptions { allow_removals: true, ..ApplyOptions::default() };
+        for (existing, removed_count, is_mass_removal) in [
             (0, 0, false),
             (1, 1, true),
             (3, 2, false),
@@ -271,9 +285,9 @@ mod tests {
             (100, 10, false),
             (100, 11, true),
         ] {
-            let found = may_remove(there, &removed(gone), &Wish::default());
-            assert_eq!(found.is_err(), is_much, "{gone} of {there}");
-            assert!(may_remove(there, &removed(gone), &meant).is_ok());
+            let found = check_removals(existing, &removed(removed_count), &ApplyOptions::default());
+            assert_eq!(found.is_err(), is_mass_removal, "{removed_count} of {existing}");
+            assert!(check_removals(existing, &removed(removed_count), &meant).is_ok());
         }
     }
 }

@@ -8,7 +8,7 @@ use raft::{ConfigOutcome, Shards};
 use super::{ConfigChanges, ResourceIds};
 
 /// Snapshot of the configured resources, taken before a new configuration is loaded.
-pub struct Before(BTreeMap<ResourceId, Arc<ResourceSpec>>);
+pub struct ConfigSnapshot(BTreeMap<ResourceId, Arc<ResourceSpec>>);
 
 /// The changes that a new configuration would make.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -19,7 +19,7 @@ pub(crate) struct Difference {
     pub(crate) unchanged: usize,
 }
 
-impl Before {
+impl ConfigSnapshot {
     /// Takes the snapshot from this node's replicas.
     #[must_use]
     pub fn of(shards: &Shards) -> Self {
@@ -61,7 +61,7 @@ impl Before {
         for spec in resources.iter().filter(|spec| !skipped.contains(&spec.id)) {
             match self.0.remove(&spec.id) {
                 None => added.push(spec.id.clone()),
-                Some(before) if *before != *spec => changed.push(spec.id.clone()),
+                Some(config_snapshot) if *config_snapshot != *spec => changed.push(spec.id.clone()),
                 Some(_) => unchanged += 1,
             }
         }

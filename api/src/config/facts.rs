@@ -5,9 +5,9 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// Maximum number of ids per list. `count` has the total.
-const MOST: usize = 1_000;
+const MAX_IDS: usize = 1_000;
 /// Maximum number of problems stored for a rejected load.
-const PROBLEMS: usize = 100;
+const MAX_PROBLEMS: usize = 100;
 
 /// Configuration details that the node provides to the API.
 #[derive(Debug, Clone, Default)]
@@ -35,7 +35,7 @@ impl ConfigRefusal {
     /// Records a rejected load, truncating the list of problems.
     #[must_use]
     pub fn new(at: WallTime, problems: &[String]) -> Self {
-        Self { at, problems: problems.iter().take(PROBLEMS).cloned().collect() }
+        Self { at, problems: problems.iter().take(MAX_PROBLEMS).cloned().collect() }
     }
 }
 
@@ -85,7 +85,7 @@ impl FromIterator<ResourceId> for ResourceIds {
         let mut found = Self::default();
         for id in ids {
             found.count += 1;
-            if found.resource_ids.len() < MOST {
+            if found.resource_ids.len() < MAX_IDS {
                 found.resource_ids.push(id);
             }
         }

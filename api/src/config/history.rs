@@ -9,9 +9,9 @@ use raft::ConfigVersion;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::apply::{apply, wish};
+use super::apply::{apply, parse_options};
 use crate::{
-    access::Asked,
+    access::RequestContext,
     error::{ApiError, Kind},
     headers::Stamp,
     query::{NoQuery, Query, number},
@@ -36,8 +36,8 @@ pub struct VersionView {
 }
 
 impl From<ConfigVersion> for VersionView {
-    fn from(kept: ConfigVersion) -> Self {
-        let ConfigVersion { version, digest, document: _, file, loaded_at, applied_by } = kept;
+    fn from(retained: ConfigVersion) -> Self {
+        let ConfigVersion { version, digest, document: _, file, loaded_at, applied_by } = retained;
         Self { version, digest, loaded_at, file, applied_by }
     }
 }
@@ -47,10 +47,13 @@ impl From<ConfigVersion> for VersionView {
     get, path = "/api/v1/config/history", tag = "cluster", operation_id = "listConfigurations",
     responses((status = 200, description = "At most 20 versions", body = [VersionView]))
 )]
-pub(crate) async fn list_configs(Asked(api): Asked, _: NoQuery) -> Result<Response, ApiError> {
-    let kept = api.shards().config_history().await?;
-    let kept: Vec<_> = kept.into_iter().map(VersionView::from).collect();
-    Ok((Stamp::own(api.own_revision()), Json(kept)).into_response())
+pub(crate) async fn list_configs(
+    RequestContext(api): RequestContext,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
+    let retained = api.shards().config_history().await?;
+    let retained: Vec<_> = retained.into_iter().map(VersionView::from).collect();
+    Ok((Stamp::local(api.local_revision()), Json(retained)).into_response())
 }
 
 /// Applies a previous configuration again, as a new version.
@@ -71,38 +74,43 @@ pub(crate) async fn list_configs(Asked(api): Asked, _: NoQuery) -> Result<Respon
             body = crate::error::ProblemView, content_type = "application/problem+json"),
     )
 )]
-pub(crate) async fn roll_back(Asked(api): Asked, mut query: Query) -> Result<Response, ApiError> {
-    let mut wish = wish(&mut query);
+pub(crate) async fn roll_back(
+    RequestContext(api): RequestContext,
+    mut query: Query,
+) -> Result<Response, ApiError> {
+    let mut options = parse_options(&mut query);
     let wanted = query.take("version", number(1, u64::MAX));
     query.finish()?;
-    let kept = api.shards().config_history().await?;
-    let found = match (wanted, kept.first()) {
-        (Some(wanted), _) => kept.iter().find(|kept| kept.version == wanted),
-        (None, Some(present)) => {
-            let differs = |former: &&ConfigVersion| former.digest != present.digest;
-            kept.iter().filter(differs).find(|former| former.applied_by.is_some())
+    let retained = api.shards().config_history().await?;
+    let found = match (wanted, retained.first()) {
+        (Some(wanted), _) => retained.iter().find(|retained| retained.version == wanted),
+        (None, Some(active)) => {
+            let differs = |previous: &&ConfigVersion| previous.digest != active.digest;
+            retained.iter().filter(differs).find(|previous| previous.applied_by.is_some())
         }
         (None, None) => None,
     };
     let gone = || {
-        let versions: Vec<String> = kept.iter().map(|kept| kept.version.to_string()).collect();
-        let kept = if versions.is_empty() { "none".to_owned() } else { versions.join(", ") };
-        let wanted = wanted.map_or_else(|| "previous version".to_owned(), |n| format!("version {n}"));
-        let detail = format!("the history has no applied {wanted}; retained versions: {kept}");
+        let versions: Vec<String> =
+            retained.iter().map(|retained| retained.version.to_string()).collect();
+        let retained = if versions.is_empty() { "none".to_owned() } else { versions.join(", ") };
+        let wanted =
+            wanted.map_or_else(|| "previous version".to_owned(), |n| format!("version {n}"));
+        let detail = format!("the history has no applied {wanted}; retained versions: {retained}");
         ApiError::new(Kind::NotFound, detail)
     };
     let version = found.ok_or_else(gone)?.version;
-    let former = api.shards().config_version(version).await?.ok_or_else(gone)?;
-    if former.applied_by.is_none() {
+    let previous = api.shards().config_version(version).await?.ok_or_else(gone)?;
+    if previous.applied_by.is_none() {
         let detail = format!(
             "version {version} was loaded from a node's file, {}: to return to it, apply `resources: []`, then \
              reload that node",
-            former.file
+            previous.file
         );
         return Err(ApiError::new(Kind::Conflict, detail));
     }
-    let document = serde_json::from_str(&former.document)
+    let document = serde_json::from_str(&previous.document)
         .map_err(|error| ApiError::new(Kind::Internal, error.to_string()))?;
-    wish.file = former.file;
-    apply(&api, wish, document).await
+    options.file = previous.file;
+    apply(&api, options, document).await
 }

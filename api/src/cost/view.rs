@@ -2,16 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use model::cost::{Answer, By, Day, Row, Spent, Waste, added, keep_first, rounded};
+use model::cost::{
+    CostReport, Day, GroupBy, Row, SpendQuery, Waste, aggregate, rounded, truncate_rows,
+};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::view::name_of;
 
 /// Cloud providers invoice a month within this many days of its end, and can revise it until then.
-const INVOICED: i32 = 7;
+const INVOICE_DELAY_DAYS: i32 = 7;
 
-type Answers = Vec<(String, Result<Answer, String>)>;
+type SourceResults = Vec<(String, Result<CostReport, String>)>;
 
 /// A cost report.
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -100,12 +102,19 @@ pub struct WasteView {
 }
 
 impl CostView {
-    pub(super) fn of(asked: &Spent, today: Day, answers: Answers, limit: usize) -> Self {
-        let (sources, answers) = apart(answers);
-        let mut rows = added(answers.iter().flat_map(|answer| answer.rows.clone()), asked.by);
+    pub(super) fn of(
+        requested: &SpendQuery,
+        today: Day,
+        responses: SourceResults,
+        limit: usize,
+    ) -> Self {
+        let (sources, responses) = split_results(responses);
+        let mut rows =
+            aggregate(responses.iter().flat_map(|response| response.rows.clone()), requested.by);
         let truncated =
-            keep_first(&mut rows, limit) || answers.iter().any(|answer| answer.truncated);
-        let totals = added(answers.into_iter().flat_map(|answer| answer.totals), By::Owner);
+            truncate_rows(&mut rows, limit) || responses.iter().any(|response| response.truncated);
+        let totals =
+            aggregate(responses.into_iter().flat_map(|response| response.totals), GroupBy::Owner);
         let shown = |rows: Vec<Row>| {
             let view = |row: Row| AmountView {
                 key: row.key,
@@ -115,11 +124,11 @@ impl CostView {
             };
             rows.into_iter().map(view).collect()
         };
-        let provisional = today.since(asked.to.last_of_month()) <= INVOICED;
+        let provisional = today.since(requested.to.last_of_month()) <= INVOICE_DELAY_DAYS;
         Self {
-            by: name_of(asked.by),
-            from: asked.from.to_string(),
-            to: asked.to.to_string(),
+            by: name_of(requested.by),
+            from: requested.from.to_string(),
+            to: requested.to.to_string(),
             provisional,
             rows: shown(rows),
             truncated,
@@ -130,11 +139,12 @@ impl CostView {
 }
 
 impl WasteListView {
-    pub(super) fn of(answers: Answers, limit: usize) -> Self {
-        let (sources, answers) = apart(answers);
-        let truncated = answers.iter().any(|answer| answer.truncated);
-        let mut all: Vec<Waste> = answers.into_iter().flat_map(|answer| answer.waste).collect();
-        all.sort_by(Waste::dearest_first);
+    pub(super) fn of(responses: SourceResults, limit: usize) -> Self {
+        let (sources, responses) = split_results(responses);
+        let truncated = responses.iter().any(|response| response.truncated);
+        let mut all: Vec<Waste> =
+            responses.into_iter().flat_map(|response| response.waste).collect();
+        all.sort_by(Waste::cmp_by_cost);
         let mut cost_per_day = BTreeMap::<String, f64>::new();
         for (currency, amount) in all.iter().flat_map(|waste| &waste.cost_per_day) {
             let sum = cost_per_day.entry(currency.clone()).or_default();
@@ -156,13 +166,13 @@ impl WasteListView {
     }
 }
 
-fn apart(answers: Answers) -> (Vec<BillView>, Vec<Answer>) {
-    let bill = |(name, answer): &(String, Result<Answer, String>)| match answer {
-        Ok(answer) => (answer.has_export || answer.trouble.is_some()).then(|| BillView {
+fn split_results(responses: SourceResults) -> (Vec<BillView>, Vec<CostReport>) {
+    let bill = |(name, response): &(String, Result<CostReport, String>)| match response {
+        Ok(response) => (response.has_export || response.trouble.is_some()).then(|| BillView {
             name: name.clone(),
             missing: false,
-            last_day: answer.last_day,
-            error: answer.trouble.clone(),
+            last_day: response.last_day,
+            error: response.trouble.clone(),
         }),
         Err(why) => Some(BillView {
             name: name.clone(),
@@ -172,7 +182,7 @@ fn apart(answers: Answers) -> (Vec<BillView>, Vec<Answer>) {
         }),
     };
     (
-        answers.iter().filter_map(bill).collect(),
-        answers.into_iter().filter_map(|(_, answer)| answer.ok()).collect(),
+        responses.iter().filter_map(bill).collect(),
+        responses.into_iter().filter_map(|(_, response)| response.ok()).collect(),
     )
 }

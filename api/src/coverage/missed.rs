@@ -11,21 +11,21 @@ use model::ResourceId;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{CoverageView, DEFAULT, span};
+use super::{CoverageView, DEFAULT_PERIOD, parse_period};
 use crate::{
-    access::Asked,
+    access::RequestContext,
     error::ApiError,
     headers::Stamp,
     query::{FilterParams, Query, filter, number},
 };
 
 /// Default and maximum number of rows in a response.
-const ROWS: u64 = 100;
+const DEFAULT_ROWS: u64 = 100;
 const MAX_ROWS: u64 = 1_000;
 /// Maximum number of resources whose coverage is read for one request.
-const EXAMINED: usize = 20_000;
+const MAX_RESOURCES: usize = 20_000;
 /// Maximum number of concurrent coverage reads.
-const AT_ONCE: usize = 32;
+const MAX_CONCURRENT_READS: usize = 32;
 
 /// A resource that missed scheduled checks.
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -51,10 +51,13 @@ pub struct MissedView {
     ),
     responses((status = 200, description = "The resources, worst first", body = [MissedView]))
 )]
-pub(crate) async fn list_missed(Asked(api): Asked, mut query: Query) -> Result<Response, ApiError> {
-    let since = query.take("since", span).unwrap_or(DEFAULT);
-    let limit = query.take("limit", number(1, MAX_ROWS)).unwrap_or(ROWS);
-    let filter = api.caller().reach().narrow(filter(&mut query));
+pub(crate) async fn list_missed(
+    RequestContext(api): RequestContext,
+    mut query: Query,
+) -> Result<Response, ApiError> {
+    let since = query.take("since", parse_period).unwrap_or(DEFAULT_PERIOD);
+    let limit = query.take("limit", number(1, MAX_ROWS)).unwrap_or(DEFAULT_ROWS);
+    let filter = api.caller().scope().narrow(filter(&mut query));
     query.finish()?;
     let shards = api.shards();
     let all = shards.coverage(since, None).await?;
@@ -62,19 +65,19 @@ pub(crate) async fn list_missed(Asked(api): Asked, mut query: Query) -> Result<R
     let rows = shards.shard_ids().flat_map(|shard| shards.resources(shard));
     let wanted: Vec<ResourceId> =
         rows.filter(|row| filter.matches(row)).map(|row| row.id().clone()).collect();
-    if wanted.len() > EXAMINED {
+    if wanted.len() > MAX_RESOURCES {
         let detail = format!(
-            "{} resources match, but one request can examine at most {EXAMINED}; narrow the query with `labels`",
+            "{} resources match, but one request can examine at most {MAX_RESOURCES}; narrow the query with `labels`",
             wanted.len()
         );
         return Err(ApiError::invalid_at("?labels", detail));
     }
-    let accounts = stream::iter(wanted).map(|id| async move {
+    let reports = stream::iter(wanted).map(|id| async move {
         let read = shards.coverage(since, Some(&id)).await?;
         Ok::<_, ApiError>(read.value.and_then(|report| row(id, CoverageView::of(report))))
     });
-    let accounts: Vec<_> = accounts.buffer_unordered(AT_ONCE).try_collect().await?;
-    let mut missed: Vec<MissedView> = accounts.into_iter().flatten().collect();
+    let reports: Vec<_> = reports.buffer_unordered(MAX_CONCURRENT_READS).try_collect().await?;
+    let mut missed: Vec<MissedView> = reports.into_iter().flatten().collect();
     missed.sort_by(|a, b| b.count.cmp(&a.count).then_with(|| a.resource_id.cmp(&b.resource_id)));
     missed.truncate(usize::try_from(limit).unwrap_or(usize::MAX));
     Ok((stamp, Json(missed)).into_response())

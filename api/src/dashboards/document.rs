@@ -61,10 +61,10 @@ fn kinds() -> utoipa::openapi::Object {
 }
 
 /// Returns a decoder for any string with a length limit in characters.
-fn text(most: usize) -> impl Fn(&Value) -> Result<String, String> {
+fn text(max: usize) -> impl Fn(&Value) -> Result<String, String> {
     move |value| {
-        let found = value.as_str().filter(|found| found.chars().count() <= most);
-        found.map(str::to_owned).ok_or_else(|| format!("expected at most {most} characters"))
+        let found = value.as_str().filter(|found| found.chars().count() <= max);
+        found.map(str::to_owned).ok_or_else(|| format!("expected at most {max} characters"))
     }
 }
 
@@ -75,7 +75,7 @@ impl Dashboard {
             title: fields.required("title", text(200)).unwrap_or_default(),
             panels: fields.each("panels", 100, |fields| Some(Panel::read(fields))),
         };
-        let found = Fields::new(body, "", &problems).map(|fields| fields.whole(read));
+        let found = Fields::new(body, "", &problems).map(|fields| fields.decode_all(read));
         found.filter(|_| problems.is_empty()).ok_or_else(|| ApiError::from_problems(problems))
     }
 }

@@ -63,7 +63,7 @@ pub(crate) fn document(handlers: OpenApi, checks: &Value) -> Document {
     description.security =
         Some(vec![SecurityRequirement::default(), SecurityRequirement::new(TOKEN, [""; 0])]);
     let components = description.components.get_or_insert_default();
-    STRICT.iter().for_each(|name| close(components, name));
+    STRICT.iter().for_each(|name| forbid_unknown_keys(components, name));
     for operation in description.paths.paths.values_mut().flat_map(operations) {
         operation.parameters.iter_mut().flatten().for_each(never_null);
         add_error(operation);
@@ -108,7 +108,7 @@ fn add_problem(components: &mut Components) {
     components.schemas.extend::<Vec<(String, RefOr<Schema>)>>(schemas);
 }
 
-fn close(components: &mut Components, name: &str) {
+fn forbid_unknown_keys(components: &mut Components, name: &str) {
     if let Some(RefOr::T(Schema::Object(schema))) = components.schemas.get_mut(name) {
         schema.additional_properties = Some(Box::new(AdditionalProperties::FreeForm(false)));
     }

@@ -20,11 +20,11 @@ pub(crate) enum Kind {
     /// The resource has another owner.
     Owned,
     /// The caller is not authenticated.
-    Unknown,
+    Unauthenticated,
     /// The caller is not authorized.
     Forbidden,
     /// A browser sent a cross-site request.
-    ForeignSite,
+    CrossSite,
     /// The `Host` header is not a name of this node.
     UnknownHost,
     /// The cursor is no longer valid; the client must list again.
@@ -40,9 +40,9 @@ pub(crate) enum Kind {
     /// The idempotency key was used for a different request.
     KeyReused,
     /// A rate or concurrency limit is exceeded; retry later.
-    TooMany,
+    TooManyRequests,
     /// A limit of the cluster is reached.
-    Full,
+    LimitReached,
     /// The node's disk is full.
     DiskFull,
     /// Memory-intensive reads are rejected under memory pressure; retry later.
@@ -79,14 +79,14 @@ impl Kind {
     /// Seconds after which to retry, if the error is retryable.
     pub(crate) const fn retry_after(self) -> Option<u64> {
         match self {
-            Self::TooMany | Self::Unavailable | Self::OutcomeUnknown => Some(1),
+            Self::TooManyRequests | Self::Unavailable | Self::OutcomeUnknown => Some(1),
             Self::ShortOfMemory => Some(5),
             _ => None,
         }
     }
 
     /// Returns the kind for an error response that did not come from a handler.
-    pub(crate) fn of_status(status: StatusCode) -> Self {
+    pub(crate) fn from_status(status: StatusCode) -> Self {
         match status {
             StatusCode::NOT_FOUND => Self::UnknownPath,
             StatusCode::METHOD_NOT_ALLOWED => Self::MethodNotAllowed,
@@ -108,9 +108,11 @@ impl Kind {
             Self::SlowRequest => (StatusCode::REQUEST_TIMEOUT, "slow-request", "slow request"),
             Self::Conflict => (StatusCode::CONFLICT, "conflict", "conflict"),
             Self::Owned => (StatusCode::CONFLICT, "owned-by-another", "resource has another owner"),
-            Self::Unknown => (StatusCode::UNAUTHORIZED, "unauthorized", "not authenticated"),
+            Self::Unauthenticated => {
+                (StatusCode::UNAUTHORIZED, "unauthorized", "not authenticated")
+            }
             Self::Forbidden => (StatusCode::FORBIDDEN, "forbidden", "not allowed"),
-            Self::ForeignSite => (StatusCode::FORBIDDEN, "foreign-site", "cross-site request"),
+            Self::CrossSite => (StatusCode::FORBIDDEN, "foreign-site", "cross-site request"),
             Self::UnknownHost => {
                 (StatusCode::MISDIRECTED_REQUEST, "unknown-host", "unknown host name")
             }
@@ -130,10 +132,12 @@ impl Kind {
                 "idempotency-key-reused",
                 "idempotency key reused",
             ),
-            Self::TooMany => {
+            Self::TooManyRequests => {
                 (StatusCode::TOO_MANY_REQUESTS, "too-many-requests", "too many requests")
             }
-            Self::Full => (StatusCode::INSUFFICIENT_STORAGE, "limit-reached", "limit reached"),
+            Self::LimitReached => {
+                (StatusCode::INSUFFICIENT_STORAGE, "limit-reached", "limit reached")
+            }
             Self::DiskFull => (StatusCode::INSUFFICIENT_STORAGE, "disk-full", "disk full"),
             Self::ShortOfMemory => {
                 (StatusCode::SERVICE_UNAVAILABLE, "short-of-memory", "short of memory")

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use model::ShardId;
-use raft::{ProposeError, ReadError, Refusal};
+use raft::{ProposeError, ReadError, Rejection};
 
 use super::{ApiError, Kind};
 
@@ -32,7 +32,9 @@ impl From<ProposeError> for ApiError {
 impl From<ReadError> for ApiError {
     fn from(error: ReadError) -> Self {
         match &error {
-            ReadError::Unavailable(shards) => Self::new(Kind::Unavailable, no_answer(shards)),
+            ReadError::Unavailable(shards) => {
+                Self::new(Kind::Unavailable, unavailable_message(shards))
+            }
             ReadError::Gone | ReadError::ForeignCursor => {
                 Self::new(Kind::Gone, format!("{error}; start without a cursor"))
             }
@@ -45,40 +47,42 @@ impl From<ReadError> for ApiError {
 }
 
 /// Converts a Raft group's rejection of a change to `name` into an API error with a remedy.
-pub(crate) fn refusal(refusal: &Refusal, name: &dyn Display) -> ApiError {
-    let (kind, remedy) = match refusal {
-        Refusal::OwnedBy(_) => (Kind::Owned, "change it where it is declared"),
-        Refusal::Precondition(_) => {
+pub(crate) fn rejection_error(rejection: &Rejection, name: &dyn Display) -> ApiError {
+    let (kind, remedy) = match rejection {
+        Rejection::OwnedBy(_) => (Kind::Owned, "change it where it is declared"),
+        Rejection::Precondition(_) => {
             (Kind::Precondition, "read it again, then retry the change if it still applies")
         }
-        Refusal::NotFound => (Kind::NotFound, "check the name"),
-        Refusal::NotPush => (Kind::Conflict, "declare it with `check: { push: { ttl: 1m } }`"),
-        Refusal::Older(_) => (Kind::Conflict, "send newer observations only"),
-        Refusal::Ahead(_) => (Kind::Unprocessable, "check the sender's clock"),
-        Refusal::Version(_) | Refusal::NotStaged(_) | Refusal::SinkOutdated(_) => {
+        Rejection::NotFound => (Kind::NotFound, "check the name"),
+        Rejection::NotPush => (Kind::Conflict, "declare it with `check: { push: { ttl: 1m } }`"),
+        Rejection::Older(_) => (Kind::Conflict, "send newer observations only"),
+        Rejection::Ahead(_) => (Kind::Unprocessable, "check the sender's clock"),
+        Rejection::Version(_) | Rejection::NotStaged(_) | Rejection::SinkOutdated(_) => {
             (Kind::Conflict, "read it again")
         }
-        Refusal::OutOfReach(_) => (Kind::Forbidden, "nothing was changed"),
+        Rejection::OutOfScope(_) => (Kind::Forbidden, "nothing was changed"),
         // Neither is caused by the client's request.
-        Refusal::WrongGroup | Refusal::SourceReplaced => (Kind::Unavailable, "retry the request"),
-        Refusal::NodeName(..)
-        | Refusal::NodeKey(..)
-        | Refusal::NodeRemoved(_)
-        | Refusal::NodeBarred(..)
-        | Refusal::NodeNotRemoved(_)
-        | Refusal::NodeAnswers(_)
-        | Refusal::NodeNeeded(..)
-        | Refusal::NodesChanged => (Kind::Conflict, "see `bellwether cluster status`"),
-        Refusal::NoSuchNode(_) => (Kind::NotFound, "see `bellwether cluster status`"),
-        Refusal::KeyReused => {
+        Rejection::WrongGroup | Rejection::SourceReplaced => {
+            (Kind::Unavailable, "retry the request")
+        }
+        Rejection::NodeNameTaken(..)
+        | Rejection::JoinKeyReused(..)
+        | Rejection::NodeRemoved(_)
+        | Rejection::NodeBanned(..)
+        | Rejection::NodeNotRemoved(_)
+        | Rejection::NodeAlive(_)
+        | Rejection::NodeNeeded(..)
+        | Rejection::NodesChanged => (Kind::Conflict, "see `bellwether cluster status`"),
+        Rejection::NoSuchNode(_) => (Kind::NotFound, "see `bellwether cluster status`"),
+        Rejection::KeyReused => {
             (Kind::KeyReused, "nothing was changed; use a new key for each new request")
         }
-        Refusal::Full(_) => (Kind::Full, "remove what is no longer needed"),
+        Rejection::LimitReached(_) => (Kind::LimitReached, "remove what is no longer needed"),
     };
-    ApiError::new(kind, format!("{name}: {refusal}; {remedy}"))
+    ApiError::new(kind, format!("{name}: {rejection}; {remedy}"))
 }
 
-fn no_answer(shards: &[ShardId]) -> String {
+fn unavailable_message(shards: &[ShardId]) -> String {
     let named: Vec<String> = shards.iter().map(ToString::to_string).collect();
     let (noun, verb) = if shards.len() == 1 { ("shard", "does") } else { ("shards", "do") };
     format!("{noun} {} {verb} not respond; retry the request", named.join(", "))
@@ -94,8 +98,8 @@ impl From<history::WriteError> for ApiError {
     fn from(error: history::WriteError) -> Self {
         let kind = match error {
             history::WriteError::Unavailable(_) => Kind::Unavailable,
-            history::WriteError::Unreadable(wire::Fault::TooLarge(_)) => Kind::TooLarge,
-            history::WriteError::Unreadable(wire::Fault::Malformed(_)) => Kind::Invalid,
+            history::WriteError::Invalid(wire::DecodeError::TooLarge(_)) => Kind::TooLarge,
+            history::WriteError::Invalid(wire::DecodeError::Malformed(_)) => Kind::Invalid,
         };
         Self::new(kind, error.to_string())
     }
@@ -109,28 +113,28 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_refusal_has_its_status() {
+    fn every_rejection_maps_to_a_status() {
         let id: ResourceId = "host:n1".parse().unwrap();
         for (found, status) in [
-            (Refusal::OwnedBy(Owner::Config), StatusCode::CONFLICT),
-            (Refusal::Precondition(Some(Generation(7))), StatusCode::PRECONDITION_FAILED),
-            (Refusal::NotFound, StatusCode::NOT_FOUND),
-            (Refusal::NotPush, StatusCode::CONFLICT),
-            (Refusal::Older(WallTime(0)), StatusCode::CONFLICT),
-            (Refusal::Ahead(WallTime(0)), StatusCode::UNPROCESSABLE_ENTITY),
-            (Refusal::Version(1), StatusCode::CONFLICT),
-            (Refusal::KeyReused, StatusCode::UNPROCESSABLE_ENTITY),
-            (Refusal::WrongGroup, StatusCode::SERVICE_UNAVAILABLE),
-            (Refusal::Full("full".to_owned()), StatusCode::INSUFFICIENT_STORAGE),
+            (Rejection::OwnedBy(Owner::Config), StatusCode::CONFLICT),
+            (Rejection::Precondition(Some(Generation(7))), StatusCode::PRECONDITION_FAILED),
+            (Rejection::NotFound, StatusCode::NOT_FOUND),
+            (Rejection::NotPush, StatusCode::CONFLICT),
+            (Rejection::Older(WallTime(0)), StatusCode::CONFLICT),
+            (Rejection::Ahead(WallTime(0)), StatusCode::UNPROCESSABLE_ENTITY),
+            (Rejection::Version(1), StatusCode::CONFLICT),
+            (Rejection::KeyReused, StatusCode::UNPROCESSABLE_ENTITY),
+            (Rejection::WrongGroup, StatusCode::SERVICE_UNAVAILABLE),
+            (Rejection::LimitReached("full".to_owned()), StatusCode::INSUFFICIENT_STORAGE),
         ] {
-            let error = refusal(&found, &id);
+            let error = rejection_error(&found, &id);
             assert_eq!(error.status(), status, "{found:?}");
             assert!(error.0.detail.starts_with("host:n1: "), "{}", error.0.detail);
         }
     }
 
     #[test]
-    fn semantics_17_an_unknown_outcome_says_how_to_repeat() {
+    fn semantics_17_unknown_outcome_explains_how_to_retry() {
         let error = ApiError::from(ProposeError::Unknown(ShardId(3)));
         assert_eq!(error.status(), StatusCode::SERVICE_UNAVAILABLE);
         assert!(error.0.detail.contains("shard 3") && error.0.detail.contains("Idempotency-Key"));
@@ -140,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_shard_is_named_and_a_lost_cursor_is_gone() {
+    fn unavailable_shards_are_named_and_expired_cursor_is_410() {
         let error = ApiError::from(ReadError::Unavailable(vec![ShardId(3), ShardId(7)]));
         assert_eq!(error.status(), StatusCode::SERVICE_UNAVAILABLE);
         assert_eq!(error.0.detail, "shards 3, 7 do not respond; retry the request");

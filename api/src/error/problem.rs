@@ -47,7 +47,7 @@ pub struct FieldView {
 
 /// Marks an error response whose body format is defined by another protocol and must not be replaced.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct OwnBody;
+pub(crate) struct KeepErrorBody;
 
 /// Writes the body of an error response. Other responses pass through unchanged.
 pub(crate) fn render(mut response: Response, request_id: &str) -> Response {
@@ -57,11 +57,11 @@ pub(crate) fn render(mut response: Response, request_id: &str) -> Response {
     let status = response.status();
     let is_error = status.is_client_error() || status.is_server_error();
     if is_error
-        && response.extensions().get::<OwnBody>().is_none()
+        && response.extensions().get::<KeepErrorBody>().is_none()
         && response.headers().get(CONTENT_TYPE) != Some(&CONTENT)
     {
-        let kind = Kind::of_status(status);
-        return with_body(response, &ApiError::new(kind, foreign_detail(kind)), request_id);
+        let kind = Kind::from_status(status);
+        return with_body(response, &ApiError::new(kind, default_detail(kind)), request_id);
     }
     response
 }
@@ -83,7 +83,7 @@ fn with_body(response: Response, error: &ApiError, request_id: &str) -> Response
     Response::from_parts(parts, body)
 }
 
-fn foreign_detail(kind: Kind) -> &'static str {
+fn default_detail(kind: Kind) -> &'static str {
     match kind {
         Kind::UnknownPath => "there is no endpoint at this path; see /docs",
         Kind::MethodNotAllowed => {
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_problem_lists_no_more_fields_than_anybody_reads() {
+    async fn field_errors_are_truncated() {
         let field = |n: usize| Problem { pointer: format!("/{n}"), detail: "is bad".into() };
         let error = ApiError::invalid((0..100_000).map(field).collect());
         let problem = body(render(error.into_response(), "r1")).await;
@@ -142,22 +142,22 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_may_come_back_is_told_when() {
-        for kind in [Kind::TooMany, Kind::Unavailable, Kind::OutcomeUnknown] {
+    async fn retryable_errors_have_retry_after() {
+        for kind in [Kind::TooManyRequests, Kind::Unavailable, Kind::OutcomeUnknown] {
             let response = render(ApiError::new(kind, "later").into_response(), "r1");
             assert_eq!(response.headers()[RETRY_AFTER], "1", "{kind:?}");
         }
     }
 
     #[tokio::test]
-    async fn an_error_that_is_not_ours_becomes_a_problem_too() {
+    async fn framework_errors_become_problem_details() {
         let response = render(StatusCode::METHOD_NOT_ALLOWED.into_response(), "r1");
         assert_eq!(response.status(), StatusCode::METHOD_NOT_ALLOWED);
         assert_eq!(body(response).await["type"], "urn:bellwether:problem:method-not-allowed");
     }
 
     #[tokio::test]
-    async fn an_answer_that_is_no_error_passes() {
+    async fn successful_response_passes_through() {
         let response = render(Json(json!({"a": 1})).into_response(), "r1");
         assert_eq!(body(response).await, json!({"a": 1}));
     }

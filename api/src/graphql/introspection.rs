@@ -11,11 +11,11 @@ use serde_json::Value;
 
 use super::{
     SCHEMA,
-    bounds::{COST, READ},
+    limits::{MAX_COST, READ},
 };
 
 /// Cost of one field or list item in the response. It is above 1 because many are long descriptions.
-const VALUE: usize = 3;
+const VALUE_COST: usize = 3;
 
 /// Fetches every list and type reference of the schema. Only types have a `name` here, which is used to follow
 /// references.
@@ -53,7 +53,7 @@ static SHAPE: LazyLock<Shape> = LazyLock::new(|| {
 
 /// Returns true if a document's introspection fields are within the cost limit. Its fragments must have no cycle.
 pub(super) fn is_affordable(document: &ExecutableDocument) -> bool {
-    let mut budget = Budget { document, left: COST };
+    let mut budget = Budget { document, left: MAX_COST };
     let mut operations = document.operations.iter();
     operations
         .all(|(_, operation)| budget.select(&operation.node.selection_set.node, None).is_some())
@@ -112,7 +112,7 @@ impl Budget<'_> {
     }
 
     fn value(&mut self, field: &Field, value: &Value) -> Option<()> {
-        self.spend(VALUE)?;
+        self.spend(VALUE_COST)?;
         match value {
             Value::Array(items) => items.iter().try_for_each(|item| self.value(field, item)),
             Value::Object(_) => self.select(&field.selection_set.node, Some(value)),

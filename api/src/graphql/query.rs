@@ -5,18 +5,18 @@ use model::HealthStatus;
 use raft::Consistency;
 
 use super::{
-    asked,
-    bounds::{READ, SCAN, list, report},
+    authorized,
+    limits::{READ, SCAN, list, report},
     resource::Resource,
 };
 use crate::{
     access::Call,
     alerting::{self, IncidentView},
-    coverage::{CoverageView, sum_up},
+    coverage::{CoverageView, compute_report},
     error::Kind,
     maintenance::{self, WindowView},
     query::Query as Parameters,
-    resources::{find, listed},
+    resources::{find, read_page},
     situation::{self, SituationView},
     view::Health,
 };
@@ -77,9 +77,13 @@ impl Query {
         &self,
         context: &Context<'_>,
         id: String,
-        #[graphql(default, desc = "Read from this node's replica, which also works without a quorum.")] stale: bool,
+        #[graphql(
+            default,
+            desc = "Read from this node's replica, which also works without a quorum."
+        )]
+        stale: bool,
     ) -> Result<Option<Resource>> {
-        let api = asked(context, Call::GetResource)?;
+        let api = authorized(context, Call::GetResource)?;
         let consistency = if stale { Consistency::Stale } else { Consistency::Linearizable };
         match find(api, &id.parse()?, consistency).await {
             Ok((_, row)) => Ok(Some(Resource(row))),
@@ -96,7 +100,11 @@ impl Query {
         filter: Option<ResourceFilter>,
         #[graphql(default = 100, validator(minimum = 1, maximum = 5_000))] first: i32,
         after: Option<String>,
-        #[graphql(default, desc = "Read from this node's replica, which also works without a quorum.")] stale: bool,
+        #[graphql(
+            default,
+            desc = "Read from this node's replica, which also works without a quorum."
+        )]
+        stale: bool,
     ) -> Result<ResourcePage> {
         let page = [
             ("limit", first.to_string()),
@@ -104,18 +112,18 @@ impl Query {
             ("consistency", if stale { "stale" } else { "" }.to_owned()),
         ];
         let question = Parameters::of(filter.unwrap_or_default().pairs().chain(page));
-        let found = listed(asked(context, Call::ListResources)?, question).await?;
+        let found = read_page(authorized(context, Call::ListResources)?, question).await?;
         Ok(ResourcePage {
             nodes: found.rows.into_iter().map(Resource).collect(),
-            next: found.place.next.map(|next| next.token()),
-            cursor: found.place.cursor.to_string(),
+            next: found.position.next.map(|next| next.token()),
+            cursor: found.position.cursor.to_string(),
         })
     }
 
     /// Current problems, grouped by root cause.
     #[graphql(complexity = "report(SCAN, 100, child_complexity)")]
     async fn situation(&self, context: &Context<'_>) -> Result<SituationView> {
-        Ok(situation::now(asked(context, Call::GetSituation)?).await?)
+        Ok(situation::current(authorized(context, Call::GetSituation)?).await?)
     }
 
     /// Outcomes of the scheduled checks of all resources.
@@ -126,13 +134,15 @@ impl Query {
         #[graphql(default = "1h")] since: String,
     ) -> Result<Option<CoverageView>> {
         let question = Parameters::of([("since", since)]);
-        Ok(Some(CoverageView::of(sum_up(asked(context, Call::GetCoverage)?, question).await?.1)))
+        Ok(Some(CoverageView::of(
+            compute_report(authorized(context, Call::GetCoverage)?, question).await?.1,
+        )))
     }
 
     /// The maintenance windows.
     #[graphql(complexity = "report(SCAN, 100, child_complexity)")]
     async fn maintenance(&self, context: &Context<'_>) -> Result<Option<Vec<WindowView>>> {
-        let (_, all) = maintenance::all(asked(context, Call::ListMaintenance)?).await?;
+        let (_, all) = maintenance::all(authorized(context, Call::ListMaintenance)?).await?;
         Ok(Some(all.into_iter().map(WindowView::of).collect()))
     }
 
@@ -144,15 +154,15 @@ impl Query {
         #[graphql(default, desc = "Return only unresolved incidents.")] open: bool,
         #[graphql(default = 100, validator(minimum = 1, maximum = 1_000))] first: i32,
     ) -> Result<Option<Vec<IncidentView>>> {
-        let api = asked(context, Call::ListAlerts)?;
+        let api = authorized(context, Call::ListAlerts)?;
         Ok(Some(alerting::incidents(api, open, usize::try_from(first)?).await?))
     }
 
     /// An incident with its timeline. Requires credentials without a selector.
     #[graphql(complexity = "report(SCAN, 100, child_complexity)")]
     async fn incident(&self, context: &Context<'_>, id: u64) -> Result<Option<IncidentView>> {
-        let pager = alerting::pager(asked(context, Call::ListAlerts)?)?;
+        let pager = alerting::pager(authorized(context, Call::ListAlerts)?)?;
         let found = pager.incident(id).await.map_err(crate::error::ApiError::from)?;
-        Ok(found.map(|(incident, similar)| IncidentView::whole(incident, &similar)))
+        Ok(found.map(|(incident, similar)| IncidentView::detailed(incident, &similar)))
     }
 }

@@ -8,13 +8,13 @@ use raft::{Consistency, Row};
 use serde_json::Value;
 
 use super::{
-    asked,
-    bounds::{READ, SCAN, list, report},
+    authorized,
+    limits::{READ, SCAN, list, report},
 };
 use crate::{
     access::Call,
-    coverage::{CoverageView, sum_up},
-    events::history,
+    coverage::{CoverageView, compute_report},
+    events::read_events,
     query::Query as Parameters,
     resources::{Span, find},
     state::ApiState,
@@ -65,8 +65,8 @@ async fn related(api: &ApiState, ids: impl Iterator<Item = &ResourceId>) -> Vec<
 
 impl Resource {
     fn children(&self, api: &ApiState) -> Vec<Arc<model::Resource>> {
-        let mut all = api.shards().dependents_here(self.0.resource.id());
-        all.retain(|row| api.caller().reach().includes(&row.spec.labels));
+        let mut all = api.shards().local_dependents(self.0.resource.id());
+        all.retain(|row| api.caller().scope().includes(&row.spec.labels));
         all
     }
 }
@@ -115,7 +115,9 @@ impl Resource {
 
     /// The check, in the same format as in the REST API.
     async fn check(&self, context: &Context<'_>) -> Result<Json<Value>> {
-        Ok(Json(asked(context, Call::GetResource)?.kinds().shown(&self.0.resource.spec.check)))
+        Ok(Json(
+            authorized(context, Call::GetResource)?.kinds().redacted(&self.0.resource.spec.check),
+        ))
     }
 
     async fn health_status(&self) -> Health {
@@ -153,7 +155,7 @@ impl Resource {
     /// The dependency that is the likely cause of this resource's problem.
     async fn suppressed_by(&self, context: &Context<'_>) -> Result<Option<Self>> {
         let cause = self.0.resource.state.suppressed_by.iter().map(|(id, _)| id);
-        Ok(related(asked(context, Call::GetResource)?, cause).await.pop())
+        Ok(related(authorized(context, Call::GetResource)?, cause).await.pop())
     }
 
     /// The resources that this one depends on.
@@ -164,7 +166,7 @@ impl Resource {
         #[graphql(default = 20, validator(minimum = 1, maximum = 1_000))] first: i32,
     ) -> Result<Vec<Self>> {
         let ids = self.0.resource.spec.depends_on.iter().take(usize::try_from(first)?);
-        Ok(related(asked(context, Call::GetResource)?, ids).await)
+        Ok(related(authorized(context, Call::GetResource)?, ids).await)
     }
 
     /// The resources that directly depend on this one, unhealthy ones first.
@@ -174,7 +176,7 @@ impl Resource {
         context: &Context<'_>,
         #[graphql(default = 20, validator(minimum = 1, maximum = 1_000))] first: i32,
     ) -> Result<Vec<Self>> {
-        let api = asked(context, Call::ListResources)?;
+        let api = authorized(context, Call::ListResources)?;
         let (all, first) = (self.children(api), usize::try_from(first)?);
         let ranked = all.iter().map(|row| (row.status() == model::HealthStatus::Healthy, row.id()));
         let mut ranked: Vec<_> = ranked.collect();
@@ -190,7 +192,7 @@ impl Resource {
     /// Number of resources that directly depend on this one.
     #[graphql(complexity = "2 * READ")]
     async fn dependent_count(&self, context: &Context<'_>) -> Result<usize> {
-        Ok(self.children(asked(context, Call::ListResources)?).len())
+        Ok(self.children(authorized(context, Call::ListResources)?).len())
     }
 
     /// Events with a sequence number greater than `after`, oldest first.
@@ -201,9 +203,9 @@ impl Resource {
         #[graphql(default)] after: u64,
         #[graphql(default = 20, validator(minimum = 1, maximum = 1_000))] first: i32,
     ) -> Result<Option<Vec<EventView>>> {
-        let api = asked(context, Call::ListEvents)?;
+        let api = authorized(context, Call::ListEvents)?;
         let question = Parameters::of([("after", after.to_string()), ("limit", first.to_string())]);
-        let found = history(api, self.0.resource.id(), question).await?.events;
+        let found = read_events(api, self.0.resource.id(), question).await?.events;
         Ok(Some(found.into_iter().map(|record| EventView::of(record.event, api)).collect()))
     }
 
@@ -216,7 +218,9 @@ impl Resource {
     ) -> Result<Option<CoverageView>> {
         let id = self.0.resource.id().to_string();
         let question = Parameters::of([("since", since), ("resource_id", id)]);
-        Ok(Some(CoverageView::of(sum_up(asked(context, Call::GetCoverage)?, question).await?.1)))
+        Ok(Some(CoverageView::of(
+            compute_report(authorized(context, Call::GetCoverage)?, question).await?.1,
+        )))
     }
 
     /// Uptime and health timeline.
@@ -227,7 +231,7 @@ impl Resource {
         #[graphql(default = "30d")] since: String,
     ) -> Result<Option<TimelineView>> {
         let (api, question) =
-            (asked(context, Call::GetUptime)?, Parameters::of([("since", since)]));
+            (authorized(context, Call::GetUptime)?, Parameters::of([("since", since)]));
         Ok(Some(uptime::timeline(api, self.0.resource.id(), question).await?.1))
     }
 
@@ -240,7 +244,7 @@ impl Resource {
         to: Option<String>,
         step: Option<String>,
     ) -> Result<Option<Json<Value>>> {
-        let api = asked(context, Call::GetResourceSeries)?;
+        let api = authorized(context, Call::GetResourceSeries)?;
         let given = [("from", from), ("to", to), ("step", step)];
         let mut question = Parameters::of(given.map(|(name, one)| (name, one.unwrap_or_default())));
         let span = Span::read(&mut question);

@@ -28,25 +28,25 @@ use tokio::{
 };
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{SCHEMA, bounds};
+use super::{SCHEMA, limits};
 use crate::{
-    access::{self, Asked},
+    access::{self, RequestContext},
     error::{ApiError, Kind},
     layer,
     state::ApiState,
 };
 
 const PROTOCOL: &str = "graphql-transport-ws";
-const LARGEST: usize = 64 * 1024;
+const MAX_MESSAGE_BYTES: usize = 64 * 1024;
 /// Maximum number of concurrent operations per socket.
-const OPERATIONS: usize = 100;
+const MAX_OPERATIONS: usize = 100;
 /// Time allowed for a client to authenticate.
-const GREETING: Duration = Duration::from_secs(5);
+const INIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A message from the client.
 #[derive(Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
-enum Said {
+enum ClientMessage {
     ConnectionInit {
         #[serde(default)]
         payload: Value,
@@ -70,7 +70,10 @@ fn closed<T>(code: u16, why: &str) -> Result<T, Closed> {
 }
 
 /// Upgrades to a WebSocket. A plain GET returns the schema.
-pub(super) async fn open(Asked(api): Asked, call: Call) -> Result<Response, ApiError> {
+pub(super) async fn open(
+    RequestContext(api): RequestContext,
+    call: Call,
+) -> Result<Response, ApiError> {
     let (mut parts, _) = call.into_parts();
     if !parts.headers.contains_key(UPGRADE) {
         return Ok(SCHEMA.sdl().into_response());
@@ -79,16 +82,22 @@ pub(super) async fn open(Asked(api): Asked, call: Call) -> Result<Response, ApiE
     layer::check_site(&api.hooks().hosts, &parts.headers, &parts.uri)?;
     let upgrade = WebSocketUpgrade::from_request_parts(&mut parts, &()).await;
     let upgrade = upgrade.map_err(|why| ApiError::invalid_at("Upgrade", why.body_text()))?;
-    let upgrade = upgrade.protocols([PROTOCOL]).max_message_size(LARGEST).max_frame_size(LARGEST);
+    let upgrade = upgrade
+        .protocols([PROTOCOL])
+        .max_message_size(MAX_MESSAGE_BYTES)
+        .max_frame_size(MAX_MESSAGE_BYTES);
     if upgrade.selected_protocol().is_none() {
         return Err(ApiError::invalid_at("Sec-WebSocket-Protocol", format!("expected {PROTOCOL}")));
     }
     let busy = |_| {
-        ApiError::new(Kind::TooMany, "too many WebSockets are waiting to authenticate; retry in a moment")
+        ApiError::new(
+            Kind::TooManyRequests,
+            "too many WebSockets are waiting to authenticate; retry in a moment",
+        )
     };
-    let door = Arc::clone(api.greetings()).try_acquire_owned().map_err(busy)?;
+    let init_permit = Arc::clone(api.pending_websockets()).try_acquire_owned().map_err(busy)?;
     Ok(upgrade.read_buffer_size(4 * 1024).on_upgrade(async move |mut socket| {
-        let Err(Closed(code, why)) = serve(&mut socket, api, parts, door).await;
+        let Err(Closed(code, why)) = serve(&mut socket, api, parts, init_permit).await;
         // The reason in a close frame is limited to 123 bytes.
         let reason = why[..why.floor_char_boundary(123)].into();
         let _ = socket.send(Message::Close(Some(CloseFrame { code, reason }))).await;
@@ -96,52 +105,54 @@ pub(super) async fn open(Asked(api): Asked, call: Call) -> Result<Response, ApiE
 }
 
 /// Messages from all operations: the operation id, the message, and true if it is the operation's last.
-type Answers = SelectAll<BoxStream<'static, (String, Value, bool)>>;
+type OperationMessages = SelectAll<BoxStream<'static, (String, Value, bool)>>;
 
 async fn serve(
     socket: &mut WebSocket,
     api: ApiState,
     parts: Parts,
-    door: OwnedSemaphorePermit,
+    init_permit: OwnedSemaphorePermit,
 ) -> Result<std::convert::Infallible, Closed> {
-    let greeted = timeout(GREETING, greet(socket, &api, parts)).await;
-    let api = greeted.unwrap_or_else(|_| closed(4408, "Connection initialisation timeout"))?;
+    let authenticated = timeout(INIT_TIMEOUT, authenticate(socket, &api, parts)).await;
+    let api =
+        authenticated.unwrap_or_else(|_| closed(4408, "Connection initialisation timeout"))?;
     // An upgraded socket no longer counts as a connection, so count it as a watch.
-    let _room =
-        crate::watch::admit(&api).map_err(|error| Closed(1013, error.detail().to_owned()))?;
-    drop(door);
+    let _permit = crate::watch::acquire_watch_permits(&api)
+        .map_err(|error| Closed(1013, error.detail().to_owned()))?;
+    drop(init_permit);
     send(socket, json!({"type": "connection_ack"})).await?;
-    let (mut answers, mut open) = (Answers::new(), HashMap::<String, AbortHandle>::new());
+    let (mut responses, mut open) =
+        (OperationMessages::new(), HashMap::<String, AbortHandle>::new());
     let every = api.limits().heartbeat;
-    let mut beat = interval_at(Instant::now() + every, every);
+    let mut ping_timer = interval_at(Instant::now() + every, every);
     loop {
         tokio::select! {
             () = api.shutdown().cancelled() => return closed(1001, "the node is stopping; connect to another node"),
-            _ = beat.tick() => {
-                still_counts(&api)?;
+            _ = ping_timer.tick() => {
+                check_credentials(&api)?;
                 send(socket, json!({"type": "ping"})).await?;
             }
-            Some((id, answer, is_last)) = answers.next() => {
+            Some((id, answer, is_last)) = responses.next() => {
                 if is_last {
                     open.remove(&id);
                 }
                 send(socket, answer).await?;
             }
-            said = hear(socket) => match said? {
-                Said::ConnectionInit { .. } => return closed(4429, "Too many initialisation requests"),
-                Said::Ping => send(socket, json!({"type": "pong"})).await?,
-                Said::Pong => {}
-                Said::Complete { id } => open.remove(&id).iter().for_each(AbortHandle::abort),
-                Said::Subscribe { id, .. } if open.contains_key(&id) => {
+            received = receive(socket) => match received? {
+                ClientMessage::ConnectionInit { .. } => return closed(4429, "Too many initialisation requests"),
+                ClientMessage::Ping => send(socket, json!({"type": "pong"})).await?,
+                ClientMessage::Pong => {}
+                ClientMessage::Complete { id } => open.remove(&id).iter().for_each(AbortHandle::abort),
+                ClientMessage::Subscribe { id, .. } if open.contains_key(&id) => {
                     return closed(4409, &format!("Subscriber for {id} already exists"));
                 }
-                Said::Subscribe { id, payload } => {
-                    still_counts(&api)?;
-                    match begin(&api, *payload, open.len()) {
-                        Err(error) => send(socket, refused(&id, &[error])).await?,
+                ClientMessage::Subscribe { id, payload } => {
+                    check_credentials(&api)?;
+                    match start_operation(&api, *payload, open.len()) {
+                        Err(error) => send(socket, error_message(&id, &[error])).await?,
                         Ok(results) => {
-                            let (told, handle) = stream::abortable(told(id.clone(), results));
-                            answers.push(told.boxed());
+                            let (messages, handle) = stream::abortable(to_messages(id.clone(), results));
+                            responses.push(messages.boxed());
                             open.insert(id, handle);
                         }
                     }
@@ -152,65 +163,75 @@ async fn serve(
 }
 
 /// Authenticates the client by the request's headers, or by `authorization` in its first message.
-async fn greet(
+async fn authenticate(
     socket: &mut WebSocket,
     api: &ApiState,
     mut parts: Parts,
 ) -> Result<ApiState, Closed> {
     let payload = loop {
-        match hear(socket).await? {
-            Said::ConnectionInit { payload } => break payload,
-            Said::Ping => send(socket, json!({"type": "pong"})).await?,
-            Said::Pong => {}
-            Said::Subscribe { .. } | Said::Complete { .. } => return closed(4401, "Unauthorized"),
+        match receive(socket).await? {
+            ClientMessage::ConnectionInit { payload } => break payload,
+            ClientMessage::Ping => send(socket, json!({"type": "pong"})).await?,
+            ClientMessage::Pong => {}
+            ClientMessage::Subscribe { .. } | ClientMessage::Complete { .. } => {
+                return closed(4401, "Unauthorized");
+            }
         }
     };
     if let Some(given) = payload["authorization"].as_str().or(payload["Authorization"].as_str()) {
-        let given =
-            HeaderValue::from_str(given).or(closed(4400, "`authorization` is not a valid header value"))?;
+        let given = HeaderValue::from_str(given)
+            .or(closed(4400, "`authorization` is not a valid header value"))?;
         parts.headers.insert(AUTHORIZATION, given);
     }
-    let caller = access::admit(api, access::Call::AskGraphql, &parts.headers, &parts.extensions);
+    let caller =
+        access::authorize(api, access::Call::AskGraphql, &parts.headers, &parts.extensions);
     let caller = caller.await.map_err(|error| Closed(4403, error.detail().to_owned()))?;
-    Ok(api.asked_by(caller))
+    Ok(api.with_caller(caller))
 }
 
-fn still_counts(api: &ApiState) -> Result<(), Closed> {
-    if api.caller().still_counts(api.shards()) {
+fn check_credentials(api: &ApiState) -> Result<(), Closed> {
+    if api.caller().is_still_valid(api.shards()) {
         Ok(())
     } else {
-        closed(4403, crate::watch::UNKNOWN)
+        closed(4403, crate::watch::TOKEN_INVALID)
     }
 }
 
 type Results = BoxStream<'static, async_graphql::Response>;
 
-fn begin(api: &ApiState, mut request: Request, open: usize) -> Result<Results, ServerError> {
-    api.pace().asks(api.caller()).map_err(error)?;
-    if open >= OPERATIONS {
-        let detail = format!("a socket may have at most {OPERATIONS} operations; complete one");
-        return Err(error(ApiError::new(Kind::TooMany, detail)));
+fn start_operation(
+    api: &ApiState,
+    mut request: Request,
+    open: usize,
+) -> Result<Results, ServerError> {
+    api.rate_limits().check_call_rate(api.caller()).map_err(error)?;
+    if open >= MAX_OPERATIONS {
+        let detail = format!("a socket may have at most {MAX_OPERATIONS} operations; complete one");
+        return Err(error(ApiError::new(Kind::TooManyRequests, detail)));
     }
-    let is_subscription = bounds::check(&mut request)?;
+    let is_subscription = limits::check(&mut request)?;
     let (request, api) = (request.data(api.clone()), api.clone());
     if is_subscription {
-        layer::spared(&api, 0).map_err(error)?;
+        layer::reserve_memory(&api, 0).map_err(error)?;
         return Ok(SCHEMA.execute_stream(request).boxed());
     }
     // Run in a separate task: the query may hold shared permits while this socket is blocked on its client.
-    let asked = AbortOnDropHandle::new(tokio::spawn(async move { answer(&api, request).await }));
+    let task = AbortOnDropHandle::new(tokio::spawn(async move { execute(&api, request).await }));
     let answer = async move {
-        let failed = |_| Err(ApiError::new(Kind::Internal, "internal error while executing the query"));
-        let answer = asked.await.unwrap_or_else(failed);
+        let failed =
+            |_| Err(ApiError::new(Kind::Internal, "internal error while executing the query"));
+        let answer = task.await.unwrap_or_else(failed);
         answer.unwrap_or_else(|why| async_graphql::Response::from_errors(vec![error(why)]))
     };
     Ok(stream::once(answer).boxed())
 }
 
 /// Executes a query under the same limits as an HTTP request.
-async fn answer(api: &ApiState, request: Request) -> Result<async_graphql::Response, ApiError> {
-    let _room = (layer::admitted(api)?, api.pace().call(api.caller())?);
-    let (_memory, limit) = (layer::spared(api, layer::AT_ONCE)?, api.limits().request_timeout);
+async fn execute(api: &ApiState, request: Request) -> Result<async_graphql::Response, ApiError> {
+    let _permit =
+        (layer::acquire_request_permit(api)?, api.rate_limits().acquire_call(api.caller())?);
+    let (_memory, limit) =
+        (layer::reserve_memory(api, layer::BUFFERED_READ_BYTES)?, api.limits().request_timeout);
     let late =
         |_| ApiError::new(Kind::Unavailable, format!("timed out after {limit:?}; retry the query"));
     timeout(limit, SCHEMA.execute(request)).await.map_err(late)
@@ -222,13 +243,16 @@ fn error(error: ApiError) -> ServerError {
 }
 
 /// Converts results to protocol messages. A result without data ends its operation.
-fn told(id: String, results: Results) -> impl futures_util::Stream<Item = (String, Value, bool)> {
+fn to_messages(
+    id: String,
+    results: Results,
+) -> impl futures_util::Stream<Item = (String, Value, bool)> {
     stream::unfold(Some((id, results)), |open| async move {
         let (id, mut results) = open?;
         let (message, is_last) = match results.next().await {
             None => (json!({"type": "complete", "id": id}), true),
             Some(result) if result.data == async_graphql::Value::Null => {
-                (refused(&id, &result.errors), true)
+                (error_message(&id, &result.errors), true)
             }
             Some(result) => (json!({"type": "next", "id": id, "payload": result}), false),
         };
@@ -236,18 +260,20 @@ fn told(id: String, results: Results) -> impl futures_util::Stream<Item = (Strin
     })
 }
 
-fn refused(id: &str, errors: &[ServerError]) -> Value {
+fn error_message(id: &str, errors: &[ServerError]) -> Value {
     json!({"type": "error", "id": id, "payload": errors})
 }
 
-async fn hear(socket: &mut WebSocket) -> Result<Said, Closed> {
+async fn receive(socket: &mut WebSocket) -> Result<ClientMessage, Closed> {
     loop {
         return match socket.recv().await {
             Some(Ok(Message::Ping(_) | Message::Pong(_))) => continue,
             Some(Ok(Message::Text(text))) => serde_json::from_str(&text)
                 .map_err(|why| Closed(4400, format!("the message cannot be read: {why}"))),
             Some(Ok(Message::Binary(_))) => closed(4400, "expected text"),
-            Some(Err(_)) => closed(1009, &format!("a message may have at most {LARGEST} bytes")),
+            Some(Err(_)) => {
+                closed(1009, &format!("a message may have at most {MAX_MESSAGE_BYTES} bytes"))
+            }
             Some(Ok(Message::Close(_))) | None => closed(1000, ""),
         };
     }

@@ -5,18 +5,18 @@ use futures_util::{Stream, StreamExt, stream};
 use model::{Millis, cursor::Cursor};
 use raft::Row;
 
-use super::{asked, bounds::list, query::ResourceFilter, resource::Resource};
+use super::{authorized, limits::list, query::ResourceFilter, resource::Resource};
 use crate::{
     access::Call,
     error::{ApiError, Kind},
     query::{Query as Parameters, filter as read_filter},
     situation::{self, SituationView},
     view::Health,
-    watch::{self, End, TOO_SLOW, Told, UNKNOWN, WatchKind, Wire},
+    watch::{self, EndReason, SharedChange, TOKEN_INVALID, TOO_SLOW, WatchEncoder, WatchKind},
 };
 
 /// Approximate size of a resource in JSON, in bytes.
-const MESSAGE: usize = 600;
+const ESTIMATED_MESSAGE_BYTES: usize = 600;
 
 /// Type of a watch message.
 #[derive(Clone, Copy, PartialEq, Eq, Enum)]
@@ -61,11 +61,11 @@ impl WatchEvent {
 #[derive(Default)]
 struct Events(Vec<Result<WatchEvent>>);
 
-impl Wire for Events {
+impl WatchEncoder for Events {
     type Chunk = Vec<Result<WatchEvent>>;
 
     fn bytes(&self) -> usize {
-        self.0.len() * MESSAGE
+        self.0.len() * ESTIMATED_MESSAGE_BYTES
     }
 
     fn row(&mut self, row: &Row) {
@@ -73,35 +73,35 @@ impl Wire for Events {
         self.0.push(Ok(WatchEvent { resource, ..WatchEvent::of(WatchKind::Snapshot, None) }));
     }
 
-    fn place(&mut self, kind: WatchKind, cursor: &Cursor, age: Millis) {
+    fn checkpoint(&mut self, kind: WatchKind, cursor: &Cursor, age: Millis) {
         self.0.push(Ok(WatchEvent { age_ms: Some(age.0), ..WatchEvent::of(kind, Some(cursor)) }));
     }
 
-    fn change(&mut self, kind: WatchKind, cursor: &Cursor, told: &Told) {
-        let previous = told.change.previous.filter(|_| kind == WatchKind::Transition);
+    fn change(&mut self, kind: WatchKind, cursor: &Cursor, shared: &SharedChange) {
+        let previous = shared.change.previous.filter(|_| kind == WatchKind::Transition);
         self.0.push(Ok(WatchEvent {
-            resource: Some(Resource(told.change.row.clone())),
+            resource: Some(Resource(shared.change.row.clone())),
             previous_status: previous.map(Health::from),
             ..WatchEvent::of(kind, Some(cursor))
         }));
     }
 
     /// Does nothing: the WebSocket has its own pings.
-    fn alive(&mut self) {}
+    fn keepalive(&mut self) {}
 
     fn take(&mut self) -> Self::Chunk {
         std::mem::take(&mut self.0)
     }
 
-    fn end(&mut self, end: &End, place: Option<(&Cursor, Millis)>) -> Self::Chunk {
-        let error = match end {
-            End::Slow => ApiError::new(Kind::TooMany, TOO_SLOW),
-            End::Unknown => ApiError::new(Kind::Unknown, UNKNOWN),
-            End::Lost(error) => ApiError::new(Kind::Unavailable, error.to_string()),
-            End::Stopping => {
+    fn end(&mut self, end_reason: &EndReason, place: Option<(&Cursor, Millis)>) -> Self::Chunk {
+        let error = match end_reason {
+            EndReason::Slow => ApiError::new(Kind::TooManyRequests, TOO_SLOW),
+            EndReason::Unauthenticated => ApiError::new(Kind::Unauthenticated, TOKEN_INVALID),
+            EndReason::Lost(error) => ApiError::new(Kind::Unavailable, error.to_string()),
+            EndReason::Stopping => {
                 place
                     .into_iter()
-                    .for_each(|(cursor, age)| self.place(WatchKind::Bookmark, cursor, age));
+                    .for_each(|(cursor, age)| self.checkpoint(WatchKind::Bookmark, cursor, age));
                 return self.take();
             }
         };
@@ -122,11 +122,11 @@ impl Subscription {
         filter: Option<ResourceFilter>,
         cursor: Option<String>,
     ) -> Result<impl Stream<Item = Result<WatchEvent>> + use<>> {
-        let api = asked(context, Call::WatchResources)?;
+        let api = authorized(context, Call::WatchResources)?;
         let given = filter.unwrap_or_default().pairs().chain(cursor.map(|one| ("cursor", one)));
-        let mut question = Parameters::of(given);
-        let (cursor, filter) = (question.take("cursor", str::parse), read_filter(&mut question));
-        question.finish()?;
+        let mut params = Parameters::of(given);
+        let (cursor, filter) = (params.take("cursor", str::parse), read_filter(&mut params));
+        params.finish()?;
         Ok(watch::begin(api, cursor, filter, Events::default()).await?.1.flat_map(stream::iter))
     }
 
@@ -135,7 +135,7 @@ impl Subscription {
         &self,
         context: &Context<'_>,
     ) -> Result<impl Stream<Item = SituationView> + use<>> {
-        let api = asked(context, Call::GetSituation)?.clone();
-        Ok(situation::pictures(api.clone())?.map(move |picture| picture.shown(&api)))
+        let api = authorized(context, Call::GetSituation)?.clone();
+        Ok(situation::snapshots(api.clone())?.map(move |picture| picture.to_view(&api)))
     }
 }

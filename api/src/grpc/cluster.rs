@@ -5,9 +5,8 @@ use raft::NodeStanding;
 use tonic::{Request, Response, Status};
 
 use super::{
-    guard,
-    reply::{self, stamped},
-    show,
+    convert::{self, stamped},
+    encode, guard,
     v1::{self, cluster_service_server::ClusterService},
 };
 use crate::{
@@ -22,8 +21,8 @@ use crate::{
 /// Implementation of `ClusterService`.
 pub(super) struct Clusters(pub(super) ApiState);
 
-fn own(api: &ApiState) -> Stamp {
-    Stamp::own(api.own_revision())
+fn local_stamp(api: &ApiState) -> Stamp {
+    Stamp::local(api.local_revision())
 }
 
 #[tonic::async_trait]
@@ -32,10 +31,10 @@ impl ClusterService for Clusters {
         &self,
         request: Request<v1::GetClusterRequest>,
     ) -> Result<Response<v1::GetClusterResponse>, Status> {
-        let api = &guard::by(&self.0, &request);
-        guard::small(Box::pin(async {
-            let shown = shown(cluster::shown(api).await);
-            Ok(stamped(shown, &own(api)))
+        let api = &guard::for_caller(&self.0, &request);
+        guard::run_bounded(Box::pin(async {
+            let shown = to_proto(cluster::gather_state(api).await);
+            Ok(stamped(shown, &local_stamp(api)))
         }))
         .await
     }
@@ -44,12 +43,12 @@ impl ClusterService for Clusters {
         &self,
         request: Request<v1::DrainNodeRequest>,
     ) -> Result<Response<v1::DrainNodeResponse>, Status> {
-        let api = &guard::by(&self.0, &request);
-        let asked = request.into_inner();
-        guard::small(Box::pin(async {
-            let node = reply::name("node", &asked.node)?;
-            cluster::stand(api, node, NodeStanding::Draining).await?;
-            Ok(stamped(v1::DrainNodeResponse {}, &own(api)))
+        let api = &guard::for_caller(&self.0, &request);
+        let message = request.into_inner();
+        guard::run_bounded(Box::pin(async {
+            let node = convert::name("node", &message.node)?;
+            cluster::set_node_state(api, node, NodeStanding::Draining).await?;
+            Ok(stamped(v1::DrainNodeResponse {}, &local_stamp(api)))
         }))
         .await
     }
@@ -58,12 +57,12 @@ impl ClusterService for Clusters {
         &self,
         request: Request<v1::ResumeNodeRequest>,
     ) -> Result<Response<v1::ResumeNodeResponse>, Status> {
-        let api = &guard::by(&self.0, &request);
-        let asked = request.into_inner();
-        guard::small(Box::pin(async {
-            let node = reply::name("node", &asked.node)?;
-            cluster::stand(api, node, NodeStanding::Active).await?;
-            Ok(stamped(v1::ResumeNodeResponse {}, &own(api)))
+        let api = &guard::for_caller(&self.0, &request);
+        let message = request.into_inner();
+        guard::run_bounded(Box::pin(async {
+            let node = convert::name("node", &message.node)?;
+            cluster::set_node_state(api, node, NodeStanding::Active).await?;
+            Ok(stamped(v1::ResumeNodeResponse {}, &local_stamp(api)))
         }))
         .await
     }
@@ -72,11 +71,11 @@ impl ClusterService for Clusters {
         &self,
         request: Request<v1::RemoveNodeRequest>,
     ) -> Result<Response<v1::RemoveNodeResponse>, Status> {
-        let api = &guard::by(&self.0, &request);
-        let asked = request.into_inner();
-        guard::small(Box::pin(async {
-            cluster::remove(api, reply::name("node", &asked.node)?).await?;
-            Ok(stamped(v1::RemoveNodeResponse {}, &own(api)))
+        let api = &guard::for_caller(&self.0, &request);
+        let message = request.into_inner();
+        guard::run_bounded(Box::pin(async {
+            cluster::remove(api, convert::name("node", &message.node)?).await?;
+            Ok(stamped(v1::RemoveNodeResponse {}, &local_stamp(api)))
         }))
         .await
     }
@@ -85,11 +84,11 @@ impl ClusterService for Clusters {
         &self,
         request: Request<v1::AllowNodeRequest>,
     ) -> Result<Response<v1::AllowNodeResponse>, Status> {
-        let api = &guard::by(&self.0, &request);
-        let asked = request.into_inner();
-        guard::small(Box::pin(async {
-            cluster::allow(api, reply::name("node", &asked.node)?).await?;
-            Ok(stamped(v1::AllowNodeResponse {}, &own(api)))
+        let api = &guard::for_caller(&self.0, &request);
+        let message = request.into_inner();
+        guard::run_bounded(Box::pin(async {
+            cluster::allow(api, convert::name("node", &message.node)?).await?;
+            Ok(stamped(v1::AllowNodeResponse {}, &local_stamp(api)))
         }))
         .await
     }
@@ -98,11 +97,11 @@ impl ClusterService for Clusters {
         &self,
         request: Request<v1::ReplaceNodeRequest>,
     ) -> Result<Response<v1::ReplaceNodeResponse>, Status> {
-        let api = &guard::by(&self.0, &request);
-        let asked = request.into_inner();
-        guard::small(Box::pin(async {
-            cluster::replace(api, reply::name("node", &asked.node)?).await?;
-            Ok(stamped(v1::ReplaceNodeResponse {}, &own(api)))
+        let api = &guard::for_caller(&self.0, &request);
+        let message = request.into_inner();
+        guard::run_bounded(Box::pin(async {
+            cluster::replace(api, convert::name("node", &message.node)?).await?;
+            Ok(stamped(v1::ReplaceNodeResponse {}, &local_stamp(api)))
         }))
         .await
     }
@@ -111,12 +110,12 @@ impl ClusterService for Clusters {
         &self,
         request: Request<v1::TakeTurnRequest>,
     ) -> Result<Response<v1::TakeTurnResponse>, Status> {
-        let api = &guard::by(&self.0, &request);
-        let asked = request.into_inner();
-        guard::small(Box::pin(async {
+        let api = &guard::for_caller(&self.0, &request);
+        let message = request.into_inner();
+        guard::run_bounded(Box::pin(async {
             let TurnView { may_go, reason } =
-                cluster::take(api, reply::name("node", &asked.node)?).await?;
-            Ok(stamped(v1::TakeTurnResponse { may_go, reason }, &own(api)))
+                cluster::request_restart_lock(api, convert::name("node", &message.node)?).await?;
+            Ok(stamped(v1::TakeTurnResponse { may_go, reason }, &local_stamp(api)))
         }))
         .await
     }
@@ -125,11 +124,11 @@ impl ClusterService for Clusters {
         &self,
         request: Request<v1::EndTurnRequest>,
     ) -> Result<Response<v1::EndTurnResponse>, Status> {
-        let api = &guard::by(&self.0, &request);
-        let asked = request.into_inner();
-        guard::small(Box::pin(async {
-            cluster::end(api, reply::name("node", &asked.node)?).await?;
-            Ok(stamped(v1::EndTurnResponse {}, &own(api)))
+        let api = &guard::for_caller(&self.0, &request);
+        let message = request.into_inner();
+        guard::run_bounded(Box::pin(async {
+            cluster::release_restart_lock(api, convert::name("node", &message.node)?).await?;
+            Ok(stamped(v1::EndTurnResponse {}, &local_stamp(api)))
         }))
         .await
     }
@@ -138,32 +137,34 @@ impl ClusterService for Clusters {
         &self,
         request: Request<v1::GetClusterHealthRequest>,
     ) -> Result<Response<v1::GetClusterHealthResponse>, Status> {
-        let api = &guard::by(&self.0, &request);
-        let asked = request.into_inner();
-        guard::large(
+        let api = &guard::for_caller(&self.0, &request);
+        let message = request.into_inner();
+        guard::run_memory_intensive(
             api,
             Box::pin(async {
-                let pairs =
-                    [reply::freshness(asked.consistency)?, reply::partial(asked.allow_partial)];
-                let name = reply::name("cluster_id", &asked.cluster_id)?;
-                let (stamp, found) = cluster::rolled_up(api, name, Query::of(pairs)).await?;
-                let answer = v1::GetClusterHealthResponse {
+                let pairs = [
+                    convert::consistency_param(message.consistency)?,
+                    convert::partial(message.allow_partial),
+                ];
+                let name = convert::name("cluster_id", &message.cluster_id)?;
+                let (stamp, found) = cluster::aggregate_health(api, name, Query::of(pairs)).await?;
+                let response = v1::GetClusterHealthResponse {
                     cluster_id: found.cluster_id,
                     cluster_name: found.cluster_name,
-                    overall_health: show::health(found.overall_health).into(),
+                    overall_health: encode::health(found.overall_health).into(),
                     node_count: found.node_count,
                     healthy_nodes: found.healthy_nodes,
                     pod_count: found.pod_count,
                     running_pods: found.running_pods,
                 };
-                Ok(stamped(answer, &stamp))
+                Ok(stamped(response, &stamp))
             }),
         )
         .await
     }
 }
 
-fn shown(view: ClusterView) -> v1::GetClusterResponse {
+fn to_proto(view: ClusterView) -> v1::GetClusterResponse {
     let ClusterView { id, name, incarnation, node_id, nodes, meta, shards, moves, turns } = view;
     v1::GetClusterResponse {
         id,

@@ -4,9 +4,8 @@ use model::Millis;
 use tonic::{Request, Response, Status};
 
 use super::{
-    guard,
-    reply::stamped,
-    show,
+    convert::stamped,
+    encode, guard,
     v1::{self, coverage_service_server::CoverageService},
 };
 use crate::{coverage, error::ApiError, query::Query, state::ApiState};
@@ -20,18 +19,18 @@ impl CoverageService for Coverage {
         &self,
         request: Request<v1::GetCoverageRequest>,
     ) -> Result<Response<v1::GetCoverageResponse>, Status> {
-        let api = &guard::by(&self.0, &request);
-        let asked = request.into_inner();
-        guard::large(
+        let api = &guard::for_caller(&self.0, &request);
+        let message = request.into_inner();
+        guard::run_memory_intensive(
             api,
             Box::pin(async {
-                let since = asked.since.map(span).transpose()?.unwrap_or_default();
-                let pairs = [("since", since), ("resource_id", asked.resource_id)];
-                let (stamp, report) = coverage::sum_up(api, Query::of(pairs)).await?;
+                let since = message.since.map(span).transpose()?.unwrap_or_default();
+                let pairs = [("since", since), ("resource_id", message.resource_id)];
+                let (stamp, report) = coverage::compute_report(api, Query::of(pairs)).await?;
                 let sums = report.coverage;
-                let answer = v1::GetCoverageResponse {
-                    from: Some(show::timestamp(report.from)),
-                    to: Some(show::timestamp(report.to)),
+                let response = v1::GetCoverageResponse {
+                    from: Some(encode::timestamp(report.from)),
+                    to: Some(encode::timestamp(report.to)),
                     uptime_ratio: sums.uptime_ratio(),
                     expected: sums.expected,
                     ok: sums.ok,
@@ -42,7 +41,7 @@ impl CoverageService for Coverage {
                         .map(|(why, n)| (why.as_str().to_owned(), *n))
                         .collect(),
                 };
-                Ok(stamped(answer, &stamp))
+                Ok(stamped(response, &stamp))
             }),
         )
         .await
@@ -65,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_span_is_written_as_rest_reads_it() {
+    fn duration_is_formatted_for_rest() {
         assert_eq!(span(Duration { seconds: 5_400, nanos: 0 }).unwrap(), "1h30m");
         assert_eq!(span(Duration { seconds: 1, nanos: 500_000_000 }).unwrap(), "1s500ms");
         for (seconds, nanos) in [(-1, 0), (0, -5_000_000), (i64::MAX, 0)] {

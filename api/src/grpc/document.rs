@@ -4,7 +4,7 @@ use prost_types::{ListValue, Struct, Value as Field, value::Kind};
 use serde_json::{Number, Value};
 
 /// Above this value (2^53), a double cannot represent every integer.
-const EXACT: f64 = 9_007_199_254_740_992.0;
+const MAX_EXACT_INTEGER: f64 = 9_007_199_254_740_992.0;
 
 /// Converts a struct to the JSON that a REST request would contain.
 pub(super) fn to_json(document: Struct) -> Value {
@@ -15,7 +15,7 @@ pub(super) fn to_json(document: Struct) -> Value {
 fn field_to_json(field: Field) -> Value {
     match field.kind {
         None | Some(Kind::NullValue(_)) => Value::Null,
-        Some(Kind::BoolValue(is_so)) => Value::Bool(is_so),
+        Some(Kind::BoolValue(flag)) => Value::Bool(flag),
         Some(Kind::NumberValue(number)) => number_to_json(number),
         Some(Kind::StringValue(text)) => Value::String(text),
         Some(Kind::ListValue(list)) => list.values.into_iter().map(field_to_json).collect(),
@@ -25,8 +25,11 @@ fn field_to_json(field: Field) -> Value {
 
 /// Converts a number, using a JSON integer if it has no fractional part.
 fn number_to_json(number: f64) -> Value {
-    if number.fract() == 0.0 && number.abs() <= EXACT {
-        #[expect(clippy::cast_possible_truncation, reason = "the value is an integer and in range")]
+    if number.fract() == 0.0 && number.abs() <= MAX_EXACT_INTEGER {
+        #[expect(
+            clippy::cast_possible_truncation,
+            reason = "the value is an integer and in range"
+        )]
         return Value::from(number as i64);
     }
     // Convert NaN and infinity to strings, so that decoders reject them instead of treating them as absent.
@@ -46,7 +49,7 @@ pub(super) fn to_struct(document: Value) -> Struct {
 fn to_field(value: Value) -> Field {
     let kind = match value {
         Value::Null => Kind::NullValue(0),
-        Value::Bool(is_so) => Kind::BoolValue(is_so),
+        Value::Bool(flag) => Kind::BoolValue(flag),
         Value::Number(number) => Kind::NumberValue(number.as_f64().unwrap_or(f64::NAN)),
         Value::String(text) => Kind::StringValue(text),
         Value::Array(items) => {
@@ -64,14 +67,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_document_survives_the_way_there_and_back() {
+    fn document_round_trips() {
         let document = json!({"type": "ENDPOINT", "failures": 3, "ratio": 0.5, "below": -7,
             "on": true, "none": null, "list": [1, "two", {"three": 3}], "inner": {"a": {}}});
         assert_eq!(to_json(to_struct(document.clone())), document);
     }
 
     #[test]
-    fn numbers_that_json_has_not_are_text() {
+    fn non_finite_numbers_become_strings() {
         assert_eq!(number_to_json(f64::NAN), "NaN");
         assert_eq!(number_to_json(1e300), json!(1e300));
     }

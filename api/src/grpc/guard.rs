@@ -9,22 +9,22 @@ use tonic::{Request, Response, Status};
 use crate::{
     access::Caller,
     error::{ApiError, Kind},
-    layer::{AT_ONCE, spared},
+    layer::{BUFFERED_READ_BYTES, reserve_memory},
     state::ApiState,
 };
 
 /// Returns the API state bound to the request's caller.
-pub(super) fn by<T>(api: &ApiState, request: &Request<T>) -> ApiState {
+pub(super) fn for_caller<T>(api: &ApiState, request: &Request<T>) -> ApiState {
     let caller = request.extensions().get::<Caller>().cloned();
-    api.asked_by(caller.expect("the middleware sets the caller or rejects the request"))
+    api.with_caller(caller.expect("the middleware sets the caller or rejects the request"))
 }
 
 /// Runs a call whose memory use is bounded.
-pub(super) async fn small<T>(
+pub(super) async fn run_bounded<T>(
     work: BoxFuture<'_, Result<Response<T>, ApiError>>,
 ) -> Result<Response<T>, Status> {
     match AssertUnwindSafe(work).catch_unwind().await {
-        Ok(answer) => answer.map_err(Status::from),
+        Ok(response) => response.map_err(Status::from),
         // The panic hook has already logged it.
         Err(_) => {
             let detail = "internal error; see the node's log";
@@ -34,12 +34,12 @@ pub(super) async fn small<T>(
 }
 
 /// Runs a call whose memory use grows with the number of resources. Rejected under memory pressure.
-pub(super) async fn large<T>(
+pub(super) async fn run_memory_intensive<T>(
     api: &ApiState,
     work: BoxFuture<'_, Result<Response<T>, ApiError>>,
 ) -> Result<Response<T>, Status> {
-    let _under_way = spared(api, AT_ONCE)?;
-    small(work).await
+    let _memory_guard = reserve_memory(api, BUFFERED_READ_BYTES)?;
+    run_bounded(work).await
 }
 
 #[cfg(test)]
@@ -49,9 +49,9 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_panic_is_an_answer() {
+    async fn panic_becomes_an_internal_error() {
         let fails = Box::pin(async { panic!("deliberate panic") });
-        let failed = small::<()>(fails).await.unwrap_err();
+        let failed = run_bounded::<()>(fails).await.unwrap_err();
         assert_eq!(failed.code(), Code::Internal, "{failed}");
     }
 }

@@ -9,8 +9,8 @@ use tonic::{Code, Request, Response, Status, codegen::BoxStream};
 use tonic_health::{
     ServingStatus,
     pb::{
-        HealthCheckRequest, HealthCheckResponse, health_check_response::ServingStatus as WireStatus,
-        health_server::Health,
+        HealthCheckRequest, HealthCheckResponse,
+        health_check_response::ServingStatus as WireStatus, health_server::Health,
     },
     server::{HealthReporter, HealthService},
 };
@@ -18,23 +18,23 @@ use tonic_health::{
 use crate::{health::is_ready, state::ApiState};
 
 /// Interval at which readiness is polled.
-const LOOK: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Wraps the library's service so that watching an unknown service returns `SERVICE_UNKNOWN` and stays open, as the
 /// protocol requires.
-pub(super) struct Watchable {
+pub(super) struct WatchableHealth {
     service: HealthService,
-    stops: CancellationToken,
+    shutdown: CancellationToken,
 }
 
-impl Watchable {
-    pub(super) fn new(reporter: HealthReporter, stops: CancellationToken) -> Self {
-        Self { service: HealthService::from_health_reporter(reporter), stops }
+impl WatchableHealth {
+    pub(super) fn new(reporter: HealthReporter, shutdown: CancellationToken) -> Self {
+        Self { service: HealthService::from_health_reporter(reporter), shutdown }
     }
 }
 
 #[tonic::async_trait]
-impl Health for Watchable {
+impl Health for WatchableHealth {
     type WatchStream = BoxStream<HealthCheckResponse>;
 
     async fn check(
@@ -49,12 +49,13 @@ impl Health for Watchable {
         request: Request<HealthCheckRequest>,
     ) -> Result<Response<Self::WatchStream>, Status> {
         match self.service.watch(request).await {
-            Ok(known) => Ok(known.map(|told| told.boxed())),
+            Ok(known) => Ok(known.map(|reported| reported.boxed())),
             Err(status) if status.code() == Code::NotFound => {
                 let unknown = HealthCheckResponse { status: WireStatus::ServiceUnknown.into() };
-                let stops = self.stops.clone().cancelled_owned();
-                let told = stream::iter([Ok(unknown)]).chain(stream::pending()).take_until(stops);
-                Ok(Response::new(told.boxed()))
+                let stops = self.shutdown.clone().cancelled_owned();
+                let reported =
+                    stream::iter([Ok(unknown)]).chain(stream::pending()).take_until(stops);
+                Ok(Response::new(reported.boxed()))
             }
             Err(status) => Err(status),
         }
@@ -62,15 +63,15 @@ impl Health for Watchable {
 }
 
 /// Publishes the node's readiness. `services` holds full service names; the empty name stands for the node.
-pub(super) struct Teller<'a> {
+pub(super) struct ReadinessPublisher<'a> {
     pub(super) api: &'a ApiState,
     pub(super) reporter: HealthReporter,
     pub(super) services: &'static [&'static str],
 }
 
-impl Teller<'_> {
+impl ReadinessPublisher<'_> {
     /// Publishes the current readiness and returns it.
-    pub(super) async fn tell(&self) -> bool {
+    pub(super) async fn publish(&self) -> bool {
         let ready = is_ready(self.api);
         let status = if ready { ServingStatus::Serving } else { ServingStatus::NotServing };
         for service in self.services {
@@ -81,14 +82,14 @@ impl Teller<'_> {
 
     /// Publishes readiness changes for as long as it is polled. On shutdown, watchers get one final status and their
     /// streams end.
-    pub(super) async fn go_on(&self, mut told: bool) -> Infallible {
-        let (mut look, stops) = (interval(LOOK), self.api.shutdown().clone());
-        while stops.run_until_cancelled(look.tick()).await.is_some() {
-            if is_ready(self.api) != told {
-                told = self.tell().await;
+    pub(super) async fn run(&self, mut reported: bool) -> Infallible {
+        let (mut ticker, stops) = (interval(POLL_INTERVAL), self.api.shutdown().clone());
+        while stops.run_until_cancelled(ticker.tick()).await.is_some() {
+            if is_ready(self.api) != reported {
+                reported = self.publish().await;
             }
         }
-        self.tell().await;
+        self.publish().await;
         for service in self.services {
             self.reporter.clone().clear_service_status(service).await;
         }

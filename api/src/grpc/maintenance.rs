@@ -7,10 +7,10 @@ use serde_json::{Map, Value, json};
 use tonic::{Request, Response, Status};
 
 use super::{
-    fault::with_headers,
+    convert::{self, stamped},
+    encode,
+    error::with_headers,
     guard,
-    reply::{self, stamped},
-    show,
     v1::{self, maintenance_service_server::MaintenanceService},
 };
 use crate::{
@@ -29,12 +29,12 @@ impl MaintenanceService for Windows {
         &self,
         request: Request<v1::ListMaintenanceRequest>,
     ) -> Result<Response<v1::ListMaintenanceResponse>, Status> {
-        let api = &guard::by(&self.0, &request);
-        let asked = request.into_inner();
-        guard::large(
+        let api = &guard::for_caller(&self.0, &request);
+        let message = request.into_inner();
+        guard::run_memory_intensive(
             api,
             Box::pin(async {
-                let (limit, after) = place(&asked, api.limits())?;
+                let (limit, after) = page_position(&message, api.limits())?;
                 let (stamp, windows) = maintenance::all(api).await?;
                 Ok(stamped(page(windows, limit, after.as_deref()), &stamp))
             }),
@@ -46,12 +46,12 @@ impl MaintenanceService for Windows {
         &self,
         request: Request<v1::GetMaintenanceRequest>,
     ) -> Result<Response<v1::GetMaintenanceResponse>, Status> {
-        let api = &guard::by(&self.0, &request);
-        let asked = request.into_inner();
-        guard::small(Box::pin(async {
-            let name = reply::window(&asked.name)?;
+        let api = &guard::for_caller(&self.0, &request);
+        let message = request.into_inner();
+        guard::run_bounded(Box::pin(async {
+            let name = convert::window(&message.name)?;
             let (stamp, window) = maintenance::one(api, name).await?;
-            let window = Some(shown(window));
+            let window = Some(to_proto(window));
             Ok(stamped(v1::GetMaintenanceResponse { window }, &stamp))
         }))
         .await
@@ -61,14 +61,15 @@ impl MaintenanceService for Windows {
         &self,
         request: Request<v1::PutMaintenanceRequest>,
     ) -> Result<Response<v1::PutMaintenanceResponse>, Status> {
-        let api = &guard::by(&self.0, &request);
-        let (metadata, _, asked) = request.into_parts();
-        guard::small(Box::pin(async {
-            let (name, key) = (reply::window(&asked.name)?.to_owned(), reply::key(&metadata)?);
-            let body = body(asked)?;
+        let api = &guard::for_caller(&self.0, &request);
+        let (metadata, _, message) = request.into_parts();
+        guard::run_bounded(Box::pin(async {
+            let (name, key) =
+                (convert::window(&message.name)?.to_owned(), convert::key(&metadata)?);
+            let body = body(message)?;
             let (window, headers) = maintenance::set(api, &name, &key, &body).await?;
             let warning = maintenance::backdated(api, &body, &window.found.window);
-            let window = Some(shown(window));
+            let window = Some(to_proto(window));
             Ok(with_headers(v1::PutMaintenanceResponse { window, warning }, &headers))
         }))
         .await
@@ -78,10 +79,10 @@ impl MaintenanceService for Windows {
         &self,
         request: Request<v1::DeleteMaintenanceRequest>,
     ) -> Result<Response<v1::DeleteMaintenanceResponse>, Status> {
-        let api = &guard::by(&self.0, &request);
-        let (metadata, _, asked) = request.into_parts();
-        guard::small(Box::pin(async {
-            let (name, key) = (reply::window(&asked.name)?, reply::key(&metadata)?);
+        let api = &guard::for_caller(&self.0, &request);
+        let (metadata, _, message) = request.into_parts();
+        guard::run_bounded(Box::pin(async {
+            let (name, key) = (convert::window(&message.name)?, convert::key(&metadata)?);
             let headers = maintenance::end(api, name, &key).await?;
             Ok(with_headers(v1::DeleteMaintenanceResponse {}, &headers))
         }))
@@ -90,26 +91,27 @@ impl MaintenanceService for Windows {
 }
 
 /// Returns the page size, and the window name after which the page starts.
-fn place(
-    asked: &v1::ListMaintenanceRequest,
+fn page_position(
+    message: &v1::ListMaintenanceRequest,
     limits: &Limits,
 ) -> Result<(usize, Option<String>), ApiError> {
-    let wanted = usize::try_from(asked.page_size).unwrap_or(usize::MAX);
+    let wanted = usize::try_from(message.page_size).unwrap_or(usize::MAX);
     if wanted > limits.list_max {
         let detail = format!("expected at most {}", limits.list_max);
         return Err(ApiError::invalid_at("page_size", detail));
     }
     let limit = if wanted == 0 { limits.list_default } else { wanted };
-    if asked.page_token.is_empty() {
+    if message.page_token.is_empty() {
         return Ok((limit, None));
     }
     let invalid = || {
-        let detail = "is not a page token of this list; send the `next_page_token` of the previous page";
+        let detail =
+            "is not a page token of this list; send the `next_page_token` of the previous page";
         ApiError::invalid_at("page_token", detail)
     };
-    let bytes = URL_SAFE_NO_PAD.decode(&asked.page_token).map_err(|_| invalid())?;
+    let bytes = URL_SAFE_NO_PAD.decode(&message.page_token).map_err(|_| invalid())?;
     let after = String::from_utf8(bytes).map_err(|_| invalid())?;
-    reply::window(&after).map_err(|_| invalid())?;
+    convert::window(&after).map_err(|_| invalid())?;
     Ok((limit, Some(after)))
 }
 
@@ -119,40 +121,40 @@ fn page(windows: Vec<Window>, limit: usize, after: Option<&str>) -> v1::ListMain
         |window: &Window| after.is_none_or(|after| window.found.window.name.as_str() > after);
     let rest: Vec<_> = windows.into_iter().filter(is_next).collect();
     let count = rest.len();
-    let windows = reply::fitting(rest.into_iter().take(limit).map(shown));
+    let windows = convert::fill_page(rest.into_iter().take(limit).map(to_proto));
     let last = windows.last().filter(|_| windows.len() < count);
     let next_page_token = last.map(|last| URL_SAFE_NO_PAD.encode(&last.name)).unwrap_or_default();
     v1::ListMaintenanceResponse { windows, next_page_token }
 }
 
-fn body(asked: v1::PutMaintenanceRequest) -> Result<Value, ApiError> {
+fn body(message: v1::PutMaintenanceRequest) -> Result<Value, ApiError> {
     let mut body = Map::new();
     let mut time = |name: &'static str, time: Option<prost_types::Timestamp>| {
-        let time = time.map(|time| reply::moment(name, time)).transpose()?;
+        let time = time.map(|time| convert::wall_time(name, time)).transpose()?;
         body.extend(time.map(|time: WallTime| (name.to_owned(), json!(time.to_string()))));
         Ok::<_, ApiError>(())
     };
-    time("starts_at", asked.starts_at)?;
-    time("ends_at", asked.ends_at)?;
-    body.extend(asked.selector.map(|selector| ("selector".to_owned(), json!(selector))));
-    if !asked.resource_ids.is_empty() {
-        body.insert("resource_ids".to_owned(), json!(asked.resource_ids));
+    time("starts_at", message.starts_at)?;
+    time("ends_at", message.ends_at)?;
+    body.extend(message.selector.map(|selector| ("selector".to_owned(), json!(selector))));
+    if !message.resource_ids.is_empty() {
+        body.insert("resource_ids".to_owned(), json!(message.resource_ids));
     }
-    if !asked.reason.is_empty() {
-        body.insert("reason".to_owned(), json!(asked.reason));
+    if !message.reason.is_empty() {
+        body.insert("reason".to_owned(), json!(message.reason));
     }
     Ok(Value::Object(body))
 }
 
-fn shown(window: Window) -> v1::Maintenance {
+fn to_proto(window: Window) -> v1::Maintenance {
     let Window { found, covers, unknown } = window;
     let MaintenanceView { window, version, missing, .. } = found;
     v1::Maintenance {
         name: window.name,
         selector: window.selector.map(|selector| selector.to_string()),
         resource_ids: window.resource_ids.iter().map(ToString::to_string).collect(),
-        starts_at: Some(show::timestamp(window.starts_at)),
-        ends_at: Some(show::timestamp(window.ends_at)),
+        starts_at: Some(encode::timestamp(window.starts_at)),
+        ends_at: Some(encode::timestamp(window.ends_at)),
         reason: window.reason,
         version,
         missing_shards: missing.into_iter().map(|shard| shard.0).collect(),

@@ -3,7 +3,7 @@
 use tonic::{Request, Response, Status};
 use wire::otlp;
 
-use super::guard::small;
+use super::guard::run_bounded;
 use crate::{prometheus::history, state::ApiState};
 
 pub(super) struct Otlp(pub(super) ApiState);
@@ -14,9 +14,9 @@ impl otlp::MetricsService for Otlp {
         &self,
         request: Request<otlp::Request>,
     ) -> Result<Response<otlp::Response>, Status> {
-        small(Box::pin(async {
+        run_bounded(Box::pin(async {
             let (history, request) = (history(&self.0)?, request.into_inner());
-            let _turn = history.turn_to_write().await?;
+            let _permit = history.write_permit().await?;
             Ok(Response::new(otlp::response(
                 &history.write(move || otlp::translate(&request)).await?,
             )))

@@ -8,23 +8,23 @@ use serde_json::json;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::{
-    document,
-    fault::with_headers,
+    convert::{self, stamped},
+    document, encode,
+    error::with_headers,
     guard,
-    reply::{self, stamped},
-    show,
     v1::{
-        self, put_resource_request::Precondition as RequestPrecondition, resource_service_server::ResourceService,
+        self, put_resource_request::Precondition as RequestPrecondition,
+        resource_service_server::ResourceService,
     },
-    watch::{HandedOver, Messages},
+    watch::{Messages, StallGuardedStream},
 };
 use crate::{
-    events::{self, History},
+    events::{self, EventPage},
     headers::Stamp,
-    layer::{AT_ONCE, spared},
+    layer::{BUFFERED_READ_BYTES, reserve_memory},
     limits::Limits,
     query,
-    resources::{self, Declared, Listed, Place},
+    resources::{self, Declared, PagePosition, ResourceList},
     state::ApiState,
     watch,
 };
@@ -34,19 +34,19 @@ pub(super) struct Resources(pub(super) ApiState);
 
 #[tonic::async_trait]
 impl ResourceService for Resources {
-    type WatchResourcesStream = HandedOver;
+    type WatchResourcesStream = StallGuardedStream;
 
     async fn get_resource(
         &self,
         request: Request<v1::GetResourceRequest>,
     ) -> Result<Response<v1::GetResourceResponse>, Status> {
-        let api = &guard::by(&self.0, &request);
-        let asked = request.into_inner();
-        guard::small(Box::pin(async {
-            let id = reply::resource_id(&asked.resource_id)?;
-            let consistency = reply::consistency(asked.consistency)?;
+        let api = &guard::for_caller(&self.0, &request);
+        let message = request.into_inner();
+        guard::run_bounded(Box::pin(async {
+            let id = convert::resource_id(&message.resource_id)?;
+            let consistency = convert::consistency(message.consistency)?;
             let (stamp, row) = resources::find(api, &id, consistency).await?;
-            let resource = Some(show::resource(&row, api.kinds()));
+            let resource = Some(encode::resource(&row, api.kinds()));
             Ok(stamped(v1::GetResourceResponse { resource }, &stamp))
         }))
         .await
@@ -56,22 +56,23 @@ impl ResourceService for Resources {
         &self,
         request: Request<v1::ListResourcesRequest>,
     ) -> Result<Response<v1::ListResourcesResponse>, Status> {
-        let api = &guard::by(&self.0, &request);
-        let asked = request.into_inner();
-        guard::large(
+        let api = &guard::for_caller(&self.0, &request);
+        let message = request.into_inner();
+        guard::run_memory_intensive(
             api,
             Box::pin(async {
                 let mut pairs = vec![
-                    reply::freshness(asked.consistency)?,
-                    reply::partial(asked.allow_partial),
-                    reply::number("limit", asked.page_size.into()),
-                    ("continue", asked.page_token),
+                    convert::consistency_param(message.consistency)?,
+                    convert::partial(message.allow_partial),
+                    convert::number("limit", message.page_size.into()),
+                    ("continue", message.page_token),
                 ];
-                pairs.extend(reply::filter(asked.filter)?);
-                let listed = resources::listed(api, query::Query::of(pairs)).await;
-                let listed = listed.map_err(|error| error.renamed(reply::list_field))?;
-                let stamp = listed.stamp.clone();
-                Ok(stamped(page(listed, api.kinds()), &stamp))
+                pairs.extend(convert::filter(message.filter)?);
+                let resource_list = resources::read_page(api, query::Query::of(pairs)).await;
+                let resource_list =
+                    resource_list.map_err(|error| error.map_pointers(convert::list_field))?;
+                let stamp = resource_list.stamp.clone();
+                Ok(stamped(page(resource_list, api.kinds()), &stamp))
             }),
         )
         .await
@@ -81,20 +82,20 @@ impl ResourceService for Resources {
         &self,
         request: Request<v1::PutResourceRequest>,
     ) -> Result<Response<v1::PutResourceResponse>, Status> {
-        let api = &guard::by(&self.0, &request);
-        let (metadata, _, asked) = request.into_parts();
-        guard::small(Box::pin(async {
-            let id = reply::resource_id(&asked.resource_id)?;
-            let key = reply::key(&metadata)?;
-            let body = document::to_json(asked.declaration.unwrap_or_default());
-            let expected = precondition(asked.precondition).into();
+        let api = &guard::for_caller(&self.0, &request);
+        let (metadata, _, message) = request.into_parts();
+        guard::run_bounded(Box::pin(async {
+            let id = convert::resource_id(&message.resource_id)?;
+            let key = convert::key(&metadata)?;
+            let body = document::to_json(message.declaration.unwrap_or_default());
+            let expected = precondition(message.precondition).into();
             let declared = resources::declare(api, &id, expected, &key, &body).await;
-            let named = |pointer: &str| reply::within("declaration", pointer);
-            let declared = declared.map_err(|error| error.renamed(named))?;
+            let named = |pointer: &str| convert::field_path("declaration", pointer);
+            let declared = declared.map_err(|error| error.map_pointers(named))?;
             let Declared { outcome, row, headers } = declared;
-            let resource = Some(show::resource(&row, api.kinds()));
+            let resource = Some(encode::resource(&row, api.kinds()));
             let created = outcome == DeclareOutcome::Created;
-            let change = show::change(outcome).into();
+            let change = encode::change(outcome).into();
             Ok(with_headers(v1::PutResourceResponse { resource, created, change }, &headers))
         }))
         .await
@@ -104,12 +105,13 @@ impl ResourceService for Resources {
         &self,
         request: Request<v1::DeleteResourceRequest>,
     ) -> Result<Response<v1::DeleteResourceResponse>, Status> {
-        let api = &guard::by(&self.0, &request);
-        let (metadata, _, asked) = request.into_parts();
-        guard::small(Box::pin(async {
-            let id = reply::resource_id(&asked.resource_id)?;
-            let key = reply::key(&metadata)?;
-            let expected = precondition(asked.if_generation.map(RequestPrecondition::IfGeneration)).into();
+        let api = &guard::for_caller(&self.0, &request);
+        let (metadata, _, message) = request.into_parts();
+        guard::run_bounded(Box::pin(async {
+            let id = convert::resource_id(&message.resource_id)?;
+            let key = convert::key(&metadata)?;
+            let expected =
+                precondition(message.if_generation.map(RequestPrecondition::IfGeneration)).into();
             let headers = resources::remove(api, &id, expected, &key).await?;
             Ok(with_headers(v1::DeleteResourceResponse {}, &headers))
         }))
@@ -120,49 +122,50 @@ impl ResourceService for Resources {
         &self,
         request: Request<Streaming<v1::PushObservationsRequest>>,
     ) -> Result<Response<v1::PushObservationsResponse>, Status> {
-        let api = &guard::by(&self.0, &request);
-        let taken = observations::take_in(api, request.into_inner()).await?;
-        Ok(stamped(taken, &Stamp::own(api.own_revision())))
+        let api = &guard::for_caller(&self.0, &request);
+        let taken = observations::ingest(api, request.into_inner()).await?;
+        Ok(stamped(taken, &Stamp::local(api.local_revision())))
     }
 
     async fn watch_resources(
         &self,
         request: Request<v1::WatchResourcesRequest>,
     ) -> Result<Response<Self::WatchResourcesStream>, Status> {
-        let api = &guard::by(&self.0, &request);
-        let _under_way = spared(api, AT_ONCE)?;
-        let asked = request.into_inner();
-        let mut pairs = reply::filter(asked.filter)?;
-        pairs.push(("cursor", asked.cursor));
+        let api = &guard::for_caller(&self.0, &request);
+        let _memory_guard = reserve_memory(api, BUFFERED_READ_BYTES)?;
+        let message = request.into_inner();
+        let mut pairs = convert::filter(message.filter)?;
+        pairs.push(("cursor", message.cursor));
         let mut query = query::Query::of(pairs);
         let cursor = query.take("cursor", str::parse::<Cursor>);
         let filter = query::filter(&mut query);
-        query.finish().map_err(|error| error.renamed(reply::list_field))?;
+        query.finish().map_err(|error| error.map_pointers(convert::list_field))?;
         let (stamp, chunks) = watch::begin(api, cursor, filter, Messages::new(api.kinds())).await?;
         let Limits { stall, heartbeat, .. } = *api.limits();
-        Ok(stamped(HandedOver::new(chunks, stall + heartbeat), &stamp))
+        Ok(stamped(StallGuardedStream::new(chunks, stall + heartbeat), &stamp))
     }
 
     async fn list_events(
         &self,
         request: Request<v1::ListEventsRequest>,
     ) -> Result<Response<v1::ListEventsResponse>, Status> {
-        let api = &guard::by(&self.0, &request);
-        let asked = request.into_inner();
-        guard::large(
+        let api = &guard::for_caller(&self.0, &request);
+        let message = request.into_inner();
+        guard::run_memory_intensive(
             api,
             Box::pin(async {
-                let id = reply::resource_id(&asked.resource_id)?;
+                let id = convert::resource_id(&message.resource_id)?;
                 let pairs = [
-                    reply::freshness(asked.consistency)?,
-                    reply::number("after", asked.after),
-                    reply::number("limit", asked.page_size.into()),
-                    reply::wanted("decided_from", asked.decided_from),
+                    convert::consistency_param(message.consistency)?,
+                    convert::number("after", message.after),
+                    convert::number("limit", message.page_size.into()),
+                    convert::flag_param("decided_from", message.decided_from),
                 ];
-                let history = events::history(api, &id, query::Query::of(pairs)).await;
-                let history = history.map_err(|error| error.renamed(reply::list_field))?;
-                let stamp = history.stamp.clone();
-                Ok(stamped(history_page(&history, api.shards().cluster()), &stamp))
+                let event_page = events::read_events(api, &id, query::Query::of(pairs)).await;
+                let event_page =
+                    event_page.map_err(|error| error.map_pointers(convert::list_field))?;
+                let stamp = event_page.stamp.clone();
+                Ok(stamped(history_page(&event_page, api.shards().cluster()), &stamp))
             }),
         )
         .await
@@ -172,11 +175,11 @@ impl ResourceService for Resources {
         &self,
         request: Request<v1::GetResourcePolicyRequest>,
     ) -> Result<Response<v1::GetResourcePolicyResponse>, Status> {
-        let api = &guard::by(&self.0, &request);
-        let asked = request.into_inner();
-        guard::small(Box::pin(async {
-            let id = reply::resource_id(&asked.resource_id)?;
-            let consistency = reply::consistency(asked.consistency)?;
+        let api = &guard::for_caller(&self.0, &request);
+        let message = request.into_inner();
+        guard::run_bounded(Box::pin(async {
+            let id = convert::resource_id(&message.resource_id)?;
+            let consistency = convert::consistency(message.consistency)?;
             let (stamp, policy) = resources::policy(api, &id, consistency).await?;
             let policy = Some(document::to_struct(json!(policy)));
             Ok(stamped(v1::GetResourcePolicyResponse { policy }, &stamp))
@@ -188,13 +191,13 @@ impl ResourceService for Resources {
         &self,
         request: Request<v1::GetNodeMetricsRequest>,
     ) -> Result<Response<v1::GetNodeMetricsResponse>, Status> {
-        let api = &guard::by(&self.0, &request);
-        let asked = request.into_inner();
-        guard::small(Box::pin(async {
-            let name = reply::name("node_id", &asked.node_id)?;
-            let consistency = reply::consistency(asked.consistency)?;
+        let api = &guard::for_caller(&self.0, &request);
+        let message = request.into_inner();
+        guard::run_bounded(Box::pin(async {
+            let name = convert::name("node_id", &message.node_id)?;
+            let consistency = convert::consistency(message.consistency)?;
             let read = resources::find_node(api, name, consistency).await?;
-            let metrics = Some(show::metrics(&read.value.resource.state.metrics));
+            let metrics = Some(encode::metrics(&read.value.resource.state.metrics));
             Ok(stamped(v1::GetNodeMetricsResponse { metrics }, &Stamp::of(&read)))
         }))
         .await
@@ -202,9 +205,9 @@ impl ResourceService for Resources {
 }
 
 /// Builds a page from as many rows as fit. The next page starts after them.
-fn page(listed: Listed, kinds: Kinds) -> v1::ListResourcesResponse {
-    let Listed { rows, place: Place { cursor, mut next }, .. } = listed;
-    let resources = reply::fitting(rows.iter().map(|row| show::resource(row, kinds)));
+fn page(resource_list: ResourceList, kinds: Kinds) -> v1::ListResourcesResponse {
+    let ResourceList { rows, position: PagePosition { cursor, mut next }, .. } = resource_list;
+    let resources = convert::fill_page(rows.iter().map(|row| encode::resource(row, kinds)));
     if resources.len() < rows.len() {
         let after = rows[resources.len() - 1].resource.id().clone();
         next = Some(query::PageStart { after, cursor: cursor.clone() });
@@ -217,17 +220,20 @@ fn page(listed: Listed, kinds: Kinds) -> v1::ListResourcesResponse {
 }
 
 /// Builds a page from as many events as fit. The next page starts after them.
-fn history_page(history: &History, cluster: &ClusterIdentity) -> v1::ListEventsResponse {
-    let shown = |record| document::to_struct(events::shown(record, cluster, history.with_inputs));
-    let events = reply::fitting(history.events.iter().map(shown));
-    let cut = history.events.get(..events.len()).filter(|_| events.len() < history.events.len());
+fn history_page(event_page: &EventPage, cluster: &ClusterIdentity) -> v1::ListEventsResponse {
+    let shown = |record| {
+        document::to_struct(events::to_cloudevent(record, cluster, event_page.with_inputs))
+    };
+    let events = convert::fill_page(event_page.events.iter().map(shown));
+    let cut =
+        event_page.events.get(..events.len()).filter(|_| events.len() < event_page.events.len());
     let last = cut.and_then(|cut| cut.last()).map(|record| record.event.sequence.0);
-    let next_after = last.or(history.next.map(|next| next.0));
+    let next_after = last.or(event_page.next.map(|next| next.0));
     v1::ListEventsResponse { events, next_after }
 }
 
-fn precondition(asked: Option<RequestPrecondition>) -> Precondition {
-    match asked {
+fn precondition(message: Option<RequestPrecondition>) -> Precondition {
+    match message {
         None => Precondition::None,
         Some(RequestPrecondition::IfGeneration(generation)) => Precondition::Generation(generation),
         Some(RequestPrecondition::IfAbsent(())) => Precondition::Absent,

@@ -11,14 +11,14 @@ use wire::otlp::MetricsServiceServer;
 
 use super::{
     cluster::Clusters,
-    count::count,
     coverage::Coverage,
-    health::{Teller, Watchable},
+    health::{ReadinessPublisher, WatchableHealth},
+    instrument::record_metrics,
+    interceptor::intercept,
     maintenance::Windows,
     otlp::Otlp,
     resources::Resources,
     sources::Sources,
-    surround::surround,
     v1::{
         self, cluster_service_server::ClusterServiceServer,
         coverage_service_server::CoverageServiceServer,
@@ -27,8 +27,8 @@ use super::{
     },
 };
 use crate::{
-    layer::accompany,
-    serve::{Rules, serve_router, turn_away},
+    layer::finalize_response,
+    serve::{ListenerOptions, forward_shutdown, serve_router},
     state::ApiState,
 };
 
@@ -66,24 +66,30 @@ pub async fn serve_grpc(
 ) -> io::Result<()> {
     let reporter = HealthReporter::new();
     let mut routes = Routes::builder();
-    let health = Watchable::new(reporter.clone(), state.shutdown().clone());
+    let health = WatchableHealth::new(reporter.clone(), state.shutdown().clone());
     routes.add_service(HealthServer::new(health));
     let router = add_services(routes, &state)?;
     let router = router
-        .layer(middleware::from_fn_with_state(state.clone(), surround))
-        .layer(middleware::from_fn_with_state(state.clone(), count))
-        .layer(middleware::from_fn_with_state(state.clone(), accompany));
-    let teller = Teller { api: &state, reporter, services: &SERVICES };
-    let told = teller.tell().await;
-    let room = Arc::clone(state.connections());
+        .layer(middleware::from_fn_with_state(state.clone(), intercept))
+        .layer(middleware::from_fn_with_state(state.clone(), record_metrics))
+        .layer(middleware::from_fn_with_state(state.clone(), finalize_response));
+    let readiness = ReadinessPublisher { api: &state, reporter, services: &SERVICES };
+    let is_ready = readiness.publish().await;
+    let connection_permits = Arc::clone(state.connections());
     let tls = state.hooks().tls.clone();
-    let pace = state.hooks().access.is_some().then(|| state.pace());
-    let rules = Rules { limits: state.limits(), room, pace, http2_only: true, tls };
+    let rate_limits = state.hooks().access.is_some().then(|| state.rate_limits());
+    let listener_options = ListenerOptions {
+        limits: state.limits(),
+        connection_permits,
+        rate_limits,
+        http2_only: true,
+        tls,
+    };
     let stops = shutdown.clone();
     tokio::select! {
-        outcome = serve_router(listener, router, rules, shutdown) => outcome,
-        never = teller.go_on(told) => match never {},
-        never = turn_away(&state, stops) => match never {},
+        outcome = serve_router(listener, router, listener_options, shutdown) => outcome,
+        never = readiness.run(is_ready) => match never {},
+        never = forward_shutdown(&state, stops) => match never {},
     }
 }
 
@@ -95,7 +101,7 @@ fn add_services(mut routes: tonic::service::RoutesBuilder, state: &ApiState) -> 
     routes.add_service(limited!(CoverageServiceServer, Coverage(state()), limits));
     routes.add_service(limited!(MaintenanceServiceServer, Windows(state()), limits));
     let otlp = limited!(MetricsServiceServer, Otlp(state()), limits);
-    routes.add_service(otlp.max_decoding_message_size(wire::otlp::MOST_BYTES));
+    routes.add_service(otlp.max_decoding_message_size(wire::otlp::MAX_BODY_BYTES));
     let described = || {
         tonic_reflection::server::Builder::configure()
             .register_encoded_file_descriptor_set(v1::DESCRIPTION)
@@ -105,8 +111,8 @@ fn add_services(mut routes: tonic::service::RoutesBuilder, state: &ApiState) -> 
     };
     // Tools use either version of the reflection protocol.
     let (latest, former) = (described().build_v1(), described().build_v1alpha());
-    let most = limits.body_bytes;
-    routes.add_service(latest.map_err(io::Error::other)?.max_decoding_message_size(most));
-    routes.add_service(former.map_err(io::Error::other)?.max_decoding_message_size(most));
+    let max = limits.body_bytes;
+    routes.add_service(latest.map_err(io::Error::other)?.max_decoding_message_size(max));
+    routes.add_service(former.map_err(io::Error::other)?.max_decoding_message_size(max));
     Ok(routes.routes().prepare().into_axum_router())
 }

@@ -3,9 +3,8 @@
 use tonic::{Request, Response, Status};
 
 use super::{
-    guard,
-    reply::{self, stamped},
-    show,
+    convert::{self, stamped},
+    encode, guard,
     v1::{self, source_service_server::SourceService},
 };
 use crate::{
@@ -23,15 +22,17 @@ impl SourceService for Sources {
         &self,
         request: Request<v1::ListSourcesRequest>,
     ) -> Result<Response<v1::ListSourcesResponse>, Status> {
-        let api = &guard::by(&self.0, &request);
-        let asked = request.into_inner();
-        guard::large(
+        let api = &guard::for_caller(&self.0, &request);
+        let message = request.into_inner();
+        guard::run_memory_intensive(
             api,
             Box::pin(async {
-                let pairs =
-                    [reply::freshness(asked.consistency)?, reply::partial(asked.allow_partial)];
+                let pairs = [
+                    convert::consistency_param(message.consistency)?,
+                    convert::partial(message.allow_partial),
+                ];
                 let (stamp, found) = sources::all(api, Query::of(pairs)).await?;
-                let sources = found.iter().map(shown).collect();
+                let sources = found.iter().map(to_proto).collect();
                 Ok(stamped(v1::ListSourcesResponse { sources }, &stamp))
             }),
         )
@@ -39,17 +40,17 @@ impl SourceService for Sources {
     }
 }
 
-fn shown(source: &Source) -> v1::Source {
+fn to_proto(source: &Source) -> v1::Source {
     let (spec, state) = (&source.row.resource.spec, &source.row.resource.state);
     let counts = source.resources.iter();
     v1::Source {
         name: spec.name.clone(),
         kind: spec.check.kind().to_owned(),
         resource_id: spec.id.to_string(),
-        health_status: show::health(source.row.resource.status()).into(),
+        health_status: encode::health(source.row.resource.status()).into(),
         reason: state.health.reason(),
-        last_updated: Some(show::timestamp(state.last_updated)),
+        last_updated: Some(encode::timestamp(state.last_updated)),
         resources: counts.map(|(status, count)| (status.to_string(), *count)).collect(),
-        metrics: Some(show::metrics(&state.metrics)),
+        metrics: Some(encode::metrics(&state.metrics)),
     }
 }

@@ -1,6 +1,6 @@
 //! Encodes a watch as gRPC messages.
 
-mod hand_over;
+mod stall;
 
 use axum::body::Bytes;
 use model::{HealthStatus, Kinds, Millis, cursor::Cursor};
@@ -8,13 +8,13 @@ use prost::Message as _;
 use raft::Row;
 use tonic::Status;
 
-use super::{show, v1};
+use super::{encode, v1};
 use crate::{
     error::{ApiError, Kind},
-    watch::{End, TOO_SLOW, Told, UNKNOWN, WatchKind, Wire},
+    watch::{EndReason, SharedChange, TOKEN_INVALID, TOO_SLOW, WatchEncoder, WatchKind},
 };
 
-pub(super) use hand_over::HandedOver;
+pub(super) use stall::StallGuardedStream;
 
 /// `WatchResourcesResponse` with the resource already encoded, so that it is encoded once for all watchers.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -55,7 +55,7 @@ impl Messages {
     }
 }
 
-impl Wire for Messages {
+impl WatchEncoder for Messages {
     type Chunk = Vec<Result<Message, Status>>;
 
     fn bytes(&self) -> usize {
@@ -63,46 +63,47 @@ impl Wire for Messages {
     }
 
     fn row(&mut self, row: &Row) {
-        let resource = Some(written(row, self.kinds));
+        let resource = Some(encode_resource(row, self.kinds));
         self.push(Message { resource, ..message(WatchKind::Snapshot, None) });
     }
 
-    fn place(&mut self, kind: WatchKind, cursor: &Cursor, age: Millis) {
-        let age = Some(show::duration(age));
+    fn checkpoint(&mut self, kind: WatchKind, cursor: &Cursor, age: Millis) {
+        let age = Some(encode::duration(age));
         self.push(Message { age, ..message(kind, Some(cursor)) });
     }
 
-    fn change(&mut self, kind: WatchKind, cursor: &Cursor, told: &Told) {
-        let resource = Some(told.message(|row| written(row, self.kinds)).clone());
-        let previous = told.change.previous.filter(|_| kind == WatchKind::Transition);
+    fn change(&mut self, kind: WatchKind, cursor: &Cursor, shared: &SharedChange) {
+        let resource = Some(shared.message(|row| encode_resource(row, self.kinds)).clone());
+        let previous = shared.change.previous.filter(|_| kind == WatchKind::Transition);
         let previous_status =
-            previous.map_or(0, |status: HealthStatus| show::health(status).into());
+            previous.map_or(0, |status: HealthStatus| encode::health(status).into());
         self.push(Message { resource, previous_status, ..message(kind, Some(cursor)) });
     }
 
     /// Does nothing: the HTTP/2 connection has its own keepalive.
-    fn alive(&mut self) {}
+    fn keepalive(&mut self) {}
 
     fn take(&mut self) -> Self::Chunk {
         self.bytes = 0;
         std::mem::take(&mut self.waiting)
     }
 
-    fn end(&mut self, end: &End, place: Option<(&Cursor, Millis)>) -> Self::Chunk {
-        let error = match end {
-            End::Slow => ApiError::new(Kind::TooMany, TOO_SLOW),
-            End::Lost(error) => ApiError::from(error.clone()),
-            End::Unknown => ApiError::new(Kind::Unknown, UNKNOWN),
-            End::Stopping => {
+    fn end(&mut self, end_reason: &EndReason, place: Option<(&Cursor, Millis)>) -> Self::Chunk {
+        let error = match end_reason {
+            EndReason::Slow => ApiError::new(Kind::TooManyRequests, TOO_SLOW),
+            EndReason::Lost(error) => ApiError::from(error.clone()),
+            EndReason::Unauthenticated => ApiError::new(Kind::Unauthenticated, TOKEN_INVALID),
+            EndReason::Stopping => {
                 if let Some((cursor, age)) = place {
-                    self.place(WatchKind::Bookmark, cursor, age);
+                    self.checkpoint(WatchKind::Bookmark, cursor, age);
                 }
                 let detail = "the node is stopping; resume on another node with the last cursor";
                 ApiError::new(Kind::Unavailable, detail)
             }
         };
         // Buffered messages are flushed only on shutdown; a slow client loses them.
-        let mut last = if matches!(end, End::Stopping) { self.take() } else { Vec::new() };
+        let mut last =
+            if matches!(end_reason, EndReason::Stopping) { self.take() } else { Vec::new() };
         last.push(Err(error.into()));
         last
     }
@@ -110,14 +111,20 @@ impl Wire for Messages {
 
 fn message(kind: WatchKind, cursor: Option<&Cursor>) -> Message {
     let cursor = cursor.map(ToString::to_string).unwrap_or_default();
-    Message { kind: named(kind).into(), cursor, resource: None, previous_status: 0, age: None }
+    Message {
+        kind: to_proto_kind(kind).into(),
+        cursor,
+        resource: None,
+        previous_status: 0,
+        age: None,
+    }
 }
 
-fn written(row: &Row, kinds: Kinds) -> Bytes {
-    show::resource(row, kinds).encode_to_vec().into()
+fn encode_resource(row: &Row, kinds: Kinds) -> Bytes {
+    encode::resource(row, kinds).encode_to_vec().into()
 }
 
-const fn named(kind: WatchKind) -> v1::WatchKind {
+const fn to_proto_kind(kind: WatchKind) -> v1::WatchKind {
     match kind {
         WatchKind::Snapshot => v1::WatchKind::Snapshot,
         WatchKind::Synced => v1::WatchKind::Synced,

@@ -3,7 +3,7 @@
 use axum::http::{HeaderMap, header::ACCEPT};
 
 /// Returns the quality value (0 to 1) of the most specific range that matches `media_type`, or 0 if none does.
-pub(crate) fn liking(headers: &HeaderMap, media_type: &str) -> f32 {
+pub(crate) fn accept_quality(headers: &HeaderMap, media_type: &str) -> f32 {
     let group = media_type.split('/').next().unwrap_or_default();
     let values = headers.get_all(ACCEPT).iter().filter_map(|value| value.to_str().ok());
     let ranges = values.flat_map(|value| value.split(',')).map(range);
@@ -33,7 +33,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_most_exact_range_counts() {
+    fn most_specific_range_wins() {
         for (accept, expected) in [
             ("", 0.0),
             ("text/plain", 1.0),
@@ -45,7 +45,7 @@ mod tests {
             ("application/json", 0.0),
         ] {
             let headers = HeaderMap::from_iter([(ACCEPT, accept.parse().unwrap())]);
-            assert!((liking(&headers, "text/plain") - expected).abs() < 1e-6, "{accept}");
+            assert!((accept_quality(&headers, "text/plain") - expected).abs() < 1e-6, "{accept}");
         }
     }
 }

@@ -108,19 +108,19 @@ impl Expected {
         if let Self::This(precondition) = self {
             return Ok(*precondition);
         }
-        let present = api.shards().get(id, Consistency::Linearizable).await?.value;
-        let present = present.map(|row| row.resource.identity.generation.0);
-        Ok(self.given(present))
+        let current = api.shards().get(id, Consistency::Linearizable).await?.value;
+        let current = current.map(|row| row.resource.identity.generation.0);
+        Ok(self.resolve(current))
     }
 
-    fn given(&self, present: Option<u64>) -> Precondition {
-        match (self, present) {
+    fn resolve(&self, current: Option<u64>) -> Precondition {
+        match (self, current) {
             (Self::This(precondition), _) => *precondition,
-            (Self::OneOf(these), Some(present)) if these.contains(&present) => {
-                Precondition::Generation(present)
+            (Self::OneOf(these), Some(current)) if these.contains(&current) => {
+                Precondition::Generation(current)
             }
-            (Self::NoneOf { none_of }, Some(present)) if !none_of.contains(&present) => {
-                Precondition::Generation(present)
+            (Self::NoneOf { none_of }, Some(current)) if !none_of.contains(&current) => {
+                Precondition::Generation(current)
             }
             (Self::NoneOf { .. }, None) => Precondition::Absent,
             // No resource has generation 0, so the shard rejects the write and reports the current generation.
@@ -190,14 +190,14 @@ fn tags(headers: &HeaderMap, name: &HeaderName) -> Result<Option<Tags>, ApiError
         if text == "*" {
             return Ok(Some(Tags::Any));
         }
-        found.extend(listed(text).ok_or_else(bad)?);
+        found.extend(parse_tag_list(text).ok_or_else(bad)?);
     }
     Ok((!found.is_empty()).then_some(Tags::These(found)))
 }
 
 /// Parses a list of tags. Tags from other servers may contain commas, and a list may have empty elements (RFC 9110
 /// section 5.6.1).
-fn listed(mut text: &str) -> Option<Vec<Option<EntityTag>>> {
+fn parse_tag_list(mut text: &str) -> Option<Vec<Option<EntityTag>>> {
     let mut tags = Vec::new();
     loop {
         text = text.trim_start_matches([',', ' ', '\t']);
@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn semantics_14_a_tag_is_written_and_read() {
+    fn semantics_14_tag_round_trips() {
         assert_eq!(tag().to_string(), "\"g41.r77\"");
         assert_eq!(EntityTag::read("g41.r77"), Some(tag()));
         for other in ["", "g41", "41.77", "g.r", "g1.r2.3", "gx.r1"] {
@@ -254,8 +254,8 @@ mod tests {
 
     #[test]
     fn semantics_14_one_of_several_tags_is_enough() {
-        let given = |name, sent, present| {
-            write_condition(&headers(&[(name, sent)])).unwrap().given(present)
+        let given = |name, sent, current| {
+            write_condition(&headers(&[(name, sent)])).unwrap().resolve(current)
         };
         let these = "\"g40.r1\", \"other, of another\",W/\"g41.r7\"";
         let met = Precondition::Generation;
@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn a_condition_that_cannot_be_met_or_read_is_refused() {
+    fn unsatisfiable_or_malformed_condition_is_rejected() {
         for (sent, status) in [
             (vec![(IF_MATCH, "\"other\"")], StatusCode::PRECONDITION_FAILED),
             (vec![(IF_MATCH, "g41.r1")], StatusCode::BAD_REQUEST),

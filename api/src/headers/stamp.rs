@@ -7,7 +7,7 @@ use axum::{
     response::{IntoResponseParts, ResponseParts},
 };
 use model::{Millis, Revision, ShardId};
-use raft::{Consistency, Read, Served, Shards};
+use raft::{Consistency, Read, ReadFreshness, Shards};
 
 use super::{CONSISTENCY, MISSING_SHARDS, REVISION, STALE_SINCE};
 
@@ -15,7 +15,7 @@ use super::{CONSISTENCY, MISSING_SHARDS, REVISION, STALE_SINCE};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Stamp {
     revision: Revision,
-    served: Served,
+    served: ReadFreshness,
     missing: Vec<ShardId>,
 }
 
@@ -27,9 +27,12 @@ impl Stamp {
 
     /// Returns the headers for a write that was committed at `revision`.
     pub(crate) fn committed(revision: Revision) -> Self {
-        let served =
-            Served { consistency: Consistency::Linearizable, age: Millis(0), stale_since: None };
-        Self { revision, served, missing: Vec::new() }
+        let read_freshness = ReadFreshness {
+            consistency: Consistency::Linearizable,
+            age: Millis(0),
+            stale_since: None,
+        };
+        Self { revision, served: read_freshness, missing: Vec::new() }
     }
 
     /// Returns the headers for data read from this node's replicas of all shards.
@@ -38,9 +41,10 @@ impl Stamp {
     }
 
     /// Returns the headers for the node's own, current state.
-    pub(crate) fn own(revision: Revision) -> Self {
-        let served = Served { consistency: Consistency::Stale, age: Millis(0), stale_since: None };
-        Self { revision, served, missing: Vec::new() }
+    pub(crate) fn local(revision: Revision) -> Self {
+        let read_freshness =
+            ReadFreshness { consistency: Consistency::Stale, age: Millis(0), stale_since: None };
+        Self { revision, served: read_freshness, missing: Vec::new() }
     }
 
     pub(crate) fn headers(&self) -> HeaderMap {
@@ -52,7 +56,7 @@ impl Stamp {
             headers.insert(STALE_SINCE, since.expect("digits and letters are visible"));
         }
         if !self.missing.is_empty() {
-            let named = HeaderValue::from_str(&joined(&self.missing));
+            let named = HeaderValue::from_str(&join_shard_ids(&self.missing));
             headers.insert(MISSING_SHARDS, named.expect("digits and commas are visible"));
         }
         headers
@@ -79,7 +83,7 @@ impl IntoResponseParts for Stamp {
 }
 
 /// Formats shard ids as `3,7`.
-pub(crate) fn joined(shards: &[ShardId]) -> String {
+pub(crate) fn join_shard_ids(shards: &[ShardId]) -> String {
     shards.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
 }
 
@@ -88,15 +92,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_says_how_fresh_it_is_and_what_is_missing() {
+    fn headers_report_staleness_and_missing_shards() {
         let headers = Stamp::committed(Revision(7)).headers();
         assert_eq!(headers[REVISION], "7");
         assert_eq!(headers[CONSISTENCY], "linearizable");
         assert!(!headers.contains_key(MISSING_SHARDS));
-        let served =
-            Served { consistency: Consistency::Stale, age: Millis(120), stale_since: None };
+        let read_freshness =
+            ReadFreshness { consistency: Consistency::Stale, age: Millis(120), stale_since: None };
         let missing = vec![ShardId(3), ShardId(7)];
-        let headers = Stamp { revision: Revision(1), served, missing }.headers();
+        let headers = Stamp { revision: Revision(1), served: read_freshness, missing }.headers();
         assert_eq!(headers[CONSISTENCY], "stale; age=120ms");
         assert_eq!(headers[MISSING_SHARDS], "3,7");
     }

@@ -19,7 +19,7 @@ pub(super) fn started() -> Vec<ReadinessCheck> {
 /// Returns the readiness checks.
 pub(super) fn ready(api: &ApiState) -> Vec<ReadinessCheck> {
     let stopping = api.shutdown().is_cancelled();
-    let led = api.shards().is_led();
+    let has_leader = api.shards().has_any_leader();
     let mut checks = vec![
         check(
             "running",
@@ -28,10 +28,14 @@ pub(super) fn ready(api: &ApiState) -> Vec<ReadinessCheck> {
         ),
         check(
             "quorum",
-            led,
-            if led { "at least one shard is loaded and has a leader" } else { "no shard is loaded and has a leader yet" },
+            has_leader,
+            if has_leader {
+                "at least one shard is loaded and has a leader"
+            } else {
+                "no shard is loaded and has a leader yet"
+            },
         ),
-        level(&api.shards().behind()),
+        catch_up_check(&api.shards().behind()),
     ];
     checks.extend((api.hooks().readiness)());
     let lost = api.shards().status().into_iter().filter(|shard| shard.leader.is_none());
@@ -40,7 +44,7 @@ pub(super) fn ready(api: &ApiState) -> Vec<ReadinessCheck> {
 }
 
 /// Formats the checks, one per line.
-pub(super) fn listed(checks: &[ReadinessCheck]) -> String {
+pub(super) fn format_checks(checks: &[ReadinessCheck]) -> String {
     let mut text: String = checks.iter().map(|check| line(check) + "\n").collect();
     text.push_str("ok\n");
     text
@@ -61,10 +65,10 @@ fn line(check: &ReadinessCheck) -> String {
     format!("{mark} {}: {}", check.name, check.detail)
 }
 
-const LACKS: &str = "is still catching up with the log";
+const CATCHING_UP: &str = "is still catching up with the log";
 
 /// Checks that the node has applied everything that was committed when it started.
-fn level(behind: &[GroupName]) -> ReadinessCheck {
+fn catch_up_check(behind: &[GroupName]) -> ReadinessCheck {
     let detail = match behind {
         [] => "has caught up with the log".to_owned(),
         [first, rest @ ..] => {
@@ -72,7 +76,7 @@ fn level(behind: &[GroupName]) -> ReadinessCheck {
                 0 => String::new(),
                 count => format!(" and {count} more"),
             };
-            format!("{LACKS}: {first}{others}")
+            format!("{CATCHING_UP}: {first}{others}")
         }
     };
     check("level", behind.is_empty(), &detail)
@@ -96,27 +100,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn semantics_16_a_lost_shard_is_shown_and_not_fatal() {
+    fn semantics_16_leaderless_shard_is_reported_but_not_fatal() {
         let checks = [check("quorum", true, "a shard has a leader"), leaderless(ShardId(3))];
         assert_eq!(
-            listed(&checks),
+            format_checks(&checks),
             "[+] quorum: a shard has a leader\n[!] shard 3: has no leader\nok\n"
         );
     }
 
     #[test]
-    fn semantics_16_a_node_that_lacks_entries_says_of_which_groups() {
+    fn semantics_16_lagging_node_names_the_groups() {
         let told = |groups: &[u64]| {
             let behind: Vec<_> = groups.iter().copied().map(GroupName).collect();
-            failures(&[level(&behind)], false)
+            failures(&[catch_up_check(&behind)], false)
         };
         assert_eq!(told(&[]), "");
-        assert_eq!(told(&[0]), format!("[-] level: {LACKS}: meta"));
-        assert_eq!(told(&[1, 2, 3]), format!("[-] level: {LACKS}: shard 0 and 2 more"));
+        assert_eq!(told(&[0]), format!("[-] level: {CATCHING_UP}: meta"));
+        assert_eq!(told(&[1, 2, 3]), format!("[-] level: {CATCHING_UP}: shard 0 and 2 more"));
     }
 
     #[test]
-    fn what_is_not_well_is_named() {
+    fn failed_checks_are_listed() {
         let checks = [check("running", true, "yes"), check("quorum", false, "none yet")];
         assert_eq!(failures(&checks, false), "[-] quorum: none yet");
         assert_eq!(failures(&checks, true), "[+] running: yes; [-] quorum: none yet");

@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use utoipa::ToSchema;
 
 use crate::{
-    access::{Asked, Object},
+    access::{Object, RequestContext},
     config::ConfigChanges,
     error::{ApiError, Kind},
     headers::Stamp,
@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// Long enough to stage a 64 MiB document in every shard before it is adopted.
-const PATIENCE: Duration = Duration::from_secs(120);
+const RELOAD_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Result of a successful reload.
 #[derive(Serialize, ToSchema)]
@@ -42,19 +42,25 @@ pub(crate) struct Reloaded {
             body = crate::error::ProblemView, content_type = "application/problem+json"),
     )
 )]
-pub(crate) async fn reload(Asked(api): Asked, _: NoQuery) -> Result<Response, ApiError> {
-    api.remember(Object::default()).await?;
-    let outcome = timeout(PATIENCE, (api.hooks().reload)()).await;
+pub(crate) async fn reload(
+    RequestContext(api): RequestContext,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
+    api.write_audit_record(Object::default()).await?;
+    let outcome = timeout(RELOAD_TIMEOUT, (api.hooks().reload)()).await;
     let outcome = outcome.map_err(|_| {
-        ApiError::new(Kind::Unavailable, "the reload is still in progress; /api/v1/config shows its state")
+        ApiError::new(
+            Kind::Unavailable,
+            "the reload is still in progress; /api/v1/config shows its state",
+        )
     })?;
-    outcome.map_err(refused)?;
+    outcome.map_err(reload_error)?;
     let last_change = (api.hooks().config)().changes;
     let reloaded = Reloaded { reloaded: true, last_change };
-    Ok((Stamp::own(api.own_revision()), Json(reloaded)).into_response())
+    Ok((Stamp::local(api.local_revision()), Json(reloaded)).into_response())
 }
 
-fn refused(problems: Vec<String>) -> ApiError {
+fn reload_error(problems: Vec<String>) -> ApiError {
     let detail = "the configuration was not reloaded; `errors` lists the problems";
     let problem = |detail| Problem { pointer: String::new(), detail };
     ApiError::new(Kind::Unprocessable, detail)

@@ -19,13 +19,17 @@ pub(crate) async fn deadline(
     next: Next,
 ) -> Response {
     let (limit, writes) = (api.limits().request_timeout, !request.method().is_safe());
-    let answer = timeout(limit, next.run(request)).await;
-    answer.unwrap_or_else(|_| {
+    let response = timeout(limit, next.run(request)).await;
+    response.unwrap_or_else(|_| {
         let error = if writes {
-            let detail = "outcome unknown; it is safe to retry the request with the same Idempotency-Key";
+            let detail =
+                "outcome unknown; it is safe to retry the request with the same Idempotency-Key";
             ApiError::new(Kind::OutcomeUnknown, detail)
         } else {
-            ApiError::new(Kind::Unavailable, format!("timed out after {limit:?}; retry the request"))
+            ApiError::new(
+                Kind::Unavailable,
+                format!("timed out after {limit:?}; retry the request"),
+            )
         };
         error.into_response()
     })

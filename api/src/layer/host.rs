@@ -13,10 +13,10 @@ use crate::{
 };
 
 /// Maximum length of a rejected name in the error message.
-const SHOWN: usize = 253;
+const MAX_QUOTED_CHARS: usize = 253;
 
 /// Allows requests for an accepted name or an IP address, and those without a host.
-pub(crate) async fn refuse_unknown_hosts(
+pub(crate) async fn reject_unknown_hosts(
     State(hosts): State<Hosts>,
     request: Request,
     next: Next,
@@ -33,11 +33,11 @@ pub(crate) async fn refuse_unknown_hosts(
 ///
 /// Fails if the host is unknown or malformed.
 pub(crate) fn check_host(hosts: &Hosts, request: &Request) -> Result<(), ApiError> {
-    let Some(host) = asked(request)? else { return Ok(()) };
-    match hosts.include(host) {
+    let Some(host) = requested_host(request)? else { return Ok(()) };
+    match hosts.accepts(host) {
         Some(true) => Ok(()),
         Some(false) => {
-            let host: String = host.chars().take(SHOWN).collect();
+            let host: String = host.chars().take(MAX_QUOTED_CHARS).collect();
             let detail = format!(
                 "{host} is not a name of this node; if it should be, add it to `listen.hosts` in the \
                  node's configuration and restart the node, or use the node's address"
@@ -50,7 +50,7 @@ pub(crate) fn check_host(hosts: &Hosts, request: &Request) -> Result<(), ApiErro
 
 /// Returns the requested host without its port (RFC 9110, section 7.2). `Host` is required only in HTTP/1.1, and must
 /// not be repeated (RFC 9112, section 3.2).
-fn asked(request: &Request) -> Result<Option<&str>, ApiError> {
+fn requested_host(request: &Request) -> Result<Option<&str>, ApiError> {
     let mut lines = request.headers().get_all(HOST).iter();
     let line = lines.next();
     if lines.next().is_some() || (line.is_none() && request.version() == Version::HTTP_11) {
@@ -80,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_port_is_no_part_of_a_host() {
+    fn port_is_stripped() {
         for (text, host) in [
             ("n1:7420", Some("n1")),
             ("n1:", Some("n1")),

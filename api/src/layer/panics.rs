@@ -13,8 +13,8 @@ use futures_util::FutureExt;
 /// Returns 500 if the handler panics. The panic hook has already logged it.
 pub(crate) async fn catch_panics(request: Request, next: Next) -> Response {
     // Unwind-safe: only the shared state outlives a panicking handler, and its locks do not poison.
-    let answer = AssertUnwindSafe(next.run(request)).catch_unwind().await;
-    answer.unwrap_or_else(|panic| {
+    let response = AssertUnwindSafe(next.run(request)).catch_unwind().await;
+    response.unwrap_or_else(|panic| {
         let text = panic
             .downcast_ref::<&str>()
             .copied()

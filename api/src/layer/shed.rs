@@ -18,23 +18,23 @@ use crate::{
 };
 
 /// Bytes reserved for a streamed response: a page of rows or events, one chunk of text and the compressor.
-const PIECEWISE: u64 = 2 << 20;
+const STREAMED_READ_BYTES: u64 = 2 << 20;
 /// Bytes reserved for a response that is fully encoded before its first byte is sent.
-pub(crate) const AT_ONCE: u64 = 8 << 20;
+pub(crate) const BUFFERED_READ_BYTES: u64 = 8 << 20;
 
 /// Rejects the read under memory pressure.
 pub(crate) async fn shed(State(api): State<ApiState>, request: Request, next: Next) -> Response {
-    match spared(&api, PIECEWISE) {
-        Ok(_under_way) => next.run(request).await,
+    match reserve_memory(&api, STREAMED_READ_BYTES) {
+        Ok(_memory_guard) => next.run(request).await,
         Err(error) => error.into_response(),
     }
 }
 
 /// Reserves the maximum number of bytes that a read may need, or fails under memory pressure.
-pub(crate) fn spared(api: &ApiState, most: u64) -> Result<UnderWay<'_>, ApiError> {
-    let (under_way, expected) = api.large_reads().begin(most);
-    match (api.hooks().short_of_memory)(expected) {
-        None => Ok(under_way),
+pub(crate) fn reserve_memory(api: &ApiState, max: u64) -> Result<MemoryReservation<'_>, ApiError> {
+    let (reservation, expected) = api.large_reads().reserve(max);
+    match (api.hooks().memory_pressure)(expected) {
+        None => Ok(reservation),
         Some(found) => {
             let detail = format!(
                 "{found}; lists, watches, histories, coverage and the configuration are unavailable until memory \
@@ -50,22 +50,22 @@ pub(crate) fn spared(api: &ApiState, most: u64) -> Result<UnderWay<'_>, ApiError
 pub(crate) struct LargeReads(AtomicU64);
 
 /// The reservation of one read, released on drop.
-pub(crate) struct UnderWay<'a> {
+pub(crate) struct MemoryReservation<'a> {
     reads: &'a LargeReads,
-    most: u64,
+    bytes: u64,
 }
 
 impl LargeReads {
     /// Adds a reservation and returns it with the new total.
-    fn begin(&self, most: u64) -> (UnderWay<'_>, u64) {
-        let before = self.0.fetch_add(most, SeqCst);
-        (UnderWay { reads: self, most }, before.saturating_add(most))
+    fn reserve(&self, max: u64) -> (MemoryReservation<'_>, u64) {
+        let before = self.0.fetch_add(max, SeqCst);
+        (MemoryReservation { reads: self, bytes: max }, before.saturating_add(max))
     }
 }
 
-impl Drop for UnderWay<'_> {
+impl Drop for MemoryReservation<'_> {
     fn drop(&mut self) {
-        self.reads.0.fetch_sub(self.most, SeqCst);
+        self.reads.0.fetch_sub(self.bytes, SeqCst);
     }
 }
 
@@ -74,12 +74,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_count_until_they_are_over() {
+    fn reservations_are_released_on_drop() {
         let reads = LargeReads::default();
-        let (one, first) = reads.begin(PIECEWISE);
-        let (_two, both) = reads.begin(AT_ONCE);
-        assert_eq!((first, both), (PIECEWISE, PIECEWISE + AT_ONCE));
+        let (one, first) = reads.reserve(STREAMED_READ_BYTES);
+        let (_two, node) = reads.reserve(BUFFERED_READ_BYTES);
+        assert_eq!((first, node), (STREAMED_READ_BYTES, STREAMED_READ_BYTES + BUFFERED_READ_BYTES));
         drop(one);
-        assert_eq!(reads.begin(PIECEWISE).1, AT_ONCE + PIECEWISE);
+        assert_eq!(reads.reserve(STREAMED_READ_BYTES).1, BUFFERED_READ_BYTES + STREAMED_READ_BYTES);
     }
 }

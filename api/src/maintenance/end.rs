@@ -6,9 +6,9 @@ use axum::{
 };
 use serde_json::Value;
 
-use super::{not_found, settle};
+use super::{not_found, write_window};
 use crate::{
-    access::Asked,
+    access::RequestContext,
     error::ApiError,
     headers::{IdempotencyKey, Stamp},
     path::WindowPath,
@@ -32,7 +32,7 @@ use crate::{
     )
 )]
 pub(crate) async fn delete_maintenance(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     WindowPath(name): WindowPath,
     key: IdempotencyKey,
     _: NoQuery,
@@ -48,12 +48,12 @@ pub(crate) async fn end(
 ) -> Result<HeaderMap, ApiError> {
     // A retry with the client's key proceeds even if the window is already gone, because the first attempt may not have
     // reached every shard.
-    if !key.is_chosen() {
+    if !key.is_from_client() {
         let read = api.shards().maintenance().await?;
         if !read.value.iter().any(|view| view.window.name == name) {
             return Err(not_found(name).with_headers(Stamp::of(&read).headers()));
         }
     }
-    let (_, headers) = settle(api, key, name, None, &Value::Null).await?;
+    let (_, headers) = write_window(api, key, name, None, &Value::Null).await?;
     Ok(headers)
 }

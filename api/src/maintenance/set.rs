@@ -15,14 +15,14 @@ use serde_json::Value;
 
 use super::{
     Window,
-    reach::reach,
-    settle,
+    covered::count_covered,
+    scope,
     view::{WindowRequest, WindowView},
-    within,
+    write_window,
 };
 use crate::{
-    access::Asked, body::JsonBody, error::ApiError, headers::IdempotencyKey, path::WindowPath,
-    query::NoQuery, state::ApiState,
+    access::RequestContext, body::JsonBody, error::ApiError, headers::IdempotencyKey,
+    path::WindowPath, query::NoQuery, state::ApiState,
 };
 
 /// Creates or replaces a maintenance window in every shard.
@@ -41,7 +41,7 @@ use crate::{
     )
 )]
 pub(crate) async fn put_maintenance(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     WindowPath(name): WindowPath,
     key: IdempotencyKey,
     _: NoQuery,
@@ -75,15 +75,15 @@ pub(crate) async fn set(
     key: &IdempotencyKey,
     body: &Value,
 ) -> Result<(Window, HeaderMap), ApiError> {
-    let window = within::bounded(api, read(name, body, api.shards().now())?)?;
-    within::check_size(api, &window).await?;
-    let (outcome, headers) = settle(api, key, name, Some(window.clone()), body).await?;
-    let MaintenanceOutcome { version, window: kept, missing } = outcome;
+    let window = scope::restrict_to_scope(api, read(name, body, api.shards().now())?)?;
+    scope::check_size(api, &window).await?;
+    let (outcome, headers) = write_window(api, key, name, Some(window.clone()), body).await?;
+    let MaintenanceOutcome { version, window: stored, missing } = outcome;
     // Prefer the stored window: on a retry, a default start time is that of the first request.
-    let window = kept.unwrap_or(window);
-    let within = api.caller().reach().selector().clone();
+    let window = stored.unwrap_or(window);
+    let within = api.caller().scope().selector().clone();
     let set = MaintenanceView { window, within, version, missing };
-    let set = reach(api, vec![set]).await.pop().expect("one result per window");
+    let set = count_covered(api, vec![set]).await.pop().expect("one result per window");
     Ok((set, headers))
 }
 

@@ -1,8 +1,8 @@
 //! `GET …/maintenance` and `GET …/maintenance/{name}`.
 
-use super::{Window, not_found, reach::reach, view::WindowView, within};
+use super::{Window, covered::count_covered, not_found, scope, view::WindowView};
 use crate::{
-    access::Asked, error::ApiError, headers::Stamp, path::WindowPath, query::NoQuery,
+    access::RequestContext, error::ApiError, headers::Stamp, path::WindowPath, query::NoQuery,
     state::ApiState,
 };
 use axum::{
@@ -16,7 +16,10 @@ use axum::{
     operation_id = "listMaintenance",
     responses((status = 200, description = "The windows", body = [WindowView]))
 )]
-pub(crate) async fn list_maintenance(Asked(api): Asked, _: NoQuery) -> Result<Response, ApiError> {
+pub(crate) async fn list_maintenance(
+    RequestContext(api): RequestContext,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
     let (stamp, windows) = all(&api).await?;
     let views: Vec<WindowView> = windows.into_iter().map(WindowView::of).collect();
     Ok((stamp, Json(views)).into_response())
@@ -27,8 +30,8 @@ pub(crate) async fn all(api: &ApiState) -> Result<(Stamp, Vec<Window>), ApiError
     let mut read = api.shards().maintenance().await?;
     let mut windows = std::mem::take(&mut read.value);
     windows.sort_by(|a, b| a.window.name.cmp(&b.window.name));
-    let windows = reach(api, windows).await.into_iter();
-    let seen = windows.filter_map(|window| within::seen(api, window)).collect();
+    let windows = count_covered(api, windows).await.into_iter();
+    let seen = windows.filter_map(|window| scope::visible_part(api, window)).collect();
     Ok((Stamp::of(&read), seen))
 }
 
@@ -41,7 +44,7 @@ pub(crate) async fn all(api: &ApiState) -> Result<(Stamp, Vec<Window>), ApiError
     responses((status = 200, description = "The window", body = WindowView))
 )]
 pub(crate) async fn get_maintenance(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     WindowPath(name): WindowPath,
     _: NoQuery,
 ) -> Result<Response, ApiError> {

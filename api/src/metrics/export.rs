@@ -19,7 +19,7 @@ use super::{
     text::{EOF, family, sample},
 };
 use crate::{
-    access::Asked,
+    access::RequestContext,
     error::ApiError,
     headers::Stamp,
     query::{FilterParams, Query, filter},
@@ -35,34 +35,34 @@ use crate::{
     )))
 )]
 pub(crate) async fn get_resource_metrics(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     headers: HeaderMap,
     mut query: Query,
 ) -> Result<Response, ApiError> {
-    let question = ListQuery {
-        filter: api.caller().reach().narrow(filter(&mut query)),
+    let list_query = ListQuery {
+        filter: api.caller().scope().narrow(filter(&mut query)),
         limit: api.limits().list_default,
         consistency: Consistency::Stale,
         ..ListQuery::default()
     };
     query.finish()?;
     // Read the first page now, while an error can still set the status code.
-    let first = api.shards().list(&question).await?;
+    let first = api.shards().list(&list_query).await?;
     let stamp = Stamp::of(&first);
     let pass = Pass { family: Family::Health, begun: false };
-    let export = Export { shards: api.shards().clone(), question, page: Some(first.value), pass };
-    let pieces = export.into_stream();
-    if plain::is_asked_for(&headers) {
+    let export = Export { shards: api.shards().clone(), list_query, page: Some(first.value), pass };
+    let chunks = export.into_stream();
+    if plain::is_preferred(&headers) {
         let mut plain = Plain::default();
-        let pieces = pieces.map_ok(move |text| Bytes::from(plain.write(&text)));
-        return Ok((stamp, [PLAIN], Body::from_stream(pieces)).into_response());
+        let chunks = chunks.map_ok(move |text| Bytes::from(plain.write(&text)));
+        return Ok((stamp, [PLAIN], Body::from_stream(chunks)).into_response());
     }
-    Ok((stamp, [OPENMETRICS], Body::from_stream(pieces.map_ok(Bytes::from))).into_response())
+    Ok((stamp, [OPENMETRICS], Body::from_stream(chunks.map_ok(Bytes::from))).into_response())
 }
 
 struct Export {
     shards: Shards,
-    question: ListQuery,
+    list_query: ListQuery,
     /// A page that has already been read.
     page: Option<Page>,
     pass: Pass,
@@ -78,7 +78,7 @@ struct Pass {
 enum Family {
     Health,
     Metrics,
-    Over,
+    Done,
 }
 
 impl Export {
@@ -90,23 +90,23 @@ impl Export {
     }
 
     async fn next(&mut self) -> Result<Option<String>, ReadError> {
-        if let Family::Over = self.pass.family {
+        if let Family::Done = self.pass.family {
             return Ok(None);
         }
         let page = match self.page.take() {
             Some(page) => page,
-            None => self.shards.list(&self.question).await?.value,
+            None => self.shards.list(&self.list_query).await?.value,
         };
         let mut out = String::new();
         if !std::mem::replace(&mut self.pass.begun, true) {
             head(&mut out, self.pass.family);
         }
         page.rows.iter().for_each(|row| samples(&mut out, self.pass.family, row));
-        self.question.after = page.next;
-        if self.question.after.is_none() {
+        self.list_query.after = page.next;
+        if self.list_query.after.is_none() {
             self.pass = Pass { family: self.pass.family.next(), begun: false };
         }
-        if let Family::Over = self.pass.family {
+        if let Family::Done = self.pass.family {
             out.push_str(EOF);
         }
         Ok(Some(out))
@@ -117,7 +117,7 @@ impl Family {
     fn next(self) -> Self {
         match self {
             Self::Health => Self::Metrics,
-            Self::Metrics | Self::Over => Self::Over,
+            Self::Metrics | Self::Done => Self::Done,
         }
     }
 }
@@ -125,8 +125,10 @@ impl Family {
 fn head(out: &mut String, of: Family) {
     match of {
         Family::Health => family(out, RESOURCE_HEALTH, "stateset", "The health of a resource"),
-        Family::Metrics => family(out, RESOURCE_METRIC, "gauge", "Latest metric values of a resource"),
-        Family::Over => {}
+        Family::Metrics => {
+            family(out, RESOURCE_METRIC, "gauge", "Latest metric values of a resource");
+        }
+        Family::Done => {}
     }
 }
 
@@ -134,7 +136,7 @@ fn samples(out: &mut String, of: Family, row: &Row) {
     match of {
         Family::Health => health(out, row),
         Family::Metrics => metrics(out, row),
-        Family::Over => {}
+        Family::Done => {}
     }
 }
 

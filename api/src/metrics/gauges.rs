@@ -5,7 +5,7 @@ use raft::ShardStatus;
 
 use super::{
     OUTBOX_LENGTH, RAFT_APPLY_LAG, RAFT_COMMIT_INDEX, RAFT_LEADER, RAFT_TERM, RESOURCES, WATCHES,
-    census::Counts,
+    resource_counts::Counts,
     text::{family, sample},
 };
 
@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shards_are_shown_as_they_are() {
+    fn shard_gauges_reflect_the_status() {
         let shard = ShardStatus {
             shard: ShardId(3),
             leader: Some(NodeId(1)),

@@ -44,7 +44,7 @@ impl GrpcMetrics {
         Self { registry, calls, durations }
     }
 
-    pub(crate) fn note(&self, method: &'static str, code: Code, took: Option<Duration>) {
+    pub(crate) fn record(&self, method: &'static str, code: Code, took: Option<Duration>) {
         let labels = MethodCode { method, code: format!("{code:?}") };
         self.calls.get_or_create(&labels).inc();
         if let Some(took) = took {
@@ -70,10 +70,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn calls_have_the_contracts_names() {
+    fn metrics_have_the_documented_names() {
         let metrics = GrpcMetrics::new();
-        metrics.note("Get", Code::NotFound, Some(Duration::from_millis(3)));
-        metrics.note("Watch", Code::Ok, None);
+        metrics.record("Get", Code::NotFound, Some(Duration::from_millis(3)));
+        metrics.record("Watch", Code::Ok, None);
         let mut out = String::new();
         encode_registry(&mut out, metrics.registry()).unwrap();
         for line in [

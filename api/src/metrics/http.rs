@@ -47,7 +47,7 @@ impl HttpMetrics {
         Self { registry, requests, durations }
     }
 
-    pub(crate) fn note(&self, route: &str, code: StatusCode, took: Duration) {
+    pub(crate) fn record(&self, route: &str, code: StatusCode, took: Duration) {
         let route = route.to_owned();
         let labels = RouteCode { route: route.clone(), code: code.as_u16() };
         self.requests.get_or_create(&labels).inc();
@@ -76,9 +76,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn requests_have_the_contracts_names() {
+    fn metrics_have_the_documented_names() {
         let metrics = HttpMetrics::new();
-        metrics.note("/livez", StatusCode::OK, Duration::from_millis(3));
+        metrics.record("/livez", StatusCode::OK, Duration::from_millis(3));
         let mut out = String::new();
         encode_registry(&mut out, metrics.registry()).unwrap();
         for line in [

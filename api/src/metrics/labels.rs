@@ -32,7 +32,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_label_has_a_name_of_its_own() {
+    fn colliding_label_names_get_a_suffix() {
         let given = [("team", "Shop \"&\" Web"), ("a.b", "1"), ("a/b", "2"), ("Größe", "3")];
         let given: Labels = given.into_iter().map(|(key, value)| (key, value.into())).collect();
         let shown: Vec<(String, &str)> = labels(&given);

@@ -12,7 +12,7 @@ use super::{
     text::EOF,
 };
 use crate::{
-    access::Asked,
+    access::RequestContext,
     error::{ApiError, Kind},
     headers::Stamp,
     query::NoQuery,
@@ -28,11 +28,11 @@ use crate::{
     )))
 )]
 pub(crate) async fn get_metrics(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     headers: HeaderMap,
     _: NoQuery,
 ) -> Result<Response, ApiError> {
-    let counts = api.census().counts(api.shards(), api.limits().list_max).await?;
+    let counts = api.resource_counts().counts(api.shards(), api.limits().list_max).await?;
     let mut out = String::new();
     encode_registry(&mut out, &api.hooks().registry).map_err(unwritable)?;
     encode_registry(&mut out, api.http().registry()).map_err(unwritable)?;
@@ -42,8 +42,8 @@ pub(crate) async fn get_metrics(
     let open = api.limits().watches.saturating_sub(api.watches().available_permits());
     gauges::watches(&mut out, open);
     out.push_str(EOF);
-    let stamp = Stamp::own(api.own_revision());
-    if plain::is_asked_for(&headers) {
+    let stamp = Stamp::local(api.local_revision());
+    if plain::is_preferred(&headers) {
         return Ok((stamp, [PLAIN], Plain::default().write(&out)).into_response());
     }
     Ok((stamp, [OPENMETRICS], out).into_response())

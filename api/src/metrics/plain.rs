@@ -2,11 +2,11 @@
 
 use axum::http::HeaderMap;
 
-use crate::headers::liking;
+use crate::headers::accept_quality;
 
 /// Returns true if the client prefers this format. The default is OpenMetrics.
-pub(super) fn is_asked_for(headers: &HeaderMap) -> bool {
-    liking(headers, "text/plain") > liking(headers, "application/openmetrics-text")
+pub(super) fn is_preferred(headers: &HeaderMap) -> bool {
+    accept_quality(headers, "text/plain") > accept_quality(headers, "application/openmetrics-text")
 }
 
 /// Conversion state. A family's `HELP` line can come before or after its `TYPE` line.
@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn who_says_nothing_gets_openmetrics() {
+    fn openmetrics_is_the_default() {
         for (accept, expected) in [
             ("", false),
             ("*/*", false),
@@ -104,7 +104,7 @@ mod tests {
             ),
         ] {
             let headers = HeaderMap::from_iter([(ACCEPT, accept.parse().unwrap())]);
-            assert_eq!(is_asked_for(&headers), expected, "{accept}");
+            assert_eq!(is_preferred(&headers), expected, "{accept}");
         }
     }
 }

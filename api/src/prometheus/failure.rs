@@ -8,23 +8,23 @@ use axum::{
 use history::Unavailable;
 use serde_json::json;
 
-use crate::error::{ApiError, OwnBody};
+use crate::error::{ApiError, KeepErrorBody};
 
 #[derive(Debug)]
-pub(super) struct Failure {
+pub(super) struct PrometheusError {
     status: StatusCode,
     kind: &'static str,
     error: String,
 }
 
 /// Marks a response so that its body is not replaced by problem details.
-pub(super) fn as_it_is(answer: impl IntoResponse) -> Response {
+pub(super) fn keep_body(answer: impl IntoResponse) -> Response {
     let mut response = answer.into_response();
-    response.extensions_mut().insert(OwnBody);
+    response.extensions_mut().insert(KeepErrorBody);
     response
 }
 
-impl Failure {
+impl PrometheusError {
     pub(super) fn bad(error: impl Into<String>) -> Self {
         Self { status: StatusCode::BAD_REQUEST, kind: "bad_data", error: error.into() }
     }
@@ -42,7 +42,7 @@ impl Failure {
     }
 }
 
-impl From<promql::Error> for Failure {
+impl From<promql::Error> for PrometheusError {
     fn from(error: promql::Error) -> Self {
         match error {
             promql::Error::Invalid(why) => Self::parameter("query", why),
@@ -55,13 +55,13 @@ impl From<promql::Error> for Failure {
     }
 }
 
-impl From<Unavailable> for Failure {
+impl From<Unavailable> for PrometheusError {
     fn from(Unavailable(why): Unavailable) -> Self {
         Self::unavailable(why)
     }
 }
 
-impl From<ApiError> for Failure {
+impl From<ApiError> for PrometheusError {
     fn from(error: ApiError) -> Self {
         let status = error.kind().status();
         let kind = if status.is_server_error() { "unavailable" } else { "bad_data" };
@@ -69,12 +69,12 @@ impl From<ApiError> for Failure {
     }
 }
 
-impl IntoResponse for Failure {
+impl IntoResponse for PrometheusError {
     fn into_response(self) -> Response {
-        let again = self.status.is_server_error().then_some([(RETRY_AFTER, "1")]);
-        as_it_is((
+        let retry_after = self.status.is_server_error().then_some([(RETRY_AFTER, "1")]);
+        keep_body((
             self.status,
-            again,
+            retry_after,
             Json(json!({"status": "error", "errorType": self.kind, "error": self.error})),
         ))
     }

@@ -2,32 +2,32 @@
 
 use std::fmt::Write;
 
-use promql::{Answer, Series};
+use promql::{QueryValue, Series};
 use serde_json::{Value, json};
 use series::{Histogram, Labels};
 
 /// Warnings and infos that accompany the data.
 #[derive(Debug)]
-pub(super) struct Notes {
+pub(super) struct Annotations {
     pub(super) warnings: Vec<String>,
     pub(super) infos: Vec<String>,
 }
 
-impl Notes {
+impl Annotations {
     /// Truncates a list to its limit and adds a warning.
-    pub(super) fn limit<T>(&mut self, all: &mut Vec<T>, most: Option<usize>) {
-        if let Some(most) = most.filter(|most| all.len() > *most) {
-            all.truncate(most);
+    pub(super) fn limit<T>(&mut self, all: &mut Vec<T>, max: Option<usize>) {
+        if let Some(max) = max.filter(|max| all.len() > *max) {
+            all.truncate(max);
             self.warnings.push("results truncated due to limit".to_owned());
         }
     }
 }
 
-pub(super) fn success(mut data: String, notes: &Notes) -> String {
+pub(super) fn success(mut data: String, annotations: &Annotations) -> String {
     data.insert_str(0, r#"{"status":"success","data":"#);
-    for (key, notes) in [("warnings", &notes.warnings), ("infos", &notes.infos)] {
-        if !notes.is_empty() {
-            let _ = write!(data, r#","{key}":{}"#, json!(notes));
+    for (key, annotations) in [("warnings", &annotations.warnings), ("infos", &annotations.infos)] {
+        if !annotations.is_empty() {
+            let _ = write!(data, r#","{key}":{}"#, json!(annotations));
         }
     }
     data + "}"
@@ -49,20 +49,19 @@ fn put_float(out: &mut String, (time, value): (i64, f64)) {
     let _ = match value.abs() {
         1.0..1e15 if value.fract() == 0.0 => write!(out, "\"{}\"]", value as i64),
         1e-6..1e21 => write!(out, "\"{value}\"]"),
-        _ => write!(out, "\"{}\"]", promql::text(value)),
+        _ => write!(out, "\"{}\"]", promql::format_value(value)),
     };
 }
 
 fn put_histogram(out: &mut String, time: i64, histogram: &Histogram) {
-    let mut shown =
-        json!({"count": promql::text(histogram.count), "sum": promql::text(histogram.sum)});
+    let mut shown = json!({"count": promql::format_value(histogram.count), "sum": promql::format_value(histogram.sum)});
     let buckets = promql::buckets(histogram).into_iter().map(|bucket| {
         let closed = [[2, 0], [1, 3]][usize::from(bucket.has_lower)][usize::from(bucket.has_upper)];
         json!([
             closed,
-            promql::text(bucket.lower),
-            promql::text(bucket.upper),
-            promql::text(bucket.count)
+            promql::format_value(bucket.lower),
+            promql::format_value(bucket.upper),
+            promql::format_value(bucket.count)
         ])
     });
     let buckets: Vec<Value> = buckets.collect();
@@ -93,19 +92,19 @@ fn put_all<T>(
 }
 
 /// Serializes a query result. `resultType` comes first, because Grafana parses the response as a stream.
-pub(super) fn result(answer: &Answer, time: i64) -> String {
-    let (kind, all, is_range): (_, &[Series], _) = match answer {
-        Answer::Scalar(value) => return single("scalar", time, &promql::text(*value)),
-        Answer::Text(text) => return single("string", time, text),
-        Answer::Vector(all) => ("vector", all, false),
-        Answer::Matrix(all) => ("matrix", all, true),
+pub(super) fn result(response: &QueryValue, time: i64) -> String {
+    let (kind, all, is_range): (_, &[Series], _) = match response {
+        QueryValue::Scalar(value) => return single("scalar", time, &promql::format_value(*value)),
+        QueryValue::Text(text) => return single("string", time, text),
+        QueryValue::Vector(all) => ("vector", all, false),
+        QueryValue::Matrix(all) => ("matrix", all, true),
     };
     let mut out = format!(r#"{{"resultType":"{kind}","result":["#);
-    for (place, series) in all.iter().enumerate() {
+    for (index, series) in all.iter().enumerate() {
         let _ = write!(
             out,
             r#"{}{{"metric":{}"#,
-            if place == 0 { "" } else { "," },
+            if index == 0 { "" } else { "," },
             labels(&series.labels)
         );
         put_all(&mut out, ("value", is_range), series.samples.floats(), put_float);

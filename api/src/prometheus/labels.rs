@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use axum::{extract::Path, response::Response};
 use serde_json::{Map, Value, json};
 
-use super::{Failure, Params, answer, json};
-use crate::access::Asked;
+use super::{Params, PrometheusError, json, run_query};
+use crate::access::RequestContext;
 
 /// Approximate memory needed per series in a response.
 const SERIES_BYTES: usize = 512;
@@ -14,31 +14,38 @@ const SERIES_BYTES: usize = 512;
 fn listed(
     all: BTreeSet<String>,
     params: &Params,
-    notes: &mut json::Notes,
-) -> Result<String, Failure> {
+    annotations: &mut json::Annotations,
+) -> Result<String, PrometheusError> {
     let mut all = Vec::from_iter(all);
-    notes.limit(&mut all, params.limit()?);
+    annotations.limit(&mut all, params.limit()?);
     Ok(json!(all).to_string())
 }
 
-pub(super) async fn names(Asked(api): Asked, params: Params) -> Result<Response, Failure> {
-    answer(&api, params, |params, asking, notes| {
-        listed(asking.store.label_names(&params.selectors()?, &params.range()?), params, notes)
+pub(super) async fn names(
+    RequestContext(api): RequestContext,
+    params: Params,
+) -> Result<Response, PrometheusError> {
+    run_query(&api, params, |params, context, annotations| {
+        listed(
+            context.store.label_names(&params.selectors()?, &params.range()?),
+            params,
+            annotations,
+        )
     })
     .await
 }
 
 pub(super) async fn values(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     Path(name): Path<String>,
     params: Params,
-) -> Result<Response, Failure> {
+) -> Result<Response, PrometheusError> {
     let name = unescaped(&name).unwrap_or(name);
-    answer(&api, params, move |params, asking, notes| {
+    run_query(&api, params, move |params, context, annotations| {
         listed(
-            asking.store.label_values(&name, &params.selectors()?, &params.range()?),
+            context.store.label_values(&name, &params.selectors()?, &params.range()?),
             params,
-            notes,
+            annotations,
         )
     })
     .await
@@ -60,19 +67,22 @@ fn unescaped(name: &str) -> Option<String> {
     Some(plain + rest)
 }
 
-pub(super) async fn series(Asked(api): Asked, params: Params) -> Result<Response, Failure> {
-    answer(&api, params, |params, asking, notes| {
-        let (selectors, most) = (params.selectors()?, asking.bounds.bytes / SERIES_BYTES);
+pub(super) async fn series(
+    RequestContext(api): RequestContext,
+    params: Params,
+) -> Result<Response, PrometheusError> {
+    run_query(&api, params, |params, context, annotations| {
+        let (selectors, max) = (params.selectors()?, context.bounds.bytes / SERIES_BYTES);
         if selectors.is_empty() {
-            return Err(Failure::bad("no match[] parameter provided"));
+            return Err(PrometheusError::bad("no match[] parameter provided"));
         }
-        let limit = params.limit()?.filter(|limit| *limit <= most);
+        let limit = params.limit()?.filter(|limit| *limit <= max);
         let mut found =
-            asking.store.series(&selectors, &params.range()?, limit.unwrap_or(most) + 1);
-        notes.limit(&mut found, limit);
-        if found.len() > most {
-            return Err(Failure::execution(format!(
-                "the selectors match more than {most} series: narrow them, or set a limit"
+            context.store.series(&selectors, &params.range()?, limit.unwrap_or(max) + 1);
+        annotations.limit(&mut found, limit);
+        if found.len() > max {
+            return Err(PrometheusError::execution(format!(
+                "the selectors match more than {max} series: narrow them, or set a limit"
             )));
         }
         Ok(format!(
@@ -87,9 +97,12 @@ pub(super) async fn series(Asked(api): Asked, params: Params) -> Result<Response
     .await
 }
 
-pub(super) async fn metadata(Asked(api): Asked, params: Params) -> Result<Response, Failure> {
-    answer(&api, params, |params, asking, _| {
-        let wanted = asking
+pub(super) async fn metadata(
+    RequestContext(api): RequestContext,
+    params: Params,
+) -> Result<Response, PrometheusError> {
+    run_query(&api, params, |params, context, _| {
+        let wanted = context
             .store
             .metadata()
             .into_iter()

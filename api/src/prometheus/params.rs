@@ -10,13 +10,13 @@ use model::{Millis, WallTime};
 use series::Matcher;
 use url::form_urlencoded;
 
-use super::Failure;
+use super::PrometheusError;
 use crate::{body, state::ApiState};
 
-const MOST_SELECTORS: usize = 64;
+const MAX_SELECTORS: usize = 64;
 /// Timestamps are clamped to this many milliseconds from 1970, because clients send extreme values for an unbounded
 /// range.
-const FURTHEST: i64 = 1_000_000_000_000_000;
+const MAX_TIMESTAMP_MS: i64 = 1_000_000_000_000_000;
 
 #[derive(Debug)]
 pub(super) struct Params {
@@ -26,14 +26,15 @@ pub(super) struct Params {
 }
 
 impl FromRequest<ApiState> for Params {
-    type Rejection = Failure;
+    type Rejection = PrometheusError;
 
-    async fn from_request(request: Request, api: &ApiState) -> Result<Self, Failure> {
+    async fn from_request(request: Request, api: &ApiState) -> Result<Self, PrometheusError> {
         let uri = request.uri().clone();
         let kind = request.headers().get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
         let form = match kind.filter(|kind| kind.starts_with("application/x-www-form-urlencoded")) {
             Some(_) => {
-                body::whole(request, api.limits().body_bytes, api.limits().request_timeout).await?
+                body::read_limited(request, api.limits().body_bytes, api.limits().request_timeout)
+                    .await?
             }
             None => axum::body::Bytes::new(),
         };
@@ -49,7 +50,7 @@ impl FromRequest<ApiState> for Params {
 
 fn seconds(text: &str) -> Option<i64> {
     let seconds = text.parse::<f64>().ok().filter(|seconds| seconds.is_finite())?;
-    Some(((seconds * 1_000.0).round() as i64).clamp(-FURTHEST, FURTHEST))
+    Some(((seconds * 1_000.0).round() as i64).clamp(-MAX_TIMESTAMP_MS, MAX_TIMESTAMP_MS))
 }
 
 /// Parses Unix seconds or RFC 3339 into Unix milliseconds.
@@ -62,7 +63,7 @@ pub(crate) fn time(text: &str) -> Option<i64> {
 fn span(text: &str) -> Option<i64> {
     seconds(text).or_else(|| {
         let span = Millis::parse_saturating(text.strip_prefix('+').unwrap_or(text))?;
-        Some(span.0.min(FURTHEST.cast_unsigned()).cast_signed())
+        Some(span.0.min(MAX_TIMESTAMP_MS.cast_unsigned()).cast_signed())
     })
 }
 
@@ -80,55 +81,62 @@ impl Params {
         name: &str,
         what: &str,
         read: impl Fn(&str) -> Option<T>,
-    ) -> Result<Option<T>, Failure> {
+    ) -> Result<Option<T>, PrometheusError> {
         let wrong = |text: &str| {
-            Failure::parameter(name, format_args!("cannot parse \"{text:.80}\" to a valid {what}"))
+            PrometheusError::parameter(
+                name,
+                format_args!("cannot parse \"{text:.80}\" to a valid {what}"),
+            )
         };
         self.text(name).map(|text| read(text).ok_or_else(|| wrong(text))).transpose()
     }
 
-    pub(super) fn time(&self, name: &str) -> Result<Option<i64>, Failure> {
+    pub(super) fn time(&self, name: &str) -> Result<Option<i64>, PrometheusError> {
         // Prometheus's own client uses nine-digit years for an unbounded range.
         let endless = |text: &str| {
-            (text.find('T')? > 13).then(|| if text.starts_with('-') { -FURTHEST } else { FURTHEST })
+            (text.find('T')? > 13)
+                .then(|| if text.starts_with('-') { -MAX_TIMESTAMP_MS } else { MAX_TIMESTAMP_MS })
         };
         self.read(name, "timestamp", |text| time(text).or_else(|| endless(text)))
     }
 
-    pub(super) fn span(&self, name: &str) -> Result<Option<i64>, Failure> {
+    pub(super) fn span(&self, name: &str) -> Result<Option<i64>, PrometheusError> {
         self.read(name, "duration", span)
     }
 
     /// Returns `limit`, unless it is absent or zero.
-    pub(super) fn limit(&self) -> Result<Option<usize>, Failure> {
-        Ok(self.read("limit", "number", |text| text.parse().ok())?.filter(|most| *most > 0))
+    pub(super) fn limit(&self) -> Result<Option<usize>, PrometheusError> {
+        Ok(self.read("limit", "number", |text| text.parse().ok())?.filter(|max| *max > 0))
     }
 
     /// Returns the range from `start` to `end`. Each bound is optional.
-    pub(super) fn range(&self) -> Result<RangeInclusive<i64>, Failure> {
-        Ok(self.time("start")?.unwrap_or(-FURTHEST)..=self.time("end")?.unwrap_or(FURTHEST))
+    pub(super) fn range(&self) -> Result<RangeInclusive<i64>, PrometheusError> {
+        Ok(self.time("start")?.unwrap_or(-MAX_TIMESTAMP_MS)
+            ..=self.time("end")?.unwrap_or(MAX_TIMESTAMP_MS))
     }
 
     /// Returns the unparsed `match[]` parameters.
-    pub(super) fn matches(&self) -> Result<Vec<&str>, Failure> {
+    pub(super) fn matches(&self) -> Result<Vec<&str>, PrometheusError> {
         let all: Vec<&str> = self
             .pairs
             .iter()
             .filter(|(name, _)| name == "match[]")
             .map(|(_, value)| &**value)
             .collect();
-        if all.len() > MOST_SELECTORS {
-            Err(Failure::parameter("match[]", "at most 64 selectors are allowed"))
+        if all.len() > MAX_SELECTORS {
+            Err(PrometheusError::parameter("match[]", "at most 64 selectors are allowed"))
         } else {
             Ok(all)
         }
     }
 
     /// Parses the `match[]` parameters. Call it on a history thread, because the parser needs a large stack.
-    pub(super) fn selectors(&self) -> Result<Vec<Vec<Matcher>>, Failure> {
+    pub(super) fn selectors(&self) -> Result<Vec<Vec<Matcher>>, PrometheusError> {
         self.matches()?
             .into_iter()
-            .map(|text| promql::selector(text).map_err(|why| Failure::parameter("match[]", why)))
+            .map(|text| {
+                promql::selector(text).map_err(|why| PrometheusError::parameter("match[]", why))
+            })
             .collect()
     }
 

@@ -6,74 +6,92 @@ use axum::{
     http::header::CONTENT_TYPE,
     response::{IntoResponse, Response},
 };
-use history::Asking;
-use promql::{Answer, Query, Steps};
+use history::QueryContext;
+use promql::{Query, QueryValue, Steps};
 use serde_json::{Value, json};
 use series::{Labels, is_stale};
 
-use super::{Failure, Params, answer, history, json};
-use crate::access::Asked;
+use super::{Params, PrometheusError, history, json, run_query};
+use crate::access::RequestContext;
 
-const MOST_STEPS: i64 = 11_000;
+const MAX_STEPS: i64 = 11_000;
 
-fn parsed(params: &Params) -> Result<Query, Failure> {
+fn parsed(params: &Params) -> Result<Query, PrometheusError> {
     Ok(Query::parse(params.text("query").unwrap_or_default())?)
 }
 
 fn evaluate(
     params: &Params,
-    asking: &Asking<'_>,
-    notes: &mut json::Notes,
+    context: &QueryContext<'_>,
+    annotations: &mut json::Annotations,
     steps: Steps,
-) -> Result<String, Failure> {
+) -> Result<String, PrometheusError> {
     let lookback = params
         .span("lookback_delta")?
         .filter(|lookback| *lookback > 0)
-        .unwrap_or(asking.bounds.lookback);
-    let (bounds, limit) = (promql::Bounds { lookback, ..asking.bounds.clone() }, params.limit()?);
-    let mut outcome = promql::evaluate(asking.store, &parsed(params)?, steps, &bounds)?;
-    notes.warnings.append(&mut outcome.warnings);
-    notes.infos = outcome.infos;
-    if let Answer::Vector(all) | Answer::Matrix(all) = &mut outcome.answer {
-        notes.limit(all, limit);
+        .unwrap_or(context.bounds.lookback);
+    let (query_limits, limit) =
+        (promql::QueryLimits { lookback, ..context.bounds.clone() }, params.limit()?);
+    let mut outcome = promql::evaluate(context.store, &parsed(params)?, steps, &query_limits)?;
+    annotations.warnings.append(&mut outcome.warnings);
+    annotations.infos = outcome.infos;
+    if let QueryValue::Vector(all) | QueryValue::Matrix(all) = &mut outcome.value {
+        annotations.limit(all, limit);
     }
-    Ok(json::result(&outcome.answer, steps.start))
+    Ok(json::result(&outcome.value, steps.start))
 }
 
-pub(super) async fn instant(Asked(api): Asked, params: Params) -> Result<Response, Failure> {
-    answer(&api, params, |params, asking, notes| {
-        evaluate(params, asking, notes, Steps::at(params.time("time")?.unwrap_or(params.now)))
+pub(super) async fn instant(
+    RequestContext(api): RequestContext,
+    params: Params,
+) -> Result<Response, PrometheusError> {
+    run_query(&api, params, |params, context, annotations| {
+        evaluate(
+            params,
+            context,
+            annotations,
+            Steps::at(params.time("time")?.unwrap_or(params.now)),
+        )
     })
     .await
 }
 
-pub(super) async fn range(Asked(api): Asked, params: Params) -> Result<Response, Failure> {
-    answer(&api, params, |params, asking, notes| evaluate(params, asking, notes, steps(params)?))
-        .await
+pub(super) async fn range(
+    RequestContext(api): RequestContext,
+    params: Params,
+) -> Result<Response, PrometheusError> {
+    run_query(&api, params, |params, context, annotations| {
+        evaluate(params, context, annotations, steps(params)?)
+    })
+    .await
 }
 
-fn steps(params: &Params) -> Result<Steps, Failure> {
-    let given =
-        |name, value: Option<i64>| value.ok_or_else(|| Failure::parameter(name, "it is required"));
+fn steps(params: &Params) -> Result<Steps, PrometheusError> {
+    let given = |name, value: Option<i64>| {
+        value.ok_or_else(|| PrometheusError::parameter(name, "it is required"))
+    };
     let (start, end) = (given("start", params.time("start")?)?, given("end", params.time("end")?)?);
     match given("step", params.span("step")?)? {
         _ if end < start => {
-            Err(Failure::parameter("end", "end timestamp must not be before start time"))
+            Err(PrometheusError::parameter("end", "end timestamp must not be before start time"))
         }
-        ..=0 => Err(Failure::parameter("step", "it must be at least one millisecond")),
-        step if (end - start) / step > MOST_STEPS => Err(Failure::bad(
+        ..=0 => Err(PrometheusError::parameter("step", "it must be at least one millisecond")),
+        step if (end - start) / step > MAX_STEPS => Err(PrometheusError::bad(
             "exceeded maximum resolution of 11,000 points per timeseries: choose a wider step",
         )),
         step => Ok(Steps { start, end, step }),
     }
 }
 
-pub(super) async fn exemplars(Asked(api): Asked, params: Params) -> Result<Response, Failure> {
-    answer(&api, params, |params, asking, _| {
-        let found = asking.store.exemplars(&parsed(params)?.selectors(), &params.range()?);
+pub(super) async fn exemplars(
+    RequestContext(api): RequestContext,
+    params: Params,
+) -> Result<Response, PrometheusError> {
+    run_query(&api, params, |params, context, _| {
+        let found = context.store.exemplars(&parsed(params)?.selectors(), &params.range()?);
         let shown = found.into_iter().map(|(series, all)| {
             let all = all.into_iter().map(|(time, one)| {
-                json!({"labels": json::labels(&one.labels), "value": promql::text(one.value), "timestamp": time as f64 / 1_000.0})
+                json!({"labels": json::labels(&one.labels), "value": promql::format_value(one.value), "timestamp": time as f64 / 1_000.0})
             });
             json!({"seriesLabels": json::labels(&series), "exemplars": all.collect::<Value>()})
         });
@@ -82,10 +100,13 @@ pub(super) async fn exemplars(Asked(api): Asked, params: Params) -> Result<Respo
 }
 
 /// Returns the latest float sample of each matching series, for another server to scrape.
-pub(super) async fn federate(Asked(api): Asked, params: Params) -> Result<Response, Failure> {
-    let page = history(&api)?.ask(history::QUERY_TIME, move |asking| {
+pub(super) async fn federate(
+    RequestContext(api): RequestContext,
+    params: Params,
+) -> Result<Response, PrometheusError> {
+    let page = history(&api)?.query(history::QUERY_TIMEOUT, move |context| {
         let mut page = String::new();
-        for ((name, labels), (time, value)) in newest(&params, &asking)? {
+        for ((name, labels), (time, value)) in newest(&params, &context)? {
             let family = format!("# TYPE {name} untyped\n");
             let is_plain =
                 name.chars().all(|found| found.is_ascii_alphanumeric() || "_:".contains(found));
@@ -94,24 +115,24 @@ pub(super) async fn federate(Asked(api): Asked, params: Params) -> Result<Respon
             {
                 page.push_str(&family);
             }
-            wire::exposition::write(&mut page, &labels, &promql::text(value), time);
+            wire::exposition::write(&mut page, &labels, &promql::format_value(value), time);
         }
-        Ok::<_, Failure>(page)
+        Ok::<_, PrometheusError>(page)
     });
     Ok(([(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], page.await??).into_response())
 }
 
 type Newest = BTreeMap<(String, Labels), (i64, f64)>;
 
-fn newest(params: &Params, asking: &Asking<'_>) -> Result<Newest, Failure> {
-    let (mut found, most) = (Newest::new(), asking.bounds.bytes / 8);
+fn newest(params: &Params, context: &QueryContext<'_>) -> Result<Newest, PrometheusError> {
+    let (mut found, max) = (Newest::new(), context.bounds.bytes / 8);
     for matchers in params.selectors()? {
-        let range = params.now - asking.bounds.lookback + 1..=params.now;
-        let selection = asking.store.select(&matchers, range, most).map_err(promql::Error::from)?;
-        selection.read(most / 16, |labels, samples| {
+        let range = params.now - context.bounds.lookback + 1..=params.now;
+        let selection = context.store.select(&matchers, range, max).map_err(promql::Error::from)?;
+        selection.read(max / 16, |labels, samples| {
             let last = samples.floats().next_back().filter(|(_, value)| !is_stale(*value));
             found.extend(last.map(|sample| ((labels.name().to_owned(), labels.clone()), sample)));
-            if found.len() > most / 64 { Err(promql::Error::TooLarge) } else { Ok(()) }
+            if found.len() > max / 64 { Err(promql::Error::TooLarge) } else { Ok(()) }
         })?;
     }
     Ok(found)

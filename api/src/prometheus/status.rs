@@ -5,55 +5,61 @@ use axum::{
     http::StatusCode,
     response::{IntoResponse, Response},
 };
-use history::Asking;
+use history::QueryContext;
 use model::WallTime;
-use promql::{Answer, Query, Steps};
+use promql::{Query, QueryValue, Steps};
 use serde_json::{Value, json};
 use series::NAME;
 
-use super::{Failure, Params, here, history, json};
-use crate::access::Asked;
+use super::{Params, PrometheusError, history, json, run_local_query};
+use crate::access::RequestContext;
 
 /// The Prometheus version whose query language and API are implemented. Grafana uses it to choose its calls.
-const LIKE: &str = "3.14.0";
+const PROMETHEUS_VERSION: &str = "3.14.0";
 /// Without `start`, only series with a sample within this many milliseconds are counted.
-const ACTIVE: i64 = 3_600_000;
+const ACTIVE_WINDOW_MS: i64 = 3_600_000;
 
 pub(super) fn success(data: &Value) -> Response {
     Json(json!({"status": "success", "data": data})).into_response()
 }
 
-pub(super) fn moment(at: Option<i64>) -> String {
+pub(super) fn format_time(at: Option<i64>) -> String {
     at.map_or_else(|| "0001-01-01T00:00:00Z".to_owned(), |at| WallTime(at).to_string())
 }
 
 pub(super) async fn build() -> Response {
     success(
-        &json!({"application": "Bellwether", "version": LIKE, "revision": env!("CARGO_PKG_VERSION"),
+        &json!({"application": "Bellwether", "version": PROMETHEUS_VERSION, "revision": env!("CARGO_PKG_VERSION"),
         "branch": "", "buildUser": "", "buildDate": "", "goVersion": ""}),
     )
 }
 
 /// Lists scrape targets. Health comes from the `up` series, which also covers targets that other nodes scrape.
-pub(super) async fn targets(Asked(api): Asked, params: Params) -> Result<Response, Failure> {
+pub(super) async fn targets(
+    RequestContext(api): RequestContext,
+    params: Params,
+) -> Result<Response, PrometheusError> {
     let targets = history(&api)?.targets();
-    here(&api, params, move |params, asking, _| {
-        let found = promql::evaluate(asking.store, &Query::parse("up")?, Steps::at(params.now), &asking.bounds)?;
-        let ups = if let Answer::Vector(all) = found.answer { all } else { Vec::new() };
+    run_local_query(&api, params, move |params, context, _| {
+        let found = promql::evaluate(context.store, &Query::parse("up")?, Steps::at(params.now), &context.bounds)?;
+        let ups = if let QueryValue::Vector(all) = found.value { all } else { Vec::new() };
         let ups: std::collections::HashMap<_, _> = ups.into_iter().map(|up| (up.labels.with(NAME, ""), up.samples.values == [1.0])).collect();
         let shown = targets.iter().map(|target| {
             let up = ups.get(&target.labels).map_or("unknown", |is_up| if *is_up { "up" } else { "down" });
             json!({"scrapePool": target.job, "scrapeUrl": target.url, "labels": json::labels(&target.labels), "health": up,
-                "lastError": target.error.as_deref().unwrap_or(""), "lastScrape": moment(target.at), "lastScrapeDuration": target.seconds})
+                "lastError": target.error.as_deref().unwrap_or(""), "lastScrape": format_time(target.at), "lastScrapeDuration": target.seconds})
         });
         Ok(json!({"activeTargets": shown.collect::<Value>(), "droppedTargets": []}).to_string())
     }).await
 }
 
-pub(super) async fn store(Asked(api): Asked, params: Params) -> Result<Response, Failure> {
-    here(&api, params, |params, Asking { store, .. }, _| {
-        let range = params.time("start")?.unwrap_or(params.now - ACTIVE)..=*params.range()?.end();
-        let (top, usage) = (store.top(&params.selectors()?, &range, params.limit()?.unwrap_or(10).min(10_000)), store.usage());
+pub(super) async fn store(
+    RequestContext(api): RequestContext,
+    params: Params,
+) -> Result<Response, PrometheusError> {
+    run_local_query(&api, params, |params, QueryContext { store, .. }, _| {
+        let range = params.time("start")?.unwrap_or(params.now - ACTIVE_WINDOW_MS)..=*params.range()?.end();
+        let (top, usage) = (store.cardinality(&params.selectors()?, &range, params.limit()?.unwrap_or(10).min(10_000)), store.usage());
         let named = |all: &[(String, u64)]| all.iter().map(|(name, value)| json!({"name": name, "value": value})).collect::<Value>();
         Ok(json!({
             "headStats": {"numSeries": top.series, "minTime": range.start(), "maxTime": params.now},
@@ -62,13 +68,15 @@ pub(super) async fn store(Asked(api): Asked, params: Params) -> Result<Response,
             "labelValueCountByLabelName": named(&top.labels),
             "memoryInBytesByLabelName": named(&top.bytes),
             "seriesCountByLabelValuePair": named(&top.pairs),
-            "storage": {"series": usage.series, "samples": usage.samples, "parts": usage.parts, "diskBytes": usage.disk_bytes,
+            "storage": {"series": usage.series, "samples": usage.samples, "parts": usage.blocks, "diskBytes": usage.disk_bytes,
                 "memoryBytes": usage.series_bytes + usage.head_bytes, "minTime": usage.oldest},
         }).to_string())
     }).await
 }
 
-pub(super) async fn compact(Asked(api): Asked) -> Result<StatusCode, Failure> {
+pub(super) async fn compact(
+    RequestContext(api): RequestContext,
+) -> Result<StatusCode, PrometheusError> {
     history(&api)?.compact().await?;
     Ok(StatusCode::NO_CONTENT)
 }

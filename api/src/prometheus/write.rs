@@ -10,18 +10,18 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use series::Admission;
-use wire::{Decoded, Fault, otlp, remote_write};
+use wire::{DecodeError, Decoded, otlp, remote_write};
 
-use super::{failure::as_it_is, history};
+use super::{failure::keep_body, history};
 use crate::{
-    access::Asked,
+    access::RequestContext,
     body,
     error::{ApiError, Kind},
     state::ApiState,
 };
 
 /// Maximum compressed size of a remote-write body. It expands to several times as much.
-const MOST_PACKED: usize = 8 << 20;
+const MAX_COMPRESSED_BYTES: usize = 8 << 20;
 
 fn header(headers: &HeaderMap, name: HeaderName) -> String {
     headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default().trim().to_owned()
@@ -29,22 +29,25 @@ fn header(headers: &HeaderMap, name: HeaderName) -> String {
 
 async fn store(
     api: &ApiState,
-    (request, most): (Request, usize),
-    decode: impl FnOnce(Bytes) -> Result<Decoded, Fault> + Send + 'static,
+    (request, max): (Request, usize),
+    decode: impl FnOnce(Bytes) -> Result<Decoded, DecodeError> + Send + 'static,
 ) -> Result<Admission, ApiError> {
     let history = history(api)?;
-    let _turn = history.turn_to_write().await?;
+    let _permit = history.write_permit().await?;
     let body =
-        body::whole(request, most, api.limits().request_timeout).await.map_err(
-            |error| match error.kind() {
+        body::read_limited(request, max, api.limits().request_timeout).await.map_err(|error| {
+            match error.kind() {
                 Kind::TooLarge => error,
                 _ => ApiError::new(Kind::Unavailable, error.detail()),
-            },
-        )?;
+            }
+        })?;
     Ok(history.write(move || decode(body)).await?)
 }
 
-pub(super) async fn remote(Asked(api): Asked, request: Request) -> Result<Response, ApiError> {
+pub(super) async fn remote(
+    RequestContext(api): RequestContext,
+    request: Request,
+) -> Result<Response, ApiError> {
     let encoding = header(request.headers(), CONTENT_ENCODING);
     let version = remote_write::Version::of(&header(request.headers(), CONTENT_TYPE));
     let Some(version) =
@@ -55,21 +58,25 @@ pub(super) async fn remote(Asked(api): Asked, request: Request) -> Result<Respon
             "expected remote write 1.0 or 2.0: application/x-protobuf, compressed with snappy",
         ));
     };
-    let admission =
-        store(&api, (request, MOST_PACKED), move |body| remote_write::decode(version, &body))
-            .await?;
+    let admission = store(&api, (request, MAX_COMPRESSED_BYTES), move |body| {
+        remote_write::decode(version, &body)
+    })
+    .await?;
     let written = [
         ("x-prometheus-remote-write-samples-written", admission.samples.to_string()),
         ("x-prometheus-remote-write-histograms-written", admission.histograms.to_string()),
         ("x-prometheus-remote-write-exemplars-written", admission.exemplars.to_string()),
     ];
-    Ok(match admission.complaint() {
+    Ok(match admission.rejection_message() {
         None => (StatusCode::NO_CONTENT, written).into_response(),
-        Some(complaint) => as_it_is((StatusCode::BAD_REQUEST, written, complaint + "\n")),
+        Some(complaint) => keep_body((StatusCode::BAD_REQUEST, written, complaint + "\n")),
     })
 }
 
-pub(super) async fn otlp(Asked(api): Asked, request: Request) -> Result<Response, ApiError> {
+pub(super) async fn otlp(
+    RequestContext(api): RequestContext,
+    request: Request,
+) -> Result<Response, ApiError> {
     let [kind, encoding] = [CONTENT_TYPE, CONTENT_ENCODING]
         .map(|name| header(request.headers(), name).to_ascii_lowercase());
     let kind = ["application/json", "application/x-protobuf"]
@@ -84,9 +91,9 @@ pub(super) async fn otlp(Asked(api): Asked, request: Request) -> Result<Response
     let is_json = kind.ends_with("json");
     let decode = move |body: Bytes| {
         let unpacked =
-            (encoding == "gzip").then(|| wire::gunzip(&body, otlp::MOST_BYTES)).transpose()?;
+            (encoding == "gzip").then(|| wire::gunzip(&body, otlp::MAX_BODY_BYTES)).transpose()?;
         otlp::translate(&otlp::parse(unpacked.as_deref().unwrap_or(&body), is_json)?)
     };
-    let admission = store(&api, (request, otlp::MOST_BYTES), decode).await?;
+    let admission = store(&api, (request, otlp::MAX_BODY_BYTES), decode).await?;
     Ok(([(CONTENT_TYPE, kind)], otlp::response_body(&admission, is_json)).into_response())
 }

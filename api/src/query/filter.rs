@@ -63,13 +63,13 @@ fn names<T: FromStr>(given: &str) -> Result<Vec<T>, T::Err> {
 pub(crate) fn filter(query: &mut Query) -> Filter {
     let one = |given: &str| text(MAX_TEXT)(given).map(|one| vec![one]);
     Filter {
-        resource_type: query.several("resource_type", names),
-        namespace: query.several("namespace", one),
+        resource_type: query.take_all("resource_type", names),
+        namespace: query.take_all("namespace", one),
         labels: query.take("labels", str::parse::<Selector>).unwrap_or_default(),
-        health_status: query.several("health_status", names),
-        region: query.several("region", one),
-        cluster_id: query.several("cluster_id", one),
-        managed_by: query.several("managed_by", one),
+        health_status: query.take_all("health_status", names),
+        region: query.take_all("region", one),
+        cluster_id: query.take_all("cluster_id", one),
+        managed_by: query.take_all("managed_by", one),
         name_prefix: query.take("name", text(MAX_TEXT)),
     }
 }
@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn filters_are_read_as_the_contract_names_them() {
+    fn filters_have_the_documented_names() {
         let mut query = Query::parse(
             "resource_type=host&namespace=web&labels=team%3Dshop&health_status=unhealthy\
              &region=eu-1&cluster_id=c1&managed_by=api&name=sh",

@@ -51,7 +51,8 @@ pub(crate) fn page(query: &mut Query, limits: &Limits) -> (usize, Option<PageSta
 
 impl PageStart {
     fn read(token: &str) -> Result<Self, &'static str> {
-        let invalid = "is not a page token of this list; follow the `Link` of the previous page unchanged";
+        let invalid =
+            "is not a page token of this list; follow the `Link` of the previous page unchanged";
         let bytes = URL_SAFE_NO_PAD.decode(token).map_err(|_| invalid)?;
         let text = String::from_utf8(bytes).map_err(|_| invalid)?;
         let mut parts = text.split(' ');

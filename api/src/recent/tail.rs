@@ -11,7 +11,7 @@ use raft::{Consistency, ReadError, Shards};
 use tokio::task::yield_now;
 
 /// Number of events read from a shard at a time.
-const AT_ONCE: u64 = 64;
+const BATCH_SIZE: u64 = 64;
 
 /// The events of all shards up to a position.
 pub(super) struct Tails<'a> {
@@ -58,7 +58,10 @@ impl<'a> Tails<'a> {
     }
 
     /// Returns the cursor for the next page, or `None` if no events are left.
-    pub(super) async fn rest(&mut self, since: WallTime) -> Result<Option<Cursor>, ReadError> {
+    pub(super) async fn next_cursor(
+        &mut self,
+        since: WallTime,
+    ) -> Result<Option<Cursor>, ReadError> {
         self.fill(since).await?;
         let next = |tail: &Tail| {
             let index = tail.read.last()?.offset.0;
@@ -73,9 +76,9 @@ impl<'a> Tails<'a> {
     async fn fill(&mut self, since: WallTime) -> Result<(), ReadError> {
         for tail in &mut self.all {
             while tail.read.is_empty() && tail.upto > 0 {
-                let after = tail.upto.saturating_sub(AT_ONCE);
-                let most = usize::try_from(tail.upto - after).unwrap_or(usize::MAX);
-                let page = self.shards.outbox(tail.shard, Offset(after), most).await?;
+                let after = tail.upto.saturating_sub(BATCH_SIZE);
+                let max = usize::try_from(tail.upto - after).unwrap_or(usize::MAX);
+                let page = self.shards.outbox(tail.shard, Offset(after), max).await?;
                 let wanted = |event: &Event| event.offset.0 <= tail.upto && event.time >= since;
                 let is_old = page.events.first().is_none_or(|event| event.time < since);
                 tail.read = page.events.into_iter().filter(wanted).collect();
@@ -90,10 +93,10 @@ impl<'a> Tails<'a> {
 
 /// Returns the resource of an event: its current state, or its state at the event if it has since been deleted. `None`
 /// if that state is no longer retained.
-pub(super) async fn was(shards: &Shards, event: &Event) -> Option<Arc<Resource>> {
+pub(super) async fn resource_of_event(shards: &Shards, event: &Event) -> Option<Arc<Resource>> {
     let now = shards.get(&event.resource_id, Consistency::Stale).await.ok()?.value;
     if let Some(row) = now.filter(|row| row.resource.identity.incarnation == event.incarnation) {
         return Some(row.resource);
     }
-    shards.as_it_was(&event.resource_id, event.shard, event.revision).ok()?
+    shards.resource_at(&event.resource_id, event.shard, event.revision).ok()?
 }

@@ -16,7 +16,7 @@ use utoipa::{
     },
 };
 
-use super::as_read::{self, AsRead};
+use super::round_trip::{self, NormalizedBody};
 use crate::{
     error::{ApiError, Kind},
     state::{ApiState, DeclarationContext},
@@ -136,12 +136,12 @@ pub(super) fn read_one(
     id: Option<&ResourceId>,
     problems: &Problems,
 ) -> Option<ResourceSpec> {
-    let AsRead { body, was_read } = as_read::declaration(body, pointer, problems);
+    let NormalizedBody { body, was_read } = round_trip::declaration(body, pointer, problems);
     let mut decoder = context.decoder(kinds);
-    let says = |key: &str| was_read && body.get(key).is_some();
-    let defaults = without(context.defaults.clone(), says);
+    let specifies = |key: &str| was_read && body.get(key).is_some();
+    let defaults = without_specified(context.defaults.clone(), specifies);
     decoder.defaults = &defaults;
-    decoder.region = decoder.region.filter(|_| !says("region"));
+    decoder.region = decoder.region.filter(|_| !specifies("region"));
     decoder.decode(&body, pointer, id, problems)
 }
 
@@ -161,12 +161,12 @@ pub(crate) fn check_regions<'a>(
 }
 
 /// Removes the defaults for keys that the body specifies completely.
-fn without(defaults: Defaults, says: impl Fn(&str) -> bool) -> Defaults {
+fn without_specified(defaults: Defaults, specifies: impl Fn(&str) -> bool) -> Defaults {
     Defaults {
-        flapping: defaults.flapping.filter(|_| !says("flapping")),
-        namespace: defaults.namespace.filter(|_| !says("namespace")),
-        labels: if says("labels") { Labels::default() } else { defaults.labels },
-        thresholds: if says("thresholds") { BTreeMap::new() } else { defaults.thresholds },
+        flapping: defaults.flapping.filter(|_| !specifies("flapping")),
+        namespace: defaults.namespace.filter(|_| !specifies("namespace")),
+        labels: if specifies("labels") { Labels::default() } else { defaults.labels },
+        thresholds: if specifies("thresholds") { BTreeMap::new() } else { defaults.thresholds },
         ..defaults
     }
 }
@@ -181,7 +181,7 @@ mod tests {
     const KINDS: Kinds = Kinds::new(&[Kind::of::<checks::tcp::TcpCheck>()]);
 
     #[test]
-    fn what_was_read_is_written_back_without_the_defaults() {
+    fn returned_resource_is_written_back_without_defaults() {
         let threshold = model::threshold::Threshold {
             warning: Some(500.0),
             critical: None,

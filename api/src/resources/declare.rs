@@ -15,14 +15,14 @@ use serde_json::{Value, json};
 use super::{
     RESOURCES,
     declaration::{self, Declaration},
-    kept::{keep_hidden, keep_parents},
+    preserve::{restore_hidden_dependencies, restore_secrets},
     write::{OWNER, Written, audited, unexpected},
 };
 use crate::{
-    access::Asked,
+    access::RequestContext,
     body::JsonBody,
     error::ApiError,
-    headers::{EntityTag, Expected, IdempotencyKey, Outside, WriteCondition},
+    headers::{EntityTag, Expected, ForwardedPrefix, IdempotencyKey, WriteCondition},
     path::ResourcePath,
     query::NoQuery,
     state::ApiState,
@@ -48,18 +48,18 @@ use crate::{
     )
 )]
 pub(crate) async fn put_resource(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     ResourcePath(id): ResourcePath,
     WriteCondition(expected): WriteCondition,
     key: IdempotencyKey,
-    outside: Outside,
+    proxy_prefix: ForwardedPrefix,
     _: NoQuery,
     JsonBody(body): JsonBody,
 ) -> Result<Response, ApiError> {
     let Declared { outcome, row, mut headers } = declare(&api, &id, expected, &key, &body).await?;
     headers.insert(ETAG, EntityTag::of(&row.resource).value());
     let status = if outcome == DeclareOutcome::Created {
-        headers.insert(LOCATION, place(&outside, &id));
+        headers.insert(LOCATION, location_header(&proxy_prefix, &id));
         StatusCode::CREATED
     } else {
         StatusCode::OK
@@ -85,29 +85,29 @@ pub(crate) async fn declare(
 ) -> Result<Declared, ApiError> {
     let precondition = expected.precondition(api, id).await?;
     let mut spec = declaration::read(api, id, body)?;
-    keep_parents(api, &mut spec)?;
-    let precondition = keep_hidden(api, &mut spec, precondition).await?;
-    let deed = audited(api, id, Some(&spec));
+    restore_hidden_dependencies(api, &mut spec)?;
+    let precondition = restore_secrets(api, &mut spec, precondition).await?;
+    let audit_record = audited(api, id, Some(&spec));
     let registration = Registration { spec, owner: OWNER, precondition };
     let write = api
         .shards()
-        .by(deed)
+        .with_audit(audit_record)
         .declare(registration, key.request("put", id.as_str(), &json!([expected, body])));
-    let Written { answer, headers } = Written::of(api, key, id, write).await?;
-    let Reply::Declared { outcome, resource } = answer.reply else {
-        return Err(unexpected(&answer.reply).with_headers(headers));
+    let Written { applied: response, headers } = Written::of(api, key, id, write).await?;
+    let Reply::Declared { outcome, resource } = response.reply else {
+        return Err(unexpected(&response.reply).with_headers(headers));
     };
     let row = Row {
         resource: (*resource).into(),
-        shard: answer.shard,
-        term: answer.term,
+        shard: response.shard,
+        term: response.term,
         stale_since: None,
     };
-    let row = api.caller().reach().shown(api.shards(), row);
+    let row = api.caller().scope().redact_row(api.shards(), row);
     Ok(Declared { outcome, row, headers })
 }
 
-fn place(outside: &Outside, id: &ResourceId) -> HeaderValue {
-    let place = outside.path(&format!("{RESOURCES}/{id}"));
-    HeaderValue::from_str(&place).expect("the characters of ids and paths are visible ASCII")
+fn location_header(proxy_prefix: &ForwardedPrefix, id: &ResourceId) -> HeaderValue {
+    let location = proxy_prefix.path(&format!("{RESOURCES}/{id}"));
+    HeaderValue::from_str(&location).expect("the characters of ids and paths are visible ASCII")
 }

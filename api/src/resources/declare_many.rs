@@ -3,8 +3,8 @@
 //! Invariant: if any declaration is invalid or has another owner, nothing is changed. A later failure leaves the
 //! request partly applied, and a retry completes it, so no idempotency key is needed.
 
+mod execute;
 mod plan;
-mod work;
 
 use axum::{
     Json,
@@ -16,17 +16,17 @@ use utoipa::ToSchema;
 
 use super::declaration::Declaration;
 use crate::{
-    access::Asked,
+    access::RequestContext,
     body::LargeJsonBody,
     error::ApiError,
     headers::Stamp,
-    query::{Query, text, truth},
-    view::Done,
+    query::{Query, boolean, text},
+    view::ResourceChange,
 };
 use plan::{MAX_SET, Plan};
 
 /// Options from the query string.
-struct Wish {
+struct BulkOptions {
     /// The set that the resources belong to.
     set: Option<String>,
     /// Remove the set's other resources.
@@ -65,7 +65,7 @@ pub(crate) struct DeclaredOneView {
     resource_id: ResourceId,
     /// `created`, `changed`, `unchanged` or `removed`.
     #[schema(value_type = String)]
-    change: Done,
+    change: ResourceChange,
 }
 
 /// Creates or replaces resources in bulk. Returns once all changes are durable on a majority of replicas. If the
@@ -85,43 +85,43 @@ pub(crate) struct DeclaredOneView {
     )
 )]
 pub(crate) async fn put_resources(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     mut query: Query,
     body: LargeJsonBody,
 ) -> Result<Response, ApiError> {
-    let wish = wish(&mut query);
+    let options = parse_options(&mut query);
     query.finish()?;
-    let wish = wish?;
-    let plan = Plan::of(&api, &wish, &body.document).await?;
-    if !wish.dry_run {
-        work::through(&api, &plan).await?;
+    let options = options?;
+    let plan = Plan::of(&api, &options, &body.document).await?;
+    if !options.dry_run {
+        execute::apply_plan(&api, &plan).await?;
     }
-    let stamp = Stamp::committed(api.own_revision());
-    Ok((stamp, Json(DeclaredView::of(wish, &plan))).into_response())
+    let stamp = Stamp::committed(api.local_revision());
+    Ok((stamp, Json(DeclaredView::of(options, &plan))).into_response())
 }
 
-fn wish(query: &mut Query) -> Result<Wish, ApiError> {
+fn parse_options(query: &mut Query) -> Result<BulkOptions, ApiError> {
     let set = query.take("set", text(MAX_SET));
-    let prune = query.take("prune", truth).unwrap_or_default();
-    let dry_run = query.take("dry_run", truth).unwrap_or_default();
+    let prune = query.take("prune", boolean).unwrap_or_default();
+    let dry_run = query.take("dry_run", boolean).unwrap_or_default();
     if prune && set.is_none() {
         let detail = "requires the set to prune; add `set=NAME`";
         return Err(ApiError::invalid_at("?prune", detail));
     }
-    Ok(Wish { set, prune, dry_run })
+    Ok(BulkOptions { set, prune, dry_run })
 }
 
 impl DeclaredView {
-    fn of(wish: Wish, plan: &Plan) -> Self {
-        let resources = plan.told();
+    fn of(options: BulkOptions, plan: &Plan) -> Self {
+        let resources = plan.results();
         let count = |of| resources.iter().filter(|one| one.change == of).count();
         Self {
-            set: wish.set,
-            dry_run: wish.dry_run,
-            created: count(Done::Created),
-            changed: count(Done::Changed),
-            unchanged: count(Done::Unchanged),
-            removed: count(Done::Removed),
+            set: options.set,
+            dry_run: options.dry_run,
+            created: count(ResourceChange::Created),
+            changed: count(ResourceChange::Changed),
+            unchanged: count(ResourceChange::Unchanged),
+            removed: count(ResourceChange::Removed),
             resources,
         }
     }

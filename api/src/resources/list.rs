@@ -12,10 +12,10 @@ use raft::{ListQuery, Page, Row};
 
 use super::RESOURCES;
 use crate::{
-    access::Asked,
+    access::RequestContext,
     error::ApiError,
-    headers::{CURSOR, Outside, Stamp},
-    pieces,
+    headers::{CURSOR, ForwardedPrefix, Stamp},
+    json_stream,
     query::{FieldsParam, FilterParams, PageParams, PageStart, Query, filter, page, page_link},
     state::ApiState,
     view::{Fields, ResourceView},
@@ -33,33 +33,34 @@ use crate::{
         )))
 )]
 pub(crate) async fn list_resources(
-    Asked(api): Asked,
-    outside: Outside,
+    RequestContext(api): RequestContext,
+    proxy_prefix: ForwardedPrefix,
     uri: Uri,
     mut query: Query,
 ) -> Result<Response, ApiError> {
     let fields = query.take("fields", Fields::read);
-    let listed = listed(&api, query).await?;
-    let here = outside.path(RESOURCES);
-    let places = places(&listed.place, &here, uri.query().unwrap_or_default());
-    let stamp = listed.stamp;
+    let resource_list = read_page(&api, query).await?;
+    let here = proxy_prefix.path(RESOURCES);
+    let places =
+        pagination_headers(&resource_list.position, &here, uri.query().unwrap_or_default());
+    let stamp = resource_list.stamp;
     let kinds = api.kinds();
-    let rows = pieces::array(listed.rows, move |piece, row| match &fields {
-        Some(fields) => serde_json::to_writer(piece, &fields.of(row, kinds)),
-        None => serde_json::to_writer(piece, &ResourceView::of(row, kinds)),
+    let rows = json_stream::array(resource_list.rows, move |chunk, row| match &fields {
+        Some(fields) => serde_json::to_writer(chunk, &fields.of(row, kinds)),
+        None => serde_json::to_writer(chunk, &ResourceView::of(row, kinds)),
     });
     Ok((stamp, places, rows).into_response())
 }
 
 /// A page of resources with its position.
-pub(crate) struct Listed {
+pub(crate) struct ResourceList {
     pub(crate) stamp: Stamp,
     pub(crate) rows: Vec<Row>,
-    pub(crate) place: Place,
+    pub(crate) position: PagePosition,
 }
 
 /// The position after a page.
-pub(crate) struct Place {
+pub(crate) struct PagePosition {
     /// Cursor from which a watch misses no change to the pages so far.
     pub(crate) cursor: Cursor,
     /// Start of the next page.
@@ -67,41 +68,41 @@ pub(crate) struct Place {
 }
 
 /// Parses the query and reads a page. Shared with gRPC and GraphQL.
-pub(crate) async fn listed(api: &ApiState, mut query: Query) -> Result<Listed, ApiError> {
+pub(crate) async fn read_page(api: &ApiState, mut query: Query) -> Result<ResourceList, ApiError> {
     let (limit, start) = page(&mut query, api.limits());
-    let question = ListQuery {
-        filter: api.caller().reach().narrow(filter(&mut query)),
+    let list_query = ListQuery {
+        filter: api.caller().scope().narrow(filter(&mut query)),
         after: start.as_ref().map(|start| start.after.clone()),
         limit,
         consistency: query.consistency(),
         partial: query.partial(),
     };
     query.finish()?;
-    let read = api.shards().list(&question).await?;
+    let read = api.shards().list(&list_query).await?;
     let stamp = Stamp::of(&read);
     let Page { rows, cursor, next, .. } = read.value;
-    let rows = api.caller().reach().all_shown(api.shards(), rows);
+    let rows = api.caller().scope().redact_rows(api.shards(), rows);
     // With `stale`, a page may come from a lagging node. Move the cursor back to that node's position.
     let mut cursor = match start {
-        Some(start) => start.cursor.back_to(&cursor),
+        Some(start) => start.cursor.rewind_to(&cursor),
         None => cursor,
     };
     // Drop the missing shards from the cursor, so that a watch from it sends their rows or fails.
     cursor.shards.retain(|shard, _| !read.missing.contains(shard));
     let next = next.map(|after| PageStart { after, cursor: cursor.clone() });
-    Ok(Listed { stamp, rows, place: Place { cursor, next } })
+    Ok(ResourceList { stamp, rows, position: PagePosition { cursor, next } })
 }
 
-fn places(place: &Place, here: &str, raw_query: &str) -> HeaderMap {
+fn pagination_headers(place: &PagePosition, here: &str, raw_query: &str) -> HeaderMap {
     let mut headers = HeaderMap::new();
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-cache"));
-    headers.insert(CURSOR, visible(&place.cursor.to_string()));
+    headers.insert(CURSOR, header_value(&place.cursor.to_string()));
     if let Some(next) = &place.next {
-        headers.insert(LINK, visible(&page_link(here, raw_query, next)));
+        headers.insert(LINK, header_value(&page_link(here, raw_query, next)));
     }
     headers
 }
 
-fn visible(text: &str) -> HeaderValue {
+fn header_value(text: &str) -> HeaderValue {
     HeaderValue::from_str(text).expect("cursors and encoded links are visible ASCII")
 }

@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use super::{SeriesView, Span};
 use crate::{
-    access::Asked,
+    access::RequestContext,
     error::{ApiError, Kind},
     headers::Stamp,
     path::NamePath,
@@ -19,7 +19,7 @@ use crate::{
     view::MetricsView,
 };
 
-const NODES: [ResourceType; 2] = [ResourceType::KubernetesNode, ResourceType::Host];
+const NODE_TYPES: [ResourceType; 2] = [ResourceType::KubernetesNode, ResourceType::Host];
 
 /// Returns the metrics of the KUBERNETES_NODE or HOST with the given id or name.
 #[utoipa::path(
@@ -33,7 +33,7 @@ const NODES: [ResourceType; 2] = [ResourceType::KubernetesNode, ResourceType::Ho
     responses((status = 200, description = "The latest metrics. With `from`, `to` or `step`, the response also has `resource_id` and `series`", body = MetricsView))
 )]
 pub(crate) async fn get_node_metrics(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     NamePath(name): NamePath,
     mut query: Query,
 ) -> Result<Response, ApiError> {
@@ -46,11 +46,11 @@ pub(crate) async fn get_node_metrics(
     } else {
         Some(span.of(&api, &read.value.resource).await?)
     };
-    Ok((Stamp::of(&read), Json(Both { metrics, past })).into_response())
+    Ok((Stamp::of(&read), Json(MetricsWithHistory { metrics, past })).into_response())
 }
 
 #[derive(Serialize)]
-struct Both<M> {
+struct MetricsWithHistory<M> {
     #[serde(flatten)]
     metrics: M,
     #[serde(flatten)]
@@ -66,7 +66,7 @@ pub(crate) async fn find_node(
     if let Some(read) = by_id(api, name, consistency).await? {
         return Ok(read);
     }
-    for resource_type in NODES {
+    for resource_type in NODE_TYPES {
         if let Some(read) = by_name(api, name, resource_type, consistency).await? {
             return Ok(read);
         }
@@ -82,8 +82,8 @@ async fn by_id(
 ) -> Result<Option<Read<Row>>, ApiError> {
     let Ok(id) = ResourceId::new(name) else { return Ok(None) };
     let Read { value, revision, served, missing } = api.shards().get(&id, consistency).await?;
-    let row = api.caller().reach().find(value);
-    let row = row.filter(|row| NODES.contains(&row.resource.spec.resource_type));
+    let row = api.caller().scope().find(value);
+    let row = row.filter(|row| NODE_TYPES.contains(&row.resource.spec.resource_type));
     Ok(row.map(|value| Read { value, revision, served, missing }))
 }
 
@@ -98,17 +98,18 @@ async fn by_name(
         name_prefix: Some(name.to_owned()),
         ..Filter::default()
     };
-    let filter = api.caller().reach().narrow(filter);
+    let filter = api.caller().scope().narrow(filter);
     let limit = api.limits().list_default;
-    let mut question = ListQuery { filter, limit, consistency, ..ListQuery::default() };
+    let mut list_query = ListQuery { filter, limit, consistency, ..ListQuery::default() };
     loop {
-        let Read { value: page, revision, served, missing } = api.shards().list(&question).await?;
+        let Read { value: page, revision, served, missing } =
+            api.shards().list(&list_query).await?;
         let found = page.rows.into_iter().find(|row| row.resource.spec.name == name);
         if let Some(value) = found {
             return Ok(Some(Read { value, revision, served, missing }));
         }
         match page.next {
-            Some(after) => question.after = Some(after),
+            Some(after) => list_query.after = Some(after),
             None => return Ok(None),
         }
     }

@@ -17,8 +17,8 @@ use utoipa::{
 use crate::error::ApiError;
 
 /// Pattern for custom metric names, for the OpenAPI document.
-const NAME: &str = "^[A-Za-z0-9_.:-]{1,100}$";
-const NAMED: [&str; 6] = [
+const METRIC_NAME_PATTERN: &str = "^[A-Za-z0-9_.:-]{1,100}$";
+const STANDARD_METRICS: [&str; 6] = [
     "cpu_usage_percent",
     "memory_usage_percent",
     "disk_usage_percent",
@@ -51,13 +51,17 @@ pub(crate) struct Observation {
 
 /// Returns the schema of `metrics`: numbers by name, with integers for the standard counts.
 pub(super) fn metrics_schema() -> Object {
-    let name = || ObjectBuilder::new().schema_type(Type::String).pattern(Some(NAME)).build();
+    let name = || {
+        ObjectBuilder::new().schema_type(Type::String).pattern(Some(METRIC_NAME_PATTERN)).build()
+    };
     let extra = or_null(Type::Object)
         .description(Some("Custom metrics by name, for clients that send them separately"))
         .property_names(Some(name()))
         .additional_properties(Some(or_null(Type::Number)));
     or_null(Type::Object)
-        .description(Some("Measured values by name: the six standard metrics and at most 64 others"))
+        .description(Some(
+            "Measured values by name: the six standard metrics and at most 64 others",
+        ))
         .property_names(Some(name()))
         .additional_properties(Some(or_null(Type::Number)))
         .property(
@@ -92,7 +96,7 @@ fn or_null(kind: Type) -> ObjectBuilder {
 }
 
 /// Returns true if the client supplied `observed_at`.
-pub(super) fn is_timed(document: &Value) -> bool {
+pub(super) fn has_timestamp(document: &Value) -> bool {
     document.get("observed_at").is_some_and(|at| !at.is_null())
 }
 
@@ -131,7 +135,7 @@ fn decode(
     let metrics = fields.object("metrics").map(|inner| (inner, fields.at("metrics")));
     let raw = document.get("metrics").filter(|value| value.is_object());
     let metrics = match (metrics, raw) {
-        (Some((inner, pointer)), Some(raw)) => measured(inner, raw, &pointer, problems),
+        (Some((inner, pointer)), Some(raw)) => decode_metrics(inner, raw, &pointer, problems),
         _ => Metrics::default(),
     };
     fields.finish();
@@ -173,7 +177,12 @@ fn wall_time(value: &Value) -> Result<WallTime, String> {
 }
 
 /// Decodes the six standard metrics. All others, at the top level or in `extra`, become extra metrics.
-fn measured(mut fields: Fields<'_>, raw: &Value, pointer: &str, problems: &Problems) -> Metrics {
+fn decode_metrics(
+    mut fields: Fields<'_>,
+    raw: &Value,
+    pointer: &str,
+    problems: &Problems,
+) -> Metrics {
     let count = integer(0, u64::MAX);
     let mut metrics = Metrics {
         cpu_usage_percent: fields.optional("cpu_usage_percent", number),
@@ -184,13 +193,13 @@ fn measured(mut fields: Fields<'_>, raw: &Value, pointer: &str, problems: &Probl
         ready_replicas: fields.optional("ready_replicas", &count),
         extra: Default::default(),
     };
-    let beside = raw.as_object().into_iter().flatten();
-    let beside = beside
-        .filter(|(name, _)| !NAMED.contains(&name.as_str()) && *name != "extra")
+    let top_level = raw.as_object().into_iter().flatten();
+    let top_level = top_level
+        .filter(|(name, _)| !STANDARD_METRICS.contains(&name.as_str()) && *name != "extra")
         .map(|(name, value)| (child(pointer, name), name.as_str(), value));
-    let within = fields.entries("extra", MAX_EXTRA);
+    let nested = fields.entries("extra", MAX_EXTRA);
     let mut found = BTreeMap::new();
-    for (place, name, value) in beside.chain(within).filter(|(_, _, value)| !value.is_null()) {
+    for (place, name, value) in top_level.chain(nested).filter(|(_, _, value)| !value.is_null()) {
         match extra(name, value) {
             Ok(value) => drop(found.insert(name, value)),
             Err(detail) => problems.report(place, detail),
@@ -212,7 +221,7 @@ fn extra(name: &str, value: &Value) -> Result<f64, String> {
             "a metric name must have 1 to {MAX_NAME} characters of A-Z a-z 0-9 _ . : -"
         ));
     }
-    if NAMED.contains(&name) {
+    if STANDARD_METRICS.contains(&name) {
         return Err(format!("`{name}` is a standard metric; move it out of `extra`"));
     }
     number(value)
@@ -243,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_left_out_has_a_default() {
+    fn omitted_fields_have_defaults() {
         let push = read(&id(), &json!({"outcome": "critical"}), WallTime(7)).unwrap();
         assert_eq!(push.outcome, Outcome::critical("reported as critical"));
         assert_eq!(push.observed_at, WallTime(7));

@@ -6,23 +6,23 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use model::{Millis, ResourceId, Revision, WallTime};
-use raft::{Refusal, Reply};
+use raft::{Rejection, Reply};
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::{
-    is_there,
+    check_in_scope,
     observation::{self, Observation},
     write::{Written, unexpected},
 };
 use crate::{
-    access::Asked, body::JsonBody, error::ApiError, headers::IdempotencyKey, path::ResourcePath,
-    query::NoQuery,
+    access::RequestContext, body::JsonBody, error::ApiError, headers::IdempotencyKey,
+    path::ResourcePath, query::NoQuery,
 };
 
 /// Maximum number of times that an observation without a timestamp is moved after the previous one. Concurrent
 /// observations can make several retries necessary.
-const MOST_AGAIN: u32 = 10;
+const MAX_RETRIES: u32 = 10;
 
 /// Receipt for an accepted observation.
 #[derive(Serialize, ToSchema)]
@@ -57,36 +57,37 @@ pub(crate) struct Receipt {
     )
 )]
 pub(crate) async fn push_observation(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     ResourcePath(id): ResourcePath,
     key: IdempotencyKey,
     _: NoQuery,
     JsonBody(body): JsonBody,
 ) -> Result<Response, ApiError> {
-    is_there(&api, &id)?;
+    check_in_scope(&api, &id)?;
     let mut push = observation::read(&id, &body, api.shards().now())?;
     let write = async {
-        let mut again = 0;
+        let mut retries = 0;
         loop {
-            let name = if again == 0 { "observe".to_owned() } else { format!("observe-{again}") };
+            let name =
+                if retries == 0 { "observe".to_owned() } else { format!("observe-{retries}") };
             let request = key.request(&name, id.as_str(), &body);
-            let answer = api.shards().push(push.clone(), request).await?;
-            match &answer.reply {
+            let response = api.shards().push(push.clone(), request).await?;
+            match &response.reply {
                 // The client gave no timestamp, so this is not really older: node clocks differ, and two observations
                 // can arrive in the same millisecond.
-                Reply::Refused(Refusal::Older(last))
-                    if again < MOST_AGAIN && !observation::is_timed(&body) =>
+                Reply::Rejected(Rejection::Older(last))
+                    if retries < MAX_RETRIES && !observation::has_timestamp(&body) =>
                 {
                     push.observed_at = last.plus(Millis(1));
-                    again += 1;
+                    retries += 1;
                 }
-                _ => return Ok(answer),
+                _ => return Ok(response),
             }
         }
     };
-    let Written { answer, headers } = Written::of(&api, &key, &id, write).await?;
+    let Written { applied: response, headers } = Written::of(&api, &key, &id, write).await?;
     let observed_at = push.observed_at;
-    match answer.reply {
+    match response.reply {
         Reply::Pushed { revision } => {
             let receipt = Receipt { resource_id: id, observed_at, revision };
             Ok((StatusCode::ACCEPTED, headers, Json(receipt)).into_response())

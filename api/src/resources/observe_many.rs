@@ -22,7 +22,7 @@ use utoipa::ToSchema;
 
 use super::{observation, observe_by_time};
 use crate::{
-    access::Asked,
+    access::RequestContext,
     body::JsonBody,
     error::{ApiError, Kind},
     headers::Stamp,
@@ -31,7 +31,7 @@ use crate::{
 };
 
 /// Maximum number of resources processed concurrently.
-const AT_ONCE: usize = 256;
+const MAX_CONCURRENT_RESOURCES: usize = 256;
 
 /// An observation with the id of its resource.
 #[derive(ToSchema)]
@@ -99,33 +99,36 @@ pub(crate) struct RefusedView {
     )
 )]
 pub(crate) async fn push_observations(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     _: NoQuery,
     JsonBody(body): JsonBody,
 ) -> Result<Response, ApiError> {
     let observations = read(&api, body)?;
     let all: usize = observations.values().map(Vec::len).sum();
-    let refused = work(&api, observations).await;
+    let refused = ingest_all(&api, observations).await;
     if all > 0 && refused.len() == all {
-        return Err(none_taken(refused));
+        return Err(all_rejected(refused));
     }
     let accepted = all - refused.len();
     let refused = refused.into_iter().map(RefusedView::from).collect();
-    let stamp = Stamp::committed(api.own_revision());
+    let stamp = Stamp::committed(api.local_revision());
     Ok((StatusCode::ACCEPTED, stamp, Json(ManyView { accepted, refused })).into_response())
 }
 
 /// An observation with its index in the request.
-type Placed = (usize, Value);
-type Refused = (usize, ResourceId, ApiError);
+type IndexedObservation = (usize, Value);
+type RejectedObservation = (usize, ResourceId, ApiError);
 
 /// Validates all observations and groups them by resource, preserving their order.
-fn read(api: &ApiState, body: Value) -> Result<BTreeMap<ResourceId, Vec<Placed>>, ApiError> {
+fn read(
+    api: &ApiState,
+    body: Value,
+) -> Result<BTreeMap<ResourceId, Vec<IndexedObservation>>, ApiError> {
     let Value::Array(items) = body else {
         return Err(ApiError::invalid_at("", "expected a list of observations"));
     };
     let (problems, now) = (Problems::default(), api.shards().now());
-    let mut found: BTreeMap<ResourceId, Vec<Placed>> = BTreeMap::new();
+    let mut found: BTreeMap<ResourceId, Vec<IndexedObservation>> = BTreeMap::new();
     for (index, mut item) in items.into_iter().enumerate() {
         let pointer = format!("/{index}");
         let Some(id) = item.as_object_mut().map(|fields| fields.remove("resource_id")) else {
@@ -144,32 +147,36 @@ fn read(api: &ApiState, body: Value) -> Result<BTreeMap<ResourceId, Vec<Placed>>
 }
 
 /// Processes different resources concurrently. Returns the rejections in request order.
-async fn work(api: &ApiState, observations: BTreeMap<ResourceId, Vec<Placed>>) -> Vec<Refused> {
+async fn ingest_all(
+    api: &ApiState,
+    observations: BTreeMap<ResourceId, Vec<IndexedObservation>>,
+) -> Vec<RejectedObservation> {
     let until = Instant::now() + api.limits().write_timeout();
     let each = observations.into_iter().map(|(id, observations)| async move {
-        let mut refused: Vec<Refused> = Vec::new();
+        let mut refused: Vec<RejectedObservation> = Vec::new();
         // After a retryable failure, skip this resource's later observations. Timestamps must increase, so accepting
         // one would make the retry impossible.
-        let mut waits: Option<ApiError> = None;
+        let mut blocked_by: Option<ApiError> = None;
         for (index, observation) in observations {
-            let taken = match &waits {
+            let ingested = match &blocked_by {
                 Some(error) => Err(error.clone()),
-                None => one(api, &id, &observation, until).await,
+                None => ingest_one(api, &id, &observation, until).await,
             };
-            if let Err(error) = taken {
-                waits =
-                    waits.or_else(|| (error.kind() == Kind::Unavailable).then(|| error.clone()));
+            if let Err(error) = ingested {
+                blocked_by = blocked_by
+                    .or_else(|| (error.kind() == Kind::Unavailable).then(|| error.clone()));
                 refused.push((index, id.clone(), error));
             }
         }
         refused
     });
-    let mut refused: Vec<Refused> = stream::iter(each).buffer_unordered(AT_ONCE).concat().await;
+    let mut refused: Vec<RejectedObservation> =
+        stream::iter(each).buffer_unordered(MAX_CONCURRENT_RESOURCES).concat().await;
     refused.sort_by_key(|(index, ..)| *index);
     refused
 }
 
-async fn one(
+async fn ingest_one(
     api: &ApiState,
     id: &ResourceId,
     observation: &Value,
@@ -179,12 +186,12 @@ async fn one(
     if Instant::now() >= until {
         return Err(late());
     }
-    let taken = tokio::time::timeout_at(until, observe_by_time(api, id, observation));
-    taken.await.unwrap_or_else(|_| Err(late()))
+    let ingested = tokio::time::timeout_at(until, observe_by_time(api, id, observation));
+    ingested.await.unwrap_or_else(|_| Err(late()))
 }
 
 /// Builds the error for a batch that was rejected entirely, which a 202 would hide.
-fn none_taken(refused: Vec<Refused>) -> ApiError {
+fn all_rejected(refused: Vec<RejectedObservation>) -> ApiError {
     let (all, first) = (refused.len(), refused[0].2.clone());
     let errors = refused.into_iter().map(|(index, _, error)| Problem {
         pointer: format!("/{index}"),
@@ -194,8 +201,8 @@ fn none_taken(refused: Vec<Refused>) -> ApiError {
     ApiError::new(first.kind(), detail).with_errors(errors.collect())
 }
 
-impl From<Refused> for RefusedView {
-    fn from((index, resource_id, error): Refused) -> Self {
+impl From<RejectedObservation> for RefusedView {
+    fn from((index, resource_id, error): RejectedObservation) -> Self {
         let (status, kind) = (error.status().as_u16(), error.kind().uri());
         Self { index, resource_id, status, r#type: kind, detail: error.detail().to_owned() }
     }

@@ -11,7 +11,7 @@ use utoipa::ToSchema;
 
 use super::find;
 use crate::{
-    access::Asked,
+    access::RequestContext,
     error::ApiError,
     headers::Stamp,
     path::ResourcePath,
@@ -56,7 +56,7 @@ pub struct PolicyView {
     responses((status = 200, description = "The effective policy", body = PolicyView))
 )]
 pub(crate) async fn get_resource_policy(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     ResourcePath(id): ResourcePath,
     mut query: Query,
 ) -> Result<Response, ApiError> {
@@ -77,10 +77,10 @@ pub(crate) async fn policy(
 }
 
 /// Formats a warning with its path, such as `thresholds.cpu: never fires`.
-fn told(concern: &Problem) -> String {
-    let place = concern.pointer.trim_start_matches('/').replace('/', ".");
-    let place = place.replace("~1", "/").replace("~0", "~");
-    format!("{place}: {}", concern.detail)
+fn format_warning(concern: &Problem) -> String {
+    let path = concern.pointer.trim_start_matches('/').replace('/', ".");
+    let path = path.replace("~1", "/").replace("~0", "~");
+    format!("{path}: {}", concern.detail)
 }
 
 impl PolicyView {
@@ -94,7 +94,7 @@ impl PolicyView {
             stale_after: *stale_after,
             thresholds: serde_json::json!(thresholds),
             flapping: serde_json::json!(flapping),
-            concerns: row.resource.spec.concerns(kinds).iter().map(told).collect(),
+            concerns: row.resource.spec.warnings(kinds).iter().map(format_warning).collect(),
         }
     }
 }

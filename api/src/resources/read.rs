@@ -14,7 +14,7 @@ use raft::{Consistency, Row};
 
 use super::not_found;
 use crate::{
-    access::Asked,
+    access::RequestContext,
     error::ApiError,
     headers::{EntityTag, Stamp, unchanged},
     path::ResourcePath,
@@ -40,7 +40,7 @@ use crate::{
     )
 )]
 pub(crate) async fn get_resource(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     ResourcePath(id): ResourcePath,
     conditions: HeaderMap,
     mut query: Query,
@@ -64,8 +64,8 @@ pub(crate) async fn find(
 ) -> Result<(Stamp, Row), ApiError> {
     let read = api.shards().get(id, consistency).await?;
     let stamp = Stamp::of(&read);
-    let reach = api.caller().reach();
-    let row = reach.find(read.value);
+    let scope = api.caller().scope();
+    let row = scope.find(read.value);
     let row = row.ok_or_else(|| not_found(id).with_headers(stamp.headers()))?;
-    Ok((stamp, reach.shown(api.shards(), row)))
+    Ok((stamp, scope.redact_row(api.shards(), row)))
 }

@@ -10,7 +10,7 @@ use serde_json::json;
 
 use super::write::{OWNER, Written, audited, unexpected};
 use crate::{
-    access::Asked,
+    access::RequestContext,
     error::ApiError,
     headers::{Expected, IdempotencyKey, WriteCondition},
     path::ResourcePath,
@@ -31,7 +31,7 @@ use crate::{
     responses((status = 204, description = "Removed", headers(("Idempotency-Key" = String))))
 )]
 pub(crate) async fn delete_resource(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     ResourcePath(id): ResourcePath,
     WriteCondition(expected): WriteCondition,
     key: IdempotencyKey,
@@ -51,9 +51,9 @@ pub(crate) async fn remove(
     let precondition = expected.precondition(api, id).await?;
     let removal = Removal { id: id.clone(), owner: OWNER, precondition };
     let request = key.request("delete", id.as_str(), &json!(expected));
-    let write = api.shards().by(audited(api, id, None)).remove(removal, request);
-    let Written { answer, headers } = Written::of(api, key, id, write).await?;
-    match answer.reply {
+    let write = api.shards().with_audit(audited(api, id, None)).remove(removal, request);
+    let Written { applied: response, headers } = Written::of(api, key, id, write).await?;
+    match response.reply {
         Reply::Removed { .. } => Ok(headers),
         other => Err(unexpected(&other).with_headers(headers)),
     }

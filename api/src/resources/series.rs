@@ -6,15 +6,15 @@ use axum::{
     Json,
     response::{IntoResponse, Response},
 };
-use history::{Asking, ITEM, PREFIX, label_name};
+use history::{ITEM, PREFIX, QueryContext, label_name};
 use model::{Labels, Millis, Resource, ResourceId, selector::Selector};
-use promql::{Answer, Steps};
+use promql::{QueryValue, Steps};
 use serde::Serialize;
 use utoipa::{IntoParams, ToSchema};
 
 use super::find;
 use crate::{
-    access::Asked,
+    access::RequestContext,
     error::{ApiError, Kind},
     path::ResourcePath,
     prometheus::{self, history},
@@ -23,7 +23,7 @@ use crate::{
 };
 
 const HOUR: i64 = 3_600_000;
-const MOST_POINTS: i64 = 11_000;
+const MAX_POINTS: i64 = 11_000;
 /// Without a step: the longest range that returns raw samples, and the number of points for longer ranges.
 const RAW: (i64, i64) = (24 * HOUR, 1_000);
 
@@ -55,8 +55,8 @@ pub(crate) struct Span {
 
 impl Span {
     pub(crate) fn read(query: &mut Query) -> Self {
-        let digits = |text: &str, most: usize| {
-            (1..=most).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_digit())
+        let digits = |text: &str, max: usize| {
+            (1..=max).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_digit())
         };
         let time = |text: &str| {
             let (whole, rest) = text.split_once('.').unwrap_or((text, ""));
@@ -81,7 +81,7 @@ impl Span {
     }
 
     /// Builds the PromQL query and its steps.
-    fn question(&self, id: &ResourceId, now: i64) -> Result<(String, Steps), ApiError> {
+    fn build_query(&self, id: &ResourceId, now: i64) -> Result<(String, Steps), ApiError> {
         let end = self.to.unwrap_or(now);
         let start = self.from.unwrap_or(end - HOUR);
         // Resource ids contain no characters that need escaping.
@@ -94,7 +94,7 @@ impl Span {
                 format!("{selector}[{}]", Millis((end - start + 1).cast_unsigned())),
                 Steps::at(end),
             )),
-            Some(step) if (end - start) / step > MOST_POINTS => {
+            Some(step) if (end - start) / step > MAX_POINTS => {
                 Err(ApiError::invalid_at("?step", "gives more than 11,000 points"))
             }
             Some(step) => Ok((selector, Steps { start, end, step })),
@@ -107,13 +107,13 @@ impl Span {
         api: &ApiState,
         resource: &Resource,
     ) -> Result<SeriesView, ApiError> {
-        let (id, selector) = (resource.id(), api.caller().reach().selector());
-        let (query, steps) = self.question(id, api.shards().now().0)?;
-        let ask = move |asking: Asking<'_>| {
-            promql::evaluate(asking.store, &promql::Query::parse(&query)?, steps, &asking.bounds)
+        let (id, selector) = (resource.id(), api.caller().scope().selector());
+        let (query, steps) = self.build_query(id, api.shards().now().0)?;
+        let ask = move |context: QueryContext<'_>| {
+            promql::evaluate(context.store, &promql::Query::parse(&query)?, steps, &context.bounds)
         };
         let outcome =
-            history(api)?.ask(api.limits().write_timeout(), ask).await?.map_err(|error| {
+            history(api)?.query(api.limits().write_timeout(), ask).await?.map_err(|error| {
                 ApiError::new(
                     if error == promql::Error::Timeout {
                         Kind::Unavailable
@@ -125,7 +125,7 @@ impl Span {
             })?;
         // A resource whose labels have changed has several series for one metric.
         let mut metrics: BTreeMap<String, BTreeMap<i64, f64>> = BTreeMap::new();
-        let mut all = if let Answer::Matrix(all) = outcome.answer { all } else { Vec::new() };
+        let mut all = if let QueryValue::Matrix(all) = outcome.value { all } else { Vec::new() };
         all.retain(|series| was_selected(selector, &series.labels, &resource.spec.labels));
         for series in all {
             let name =
@@ -169,7 +169,7 @@ fn was_selected(selector: &Selector, series: &series::Labels, current: &Labels) 
     responses((status = 200, description = "The time series", body = SeriesView))
 )]
 pub(crate) async fn get_resource_series(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     ResourcePath(id): ResourcePath,
     mut query: Query,
 ) -> Result<Response, ApiError> {

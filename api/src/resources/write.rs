@@ -2,12 +2,12 @@
 
 use axum::http::HeaderMap;
 use model::{Owner, ResourceId, ResourceSpec};
-use raft::{Answer, Deed, ProposeError, Reply};
+use raft::{AuditRecord, Committed, ProposeError, Reply};
 use serde_json::Value;
 
 use crate::{
     access::Object,
-    error::{ApiError, Kind, refusal},
+    error::{ApiError, Kind, rejection_error},
     headers::{IdempotencyKey, Stamp},
     state::ApiState,
 };
@@ -17,7 +17,7 @@ pub(super) const OWNER: Owner = Owner::Api;
 
 /// A committed write: the shard's reply and the response headers.
 pub(crate) struct Written {
-    pub(crate) answer: Answer,
+    pub(crate) applied: Committed,
     pub(crate) headers: HeaderMap,
 }
 
@@ -28,14 +28,14 @@ impl Written {
         api: &ApiState,
         key: &IdempotencyKey,
         id: &ResourceId,
-        write: impl Future<Output = Result<Answer, ProposeError>>,
+        write: impl Future<Output = Result<Committed, ProposeError>>,
     ) -> Result<Self, ApiError> {
-        let answer = key.within(api.limits(), write).await?;
+        let applied = key.await_write(api.limits(), write).await?;
         let mut headers = key.header();
-        headers.extend(Stamp::committed(answer.revision).headers());
-        match &answer.reply {
-            Reply::Refused(found) => Err(refusal(found, id).with_headers(headers)),
-            _ => Ok(Self { answer, headers }),
+        headers.extend(Stamp::committed(applied.revision).headers());
+        match &applied.reply {
+            Reply::Rejected(found) => Err(rejection_error(found, id).with_headers(headers)),
+            _ => Ok(Self { applied, headers }),
         }
     }
 }
@@ -45,17 +45,20 @@ pub(super) fn audited(
     api: &ApiState,
     id: &ResourceId,
     spec: Option<&ResourceSpec>,
-) -> Option<Deed> {
-    if !api.remembers() {
+) -> Option<AuditRecord> {
+    if !api.is_audited() {
         return None;
     }
-    let before = api.as_it_was(api.shards().here(id).as_deref());
-    let after = spec.map_or(Value::Null, |spec| api.as_declared(spec));
-    api.deed(Object { name: id.as_str(), before, after })
+    let before = api.audit_previous_state(api.shards().local_resource(id).as_deref());
+    let after = spec.map_or(Value::Null, |spec| api.audit_declaration(spec));
+    api.audit_record(Object { name: id.as_str(), before, after })
 }
 
 /// Builds the error for a shard's reply that does not match the command.
 pub(super) fn unexpected(reply: &Reply) -> ApiError {
     tracing::error!(?reply, "a command got the reply to another command");
-    ApiError::new(Kind::Internal, "unexpected reply from the shard; read the resource to check its state")
+    ApiError::new(
+        Kind::Internal,
+        "unexpected reply from the shard; read the resource to check its state",
+    )
 }

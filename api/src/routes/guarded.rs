@@ -17,12 +17,12 @@ use crate::{
 const ACCESS: &str = "x-access";
 
 /// A set of routes. A route cannot be added without naming its call.
-pub(super) struct Guarded {
+pub(super) struct AuthorizedRoutes {
     api: ApiState,
     routes: OpenApiRouter<ApiState>,
 }
 
-impl Guarded {
+impl AuthorizedRoutes {
     pub(super) fn new(api: &ApiState) -> Self {
         Self { api: api.clone(), routes: OpenApiRouter::default() }
     }
@@ -40,7 +40,7 @@ impl Guarded {
     }
 
     /// Adds a route that is not part of the OpenAPI document.
-    pub(super) fn add_undescribed(
+    pub(super) fn add_without_openapi(
         self,
         call: Call,
         path: &str,
@@ -50,7 +50,7 @@ impl Guarded {
         Self { routes: self.routes.route(path, methods.route_layer(guard)), ..self }
     }
 
-    pub(super) fn done(self) -> OpenApiRouter<ApiState> {
+    pub(super) fn into_router(self) -> OpenApiRouter<ApiState> {
         self.routes
     }
 }

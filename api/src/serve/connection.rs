@@ -19,8 +19,10 @@ use hyper_util::{
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_util::sync::CancellationToken;
 
-use super::{Rules, patient::Patient, portions::Portions, streams::Streams};
-use crate::access::{Brake, Peer};
+use super::{
+    ListenerOptions, chunked::ChunkedBody, idle_timeout::IdleTimeoutStream, streams::StreamExecutor,
+};
+use crate::access::{Peer, Throttle};
 
 const MAX_STREAMS: u32 = 256;
 /// Maximum unsent response data per connection, or per stream in HTTP/2. In HTTP/1 it also limits the request head.
@@ -28,12 +30,12 @@ const MAX_BUFFERED: usize = 64 * 1024;
 
 /// Receive window of a stream: an eighth of the connection's 1 MiB, so that a stream of observations that waits for a
 /// shard does not block other calls.
-const MAX_UNREAD: u32 = 128 * 1024;
+const STREAM_WINDOW_BYTES: u32 = 128 * 1024;
 
 /// Connection settings, cloned for each connection.
 #[derive(Clone)]
 pub(super) struct Connection {
-    builder: Builder<Streams>,
+    builder: Builder<StreamExecutor>,
     router: Router,
     stall: Duration,
     shutdown: CancellationToken,
@@ -43,13 +45,13 @@ pub(super) struct Connection {
 impl Connection {
     pub(super) fn new(
         router: Router,
-        rules: &Rules<'_>,
+        listener_options: &ListenerOptions<'_>,
         shutdown: CancellationToken,
         cut_off: CancellationToken,
     ) -> Self {
-        let limits = rules.limits;
-        let mut builder = Builder::new(Streams { patience: limits.stream_patience() });
-        if rules.http2_only {
+        let limits = listener_options.limits;
+        let mut builder = Builder::new(StreamExecutor { timeout: limits.stream_stall_timeout() });
+        if listener_options.http2_only {
             builder = builder.http2_only();
         }
         builder
@@ -61,7 +63,7 @@ impl Connection {
             .http2()
             .timer(TokioTimer::new())
             .keep_alive_interval(limits.stall)
-            .initial_stream_window_size(MAX_UNREAD)
+            .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .max_send_buf_size(MAX_BUFFERED)
             .max_concurrent_streams(MAX_STREAMS);
         Self { builder, router, stall: limits.stall, shutdown, cut_off }
@@ -72,17 +74,17 @@ impl Connection {
     where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
-        let io = TokioIo::new(Patient::new(stream, self.stall));
+        let io = TokioIo::new(IdleTimeoutStream::new(stream, self.stall));
         let router = TowerToHyperService::new(self.router);
         let service = service_fn(move |mut request: Request<Incoming>| {
-            let brake = Brake::default();
+            let throttle = Throttle::default();
             request.extensions_mut().insert(from);
-            request.extensions_mut().insert(brake.clone());
-            let answer = router.call(request).map_ok(|answer| answer.map(Portions::of));
+            request.extensions_mut().insert(throttle.clone());
+            let response = router.call(request).map_ok(|response| response.map(ChunkedBody::of));
             async move {
-                let answer = answer.await;
-                brake.hold().await;
-                answer
+                let response = response.await;
+                throttle.delay().await;
+                response
             }
         });
         let (shutdown, cut_off) = (&self.shutdown, &self.cut_off);

@@ -2,7 +2,7 @@
 //!
 //! The connection-level timeout cannot detect this, because the client still reads other streams. The HTTP library
 //! sends each response in its own task, which waits for flow-control window. If it waits too long, the task is dropped,
-//! which resets the stream and frees its memory. [`super::portions`] reports when a chunk is waiting.
+//! which resets the stream and frees its memory. [`super::chunked`] reports when a chunk is waiting.
 
 use std::{
     future::poll_fn,
@@ -21,46 +21,46 @@ use tokio::{
 
 /// Executor for the HTTP library's per-stream tasks.
 #[derive(Debug, Clone)]
-pub(super) struct Streams {
+pub(super) struct StreamExecutor {
     /// Maximum time for which a client may leave a chunk unread.
-    pub(super) patience: Duration,
+    pub(super) timeout: Duration,
 }
 
-impl<F> Executor<F> for Streams
+impl<F> Executor<F> for StreamExecutor
 where
     F: Future<Output = ()> + Send + 'static,
 {
     fn execute(&self, stream: F) {
-        let (untaken, patience, mut alarm) = (Untaken::default(), self.patience, None);
-        let mut stream = Box::pin(untaken.clone().known_to(stream));
+        let (tracker, patience, mut timer) = (StallTracker::default(), self.timeout, None);
+        let mut stream = Box::pin(tracker.clone().scoped(stream));
         tokio::spawn(poll_fn(move |context| match stream.as_mut().poll(context) {
             Poll::Ready(()) => Poll::Ready(()),
-            Poll::Pending => untaken.poll_stalled(patience, &mut alarm, context),
+            Poll::Pending => tracker.poll_stalled(patience, &mut timer, context),
         }));
     }
 }
 
 tokio::task_local! {
-    static STALL_TRACKER: Untaken;
+    static STALL_TRACKER: StallTracker;
 }
 
 /// The time since which a chunk has been waiting for the client, if any.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Untaken(Arc<Mutex<Option<Instant>>>);
+pub(super) struct StallTracker(Arc<Mutex<Option<Instant>>>);
 
-impl Untaken {
+impl StallTracker {
     /// Returns the tracker of the current stream task; `None` with HTTP/1.
-    pub(super) fn here() -> Option<Self> {
+    pub(super) fn current() -> Option<Self> {
         STALL_TRACKER.try_get().ok()
     }
 
     /// Runs `stream` with this tracker as its task-local value.
-    pub(super) fn known_to<F: Future>(self, stream: F) -> TaskLocalFuture<Self, F> {
+    pub(super) fn scoped<F: Future>(self, stream: F) -> TaskLocalFuture<Self, F> {
         STALL_TRACKER.scope(self, stream)
     }
 
     /// Records that the client has read the previous chunk, and whether another is now waiting.
-    pub(super) fn note(&self, waits: bool) {
+    pub(super) fn set_waiting(&self, waits: bool) {
         *self.0.lock() = waits.then(Instant::now);
     }
 
@@ -68,20 +68,20 @@ impl Untaken {
     /// immediately.
     fn poll_stalled(
         &self,
-        patience: Duration,
-        alarm: &mut Option<Pin<Box<Sleep>>>,
+        time_limit: Duration,
+        timer: &mut Option<Pin<Box<Sleep>>>,
         context: &mut Context<'_>,
     ) -> Poll<()> {
         loop {
             let Some(since) = *self.0.lock() else { return Poll::Pending };
-            let due = since + patience;
-            let alarm = alarm.get_or_insert_with(|| Box::pin(sleep_until(due)));
-            ready!(alarm.as_mut().poll(context));
+            let due = since + time_limit;
+            let timer = timer.get_or_insert_with(|| Box::pin(sleep_until(due)));
+            ready!(timer.as_mut().poll(context));
             if due <= Instant::now() {
                 return Poll::Ready(());
             }
             // The timer was set for an earlier chunk.
-            alarm.as_mut().reset(due);
+            timer.as_mut().reset(due);
         }
     }
 }
@@ -94,39 +94,39 @@ mod tests {
 
     use super::*;
 
-    const PATIENCE: Duration = Duration::from_secs(30);
+    const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
     /// Simulates a stream whose client reads a number of chunks, one per `pause`, and which then goes idle. The
     /// returned reference expires when the stream is dropped.
-    fn run(pieces: u32, pause: Duration) -> Weak<()> {
+    fn run(chunks: u32, pause: Duration) -> Weak<()> {
         let held = Arc::new(());
-        let there = Arc::downgrade(&held);
-        Streams { patience: PATIENCE }.execute(async move {
+        let alive = Arc::downgrade(&held);
+        StreamExecutor { timeout: STALL_TIMEOUT }.execute(async move {
             let _held = held;
-            let untaken = Untaken::here().expect("this is the task of a stream");
-            for _ in 0..pieces {
-                untaken.note(true);
+            let tracker = StallTracker::current().expect("this is the task of a stream");
+            for _ in 0..chunks {
+                tracker.set_waiting(true);
                 sleep(pause).await;
             }
-            untaken.note(false);
+            tracker.set_waiting(false);
             pending::<()>().await;
         });
-        there
+        alive
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_stream_whose_client_takes_nothing_ends() {
-        let there = run(1, PATIENCE * 10);
-        sleep(PATIENCE / 2).await;
-        assert!(there.upgrade().is_some());
-        sleep(PATIENCE).await;
-        assert!(there.upgrade().is_none(), "the stream's memory is freed");
+    async fn stream_ends_if_the_client_stops_reading() {
+        let alive = run(1, STALL_TIMEOUT * 10);
+        sleep(STALL_TIMEOUT / 2).await;
+        assert!(alive.upgrade().is_some());
+        sleep(STALL_TIMEOUT).await;
+        assert!(alive.upgrade().is_none(), "the stream's memory is freed");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_stream_goes_on_for_a_client_that_takes_its_time_and_for_one_that_has_everything() {
-        let there = run(10, PATIENCE / 2);
-        sleep(PATIENCE * 20).await;
-        assert!(there.upgrade().is_some());
+    async fn stream_survives_a_slow_reader_and_idle_periods() {
+        let alive = run(10, STALL_TIMEOUT / 2);
+        sleep(STALL_TIMEOUT * 20).await;
+        assert!(alive.upgrade().is_some());
     }
 }

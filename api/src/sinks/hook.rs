@@ -9,7 +9,7 @@ use model::{WallTime, delivery::SubscribeFrom};
 pub type SubscriptionHook = Arc<
     dyn Fn(
             SubscriptionCall,
-        ) -> BoxFuture<'static, Result<Vec<SubscriptionStatus>, SubscriptionFault>>
+        ) -> BoxFuture<'static, Result<Vec<SubscriptionStatus>, SubscriptionHookError>>
         + Send
         + Sync,
 >;
@@ -53,7 +53,7 @@ pub struct SubscriptionStatus {
 
 /// The reason why an action failed, with a human-readable message.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum SubscriptionFault {
+pub enum SubscriptionHookError {
     /// The node runs no such sink, or the sink has no such subscription.
     NotFound(String),
     /// The action conflicts with the current state.

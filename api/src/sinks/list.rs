@@ -11,7 +11,7 @@ use raft::{Shards, SinkHealth, SinkState, SinkStatus, SinkSurvey};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::{access::Asked, error::ApiError, headers::Stamp, query::NoQuery};
+use crate::{access::RequestContext, error::ApiError, headers::Stamp, query::NoQuery};
 
 /// A destination for events.
 #[derive(Debug, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -75,10 +75,13 @@ pub struct SinkShardView {
     get, path = "/api/v1/sinks", tag = "events", operation_id = "listSinks",
     responses((status = 200, description = "The sinks, sorted by name", body = [SinkView]))
 )]
-pub(crate) async fn list_sinks(Asked(api): Asked, _: NoQuery) -> Result<Response, ApiError> {
+pub(crate) async fn list_sinks(
+    RequestContext(api): RequestContext,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
     let survey = api.shards().survey_sinks().await;
     let sinks = merged(survey, api.shards().sinks(), &names(api.shards()));
-    Ok((Stamp::own(api.own_revision()), Json(sinks)).into_response())
+    Ok((Stamp::local(api.local_revision()), Json(sinks)).into_response())
 }
 
 fn names(shards: &Shards) -> BTreeMap<NodeId, String> {
@@ -107,9 +110,9 @@ fn merged(
         view.lag_events += head.saturating_sub(cursor);
         view.shards.push(SinkShardView { shard, cursor_offset: cursor, head_offset: head });
     }
-    let silent: Vec<(String, String)> =
-        survey.silent.into_iter().map(|(node, why)| (name(node), why)).collect();
-    sinks.into_values().map(|sink| sink.with_silent(&silent)).collect()
+    let unreachable: Vec<(String, String)> =
+        survey.unreachable.into_iter().map(|(node, why)| (name(node), why)).collect();
+    sinks.into_values().map(|sink| sink.with_unreachable(&unreachable)).collect()
 }
 
 impl SinkView {
@@ -138,16 +141,16 @@ impl SinkView {
         Self {
             kind: on.first().map(|(_, sink)| sink.kind.clone()),
             place,
-            state: worst.map(|state| shown(state).to_owned()),
-            events_per_second: a_second(last_minute),
+            state: worst.map(|state| state_name(state).to_owned()),
+            events_per_second: per_second(last_minute),
             last_error: worst_of.into_iter().find_map(|(_, sink)| sink.last_error.clone()),
             nodes: on.into_iter().map(|(node, sink)| SinkNodeView::of(node, sink)).collect(),
             ..Self::new(name)
         }
     }
 
-    fn with_silent(mut self, silent: &[(String, String)]) -> Self {
-        self.nodes.extend(silent.iter().map(|(node, why)| SinkNodeView {
+    fn with_unreachable(mut self, unreachable: &[(String, String)]) -> Self {
+        self.nodes.extend(unreachable.iter().map(|(node, why)| SinkNodeView {
             node: node.clone(),
             state: None,
             events_per_second: 0.0,
@@ -162,14 +165,14 @@ impl SinkNodeView {
     fn of(node: String, sink: SinkHealth) -> Self {
         Self {
             node,
-            state: Some(shown(sink.state).to_owned()),
-            events_per_second: a_second(sink.last_minute),
+            state: Some(state_name(sink.state).to_owned()),
+            events_per_second: per_second(sink.last_minute),
             last_error: sink.last_error,
         }
     }
 }
 
-const fn shown(state: SinkState) -> &'static str {
+const fn state_name(state: SinkState) -> &'static str {
     match state {
         SinkState::Ok => "ok",
         SinkState::Retrying => "retrying",
@@ -178,7 +181,7 @@ const fn shown(state: SinkState) -> &'static str {
 }
 
 /// Converts a count per minute to a rate per second, rounded to two decimals.
-fn a_second(count: u64) -> f64 {
+fn per_second(count: u64) -> f64 {
     #[expect(clippy::cast_precision_loss, reason = "the count per minute is small enough")]
     let count = count as f64;
     (count / 0.6).round() / 100.0
@@ -205,7 +208,7 @@ mod tests {
                 (NodeId(1), health(SinkState::Ok, Some("was slow"), 600)),
                 (NodeId(2), health(SinkState::Retrying, Some("no broker"), 3)),
             ]),
-            silent: BTreeMap::from([(NodeId(3), "it is away".to_owned())]),
+            unreachable: BTreeMap::from([(NodeId(3), "it is away".to_owned())]),
         }
     }
 
@@ -218,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nodes_say_and_how_far_a_sink_is_come_together() {
+    fn node_reports_and_shard_progress_are_merged() {
         let sinks = merged(survey(), progress(), &names());
         let [old, pulsar] = &sinks[..] else { panic!("{sinks:?}") };
         assert_eq!((old.name.as_str(), old.lag_events, &old.state), ("old", 6, &None));
@@ -227,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn the_worst_node_speaks_for_the_sink_and_who_is_silent_is_named() {
+    fn worst_state_wins_and_unreachable_nodes_are_listed() {
         let sinks = merged(survey(), progress(), &names());
         let pulsar = &sinks[1];
         assert_eq!(pulsar.state.as_deref(), Some("retrying"));

@@ -16,9 +16,9 @@ use serde_json::json;
 use utoipa::ToSchema;
 
 use crate::{
-    access::{Asked, Object},
-    error::{ApiError, Kind, refusal},
-    headers::{IdempotencyKey, Stamp, joined},
+    access::{Object, RequestContext},
+    error::{ApiError, Kind, rejection_error},
+    headers::{IdempotencyKey, Stamp, join_shard_ids},
     path::NamePath,
     query::Query,
     state::ApiState,
@@ -55,14 +55,14 @@ pub struct SinkResetView {
     )
 )]
 pub(crate) async fn reset_sink(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     NamePath(sink): NamePath,
     key: IdempotencyKey,
     query: Query,
 ) -> Result<Response, ApiError> {
-    let to = place(query)?;
-    is_fit(&api, &sink).await?;
-    is_decided(&api, to)?;
+    let to = parse_target(query)?;
+    check_resettable(&api, &sink).await?;
+    check_offset(&api, to)?;
     let changes: Vec<_> = api
         .shards()
         .shard_ids()
@@ -78,15 +78,15 @@ pub(crate) async fn reset_sink(
         join_all(changes).await.into_iter().partition(Result::is_ok);
     let done: Vec<SinkResetView> = done.into_iter().filter_map(Result::ok).collect();
     let mut headers = key.header();
-    headers.extend(Stamp::own(api.own_revision()).headers());
+    headers.extend(Stamp::local(api.local_revision()).headers());
     match failed.into_iter().find_map(Result::err) {
         None => Ok((headers, Json(done)).into_response()),
-        Some(error) => Err(partly(&done, error).with_headers(headers)),
+        Some(error) => Err(partial_reset_error(&done, error).with_headers(headers)),
     }
 }
 
 /// Builds the error for a partial reset. A retry with the same key does not reset any shard twice.
-fn partly(done: &[SinkResetView], error: ApiError) -> ApiError {
+fn partial_reset_error(done: &[SinkResetView], error: ApiError) -> ApiError {
     if done.is_empty() {
         return error;
     }
@@ -94,20 +94,20 @@ fn partly(done: &[SinkResetView], error: ApiError) -> ApiError {
     let detail = format!(
         "shards {} were reset, but others were not: {}; retry with the Idempotency-Key of this response to reset \
          only the others",
-        joined(&changed),
+        join_shard_ids(&changed),
         error.detail()
     );
     ApiError::new(error.kind(), detail)
 }
 
-fn place(mut query: Query) -> Result<ResetTo, ApiError> {
+fn parse_target(mut query: Query) -> Result<ResetTo, ApiError> {
     let to = query.take("to", str::parse::<ResetTo>);
     query.finish()?;
     to.ok_or_else(|| ApiError::invalid_at("?to", "is missing: `oldest`, `latest` or SHARD:OFFSET"))
 }
 
 /// Checks that the sink exists and supports resets.
-async fn is_fit(api: &ApiState, name: &str) -> Result<(), ApiError> {
+async fn check_resettable(api: &ApiState, name: &str) -> Result<(), ApiError> {
     let nodes = api.shards().survey_sinks().await.nodes;
     let sinks: Vec<_> = nodes.values().flatten().collect();
     let Some(sink) = sinks.iter().find(|sink| sink.name == name) else {
@@ -128,7 +128,7 @@ async fn is_fit(api: &ApiState, name: &str) -> Result<(), ApiError> {
 }
 
 /// Rejects an offset beyond the end of the outbox, so that a typo does not skip all events.
-fn is_decided(api: &ApiState, to: ResetTo) -> Result<(), ApiError> {
+fn check_offset(api: &ApiState, to: ResetTo) -> Result<(), ApiError> {
     let ResetTo::Next(shard, next) = to else { return Ok(()) };
     let shards = api.shards().status();
     let Some(found) = shards.iter().find(|found| found.shard == shard) else { return Ok(()) };
@@ -136,7 +136,9 @@ fn is_decided(api: &ApiState, to: ResetTo) -> Result<(), ApiError> {
     if next.0 <= head.saturating_add(1) {
         return Ok(());
     }
-    let detail = format!("{to}: shard {shard} has events {floor} to {head}; use one of these offsets, or `latest`");
+    let detail = format!(
+        "{to}: shard {shard} has events {floor} to {head}; use one of these offsets, or `latest`"
+    );
     Err(ApiError::new(Kind::Conflict, detail))
 }
 
@@ -149,12 +151,13 @@ async fn reset(
 ) -> Result<SinkResetView, ApiError> {
     let change = SinkChange { sink: sink.to_owned(), from: model::Offset(0), change };
     let request = key.request("reset-sink", sink, &json!(to.to_string()));
-    let deed = api.deed(Object { name: sink, after: json!(to.to_string()), ..Object::default() });
-    let write = api.shards().by(deed).change_sink(shard, change, request);
-    let answer = key.within(api.limits(), write).await?;
-    match answer.reply {
+    let audit_record =
+        api.audit_record(Object { name: sink, after: json!(to.to_string()), ..Object::default() });
+    let write = api.shards().with_audit(audit_record).change_sink(shard, change, request);
+    let response = key.await_write(api.limits(), write).await?;
+    match response.reply {
         Reply::Sink(cursor) => Ok(SinkResetView { shard, cursor_offset: cursor.offset.0 }),
-        Reply::Refused(found) => Err(refusal(&found, &sink)),
+        Reply::Rejected(found) => Err(rejection_error(&found, &sink)),
         _ => Err(ApiError::new(Kind::Internal, "unexpected reply from the shard")),
     }
 }

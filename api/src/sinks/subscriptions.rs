@@ -10,9 +10,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use utoipa::ToSchema;
 
-use super::hook::{SubscriptionAction, SubscriptionCall, SubscriptionFault, SubscriptionStatus};
+use super::hook::{
+    SubscriptionAction, SubscriptionCall, SubscriptionHookError, SubscriptionStatus,
+};
 use crate::{
-    access::{Asked, Object},
+    access::{Object, RequestContext},
     error::{ApiError, Kind},
     headers::Stamp,
     path::{NamePath, TwoNames},
@@ -53,13 +55,13 @@ pub struct SubscriptionView {
     )
 )]
 pub(crate) async fn list_subscriptions(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     NamePath(sink): NamePath,
     _: NoQuery,
 ) -> Result<Response, ApiError> {
-    let found = call(&api, sink, SubscriptionAction::List).await?;
+    let found = call_hook(&api, sink, SubscriptionAction::List).await?;
     let views: Vec<SubscriptionView> = found.into_iter().map(SubscriptionView::from).collect();
-    Ok((Stamp::own(api.own_revision()), Json(views)).into_response())
+    Ok((Stamp::local(api.local_revision()), Json(views)).into_response())
 }
 
 /// Creates a subscription, so that events are retained for consumers that connect later.
@@ -82,14 +84,14 @@ pub(crate) async fn list_subscriptions(
     )
 )]
 pub(crate) async fn create_subscription(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     TwoNames(sink, name): TwoNames,
     mut query: Query,
 ) -> Result<Response, ApiError> {
     let from = query.take("from", str::parse::<SubscribeFrom>);
     query.finish()?;
     let from = from.unwrap_or(SubscribeFrom::Latest);
-    changed(&api, sink, SubscriptionAction::Create(name, from)).await
+    apply_action(&api, sink, SubscriptionAction::Create(name, from)).await
 }
 
 /// Moves a subscription's position. Its consumers are disconnected and reconnect.
@@ -112,7 +114,7 @@ pub(crate) async fn create_subscription(
     )
 )]
 pub(crate) async fn reset_subscription(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     TwoNames(sink, name): TwoNames,
     mut query: Query,
 ) -> Result<Response, ApiError> {
@@ -120,7 +122,7 @@ pub(crate) async fn reset_subscription(
     query.finish()?;
     let missing = || ApiError::invalid_at("?to", "is missing: `oldest`, `latest` or a time");
     let to = to.ok_or_else(missing)?;
-    changed(&api, sink, SubscriptionAction::Reset(name, to)).await
+    apply_action(&api, sink, SubscriptionAction::Reset(name, to)).await
 }
 
 /// Deletes a subscription, so that events are no longer retained for it. Rejected while consumers are connected.
@@ -142,35 +144,35 @@ pub(crate) async fn reset_subscription(
     )
 )]
 pub(crate) async fn delete_subscription(
-    Asked(api): Asked,
+    RequestContext(api): RequestContext,
     TwoNames(sink, name): TwoNames,
     _: NoQuery,
 ) -> Result<Response, ApiError> {
-    changed(&api, sink, SubscriptionAction::Delete(name)).await
+    apply_action(&api, sink, SubscriptionAction::Delete(name)).await
 }
 
-async fn changed(
+async fn apply_action(
     api: &ApiState,
     sink: String,
     action: SubscriptionAction,
 ) -> Result<Response, ApiError> {
     let after = json!(format!("{action:?}"));
-    api.remember(Object { name: &sink, after, ..Object::default() }).await?;
-    call(api, sink, action).await?;
-    let stamp = Stamp::own(api.own_revision());
+    api.write_audit_record(Object { name: &sink, after, ..Object::default() }).await?;
+    call_hook(api, sink, action).await?;
+    let stamp = Stamp::local(api.local_revision());
     Ok((StatusCode::NO_CONTENT, stamp.headers()).into_response())
 }
 
-async fn call(
+async fn call_hook(
     api: &ApiState,
     sink: String,
     action: SubscriptionAction,
 ) -> Result<Vec<SubscriptionStatus>, ApiError> {
     let done = (api.hooks().subscriptions)(SubscriptionCall { sink, action }).await;
-    done.map_err(|fault| match fault {
-        SubscriptionFault::NotFound(detail) => ApiError::new(Kind::NotFound, detail),
-        SubscriptionFault::Conflict(detail) => ApiError::new(Kind::Conflict, detail),
-        SubscriptionFault::Unavailable(detail) => ApiError::new(Kind::Unavailable, detail),
+    done.map_err(|error| match error {
+        SubscriptionHookError::NotFound(detail) => ApiError::new(Kind::NotFound, detail),
+        SubscriptionHookError::Conflict(detail) => ApiError::new(Kind::Conflict, detail),
+        SubscriptionHookError::Unavailable(detail) => ApiError::new(Kind::Unavailable, detail),
     })
 }
 

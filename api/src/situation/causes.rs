@@ -1,52 +1,54 @@
 //! Groups unhealthy resources by root cause: dependents under the resource that failed, and the rest by reason.
 
-mod place;
+mod location;
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
     sync::Arc,
 };
 
-use alerts::{Desk, Incident};
+use alerts::{Dispatcher, Incident};
 use model::{HealthStatus, Resource, ResourceId, WallTime};
 
 use super::view::Cause;
 
-const SHOWN: usize = 12;
+const MAX_CAUSES: usize = 12;
 /// Minimum number of resources with the same problem to group as one cause.
-const FOLDED: usize = 3;
+const MIN_GROUP_SIZE: usize = 3;
 /// Maximum length of a dependency chain to follow.
-const FURTHEST: usize = 16;
-const INCIDENTS: usize = 100;
+const MAX_CHAIN_LEN: usize = 16;
+const MAX_INCIDENTS: usize = 100;
 
 /// Open incidents, indexed for lookup.
 #[derive(Default)]
-pub(super) struct Paging<'a> {
+pub(super) struct IncidentIndex<'a> {
     by_resource: HashMap<&'a str, &'a Incident>,
     /// Incidents that were not raised by a resource's health.
     others: BTreeMap<u64, &'a Incident>,
     /// True if the caller may see incidents.
-    is_open: bool,
+    shows_incidents: bool,
 }
 
-impl<'a> Paging<'a> {
-    pub(super) fn of(desk: Option<&'a Desk>, is_open: bool) -> Self {
-        let mut paging = Self { is_open, ..Self::default() };
-        let Some(desk) = desk else { return paging };
-        for (_, alert) in desk.alerts().filter(|(_, alert)| alert.is_firing()) {
-            let Some(incident) = desk.incidents().get(&alert.incident) else { continue };
-            if alert.label("alertname") == alerts::HEALTH {
+impl<'a> IncidentIndex<'a> {
+    pub(super) fn of(dispatcher: Option<&'a Dispatcher>, shows_incidents: bool) -> Self {
+        let mut incident_index = Self { shows_incidents, ..Self::default() };
+        let Some(dispatcher) = dispatcher else { return incident_index };
+        for (_, alert) in dispatcher.alerts().filter(|(_, alert)| alert.is_firing()) {
+            let Some(incident) = dispatcher.incidents().get(&alert.incident) else { continue };
+            if alert.label("alertname") == alerts::HEALTH_ALERT_NAME {
                 // A resource may also have an alert for being UNKNOWN.
-                let known =
-                    paging.by_resource.entry(alert.label("resource_id")).or_insert(incident);
+                let known = incident_index
+                    .by_resource
+                    .entry(alert.label("resource_id"))
+                    .or_insert(incident);
                 if alert.is_outage() {
                     *known = incident;
                 }
-            } else if is_open && !["info", "none"].contains(&&*incident.severity) {
-                paging.others.insert(incident.id, incident);
+            } else if shows_incidents && !["info", "none"].contains(&&*incident.severity) {
+                incident_index.others.insert(incident.id, incident);
             }
         }
-        paging
+        incident_index
     }
 
     fn incident(&self, row: &Resource) -> Option<&'a Incident> {
@@ -66,52 +68,56 @@ pub(super) struct Causes {
 type Root<'a> = (&'a Resource, usize);
 
 /// A cause: a group of resources, or an incident.
-enum Trouble<'a> {
+enum CauseGroup<'a> {
     /// Sorted by the start of the problem, oldest first.
     Resources(Vec<Root<'a>>),
     Alerts(&'a Incident),
 }
 
-pub(super) fn of(rows: &[Arc<Resource>], paging: &Paging<'_>) -> Causes {
-    let (mut alike, mut others) = (BTreeMap::<_, Vec<Root<'_>>>::new(), paging.others.clone());
+pub(super) fn of(rows: &[Arc<Resource>], incident_index: &IncidentIndex<'_>) -> Causes {
+    let (mut similar, mut others) =
+        (BTreeMap::<_, Vec<Root<'_>>>::new(), incident_index.others.clone());
     for root @ (row, _) in roots(rows) {
-        let incident = paging.incident(row);
+        let incident = incident_index.incident(row);
         if let Some(incident) = incident {
             others.remove(&incident.id);
         }
         let owner = incident.and_then(|incident| incident.taken_by.as_deref());
-        let key = (row.status(), row.spec.resource_type, gist(row), owner);
-        alike.entry(key).or_default().push(root);
+        let key = (row.status(), row.spec.resource_type, normalized_reason(row), owner);
+        similar.entry(key).or_default().push(root);
     }
-    let mut all: Vec<Trouble<'_>> = others.into_values().map(Trouble::Alerts).collect();
-    for mut roots in alike.into_values() {
+    let mut all: Vec<CauseGroup<'_>> = others.into_values().map(CauseGroup::Alerts).collect();
+    for mut roots in similar.into_values() {
         roots.sort_by_key(|(row, _)| (row.state.health_since, row.id()));
-        if roots.len() >= FOLDED {
-            all.push(Trouble::Resources(roots));
+        if roots.len() >= MIN_GROUP_SIZE {
+            all.push(CauseGroup::Resources(roots));
         } else {
-            all.extend(roots.into_iter().map(|root| Trouble::Resources(vec![root])));
+            all.extend(roots.into_iter().map(|root| CauseGroup::Resources(vec![root])));
         }
     }
-    all.sort_by_cached_key(|one| (one.owner(paging).is_some(), rank(one.status()), one.since()));
+    all.sort_by_cached_key(|one| {
+        (one.owner(incident_index).is_some(), rank(one.status()), one.since())
+    });
     Causes {
         problems: all.len(),
         worst: all
             .iter()
-            .map(Trouble::status)
+            .map(CauseGroup::status)
             .min_by_key(|one| rank(*one))
             .unwrap_or(HealthStatus::Healthy),
-        unowned: all.iter().filter(|one| one.owner(paging).is_none()).count(),
-        first: all.iter().take(SHOWN).map(|one| one.shown(rows, paging)).collect(),
+        unowned: all.iter().filter(|one| one.owner(incident_index).is_none()).count(),
+        first: all.iter().take(MAX_CAUSES).map(|one| one.to_view(rows, incident_index)).collect(),
     }
 }
 
 fn roots(rows: &[Arc<Resource>]) -> impl Iterator<Item = Root<'_>> {
-    let unwell = rows.iter().filter(|row| row.status() != HealthStatus::Healthy);
-    let unwell: HashMap<&ResourceId, &Resource> = unwell.map(|row| (row.id(), &**row)).collect();
-    let parent = |row: &Resource| unwell.get(&row.state.suppressed_by.as_ref()?.0).copied();
+    let unhealthy = rows.iter().filter(|row| row.status() != HealthStatus::Healthy);
+    let unhealthy: HashMap<&ResourceId, &Resource> =
+        unhealthy.map(|row| (row.id(), &**row)).collect();
+    let parent = |row: &Resource| unhealthy.get(&row.state.suppressed_by.as_ref()?.0).copied();
     let mut found = HashMap::<&ResourceId, Root<'_>>::new();
-    for row in unwell.values().copied().filter(|row| row.status() != HealthStatus::Maintenance) {
-        let chain = std::iter::successors(Some(row), |row| parent(row)).take(FURTHEST);
+    for row in unhealthy.values().copied().filter(|row| row.status() != HealthStatus::Maintenance) {
+        let chain = std::iter::successors(Some(row), |row| parent(row)).take(MAX_CHAIN_LEN);
         // In a dependency cycle, each resource is its own root, so that none is hidden.
         let root = chain.last().filter(|last| parent(last).is_none()).unwrap_or(row);
         found.entry(root.id()).or_insert((root, 0)).1 += usize::from(root.id() != row.id());
@@ -121,7 +127,7 @@ fn roots(rows: &[Arc<Resource>]) -> impl Iterator<Item = Root<'_>> {
 }
 
 /// Normalizes a reason for grouping, by dropping the resource's name and all words that contain a digit.
-fn gist(row: &Resource) -> String {
+fn normalized_reason(row: &Resource) -> String {
     let reason = row.state.health.reason();
     let is_common =
         |word: &&str| !word.bytes().any(|byte| byte.is_ascii_digit()) && **word != row.spec.name;
@@ -136,7 +142,7 @@ const fn rank(status: HealthStatus) -> u8 {
     }
 }
 
-impl<'a> Trouble<'a> {
+impl<'a> CauseGroup<'a> {
     fn roots(&self) -> &[Root<'a>] {
         match self {
             Self::Resources(roots) => roots,
@@ -159,19 +165,19 @@ impl<'a> Trouble<'a> {
         }
     }
 
-    fn owner(&self, paging: &Paging<'a>) -> Option<&'a str> {
+    fn owner(&self, incident_index: &IncidentIndex<'a>) -> Option<&'a str> {
         match self {
-            Self::Resources(roots) => paging.incident(roots[0].0)?.taken_by.as_deref(),
+            Self::Resources(roots) => incident_index.incident(roots[0].0)?.taken_by.as_deref(),
             Self::Alerts(incident) => incident.taken_by.as_deref(),
         }
     }
 
-    fn shown(&self, rows: &[Arc<Resource>], paging: &Paging<'a>) -> Cause {
+    fn to_view(&self, rows: &[Arc<Resource>], incident_index: &IncidentIndex<'a>) -> Cause {
         let members: Vec<&Resource> = self.roots().iter().map(|(row, _)| *row).collect();
         let (subject, reason, incidents): (_, _, BTreeMap<u64, &Incident>) = match self {
             Self::Alerts(one) => (one.cause.clone(), one.title.clone(), [(one.id, *one)].into()),
             Self::Resources(_) => {
-                let incidents = members.iter().filter_map(|row| paging.incident(row));
+                let incidents = members.iter().filter_map(|row| incident_index.incident(row));
                 let incidents = incidents.map(|one| (one.id, one)).collect();
                 (members[0].id().to_string(), members[0].state.health.reason(), incidents)
             }
@@ -188,11 +194,15 @@ impl<'a> Trouble<'a> {
             followers: self.roots().iter().map(|(_, followers)| followers).sum(),
             reason,
             since: self.since().to_string(),
-            place: place::of(&members, rows),
+            place: location::of(&members, rows),
             team: team.filter(|_| is_shared).map(ToString::to_string),
-            acknowledged_by: self.owner(paging).map(str::to_owned),
+            acknowledged_by: self.owner(incident_index).map(str::to_owned),
             notified: notified.into_iter().cloned().collect(),
-            incidents: incidents.into_keys().take(INCIDENTS).filter(|_| paging.is_open).collect(),
+            incidents: incidents
+                .into_keys()
+                .take(MAX_INCIDENTS)
+                .filter(|_| incident_index.shows_incidents)
+                .collect(),
         }
     }
 }

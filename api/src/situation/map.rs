@@ -7,8 +7,8 @@ use model::Resource;
 use super::view::{Cell, Counts, Mark};
 
 /// Individual resources are listed only up to this total.
-const MARKED: usize = 1_000;
-const CELLS: usize = 400;
+const MAX_MARKS: usize = 1_000;
+const MAX_CELLS: usize = 400;
 
 /// Returns the overall counts and the cells.
 pub(super) fn of(rows: &[Arc<Resource>]) -> (Counts, Vec<Cell>) {
@@ -20,14 +20,14 @@ pub(super) fn of(rows: &[Arc<Resource>]) -> (Counts, Vec<Cell>) {
         let (counts, marks) = cells.entry(key).or_default();
         total.add(status);
         counts.add(status);
-        if rows.len() <= MARKED {
+        if rows.len() <= MAX_MARKS {
             marks.push(Mark { resource_id: spec.id.to_string(), health_status: status.into() });
         }
     }
     let mut cells: Vec<_> = cells.into_iter().collect();
-    if cells.len() > CELLS {
+    if cells.len() > MAX_CELLS {
         cells.sort_by_key(|(_, (all, _))| Reverse((all.critical, all.warning, all.unknown)));
-        cells.truncate(CELLS);
+        cells.truncate(MAX_CELLS);
         cells.sort_by_key(|(key, _)| *key);
     }
     let cells = cells.into_iter().map(|((region, kind), (counts, mut resources))| {

@@ -7,14 +7,14 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use jiff::{Timestamp, tz::TimeZone};
-use model::{Millis, WallTime, uptime::Tally};
+use model::{Millis, WallTime, uptime::UptimeTotals};
 use pager::Summary;
 
-use crate::alerting::{escaped, html};
+use crate::alerting::{escape_html, html};
 
 /// Maximum number of resources on the page: those with the lowest uptime.
-const ROWS: usize = 200;
-const SUMS: [&str; 5] = ["Uptime", "Coverage", "Down", "Unknown", "Maintenance"];
+const MAX_ROWS: usize = 200;
+const SUMMARY_COLUMNS: [&str; 5] = ["Uptime", "Coverage", "Down", "Unknown", "Maintenance"];
 
 /// Formats a percentage, rounded down so that any downtime shows as less than 100.
 fn percent(ratio: Option<f64>) -> String {
@@ -23,15 +23,21 @@ fn percent(ratio: Option<f64>) -> String {
 
 pub(super) fn csv(summary: &Summary, degraded: f64) -> Response {
     let head = "resource_id,resource_type,uptime_percent,coverage_percent,healthy_seconds,warning_seconds,critical_seconds,unknown_seconds,maintenance_seconds\r\n";
-    let rows = summary.resources.iter().map(|(id, kind, tally)| {
+    let rows = summary.resources.iter().map(|(id, kind, uptime_totals)| {
         // Ids contain no commas or quotes, but a spreadsheet could treat a leading `-` or `@` as a formula.
         let guard = if id.as_str().starts_with(['-', '@']) { "'" } else { "" };
-        let seconds = [tally.up, tally.degraded, tally.down, tally.unknown, tally.maintenance]
-            .map(|millis| (millis as f64 / 1e3).to_string());
+        let seconds = [
+            uptime_totals.up,
+            uptime_totals.degraded,
+            uptime_totals.down,
+            uptime_totals.unknown,
+            uptime_totals.maintenance,
+        ]
+        .map(|millis| (millis as f64 / 1e3).to_string());
         format!(
             "{guard}{id},{kind},{},{},{}\r\n",
-            percent(tally.availability(degraded)),
-            percent(tally.coverage()),
+            percent(uptime_totals.availability(degraded)),
+            percent(uptime_totals.coverage()),
             seconds.join(",")
         )
     });
@@ -46,13 +52,20 @@ fn span(millis: f64) -> String {
     Millis::from_secs((millis / 1e3).round() as u64).to_string()
 }
 
-fn sums(name: &str, tally: &Tally, degraded: f64) -> Vec<String> {
-    let shares = [tally.availability(degraded), tally.coverage()]
+fn sums(name: &str, uptime_totals: &UptimeTotals, degraded: f64) -> Vec<String> {
+    let shares = [uptime_totals.availability(degraded), uptime_totals.coverage()]
         .map(|ratio| ratio.map_or_else(|| "–".to_owned(), |_| percent(ratio) + "\u{a0}%"));
     [name.to_owned()]
         .into_iter()
         .chain(shares)
-        .chain([tally.lost(degraded), tally.unknown as f64, tally.maintenance as f64].map(span))
+        .chain(
+            [
+                uptime_totals.downtime(degraded),
+                uptime_totals.unknown as f64,
+                uptime_totals.maintenance as f64,
+            ]
+            .map(span),
+        )
         .collect()
 }
 
@@ -61,7 +74,7 @@ fn table(title: &str, headings: &[&[&str]], rows: impl Iterator<Item = Vec<Strin
     let cells = |tag: &str, cells: &[String]| {
         cells
             .iter()
-            .map(|cell| format!("<{tag}>{}</{tag}>", escaped(cell)))
+            .map(|cell| format!("<{tag}>{}</{tag}>", escape_html(cell)))
             .collect::<Vec<_>>()
             .concat()
     };
@@ -88,22 +101,26 @@ pub(super) fn page(
             .strftime("%F %R %Z")
             .to_string()
     };
-    let objectives =
-        summary.objectives.iter().map(|pager::Standing { objective, tally, .. }| {
-            let left = tally.budget(objective.target) - tally.lost(objective.degraded);
+    let objectives = summary.objectives.iter().map(
+        |pager::ObjectiveStatus { objective, tally: uptime_totals, .. }| {
+            let left =
+                uptime_totals.budget(objective.target) - uptime_totals.downtime(objective.degraded);
             let verdict = if left < 0.0 {
                 format!("missed by {}", span(-left))
             } else {
                 format!("met, {} left", span(left))
             };
             [
-                sums(&objective.name, tally, objective.degraded),
+                sums(&objective.name, uptime_totals, objective.degraded),
                 vec![percent(Some(objective.target)) + "\u{a0}%", verdict],
             ]
             .concat()
-        });
-    let types =
-        summary.by_type().into_iter().map(|(kind, tally)| sums(kind.as_str(), &tally, degraded));
+        },
+    );
+    let types = summary
+        .by_type()
+        .into_iter()
+        .map(|(kind, uptime_totals)| sums(kind.as_str(), &uptime_totals, degraded));
     let mut worst: Vec<_> = summary.resources.iter().collect();
     worst.sort_by(|a, b| {
         a.2.availability(degraded)
@@ -123,10 +140,10 @@ pub(super) fn page(
     };
     let body = [
         format!("<p>From {} to {}.</p>", local(period.start), local(period.end)),
-        table("Objectives", &[&["Objective"], &SUMS, &["Target", "Budget"]], objectives),
+        table("Objectives", &[&["Objective"], &SUMMARY_COLUMNS, &["Target", "Budget"]], objectives),
         table(
             "By type",
-            &[&["Type"], &SUMS],
+            &[&["Type"], &SUMMARY_COLUMNS],
             types.chain([sums("All", &summary.total(), degraded)]),
         ),
         table(
@@ -135,9 +152,12 @@ pub(super) fn page(
             outages,
         ),
         table(
-            &title("Resources", ROWS, worst.len(), "worst"),
-            &[&["Resource"], &SUMS],
-            worst.iter().take(ROWS).map(|(id, _, tally)| sums(id.as_str(), tally, degraded)),
+            &title("Resources", MAX_ROWS, worst.len(), "worst"),
+            &[&["Resource"], &SUMMARY_COLUMNS],
+            worst
+                .iter()
+                .take(MAX_ROWS)
+                .map(|(id, _, uptime_totals)| sums(id.as_str(), uptime_totals, degraded)),
         ),
         format!(
             "<h2>How this is counted</h2><p>A resource is down while it is CRITICAL, and for {} % of the time in WARNING. Checks that failed before it \

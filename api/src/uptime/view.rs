@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, ops::Range};
 
 use model::{
     HealthStatus, ResourceId, WallTime,
-    uptime::{Span, Tally},
+    uptime::{Span, UptimeTotals},
 };
 use pager::Summary;
 use serde::{Deserialize, Serialize};
@@ -13,7 +13,7 @@ use utoipa::ToSchema;
 use crate::view::shown_health;
 
 /// Maximum number of spans in a timeline. The latest are returned.
-const SPANS: usize = 5_000;
+const MAX_SPANS: usize = 5_000;
 
 fn percent(ratio: Option<f64>) -> Option<f64> {
     ratio.map(|ratio| (ratio * 1e8).round() / 1e6)
@@ -34,21 +34,21 @@ pub struct UptimeView {
 }
 
 impl UptimeView {
-    fn of(tally: &Tally, degraded: f64) -> Self {
+    fn of(uptime_totals: &UptimeTotals, degraded: f64) -> Self {
         let all = [
-            ("HEALTHY", tally.up),
-            ("WARNING", tally.degraded),
-            ("CRITICAL", tally.down),
-            ("UNKNOWN", tally.unknown),
-            ("MAINTENANCE", tally.maintenance),
+            ("HEALTHY", uptime_totals.up),
+            ("WARNING", uptime_totals.degraded),
+            ("CRITICAL", uptime_totals.down),
+            ("UNKNOWN", uptime_totals.unknown),
+            ("MAINTENANCE", uptime_totals.maintenance),
         ];
         let seconds = all
             .into_iter()
             .map(|(status, millis)| (status.to_owned(), millis as f64 / 1e3))
             .collect();
         Self {
-            uptime_percent: percent(tally.availability(degraded)),
-            coverage_percent: percent(tally.coverage()),
+            uptime_percent: percent(uptime_totals.availability(degraded)),
+            coverage_percent: percent(uptime_totals.coverage()),
             seconds,
         }
     }
@@ -147,21 +147,24 @@ impl SummaryView {
         let known: Vec<f64> = summary
             .resources
             .iter()
-            .filter_map(|(_, _, tally)| percent(tally.availability(degraded)))
+            .filter_map(|(_, _, uptime_totals)| percent(uptime_totals.availability(degraded)))
             .collect();
         let complying = known.iter().filter(|uptime| **uptime >= target).count();
-        let objectives =
-            summary.objectives.iter().map(|pager::Standing { objective, tally, resources }| {
-                let budget = tally.budget(objective.target).round();
+        let objectives = summary.objectives.iter().map(
+            |pager::ObjectiveStatus { objective, tally: uptime_totals, resources }| {
+                let budget = uptime_totals.budget(objective.target).round();
                 ObjectiveView {
                     name: objective.name.clone(),
                     target_percent: percent(Some(objective.target)).unwrap_or_default(),
                     resources: *resources,
-                    uptime: UptimeView::of(tally, objective.degraded),
+                    uptime: UptimeView::of(uptime_totals, objective.degraded),
                     budget_seconds: budget / 1e3,
-                    budget_left_seconds: (budget - tally.lost(objective.degraded)).round() / 1e3,
+                    budget_left_seconds: (budget - uptime_totals.downtime(objective.degraded))
+                        .round()
+                        / 1e3,
                 }
-            });
+            },
+        );
         Self {
             from: period.start.to_string(),
             to: period.end.to_string(),
@@ -169,7 +172,9 @@ impl SummaryView {
             by_type: summary
                 .by_type()
                 .iter()
-                .map(|(kind, tally)| (kind.to_string(), UptimeView::of(tally, degraded)))
+                .map(|(kind, uptime_totals)| {
+                    (kind.to_string(), UptimeView::of(uptime_totals, degraded))
+                })
                 .collect(),
             sla_compliance_percent: percent(
                 (!known.is_empty()).then(|| complying as f64 / known.len() as f64),
@@ -220,8 +225,8 @@ impl TimelineView {
         degraded: f64,
     ) -> Self {
         let UptimeView { uptime_percent, coverage_percent, seconds } =
-            UptimeView::of(&Tally::of(spans, period.start), degraded);
-        let shown = spans[spans.len().saturating_sub(SPANS)..].iter();
+            UptimeView::of(&UptimeTotals::of(spans, period.start), degraded);
+        let shown = spans[spans.len().saturating_sub(MAX_SPANS)..].iter();
         Self {
             resource_id: id.to_string(),
             from: period.start.to_string(),
@@ -257,7 +262,7 @@ pub(crate) struct OverviewView {
 impl OverviewView {
     pub(super) fn of(
         infrastructures_by_type: BTreeMap<String, usize>,
-        total: &Tally,
+        total: &UptimeTotals,
         active_alerts: usize,
     ) -> Self {
         Self {

@@ -3,7 +3,7 @@
 use serde_json::{Map, Value, json};
 use utoipa::ToSchema;
 
-use super::names::SO_FAR;
+use super::names::EXTENSIBLE_ENUM;
 
 /// The check: an object with a single key, the check kind. Its schema comes from [`schemas`].
 #[derive(ToSchema)]
@@ -13,7 +13,7 @@ pub(crate) struct Check(Value);
 /// Builds named schemas for `Check` and each kind from the configuration's `check:` schema.
 pub(crate) fn schemas(check: &Value) -> Map<String, Value> {
     let mut found = Map::new();
-    let mut all = open(check.clone());
+    let mut all = make_extensible(check.clone());
     for (kind, schema) in all["properties"].as_object_mut().into_iter().flatten() {
         let name = format!("{}{}Check", kind[..1].to_ascii_uppercase(), &kind[1..]);
         let reference = json!({"$ref": format!("#/components/schemas/{name}")});
@@ -26,7 +26,7 @@ pub(crate) fn schemas(check: &Value) -> Map<String, Value> {
 }
 
 /// Makes a schema extensible, so that generated clients accept keys and enum values from later versions.
-fn open(mut schema: Value) -> Value {
+fn make_extensible(mut schema: Value) -> Value {
     match &mut schema {
         Value::Object(keys) => {
             if keys.get("additionalProperties") == Some(&Value::Bool(false)) {
@@ -34,12 +34,14 @@ fn open(mut schema: Value) -> Value {
             }
             if keys.get("enum").is_some_and(Value::is_array) {
                 let names = keys.remove("enum").unwrap_or_default();
-                keys.insert(SO_FAR.to_owned(), names);
+                keys.insert(EXTENSIBLE_ENUM.to_owned(), names);
                 keys.insert("type".to_owned(), json!("string"));
             }
-            keys.values_mut().for_each(|inner| *inner = open(inner.take()));
+            keys.values_mut().for_each(|inner| *inner = make_extensible(inner.take()));
         }
-        Value::Array(items) => items.iter_mut().for_each(|inner| *inner = open(inner.take())),
+        Value::Array(items) => {
+            items.iter_mut().for_each(|inner| *inner = make_extensible(inner.take()));
+        }
         _ => {}
     }
     schema

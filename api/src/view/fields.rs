@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::ResourceView;
 
 /// Fields that change only with a declaration or a transition.
-const SETTLED: [&str; 23] = [
+const STABLE_FIELDS: [&str; 23] = [
     "resource_id",
     "resource_type",
     "name",
@@ -36,7 +36,7 @@ const SETTLED: [&str; 23] = [
     "depends_on",
 ];
 /// Fields that can also change between events.
-const MOVING: [&str; 11] = [
+const VOLATILE_FIELDS: [&str; 11] = [
     "reason",
     "metrics",
     "last_updated",
@@ -57,7 +57,7 @@ pub(crate) struct Fields(Arc<[&'static str]>);
 impl Fields {
     /// Parses comma-separated field names.
     pub(crate) fn read(text: &str) -> Result<Self, String> {
-        let all = [&SETTLED[..], &MOVING[..]].concat();
+        let all = [&STABLE_FIELDS[..], &VOLATILE_FIELDS[..]].concat();
         let mut names = vec!["resource_id"];
         for given in text.split(',').map(str::trim) {
             let name = all.iter().find(|name| **name == given).ok_or_else(|| {
@@ -71,8 +71,8 @@ impl Fields {
     }
 
     /// Returns the selected fields that can change between events.
-    pub(crate) fn moving(&self) -> impl Iterator<Item = &'static str> {
-        self.0.iter().copied().filter(|name| MOVING.contains(name))
+    pub(crate) fn volatile(&self) -> impl Iterator<Item = &'static str> {
+        self.0.iter().copied().filter(|name| VOLATILE_FIELDS.contains(name))
     }
 
     pub(crate) fn of<'a>(&'a self, row: &'a Row, kinds: Kinds) -> PartView<'a> {
@@ -131,11 +131,11 @@ mod tests {
         let described = schema["properties"].as_object().unwrap().keys().map(String::as_str);
         // `change` appears only in responses to declarations.
         let described: BTreeSet<_> = described.filter(|name| *name != "change").collect();
-        assert_eq!(described, SETTLED.into_iter().chain(MOVING).collect());
+        assert_eq!(described, STABLE_FIELDS.into_iter().chain(VOLATILE_FIELDS).collect());
     }
 
     #[test]
-    fn a_wrong_name_gets_the_nearest() {
+    fn unknown_field_gets_a_suggestion() {
         assert_eq!(Fields::read("name, name"), Fields::read("resource_id,name"));
         let why = Fields::read("name,lables").unwrap_err();
         assert!(why.contains("`lables`") && why.contains("did you mean `labels`?"), "{why}");

@@ -10,7 +10,7 @@ use utoipa::openapi::{
 };
 
 /// The conventional OpenAPI extension for the values of an extensible enum.
-pub(crate) const SO_FAR: &str = "x-extensible-enum";
+pub(crate) const EXTENSIBLE_ENUM: &str = "x-extensible-enum";
 
 /// Health status of a resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, async_graphql::Enum)]
@@ -39,7 +39,7 @@ pub(crate) fn resource_types() -> Object {
 
 /// Schema of a resource type in a declaration.
 pub(crate) fn declared_types() -> Object {
-    one_of("Resource type", ResourceType::declared().map(ResourceType::as_str))
+    one_of("Resource type", ResourceType::declarable().map(ResourceType::as_str))
 }
 
 /// Schema of a health status in a filter.
@@ -49,18 +49,18 @@ pub(crate) fn health_statuses() -> Object {
 
 /// Schema of a resource type in a response.
 pub(crate) fn shown_type() -> Object {
-    so_far("Resource type", ResourceType::ALL.iter().map(|known| known.as_str()))
+    extensible_enum("Resource type", ResourceType::ALL.iter().map(|known| known.as_str()))
 }
 
 /// Schema of a health status in a response.
 pub(crate) fn shown_health() -> Object {
-    so_far("Health status", HealthStatus::ALL.into_iter().map(HealthStatus::as_str))
+    extensible_enum("Health status", HealthStatus::ALL.into_iter().map(HealthStatus::as_str))
 }
 
 /// Schema of the health status before an event, which is null for a new resource.
 pub(crate) fn previous_health() -> Object {
     let names = HealthStatus::ALL.into_iter().map(HealthStatus::as_str);
-    let mut schema = so_far("Previous health status, or null", names);
+    let mut schema = extensible_enum("Previous health status, or null", names);
     schema.schema_type = [Type::String, Type::Null].into_iter().collect();
     schema
 }
@@ -83,12 +83,12 @@ pub(crate) fn one_of(meaning: &str, names: impl Iterator<Item = &'static str>) -
 }
 
 /// Builds the schema of an extensible enum.
-fn so_far(meaning: &str, names: impl Iterator<Item = &'static str>) -> Object {
+fn extensible_enum(meaning: &str, names: impl Iterator<Item = &'static str>) -> Object {
     let names: Vec<&str> = names.collect();
     let meaning = format!("{meaning}: {}. Later versions may add values", names.join(", "));
     ObjectBuilder::new()
         .schema_type(Type::String)
         .description(Some(meaning))
-        .extensions(Some(ExtensionsBuilder::new().add(SO_FAR, names).build()))
+        .extensions(Some(ExtensionsBuilder::new().add(EXTENSIBLE_ENUM, names).build()))
         .build()
 }

@@ -28,30 +28,30 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    recent::{Recent, Told},
-    select::{Kind, told_as},
+    encoder::{EndReason, WatchEncoder},
+    recent::{RecentChanges, SharedChange},
+    select::{Kind, message_kind},
     start::{Snapshot, Start},
-    wire::{End, Wire},
 };
 use crate::access::Caller;
 
 /// Target size of a chunk, in bytes.
-const CHUNK: usize = 32 * 1024;
+const CHUNK_BYTES: usize = 32 * 1024;
 /// Maximum backlog of a client that has not read for longer than the timeout, in bytes.
-const MOST: usize = 256 * 1024;
+const MAX_BACKLOG_BYTES: usize = 256 * 1024;
 
 /// Interval of the staleness check, and the age from which the node counts as stale. A bookmark is sent as soon as that
 /// state changes.
-const LOOK: Duration = Duration::from_secs(1);
-const STALE: Millis = Millis::from_secs(3);
+const STALENESS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+const STALE_AFTER: Millis = Millis::from_secs(3);
 
 /// The node's services and settings that a watch needs.
-pub(super) struct Around {
+pub(super) struct FeedContext {
     pub(super) shards: Shards,
-    pub(super) recent: Arc<Recent>,
+    pub(super) recent: Arc<RecentChanges>,
     pub(super) heartbeat: Duration,
     /// Time after which a client with too large a backlog is disconnected.
-    pub(super) patience: Duration,
+    pub(super) slow_client_timeout: Duration,
     pub(super) shutdown: CancellationToken,
     /// The caller that opened the watch.
     pub(super) caller: Caller,
@@ -59,7 +59,7 @@ pub(super) struct Around {
 
 /// The state of one watch.
 pub(super) struct Feed<W> {
-    around: Around,
+    context: FeedContext,
     filter: Filter,
     cursor: Cursor,
     /// Buffer of messages that have not been sent yet.
@@ -68,26 +68,26 @@ pub(super) struct Feed<W> {
     snapshot: Option<Box<Snapshot>>,
     /// True until a resumed watch has caught up and sent a bookmark to mark that.
     resumed: bool,
-    wakes: FuturesUnordered<BoxFuture<'static, Option<Moved>>>,
+    wakes: FuturesUnordered<BoxFuture<'static, Option<ShardWakeup>>>,
     /// Shards with unread changes, without duplicates, in the order in which they advanced.
-    moved: VecDeque<ShardId>,
+    pending_shards: VecDeque<ShardId>,
     /// Shards whose changes were unavailable when they were announced.
     behind: BTreeSet<ShardId>,
-    beat: Interval,
+    heartbeat_timer: Interval,
     /// Timer for the staleness check.
-    look: Interval,
+    staleness_timer: Interval,
     stale: bool,
     /// True if anything was sent since the last heartbeat.
     busy: bool,
     /// Time at which the last chunk was yielded.
-    handed: Instant,
+    last_yielded: Instant,
 }
 
 /// A shard that has applied new entries, with the receiver for its next notification.
-type Moved = (ShardId, Receiver<Revision>);
+type ShardWakeup = (ShardId, Receiver<Revision>);
 
 /// Turns a watch into a stream of chunks. Dropping the stream ends the watch and releases the permit.
-pub(super) fn told<W: Wire>(
+pub(super) fn into_stream<W: WatchEncoder>(
     feed: Feed<W>,
     permit: impl Send + 'static,
 ) -> impl Stream<Item = W::Chunk> + Send {
@@ -95,85 +95,88 @@ pub(super) fn told<W: Wire>(
         let (mut feed, permit) = watch?;
         let (chunk, ended) = match feed.next().await {
             Ok(chunk) => (chunk, false),
-            Err(end) => (feed.last_words(&end), true),
+            Err(end_reason) => (feed.final_chunk(&end_reason), true),
         };
-        feed.handed = Instant::now();
+        feed.last_yielded = Instant::now();
         Some((chunk, (!ended).then_some((feed, permit))))
     })
 }
 
-impl<W: Wire> Feed<W> {
-    pub(super) fn new(around: Around, filter: Filter, start: Start, out: W) -> Self {
+impl<W: WatchEncoder> Feed<W> {
+    pub(super) fn new(context: FeedContext, filter: Filter, start: Start, out: W) -> Self {
         let (cursor, snapshot) = match start {
             Start::Resume(cursor) => (cursor, None),
             Start::Snapshot(snapshot) => (snapshot.cursor.clone(), Some(snapshot)),
         };
-        let shards = &around.shards;
+        let shards = &context.shards;
         // Subscribe before the first read, so that no change is missed in between.
         let wakes = shards.shard_ids().map(|s| wake(s, shards.applied(s)).boxed()).collect();
-        let mut beat = interval_at(Instant::now() + around.heartbeat, around.heartbeat);
-        beat.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut look = interval_at(Instant::now() + LOOK, LOOK);
-        look.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut heartbeat_timer =
+            interval_at(Instant::now() + context.heartbeat, context.heartbeat);
+        heartbeat_timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut staleness_timer =
+            interval_at(Instant::now() + STALENESS_CHECK_INTERVAL, STALENESS_CHECK_INTERVAL);
+        staleness_timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
         Self {
             resumed: snapshot.is_none(),
-            moved: shards.shard_ids().collect(),
+            pending_shards: shards.shard_ids().collect(),
             out,
             behind: BTreeSet::new(),
             busy: true,
-            handed: Instant::now(),
-            around,
+            last_yielded: Instant::now(),
+            context,
             filter,
             cursor,
             snapshot,
             wakes,
-            beat,
-            look,
+            heartbeat_timer,
+            staleness_timer,
             stale: false,
         }
     }
 
     /// Waits for the next chunk.
-    async fn next(&mut self) -> Result<W::Chunk, End> {
-        let shutdown = self.around.shutdown.clone();
+    async fn next(&mut self) -> Result<W::Chunk, EndReason> {
+        let shutdown = self.context.shutdown.clone();
         // Snapshot rows do not count as backlog.
-        let late = self.snapshot.is_none() && self.handed.elapsed() > self.around.patience;
+        let late = self.snapshot.is_none()
+            && self.last_yielded.elapsed() > self.context.slow_client_timeout;
         tokio::select! {
             biased;
-            () = shutdown.cancelled() => return Err(End::Stopping),
+            () = shutdown.cancelled() => return Err(EndReason::Stopping),
             gathered = self.gather(late) => gathered?,
         }
         Ok(self.out.take())
     }
 
-    fn last_words(&mut self, end: &End) -> W::Chunk {
-        if let End::Lost(error) = end {
+    fn final_chunk(&mut self, end_reason: &EndReason) -> W::Chunk {
+        if let EndReason::Lost(error) = end_reason {
             tracing::warn!(%error, "a watch cannot continue from its cursor");
         }
         // A watch cannot resume in the middle of its snapshot.
-        let age = self.around.shards.age();
-        let place = self.snapshot.is_none().then_some((&self.cursor, age));
-        self.out.end(end, place)
+        let age = self.context.shards.age();
+        let resume_at = self.snapshot.is_none().then_some((&self.cursor, age));
+        self.out.end(end_reason, resume_at)
     }
 
     /// Buffers messages until a chunk is full, or until there are some and no more are ready. For a `late` client it
     /// buffers the whole backlog, and fails if that is too large.
-    async fn gather(&mut self, late: bool) -> Result<(), End> {
-        if !self.around.caller.still_counts(&self.around.shards) {
-            return Err(End::Unknown);
+    async fn gather(&mut self, late: bool) -> Result<(), EndReason> {
+        if !self.context.caller.is_still_valid(&self.context.shards) {
+            return Err(EndReason::Unauthenticated);
         }
-        self.tell_rows(CHUNK).await?;
-        if self.out.bytes() >= CHUNK {
+        self.buffer_snapshot(CHUNK_BYTES).await?;
+        if self.out.bytes() >= CHUNK_BYTES {
             return Ok(());
         }
-        if late && !self.catch_up(MOST).await? {
-            return Err(End::Slow);
+        if late && !self.catch_up(MAX_BACKLOG_BYTES).await? {
+            return Err(EndReason::Slow);
         }
         loop {
-            let level = self.catch_up(CHUNK).await?;
-            if level && std::mem::take(&mut self.resumed) {
-                let age = self.around.shards.age();
-                self.say(|out, cursor| out.place(Kind::Bookmark, cursor, age));
+            let caught_up = self.catch_up(CHUNK_BYTES).await?;
+            if caught_up && std::mem::take(&mut self.resumed) {
+                let age = self.context.shards.age();
+                self.emit(|out, cursor| out.checkpoint(Kind::Bookmark, cursor, age));
             }
             if self.out.bytes() > 0 {
                 return Ok(());
@@ -183,9 +186,9 @@ impl<W: Wire> Feed<W> {
     }
 
     /// Buffers changes until there are `enough` bytes. Returns true if the watch has caught up.
-    async fn catch_up(&mut self, enough: usize) -> Result<bool, End> {
-        self.take_in_ready()?;
-        while let Some(shard) = self.moved.pop_front() {
+    async fn catch_up(&mut self, enough: usize) -> Result<bool, EndReason> {
+        self.handle_ready_wakeups()?;
+        while let Some(shard) = self.pending_shards.pop_front() {
             let more = self.drain(shard)?;
             if self.out.bytes() >= enough {
                 return Ok(false);
@@ -199,25 +202,25 @@ impl<W: Wire> Feed<W> {
     }
 
     /// Waits until there may be something to send.
-    async fn wait(&mut self) -> Result<(), End> {
+    async fn wait(&mut self) -> Result<(), EndReason> {
         tokio::select! {
-            woken = self.wakes.next() => self.take_in(woken.flatten())?,
-            _ = self.look.tick() => {
-                if !self.around.caller.still_counts(&self.around.shards) {
-                    return Err(End::Unknown);
+            woken = self.wakes.next() => self.handle_wakeup(woken.flatten())?,
+            _ = self.staleness_timer.tick() => {
+                if !self.context.caller.is_still_valid(&self.context.shards) {
+                    return Err(EndReason::Unauthenticated);
                 }
-                let age = self.around.shards.age();
-                if std::mem::replace(&mut self.stale, age >= STALE) != self.stale {
-                    self.out.place(Kind::Bookmark, &self.cursor, age);
+                let age = self.context.shards.age();
+                if std::mem::replace(&mut self.stale, age >= STALE_AFTER) != self.stale {
+                    self.out.checkpoint(Kind::Bookmark, &self.cursor, age);
                 }
             }
-            _ = self.beat.tick() => {
+            _ = self.heartbeat_timer.tick() => {
                 std::mem::take(&mut self.behind).into_iter().for_each(|shard| self.queue(shard));
-                let age = self.around.shards.age();
-                if !std::mem::take(&mut self.busy) || age > Millis::of(self.around.heartbeat) {
-                    self.out.place(Kind::Bookmark, &self.cursor, age);
+                let age = self.context.shards.age();
+                if !std::mem::take(&mut self.busy) || age > Millis::of(self.context.heartbeat) {
+                    self.out.checkpoint(Kind::Bookmark, &self.cursor, age);
                 }
-                self.out.alive();
+                self.out.keepalive();
             }
         }
         Ok(())
@@ -225,61 +228,61 @@ impl<W: Wire> Feed<W> {
 
     /// Queues a shard for reading. If it is already queued, that read will include the new changes.
     fn queue(&mut self, shard: ShardId) {
-        if !self.moved.contains(&shard) {
-            self.moved.push_back(shard);
+        if !self.pending_shards.contains(&shard) {
+            self.pending_shards.push_back(shard);
         }
     }
 
     /// Queues all shards whose notifications are ready.
-    fn take_in_ready(&mut self) -> Result<(), End> {
+    fn handle_ready_wakeups(&mut self) -> Result<(), EndReason> {
         while let Some(Some(woken)) = self.wakes.next().now_or_never() {
-            self.take_in(woken)?;
+            self.handle_wakeup(woken)?;
         }
         Ok(())
     }
 
-    fn take_in(&mut self, woken: Option<Moved>) -> Result<(), End> {
-        let (shard, applied) = woken.ok_or(End::Stopping)?;
+    fn handle_wakeup(&mut self, woken: Option<ShardWakeup>) -> Result<(), EndReason> {
+        let (shard, applied) = woken.ok_or(EndReason::Stopping)?;
         self.wakes.push(wake(shard, applied).boxed());
         self.queue(shard);
         Ok(())
     }
 
     /// Buffers rows of the snapshot, and `synced` after the last one.
-    async fn tell_rows(&mut self, enough: usize) -> Result<(), End> {
+    async fn buffer_snapshot(&mut self, enough: usize) -> Result<(), EndReason> {
         while self.out.bytes() < enough {
             let Some(snapshot) = &mut self.snapshot else { return Ok(()) };
             if let Some(row) = snapshot.rows.pop_front() {
-                let row = self.around.caller.reach().shown(&self.around.shards, row);
-                self.say(|out, _| out.row(&row));
-            } else if snapshot.question.after.is_some() {
-                let next = self.around.shards.list(&snapshot.question).await;
-                snapshot.turn_to(next.map_err(End::Lost)?.value);
+                let row = self.context.caller.scope().redact_row(&self.context.shards, row);
+                self.emit(|out, _| out.row(&row));
+            } else if snapshot.list_query.after.is_some() {
+                let next = self.context.shards.list(&snapshot.list_query).await;
+                snapshot.load_page(next.map_err(EndReason::Lost)?.value);
             } else {
                 self.snapshot = None;
-                let age = self.around.shards.age();
-                self.say(|out, cursor| out.place(Kind::Synced, cursor, age));
+                let age = self.context.shards.age();
+                self.emit(|out, cursor| out.checkpoint(Kind::Synced, cursor, age));
             }
         }
         Ok(())
     }
 
     /// Buffers one page of a shard's new changes. Returns true if there are more.
-    fn drain(&mut self, shard: ShardId) -> Result<bool, End> {
+    fn drain(&mut self, shard: ShardId) -> Result<bool, EndReason> {
         let after = self.cursor.shards.get(&shard).copied().unwrap_or_default();
-        let page = match self.around.recent.after(&self.around.shards, shard, after) {
+        let page = match self.context.recent.after(&self.context.shards, shard, after) {
             Ok(page) => page,
             Err(ReadError::Unavailable(_)) => {
                 self.behind.insert(shard);
                 return Ok(false);
             }
-            Err(error) => return Err(End::Lost(error)),
+            Err(error) => return Err(EndReason::Lost(error)),
         };
         for (position, told) in &page.items {
             self.advance(shard, *position);
-            self.tell(told);
-            if self.out.bytes() >= MOST {
-                self.moved.push_front(shard);
+            self.buffer_change(told);
+            if self.out.bytes() >= MAX_BACKLOG_BYTES {
+                self.pending_shards.push_front(shard);
                 return Ok(true);
             }
         }
@@ -292,35 +295,36 @@ impl<W: Wire> Feed<W> {
         Ok(page.more)
     }
 
-    fn tell(&mut self, told: &Told) {
-        let Some(kind) = told_as(&self.filter, &told.change) else { return };
-        if !self.out.is_news(kind, told) {
+    fn buffer_change(&mut self, shared: &SharedChange) {
+        let Some(kind) = message_kind(&self.filter, &shared.change) else { return };
+        if !self.out.should_send(kind, shared) {
             return;
         }
-        let (reach, row) = (self.around.caller.reach(), &told.change.row);
-        let cleaned = reach.farewell(row).or_else(|| reach.cleaned(&self.around.shards, row));
+        let (scope, row) = (self.context.caller.scope(), &shared.change.row);
+        let cleaned =
+            scope.out_of_scope_stub(row).or_else(|| scope.redacted_copy(&self.context.shards, row));
         match cleaned {
             Some(row) => {
-                let told = Told::of(Change { row, ..told.change.clone() });
-                self.say(|out, cursor| out.change(kind, cursor, &told));
+                let shared = SharedChange::of(Change { row, ..shared.change.clone() });
+                self.emit(|out, cursor| out.change(kind, cursor, &shared));
             }
-            None => self.say(|out, cursor| out.change(kind, cursor, told)),
+            None => self.emit(|out, cursor| out.change(kind, cursor, shared)),
         }
     }
 
     fn advance(&mut self, shard: ShardId, position: Position) {
-        let place = self.cursor.shards.entry(shard).or_default();
-        *place = position.max(*place);
+        let resume_at = self.cursor.shards.entry(shard).or_default();
+        *resume_at = position.max(*resume_at);
     }
 
-    fn say(&mut self, write: impl FnOnce(&mut W, &Cursor)) {
+    fn emit(&mut self, write: impl FnOnce(&mut W, &Cursor)) {
         self.busy = true;
         write(&mut self.out, &self.cursor);
     }
 }
 
 /// Waits until a shard has applied new entries. Returns `None` once it is closed.
-async fn wake(shard: ShardId, mut applied: Receiver<Revision>) -> Option<Moved> {
+async fn wake(shard: ShardId, mut applied: Receiver<Revision>) -> Option<ShardWakeup> {
     applied.changed().await.ok()?;
     Some((shard, applied))
 }

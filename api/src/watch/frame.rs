@@ -8,10 +8,10 @@ use serde_json::json;
 use utoipa::ToSchema;
 
 use super::{
-    narrow::Narrow,
-    recent::Told,
+    encoder::{EndReason, TOKEN_INVALID, TOO_SLOW, WatchEncoder},
+    field_filter::FieldFilter,
+    recent::SharedChange,
     select::Kind,
-    wire::{End, TOO_SLOW, UNKNOWN, Wire},
 };
 use crate::view::{Fields, ResourceView};
 
@@ -50,41 +50,48 @@ impl<R> ChangeView<R> {
 
 /// Sets the client's reconnect delay to 2 seconds. It is appended to the first event, because many clients treat a
 /// block with only `retry` as an event.
-const HELLO: &[u8] = b"retry: 2000\n\n";
+const RETRY_FIELD: &[u8] = b"retry: 2000\n\n";
 /// A comment that keeps proxies from closing an idle stream.
-const ALIVE: &[u8] = b": alive\n\n";
+const KEEPALIVE: &[u8] = b": alive\n\n";
 
 /// Buffered events that have not been sent yet.
-pub(super) struct Frames {
+pub(super) struct SseEncoder {
     kinds: Kinds,
-    narrow: Option<Narrow>,
+    field_filter: Option<FieldFilter>,
     written: Vec<u8>,
     /// True once the first event has been written.
-    greeted: bool,
+    sent_retry: bool,
 }
 
-impl Frames {
+impl SseEncoder {
     /// Creates an encoder for the given fields of each resource, or for all of them.
     pub(super) fn new(kinds: Kinds, fields: Option<Fields>) -> Self {
-        Self { kinds, narrow: fields.map(Narrow::new), written: Vec::new(), greeted: false }
+        Self {
+            kinds,
+            field_filter: fields.map(FieldFilter::new),
+            written: Vec::new(),
+            sent_retry: false,
+        }
     }
 
     fn push(&mut self, head: &[u8], data: &[u8]) {
         self.written.extend_from_slice(head);
         self.written.extend_from_slice(data);
-        if !std::mem::replace(&mut self.greeted, true) {
+        if !std::mem::replace(&mut self.sent_retry, true) {
             // Replace the empty line that ends the event.
             self.written.pop();
-            self.written.extend_from_slice(HELLO);
+            self.written.extend_from_slice(RETRY_FIELD);
         }
     }
 }
 
-impl Wire for Frames {
+impl WatchEncoder for SseEncoder {
     type Chunk = Bytes;
 
-    fn is_news(&mut self, kind: Kind, told: &Told) -> bool {
-        self.narrow.as_mut().is_none_or(|narrow| narrow.is_news(kind, &told.change, self.kinds))
+    fn should_send(&mut self, kind: Kind, shared: &SharedChange) -> bool {
+        self.field_filter
+            .as_mut()
+            .is_none_or(|field_filter| field_filter.should_send(kind, &shared.change, self.kinds))
     }
 
     fn bytes(&self) -> usize {
@@ -92,43 +99,48 @@ impl Wire for Frames {
     }
 
     fn row(&mut self, row: &Row) {
-        let frame = match &self.narrow {
-            Some(narrow) => encode(Kind::Snapshot, None, &narrow.fields.of(row, self.kinds)),
+        let frame = match &self.field_filter {
+            Some(field_filter) => {
+                encode(Kind::Snapshot, None, &field_filter.fields.of(row, self.kinds))
+            }
             None => encode(Kind::Snapshot, None, &ResourceView::of(row, self.kinds)),
         };
         self.push(&frame, &[]);
     }
 
-    fn place(&mut self, kind: Kind, cursor: &Cursor, age: Millis) {
+    fn checkpoint(&mut self, kind: Kind, cursor: &Cursor, age: Millis) {
         let place = json!({ "cursor": cursor.to_string(), "age_ms": age.0 });
         self.push(&encode(kind, Some(cursor), &place), &[]);
     }
 
-    fn change(&mut self, kind: Kind, cursor: &Cursor, told: &Told) {
-        let Some(narrow) = &self.narrow else {
-            return self.push(head(kind, Some(cursor)).as_bytes(), told.data(kind, self.kinds));
+    fn change(&mut self, kind: Kind, cursor: &Cursor, shared: &SharedChange) {
+        let Some(field_filter) = &self.field_filter else {
+            return self.push(head(kind, Some(cursor)).as_bytes(), shared.data(kind, self.kinds));
         };
-        let view =
-            ChangeView::of(kind, &told.change, narrow.fields.of(&told.change.row, self.kinds));
+        let view = ChangeView::of(
+            kind,
+            &shared.change,
+            field_filter.fields.of(&shared.change.row, self.kinds),
+        );
         self.push(&encode(kind, Some(cursor), &view), &[]);
     }
 
-    fn alive(&mut self) {
-        self.written.extend_from_slice(ALIVE);
+    fn keepalive(&mut self) {
+        self.written.extend_from_slice(KEEPALIVE);
     }
 
     fn take(&mut self) -> Bytes {
         std::mem::take(&mut self.written).into()
     }
 
-    fn end(&mut self, end: &End, place: Option<(&Cursor, Millis)>) -> Bytes {
-        match end {
-            End::Slow => overflow(TOO_SLOW),
-            End::Lost(error) => overflow(&error.to_string()),
-            End::Unknown => overflow(UNKNOWN),
-            End::Stopping => {
+    fn end(&mut self, end_reason: &EndReason, place: Option<(&Cursor, Millis)>) -> Bytes {
+        match end_reason {
+            EndReason::Slow => overflow(TOO_SLOW),
+            EndReason::Lost(error) => overflow(&error.to_string()),
+            EndReason::Unauthenticated => overflow(TOKEN_INVALID),
+            EndReason::Stopping => {
                 if let Some((cursor, age)) = place {
-                    self.place(Kind::Bookmark, cursor, age);
+                    self.checkpoint(Kind::Bookmark, cursor, age);
                 }
                 self.take()
             }
@@ -178,16 +190,16 @@ mod tests {
     #[test]
     fn a_frame_is_one_event() {
         let cursor = Cursor::default();
-        let mut frames = Frames::new(Kinds::default(), None);
-        frames.place(Kind::Synced, &cursor, Millis(7));
+        let mut sse_encoder = SseEncoder::new(Kinds::default(), None);
+        sse_encoder.checkpoint(Kind::Synced, &cursor, Millis(7));
         assert_eq!(
-            String::from_utf8(frames.take().to_vec()).unwrap(),
+            String::from_utf8(sse_encoder.take().to_vec()).unwrap(),
             format!(
                 "event: synced\nid: {cursor}\ndata: {{\"age_ms\":7,\"cursor\":\"{cursor}\"}}\nretry: 2000\n\n"
             )
         );
-        frames.place(Kind::Bookmark, &cursor, Millis(7));
-        assert!(frames.take().ends_with(b"}\n\n"), "`retry` is sent only once");
+        sse_encoder.checkpoint(Kind::Bookmark, &cursor, Millis(7));
+        assert!(sse_encoder.take().ends_with(b"}\n\n"), "`retry` is sent only once");
         let text = String::from_utf8(overflow("a\nb").to_vec()).unwrap();
         assert_eq!(text, "event: overflow\ndata: {\"detail\":\"a\\nb\"}\n\n");
     }

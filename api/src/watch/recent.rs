@@ -13,18 +13,18 @@ use raft::{Change, ChangePage, ReadError, Row, Shards};
 use super::{frame, select::Kind};
 use tail::{Item, Page, Tail};
 
-const PAGE: usize = 256;
+const PAGE_LEN: usize = 256;
 
 /// The cache of recent changes.
 #[derive(Debug)]
-pub(crate) struct Recent {
+pub(crate) struct RecentChanges {
     /// Indexed by shard number.
-    tails: Vec<Mutex<Tail<Arc<Told>>>>,
+    tails: Vec<Mutex<Tail<Arc<SharedChange>>>>,
 }
 
 /// A change and its cached encodings.
 #[derive(Debug)]
-pub(crate) struct Told {
+pub(crate) struct SharedChange {
     pub(crate) change: Change,
     /// Server-sent event data for the change's own kind.
     own: OnceLock<Bytes>,
@@ -34,7 +34,7 @@ pub(crate) struct Told {
     message: OnceLock<Bytes>,
 }
 
-impl Recent {
+impl RecentChanges {
     pub(crate) fn new(shards: u32) -> Self {
         Self { tails: (0..shards).map(|_| Mutex::default()).collect() }
     }
@@ -49,8 +49,8 @@ impl Recent {
         shards: &Shards,
         shard: ShardId,
         position: Position,
-    ) -> Result<Page<Arc<Told>>, ReadError> {
-        let read = |after| shards.changes(shard, after, PAGE).map(page);
+    ) -> Result<Page<Arc<SharedChange>>, ReadError> {
+        let read = |after| shards.changes(shard, after, PAGE_LEN).map(page);
         let applied = Position { index: shards.applied(shard).borrow().0, place: u32::MAX };
         let tail = usize::try_from(shard.0).ok().and_then(|n| self.tails.get(n));
         let shared = tail.map(|tail| tail.lock().after(position, applied, read));
@@ -61,7 +61,7 @@ impl Recent {
     }
 }
 
-impl Told {
+impl SharedChange {
     /// Wraps a change that has not been encoded yet.
     pub(super) fn of(change: Change) -> Self {
         let (own, removed, message) = Default::default();
@@ -80,7 +80,7 @@ impl Told {
     }
 }
 
-impl Item for Arc<Told> {
+impl Item for Arc<SharedChange> {
     fn bytes(&self) -> usize {
         [&self.own, &self.removed, &self.message]
             .into_iter()
@@ -90,8 +90,8 @@ impl Item for Arc<Told> {
     }
 }
 
-fn page(page: ChangePage) -> Page<Arc<Told>> {
-    let told = |change: Change| (change.position, Arc::new(Told::of(change)));
+fn page(page: ChangePage) -> Page<Arc<SharedChange>> {
+    let share = |change: Change| (change.position, Arc::new(SharedChange::of(change)));
     let ChangePage { changes, upto, more } = page;
-    Page { items: changes.into_iter().map(told).collect(), upto, more }
+    Page { items: changes.into_iter().map(share).collect(), upto, more }
 }

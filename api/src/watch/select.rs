@@ -43,7 +43,7 @@ impl Kind {
 /// Returns the message type for a watch with this filter, or `None` if the change is irrelevant to it.
 ///
 /// A row that stops matching is reported as removed. One that starts matching keeps the change's own type.
-pub(super) fn told_as(filter: &Filter, change: &Change) -> Option<Kind> {
+pub(super) fn message_kind(filter: &Filter, change: &Change) -> Option<Kind> {
     let resource = &change.row.resource;
     let matches = filter.matches(resource);
     let matched = change.former.as_ref().map_or(matches, |former| filter.matched(former));

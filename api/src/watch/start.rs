@@ -20,7 +20,7 @@ pub(super) struct Snapshot {
     /// Taken before the rows.
     pub(super) cursor: Cursor,
     /// Query for the next page. If `after` is `None`, there is none.
-    pub(super) question: ListQuery,
+    pub(super) list_query: ListQuery,
     /// Rows that have not been sent yet.
     pub(super) rows: VecDeque<Row>,
 }
@@ -37,27 +37,27 @@ impl Start {
         if let Some(cursor) = cursor {
             shards.check_cursor(&cursor).await?;
             // A one-row list is enough to get the staleness of all shards.
-            let question =
+            let list_query =
                 ListQuery { limit: 1, consistency, partial: true, ..ListQuery::default() };
-            let stamp = Stamp::of(&shards.list(&question).await?);
+            let stamp = Stamp::of(&shards.list(&list_query).await?);
             return Ok((Self::Resume(cursor), stamp));
         }
         // Take the cursor before the rows, so that concurrent changes are repeated rather than missed.
         let cursor = shards.cursor();
-        let question =
+        let list_query =
             ListQuery { filter: filter.clone(), after: None, limit, consistency, partial: false };
-        let first = shards.list(&question).await?;
+        let first = shards.list(&list_query).await?;
         let stamp = Stamp::of(&first);
-        let mut snapshot = Snapshot { cursor, question, rows: VecDeque::new() };
-        snapshot.turn_to(first.value);
+        let mut snapshot = Snapshot { cursor, list_query, rows: VecDeque::new() };
+        snapshot.load_page(first.value);
         Ok((Self::Snapshot(Box::new(snapshot)), stamp))
     }
 }
 
 impl Snapshot {
     /// Continues with the next page.
-    pub(super) fn turn_to(&mut self, page: Page) {
+    pub(super) fn load_page(&mut self, page: Page) {
         self.rows = page.rows.into();
-        self.question.after = page.next;
+        self.list_query.after = page.next;
     }
 }

@@ -70,9 +70,9 @@ fn fdatasync(directory: &Path) -> Result<Latency> {
         .with_context(|| format!("cannot write in {}", directory.display()))?;
     let mut times = Histogram::new();
     for _ in 0..SYNCS {
-        let began = Instant::now();
+        let started_at = Instant::now();
         append_and_sync(&mut file)?;
-        times.record(began.elapsed());
+        times.record(started_at.elapsed());
     }
     Ok(latency(&times))
 }
@@ -105,10 +105,10 @@ fn ping(mut stream: TcpStream) -> Result<Histogram> {
     stream.set_nodelay(true)?;
     let (mut times, mut message) = (Histogram::new(), [1; MESSAGE]);
     for _ in 0..ROUND_TRIPS {
-        let began = Instant::now();
+        let started_at = Instant::now();
         stream.write_all(&message)?;
         stream.read_exact(&mut message)?;
-        times.record(began.elapsed());
+        times.record(started_at.elapsed());
     }
     Ok(times)
 }

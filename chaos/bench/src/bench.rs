@@ -16,7 +16,7 @@ mod kubernetes;
 mod latency;
 mod memory;
 mod ours;
-mod pair_of_clusters;
+mod peer_cluster;
 mod promql;
 mod queries;
 mod restart;
@@ -26,8 +26,8 @@ mod topic;
 mod writes;
 
 pub use writes::{
-    alone::{Alone, alone},
     serve::{Serve, serve},
+    standalone::{LoadWritesArgs, load_writes},
 };
 
 /// One benchmark.
@@ -38,7 +38,7 @@ pub struct Bench {
     /// Short name.
     pub name: &'static str,
     /// One-line description of the workload and the peer that it is compared with.
-    pub about: &'static str,
+    pub description: &'static str,
     /// Runs the benchmark.
     pub run: for<'a> fn(&'a Plan) -> LocalBoxFuture<'a, anyhow::Result<Outcome>>,
 }

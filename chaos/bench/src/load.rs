@@ -17,12 +17,12 @@ use tokio::{
 pub use histogram::{Histogram, milliseconds};
 
 /// Delay that lets all clients start together.
-const PREPARE: Duration = Duration::from_millis(50);
+const START_DELAY: Duration = Duration::from_millis(50);
 
 /// A client with at most one operation in flight.
 pub trait Client: Send + 'static {
     /// Performs one operation and validates its result.
-    fn once(&mut self) -> impl Future<Output = Result<()>> + Send;
+    fn run_once(&mut self) -> impl Future<Output = Result<()>> + Send;
 }
 
 /// Closed or open loop.
@@ -66,7 +66,7 @@ impl Load {
 struct Schedule {
     /// Scheduled start of this client's first operation.
     first: Instant,
-    warm: Instant,
+    warm_up_end: Instant,
     end: Instant,
     /// Interval between this client's operations; `None` in a closed loop.
     step: Option<Duration>,
@@ -85,16 +85,16 @@ pub async fn drive<C: Client>(
 ) -> Result<Load> {
     ensure!(!clients.is_empty(), "a load needs a client");
     let count = clients.len();
-    let began = Instant::now() + PREPARE;
+    let started_at = Instant::now() + START_DELAY;
     let mut tasks = JoinSet::new();
     for (number, client) in clients.into_iter().enumerate() {
-        tasks.spawn(run(client, Schedule::new(began, pace, (number, count), warm_up, span)));
+        tasks.spawn(run(client, Schedule::new(started_at, pace, (number, count), warm_up, span)));
     }
     let (mut times, mut intended) = (Histogram::new(), 0);
     while let Some(joined) = tasks.join_next().await {
-        let part = joined??;
-        part.times.iter().for_each(|time| times.record(*time));
-        intended += part.intended;
+        let client_results = joined??;
+        client_results.times.iter().for_each(|time| times.record(*time));
+        intended += client_results.intended;
     }
     let done = times.count();
     Ok(Load { done, span, times, kept_up: share(done, intended) })
@@ -109,19 +109,19 @@ impl Schedule {
     /// Staggers the clients of an open loop evenly, to avoid bursts.
     #[expect(clippy::cast_precision_loss, reason = "clients are few")]
     fn new(
-        began: Instant,
+        started_at: Instant,
         pace: Pace,
         (number, count): (usize, usize),
         warm_up: Duration,
         span: Duration,
     ) -> Self {
-        let (warm, end) = (began + warm_up, began + warm_up + span);
+        let (warm_up_end, end) = (started_at + warm_up, started_at + warm_up + span);
         match pace {
-            Pace::Closed => Self { first: began, warm, end, step: None },
+            Pace::Closed => Self { first: started_at, warm_up_end, end, step: None },
             Pace::Open(rate) => {
                 let step = Duration::from_secs_f64(count as f64 / rate);
-                let first = began + step.mul_f64(number as f64 / count as f64);
-                Self { first, warm, end, step: Some(step) }
+                let first = started_at + step.mul_f64(number as f64 / count as f64);
+                Self { first, warm_up_end, end, step: Some(step) }
             }
         }
     }
@@ -129,29 +129,29 @@ impl Schedule {
 
 /// Results of one client. Latencies are stored in a list, because one histogram for each of 1,000 clients would evict
 /// the system under test from the CPU caches.
-struct Part {
+struct ClientResults {
     times: Vec<Duration>,
     intended: u64,
 }
 
-async fn run<C: Client>(mut client: C, schedule: Schedule) -> Result<Part> {
-    let mut part = Part { times: Vec::new(), intended: 0 };
+async fn run<C: Client>(mut client: C, schedule: Schedule) -> Result<ClientResults> {
+    let mut client_results = ClientResults { times: Vec::new(), intended: 0 };
     let mut intended = schedule.first;
     sleep_until(intended).await;
     while intended < schedule.end {
-        let counts = intended >= schedule.warm;
-        part.intended += u64::from(counts);
+        let counts = intended >= schedule.warm_up_end;
+        client_results.intended += u64::from(counts);
         // An open-loop client that has fallen behind stops at the end of the window. Its skipped operations count as
         // scheduled but not done.
         if schedule.step.is_none() || Instant::now() < schedule.end {
-            client.once().await?;
+            client.run_once().await?;
             if counts {
-                part.times.push(intended.elapsed());
+                client_results.times.push(intended.elapsed());
             }
         }
         intended = next(intended, schedule.step).await;
     }
-    Ok(part)
+    Ok(client_results)
 }
 
 async fn next(intended: Instant, step: Option<Duration>) -> Instant {

@@ -10,7 +10,7 @@ use std::{
 use anyhow::{Context, Result, bail};
 use bellwether_bench::{
     baseline,
-    bench::{self, Alone, Bench, Serve},
+    bench::{self, Bench, LoadWritesArgs, Serve},
     plan::Plan,
     plot::{PlotArgs, plot},
     report::{Report, render, to_json},
@@ -43,7 +43,7 @@ enum Command {
     ServeWrites(Serve),
     /// Run one workload of benchmark 13 without the peer
     #[command(hide = true)]
-    LoadWrites(Alone),
+    LoadWrites(LoadWritesArgs),
 }
 
 #[derive(Debug, Args)]
@@ -74,7 +74,7 @@ fn main() -> ExitCode {
         Command::Run(args) => block_on(run(args)),
         Command::Plot(args) => plot(&args),
         Command::ServeWrites(args) => block_on(bench::serve(args)),
-        Command::LoadWrites(args) => block_on(bench::alone(args)),
+        Command::LoadWrites(args) => block_on(bench::load_writes(args)),
     };
     match result {
         Ok(()) => ExitCode::SUCCESS,
@@ -96,7 +96,7 @@ fn block_on(work: impl Future<Output = Result<()>>) -> Result<()> {
 fn list() -> Result<()> {
     let mut out = std::io::stdout().lock();
     for bench in bench::all() {
-        writeln!(out, "{:>3}  {:<10} {}", bench.number, bench.name, bench.about)?;
+        writeln!(out, "{:>3}  {:<10} {}", bench.number, bench.name, bench.description)?;
     }
     Ok(())
 }
@@ -128,13 +128,14 @@ fn framed(text: &str) -> String {
 
 fn choose(only: &[String]) -> Result<Vec<Bench>> {
     let all = bench::all();
-    let is = |bench: &Bench, asked: &String| {
-        bench.name == asked.as_str() || bench.number.to_string() == *asked
+    let is = |bench: &Bench, selector: &String| {
+        bench.name == selector.as_str() || bench.number.to_string() == *selector
     };
-    if let Some(unknown) = only.iter().find(|asked| !all.iter().any(|bench| is(bench, asked))) {
+    if let Some(unknown) = only.iter().find(|selector| !all.iter().any(|bench| is(bench, selector)))
+    {
         bail!("unknown benchmark {unknown}; run `bellwether-bench list` to list the benchmarks");
     }
-    let wanted = |bench: &Bench| only.is_empty() || only.iter().any(|asked| is(bench, asked));
+    let wanted = |bench: &Bench| only.is_empty() || only.iter().any(|selector| is(bench, selector));
     Ok(all.into_iter().filter(wanted).collect())
 }
 
@@ -142,9 +143,9 @@ async fn measure(bench: &Bench, plan: &Plan) -> Result<Report> {
     plan.progress(&format!("{} {}: disk and loopback", bench.number, bench.name));
     let directory = plan.directory("baseline")?;
     let before = baseline::measure(directory.path()).await?;
-    let began = Instant::now();
+    let started_at = Instant::now();
     let outcome = (bench.run)(plan).await.map_err(|error| format!("{error:#}"));
-    let took = began.elapsed();
+    let took = started_at.elapsed();
     let after = baseline::measure(directory.path()).await?;
     Ok(Report {
         number: bench.number,

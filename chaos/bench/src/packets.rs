@@ -10,9 +10,9 @@ use anyhow::{Context, Result, ensure};
 /// Packets and bytes sent so far on the connections of some ports. Both ends of a loopback connection are listed, so
 /// each packet is counted once, at its sender.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Sent(BTreeMap<String, (u64, u64)>);
+pub struct SocketCounters(BTreeMap<String, (u64, u64)>);
 
-impl Sent {
+impl SocketCounters {
     /// Reads the current counters.
     ///
     /// # Errors
@@ -57,13 +57,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn packets_count_by_connection_where_they_are_sent() {
+    fn packets_are_counted_per_connection_at_the_sender() {
         let before = "0 0 127.0.0.1:7 127.0.0.1:8 cubic bytes_sent:100 segs_out:5 segs_in:4\n\
                       0 0 127.0.0.1:8 127.0.0.1:7 cubic bytes_sent:10 segs_out:4 segs_in:5\n";
         let after = "0 0 127.0.0.1:7 127.0.0.1:8 cubic bytes_sent:150 segs_out:7 segs_in:5\n\
                      0 0 127.0.0.1:8 127.0.0.1:7 cubic bytes_sent:10 segs_out:5 segs_in:7\n\
                      0 0 127.0.0.1:9 127.0.0.1:7 cubic bytes_sent:3 segs_out:1 segs_in:0\n";
-        let (before, after) = (Sent::parse(before), Sent::parse(after));
+        let (before, after) = (SocketCounters::parse(before), SocketCounters::parse(after));
         assert_eq!(after.since(&before), (4, 53));
     }
 }

@@ -95,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_side_begins_every_other_pair() {
+    fn sides_alternate_in_going_first() {
         let plan = Plan::new(3, true, PathBuf::from("."));
         let first: Vec<Side> = plan.pairs().map(|(_, order)| order[0]).collect();
         assert_eq!(first, [Side::Ours, Side::Peer, Side::Ours]);

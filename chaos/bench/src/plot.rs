@@ -43,8 +43,8 @@ pub fn plot(args: &PlotArgs) -> Result<()> {
     let text = std::fs::read_to_string(&args.from)
         .with_context(|| format!("cannot read {}; run: make bench", args.from.display()))?;
     let svg = draw(&serde_json::from_str(&text)?)?;
-    if let Some(folder) = args.to.parent() {
-        std::fs::create_dir_all(folder)?;
+    if let Some(directory) = args.to.parent() {
+        std::fs::create_dir_all(directory)?;
     }
     std::fs::write(&args.to, svg).with_context(|| format!("cannot write {}", args.to.display()))
 }
@@ -78,17 +78,17 @@ fn growth(report: &Value) -> Result<[Panel; 2]> {
     let memory = Panel {
         title: "Memory of the node (PSS)",
         unit: "MiB",
-        across: "resources",
+        x_label: "resources",
         points: series(mebibytes),
-        beside: None,
+        peer: None,
         limit: Some(("12 KiB per resource", 12.0 / 1024.0)),
     };
     let start = Panel {
         title: "Time until each resource was checked once",
         unit: "s",
-        across: "resources",
+        x_label: "resources",
         points: series(|point| point.checked_after_seconds),
-        beside: None,
+        peer: None,
         limit: None,
     };
     Ok([memory, start])

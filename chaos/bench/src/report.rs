@@ -128,8 +128,8 @@ impl Row {
 
     /// Records why the workload or its peer was not run. Existing samples are retained.
     #[must_use]
-    pub fn not_run(mut self, why: impl Into<String>) -> Self {
-        self.not_run = Some(why.into());
+    pub fn not_run(mut self, reason: impl Into<String>) -> Self {
+        self.not_run = Some(reason.into());
         self
     }
 
@@ -200,13 +200,13 @@ mod tests {
     }
 
     #[test]
-    fn beside_nothing_there_is_no_ratio() {
+    fn zero_peer_value_gives_no_ratio() {
         let row = Row::new("w", "elections").samples(vec![0.0, 1.0], vec![0.0, 0.0]);
         assert!(row.ratios().is_empty());
     }
 
     #[test]
-    fn a_target_of_ours_alone_needs_no_peer() {
+    fn absolute_target_needs_no_peer() {
         let row = Row::new("w", "p99 ms").target(Target::AtMost(10.0)).samples(vec![9.0], vec![]);
         assert_eq!(row.verdict(), Verdict::Met);
     }

@@ -7,15 +7,15 @@ use clap::Args;
 use model::Millis;
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::{Common, code, print};
-use crate::{progress::say, soak};
+use super::{Common, exit_code, print};
+use crate::{progress::log_line, soak};
 
 /// Exit status after an interrupt, by shell convention.
 const INTERRUPTED: u8 = 130;
 /// Maximum check interval. Longer intervals are scheduled differently at first (decision 3), which the harness's
 /// independent slot count does not model.
-const LONGEST: Millis = Millis::from_secs(10);
-const SHORTEST: Millis = Millis::from_secs(1);
+const MAX_INTERVAL: Millis = Millis::from_secs(10);
+const MIN_INTERVAL: Millis = Millis::from_secs(1);
 const MINUTE: u64 = 60_000;
 
 #[derive(Debug, Args)]
@@ -47,12 +47,12 @@ impl Soak {
         let outcome = tokio::select! {
             outcome = Box::pin(soak::run(&soak)) => outcome?,
             () = interrupted() => {
-                say("interrupted: all nodes were stopped and no invariants were checked");
+                log_line("interrupted: all nodes were stopped and no invariants were checked");
                 return Ok(ExitCode::from(INTERRUPTED));
             }
         };
         print(&outcome.text());
-        Ok(code(outcome.held()))
+        Ok(exit_code(outcome.held()))
     }
 
     fn soak(&self) -> soak::Soak {
@@ -70,17 +70,17 @@ impl Soak {
 
 fn interval(text: &str) -> Result<Millis, String> {
     let interval = period(text)?;
-    if interval > LONGEST {
-        return Err(format!("expected at most {LONGEST}"));
+    if interval > MAX_INTERVAL {
+        return Err(format!("expected at most {MAX_INTERVAL}"));
     }
     Ok(interval)
 }
 
 fn period(text: &str) -> Result<Millis, String> {
     let period: Millis =
-        text.parse().map_err(|why: model::time::InvalidDuration| why.to_string())?;
-    if period < SHORTEST {
-        return Err(format!("expected at least {SHORTEST}"));
+        text.parse().map_err(|reason: model::time::InvalidDuration| reason.to_string())?;
+    if period < MIN_INTERVAL {
+        return Err(format!("expected at least {MIN_INTERVAL}"));
     }
     Ok(period)
 }
@@ -100,8 +100,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spans_that_the_count_or_the_machine_cannot_follow_are_refused() {
-        assert_eq!(interval("10s"), Ok(LONGEST));
+    fn unsupported_intervals_are_rejected() {
+        assert_eq!(interval("10s"), Ok(MAX_INTERVAL));
         assert_eq!(period("90s"), Ok(Millis(90_000)));
         for bad in ["11s", "1h", "0s", "500ms", "ten"] {
             assert!(interval(bad).is_err(), "{bad}");

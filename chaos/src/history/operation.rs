@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Moment, ReadNote, WriteNote};
+use super::{Moment, ReadRecord, WriteRecord};
 
 /// One operation of one client on one register: a resource's label, or a maintenance window.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -12,7 +12,7 @@ pub struct Operation {
     /// The register.
     pub key: String,
     /// The request and, for a read, its result.
-    pub did: Did,
+    pub did: RegisterOp,
     /// When it was called, in microseconds since the run began.
     pub called: u64,
     /// When it returned, in the same unit; `None` if the outcome is unknown.
@@ -21,7 +21,7 @@ pub struct Operation {
 
 /// The action of an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Did {
+pub enum RegisterOp {
     /// Writes a value, which no other operation on the register writes.
     Put(u64),
     /// Empties the register.
@@ -32,22 +32,22 @@ pub enum Did {
 
 impl Operation {
     /// Converts a write to a single-writer resource.
-    pub(crate) fn of_write(write: &WriteNote) -> Self {
+    pub(crate) fn from_write(write: &WriteRecord) -> Self {
         Self {
             client: 0,
             key: write.id.clone(),
-            did: Did::Put(write.version),
+            did: RegisterOp::Put(write.version),
             called: micros(write.asked),
             returned: write.acknowledged.map(micros),
         }
     }
 
     /// Converts a read of a single-writer resource.
-    pub(crate) fn of_read(read: &ReadNote) -> Self {
+    pub(crate) fn from_read(read: &ReadRecord) -> Self {
         Self {
             client: 1,
             key: read.id.clone(),
-            did: Did::Get(read.version),
+            did: RegisterOp::Get(read.version),
             called: micros(read.asked),
             returned: Some(micros(read.answered)),
         }

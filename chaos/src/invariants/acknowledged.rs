@@ -5,57 +5,59 @@
 
 use std::collections::BTreeMap;
 
-use crate::history::{History, WriteNote};
+use crate::history::{History, WriteRecord};
 
 pub(super) fn violations(history: &History) -> Vec<String> {
-    let mut by_id: BTreeMap<&str, Vec<&WriteNote>> = BTreeMap::new();
+    let mut by_id: BTreeMap<&str, Vec<&WriteRecord>> = BTreeMap::new();
     for write in &history.writes {
         by_id.entry(&write.id).or_default().push(write);
     }
-    let refused = history.refused.iter().map(|why| format!("a write never succeeded: {why}"));
+    let refused = history.refused.iter().map(|reason| format!("a write never succeeded: {reason}"));
     let lost = by_id.iter().filter_map(|(id, writes)| violation(history, id, writes));
     refused.chain(lost).collect()
 }
 
-fn violation(history: &History, id: &str, writes: &[&WriteNote]) -> Option<String> {
+fn violation(history: &History, id: &str, writes: &[&WriteRecord]) -> Option<String> {
     let state = &history.state;
-    let before = |write: &&&WriteNote| write.acknowledged.is_some_and(|at| at <= state.asked);
-    let least = writes.iter().filter(before).map(|write| write.version).max();
-    let most = writes.iter().filter(|w| w.asked <= state.answered).map(|w| w.version).max();
-    let shown = history.row(id).and_then(|row| row.version);
-    let kept = match (least, shown) {
+    let before = |write: &&&WriteRecord| write.acknowledged.is_some_and(|at| at <= state.asked);
+    let acknowledged = writes.iter().filter(before).map(|write| write.version).max();
+    let sent = writes.iter().filter(|w| w.asked <= state.answered).map(|w| w.version).max();
+    let stored = history.row(id).and_then(|row| row.version);
+    let is_valid = match (acknowledged, stored) {
         (None, None) => true,
         (Some(_), None) => false,
-        (least, Some(shown)) => least.is_none_or(|l| l <= shown) && most >= Some(shown),
+        (acknowledged, Some(stored)) => {
+            acknowledged.is_none_or(|l| l <= stored) && sent >= Some(stored)
+        }
     };
-    (!kept).then(|| {
-        format!("{id}: version {least:?} was acknowledged and {most:?} was sent, but {shown:?} is stored")
+    (!is_valid).then(|| {
+        format!("{id}: version {acknowledged:?} was acknowledged and {sent:?} was sent, but {stored:?} is stored")
     })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::invariants::fixture::well;
+    use crate::invariants::fixture::valid_history;
 
     #[test]
-    fn a_write_that_went_back_is_found() {
-        let mut history = well();
+    fn rolled_back_write_is_detected() {
+        let mut history = valid_history();
         assert!(violations(&history).is_empty());
         history.state.rows[2].version = Some(1);
         assert_eq!(violations(&history).len(), 1);
     }
 
     #[test]
-    fn a_resource_that_is_gone_is_found() {
-        let mut history = well();
+    fn missing_resource_is_detected() {
+        let mut history = valid_history();
         history.state.rows.remove(2);
         assert_eq!(violations(&history).len(), 1);
     }
 
     #[test]
-    fn a_write_of_unknown_outcome_may_be_there_and_one_never_asked_for_may_not() {
-        let mut history = well();
+    fn write_with_unknown_outcome_may_be_stored_but_an_unsent_one_may_not() {
+        let mut history = valid_history();
         history.state.rows[2].version = Some(3);
         assert!(violations(&history).is_empty());
         history.state.rows[2].version = Some(4);

@@ -3,20 +3,20 @@
 //!
 //! The checker counts responses instead of comparing times, because a fault may change the node's clocks.
 
-use harness::oracle::Told;
+use harness::oracle::ParsedEvent;
 
-use crate::history::{History, Sighting, TargetLog};
+use crate::history::{HealthObservation, History, TargetLog};
 
 pub(super) fn violations(history: &History) -> Vec<String> {
-    let told = history.targets.iter().flat_map(|target| of_target(history, target));
-    told.chain(history.sightings.iter().filter_map(shown_wrong)).collect()
+    let reported = history.targets.iter().flat_map(|target| target_violations(history, target));
+    reported.chain(history.sightings.iter().filter_map(misreported)).collect()
 }
 
 /// Checks the health that was reported during a fault.
-fn shown_wrong(sighting: &Sighting) -> Option<String> {
-    let Sighting { at, under, row, expected } = sighting;
-    let says_why = expected != "UNKNOWN" || !row.reason.is_empty();
-    (row.health != *expected || !says_why).then(|| {
+fn misreported(health_observation: &HealthObservation) -> Option<String> {
+    let HealthObservation { at, under, row, expected } = health_observation;
+    let has_reason = expected != "UNKNOWN" || !row.reason.is_empty();
+    (row.health != *expected || !has_reason).then(|| {
         format!(
             "{}: {under}: reported as {} ({:?}) at {at} ms, expected {expected} with a reason",
             row.id, row.health, row.reason
@@ -24,41 +24,41 @@ fn shown_wrong(sighting: &Sighting) -> Option<String> {
     })
 }
 
-fn of_target(history: &History, target: &TargetLog) -> Vec<String> {
-    let events: Vec<&Told> =
+fn target_violations(history: &History, target: &TargetLog) -> Vec<String> {
+    let events: Vec<&ParsedEvent> =
         history.state.events.iter().filter(|event| event.subject == target.id).collect();
-    let mut wrong = Vec::new();
+    let mut problems = Vec::new();
     for (up, status) in [(true, "HEALTHY"), (false, "CRITICAL")] {
         let mut changes = events.iter().filter(|event| is_new(event, status));
-        let (told, spells) = (changes.clone().count(), spells(target, up));
-        if told > spells {
+        let (reported, spells) = (changes.clone().count(), state_entries(target, up));
+        if reported > spells {
             let last = changes.next_back().map(ToString::to_string).unwrap_or_default();
-            wrong.push(format!(
-                "{}: reported as {status} {told} times, but the target entered that state {spells} times; last: {last}",
+            problems.push(format!(
+                "{}: reported as {status} {reported} times, but the target entered that state {spells} times; last: {last}",
                 target.id
             ));
         }
-        let never = !target.probes.iter().any(|(_, answer)| *answer == up);
+        let never = !target.probes.iter().any(|(_, response)| *response == up);
         if let Some(event) = events.iter().find(|event| never && event.status == status) {
-            wrong.push(format!("no response of the target supports this event: {event}"));
+            problems.push(format!("no response of the target supports this event: {event}"));
         }
     }
-    wrong
+    problems
 }
 
 /// Returns true for a change from the opposite verdict. A change from UNKNOWN needs no new kind of response.
-fn is_new(event: &Told, status: &str) -> bool {
+fn is_new(event: &ParsedEvent, status: &str) -> bool {
     let opposite = if status == "HEALTHY" { "CRITICAL" } else { "HEALTHY" };
     event.status == status && event.previous.as_deref() == Some(opposite)
 }
 
 /// Counts how often the target's responses changed to the state `up`.
-fn spells(target: &TargetLog, up: bool) -> usize {
+fn state_entries(target: &TargetLog, up: bool) -> usize {
     let mut before = !up;
     let mut spells = 0;
-    for (_, answer) in &target.probes {
-        spells += usize::from(*answer == up && before != up);
-        before = *answer;
+    for (_, response) in &target.probes {
+        spells += usize::from(*response == up && before != up);
+        before = *response;
     }
     spells
 }
@@ -68,14 +68,14 @@ mod tests {
     use super::*;
     use crate::{
         history::Row,
-        invariants::fixture::{told, well},
+        invariants::fixture::{make_event, valid_history},
     };
 
     #[test]
-    fn a_target_that_was_always_up_and_is_called_critical_is_found() {
-        let mut history = well();
+    fn healthy_target_reported_as_critical_is_detected() {
+        let mut history = valid_history();
         assert!(violations(&history).is_empty());
-        history.state.events.push(told("http:1", 1, 3, 3, "CRITICAL", Some("HEALTHY")));
+        history.state.events.push(make_event("http:1", 1, 3, 3, "CRITICAL", Some("HEALTHY")));
         assert!(!violations(&history).is_empty());
     }
 
@@ -84,25 +84,25 @@ mod tests {
         for (health, reason, count) in
             [("UNKNOWN", "resolver failed", 0), ("UNKNOWN", "", 1), ("HEALTHY", "", 1)]
         {
-            let mut history = well();
+            let mut history = valid_history();
             let row = history.state.rows[0].clone();
             let row = Row { health: health.to_owned(), reason: reason.to_owned(), ..row };
             let (under, expected) = ("no DNS".to_owned(), "UNKNOWN".to_owned());
-            history.sightings.push(Sighting { at: 1, under, row, expected });
+            history.sightings.push(HealthObservation { at: 1, under, row, expected });
             assert_eq!(violations(&history).len(), count, "{health} {reason}");
         }
     }
 
     #[test]
-    fn a_second_fall_without_a_second_bad_answer_is_found() {
-        let mut history = well();
-        history.state.events.push(told("http:0", 0, 5, 5, "CRITICAL", Some("HEALTHY")));
+    fn second_failure_without_a_second_failed_response_is_detected() {
+        let mut history = valid_history();
+        history.state.events.push(make_event("http:0", 0, 5, 5, "CRITICAL", Some("HEALTHY")));
         assert_eq!(violations(&history).len(), 1);
     }
 
     #[test]
-    fn a_target_that_was_never_up_and_is_called_healthy_is_found() {
-        let mut history = well();
+    fn failing_target_reported_as_healthy_is_detected() {
+        let mut history = valid_history();
         history.targets[0].probes = vec![(1_000, false)];
         assert!(!violations(&history).is_empty());
     }

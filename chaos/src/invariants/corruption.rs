@@ -6,7 +6,7 @@
 use crate::history::{Damage, History};
 
 /// Keywords by which an error identifies a corrupt record, key or file.
-const NAMES: [&str; 6] =
+const KEYWORDS: [&str; 6] =
     ["key", "record", "checksum", "corrupt", "damaged", "has lost acknowledged entries"];
 
 pub(super) fn violations(history: &History) -> Vec<String> {
@@ -17,25 +17,30 @@ fn violation(damage: &Damage) -> Option<String> {
     let Damage { round, what, .. } = damage;
     match &damage.refused {
         None if damage.differences.is_empty() => None,
-        None => Some(format!("round {round}: {what}: corrupt data was served: {}", damage.differences.join("; "))),
+        None => Some(format!(
+            "round {round}: {what}: corrupt data was served: {}",
+            damage.differences.join("; ")
+        )),
         // Detection by any other check was a coincidence.
-        Some(words) if damage.found_by.as_ref().is_some_and(|by| !words.contains(by)) => {
-            Some(format!("round {round}: {what}: detected only by chance: {words}"))
+        Some(message) if damage.found_by.as_ref().is_some_and(|by| !message.contains(by)) => {
+            Some(format!("round {round}: {what}: detected only by chance: {message}"))
         }
-        Some(words) if names(words, &damage.file) => None,
-        Some(words) => Some(format!("round {round}: {what}: the error does not identify the corruption: {words}")),
+        Some(message) if identifies_corruption(message, &damage.file) => None,
+        Some(message) => Some(format!(
+            "round {round}: {what}: the error does not identify the corruption: {message}"
+        )),
     }
 }
 
-fn names(words: &str, file: &str) -> bool {
-    let words = words.to_lowercase();
-    words.contains(&file.to_lowercase()) || NAMES.iter().any(|name| words.contains(name))
+fn identifies_corruption(message: &str, file: &str) -> bool {
+    let message = message.to_lowercase();
+    message.contains(&file.to_lowercase()) || KEYWORDS.iter().any(|name| message.contains(name))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::invariants::fixture::well;
+    use crate::invariants::fixture::valid_history;
 
     fn damage(refused: Option<&str>, differences: &[&str]) -> Damage {
         Damage {
@@ -49,23 +54,23 @@ mod tests {
     }
 
     #[test]
-    fn damage_that_is_served_is_found_and_so_is_a_refusal_that_names_nothing() {
+    fn served_corruption_and_unspecific_errors_are_detected() {
         for (damage, count) in [
             (damage(None, &[]), 0),
             (damage(Some("Corruption: block checksum mismatch in 000007.sst"), &[]), 0),
             (damage(None, &["http:0 is HEALTHY, was CRITICAL"]), 1),
             (damage(Some("cannot start"), &[]), 1),
         ] {
-            let mut history = well();
+            let mut history = valid_history();
             history.damages.push(damage.clone());
             assert_eq!(violations(&history).len(), count, "{damage:?}");
         }
     }
 
     #[test]
-    fn what_a_checksum_has_to_find_is_not_found_by_chance() {
+    fn corruption_must_be_caught_by_the_expected_check() {
         for (words, count) in [("checksum of key 1", 0), ("record of the wrong shape", 1)] {
-            let mut history = well();
+            let mut history = valid_history();
             let found_by = Some("checksum".to_owned());
             history.damages.push(Damage { found_by, ..damage(Some(words), &[]) });
             assert_eq!(violations(&history).len(), count, "{words}");

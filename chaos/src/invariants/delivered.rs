@@ -4,111 +4,114 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use harness::oracle::Told;
+use harness::oracle::ParsedEvent;
 
 use crate::history::History;
 
-use super::Judgement;
+use super::CheckResult;
 
-pub(super) fn judge(history: &History) -> Judgement {
+pub(super) fn check(history: &History) -> CheckResult {
     match &history.state.topic {
         None => {
-            let why = "the run had no topic consumer".to_owned();
-            Judgement { broken: Vec::new(), not_judged: Some(why) }
+            let reason = "the run had no topic consumer".to_owned();
+            CheckResult { broken: Vec::new(), not_judged: Some(reason) }
         }
         Some(topic) => {
-            let mut wrong = violations(&history.state.events, topic);
+            let mut problems = violations(&history.state.events, topic);
             if !history.bounds.refusals {
-                wrong.extend(disorder(topic));
+                problems.extend(out_of_order(topic));
             }
             if history.bounds.planned && history.state.repeats > 0 {
                 let repeats = history.state.repeats;
-                wrong.push(format!("{repeats} messages were duplicated although no fault was injected"));
+                problems.push(format!(
+                    "{repeats} messages were duplicated although no fault was injected"
+                ));
             }
-            wrong.into()
+            problems.into()
         }
     }
 }
 
-fn disorder(topic: &[Told]) -> Vec<String> {
-    let mut wrong = Vec::new();
+fn out_of_order(topic: &[ParsedEvent]) -> Vec<String> {
+    let mut problems = Vec::new();
     let mut last: BTreeMap<u64, u64> = BTreeMap::new();
     for event in topic {
         let before = last.entry(event.shard).or_default();
         if event.offset <= *before {
-            wrong.push(format!("out of order in the topic, after offset {before}: {event}"));
+            problems.push(format!("out of order in the topic, after offset {before}: {event}"));
         }
         *before = event.offset.max(*before);
     }
-    wrong
+    problems
 }
 
 /// Compares complete events, because the id gives an event's position for its resource but not its content.
-fn violations(decided: &[Told], topic: &[Told]) -> Vec<String> {
-    let place = |event: &Told| (event.shard, event.offset);
-    let by_place: BTreeMap<_, _> = decided.iter().map(|event| (place(event), event)).collect();
-    let told: BTreeSet<_> = topic.iter().map(place).collect();
-    let missing = decided.iter().filter(|event| !told.contains(&place(event)));
+fn violations(committed: &[ParsedEvent], topic: &[ParsedEvent]) -> Vec<String> {
+    let position = |event: &ParsedEvent| (event.shard, event.offset);
+    let by_position: BTreeMap<_, _> =
+        committed.iter().map(|event| (position(event), event)).collect();
+    let published: BTreeSet<_> = topic.iter().map(position).collect();
+    let missing = committed.iter().filter(|event| !published.contains(&position(event)));
     let missing = missing.map(|event| format!("not in the topic: {event}"));
-    let wrong = topic.iter().filter_map(|event| match by_place.get(&place(event)) {
+    let problems = topic.iter().filter_map(|event| match by_position.get(&position(event)) {
         None => Some(format!("in the topic, but never committed: {event}")),
-        Some(decided) if *decided != event => {
-            Some(format!("the topic has {event}, but {decided} was committed"))
+        Some(committed) if *committed != event => {
+            Some(format!("the topic has {event}, but {committed} was committed"))
         }
         Some(_) => None,
     });
-    missing.chain(wrong).collect()
+    missing.chain(problems).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::invariants::fixture::well;
+    use crate::invariants::fixture::valid_history;
 
-    fn doctored(doctor: impl FnOnce(&mut Vec<Told>)) -> History {
-        let mut history = well();
+    fn tampered(tamper: impl FnOnce(&mut Vec<ParsedEvent>)) -> History {
+        let mut history = valid_history();
         let mut topic = history.state.events.clone();
-        doctor(&mut topic);
+        tamper(&mut topic);
         history.state.topic = Some(topic);
         history
     }
 
-    fn found(doctor: impl FnOnce(&mut Vec<Told>)) -> usize {
-        judge(&doctored(doctor)).broken.len()
+    fn violation_count(tamper: impl FnOnce(&mut Vec<ParsedEvent>)) -> usize {
+        check(&tampered(tamper)).broken.len()
     }
 
     #[test]
-    fn what_is_missing_late_or_another_is_found() {
-        assert_eq!(found(|_| {}), 0);
-        assert_eq!(found(|topic| drop(topic.remove(1))), 1);
-        assert!(found(|topic| topic.swap(0, 1)) > 0);
-        assert_eq!(found(|topic| topic[0].id = "another".to_owned()), 1);
-        assert_eq!(found(|topic| topic[0].reason = "another".to_owned()), 1);
-        let last = well().state.events.last().unwrap().clone();
-        let undecided = Told { offset: last.offset + 1, ..last };
-        assert_eq!(found(|topic| topic.push(undecided)), 1);
+    fn missing_reordered_or_altered_events_are_detected() {
+        assert_eq!(violation_count(|_| {}), 0);
+        assert_eq!(violation_count(|topic| drop(topic.remove(1))), 1);
+        assert!(violation_count(|topic| topic.swap(0, 1)) > 0);
+        assert_eq!(violation_count(|topic| topic[0].id = "another".to_owned()), 1);
+        assert_eq!(violation_count(|topic| topic[0].reason = "another".to_owned()), 1);
+        let last = valid_history().state.events.last().unwrap().clone();
+        let undecided = ParsedEvent { offset: last.offset + 1, ..last };
+        assert_eq!(violation_count(|topic| topic.push(undecided)), 1);
     }
 
     #[test]
-    fn a_broker_that_refuses_may_mix_them_up_and_lose_none() {
-        let mut history = doctored(|topic| topic.swap(0, 1));
+    fn rejecting_broker_may_reorder_but_not_lose_events() {
+        let mut history = tampered(|topic| topic.swap(0, 1));
         history.bounds.refusals = true;
-        assert!(judge(&history).held());
+        assert!(check(&history).held());
         history.state.topic.as_mut().unwrap().remove(0);
-        assert!(!judge(&history).held());
+        assert!(!check(&history).held());
     }
 
     #[test]
-    fn what_is_sent_again_although_nothing_was_hurt_is_found() {
-        let mut history = doctored(|_| {});
+    fn duplicates_without_a_fault_are_detected() {
+        let mut history = tampered(|_| {});
         history.state.repeats = 1;
-        assert!(judge(&history).held());
+        assert!(check(&history).held());
         history.bounds.planned = true;
-        assert!(!judge(&history).held());
+        assert!(!check(&history).held());
     }
 
     #[test]
-    fn without_a_consumer_nothing_is_held() {
-        assert!(!judge(&well()).held());
+    fn invariant_does_not_hold_without_a_consumer() {
+        assert!(!check(&valid_history()).held());
     }
 }

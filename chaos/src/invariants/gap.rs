@@ -6,34 +6,34 @@
 use crate::history::{History, Moment};
 
 pub(super) fn violations(history: &History) -> Vec<String> {
-    let mut wrong = Vec::new();
+    let mut problems = Vec::new();
     for target in history.targets.iter().filter(|target| !target.hit) {
         let Some(first) = target.probes.first() else {
-            wrong.push(format!("{} was never checked", target.id));
+            problems.push(format!("{} was never checked", target.id));
             continue;
         };
         let mut before = first.0;
         // The final inspection closes the last gap.
         for at in target.probes.iter().map(|(at, _)| *at).chain([history.state.settled]) {
-            wrong.extend(violation(history, &target.id, before, at));
+            problems.extend(violation(history, &target.id, before, at));
             before = at;
         }
     }
-    wrong
+    problems
 }
 
 fn violation(history: &History, id: &str, before: Moment, at: Moment) -> Option<String> {
-    let (gap, most) = (at.saturating_sub(before), history.bounds.interval + history.bounds.gap);
-    if gap <= most {
+    let (gap, max_gap) = (at.saturating_sub(before), history.bounds.interval + history.bounds.gap);
+    if gap <= max_gap {
         return None;
     }
     let lags = history.lags.iter().map(|lag| (lag.from, lag.until));
-    let late = overlap(lags, before, at);
+    let lagged = overlap(lags, before, at);
     let unbounded = history.unbounded.iter().map(|span| (span.from, span.until));
-    let free = overlap(unbounded, before, at);
-    (gap > most + late + free).then(|| {
+    let exempt = overlap(unbounded, before, at);
+    (gap > max_gap + lagged + exempt).then(|| {
         format!(
-            "{id}: no check for {gap} ms starting at {before} ms; the harness lagged for {late} ms, and {free} \
+            "{id}: no check for {gap} ms starting at {before} ms; the harness lagged for {lagged} ms, and {exempt} \
              ms had no bound"
         )
     })
@@ -49,20 +49,20 @@ mod tests {
     use super::*;
     use crate::{
         history::{Lag, Unbounded},
-        invariants::fixture::well,
+        invariants::fixture::valid_history,
     };
 
     #[test]
-    fn a_check_that_was_left_out_is_found() {
-        let mut history = well();
+    fn skipped_check_is_detected() {
+        let mut history = valid_history();
         assert!(violations(&history).is_empty());
         history.targets[0].probes.remove(1);
         assert_eq!(violations(&history).len(), 1);
     }
 
     #[test]
-    fn a_gap_in_which_the_harness_stood_still_is_not_the_nodes() {
-        let mut history = well();
+    fn gap_during_a_harness_stall_is_not_a_violation() {
+        let mut history = valid_history();
         history.targets[0].probes.remove(1);
         for (from, until, count) in [(1_000, 1_400, 1), (1_500, 2_100, 0), (4_000, 9_000, 1)] {
             history.lags = vec![Lag { from, until }];
@@ -71,8 +71,8 @@ mod tests {
     }
 
     #[test]
-    fn a_gap_under_a_fault_without_a_bound_may_be_longer_by_as_much() {
-        let mut history = well();
+    fn unbounded_fault_extends_the_allowed_gap() {
+        let mut history = valid_history();
         history.targets[0].probes.remove(1);
         for (from, until, count) in [(1_000, 1_400, 1), (1_500, 2_100, 0), (4_000, 9_000, 1)] {
             history.unbounded = vec![Unbounded { from, until }];
@@ -81,8 +81,8 @@ mod tests {
     }
 
     #[test]
-    fn a_target_that_is_forgotten_is_found() {
-        let mut history = well();
+    fn target_that_is_no_longer_checked_is_detected() {
+        let mut history = valid_history();
         history.targets[0].probes.truncate(1);
         history.targets[1].probes.clear();
         assert_eq!(violations(&history).len(), 2);

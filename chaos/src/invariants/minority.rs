@@ -1,43 +1,54 @@
 //! Part of **L**: a node without a quorum serves no linearizable read, accepts no write, states the age of its stale
 //! responses, and reports that it is not ready.
 
-use crate::history::{Asked, History, Minority, Question};
+use crate::history::{History, Minority, MinorityRequest, RequestKind};
 
 /// Deadline in ms for the node to reject a read and a write sent after it detected the loss of quorum. The first is
 /// sent by 1.6 s, and the node may hold each for 2 s.
-const REFUSES: u64 = 3_700;
+const REJECT_DEADLINE_MS: u64 = 3_700;
 /// Deadline in ms for the node to report that it is not ready. It allows 2 s for an election.
-const UNREADY: u64 = 2_500;
+const UNREADY_DEADLINE_MS: u64 = 2_500;
 /// Rounding tolerance between two millisecond clocks on the same machine.
-const ROUNDED: u64 = 5;
+const ROUNDING_TOLERANCE_MS: u64 = 5;
 
 pub(super) fn violations(history: &History) -> Vec<String> {
-    history.minorities.iter().flat_map(|minority| of_minority(history, minority)).collect()
+    history.minorities.iter().flat_map(|minority| minority_violations(history, minority)).collect()
 }
 
-fn of_minority(history: &History, minority: &Minority) -> Vec<String> {
-    let Minority { node, from, until, unready, asked } = minority;
-    let mut wrong: Vec<String> = asked.iter().filter_map(|asked| answer(minority, asked)).collect();
-    wrong.extend(clients(history, *from, *until));
+fn minority_violations(history: &History, minority: &Minority) -> Vec<String> {
+    let Minority { node, from, until, unready, asked: minority_request } = minority;
+    let mut problems: Vec<String> = minority_request
+        .iter()
+        .filter_map(|minority_request| wrong_response(minority, minority_request))
+        .collect();
+    problems.extend(client_violations(history, *from, *until));
     let span = until - from;
     let late = unready.map_or(span, |at| at.saturating_sub(*from));
-    if late > UNREADY {
-        wrong.push(format!("{node} had no quorum for {span} ms, and reported ready for {late} ms of that"));
+    if late > UNREADY_DEADLINE_MS {
+        problems.push(format!(
+            "{node} had no quorum for {span} ms, and reported ready for {late} ms of that"
+        ));
     }
-    for what in [Question::Fresh, Question::Write, Question::Stale] {
-        if span > REFUSES && !asked.iter().any(|asked| asked.what == what) {
-            wrong.push(format!("{node} had no quorum for {span} ms, and responded to no {what:?} request"));
+    for what in [RequestKind::Fresh, RequestKind::Write, RequestKind::Stale] {
+        if span > REJECT_DEADLINE_MS
+            && !minority_request.iter().any(|minority_request| minority_request.what == what)
+        {
+            problems.push(format!(
+                "{node} had no quorum for {span} ms, and responded to no {what:?} request"
+            ));
         }
     }
-    wrong
+    problems
 }
 
-fn answer(minority: &Minority, asked: &Asked) -> Option<String> {
-    let Asked { what, at, answered, status, age } = asked;
+fn wrong_response(minority: &Minority, minority_request: &MinorityRequest) -> Option<String> {
+    let MinorityRequest { what, at, answered, status, age } = minority_request;
     let alone = at.saturating_sub(minority.from);
     let right = match what {
-        Question::Fresh | Question::Write => *status == 503,
-        Question::Stale => *status == 200 && age.is_some_and(|age| age + ROUNDED >= alone),
+        RequestKind::Fresh | RequestKind::Write => *status == 503,
+        RequestKind::Stale => {
+            *status == 200 && age.is_some_and(|age| age + ROUNDING_TOLERANCE_MS >= alone)
+        }
     };
     (!right && answered <= &minority.until).then(|| {
         format!(
@@ -48,14 +59,16 @@ fn answer(minority: &Minority, asked: &Asked) -> Option<String> {
 }
 
 /// Finds client operations that succeeded while there was no quorum.
-fn clients(history: &History, from: u64, until: u64) -> Vec<String> {
-    let within = |asked: u64, answered: u64| asked > from && answered < until;
+fn client_violations(history: &History, from: u64, until: u64) -> Vec<String> {
+    let within = |minority_request: u64, answered: u64| minority_request > from && answered < until;
     let reads = history.reads.iter().filter(|read| within(read.asked, read.answered));
     let writes = history.writes.iter();
     let written =
         writes.filter(|write| write.acknowledged.is_some_and(|at| within(write.asked, at)));
     let told = |what: &str, id: &str, at: u64| {
-        format!("{what} of {id} at {at} ms succeeded, although there was no quorum from {from} to {until} ms")
+        format!(
+            "{what} of {id} at {at} ms succeeded, although there was no quorum from {from} to {until} ms"
+        )
     };
     let reads = reads.map(|read| told("a read", &read.id, read.asked));
     reads.chain(written.map(|write| told("a write", &write.id, write.asked))).collect()
@@ -64,38 +77,44 @@ fn clients(history: &History, from: u64, until: u64) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::invariants::fixture::well;
+    use crate::invariants::fixture::valid_history;
 
-    fn asked(what: Question, status: u16, age: Option<u64>) -> Asked {
-        Asked { what, at: 2_500, answered: 2_600, status, age }
+    fn asked(what: RequestKind, status: u16, age: Option<u64>) -> MinorityRequest {
+        MinorityRequest { what, at: 2_500, answered: 2_600, status, age }
     }
 
-    fn alone() -> History {
-        let asked = vec![
-            asked(Question::Fresh, 503, None),
-            asked(Question::Write, 503, None),
-            asked(Question::Stale, 200, Some(1_510)),
+    fn history_without_quorum() -> History {
+        let minority_request = vec![
+            asked(RequestKind::Fresh, 503, None),
+            asked(RequestKind::Write, 503, None),
+            asked(RequestKind::Stale, 200, Some(1_510)),
         ];
         let node = "n1".to_owned();
-        let minority = Minority { node, from: 1_000, until: 4_800, unready: Some(1_900), asked };
-        History { minorities: vec![minority], ..well() }
+        let minority = Minority {
+            node,
+            from: 1_000,
+            until: 4_800,
+            unready: Some(1_900),
+            asked: minority_request,
+        };
+        History { minorities: vec![minority], ..valid_history() }
     }
 
     #[test]
-    fn an_answer_that_needs_a_majority_is_found() {
-        assert_eq!(violations(&alone()), Vec::<String>::new());
+    fn response_that_needs_a_quorum_is_detected() {
+        assert_eq!(violations(&history_without_quorum()), Vec::<String>::new());
         for (n, status, age) in [(0, 200, None), (1, 200, None), (2, 200, None), (2, 200, Some(9))]
         {
-            let mut history = alone();
-            let answer = &mut history.minorities[0].asked[n];
-            (answer.status, answer.age) = (status, age);
+            let mut history = history_without_quorum();
+            let response = &mut history.minorities[0].asked[n];
+            (response.status, response.age) = (status, age);
             assert_eq!(violations(&history).len(), 1, "{n} {status} {age:?}");
         }
     }
 
     #[test]
-    fn a_client_that_is_answered_meanwhile_is_found() {
-        let mut history = alone();
+    fn client_success_without_a_quorum_is_detected() {
+        let mut history = history_without_quorum();
         history.writes[1].asked = 1_200;
         history.writes[1].acknowledged = Some(1_300);
         history.reads[0].asked = 1_200;
@@ -104,8 +123,8 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_stays_ready_or_answers_nothing_is_found() {
-        let mut history = alone();
+    fn node_that_stays_ready_or_does_not_respond_is_detected() {
+        let mut history = history_without_quorum();
         history.minorities[0].unready = None;
         history.minorities[0].asked.remove(0);
         assert_eq!(violations(&history).len(), 2);

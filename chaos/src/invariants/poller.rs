@@ -8,57 +8,62 @@ use crate::history::{History, TargetLog};
 /// Reasons with which a slot ends before its probe is sent.
 const NEVER_SENT: [&str; 2] = ["restart", "takeover"];
 /// Time in ms after a process exits in which a probe that it sent may still reach the target.
-pub(crate) const IN_THE_SOCKET: u64 = 500;
+pub(crate) const IN_FLIGHT_MS: u64 = 500;
 /// Time in ms for which a partitioned or paused leader may keep probing before it learns that it is deposed.
-pub(crate) const UNTIL_IT_KNOWS: u64 = 2_000;
+pub(crate) const STALE_LEADER_MS: u64 = 2_000;
 
 /// Window, in slots, over which probes are counted.
 const SLOTS: usize = 3;
 
 pub(super) fn violations(history: &History) -> Vec<String> {
-    let mut wrong = history.state.ledger_errors.clone();
+    let mut problems = history.state.ledger_errors.clone();
     for target in &history.targets {
         match history.state.ledgers.get(&target.id) {
-            Some(ledger) => wrong.extend(counts(history, target, ledger)),
-            None => wrong.push(format!("{}: no ledger", target.id)),
+            Some(ledger) => problems.extend(counts(history, target, ledger)),
+            None => problems.push(format!("{}: no ledger", target.id)),
         }
     }
-    wrong
+    problems
 }
 
 fn counts(history: &History, target: &TargetLog, ledger: &Ledger) -> Vec<String> {
-    let mut wrong = Vec::new();
+    let mut problems = Vec::new();
     let id = &target.id;
     let recorded = ledger.ok + ledger.failed + ledger.missed_total();
     if ledger.expected != recorded {
-        wrong.push(format!("{id}: {} slots expected, {recorded} recorded", ledger.expected));
+        problems.push(format!("{id}: {} slots expected, {recorded} recorded", ledger.expected));
     }
     if history.bounds.planned && ledger.missed_total() > 0 {
-        wrong.push(format!("{id}: slots were missed although no fault was injected: {:?}", ledger.missed));
+        problems.push(format!(
+            "{id}: slots were missed although no fault was injected: {:?}",
+            ledger.missed
+        ));
     }
     let (up, down) = (count(target, |_, up| up), count(target, |_, up| !up));
     for (what, counted, seen) in [("passed", ledger.ok, up), ("failed", ledger.failed, down)] {
         if counted > seen {
-            wrong.push(format!("{id}: {counted} {what} results, but the target sent only {seen} such responses"));
+            problems.push(format!(
+                "{id}: {counted} {what} results, but the target sent only {seen} such responses"
+            ));
         }
     }
     if !history.bounds.clock_moves {
-        wrong.extend(unaccounted(history, target, ledger));
-        wrong.extend(too_often(history, target));
+        problems.extend(unaccounted(history, target, ledger));
+        problems.extend(duplicate_poller(history, target));
     }
-    wrong
+    problems
 }
 
 /// Detects two concurrent pollers: twice as many probes as slots, evenly spread, long after a deposed leader should
 /// have stopped.
-fn too_often(history: &History, target: &TargetLog) -> Option<String> {
+fn duplicate_poller(history: &History, target: &TargetLog) -> Option<String> {
     let interval = history.bounds.interval;
     let mut moments: Vec<u64> = target.probes.iter().map(|(at, _)| *at).collect();
     moments.sort_unstable();
     let explained = |first: u64, last: u64| {
         let near = |from: u64, until: u64| from <= last && until + interval >= first;
-        let mut turns = history.stops().chain(history.turns.iter().copied());
-        turns.any(|turn| near(turn, turn + UNTIL_IT_KNOWS))
+        let mut leader_changes = history.exit_times().chain(history.turns.iter().copied());
+        leader_changes.any(|turn| near(turn, turn + STALE_LEADER_MS))
             || history.lags.iter().any(|lag| near(lag.from, lag.until))
     };
     let crowded = moments.windows(2 * SLOTS).find(|some| {
@@ -74,16 +79,20 @@ fn unaccounted(history: &History, target: &TargetLog, ledger: &Ledger) -> Option
     let never: u64 = NEVER_SENT.iter().map(|reason| ledger.missed_for(reason)).sum();
     let settled = count(target, |at, _| at <= history.state.settled);
     let in_flight = count(target, |at, _| was_in_flight(history, at));
-    let most = ledger.ok + ledger.failed + (ledger.missed_total() - never) + in_flight;
-    (settled > most)
-        .then(|| format!("{}: {settled} probes arrived, but slots and process exits explain only {most}", target.id))
+    let explained = ledger.ok + ledger.failed + (ledger.missed_total() - never) + in_flight;
+    (settled > explained).then(|| {
+        format!(
+            "{}: {settled} probes arrived, but slots and process exits explain only {explained}",
+            target.id
+        )
+    })
 }
 
 fn was_in_flight(history: &History, at: u64) -> bool {
     let interval = history.bounds.interval;
     let near = |moment: u64, after: u64| at + interval >= moment && at <= moment + after;
-    history.stops().any(|stop| near(stop, IN_THE_SOCKET))
-        || history.turns.iter().any(|turn| near(*turn, UNTIL_IT_KNOWS))
+    history.exit_times().any(|stop| near(stop, IN_FLIGHT_MS))
+        || history.turns.iter().any(|turn| near(*turn, STALE_LEADER_MS))
 }
 
 fn count(target: &TargetLog, which: impl Fn(u64, bool) -> bool) -> u64 {
@@ -93,21 +102,21 @@ fn count(target: &TargetLog, which: impl Fn(u64, bool) -> bool) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::invariants::fixture::well;
+    use crate::invariants::fixture::valid_history;
 
     #[test]
-    fn a_slot_that_is_missing_or_counted_twice_is_found() {
-        assert_eq!(violations(&well()), Vec::<String>::new());
+    fn missing_or_double_counted_slot_is_detected() {
+        assert_eq!(violations(&valid_history()), Vec::<String>::new());
         for ok in [1, 3] {
-            let mut history = well();
+            let mut history = valid_history();
             history.state.ledgers.get_mut("http:0").unwrap().ok = ok;
             assert!(!violations(&history).is_empty(), "{ok}");
         }
     }
 
     #[test]
-    fn a_slot_that_is_missed_is_found_where_nothing_has_failed() {
-        let mut history = well();
+    fn missed_slot_without_a_fault_is_detected() {
+        let mut history = valid_history();
         let ledger = history.state.ledgers.get_mut("http:0").unwrap();
         (ledger.ok, ledger.missed) = (ledger.ok - 1, [("overload".to_owned(), 1)].into());
         assert_eq!(violations(&history), Vec::<String>::new());
@@ -116,16 +125,16 @@ mod tests {
     }
 
     #[test]
-    fn a_result_that_no_target_gave_is_found() {
-        let mut history = well();
+    fn result_without_a_probe_is_detected() {
+        let mut history = valid_history();
         let ledger = history.state.ledgers.get_mut("http:1").unwrap();
         (ledger.ok, ledger.failed) = (2, 1);
         assert_eq!(violations(&history).len(), 1);
     }
 
     #[test]
-    fn a_probe_that_is_in_no_slot_is_found_unless_the_process_ended() {
-        let mut history = well();
+    fn probe_without_a_slot_is_detected_unless_the_process_exited() {
+        let mut history = valid_history();
         history.targets[0].probes.insert(1, (1_500, true));
         assert_eq!(violations(&history).len(), 1);
         history.ends[0].at = 1_800;
@@ -138,22 +147,22 @@ mod tests {
     }
 
     #[test]
-    fn two_pollers_are_found_unless_one_has_just_lost_its_lead() {
-        let mut history = well();
+    fn two_pollers_are_detected_unless_one_was_just_deposed() {
+        let mut history = valid_history();
         let each = |pause: u64| (0..12).map(|n| (20_000 + n * pause, true)).collect::<Vec<_>>();
         history.targets[0].probes = each(1_000);
-        assert_eq!(too_often(&history, &history.targets[0]), None);
+        assert_eq!(duplicate_poller(&history, &history.targets[0]), None);
         history.targets[0].probes = each(500);
-        assert!(too_often(&history, &history.targets[0]).is_some());
+        assert!(duplicate_poller(&history, &history.targets[0]).is_some());
         history.turns = vec![18_500];
-        assert!(too_often(&history, &history.targets[0]).is_some());
+        assert!(duplicate_poller(&history, &history.targets[0]).is_some());
         history.turns = vec![22_000];
-        assert_eq!(too_often(&history, &history.targets[0]), None);
+        assert_eq!(duplicate_poller(&history, &history.targets[0]), None);
     }
 
     #[test]
-    fn a_target_without_a_ledger_is_found() {
-        let mut history = well();
+    fn target_without_a_ledger_is_detected() {
+        let mut history = valid_history();
         history.state.ledgers.clear();
         assert_eq!(violations(&history).len(), 2);
     }

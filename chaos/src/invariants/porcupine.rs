@@ -19,23 +19,23 @@ use harness::component;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::Judgement;
-use crate::history::{Did, History, Operation, ReadNote, State};
+use super::CheckResult;
+use crate::history::{FinalState, History, Operation, ReadRecord, RegisterOp};
 
 /// Time limit of the search.
-const LIMIT: &str = "60s";
+const SEARCH_TIMEOUT: &str = "60s";
 /// Maximum number of undecided registers to list by name.
-const NAMED: usize = 5;
+const MAX_LISTED: usize = 5;
 
 #[derive(Deserialize)]
 struct Verdict {
     operations: usize,
-    illegal: Vec<Offence>,
+    illegal: Vec<Counterexample>,
     undecided: Vec<String>,
 }
 
 #[derive(Deserialize)]
-struct Offence {
+struct Counterexample {
     key: String,
     /// Length of the longest linearizable prefix.
     ordered: usize,
@@ -45,34 +45,38 @@ struct Offence {
     last: Vec<usize>,
 }
 
-pub(super) fn judge(history: &History) -> Judgement {
+pub(super) fn check(history: &History) -> CheckResult {
     let operations = all(history);
     if operations.is_empty() {
-        return Judgement::default();
+        return CheckResult::default();
     }
-    let verdict = component::find_now("porcupine")
+    let verdict = component::find_blocking("porcupine")
         .map_err(anyhow::Error::from)
-        .and_then(|program| ask(&program, LIMIT, &operations));
+        .and_then(|program| run_porcupine(&program, SEARCH_TIMEOUT, &operations));
     match verdict {
-        Ok(verdict) => Judgement {
-            broken: verdict.illegal.iter().map(|offence| told(offence, &operations)).collect(),
+        Ok(verdict) => CheckResult {
+            broken: verdict
+                .illegal
+                .iter()
+                .map(|counterexample| describe_counterexample(counterexample, &operations))
+                .collect(),
             not_judged: undecided(&verdict.undecided),
         },
-        Err(why) => Judgement { broken: Vec::new(), not_judged: Some(format!("{why:#}")) },
+        Err(reason) => CheckResult { broken: Vec::new(), not_judged: Some(format!("{reason:#}")) },
     }
 }
 
 /// Returns the operations on shared and single-writer registers, and the final reads.
 fn all(history: &History) -> Vec<Operation> {
-    let writes = history.writes.iter().map(Operation::of_write);
-    let reads = history.reads.iter().map(Operation::of_read);
+    let writes = history.writes.iter().map(Operation::from_write);
+    let reads = history.reads.iter().map(Operation::from_read);
     let own = writes.chain(reads);
     history.operations.iter().cloned().chain(own).chain(last_reads(history)).collect()
 }
 
 /// Converts the final inspection into a read of each shared resource, including deleted ones.
 fn last_reads(history: &History) -> Vec<Operation> {
-    let State { asked, answered, rows, .. } = &history.state;
+    let FinalState { asked, answered, rows, .. } = &history.state;
     if *answered == 0 {
         return Vec::new();
     }
@@ -83,12 +87,12 @@ fn last_reads(history: &History) -> Vec<Operation> {
     let read = |id: &str| {
         let (asked, answered) = (*asked, *answered);
         let version = shown.get(id).copied().flatten();
-        Operation::of_read(&ReadNote { id: id.to_owned(), asked, answered, version })
+        Operation::from_read(&ReadRecord { id: id.to_owned(), asked, answered, version })
     };
     shared.into_iter().map(read).collect()
 }
 
-fn ask(program: &Path, limit: &str, operations: &[Operation]) -> Result<Verdict> {
+fn run_porcupine(program: &Path, limit: &str, operations: &[Operation]) -> Result<Verdict> {
     let mut command = Command::new(program);
     command.args(["-limit", limit]).stdin(Stdio::piped()).stdout(Stdio::piped());
     let mut child = command.stderr(Stdio::piped()).spawn().context("cannot run porcupine")?;
@@ -97,10 +101,11 @@ fn ask(program: &Path, limit: &str, operations: &[Operation]) -> Result<Verdict>
     let written = input.write_all(lines(operations).as_bytes());
     drop(input);
     let output = child.wait_with_output()?;
-    let words = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "porcupine exited with {}: {}", output.status, words.trim());
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "porcupine exited with {}: {}", output.status, stderr.trim());
     written.context("porcupine did not read all input")?;
-    let verdict: Verdict = serde_json::from_slice(&output.stdout).context("cannot parse porcupine's verdict")?;
+    let verdict: Verdict =
+        serde_json::from_slice(&output.stdout).context("cannot parse porcupine's verdict")?;
     let (sent, counted) = (operations.len(), verdict.operations);
     ensure!(counted == sent, "porcupine counted {counted} of {sent} operations");
     Ok(verdict)
@@ -111,11 +116,11 @@ fn lines(operations: &[Operation]) -> String {
 }
 
 fn line(id: usize, operation: &Operation) -> Value {
-    let Operation { client, key, did, called, returned } = operation;
-    let (op, value) = match did {
-        Did::Put(value) => ("put", Some(value.to_string())),
-        Did::Clear => ("clear", None),
-        Did::Get(value) => ("get", value.map(|value| value.to_string())),
+    let Operation { client, key, did: register_op, called, returned } = operation;
+    let (op, value) = match register_op {
+        RegisterOp::Put(value) => ("put", Some(value.to_string())),
+        RegisterOp::Clear => ("clear", None),
+        RegisterOp::Get(value) => ("get", value.map(|value| value.to_string())),
     };
     json!({
         "id": id, "client": client, "key": key, "op": op, "value": value,
@@ -123,10 +128,10 @@ fn line(id: usize, operation: &Operation) -> Value {
     })
 }
 
-fn told(offence: &Offence, operations: &[Operation]) -> String {
-    let Offence { key, ordered, stuck, last } = offence;
+fn describe_counterexample(counterexample: &Counterexample, operations: &[Operation]) -> String {
+    let Counterexample { key, ordered, stuck, last } = counterexample;
     let list = |ids: &[usize]| {
-        let found = ids.iter().filter_map(|id| operations.get(*id)).map(one);
+        let found = ids.iter().filter_map(|id| operations.get(*id)).map(describe_operation);
         found.collect::<Vec<_>>().join(", ")
     };
     format!(
@@ -137,17 +142,17 @@ fn told(offence: &Offence, operations: &[Operation]) -> String {
     )
 }
 
-fn one(operation: &Operation) -> String {
-    let Operation { client, did, called, returned, .. } = operation;
+fn describe_operation(operation: &Operation) -> String {
+    let Operation { client, did: register_op, called, returned, .. } = operation;
     let until = returned.map_or("?".to_owned(), |returned| returned.to_string());
-    format!("{did:?} by {client} from {called} to {until} us")
+    format!("{register_op:?} by {client} from {called} to {until} us")
 }
 
 fn undecided(keys: &[String]) -> Option<String> {
     let by_name: BTreeMap<&String, ()> = keys.iter().map(|key| (key, ())).collect();
-    let named: Vec<&str> = by_name.keys().take(NAMED).map(|key| key.as_str()).collect();
+    let named: Vec<&str> = by_name.keys().take(MAX_LISTED).map(|key| key.as_str()).collect();
     let (many, named) = (keys.len(), named.join(", "));
-    (many > 0).then(|| format!("no verdict on {many} registers within {LIMIT}: {named}"))
+    (many > 0).then(|| format!("no verdict on {many} registers within {SEARCH_TIMEOUT}: {named}"))
 }
 
 #[cfg(test)]
@@ -155,41 +160,40 @@ mod tests {
     use super::*;
     use crate::history::Row;
 
-    fn operation(did: Did, called: u64, returned: Option<u64>) -> Operation {
-        Operation { client: called, key: "push:a".to_owned(), did, called, returned }
+    fn operation(register_op: RegisterOp, called: u64, returned: Option<u64>) -> Operation {
+        Operation { client: called, key: "push:a".to_owned(), did: register_op, called, returned }
     }
 
     /// Returns a history whose last read returns `last`.
-    fn shows(last: Option<u64>) -> History {
+    fn history_ending_in(last: Option<u64>) -> History {
         let operations = vec![
-            operation(Did::Put(1), 0, Some(10)),
-            operation(Did::Put(2), 20, None),
-            operation(Did::Get(Some(2)), 30, Some(40)),
-            operation(Did::Put(3), 50, Some(60)),
-            operation(Did::Get(last), 70, Some(80)),
+            operation(RegisterOp::Put(1), 0, Some(10)),
+            operation(RegisterOp::Put(2), 20, None),
+            operation(RegisterOp::Get(Some(2)), 30, Some(40)),
+            operation(RegisterOp::Put(3), 50, Some(60)),
+            operation(RegisterOp::Get(last), 70, Some(80)),
         ];
         History { operations, ..History::default() }
     }
 
     /// Returns true if porcupine is available. Otherwise reports the test as skipped.
-    fn is_here() -> bool {
-        let found = component::find_now("porcupine");
-        if let Err(why) = &found {
-            let line = format!("skipped: invariants::porcupine: {why}");
+    fn is_available() -> bool {
+        let found = component::find_blocking("porcupine");
+        if let Err(reason) = &found {
+            let line = format!("skipped: invariants::porcupine: {reason}");
             let _ = writeln!(std::io::stderr(), "{line}");
         }
         found.is_ok()
     }
 
     #[test]
-    fn integration_chaos_a_stale_read_after_a_newer_acknowledged_write_is_found_by_the_real_checker()
-     {
-        if !is_here() {
+    fn integration_chaos_porcupine_detects_a_stale_read() {
+        if !is_available() {
             return;
         }
-        assert!(judge(&shows(Some(3))).held());
+        assert!(check(&history_ending_in(Some(3))).held());
         for last in [Some(2), Some(1), Some(7), None] {
-            let found = judge(&shows(last));
+            let found = check(&history_ending_in(last));
             assert_eq!((found.broken.len(), &found.not_judged), (1, &None), "{last:?}");
             assert!(found.broken[0].contains("push:a is not linearizable"), "{found:?}");
             assert!(found.broken[0].contains("from 70 to 80 us"), "{found:?}");
@@ -197,45 +201,48 @@ mod tests {
     }
 
     #[test]
-    fn integration_chaos_resources_with_one_writer_are_given_to_it_too() {
-        if !is_here() {
+    fn integration_chaos_porcupine_also_checks_single_writer_resources() {
+        if !is_available() {
             return;
         }
-        let mut history = crate::invariants::fixture::well();
-        assert!(judge(&history).held());
+        let mut history = crate::invariants::fixture::valid_history();
+        assert!(check(&history).held());
         history.reads[1].version = Some(1);
-        assert_eq!(judge(&history).broken.len(), 1);
+        assert_eq!(check(&history).broken.len(), 1);
     }
 
     #[test]
-    fn integration_chaos_what_the_look_at_the_end_shows_is_a_read_like_any_other() {
-        if !is_here() {
+    fn integration_chaos_final_state_is_checked_as_a_read() {
+        if !is_available() {
             return;
         }
-        let mut history = shows(Some(3));
+        let mut history = history_ending_in(Some(3));
         (history.state.asked, history.state.answered) = (1, 2);
-        let gone = judge(&history);
+        let gone = check(&history);
         assert!(gone.broken.len() == 1 && gone.broken[0].contains("Get(None)"), "{gone:?}");
         let row = Row { id: "push:a".to_owned(), version: Some(3), ..Row::default() };
         history.state.rows = vec![row];
-        assert!(judge(&history).held());
+        assert!(check(&history).held());
     }
 
     #[test]
-    fn integration_chaos_what_it_has_no_time_for_is_not_judged() {
-        if !is_here() {
+    fn integration_chaos_porcupine_timeout_leaves_registers_undecided() {
+        if !is_available() {
             return;
         }
-        let program = component::find_now("porcupine").unwrap();
-        let verdict = ask(&program, "0s", &all(&shows(Some(3)))).unwrap();
+        let program = component::find_blocking("porcupine").unwrap();
+        let verdict = run_porcupine(&program, "0s", &all(&history_ending_in(Some(3)))).unwrap();
         assert!(undecided(&verdict.undecided).unwrap().contains("push:a"));
     }
 
     #[test]
-    fn a_checker_that_fails_or_counts_otherwise_has_judged_nothing() {
-        for (program, why) in [("/nowhere", "cannot run"), ("/bin/false", "exited with")] {
-            let failed = ask(Path::new(program), LIMIT, &all(&shows(None))).err().unwrap();
-            assert!(format!("{failed:#}").contains(why), "{failed:#}");
+    fn missing_or_failing_checker_is_an_error() {
+        for (program, reason) in [("/nowhere", "cannot run"), ("/bin/false", "exited with")] {
+            let failed =
+                run_porcupine(Path::new(program), SEARCH_TIMEOUT, &all(&history_ending_in(None)))
+                    .err()
+                    .unwrap();
+            assert!(format!("{failed:#}").contains(reason), "{failed:#}");
         }
     }
 }

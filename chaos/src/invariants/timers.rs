@@ -1,19 +1,20 @@
 //! Part of **C**: a threshold with a hold time is reported on time, even across a restart: not early (SEMANTICS 3), and
 //! no later than the next observation allows.
 
-use crate::history::{History, TimerNote};
+use crate::history::{History, TimerRecord};
 
 pub(super) fn violations(history: &History) -> Vec<String> {
     history.timers.iter().filter_map(violation).collect()
 }
 
-fn violation(timer: &TimerNote) -> Option<String> {
-    let TimerNote { id, asked, since, hold, slack, told, until } = timer;
+fn violation(timer: &TimerRecord) -> Option<String> {
+    let TimerRecord { id, asked, since, hold, slack, told, until } = timer;
     let latest = since + hold + slack;
     match told {
-        Some(told) if told < &(asked + hold) => {
-            Some(format!("{id}: reported after {} ms, but the hold time is {hold} ms", told - asked))
-        }
+        Some(told) if told < &(asked + hold) => Some(format!(
+            "{id}: reported after {} ms, but the hold time is {hold} ms",
+            told - asked
+        )),
         Some(told) if *told > latest => Some(format!(
             "{id}: reported {} ms after the first violation, expected after {hold} ms",
             told - since
@@ -28,10 +29,10 @@ fn violation(timer: &TimerNote) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::invariants::fixture::well;
+    use crate::invariants::fixture::valid_history;
 
     #[test]
-    fn a_level_that_comes_too_early_too_late_or_never_is_found() {
+    fn early_late_or_missing_report_is_detected() {
         for (told, until, count) in [
             (Some(4_100), 4_100, 0),
             (Some(3_900), 3_900, 1),
@@ -39,10 +40,10 @@ mod tests {
             (None, 4_500, 0),
             (None, 5_200, 1),
         ] {
-            let mut history = well();
+            let mut history = valid_history();
             let (asked, since, hold, slack) = (1_000, 1_010, 3_000, 1_000);
             let id = "load:0".to_owned();
-            history.timers.push(TimerNote { id, asked, since, hold, slack, told, until });
+            history.timers.push(TimerRecord { id, asked, since, hold, slack, told, until });
             assert_eq!(violations(&history).len(), count, "{told:?} {until}");
         }
     }

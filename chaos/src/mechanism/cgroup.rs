@@ -13,7 +13,7 @@ use std::{
 use anyhow::{Context, Result, bail};
 use harness::Launcher;
 
-use super::{Mechanism, lacking};
+use super::{Mechanism, unavailable_reason};
 
 /// A limit on memory.
 pub(crate) const MEMORY: Mechanism =
@@ -27,7 +27,7 @@ pub(crate) const PIDS: Mechanism =
 
 static NEXT: AtomicU32 = AtomicU32::new(0);
 /// Number of attempts to remove a busy group.
-const TRIES: u32 = 50;
+const REMOVE_ATTEMPTS: u32 = 50;
 
 /// The resource that a group limits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,7 +43,7 @@ pub(crate) enum Controller {
 /// A dedicated cgroup, initially empty.
 #[derive(Debug)]
 pub(crate) struct Group {
-    folder: PathBuf,
+    directory: PathBuf,
 }
 
 impl Group {
@@ -55,9 +55,10 @@ impl Group {
     pub(crate) fn new(controller: Controller) -> Result<Self> {
         let parent = parent(controller)?;
         let number = NEXT.fetch_add(1, Ordering::SeqCst);
-        let folder = parent.join(format!("bellwether-chaos-{}-{number}", process::id()));
-        fs::create_dir(&folder).with_context(|| format!("cannot create {}", folder.display()))?;
-        Ok(Self { folder })
+        let directory = parent.join(format!("bellwether-chaos-{}-{number}", process::id()));
+        fs::create_dir(&directory)
+            .with_context(|| format!("cannot create {}", directory.display()))?;
+        Ok(Self { directory })
     }
 
     /// Writes a control file, such as `pids.max`.
@@ -66,7 +67,7 @@ impl Group {
     ///
     /// Fails if the kernel rejects the value.
     pub(crate) fn set(&self, file: &str, value: &impl ToString) -> Result<()> {
-        let path = self.folder.join(file);
+        let path = self.directory.join(file);
         fs::write(&path, value.to_string())
             .with_context(|| format!("cannot write {}", path.display()))
     }
@@ -77,7 +78,7 @@ impl Group {
     ///
     /// Fails if the file is missing or holds no number.
     pub(crate) fn read(&self, file: &str) -> Result<u64> {
-        let text = fs::read_to_string(self.folder.join(file))?;
+        let text = fs::read_to_string(self.directory.join(file))?;
         text.trim().parse().with_context(|| format!("{file} holds {text:?}"))
     }
 
@@ -87,7 +88,7 @@ impl Group {
     ///
     /// Fails if the file or the key is missing.
     pub(crate) fn count(&self, file: &str, name: &str) -> Result<u64> {
-        let text = fs::read_to_string(self.folder.join(file))?;
+        let text = fs::read_to_string(self.directory.join(file))?;
         let mut lines = text.lines().filter_map(|line| line.split_once(' '));
         let found = lines.find_map(|(known, count)| (known == name).then_some(count));
         let found = found.with_context(|| format!("{file} has no {name}: {text}"))?;
@@ -102,28 +103,28 @@ impl Group {
     }
 
     fn members(&self) -> PathBuf {
-        self.folder.join("cgroup.procs")
+        self.directory.join("cgroup.procs")
     }
 
     fn release(&self) {
-        let above = self.folder.parent().map(|parent| parent.join("cgroup.procs"));
+        let parent_procs = self.directory.parent().map(|parent| parent.join("cgroup.procs"));
         let members = fs::read_to_string(self.members()).unwrap_or_default();
         for member in members.lines() {
-            let _ = above.as_ref().map(|above| fs::write(above, member));
+            let _ = parent_procs.as_ref().map(|parent_procs| fs::write(parent_procs, member));
         }
     }
 }
 
 impl Drop for Group {
     fn drop(&mut self) {
-        for _ in 0..TRIES {
+        for _ in 0..REMOVE_ATTEMPTS {
             self.release();
-            if fs::remove_dir(&self.folder).is_ok() || !self.folder.exists() {
+            if fs::remove_dir(&self.directory).is_ok() || !self.directory.exists() {
                 return;
             }
             std::thread::sleep(Duration::from_millis(20));
         }
-        crate::progress::say(&format!("cannot remove the group {}", self.folder.display()));
+        crate::progress::log_line(&format!("cannot remove the group {}", self.directory.display()));
     }
 }
 
@@ -145,8 +146,8 @@ fn parent(controller: Controller) -> Result<PathBuf> {
         bail!("the cgroup v1 controller {name} is not mounted");
     };
     let own = own_group(&fs::read_to_string("/proc/self/cgroup")?, name).unwrap_or_default();
-    let folder = Path::new(&mount).join(own.trim_start_matches('/'));
-    Ok(if folder.is_dir() { folder } else { PathBuf::from(mount) })
+    let directory = Path::new(&mount).join(own.trim_start_matches('/'));
+    Ok(if directory.is_dir() { directory } else { PathBuf::from(mount) })
 }
 
 /// Finds a controller's mount point in text in proc_mounts(5) format.
@@ -169,7 +170,7 @@ fn own_group(groups: &str, controller: &str) -> Option<String> {
 
 fn probe(controller: Controller) -> Result<(), String> {
     let made = Group::new(controller);
-    made.map(drop).map_err(|why| lacking(&why, "cgroups v1"))
+    made.map(drop).map_err(|reason| unavailable_reason(&reason, "cgroups v1"))
 }
 
 #[cfg(test)]
@@ -191,10 +192,10 @@ mod tests {
     #[test]
     fn a_group_is_gone_after_it_was_dropped() {
         let Ok(group) = Group::new(Controller::Pids) else { return };
-        let folder = group.folder.clone();
+        let directory = group.directory.clone();
         group.set("pids.max", &7).unwrap();
         assert_eq!(group.read("pids.max").unwrap(), 7);
         drop(group);
-        assert!(!folder.exists());
+        assert!(!directory.exists());
     }
 }

@@ -14,7 +14,7 @@ use rand::{Rng, RngExt};
 
 /// One corruption of one file, whose path is relative to the root of the copy.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Wound {
+pub(crate) enum Corruption {
     /// No corruption. A control case, in which the comparison must find no difference.
     Nothing,
     /// A bit flips.
@@ -27,7 +27,7 @@ pub(crate) enum Wound {
         bit: u8,
     },
     /// The file is truncated.
-    Cut {
+    Truncate {
         /// The file.
         file: PathBuf,
         /// Number of bytes to remove, up to the whole file.
@@ -49,13 +49,17 @@ pub(crate) enum Wound {
     },
 }
 
-impl Wound {
+impl Corruption {
     /// Chooses a random bit of a file to flip.
     ///
     /// # Errors
     ///
     /// Fails if the file is empty or its size cannot be read.
-    pub(crate) fn any_bit(root: &Path, file: PathBuf, random: &mut impl Rng) -> Result<Self> {
+    pub(crate) fn random_bit_flip(
+        root: &Path,
+        file: PathBuf,
+        random: &mut impl Rng,
+    ) -> Result<Self> {
         let len = fs::metadata(root.join(&file))?.len();
         ensure!(len > 0, "{} is empty", file.display());
         Ok(Self::Flip { file, byte: random.random_range(0..len), bit: random.random_range(0..8) })
@@ -66,11 +70,11 @@ impl Wound {
     /// # Errors
     ///
     /// Returns the I/O error.
-    pub(crate) fn inflict(&self, root: &Path) -> Result<()> {
+    pub(crate) fn apply(&self, root: &Path) -> Result<()> {
         match self {
             Self::Nothing => Ok(()),
             Self::Flip { file, byte, bit } => flip(&root.join(file), *byte, *bit),
-            Self::Cut { file, bytes } => {
+            Self::Truncate { file, bytes } => {
                 let file = fs::File::options().write(true).open(root.join(file))?;
                 Ok(file.set_len(file.metadata()?.len().saturating_sub(*bytes))?)
             }
@@ -93,21 +97,23 @@ impl Wound {
         match self {
             Self::Nothing => None,
             Self::Flip { file, .. }
-            | Self::Cut { file, .. }
+            | Self::Truncate { file, .. }
             | Self::Zeros { file, .. }
             | Self::Garbage { file, .. } => Some(file),
         }
     }
 }
 
-impl std::fmt::Display for Wound {
+impl std::fmt::Display for Corruption {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Nothing => write!(f, "no corruption"),
             Self::Flip { file, byte, bit } => {
                 write!(f, "{}: bit {bit} of byte {byte} flipped", file.display())
             }
-            Self::Cut { file, bytes } => write!(f, "{}: truncated by {bytes} bytes", file.display()),
+            Self::Truncate { file, bytes } => {
+                write!(f, "{}: truncated by {bytes} bytes", file.display())
+            }
             Self::Zeros { file, from } => {
                 write!(f, "{}: zeroed from byte {from}", file.display())
             }
@@ -176,36 +182,40 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_wound_is_done_to_the_copy_alone() {
+    fn corruption_affects_only_the_copy() {
         let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         fs::create_dir(from.path().join("raft")).unwrap();
         let file = PathBuf::from("raft/000004.log");
         let original = from.path().join(&file);
         fs::write(&original, "0123456789").unwrap();
         copy(from.path(), to.path()).unwrap();
-        for (wound, left) in [
-            (Wound::Nothing, "0123456789"),
-            (Wound::Flip { file: file.clone(), byte: 1, bit: 0 }, "0023456789"),
-            (Wound::Cut { file: file.clone(), bytes: 7 }, "002"),
-            (Wound::Garbage { file: file.clone(), bytes: b"xy".to_vec() }, "002xy"),
-            (Wound::Zeros { file: file.clone(), from: 3 }, "002\0\0"),
-            (Wound::Cut { file: file.clone(), bytes: 70 }, ""),
+        for (corruption, left) in [
+            (Corruption::Nothing, "0123456789"),
+            (Corruption::Flip { file: file.clone(), byte: 1, bit: 0 }, "0023456789"),
+            (Corruption::Truncate { file: file.clone(), bytes: 7 }, "002"),
+            (Corruption::Garbage { file: file.clone(), bytes: b"xy".to_vec() }, "002xy"),
+            (Corruption::Zeros { file: file.clone(), from: 3 }, "002\0\0"),
+            (Corruption::Truncate { file: file.clone(), bytes: 70 }, ""),
         ] {
-            wound.inflict(to.path()).unwrap();
-            assert_eq!(fs::read_to_string(to.path().join(&file)).unwrap(), left, "{wound}");
+            corruption.apply(to.path()).unwrap();
+            assert_eq!(fs::read_to_string(to.path().join(&file)).unwrap(), left, "{corruption}");
         }
         assert_eq!(fs::read(&original).unwrap(), b"0123456789");
         assert_eq!(files(from.path()).unwrap(), [file]);
     }
 
     #[test]
-    fn any_bit_lies_within_the_file() {
+    fn random_bit_is_within_the_file() {
         let root = tempfile::tempdir().unwrap();
         fs::write(root.path().join("a"), "abc").unwrap();
         let mut random = StdRng::seed_from_u64(1);
         for _ in 0..100 {
-            let wound = Wound::any_bit(root.path(), "a".into(), &mut random).unwrap();
-            assert!(matches!(wound, Wound::Flip { byte: 0..3, bit: 0..8, .. }), "{wound}");
+            let corruption =
+                Corruption::random_bit_flip(root.path(), "a".into(), &mut random).unwrap();
+            assert!(
+                matches!(corruption, Corruption::Flip { byte: 0..3, bit: 0..8, .. }),
+                "{corruption}"
+            );
         }
     }
 }

@@ -17,10 +17,10 @@ const VARIABLE: &str = "FAILPOINTS";
 /// # Errors
 ///
 /// Fails with the build command if there is no such binary.
-pub(crate) fn binary(asked: Option<&Path>) -> Result<PathBuf> {
-    let binary = match asked {
+pub(crate) fn binary(requested: Option<&Path>) -> Result<PathBuf> {
+    let binary = match requested {
         Some(binary) => binary.to_owned(),
-        None => beside()?,
+        None => default_binary()?,
     };
     ensure!(binary.is_file(), "{} is missing; {REMEDY}", binary.display());
     let output = Command::new(&binary).arg("version").output();
@@ -42,11 +42,12 @@ pub(crate) fn joined(one: &str, other: &str) -> String {
     parts.collect::<Vec<_>>().join(";")
 }
 
-fn beside() -> Result<PathBuf> {
+fn default_binary() -> Result<PathBuf> {
     let own = std::env::current_exe().context("cannot determine the path of this binary")?;
     // Skip `deps`, where test binaries are.
-    let mut folders = own.ancestors().skip(1).skip_while(|folder| folder.ends_with("deps"));
-    let target = folders.nth(1).context("this binary is not in a Cargo target directory")?;
+    let mut directories =
+        own.ancestors().skip(1).skip_while(|directory| directory.ends_with("deps"));
+    let target = directories.nth(1).context("this binary is not in a Cargo target directory")?;
     Ok(target.join("chaos").join("bellwether"))
 }
 
@@ -55,10 +56,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_binary_without_fail_points_is_refused_with_the_remedy() {
-        for (path, why) in [("/nowhere/bellwether", "missing"), ("/bin/true", "no fail points")] {
-            let refused = format!("{:#}", binary(Some(Path::new(path))).unwrap_err());
-            assert!(refused.contains(why) && refused.contains("--features chaos"), "{refused}");
+    fn binary_without_fail_points_is_rejected_with_the_build_command() {
+        for (path, reason) in [("/nowhere/bellwether", "missing"), ("/bin/true", "no fail points")]
+        {
+            let error = format!("{:#}", binary(Some(Path::new(path))).unwrap_err());
+            assert!(error.contains(reason) && error.contains("--features chaos"), "{error}");
         }
     }
 

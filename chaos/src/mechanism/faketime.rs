@@ -9,7 +9,7 @@ use harness::{
     faketime::{LIBRARY, library},
 };
 
-use super::{Mechanism, tool};
+use super::{Mechanism, run_tool};
 
 /// An adjustable wall clock.
 pub(crate) const FAKETIME: Mechanism = Mechanism { name: "libfaketime", probe };
@@ -66,8 +66,10 @@ fn probe() -> Result<(), String> {
     let library = library().ok_or_else(|| format!("{LIBRARY} is missing; {remedy}"))?;
     let script = "test \"$(date +%Y)\" -gt 2100";
     let library = format!("LD_PRELOAD={}", library.display());
-    let moved = tool("env", &[&library, "FAKETIME=+36500d", "sh", "-c", script]);
-    moved.map_err(|why| format!("libfaketime has no effect on this machine: {why:#}; {remedy}"))
+    let moved = run_tool("env", &[&library, "FAKETIME=+36500d", "sh", "-c", script]);
+    moved.map_err(|reason| {
+        format!("libfaketime has no effect on this machine: {reason:#}; {remedy}")
+    })
 }
 
 #[cfg(test)]

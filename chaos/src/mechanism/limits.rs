@@ -14,12 +14,12 @@ pub(crate) const LIMITS: Mechanism = Mechanism { name: "prlimit", probe };
 /// # Errors
 ///
 /// Fails if the node is not running or the limit cannot be set.
-pub(crate) fn open_files(node: &Node, most: u64) -> Result<u64> {
+pub(crate) fn set_open_file_limit(node: &Node, soft_limit: u64) -> Result<u64> {
     let pid = node.pid().and_then(|pid| Pid::from_raw(i32::try_from(pid).ok()?));
     let pid = pid.context("the node is not running")?;
     let hard = getrlimit(Resource::Nofile).maximum;
     // Leave the hard limit unchanged, so that restoring the soft limit needs no privilege.
-    let limit = Rlimit { current: Some(most), maximum: hard };
+    let limit = Rlimit { current: Some(soft_limit), maximum: hard };
     let before = prlimit(Some(pid), Resource::Nofile, limit).context("cannot set the limit")?;
     Ok(before.current.unwrap_or(u64::MAX))
 }
@@ -29,13 +29,13 @@ pub(crate) fn open_files(node: &Node, most: u64) -> Result<u64> {
 /// # Errors
 ///
 /// Fails if it is not running.
-pub(crate) fn opened(node: &Node) -> Result<u64> {
+pub(crate) fn open_file_count(node: &Node) -> Result<u64> {
     let pid = node.pid().context("the node is not running")?;
     Ok(std::fs::read_dir(format!("/proc/{pid}/fd"))?.count() as u64)
 }
 
 /// Raises the harness's own open file limit to the maximum, because each probe of a target uses a descriptor.
-pub(crate) fn raise_own() {
+pub(crate) fn raise_own_file_limit() {
     let limit = getrlimit(Resource::Nofile);
     // If this fails, a burst of probes may be unable to connect, which the run reports.
     let _ = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit });
@@ -44,5 +44,5 @@ pub(crate) fn raise_own() {
 fn probe() -> Result<(), String> {
     let now = getrlimit(Resource::Nofile);
     let set = prlimit(None, Resource::Nofile, now);
-    set.map(drop).map_err(|why| format!("prlimit failed: {why}; allow this system call"))
+    set.map(drop).map_err(|reason| format!("prlimit failed: {reason}; allow this system call"))
 }

@@ -13,12 +13,13 @@ use anyhow::{Context, Result, ensure};
 use harness::Launcher;
 use serde_json::Value;
 
-use super::{Mechanism, lacking, tool};
+use super::{Mechanism, run_tool, unavailable_reason};
 
 /// Network namespaces with nftables rules.
 pub const NETWORK: Mechanism = Mechanism { name: "network namespaces", probe };
 /// Network namespaces with bandwidth limits.
-pub(crate) const NARROW: Mechanism = Mechanism { name: "bandwidth limits", probe: probe_narrow };
+pub(crate) const BANDWIDTH_LIMIT: Mechanism =
+    Mechanism { name: "bandwidth limits", probe: probe_bandwidth_limit };
 
 static NEXT: AtomicU32 = AtomicU32::new(0);
 /// Number of candidate subnets to try.
@@ -75,13 +76,13 @@ impl Network {
 
     /// Returns the address of a node.
     #[must_use]
-    pub fn of(&self, n: usize) -> IpAddr {
+    pub fn node_address(&self, n: usize) -> IpAddr {
         self.address(u8::try_from(10 + n).unwrap_or(u8::MAX))
     }
 
     /// Makes the launcher start node `n` in its namespace.
     pub fn confine(&self, n: usize, launcher: &mut Launcher) {
-        launcher.wrap(["nsenter".to_owned(), self.entrance(n), "--".to_owned()]);
+        launcher.wrap(["nsenter".to_owned(), self.nsenter_flag(n), "--".to_owned()]);
     }
 
     /// Adds a rule that drops packets arriving at node `n` from node `from`.
@@ -94,7 +95,10 @@ impl Network {
             Dropped::All => String::new(),
             Dropped::Percent(percent) => format!("numgen random mod 100 < {percent} "),
         };
-        self.nft(n, &format!("add rule inet cut input ip saddr {} {chance}drop", self.of(from)))
+        self.nft(
+            n,
+            &format!("add rule inet cut input ip saddr {} {chance}drop", self.node_address(from)),
+        )
     }
 
     /// Drops packets arriving at node `n` from a port of the harness. Packets to that port still arrive.
@@ -112,7 +116,7 @@ impl Network {
     /// # Errors
     ///
     /// As [`Network::drop_at`].
-    pub fn part(&self, n: usize, others: &[usize]) -> Result<()> {
+    pub fn partition(&self, n: usize, others: &[usize]) -> Result<()> {
         others.iter().try_for_each(|other| {
             self.drop_at(n, *other, Dropped::All)?;
             self.drop_at(*other, n, Dropped::All)
@@ -134,9 +138,9 @@ impl Network {
     ///
     /// Fails if the counter cannot be read.
     pub fn dropped(&self, n: usize) -> Result<u64> {
-        let entrance = self.entrance(n);
+        let netns_flag = self.nsenter_flag(n);
         let mut list = Command::new("nsenter");
-        list.args([entrance.as_str(), "--", "nft", "list", "counter", "inet", "cut", "dropped"]);
+        list.args([netns_flag.as_str(), "--", "nft", "list", "counter", "inet", "cut", "dropped"]);
         let output = list.output().context("cannot run nsenter")?;
         let text = String::from_utf8_lossy(&output.stdout).into_owned();
         let mut words = text.split_whitespace().skip_while(|word| *word != "packets");
@@ -145,16 +149,16 @@ impl Network {
     }
 
     fn connect(&mut self, n: usize) -> Result<()> {
-        let (space, bridge) = (self.space(n), self.bridge());
+        let (namespace, bridge) = (self.namespace(n), self.bridge());
         let (outside, inside) = (format!("{}v{n}", self.name), self.inside(n));
-        ip(&format!("netns add {space}"))?;
+        ip(&format!("netns add {namespace}"))?;
         // Deleting the namespace also deletes its veth pair.
-        self.undo.push(format!("netns del {space}"));
-        ip(&format!("link add {outside} type veth peer name {inside} netns {space}"))?;
+        self.undo.push(format!("netns del {namespace}"));
+        ip(&format!("link add {outside} type veth peer name {inside} netns {namespace}"))?;
         ip(&format!("link set {outside} master {bridge} up"))?;
-        ip(&format!("-n {space} addr add {}/24 dev {inside}", self.of(n)))?;
-        ip(&format!("-n {space} link set {inside} up"))?;
-        ip(&format!("-n {space} link set lo up"))?;
+        ip(&format!("-n {namespace} addr add {}/24 dev {inside}", self.node_address(n)))?;
+        ip(&format!("-n {namespace} link set {inside} up"))?;
+        ip(&format!("-n {namespace} link set lo up"))?;
         self.nft(n, "add table inet cut")?;
         self.nft(n, "add counter inet cut dropped")?;
         self.nft(n, "add chain inet cut output { type filter hook output priority 0 ; }")?;
@@ -162,11 +166,11 @@ impl Network {
     }
 
     fn nft(&self, n: usize, command: &str) -> Result<()> {
-        let entrance = self.entrance(n);
+        let netns_flag = self.nsenter_flag(n);
         let command = command
             .strip_suffix("drop")
             .map_or_else(|| command.to_owned(), |rule| format!("{rule}counter name dropped drop"));
-        tool("nsenter", &[entrance.as_str(), "--", "nft", &command])
+        run_tool("nsenter", &[netns_flag.as_str(), "--", "nft", &command])
     }
 
     /// Returns the prefix of its device and namespace names.
@@ -190,7 +194,7 @@ impl Network {
     /// # Errors
     ///
     /// Fails if the kernel rejects the change.
-    pub fn narrow(&self, to: usize, kbit: u32) -> Result<()> {
+    pub fn throttle(&self, to: usize, kbit: u32) -> Result<()> {
         for from in (0..self.nodes).filter(|from| *from != to) {
             let link = format!("dev {}", self.inside(from));
             self.tc(from, &format!("qdisc add {link} root handle 1: htb default 10"))?;
@@ -200,7 +204,7 @@ impl Network {
             }
             let bucket = format!("tbf rate {kbit}kbit burst {BURST} limit {QUEUE}");
             self.tc(from, &format!("qdisc add {link} parent 1:20 handle 20: {bucket}"))?;
-            let to = self.of(to);
+            let to = self.node_address(to);
             self.nft(
                 from,
                 &format!("add rule inet cut output ip daddr {to} meta priority set 1:20"),
@@ -214,43 +218,44 @@ impl Network {
     /// # Errors
     ///
     /// Fails if the kernel rejects the change.
-    pub fn widen(&self, to: usize) -> Result<u64> {
-        let mut held_back = 0;
+    pub fn unthrottle(&self, to: usize) -> Result<u64> {
+        let mut throttled = 0;
         for from in (0..self.nodes).filter(|from| *from != to) {
-            held_back += self.held_back(from)?;
+            throttled += self.throttled_packets(from)?;
             self.nft(from, "flush chain inet cut output")?;
             self.tc(from, &format!("qdisc del dev {} root", self.inside(from)))?;
         }
-        Ok(held_back)
+        Ok(throttled)
     }
 
     /// Returns how often a node's token bucket was empty or its queue was full.
-    fn held_back(&self, n: usize) -> Result<u64> {
-        let (space, inside) = (self.space(n), self.inside(n));
+    fn throttled_packets(&self, n: usize) -> Result<u64> {
+        let (namespace, inside) = (self.namespace(n), self.inside(n));
         let mut show = Command::new("tc");
-        show.args(["-n", &space, "-s", "-j", "qdisc", "show", "dev", &inside]);
+        show.args(["-n", &namespace, "-s", "-j", "qdisc", "show", "dev", &inside]);
         let output = show.output().context("cannot run tc")?;
-        let shown: Value = serde_json::from_slice(&output.stdout).context("cannot parse the output of tc")?;
-        let bucket = shown.as_array().into_iter().flatten().find(|qdisc| qdisc["kind"] == "tbf");
+        let qdiscs: Value =
+            serde_json::from_slice(&output.stdout).context("cannot parse the output of tc")?;
+        let bucket = qdiscs.as_array().into_iter().flatten().find(|qdisc| qdisc["kind"] == "tbf");
         let count = |name: &str| bucket.and_then(|bucket| bucket[name].as_u64());
         Ok(count("overlimits").context("there is no tbf qdisc")? + count("drops").unwrap_or(0))
     }
 
     fn tc(&self, n: usize, arguments: &str) -> Result<()> {
-        let space = self.space(n);
-        let words: Vec<&str> = ["-n", &space].into_iter().chain(arguments.split(' ')).collect();
-        tool("tc", &words)
+        let namespace = self.namespace(n);
+        let words: Vec<&str> = ["-n", &namespace].into_iter().chain(arguments.split(' ')).collect();
+        run_tool("tc", &words)
     }
 
     fn inside(&self, n: usize) -> String {
         format!("{}i{n}", self.name)
     }
 
-    fn entrance(&self, n: usize) -> String {
-        format!("--net=/run/netns/{}", self.space(n))
+    fn nsenter_flag(&self, n: usize) -> String {
+        format!("--net=/run/netns/{}", self.namespace(n))
     }
 
-    pub(super) fn space(&self, n: usize) -> String {
+    pub(super) fn namespace(&self, n: usize) -> String {
         format!("{}n{n}", self.name)
     }
 
@@ -267,8 +272,8 @@ impl Network {
 impl Drop for Network {
     fn drop(&mut self) {
         for command in self.undo.iter().rev() {
-            if let Err(why) = ip(command) {
-                crate::progress::say(&format!("cannot clean up the network: {why:#}"));
+            if let Err(reason) = ip(command) {
+                crate::progress::log_line(&format!("cannot clean up the network: {reason:#}"));
             }
         }
     }
@@ -288,27 +293,31 @@ fn free_subnet(number: u32) -> Result<[u8; 3]> {
 }
 
 pub(super) fn ip(arguments: &str) -> Result<()> {
-    tool("ip", &arguments.split(' ').collect::<Vec<_>>())
+    run_tool("ip", &arguments.split(' ').collect::<Vec<_>>())
 }
 
 /// Creates a small network, cuts a link and heals it.
 fn probe() -> Result<(), String> {
     let tried = || {
         let network = Network::new(2)?;
-        network.part(0, &[1])?;
+        network.partition(0, &[1])?;
         network.drop_at(0, 1, Dropped::Percent(10))?;
         ensure!(network.dropped(0)? == 0, "packets were dropped although none were sent");
         network.heal()
     };
-    tried().map_err(|why| lacking(&why, "ip, nft and nsenter (iproute2, nftables, util-linux)"))
+    tried().map_err(|reason| {
+        unavailable_reason(&reason, "ip, nft and nsenter (iproute2, nftables, util-linux)")
+    })
 }
 
-fn probe_narrow() -> Result<(), String> {
+fn probe_bandwidth_limit() -> Result<(), String> {
     let tried = || {
         let network = Network::new(2)?;
-        network.narrow(0, 1_000)?;
-        ensure!(network.widen(0)? == 0, "packets were throttled although none were sent");
+        network.throttle(0, 1_000)?;
+        ensure!(network.unthrottle(0)? == 0, "packets were throttled although none were sent");
         Ok(())
     };
-    tried().map_err(|why| lacking(&why, "tc with htb and tbf (iproute2), nft and nsenter"))
+    tried().map_err(|reason| {
+        unavailable_reason(&reason, "tc with htb and tbf (iproute2), nft and nsenter")
+    })
 }

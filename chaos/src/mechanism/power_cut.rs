@@ -7,7 +7,7 @@ use std::{fs, path::Path};
 
 use anyhow::{Result, ensure};
 
-use super::{Mechanism, SmallFs, lacking, tool};
+use super::{Mechanism, SmallFs, run_tool, unavailable_reason};
 
 /// ext4's shutdown ioctl.
 pub const POWER_CUT: Mechanism = Mechanism { name: "power cut", probe };
@@ -23,7 +23,7 @@ disk = os.open(sys.argv[1], os.O_RDONLY)
 for pid in sys.argv[2:]:
     os.kill(int(pid), signal.SIGSTOP)
 fcntl.ioctl(disk, 0x8004587d, struct.pack('I', 2))";
-const PROBED: u64 = 32 << 20;
+const PROBE_FS_BYTES: u64 = 32 << 20;
 
 /// Cuts the power of the file system mounted at `at`, and stops the process that uses it. The caller must kill that
 /// process.
@@ -35,18 +35,20 @@ pub fn cut(at: &Path, process: Option<u32>) -> Result<()> {
     let (at, pid) = (at.to_string_lossy(), process.map(|pid| pid.to_string()));
     let mut words = vec!["-I", "-S", "-c", SHUTDOWN, &at];
     words.extend(pid.as_deref());
-    tool("python3", &words)
+    run_tool("python3", &words)
 }
 
 fn probe() -> Result<(), String> {
-    try_it().map_err(|why| lacking(&why, "loop devices, ext4's shutdown ioctl, and python3"))
+    self_test().map_err(|reason| {
+        unavailable_reason(&reason, "loop devices, ext4's shutdown ioctl, and python3")
+    })
 }
 
-fn try_it() -> Result<()> {
+fn self_test() -> Result<()> {
     let dir = tempfile::tempdir()?;
     let at = dir.path().join("disk");
     fs::create_dir(&at)?;
-    let mut made = SmallFs::create(&at, PROBED)?;
+    let mut made = SmallFs::create(&at, PROBE_FS_BYTES)?;
     let synced = fs::File::create(at.join("synced"))?;
     synced.sync_all()?;
     fs::write(at.join("not synced"), "text")?;

@@ -19,20 +19,20 @@ use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 
 use self::message::Question;
-use super::{Mechanism, lacking, tool};
+use super::{Mechanism, run_tool, unavailable_reason};
 
 /// A mock DNS server on port 53.
 pub(crate) const RESOLVER: Mechanism = Mechanism { name: "mock resolver", probe };
 
 const PORT: u16 = 53;
 /// The address in spoofed responses. Nothing listens on it.
-const NOWHERE: Ipv4Addr = Ipv4Addr::new(127, 66, 66, 66);
+const SPOOFED_ADDRESS: Ipv4Addr = Ipv4Addr::new(127, 66, 66, 66);
 
 /// Behaviour of the DNS server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Mode {
     /// Resolves every name to localhost.
-    Well,
+    Healthy,
     /// Resolves every name to localhost after this delay.
     Slow(Duration),
     /// Returns SERVFAIL.
@@ -49,7 +49,7 @@ pub(crate) enum Mode {
 
 /// A recorded answer on whether a name exists.
 #[derive(Debug, Clone)]
-pub(crate) struct Said {
+pub(crate) struct RecordedAnswer {
     /// When it was sent.
     pub(crate) at: Instant,
     /// The queried name, in lower case.
@@ -69,7 +69,7 @@ pub(crate) struct Resolver {
 #[derive(Debug)]
 struct Shared {
     mode: Mutex<Mode>,
-    said: Mutex<Vec<Said>>,
+    answers: Mutex<Vec<RecordedAnswer>>,
 }
 
 impl Resolver {
@@ -82,7 +82,8 @@ impl Resolver {
         let socket = listen(number)?;
         socket.set_nonblocking(true)?;
         let address = socket.local_addr()?;
-        let shared = Arc::new(Shared { mode: Mutex::new(Mode::Well), said: Mutex::default() });
+        let shared =
+            Arc::new(Shared { mode: Mutex::new(Mode::Healthy), answers: Mutex::default() });
         let socket = tokio::net::UdpSocket::from_std(socket)?;
         let task = tokio::spawn(serve(Arc::new(socket), Arc::clone(&shared)));
         Ok(Self { address, shared, task })
@@ -94,7 +95,7 @@ impl Resolver {
     }
 
     /// Sets the behaviour.
-    pub(crate) fn behave(&self, mode: Mode) {
+    pub(crate) fn set_mode(&self, mode: Mode) {
         *self.shared.mode.lock() = mode;
     }
 
@@ -104,8 +105,14 @@ impl Resolver {
     }
 
     /// Returns the recorded answers to A queries for a name.
-    pub(crate) fn said(&self, name: &str) -> Vec<Said> {
-        self.shared.said.lock().iter().filter(|said| said.name == name).cloned().collect()
+    pub(crate) fn answers_for(&self, name: &str) -> Vec<RecordedAnswer> {
+        self.shared
+            .answers
+            .lock()
+            .iter()
+            .filter(|recorded| recorded.name == name)
+            .cloned()
+            .collect()
     }
 
     /// Makes this the node's only resolver. The node's `/etc/resolv.conf` is stored in `dir`.
@@ -113,7 +120,7 @@ impl Resolver {
     /// # Errors
     ///
     /// Fails if that file cannot be written.
-    pub(crate) fn alone(&self, launcher: &mut Launcher, dir: &Path) -> Result<()> {
+    pub(crate) fn make_only_resolver(&self, launcher: &mut Launcher, dir: &Path) -> Result<()> {
         let file = dir.join("resolv.conf");
         let ip = self.address.ip();
         std::fs::write(&file, format!("nameserver {ip}\noptions timeout:1 attempts:1\n"))?;
@@ -143,48 +150,48 @@ async fn serve(socket: Arc<tokio::net::UdpSocket>, shared: Arc<Shared>) {
         let Some(question) = Question::read(&buffer[..length]) else { continue };
         let (socket, shared) = (Arc::clone(&socket), Arc::clone(&shared));
         tokio::spawn(async move {
-            for answer in answers(&question, &shared).await {
-                let _ = socket.send_to(&answer, from).await;
+            for response in responses(&question, &shared).await {
+                let _ = socket.send_to(&response, from).await;
             }
         });
     }
 }
 
-async fn answers(question: &Question, shared: &Shared) -> Vec<Vec<u8>> {
+async fn responses(question: &Question, shared: &Shared) -> Vec<Vec<u8>> {
     let mode = *shared.mode.lock();
     match mode {
         Mode::Silent => Vec::new(),
-        Mode::Failing => vec![question.refused(message::SERVFAIL)],
-        Mode::Refusing => vec![question.refused(message::REFUSED)],
-        Mode::Poisoned => question.lies(NOWHERE),
+        Mode::Failing => vec![question.error_response(message::SERVFAIL)],
+        Mode::Refusing => vec![question.error_response(message::REFUSED)],
+        Mode::Poisoned => question.spoofed_responses(SPOOFED_ADDRESS),
         Mode::NoSuchName => {
-            note(question, shared, false);
-            vec![question.refused(message::NXDOMAIN)]
+            record_answer(question, shared, false);
+            vec![question.error_response(message::NXDOMAIN)]
         }
         Mode::Slow(pause) => {
             tokio::time::sleep(pause).await;
-            note(question, shared, true);
-            vec![question.answered(Ipv4Addr::LOCALHOST)]
+            record_answer(question, shared, true);
+            vec![question.address_response(Ipv4Addr::LOCALHOST)]
         }
-        Mode::Well => {
-            note(question, shared, true);
-            vec![question.answered(Ipv4Addr::LOCALHOST)]
+        Mode::Healthy => {
+            record_answer(question, shared, true);
+            vec![question.address_response(Ipv4Addr::LOCALHOST)]
         }
     }
 }
 
 /// Records an answer. A probe queries both A and AAAA, so only A is counted.
-fn note(question: &Question, shared: &Shared, exists: bool) {
+fn record_answer(question: &Question, shared: &Shared, exists: bool) {
     if question.is_for_ipv4() {
         let name = question.name.clone();
-        shared.said.lock().push(Said { at: Instant::now(), name, exists });
+        shared.answers.lock().push(RecordedAnswer { at: Instant::now(), name, exists });
     }
 }
 
 fn probe() -> Result<(), String> {
     let needs = "port 53 of a loopback address, and mount namespaces";
-    listen(200).map_err(|why| lacking(&why, needs))?;
+    listen(200).map_err(|reason| unavailable_reason(&reason, needs))?;
     let script = "mount --bind /etc/hosts /etc/resolv.conf";
-    tool("unshare", &["-m", "--propagation", "private", "sh", "-c", script])
-        .map_err(|why| lacking(&why, needs))
+    run_tool("unshare", &["-m", "--propagation", "private", "sh", "-c", script])
+        .map_err(|reason| unavailable_reason(&reason, needs))
 }

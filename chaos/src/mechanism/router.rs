@@ -15,7 +15,7 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use serde::{Deserialize, Serialize};
 
-use super::{Mechanism, Network, lacking, network::ip, tool};
+use super::{Mechanism, Network, network::ip, run_tool, unavailable_reason};
 
 pub(crate) use forward::forward;
 
@@ -28,7 +28,7 @@ const TABLE: u32 = 100;
 
 /// The impairments applied to packets between nodes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Weather {
+pub(crate) struct Impairments {
     /// Delay of each packet, in milliseconds.
     pub(crate) delay: u64,
     /// Maximum deviation from the delay, in milliseconds. Jitter does not reorder the packets between two nodes.
@@ -41,7 +41,7 @@ pub(crate) struct Weather {
 
 /// The router's counters.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Routed {
+pub(crate) struct RouterStats {
     /// Packets received.
     pub(crate) packets: u64,
     /// Packets duplicated.
@@ -56,8 +56,8 @@ pub(crate) struct Routed {
 #[derive(Debug)]
 pub(crate) struct Router {
     child: Child,
-    orders: ChildStdin,
-    answers: Lines<BufReader<ChildStdout>>,
+    commands: ChildStdin,
+    responses: Lines<BufReader<ChildStdout>>,
     /// Cleanup commands, run in reverse order.
     undo: Vec<String>,
 }
@@ -69,25 +69,25 @@ impl Router {
     ///
     /// Fails if this process is not permitted to, or the child does not start.
     pub(crate) fn between(network: &Network, seed: u64) -> Result<Self> {
-        let space = format!("{}r", network.name());
+        let namespace = format!("{}r", network.name());
         let mut undo = Vec::new();
-        let begun = begin(network, &space, seed, &mut undo);
-        let (child, orders, answers) = match begun {
+        let begun = begin(network, &namespace, seed, &mut undo);
+        let (child, commands, responses) = match begun {
             Ok(begun) => begun,
-            Err(why) => {
-                take_away(&undo);
-                return Err(why);
+            Err(reason) => {
+                clean_up(&undo);
+                return Err(reason);
             }
         };
-        let mut router = Self { child, orders, answers, undo };
+        let mut router = Self { child, commands, responses, undo };
         // The child responds only after it has created its device.
-        router.set(Weather::default())?;
-        ip(&format!("-n {space} link set {DEVICE} up"))?;
-        ip(&format!("-n {space} route add default dev {DEVICE} table {TABLE}"))?;
-        ip(&format!("-n {space} rule add iif {} lookup {TABLE}", inside(network)))?;
+        router.set(Impairments::default())?;
+        ip(&format!("-n {namespace} link set {DEVICE} up"))?;
+        ip(&format!("-n {namespace} route add default dev {DEVICE} table {TABLE}"))?;
+        ip(&format!("-n {namespace} rule add iif {} lookup {TABLE}", inside(network)))?;
         for (from, to) in network.pairs() {
-            let route = format!("{}/32 via {}", network.of(to), network.router());
-            let from = network.space(from);
+            let route = format!("{}/32 via {}", network.node_address(to), network.router());
+            let from = network.namespace(from);
             ip(&format!("-n {from} route add {route}"))?;
             router.undo.push(format!("-n {from} route del {route}"));
         }
@@ -99,11 +99,12 @@ impl Router {
     /// # Errors
     ///
     /// Fails if the child has exited.
-    pub(crate) fn set(&mut self, weather: Weather) -> Result<Routed> {
-        writeln!(self.orders, "{}", serde_json::to_string(&weather)?)
+    pub(crate) fn set(&mut self, impairments: Impairments) -> Result<RouterStats> {
+        writeln!(self.commands, "{}", serde_json::to_string(&impairments)?)
             .context("the router has exited")?;
-        let answer = self.answers.next().context("the router has exited")??;
-        serde_json::from_str(&answer).with_context(|| format!("invalid response from the router: {answer}"))
+        let response = self.responses.next().context("the router has exited")??;
+        serde_json::from_str(&response)
+            .with_context(|| format!("invalid response from the router: {response}"))
     }
 }
 
@@ -111,39 +112,44 @@ impl Drop for Router {
     fn drop(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
-        take_away(&self.undo);
+        clean_up(&self.undo);
     }
 }
 
-type Begun = (Child, ChildStdin, Lines<BufReader<ChildStdout>>);
+type RouterProcess = (Child, ChildStdin, Lines<BufReader<ChildStdout>>);
 
 /// Creates the namespace and its link to the bridge, and starts the child in it.
-fn begin(network: &Network, space: &str, seed: u64, undo: &mut Vec<String>) -> Result<Begun> {
+fn begin(
+    network: &Network,
+    namespace: &str,
+    seed: u64,
+    undo: &mut Vec<String>,
+) -> Result<RouterProcess> {
     let (outside, inside) = (format!("{}vr", network.name()), inside(network));
-    ip(&format!("netns add {space}"))?;
-    undo.push(format!("netns del {space}"));
-    ip(&format!("link add {outside} type veth peer name {inside} netns {space}"))?;
+    ip(&format!("netns add {namespace}"))?;
+    undo.push(format!("netns del {namespace}"));
+    ip(&format!("link add {outside} type veth peer name {inside} netns {namespace}"))?;
     ip(&format!("link set {outside} master {} up", network.bridge()))?;
-    ip(&format!("-n {space} addr add {}/24 dev {inside}", network.router()))?;
-    ip(&format!("-n {space} link set {inside} up"))?;
-    let entrance = format!("--net=/run/netns/{space}");
-    let switches = [
+    ip(&format!("-n {namespace} addr add {}/24 dev {inside}", network.router()))?;
+    ip(&format!("-n {namespace} link set {inside} up"))?;
+    let netns_flag = format!("--net=/run/netns/{namespace}");
+    let sysctls = [
         "net.ipv4.ip_forward=1",
         // Packets from the TUN device have source addresses that belong to other interfaces.
         "net.ipv4.conf.all.rp_filter=0",
         "net.ipv4.conf.default.rp_filter=0",
         "net.ipv4.conf.all.send_redirects=0",
     ];
-    tool("nsenter", &[&[&entrance, "--", "sysctl", "-q", "-w"][..], &switches].concat())?;
-    tool("nsenter", &[&entrance, "--", "sysctl", "-q", "-w", &redirects(&inside)])?;
+    run_tool("nsenter", &[&[&netns_flag, "--", "sysctl", "-q", "-w"][..], &sysctls].concat())?;
+    run_tool("nsenter", &[&netns_flag, "--", "sysctl", "-q", "-w", &redirects(&inside)])?;
     let own = std::env::current_exe().context("cannot determine the path of this binary")?;
     let mut command = Command::new("nsenter");
-    command.args([entrance.as_str(), "--"]).arg(own).args(["forward", DEVICE]);
+    command.args([netns_flag.as_str(), "--"]).arg(own).args(["forward", DEVICE]);
     command.arg(seed.to_string()).stdin(Stdio::piped()).stdout(Stdio::piped());
     let mut child = command.spawn().context("cannot run nsenter")?;
-    let orders = child.stdin.take().context("the router has no standard input")?;
-    let answers = child.stdout.take().context("the router has no standard output")?;
-    Ok((child, orders, BufReader::new(answers).lines()))
+    let commands = child.stdin.take().context("the router has no standard input")?;
+    let responses = child.stdout.take().context("the router has no standard output")?;
+    Ok((child, commands, BufReader::new(responses).lines()))
 }
 
 fn redirects(device: &str) -> String {
@@ -154,10 +160,10 @@ fn inside(network: &Network) -> String {
     format!("{}ir", network.name())
 }
 
-fn take_away(undo: &[String]) {
+fn clean_up(undo: &[String]) {
     for command in undo.iter().rev() {
-        if let Err(why) = ip(command) {
-            crate::progress::say(&format!("cannot clean up the router: {why:#}"));
+        if let Err(reason) = ip(command) {
+            crate::progress::log_line(&format!("cannot clean up the router: {reason:#}"));
         }
     }
 }
@@ -167,12 +173,13 @@ fn probe() -> Result<(), String> {
     let tried = || {
         let network = Network::new(2)?;
         let mut router = Router::between(&network, 0)?;
-        let script = format!("echo one > /dev/udp/{}/9", network.of(1));
-        let entrance = format!("--net=/run/netns/{}", network.space(0));
-        tool("nsenter", &[&entrance, "--", "bash", "-c", &script])?;
-        let routed = router.set(Weather::default())?;
-        ensure!(routed.packets > 0, "no packet reached the router");
+        let script = format!("echo one > /dev/udp/{}/9", network.node_address(1));
+        let netns_flag = format!("--net=/run/netns/{}", network.namespace(0));
+        run_tool("nsenter", &[&netns_flag, "--", "bash", "-c", &script])?;
+        let router_stats = router.set(Impairments::default())?;
+        ensure!(router_stats.packets > 0, "no packet reached the router");
         Ok(())
     };
-    tried().map_err(|why| lacking(&why, "/dev/net/tun, ip, sysctl, nsenter and bash"))
+    tried()
+        .map_err(|reason| unavailable_reason(&reason, "/dev/net/tun, ip, sysctl, nsenter and bash"))
 }

@@ -15,12 +15,12 @@ use rustix::{
     io::Errno,
 };
 
-use super::{Mechanism, lacking, tool};
+use super::{Mechanism, run_tool, unavailable_reason};
 
 /// Loop devices and ext4.
 pub const SMALL_FS: Mechanism = Mechanism { name: "loop-mounted file system", probe };
 
-const PROBED: u64 = 32 << 20;
+const PROBE_FS_BYTES: u64 = 32 << 20;
 /// Allocation unit of the file system.
 const BLOCK: u64 = 4 << 10;
 
@@ -43,7 +43,7 @@ impl SmallFs {
         fs::File::create(&image)?.set_len(bytes)?;
         // Reserve no blocks for root, because the node may run as root.
         let image_name = image.to_string_lossy();
-        tool("mkfs.ext4", &["-q", "-F", "-m", "0", &image_name])?;
+        run_tool("mkfs.ext4", &["-q", "-F", "-m", "0", &image_name])?;
         let mut made = Self { image, at: at.to_owned(), mounted: false };
         made.mount()?;
         Ok(made)
@@ -66,7 +66,7 @@ impl SmallFs {
             self.replace()?;
         }
         let (image, at) = (self.image.to_string_lossy(), self.at.to_string_lossy());
-        tool("mount", &["-t", "ext4", "-o", "loop,noatime", &image, &at])?;
+        run_tool("mount", &["-t", "ext4", "-o", "loop,noatime", &image, &at])?;
         self.mounted = true;
         Ok(())
     }
@@ -77,7 +77,7 @@ impl SmallFs {
     ///
     /// Fails if `umount` fails.
     pub fn unmount(&mut self) -> Result<()> {
-        tool("umount", &[&self.at.to_string_lossy()])?;
+        run_tool("umount", &[&self.at.to_string_lossy()])?;
         self.mounted = false;
         Ok(())
     }
@@ -86,7 +86,10 @@ impl SmallFs {
     /// the meantime), mounting it would return the file system that is cached in memory.
     fn replace(&self) -> Result<()> {
         let copy = self.image.with_extension("copy");
-        tool("cp", &["--sparse=always", &self.image.to_string_lossy(), &copy.to_string_lossy()])?;
+        run_tool(
+            "cp",
+            &["--sparse=always", &self.image.to_string_lossy(), &copy.to_string_lossy()],
+        )?;
         Ok(fs::rename(copy, &self.image)?)
     }
 }
@@ -95,7 +98,7 @@ impl Drop for SmallFs {
     fn drop(&mut self) {
         if self.mounted {
             // Lazy unmount: open files stay valid, but the mount point disappears.
-            let _ = tool("umount", &["-l", &self.at.to_string_lossy()]);
+            let _ = run_tool("umount", &["-l", &self.at.to_string_lossy()]);
         }
         let _ = fs::remove_file(&self.image);
     }
@@ -130,7 +133,7 @@ impl Filler {
     pub fn fill_again(&self, left: u64) -> Result<()> {
         let (mut taken, mut piece) = (self.file.metadata()?.len(), u64::MAX);
         while piece >= BLOCK {
-            piece = piece.min(free(&self.path)?.saturating_sub(left)) / BLOCK * BLOCK;
+            piece = piece.min(free_bytes(&self.path)?.saturating_sub(left)) / BLOCK * BLOCK;
             if piece == 0 {
                 break;
             }
@@ -156,7 +159,7 @@ impl Drop for Filler {
 /// # Errors
 ///
 /// Returns the I/O error.
-pub fn free(at: &Path) -> Result<u64> {
+pub fn free_bytes(at: &Path) -> Result<u64> {
     let found = statvfs(at)?;
     Ok(found.f_bavail * found.f_frsize)
 }
@@ -171,13 +174,13 @@ fn is_held(image: &Path) -> bool {
 }
 
 fn probe() -> Result<(), String> {
-    try_it().map_err(|why| lacking(&why, "loop devices, mkfs.ext4 and mount"))
+    self_test().map_err(|reason| unavailable_reason(&reason, "loop devices, mkfs.ext4 and mount"))
 }
 
-fn try_it() -> Result<()> {
+fn self_test() -> Result<()> {
     let dir = tempfile::tempdir()?;
     let at = dir.path().join("disk");
     fs::create_dir(&at)?;
-    let made = SmallFs::create(&at, PROBED)?;
+    let made = SmallFs::create(&at, PROBE_FS_BYTES)?;
     fs::write(made.at().join("file"), "text").context("cannot write to the mounted file system")
 }

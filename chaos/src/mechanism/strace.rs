@@ -20,8 +20,8 @@ use super::Mechanism;
 pub const STRACE: Mechanism = Mechanism { name: "strace", probe };
 
 /// Time limit for attaching and detaching.
-const PATIENCE: Duration = Duration::from_secs(10);
-const PAUSE: Duration = Duration::from_millis(2);
+const ATTACH_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// A fault to inject into system calls.
 #[derive(Debug, Clone)]
@@ -37,21 +37,21 @@ pub struct Injection {
 impl Injection {
     fn arguments(&self) -> Vec<String> {
         let Self { calls, effect, paths } = self;
-        let mut words: Vec<String> = ["-qq", "-o", "/dev/null", "-e"].map(str::to_owned).into();
-        words.extend([format!("trace={calls}"), "-e".into(), format!("inject={calls}:{effect}")]);
+        let mut args: Vec<String> = ["-qq", "-o", "/dev/null", "-e"].map(str::to_owned).into();
+        args.extend([format!("trace={calls}"), "-e".into(), format!("inject={calls}:{effect}")]);
         for path in paths {
-            words.extend(["-P".to_owned(), path.display().to_string()]);
+            args.extend(["-P".to_owned(), path.display().to_string()]);
         }
-        words
+        args
     }
 
     /// Returns the command prefix that injects the fault from a program's first system call.
     #[must_use]
     pub fn wrapper(&self) -> Vec<String> {
         // With -D the tracer detaches, so that the program stays the caller's child.
-        let mut words: Vec<String> = ["strace", "-D", "-f"].map(str::to_owned).into();
-        words.extend(self.arguments());
-        words
+        let mut args: Vec<String> = ["strace", "-D", "-f"].map(str::to_owned).into();
+        args.extend(self.arguments());
+        args
     }
 }
 
@@ -99,15 +99,18 @@ impl Tracer {
         let started = Instant::now();
         while !threads(pid)?.iter().all(|thread| thread.tracer == by || !wanted(&thread.name)) {
             if tracer.child.try_wait()?.is_some() {
-                bail!("strace exited: {}", tracer.words());
+                bail!("strace exited: {}", tracer.stderr());
             }
-            ensure!(started.elapsed() < PATIENCE, "strace is not attached after {PATIENCE:?}");
-            thread::sleep(PAUSE);
+            ensure!(
+                started.elapsed() < ATTACH_TIMEOUT,
+                "strace is not attached after {ATTACH_TIMEOUT:?}"
+            );
+            thread::sleep(POLL_INTERVAL);
         }
         Ok(tracer)
     }
 
-    fn words(&mut self) -> String {
+    fn stderr(&mut self) -> String {
         let mut text = String::new();
         if let Some(mut stderr) = self.child.stderr.take() {
             let _ = stderr.read_to_string(&mut text);
@@ -121,11 +124,11 @@ impl Drop for Tracer {
         // On SIGINT strace detaches cleanly. If it has to be killed, the kernel detaches it.
         let _ = kill_process(Pid::from_child(&self.child), Signal::INT);
         let started = Instant::now();
-        while started.elapsed() < PATIENCE {
+        while started.elapsed() < ATTACH_TIMEOUT {
             if !matches!(self.child.try_wait(), Ok(None)) {
                 return;
             }
-            thread::sleep(PAUSE);
+            thread::sleep(POLL_INTERVAL);
         }
         let _ = self.child.kill();
         let _ = self.child.wait();
@@ -155,10 +158,11 @@ fn threads(pid: u32) -> Result<Vec<Thread>> {
 }
 
 fn probe() -> Result<(), String> {
-    try_it().map_err(|why| format!("{why:#}; it needs strace and permission to trace (root)"))
+    self_test()
+        .map_err(|reason| format!("{reason:#}; it needs strace and permission to trace (root)"))
 }
 
-fn try_it() -> Result<()> {
+fn self_test() -> Result<()> {
     let mut sleeper = Command::new("sleep").arg("30").spawn().context("cannot run sleep")?;
     let injection = Injection { calls: "fsync", effect: "error=EIO".to_owned(), paths: Vec::new() };
     let attached = Tracer::of_process(sleeper.id(), &injection).map(drop);
@@ -175,19 +179,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_injection_is_told_as_strace_wants_it() {
+    fn injection_is_formatted_as_strace_arguments() {
         let injection = Injection {
             calls: "write,fdatasync",
             effect: "error=EIO:when=3".to_owned(),
             paths: vec!["/d/a".into()],
         };
-        let words = injection.wrapper().join(" ");
-        assert!(words.starts_with("strace -D -f "), "{words}");
-        assert!(words.contains("-e inject=write,fdatasync:error=EIO:when=3 -P /d/a"), "{words}");
+        let args = injection.wrapper().join(" ");
+        assert!(args.starts_with("strace -D -f "), "{args}");
+        assert!(args.contains("-e inject=write,fdatasync:error=EIO:when=3 -P /d/a"), "{args}");
     }
 
     #[test]
-    fn the_own_threads_are_found_by_name_and_nobody_traces_them() {
+    fn own_threads_are_listed_with_names_and_untraced() {
         let found = threads(std::process::id()).unwrap();
         assert!(found.iter().any(|thread| thread.id == std::process::id() && thread.tracer == 0));
         assert!(found.iter().all(|thread| !thread.name.is_empty()));

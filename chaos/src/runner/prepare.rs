@@ -3,17 +3,17 @@
 use std::{net::Ipv4Addr, time::Instant};
 
 use anyhow::{Context, Result};
-use harness::{Cluster, Config, Node, cluster::name, config::Place};
+use harness::{Cluster, Config, Node, cluster::name, config::ListenAddresses};
 use rand::{SeedableRng, rngs::StdRng};
 
 use super::Options;
 use crate::{
-    arena::Arena,
-    history::{History, Start},
-    lag::{Lags, put_above},
+    history::{History, ProcessStart},
+    lag::{LagMonitor, prioritize_harness},
     mechanism::{Network, fail_points},
-    scenario::{Scenario, Site},
-    workload::{Clients, Crowd, since},
+    scenario::{Scenario, Setup},
+    testbed::Testbed,
+    workload::{Clients, TargetSet, since},
 };
 
 /// Builds the test bed, lets `begin` customise it, and starts the nodes.
@@ -24,25 +24,25 @@ use crate::{
 pub(crate) async fn prepare<F>(
     scenario: &Scenario,
     options: &Options,
-    begin: impl FnOnce(&mut Site<'_>) -> Result<F>,
-) -> Result<(Arena, F)> {
+    begin: impl FnOnce(&mut Setup<'_>) -> Result<F>,
+) -> Result<(Testbed, F)> {
     let network = scenario.network.then(|| Network::new(scenario.nodes)).transpose()?;
     let config = config(scenario);
     let mut cluster = nodes(scenario, options, &config, network.as_ref())?;
-    put_above(&mut cluster.nodes);
+    prioritize_harness(&mut cluster.nodes);
     let host = network.as_ref().map_or(Ipv4Addr::LOCALHOST.into(), Network::host);
     let (seed, points) = (options.seed, options.points.clone());
-    let mut site = Site { nodes: &mut cluster.nodes, config, host, seed, points, consumer: None };
-    let fault = begin(&mut site)?;
-    let (config, consumer) = (site.config, site.consumer);
+    let mut setup = Setup { nodes: &mut cluster.nodes, config, host, seed, points, consumer: None };
+    let fault = begin(&mut setup)?;
+    let (config, consumer) = (setup.config, setup.consumer);
     cluster.configure(&config)?;
-    let began = Instant::now();
+    let started_at = Instant::now();
     let starts = start(&mut cluster).await?;
-    let crowd = Crowd::start(scenario.workload, host).await?;
-    let declared = crowd.declare(&cluster.nodes[0].client()).await;
+    let targets = TargetSet::start(scenario.workload, host).await?;
+    let declared = targets.declare(&cluster.nodes[0].client()).await;
     let declared = declared.context("cannot declare the targets")?;
-    let moments = |[asked, done]: [Instant; 2]| (since(began, asked), since(began, done));
-    let clients = Clients::start(cluster.clients(), scenario.workload, options.seed, began);
+    let moments = |[asked, done]: [Instant; 2]| (since(started_at, asked), since(started_at, done));
+    let clients = Clients::start(cluster.clients(), scenario.workload, options.seed, started_at);
     let history = History {
         scenario: scenario.name.to_owned(),
         seed: options.seed,
@@ -52,22 +52,22 @@ pub(crate) async fn prepare<F>(
         declared: declared.into_iter().map(|(id, when)| (id, moments(when))).collect(),
         ..History::default()
     };
-    let arena = Arena {
+    let testbed = Testbed {
         cluster,
         network,
-        kept: Vec::new(),
+        saved_event_files: Vec::new(),
         consumer,
-        crowd,
+        targets,
         clients: Some(clients),
         history,
-        began,
-        lags: Lags::start(began),
+        started_at,
+        lags: LagMonitor::start(started_at),
         round: 0,
-        spared: None,
+        protected: None,
         random: StdRng::seed_from_u64(options.seed),
         verbose: options.verbose,
     };
-    Ok((arena, fault))
+    Ok((testbed, fault))
 }
 
 fn config(scenario: &Scenario) -> Config {
@@ -87,9 +87,13 @@ fn nodes(
         Some(binary) => binary.clone(),
         None => harness::binary::path()?,
     };
-    let place = |n| network.map_or_else(Place::loopback, |net| Ok(Place::alone_at(net.of(n))));
+    let place = |n| {
+        network.map_or_else(ListenAddresses::loopback, |net| {
+            Ok(ListenAddresses::default_ports(net.node_address(n)))
+        })
+    };
     let mut cluster = if scenario.nodes == 1 {
-        Cluster::alone(config, binary)?
+        Cluster::single_node(config, binary)?
     } else {
         let places = (0..scenario.nodes).map(place).collect::<Result<_>>()?;
         Cluster::prepare_at(places, config, binary)?
@@ -107,16 +111,16 @@ fn nodes(
 }
 
 /// Starts all nodes for the first time.
-async fn start(cluster: &mut Cluster) -> Result<Vec<Start>> {
-    let began = Instant::now();
+async fn start(cluster: &mut Cluster) -> Result<Vec<ProcessStart>> {
+    let started_at = Instant::now();
     if let [node] = &mut cluster.nodes[..] {
         node.launch().await?;
     } else {
         cluster.nodes.iter_mut().try_for_each(Node::start_process)?;
-        cluster.found().await?;
+        cluster.bootstrap().await?;
         cluster.formed().await?;
     }
-    let ready_after = u64::try_from(began.elapsed().as_millis()).ok();
-    let start = |n| Start { node: name(n), at: 0, ready_after };
+    let ready_after = u64::try_from(started_at.elapsed().as_millis()).ok();
+    let start = |n| ProcessStart { node: name(n), at: 0, ready_after };
     Ok((0..cluster.nodes.len()).map(start).collect())
 }

@@ -8,9 +8,9 @@ use harness::cluster::name;
 use rand::RngExt;
 
 use crate::{
-    arena::Arena,
     mechanism::faketime::{Clock, FAKETIME},
-    scenario::{Fault, Scenario, Site},
+    scenario::{Fault, Scenario, Setup},
+    testbed::Testbed,
 };
 
 pub(super) const CLOCK: Scenario = Scenario {
@@ -22,7 +22,7 @@ pub(super) const CLOCK: Scenario = Scenario {
     clock_moves: true,
     needs: &[FAKETIME],
     begin,
-    ..Scenario::USUAL
+    ..Scenario::DEFAULTS
 };
 
 pub(super) const CLOCK_OF_THREE: Scenario = Scenario {
@@ -36,61 +36,66 @@ const HOUR: i64 = 3_600_000;
 /// Interval between the small adjustments that simulate drift, similar to NTP slewing.
 const STEP: Duration = Duration::from_millis(50);
 
-struct Moved {
+struct ClockFault {
     /// Each node's clock and its current offset in milliseconds.
     clocks: Vec<(Clock, i64)>,
 }
 
-fn begin(site: &mut Site<'_>) -> Result<Box<dyn Fault>> {
-    let clocks = site.nodes.iter_mut().map(|node| Ok((Clock::of(node)?, 0)));
-    Ok(Box::new(Moved { clocks: clocks.collect::<Result<_>>()? }))
+fn begin(setup: &mut Setup<'_>) -> Result<Box<dyn Fault>> {
+    let clocks = setup.nodes.iter_mut().map(|node| Ok((Clock::of(node)?, 0)));
+    Ok(Box::new(ClockFault { clocks: clocks.collect::<Result<_>>()? }))
 }
 
-impl Fault for Moved {
-    fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
+impl Fault for ClockFault {
+    fn round<'a>(&'a mut self, testbed: &'a mut Testbed) -> BoxFuture<'a, Result<()>> {
         async move {
-            arena.run(Duration::from_millis(300)).await?;
-            let n = arena.victim().await?;
-            match arena.random().random_range(0..4) {
-                0 => self.drift(arena, n).await,
-                1 => self.jump_over_a_restart(arena, n).await,
-                _ => self.jump(arena, n).await,
+            testbed.run(Duration::from_millis(300)).await?;
+            let n = testbed.victim().await?;
+            match testbed.random().random_range(0..4) {
+                0 => self.drift(testbed, n).await,
+                1 => self.jump_over_a_restart(testbed, n).await,
+                _ => self.jump(testbed, n).await,
             }
         }
         .boxed()
     }
 }
 
-impl Moved {
-    async fn jump(&mut self, arena: &mut Arena, n: usize) -> Result<()> {
-        let offset = self.any(arena, n)?;
-        arena.fault(format!("the clock of {} is {offset} s off", name(n)));
-        arena.run(Duration::from_millis(1_500)).await
+impl ClockFault {
+    async fn jump(&mut self, testbed: &mut Testbed, n: usize) -> Result<()> {
+        let offset = self.set_random_offset(testbed, n)?;
+        testbed.record_fault(format!("the clock of {} is {offset} s off", name(n)));
+        testbed.run(Duration::from_millis(1_500)).await
     }
 
-    async fn jump_over_a_restart(&mut self, arena: &mut Arena, n: usize) -> Result<()> {
-        arena.kill_at(n)?;
-        let offset = self.any(arena, n)?;
-        arena.fault(format!("{} is restarted with a clock that is {offset} s off", name(n)));
-        arena.start_at(n).await?;
-        arena.whole().await
+    async fn jump_over_a_restart(&mut self, testbed: &mut Testbed, n: usize) -> Result<()> {
+        testbed.kill_at(n)?;
+        let offset = self.set_random_offset(testbed, n)?;
+        testbed
+            .record_fault(format!("{} is restarted with a clock that is {offset} s off", name(n)));
+        testbed.start_at(n).await?;
+        testbed.wait_until_formed().await
     }
 
     /// Makes a clock drift by up to one second per second, in either direction.
-    async fn drift(&mut self, arena: &mut Arena, n: usize) -> Result<()> {
-        let most = i64::try_from(STEP.as_millis())?;
-        let step = arena.random().random_range(-most..=most);
-        arena.fault(format!("the clock of {} drifts by {} ms each second", name(n), step * 20));
+    async fn drift(&mut self, testbed: &mut Testbed, n: usize) -> Result<()> {
+        let max_step = i64::try_from(STEP.as_millis())?;
+        let step = testbed.random().random_range(-max_step..=max_step);
+        testbed.record_fault(format!(
+            "the clock of {} drifts by {} ms each second",
+            name(n),
+            step * 20
+        ));
         for _ in 0..40 {
             self.set(n, self.clocks[n].1 + step)?;
-            arena.run(STEP).await?;
+            testbed.run(STEP).await?;
         }
         Ok(())
     }
 
     /// Sets a clock to a random offset, and returns the offset in seconds.
-    fn any(&mut self, arena: &mut Arena, n: usize) -> Result<i64> {
-        let offset = arena.random().random_range(-HOUR..=HOUR);
+    fn set_random_offset(&mut self, testbed: &mut Testbed, n: usize) -> Result<i64> {
+        let offset = testbed.random().random_range(-HOUR..=HOUR);
         self.set(n, offset)?;
         Ok(offset / 1_000)
     }

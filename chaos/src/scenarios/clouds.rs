@@ -17,12 +17,12 @@ use rand::RngExt;
 use serde_json::{Value, json};
 use tokio::{runtime::Handle, task::block_in_place};
 
-use super::leader_kill::{kill_for_a_while, watcher};
+use super::leader_kill::{kill_and_restart, source_leader};
 use crate::{
-    arena::Arena,
     history::{Object, Objects},
     mechanism::Mechanism,
     scenario::{Fault, Scenario},
+    testbed::Testbed,
     workload::Workload,
 };
 
@@ -33,20 +33,20 @@ pub(super) const CLOUDS: Scenario = Scenario {
     invariants: "AEPLCMUF",
     nodes: 3,
     // The cloud mocks also need CPU.
-    workload: Workload::LITTLE,
+    workload: Workload::LIGHT,
     needs: &[Mechanism { name: "clouds", probe }],
     begin: |site| {
         let clouds = block_in_place(|| Handle::current().block_on(start()))?;
         for node in site.nodes.iter_mut() {
             clouds.environment().iter().for_each(|(name, value)| node.launcher().set(name, value));
         }
-        Ok(Box::new(Watched { clouds, found: BTreeMap::new() }))
+        Ok(Box::new(CloudFault { clouds, discovered: BTreeMap::new() }))
     },
-    ..Scenario::USUAL
+    ..Scenario::DEFAULTS
 };
 
-const PATIENCE: Duration = Duration::from_secs(90);
-const LOOK: Duration = Duration::from_millis(300);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(90);
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
 /// The faults, used in turn, each with true if it makes every list call fail. Their count is not a multiple of 3, so
 /// each is injected into each cloud.
 const FAULTS: [(Wrong, bool); 11] = [
@@ -64,9 +64,9 @@ const FAULTS: [(Wrong, bool); 11] = [
 ];
 
 fn probe() -> Result<(), String> {
-    ["moto", "gcplocal"]
-        .into_iter()
-        .try_for_each(|name| component::find_now(name).map(drop).map_err(|why| why.to_string()))
+    ["moto", "gcplocal"].into_iter().try_for_each(|name| {
+        component::find_blocking(name).map(drop).map_err(|reason| reason.to_string())
+    })
 }
 
 async fn start() -> Result<Clouds> {
@@ -75,44 +75,46 @@ async fn start() -> Result<Clouds> {
     Ok(clouds)
 }
 
-struct Watched {
+struct CloudFault {
     clouds: Clouds,
     /// The ids of all cloud resources, each with its cloud and region.
-    found: BTreeMap<String, (Cloud, String)>,
+    discovered: BTreeMap<String, (Cloud, String)>,
 }
 
-impl Fault for Watched {
-    fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
+impl Fault for CloudFault {
+    fn round<'a>(&'a mut self, testbed: &'a mut Testbed) -> BoxFuture<'a, Result<()>> {
         async move {
-            if self.found.is_empty() {
-                self.found = declare(&arena.node().client()).await?;
+            if self.discovered.is_empty() {
+                self.discovered = declare(&testbed.node().client()).await?;
             }
-            let turn = arena.round() as usize + usize::from(arena.history.seed.to_le_bytes()[0]);
-            self.hurt(arena, Cloud::ALL[turn % 3], &FAULTS[turn % FAULTS.len()]).await?;
+            let turn =
+                testbed.round() as usize + usize::from(testbed.history.seed.to_le_bytes()[0]);
+            self.inject(testbed, Cloud::ALL[turn % 3], &FAULTS[turn % FAULTS.len()]).await?;
             self.clouds.proxy.set([]);
             let there = self
-                .found
+                .discovered
                 .keys()
                 .map(|id| (id.clone(), Object { well: Some(true), reborn: false }))
                 .collect();
             let accounts =
                 ACCOUNTS.into_iter().chain([PROJECT, SUBSCRIPTION]).map(str::to_owned).collect();
-            arena.history.objects = Some(Objects { source: "clouds".to_owned(), accounts, there });
-            let all_well = self.found.keys().map(|id| (id.clone(), "HEALTHY")).collect();
-            until(arena, "the clouds are healed", &all_well).await
+            testbed.history.objects =
+                Some(Objects { source: "clouds".to_owned(), accounts, there });
+            let all_healthy = self.discovered.keys().map(|id| (id.clone(), "HEALTHY")).collect();
+            until(testbed, "the clouds are healed", &all_healthy).await
         }
         .boxed()
     }
 }
 
-impl Watched {
-    async fn hurt(
+impl CloudFault {
+    async fn inject(
         &self,
-        arena: &mut Arena,
+        testbed: &mut Testbed,
         cloud: Cloud,
-        (fault, blinds): &(Wrong, bool),
+        (fault, blocks_listing): &(Wrong, bool),
     ) -> Result<()> {
-        let region = if cloud == Cloud::Aws && *blinds { "us-east-1" } else { "" };
+        let region = if cloud == Cloud::Aws && *blocks_listing { "us-east-1" } else { "" };
         let what = format!("{fault:?} at {cloud:?} {region}");
         let rule = Rule::new(cloud, fault.clone()).only(region);
         // Truncate only once: a resource that is missing from two complete lists is removed.
@@ -120,29 +122,30 @@ impl Watched {
             ["Action=DescribeInstances", "europe-west1-b/instances", "compute/virtualmachines'"]
                 [cloud as usize];
         let rule = if *fault == Wrong::EndsEarly { rule.only(instances).times(1) } else { rule };
-        let (_, watcher) = (self.clouds.proxy.take_count(), watcher(arena, cloud.kind()).await?);
-        arena.fault(&what);
+        let (_, watcher) =
+            (self.clouds.proxy.take_count(), source_leader(testbed, cloud.kind()).await?);
+        testbed.record_fault(&what);
         self.clouds.proxy.set([rule]);
-        let moment = arena.random().random_range(0..4_000);
-        arena.run(Duration::from_millis(moment)).await?;
-        kill_for_a_while(arena, watcher).await?;
-        if *blinds {
-            let is_struck = |(of, at): &(Cloud, String)| *of == cloud && at.contains(region);
-            let expected = self.found.iter().map(|(id, place)| {
-                (id.clone(), if is_struck(place) { "UNKNOWN" } else { "HEALTHY" })
+        let moment = testbed.random().random_range(0..4_000);
+        testbed.run(Duration::from_millis(moment)).await?;
+        kill_and_restart(testbed, watcher).await?;
+        if *blocks_listing {
+            let is_affected = |(of, at): &(Cloud, String)| *of == cloud && at.contains(region);
+            let expected = self.discovered.iter().map(|(id, location)| {
+                (id.clone(), if is_affected(location) { "UNKNOWN" } else { "HEALTHY" })
             });
-            until(arena, &what, &expected.collect()).await?;
+            until(testbed, &what, &expected.collect()).await?;
         } else {
-            arena.run(Duration::from_secs(6)).await?;
+            testbed.run(Duration::from_secs(6)).await?;
         }
-        ensure!(self.clouds.proxy.take_count().struck > 0, "{what} affected no API call");
+        ensure!(self.clouds.proxy.take_count().faulted > 0, "{what} affected no API call");
         Ok(())
     }
 }
 
 /// Declares the sources and waits until they have discovered everything.
 async fn declare(client: &Client) -> Result<BTreeMap<String, (Cloud, String)>> {
-    let mut found = BTreeMap::new();
+    let mut discovered = BTreeMap::new();
     for (cloud, size) in Cloud::ALL.into_iter().zip(World::SIZES) {
         let (id, check) = (
             format!("source:{}", cloud.kind()),
@@ -153,37 +156,41 @@ async fn declare(client: &Client) -> Result<BTreeMap<String, (Cloud, String)>> {
                 &id,
                 &json!({"type": "SERVICE", "name": cloud.kind(), "check": check}),
                 &id,
-                PATIENCE,
+                WAIT_TIMEOUT,
             )
             .await?;
-        let rows = eventually("the source has discovered everything", PATIENCE, async || {
+        let rows = eventually("the source has discovered everything", WAIT_TIMEOUT, async || {
             let rows = client.list(&format!("managed_by={id}")).await?;
             ensure!(rows.len() == size, "{id} has discovered {} of {size} resources", rows.len());
             Ok::<_, anyhow::Error>(rows)
         });
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-        found.extend(
+        discovered.extend(
             rows.await?
                 .iter()
                 .map(|row| (text(&row["resource_id"]), (cloud, text(&row["region"])))),
         );
     }
-    Ok(found)
+    Ok(discovered)
 }
 
 /// Waits until all resources have the expected health or the wait times out, and records their health.
-async fn until(arena: &mut Arena, under: &str, expected: &BTreeMap<String, &str>) -> Result<()> {
-    let (client, began) = (arena.node().client(), Instant::now());
+async fn until(
+    testbed: &mut Testbed,
+    under: &str,
+    expected: &BTreeMap<String, &str>,
+) -> Result<()> {
+    let (client, started_at) = (testbed.node().client(), Instant::now());
     let is_expected = |row: &Value| {
         row["resource_id"]
             .as_str()
             .and_then(|id| expected.get(id))
             .is_some_and(|status| row["health_status"] == *status)
     };
-    while began.elapsed() < PATIENCE
+    while started_at.elapsed() < WAIT_TIMEOUT
         && !client.list("labels=cloud").await.is_ok_and(|rows| rows.iter().all(is_expected))
     {
-        arena.run(LOOK).await?;
+        testbed.run(POLL_INTERVAL).await?;
     }
-    arena.sight(under, expected).await
+    testbed.record_health(under, expected).await
 }

@@ -8,9 +8,9 @@ use futures_util::future::{BoxFuture, FutureExt};
 use harness::cluster::name;
 
 use crate::{
-    arena::Arena,
     mechanism::fail_points::{arm, joined},
-    scenario::{Fault, Scenario, Site},
+    scenario::{Fault, Scenario, Setup},
+    testbed::Testbed,
 };
 
 pub(super) const CRASHES: Scenario = Scenario {
@@ -22,7 +22,7 @@ pub(super) const CRASHES: Scenario = Scenario {
     gap: 9_000,
     fail_points: true,
     begin,
-    ..Scenario::USUAL
+    ..Scenario::DEFAULTS
 };
 
 pub(super) const CRASHES_OF_THREE: Scenario = Scenario {
@@ -39,39 +39,39 @@ const POINTS: [&str; 5] = [
     "mailbox-flood=return(500)",
     "probe-panics=2%panic;probe-hangs=2%return;actor-panics=1%panic;mailbox-flood=5%return(2000)",
 ];
-const SPAN: Duration = Duration::from_secs(5);
+const FAULT_DURATION: Duration = Duration::from_secs(5);
 
 struct Crashes {
-    always: String,
+    base_points: String,
 }
 
-fn begin(site: &mut Site<'_>) -> Result<Box<dyn Fault>> {
-    Ok(Box::new(Crashes { always: site.points.clone() }))
+fn begin(setup: &mut Setup<'_>) -> Result<Box<dyn Fault>> {
+    Ok(Box::new(Crashes { base_points: setup.points.clone() }))
 }
 
 impl Fault for Crashes {
-    fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
+    fn round<'a>(&'a mut self, testbed: &'a mut Testbed) -> BoxFuture<'a, Result<()>> {
         async move {
-            let points = POINTS[arena.round() as usize % POINTS.len()];
-            let seed = arena.history.seed.wrapping_add(u64::from(arena.round()));
+            let points = POINTS[testbed.round() as usize % POINTS.len()];
+            let seed = testbed.history.seed.wrapping_add(u64::from(testbed.round()));
             let points = format!("{points};seed={seed}");
-            let n = arena.victim().await?;
-            arena.fault(format!("kill -9 of {}, and a start with {points}", name(n)));
-            self.restart(arena, n, &points).await?;
-            arena.run(SPAN).await?;
-            arena.fault(format!("kill -9 of {}, and a start", name(n)));
-            self.restart(arena, n, "").await
+            let n = testbed.victim().await?;
+            testbed.record_fault(format!("kill -9 of {}, and a start with {points}", name(n)));
+            self.restart(testbed, n, &points).await?;
+            testbed.run(FAULT_DURATION).await?;
+            testbed.record_fault(format!("kill -9 of {}, and a start", name(n)));
+            self.restart(testbed, n, "").await
         }
         .boxed()
     }
 }
 
 impl Crashes {
-    async fn restart(&self, arena: &mut Arena, n: usize, points: &str) -> Result<()> {
-        arena.kill_at(n)?;
-        arm(arena.node_at(n).launcher(), &joined(&self.always, points));
-        arena.start_at(n).await?;
+    async fn restart(&self, testbed: &mut Testbed, n: usize, points: &str) -> Result<()> {
+        testbed.kill_at(n)?;
+        arm(testbed.node_at(n).launcher(), &joined(&self.base_points, points));
+        testbed.start_at(n).await?;
         // Only leaders poll, so the fail points take full effect once the node leads again.
-        arena.whole().await
+        testbed.wait_until_formed().await
     }
 }

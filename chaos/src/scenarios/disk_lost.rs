@@ -8,8 +8,8 @@ use harness::cluster::name;
 use rand::RngExt;
 
 use crate::{
-    arena::{Arena, Change},
     scenario::{Fault, Scenario},
+    testbed::{Change, Testbed},
 };
 
 pub(super) const LOST: Scenario = Scenario {
@@ -18,36 +18,36 @@ pub(super) const LOST: Scenario = Scenario {
     fault: "one of three nodes loses its disk, is removed, and joins as a new one",
     nodes: 3,
     begin: |_| Ok(Box::new(DiskLost)),
-    ..Scenario::USUAL
+    ..Scenario::DEFAULTS
 };
 
 struct DiskLost;
 
 impl Fault for DiskLost {
-    fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
+    fn round<'a>(&'a mut self, testbed: &'a mut Testbed) -> BoxFuture<'a, Result<()>> {
         async move {
-            let moment = arena.random().random_range(100..2_000);
-            arena.run(Duration::from_millis(moment)).await?;
-            let victim = arena.any_but(&[])?;
-            arena.fault(format!("{} loses its disk", name(victim)));
-            arena.kill_at(victim)?;
-            replace(arena, victim).await
+            let moment = testbed.random().random_range(100..2_000);
+            testbed.run(Duration::from_millis(moment)).await?;
+            let victim = testbed.any_but(&[])?;
+            testbed.record_fault(format!("{} loses its disk", name(victim)));
+            testbed.kill_at(victim)?;
+            replace(testbed, victim).await
         }
         .boxed()
     }
 }
 
 /// Wipes the disk of a stopped node, and rejoins it as a new node.
-pub(super) async fn replace(arena: &mut Arena, n: usize) -> Result<()> {
-    let before = arena.id_of(n).await?;
-    arena.lose_disk(n)?;
-    let away = arena.random().random_range(0..2_000);
-    arena.run(Duration::from_millis(away)).await?;
-    arena.change(n, Change::Remove).await?;
-    arena.start_at(n).await?;
-    arena.whole().await?;
-    let after = arena.id_of(n).await?;
-    arena.fault(format!("{} was node {before} and is node {after}", name(n)));
+pub(super) async fn replace(testbed: &mut Testbed, n: usize) -> Result<()> {
+    let before = testbed.id_of(n).await?;
+    testbed.lose_disk(n)?;
+    let downtime = testbed.random().random_range(0..2_000);
+    testbed.run(Duration::from_millis(downtime)).await?;
+    testbed.change_member(n, Change::Remove).await?;
+    testbed.start_at(n).await?;
+    testbed.wait_until_formed().await?;
+    let after = testbed.id_of(n).await?;
+    testbed.record_fault(format!("{} was node {before} and is node {after}", name(n)));
     ensure!(after > before, "{} reused a node id: {after}", name(n));
     Ok(())
 }

@@ -14,11 +14,11 @@ use rand::RngExt;
 use serde_json::{Value, json};
 
 use crate::{
-    arena::Arena,
     history::Moment,
     mechanism::resolver::{Mode, RESOLVER, Resolver},
-    scenario::{Fault, Scenario, Site},
-    workload::{Watched, since},
+    scenario::{Fault, Scenario, Setup},
+    testbed::Testbed,
+    workload::{CustomTarget, since},
 };
 
 pub(super) const DNS: Scenario = Scenario {
@@ -29,7 +29,7 @@ pub(super) const DNS: Scenario = Scenario {
     gap: 1_500,
     needs: &[RESOLVER],
     begin,
-    ..Scenario::USUAL
+    ..Scenario::DEFAULTS
 };
 
 /// Number of targets addressed by name, and of DNS checks.
@@ -47,34 +47,36 @@ const MODES: [Mode; 6] = [
 
 struct Dns {
     resolver: Arc<Resolver>,
-    given: Arc<Resolver>,
+    explicit_server: Arc<Resolver>,
     names: Vec<String>,
 }
 
-fn begin(site: &mut Site<'_>) -> Result<Box<dyn Fault>> {
-    let (resolver, given) = (Arc::new(Resolver::start(0)?), Arc::new(Resolver::start(1)?));
-    let dir = site.node().dir().to_owned();
-    resolver.alone(site.node().launcher(), &dir)?;
-    Ok(Box::new(Dns { resolver, given, names: Vec::new() }))
+fn begin(setup: &mut Setup<'_>) -> Result<Box<dyn Fault>> {
+    let (resolver, explicit_server) =
+        (Arc::new(Resolver::start(0)?), Arc::new(Resolver::start(1)?));
+    let dir = setup.node().dir().to_owned();
+    resolver.make_only_resolver(setup.node().launcher(), &dir)?;
+    Ok(Box::new(Dns { resolver, explicit_server, names: Vec::new() }))
 }
 
 impl Fault for Dns {
-    fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
+    fn round<'a>(&'a mut self, testbed: &'a mut Testbed) -> BoxFuture<'a, Result<()>> {
         async move {
             if self.names.is_empty() {
-                self.declare(arena).await?;
+                self.declare(testbed).await?;
             }
-            arena.run(Duration::from_millis(1_200)).await?;
+            testbed.run(Duration::from_millis(1_200)).await?;
             // Cycle through the modes, starting at one that depends on the seed.
-            let round = arena.round() as usize + usize::from(arena.history.seed.to_le_bytes()[0]);
+            let round =
+                testbed.round() as usize + usize::from(testbed.history.seed.to_le_bytes()[0]);
             let mode = MODES[round % MODES.len()];
-            let jitter = arena.random().random_range(0..1_000);
-            arena.fault(format!("name servers: {mode:?}"));
-            self.resolver.behave(mode);
-            arena.run(OUTAGE + Duration::from_millis(jitter)).await?;
+            let jitter = testbed.random().random_range(0..1_000);
+            testbed.record_fault(format!("name servers: {mode:?}"));
+            self.resolver.set_mode(mode);
+            testbed.run(OUTAGE + Duration::from_millis(jitter)).await?;
             let expected = self.names.iter().map(|id| (id.clone(), health(mode)));
-            arena.sight(&format!("{mode:?}"), &expected.collect()).await?;
-            self.resolver.behave(Mode::Well);
+            testbed.record_health(&format!("{mode:?}"), &expected.collect()).await?;
+            self.resolver.set_mode(Mode::Healthy);
             Ok(())
         }
         .boxed()
@@ -82,18 +84,18 @@ impl Fault for Dns {
 }
 
 impl Dns {
-    async fn declare(&mut self, arena: &mut Arena) -> Result<()> {
+    async fn declare(&mut self, testbed: &mut Testbed) -> Result<()> {
         let targets = Arc::new(Targets::start(Protocol::Http, NAMES).await?);
         for n in 0..NAMES {
             let (resolver, targets) = (Arc::clone(&self.resolver), Arc::clone(&targets));
-            let named = Named { n, targets, resolver };
-            let asked = Asked { n, resolver: Arc::clone(&self.resolver), server: None };
-            let server = Some(Arc::clone(&self.given));
-            let given = Asked { n, resolver: Arc::clone(&self.given), server };
-            self.names.extend([named.id(), asked.id()]);
-            arena.watch(Arc::new(named)).await?;
-            arena.watch(Arc::new(asked)).await?;
-            arena.watch(Arc::new(given)).await?;
+            let named_target = NamedTarget { n, targets, resolver };
+            let dns_check = DnsCheck { n, resolver: Arc::clone(&self.resolver), server: None };
+            let server = Some(Arc::clone(&self.explicit_server));
+            let given = DnsCheck { n, resolver: Arc::clone(&self.explicit_server), server };
+            self.names.extend([named_target.id(), dns_check.id()]);
+            testbed.watch(Arc::new(named_target)).await?;
+            testbed.watch(Arc::new(dns_check)).await?;
+            testbed.watch(Arc::new(given)).await?;
         }
         Ok(())
     }
@@ -101,7 +103,7 @@ impl Dns {
 
 fn health(mode: Mode) -> &'static str {
     match mode {
-        Mode::Well | Mode::Slow(_) => "HEALTHY",
+        Mode::Healthy | Mode::Slow(_) => "HEALTHY",
         Mode::Failing | Mode::Refusing | Mode::Silent | Mode::Poisoned => "UNKNOWN",
         Mode::NoSuchName => "CRITICAL",
     }
@@ -112,13 +114,13 @@ fn host(n: usize) -> String {
 }
 
 /// An HTTP target that is addressed by name.
-struct Named {
+struct NamedTarget {
     n: usize,
     targets: Arc<Targets>,
     resolver: Arc<Resolver>,
 }
 
-impl Watched for Named {
+impl CustomTarget for NamedTarget {
     fn id(&self) -> String {
         format!("named:{}", self.n)
     }
@@ -128,11 +130,12 @@ impl Watched for Named {
         json!({"http": {"url": format!("http://{}:{port}/t/{}", host(self.n), self.n)}})
     }
 
-    fn probes(&self, began: Instant) -> Vec<(Moment, bool)> {
+    fn probes(&self, started_at: Instant) -> Vec<(Moment, bool)> {
         let probes = self.targets.target(self.n).log();
-        let denied = self.resolver.said(&host(self.n)).into_iter().filter(|said| !said.exists);
-        let denied = denied.map(|said| (since(began, said.at), false));
-        let probes = probes.iter().map(|probe| (since(began, probe.at), probe.up));
+        let denied =
+            self.resolver.answers_for(&host(self.n)).into_iter().filter(|answers| !answers.exists);
+        let denied = denied.map(|answers| (since(started_at, answers.at), false));
+        let probes = probes.iter().map(|probe| (since(started_at, probe.at), probe.up));
         // Sort by time.
         let mut all: Vec<_> = probes.chain(denied).collect();
         all.sort_unstable();
@@ -145,19 +148,19 @@ impl Watched for Named {
 }
 
 /// A DNS check, against the system resolver or a server that the check specifies.
-struct Asked {
+struct DnsCheck {
     n: usize,
     resolver: Arc<Resolver>,
     server: Option<Arc<Resolver>>,
 }
 
-impl Asked {
+impl DnsCheck {
     fn name(&self) -> String {
         format!("q{}.chaos.test", self.n)
     }
 }
 
-impl Watched for Asked {
+impl CustomTarget for DnsCheck {
     fn id(&self) -> String {
         let kind = if self.server.is_some() { "given" } else { "asked" };
         format!("{kind}:{}", self.n)
@@ -175,16 +178,16 @@ impl Watched for Asked {
         json!({"dns": check})
     }
 
-    fn probes(&self, began: Instant) -> Vec<(Moment, bool)> {
-        let said = self.resolver.said(&self.name());
-        said.iter().map(|said| (since(began, said.at), said.exists)).collect()
+    fn probes(&self, started_at: Instant) -> Vec<(Moment, bool)> {
+        let answers = self.resolver.answers_for(&self.name());
+        answers.iter().map(|answers| (since(started_at, answers.at), answers.exists)).collect()
     }
 
     fn is_up(&self) -> bool {
         self.resolver.mode() != Mode::NoSuchName
     }
 
-    fn is_hit(&self) -> bool {
+    fn is_affected(&self) -> bool {
         self.server.is_none()
     }
 }

@@ -6,10 +6,10 @@ use anyhow::{Context, Result};
 use futures_util::future::{BoxFuture, FutureExt};
 use rand::RngExt;
 
-use super::leader_kill::{LEADER, kill_for_a_while};
+use super::leader_kill::{LEADER, kill_and_restart};
 use crate::{
-    arena::Arena,
     scenario::{Fault, Scenario},
+    testbed::Testbed,
 };
 
 pub(super) const FOLLOWER: Scenario = Scenario {
@@ -23,12 +23,13 @@ pub(super) const FOLLOWER: Scenario = Scenario {
 pub(super) struct FollowerKill;
 
 impl Fault for FollowerKill {
-    fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
+    fn round<'a>(&'a mut self, testbed: &'a mut Testbed) -> BoxFuture<'a, Result<()>> {
         async move {
-            let moment = arena.random().random_range(100..2_000);
-            arena.run(Duration::from_millis(moment)).await?;
-            let follower = *arena.by_leads().await?.last().context("no node is running")?;
-            kill_for_a_while(arena, follower).await
+            let moment = testbed.random().random_range(100..2_000);
+            testbed.run(Duration::from_millis(moment)).await?;
+            let follower =
+                *testbed.nodes_by_leader_count().await?.last().context("no node is running")?;
+            kill_and_restart(testbed, follower).await
         }
         .boxed()
     }

@@ -11,12 +11,12 @@ use model::{ResourceId, ShardId};
 use rand::seq::IteratorRandom;
 use serde_json::Value;
 
-use super::membership::until_it_holds_nothing;
+use super::membership::wait_until_drained;
 use crate::{
-    arena::{Arena, Change, groups, member},
-    history::Spared,
+    history::IsolationSamples,
     scenario::{Fault, Scenario},
-    workload::{Stopwatch, Workload, write},
+    testbed::{Change, Testbed, groups, member},
+    workload::{TimedWriters, Workload, write},
 };
 
 pub(super) const HOT: Scenario = Scenario {
@@ -26,9 +26,9 @@ pub(super) const HOT: Scenario = Scenario {
     invariants: "AEPLCMUS",
     nodes: 3,
     // A light background workload leaves CPU for the hot shard.
-    workload: Workload::LITTLE,
+    workload: Workload::LIGHT,
     begin: |_| Ok(Box::new(Hot)),
-    ..Scenario::USUAL
+    ..Scenario::DEFAULTS
 };
 
 pub(super) const MOVING: Scenario = Scenario {
@@ -41,39 +41,48 @@ pub(super) const MOVING: Scenario = Scenario {
 
 const SHARDS: u32 = 16;
 /// Number of writers that measure latency, each on its own resource.
-const MEASURING: usize = 4;
+const MEASURING_WRITERS: usize = 4;
 const PAUSE: Duration = Duration::from_millis(80);
 /// Number of writers to the hot shard, and their pause. They send most of the writes.
 const HOT_WRITERS: usize = 20;
 const HOT_PAUSE: Duration = Duration::from_millis(60);
 /// Minimum number of measured writes, and minimum and maximum duration of a measurement.
-const ENOUGH: usize = 250;
-const SPAN: Duration = Duration::from_secs(6);
-const LONGEST: u64 = 35_000;
-const LOOK: Duration = Duration::from_millis(50);
+const MIN_SAMPLES: usize = 250;
+const MIN_WINDOW: Duration = Duration::from_secs(6);
+const MAX_WINDOW_MS: u64 = 35_000;
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Latency in microseconds that extra load alone may add on a machine with few CPUs.
-const FLOOR: u64 = 75_000;
+const NOISE_FLOOR_US: u64 = 75_000;
 
 struct Hot;
 
 impl Fault for Hot {
-    fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
+    fn round<'a>(&'a mut self, testbed: &'a mut Testbed) -> BoxFuture<'a, Result<()>> {
         async move {
-            let hot = ShardId(arena.round() % SHARDS);
+            let hot = ShardId(testbed.round() % SHARDS);
             let heat = resources("hot", HOT_WRITERS, |shard| shard == hot)?;
             let even = resources("even", HOT_WRITERS, |_| true)?;
-            let others = resources("beside", MEASURING, |shard| shard != hot)?;
-            let clients = declared(arena, &[&heat[..], &even, &others].concat()).await?;
-            let (before, _) = under_load(arena, &clients, &even, &others).await?;
-            arena.fault(format!("shard {hot} is hot"));
-            let (meanwhile, load) = under_load(arena, &clients, &heat, &others).await?;
-            let beside = meanwhile.len();
-            arena.fault(format!("{load} writes to shard {hot}, {beside} to others"));
-            ensure!(load > 4 * beside, "the shard is not hot: {load} writes to it, {beside} to others");
-            let (after, _) = under_load(arena, &clients, &even, &others).await?;
+            let others = resources("beside", MEASURING_WRITERS, |shard| shard != hot)?;
+            let clients = declared(testbed, &[&heat[..], &even, &others].concat()).await?;
+            let (before, _) = under_load(testbed, &clients, &even, &others).await?;
+            testbed.record_fault(format!("shard {hot} is hot"));
+            let (meanwhile, load) = under_load(testbed, &clients, &heat, &others).await?;
+            let other_writes = meanwhile.len();
+            testbed.record_fault(format!("{load} writes to shard {hot}, {other_writes} to others"));
+            ensure!(
+                load > 4 * other_writes,
+                "the shard is not hot: {load} writes to it, {other_writes} to others"
+            );
+            let (after, _) = under_load(testbed, &clients, &even, &others).await?;
             let under = format!("shard {hot} is hot");
-            arena.history.spared.push(Spared { under, floor: FLOOR, before, meanwhile, after });
-            arena.whole().await
+            testbed.history.spared.push(IsolationSamples {
+                under,
+                floor: NOISE_FLOOR_US,
+                before,
+                meanwhile,
+                after,
+            });
+            testbed.wait_until_formed().await
         }
         .boxed()
     }
@@ -82,31 +91,37 @@ impl Fault for Hot {
 struct Moving;
 
 impl Fault for Moving {
-    fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
+    fn round<'a>(&'a mut self, testbed: &'a mut Testbed) -> BoxFuture<'a, Result<()>> {
         async move {
-            let n = in_some(arena).await?;
-            let still = without(&arena.cluster_shown().await?, n);
-            let others = resources("beside", MEASURING, |shard| still.contains(&shard))?;
-            let clients = declared(arena, &others).await?;
-            let before = measure(arena, &clients, &others).await?;
-            let watch = Stopwatch::start(&clients, &others, PAUSE);
-            arena.turn();
-            arena.change(n, Change::Drain).await?;
-            until_it_holds_nothing(arena, n).await?;
-            arena.fault(format!("{} holds no replicas", name(n)));
-            arena.change(n, Change::Resume).await?;
-            arena.whole().await?;
+            let n = partial_voter(testbed).await?;
+            let still = shards_without(&testbed.cluster_status().await?, n);
+            let others = resources("beside", MEASURING_WRITERS, |shard| still.contains(&shard))?;
+            let clients = declared(testbed, &others).await?;
+            let before = measure(testbed, &clients, &others).await?;
+            let watch = TimedWriters::start(&clients, &others, PAUSE);
+            testbed.record_leader_change();
+            testbed.change_member(n, Change::Drain).await?;
+            wait_until_drained(testbed, n).await?;
+            testbed.record_fault(format!("{} holds no replicas", name(n)));
+            testbed.change_member(n, Change::Resume).await?;
+            testbed.wait_until_formed().await?;
             // A short move yields too few samples.
-            while watch.taken().len() < ENOUGH {
-                arena.run(PAUSE).await?;
+            while watch.latencies().len() < MIN_SAMPLES {
+                testbed.run(PAUSE).await?;
             }
-            let meanwhile = watch.taken();
+            let meanwhile = watch.latencies();
             drop(watch);
-            arena.turn();
-            arena.fault("all replicas are placed again");
-            let after = measure(arena, &clients, &others).await?;
+            testbed.record_leader_change();
+            testbed.record_fault("all replicas are placed again");
+            let after = measure(testbed, &clients, &others).await?;
             let under = format!("the shards of {} move", name(n));
-            arena.history.spared.push(Spared { under, floor: FLOOR, before, meanwhile, after });
+            testbed.history.spared.push(IsolationSamples {
+                under,
+                floor: NOISE_FLOOR_US,
+                before,
+                meanwhile,
+                after,
+            });
             Ok(())
         }
         .boxed()
@@ -115,25 +130,25 @@ impl Fault for Moving {
 
 /// Measures the write latency of `ids` while `load` is written to. Also returns the number of writes to `load`.
 async fn under_load(
-    arena: &mut Arena,
+    testbed: &mut Testbed,
     clients: &[Client],
     load: &[String],
     ids: &[String],
 ) -> Result<(Vec<u64>, usize)> {
-    let load = Stopwatch::start(clients, load, HOT_PAUSE);
-    let taken = measure(arena, clients, ids).await?;
-    Ok((taken, load.taken().len()))
+    let load = TimedWriters::start(clients, load, HOT_PAUSE);
+    let latencies = measure(testbed, clients, ids).await?;
+    Ok((latencies, load.latencies().len()))
 }
 
 /// Measures the write latency of these resources.
-async fn measure(arena: &mut Arena, clients: &[Client], ids: &[String]) -> Result<Vec<u64>> {
-    let watch = Stopwatch::start(clients, ids, PAUSE);
-    let end = arena.now() + LONGEST;
-    arena.run(SPAN).await?;
-    while watch.taken().len() < ENOUGH && arena.now() < end {
-        arena.run(PAUSE).await?;
+async fn measure(testbed: &mut Testbed, clients: &[Client], ids: &[String]) -> Result<Vec<u64>> {
+    let watch = TimedWriters::start(clients, ids, PAUSE);
+    let end = testbed.now() + MAX_WINDOW_MS;
+    testbed.run(MIN_WINDOW).await?;
+    while watch.latencies().len() < MIN_SAMPLES && testbed.now() < end {
+        testbed.run(PAUSE).await?;
     }
-    Ok(watch.taken())
+    Ok(watch.latencies())
 }
 
 /// Generates resource ids that map to the selected shards.
@@ -153,8 +168,8 @@ fn resources(prefix: &str, count: usize, which: impl Fn(ShardId) -> bool) -> Res
 }
 
 /// Declares the resources up front, because that is slower than an update. Returns clients for the running nodes.
-async fn declared(arena: &mut Arena, ids: &[String]) -> Result<Vec<Client>> {
-    let clients = arena.clients_of_all();
+async fn declared(testbed: &mut Testbed, ids: &[String]) -> Result<Vec<Client>> {
+    let clients = testbed.running_clients();
     for id in ids {
         write(&clients, id, 0).await?;
     }
@@ -162,33 +177,33 @@ async fn declared(arena: &mut Arena, ids: &[String]) -> Result<Vec<Client>> {
 }
 
 /// Picks a node that votes in some shards but not all. If there is none, partly drains one.
-async fn in_some(arena: &mut Arena) -> Result<usize> {
-    let shown = arena.cluster_shown().await?;
-    let lacks = |n: usize| without(&shown, n).len();
-    let all = arena.running();
-    let some = all.iter().copied().filter(|n| (1..SHARDS as usize).contains(&lacks(*n)));
-    if let Some(n) = some.choose(arena.random()) {
+async fn partial_voter(testbed: &mut Testbed) -> Result<usize> {
+    let cluster_status = testbed.cluster_status().await?;
+    let missing = |n: usize| shards_without(&cluster_status, n).len();
+    let all = testbed.running();
+    let some = all.iter().copied().filter(|n| (1..SHARDS as usize).contains(&missing(*n)));
+    if let Some(n) = some.choose(testbed.random()) {
         return Ok(n);
     }
-    let full = all.into_iter().filter(|n| lacks(*n) == 0);
-    let n = full.choose(arena.random()).context("no node votes in every shard")?;
-    arena.change(n, Change::Drain).await?;
+    let full = all.into_iter().filter(|n| missing(*n) == 0);
+    let n = full.choose(testbed.random()).context("no node votes in every shard")?;
+    testbed.change_member(n, Change::Drain).await?;
     let half = SHARDS as usize / 2;
-    while without(&arena.cluster_shown().await?, n).len() < half {
-        arena.run(LOOK).await?;
+    while shards_without(&testbed.cluster_status().await?, n).len() < half {
+        testbed.run(POLL_INTERVAL).await?;
     }
-    arena.change(n, Change::Resume).await?;
-    arena.whole().await?;
-    let lacks = without(&arena.cluster_shown().await?, n).len();
-    ensure!(lacks < SHARDS as usize, "{} no longer votes in any shard", name(n));
+    testbed.change_member(n, Change::Resume).await?;
+    testbed.wait_until_formed().await?;
+    let missing = shards_without(&testbed.cluster_status().await?, n).len();
+    ensure!(missing < SHARDS as usize, "{} no longer votes in any shard", name(n));
     Ok(n)
 }
 
 /// Returns the shards in which a node does not vote.
-fn without(shown: &Value, n: usize) -> Vec<ShardId> {
-    let id = member(shown, &name(n)).map_or(&Value::Null, |node| &node["node_id"]);
+fn shards_without(cluster_status: &Value, n: usize) -> Vec<ShardId> {
+    let id = member(cluster_status, &name(n)).map_or(&Value::Null, |node| &node["node_id"]);
     let votes = |group: &Value| group["voters"].as_array().is_some_and(|v| v.contains(id));
-    let shards = groups(shown).filter(|(_, group)| !votes(group));
+    let shards = groups(cluster_status).filter(|(_, group)| !votes(group));
     let number = |(_, group): (String, &Value)| u32::try_from(group["shard"].as_u64()?).ok();
     shards.filter_map(number).map(ShardId).collect()
 }

@@ -9,9 +9,9 @@ use harness::cluster::name;
 use rand::RngExt;
 
 use crate::{
-    arena::{Arena, member},
     mechanism::{Injection, STRACE, Tracer},
     scenario::{Fault, Scenario},
+    testbed::{Testbed, member},
 };
 
 pub(super) const HUNG: Scenario = Scenario {
@@ -23,48 +23,48 @@ pub(super) const HUNG: Scenario = Scenario {
     gap: 5_000,
     needs: &[STRACE],
     begin: |_| Ok(Box::new(Hung)),
-    ..Scenario::USUAL
+    ..Scenario::DEFAULTS
 };
 
 /// The node's threads that sync the log and the event file.
 const THREADS: [&str; 2] = ["sync", "event-file"];
 /// Deadline for the other nodes to take over its leaderships.
-const YIELDS: Duration = Duration::from_secs(5);
+const TAKEOVER_DEADLINE: Duration = Duration::from_secs(5);
 
 struct Hung;
 
 impl Fault for Hung {
-    fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
+    fn round<'a>(&'a mut self, testbed: &'a mut Testbed) -> BoxFuture<'a, Result<()>> {
         async move {
-            let moment = arena.random().random_range(100..1_000);
-            arena.run(Duration::from_millis(moment)).await?;
-            let victim = arena.by_leads().await?[0];
-            let span = Duration::from_millis(arena.random().random_range(8_000..15_000));
-            arena.fault(format!("the disk of {} hangs for {span:?}", name(victim)));
+            let moment = testbed.random().random_range(100..1_000);
+            testbed.run(Duration::from_millis(moment)).await?;
+            let victim = testbed.nodes_by_leader_count().await?[0];
+            let span = Duration::from_millis(testbed.random().random_range(8_000..15_000));
+            testbed.record_fault(format!("the disk of {} hangs for {span:?}", name(victim)));
             let injection = Injection {
                 calls: "fdatasync,fsync",
                 effect: format!("delay_enter={}ms", span.as_millis()),
                 paths: Vec::new(),
             };
-            let pid = arena.nodes()[victim].pid().context("the node is not running")?;
+            let pid = testbed.nodes()[victim].pid().context("the node is not running")?;
             let tracer =
                 tokio::task::block_in_place(|| Tracer::of_threads(pid, &THREADS, &injection))?;
-            let ran = hurt(arena, victim, span).await;
+            let ran = expect_takeover(testbed, victim, span).await;
             tokio::task::block_in_place(|| drop(tracer));
             ran?;
-            arena.fault("the disk responds again");
-            arena.whole().await
+            testbed.record_fault("the disk responds again");
+            testbed.wait_until_formed().await
         }
         .boxed()
     }
 }
 
-async fn hurt(arena: &mut Arena, victim: usize, span: Duration) -> Result<()> {
-    arena.run_in_turns(YIELDS).await?;
-    let mut others = arena.running();
+async fn expect_takeover(testbed: &mut Testbed, victim: usize, span: Duration) -> Result<()> {
+    testbed.run_with_leader_changes(TAKEOVER_DEADLINE).await?;
+    let mut others = testbed.running();
     others.retain(|n| *n != victim);
-    let shown = arena.cluster_shown_by(&others).await?;
-    let leads = member(&shown, &name(victim)).and_then(|node| node["leads"].as_u64());
-    ensure!(leads == Some(0), "{} still leads {leads:?} after {YIELDS:?}", name(victim));
-    arena.run_in_turns(span - YIELDS).await
+    let cluster_status = testbed.cluster_status_from(&others).await?;
+    let leads = member(&cluster_status, &name(victim)).and_then(|node| node["leads"].as_u64());
+    ensure!(leads == Some(0), "{} still leads {leads:?} after {TAKEOVER_DEADLINE:?}", name(victim));
+    testbed.run_with_leader_changes(span - TAKEOVER_DEADLINE).await
 }

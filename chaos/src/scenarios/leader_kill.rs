@@ -11,8 +11,8 @@ use harness::{
 use rand::RngExt;
 
 use crate::{
-    arena::{Arena, groups},
     scenario::{Fault, Scenario},
+    testbed::{Testbed, groups},
 };
 
 pub(super) const LEADER: Scenario = Scenario {
@@ -23,45 +23,48 @@ pub(super) const LEADER: Scenario = Scenario {
     nodes: 3,
     gap: 2_000,
     begin: |_| Ok(Box::new(LeaderKill)),
-    ..Scenario::USUAL
+    ..Scenario::DEFAULTS
 };
 
 struct LeaderKill;
 
 impl Fault for LeaderKill {
-    fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
+    fn round<'a>(&'a mut self, testbed: &'a mut Testbed) -> BoxFuture<'a, Result<()>> {
         async move {
-            let moment = arena.random().random_range(100..2_000);
-            arena.run(Duration::from_millis(moment)).await?;
-            let leader = arena.by_leads().await?[0];
-            kill_for_a_while(arena, leader).await
+            let moment = testbed.random().random_range(100..2_000);
+            testbed.run(Duration::from_millis(moment)).await?;
+            let leader = testbed.nodes_by_leader_count().await?[0];
+            kill_and_restart(testbed, leader).await
         }
         .boxed()
     }
 }
 
 /// Kills a node and starts it again 0 to 3 s later.
-pub(super) async fn kill_for_a_while(arena: &mut Arena, n: usize) -> Result<()> {
-    let away = Duration::from_millis(arena.random().random_range(0..3_000));
-    arena.fault(format!("kill -9 of {} for {away:?}", name(n)));
-    arena.kill_at(n)?;
-    arena.run(away).await?;
-    arena.start_at(n).await?;
-    arena.whole().await
+pub(super) async fn kill_and_restart(testbed: &mut Testbed, n: usize) -> Result<()> {
+    let downtime = Duration::from_millis(testbed.random().random_range(0..3_000));
+    testbed.record_fault(format!("kill -9 of {} for {downtime:?}", name(n)));
+    testbed.kill_at(n)?;
+    testbed.run(downtime).await?;
+    testbed.start_at(n).await?;
+    testbed.wait_until_formed().await
 }
 
 /// Returns the node that leads a source's shard.
-pub(super) async fn watcher(arena: &mut Arena, source: &str) -> Result<usize> {
-    let (client, id) = (arena.node().client(), format!("source:{source}"));
-    let count = arena.nodes().len();
+pub(super) async fn source_leader(testbed: &mut Testbed, source: &str) -> Result<usize> {
+    let (client, id) = (testbed.node().client(), format!("source:{source}"));
+    let count = testbed.nodes().len();
     // A shard may be briefly without a leader.
     eventually("a node leads the source's shard", Duration::from_secs(60), async || {
-        let (source, shown) = (client.resource(&id).await?, status(&client).await?);
+        let (source, cluster_status) = (client.resource(&id).await?, status(&client).await?);
         let shard = format!("shard {}", source["shard"]);
-        let group = groups(&shown).find(|(name, _)| *name == shard);
-        let leader = group.map(|(_, group)| &group["leader"]).context("the shard is not in the cluster status")?;
-        let mut nodes = shown["nodes"].as_array().into_iter().flatten();
-        let node = nodes.find(|node| node["node_id"] == *leader).context("the shard has no leader")?;
+        let group = groups(&cluster_status).find(|(name, _)| *name == shard);
+        let leader = group
+            .map(|(_, group)| &group["leader"])
+            .context("the shard is not in the cluster status")?;
+        let mut nodes = cluster_status["nodes"].as_array().into_iter().flatten();
+        let node =
+            nodes.find(|node| node["node_id"] == *leader).context("the shard has no leader")?;
         (0..count)
             .find(|n| node["name"] == name(*n))
             .with_context(|| format!("an unknown node: {node}"))

@@ -9,8 +9,8 @@ use rand::RngExt;
 use rustix::process::Signal;
 
 use crate::{
-    arena::Arena,
     scenario::{Fault, Scenario},
+    testbed::Testbed,
 };
 
 pub(super) const PAUSE: Scenario = Scenario {
@@ -21,31 +21,31 @@ pub(super) const PAUSE: Scenario = Scenario {
     nodes: 3,
     gap: 3_000,
     begin: |_| Ok(Box::new(LeaderPause)),
-    ..Scenario::USUAL
+    ..Scenario::DEFAULTS
 };
 
 /// Run time after healing, before the invariants are checked.
-const AFTER: Duration = Duration::from_secs(2);
+const RECOVERY_TIME: Duration = Duration::from_secs(2);
 
 pub(super) struct LeaderPause;
 
 impl Fault for LeaderPause {
-    fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
+    fn round<'a>(&'a mut self, testbed: &'a mut Testbed) -> BoxFuture<'a, Result<()>> {
         async move {
-            let moment = arena.random().random_range(100..2_000);
-            arena.run(Duration::from_millis(moment)).await?;
-            let leader = arena.by_leads().await?[0];
-            let span = Duration::from_millis(arena.random().random_range(200..8_000));
-            arena.fault(format!("{} is paused for {span:?}", name(leader)));
-            arena.turn();
-            arena.nodes()[leader].signal(Signal::STOP)?;
-            let ran = arena.run(span).await;
-            arena.nodes()[leader].signal(Signal::CONT)?;
+            let moment = testbed.random().random_range(100..2_000);
+            testbed.run(Duration::from_millis(moment)).await?;
+            let leader = testbed.nodes_by_leader_count().await?[0];
+            let span = Duration::from_millis(testbed.random().random_range(200..8_000));
+            testbed.record_fault(format!("{} is paused for {span:?}", name(leader)));
+            testbed.record_leader_change();
+            testbed.nodes()[leader].signal(Signal::STOP)?;
+            let ran = testbed.run(span).await;
+            testbed.nodes()[leader].signal(Signal::CONT)?;
             ran?;
-            arena.turn();
-            arena.fault(format!("{} resumes", name(leader)));
-            arena.run(AFTER).await?;
-            arena.whole().await
+            testbed.record_leader_change();
+            testbed.record_fault(format!("{} resumes", name(leader)));
+            testbed.run(RECOVERY_TIME).await?;
+            testbed.wait_until_formed().await
         }
         .boxed()
     }

@@ -6,11 +6,11 @@ use anyhow::Result;
 use futures_util::future::{BoxFuture, FutureExt};
 use rand::RngExt;
 
-use super::partition::{PARTITION, hurt};
+use super::partition::{PARTITION, drop_packets_for};
 use crate::{
-    arena::Arena,
     mechanism::{Dropped, Network},
     scenario::{Fault, Scenario},
+    testbed::Testbed,
 };
 
 pub(super) const LOSS: Scenario = Scenario {
@@ -26,18 +26,18 @@ pub(super) const LOSS: Scenario = Scenario {
 struct Loss;
 
 impl Fault for Loss {
-    fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
+    fn round<'a>(&'a mut self, testbed: &'a mut Testbed) -> BoxFuture<'a, Result<()>> {
         async move {
-            let percent = arena.random().random_range(1..=30);
-            let span = Duration::from_millis(arena.random().random_range(3_000..8_000));
-            arena.fault(format!("{percent} % packet loss for {span:?}"));
-            hurt(arena, span, |network| everywhere(network, percent)).await
+            let percent = testbed.random().random_range(1..=30);
+            let span = Duration::from_millis(testbed.random().random_range(3_000..8_000));
+            testbed.record_fault(format!("{percent} % packet loss for {span:?}"));
+            drop_packets_for(testbed, span, |network| drop_on_all_links(network, percent)).await
         }
         .boxed()
     }
 }
 
-fn everywhere(network: &Network, percent: u32) -> Result<()> {
+fn drop_on_all_links(network: &Network, percent: u32) -> Result<()> {
     let pairs = (0..3).flat_map(|to| (0..3).filter(move |from| *from != to).map(move |f| (to, f)));
     let what = Dropped::Percent(percent);
     pairs.into_iter().try_for_each(|(to, from)| network.drop_at(to, from, what))

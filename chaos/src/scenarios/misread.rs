@@ -6,11 +6,11 @@ use futures_util::future::{BoxFuture, FutureExt};
 use harness::Config;
 use rand::RngExt;
 
-use super::victim::{Harm, Original};
+use super::victim::{CopyFault, DiskCopy};
 use crate::{
-    arena::Arena,
     mechanism::fail_points::joined,
     scenario::{Fault, Scenario},
+    testbed::Testbed,
 };
 
 pub(super) const MISREAD: Scenario = Scenario {
@@ -22,7 +22,7 @@ pub(super) const MISREAD: Scenario = Scenario {
     begin: |site| {
         Ok(Box::new(Misread { config: site.config.clone(), points: site.points.clone() }))
     },
-    ..Scenario::USUAL
+    ..Scenario::DEFAULTS
 };
 
 const STARTS: u32 = 4;
@@ -34,14 +34,15 @@ struct Misread {
 }
 
 impl Fault for Misread {
-    fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
+    fn round<'a>(&'a mut self, testbed: &'a mut Testbed) -> BoxFuture<'a, Result<()>> {
         async move {
-            let original = Original::take(arena, &self.config).await?;
+            let disk_copy = DiskCopy::capture(testbed, &self.config).await?;
             let mut hit = false;
             for _ in 0..STARTS {
-                let seed: u32 = arena.random().random();
+                let seed: u32 = testbed.random().random();
                 let points = joined(&self.points, &format!("seed={seed};{POINT}=1%return"));
-                let log = original.hurt(arena, &Harm::Points(points), false).await?;
+                let log =
+                    disk_copy.start_corrupted(testbed, &CopyFault::Points(points), false).await?;
                 // The node logs the first time that a fail point triggers.
                 hit |= log.contains(POINT);
             }

@@ -7,11 +7,11 @@ use futures_util::future::{BoxFuture, FutureExt};
 use harness::cluster::name;
 use rand::RngExt;
 
-use super::partition::{PARTITION, hurt};
+use super::partition::{PARTITION, drop_packets_for};
 use crate::{
-    arena::Arena,
     mechanism::Dropped,
     scenario::{Fault, Scenario},
+    testbed::Testbed,
 };
 
 pub(super) const ONE_WAY: Scenario = Scenario {
@@ -27,16 +27,19 @@ pub(super) const ONE_WAY: Scenario = Scenario {
 pub(super) struct OneWay;
 
 impl Fault for OneWay {
-    fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
+    fn round<'a>(&'a mut self, testbed: &'a mut Testbed) -> BoxFuture<'a, Result<()>> {
         async move {
-            let moment = arena.random().random_range(100..2_000);
-            arena.run(Duration::from_millis(moment)).await?;
-            let deaf = arena.any_but(&[])?;
-            let unheard = arena.any_but(&[deaf])?;
-            let span = Duration::from_millis(arena.random().random_range(1_000..8_000));
-            let (who, whom) = (name(deaf), name(unheard));
-            arena.fault(format!("{who} receives nothing from {whom} for {span:?}"));
-            hurt(arena, span, |network| network.drop_at(deaf, unheard, Dropped::All)).await
+            let moment = testbed.random().random_range(100..2_000);
+            testbed.run(Duration::from_millis(moment)).await?;
+            let receiver = testbed.any_but(&[])?;
+            let sender = testbed.any_but(&[receiver])?;
+            let span = Duration::from_millis(testbed.random().random_range(1_000..8_000));
+            let (who, whom) = (name(receiver), name(sender));
+            testbed.record_fault(format!("{who} receives nothing from {whom} for {span:?}"));
+            drop_packets_for(testbed, span, |network| {
+                network.drop_at(receiver, sender, Dropped::All)
+            })
+            .await
         }
         .boxed()
     }

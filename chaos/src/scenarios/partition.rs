@@ -9,9 +9,9 @@ use harness::cluster::name;
 use rand::RngExt;
 
 use crate::{
-    arena::Arena,
     mechanism::Network,
     scenario::{Fault, Scenario},
+    testbed::Testbed,
 };
 
 pub(super) const PARTITION: Scenario = Scenario {
@@ -21,7 +21,7 @@ pub(super) const PARTITION: Scenario = Scenario {
     nodes: 3,
     network: true,
     begin: |_| Ok(Box::new(Partition)),
-    ..Scenario::USUAL
+    ..Scenario::DEFAULTS
 };
 
 pub(super) const RING: Scenario = Scenario {
@@ -32,20 +32,20 @@ pub(super) const RING: Scenario = Scenario {
 };
 
 /// Run time after healing, before the invariants are checked.
-const AFTER: Duration = Duration::from_secs(2);
+const RECOVERY_TIME: Duration = Duration::from_secs(2);
 
 pub(super) struct Partition;
 
 impl Fault for Partition {
-    fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
+    fn round<'a>(&'a mut self, testbed: &'a mut Testbed) -> BoxFuture<'a, Result<()>> {
         async move {
-            let moment = arena.random().random_range(100..2_000);
-            arena.run(Duration::from_millis(moment)).await?;
-            let alone = arena.victim().await?;
+            let moment = testbed.random().random_range(100..2_000);
+            testbed.run(Duration::from_millis(moment)).await?;
+            let alone = testbed.victim().await?;
             let others: Vec<usize> = (0..3).filter(|n| *n != alone).collect();
-            let span = Duration::from_millis(arena.random().random_range(1_000..8_000));
-            arena.fault(format!("{} is partitioned for {span:?}", name(alone)));
-            hurt(arena, span, |network| network.part(alone, &others)).await
+            let span = Duration::from_millis(testbed.random().random_range(1_000..8_000));
+            testbed.record_fault(format!("{} is partitioned for {span:?}", name(alone)));
+            drop_packets_for(testbed, span, |network| network.partition(alone, &others)).await
         }
         .boxed()
     }
@@ -54,54 +54,54 @@ impl Fault for Partition {
 pub(super) struct Ring;
 
 impl Fault for Ring {
-    fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
+    fn round<'a>(&'a mut self, testbed: &'a mut Testbed) -> BoxFuture<'a, Result<()>> {
         async move {
-            let moment = arena.random().random_range(100..2_000);
-            arena.run(Duration::from_millis(moment)).await?;
-            let one = arena.victim().await?;
-            let other = arena.any_but(&[one])?;
-            let span = Duration::from_millis(arena.random().random_range(1_000..8_000));
+            let moment = testbed.random().random_range(100..2_000);
+            testbed.run(Duration::from_millis(moment)).await?;
+            let one = testbed.victim().await?;
+            let other = testbed.any_but(&[one])?;
+            let span = Duration::from_millis(testbed.random().random_range(1_000..8_000));
             let (who, whom) = (name(one), name(other));
-            arena.fault(format!("{who} and {whom} cannot reach each other for {span:?}"));
-            hurt(arena, span, |network| network.part(one, &[other])).await
+            testbed.record_fault(format!("{who} and {whom} cannot reach each other for {span:?}"));
+            drop_packets_for(testbed, span, |network| network.partition(one, &[other])).await
         }
         .boxed()
     }
 }
 
 /// Applies drop rules for `span` and then removes them. Fails if they dropped no packet.
-pub(super) async fn hurt(
-    arena: &mut Arena,
+pub(super) async fn drop_packets_for(
+    testbed: &mut Testbed,
     span: Duration,
     rules: impl FnOnce(&Network) -> Result<()>,
 ) -> Result<()> {
-    hurt_while(arena, rules, async |arena| arena.run(span).await).await
+    drop_packets_during(testbed, rules, async |testbed| testbed.run(span).await).await
 }
 
-/// Like [`hurt`], but runs `meanwhile` while the rules are active.
-pub(super) async fn hurt_while(
-    arena: &mut Arena,
+/// Like [`drop_packets_for`], but runs `meanwhile` while the rules are active.
+pub(super) async fn drop_packets_during(
+    testbed: &mut Testbed,
     rules: impl FnOnce(&Network) -> Result<()>,
-    meanwhile: impl AsyncFnOnce(&mut Arena) -> Result<()>,
+    meanwhile: impl AsyncFnOnce(&mut Testbed) -> Result<()>,
 ) -> Result<()> {
-    let before = dropped(arena)?;
-    arena.turn();
-    rules(network(arena)?)?;
-    let ran = meanwhile(arena).await;
-    network(arena)?.heal()?;
+    let before = dropped(testbed)?;
+    testbed.record_leader_change();
+    rules(network(testbed)?)?;
+    let ran = meanwhile(testbed).await;
+    network(testbed)?.heal()?;
     ran?;
-    arena.turn();
-    arena.fault("all links are healed");
-    ensure!(dropped(arena)? > before, "no packet was dropped");
-    arena.run(AFTER).await?;
-    arena.whole().await
+    testbed.record_leader_change();
+    testbed.record_fault("all links are healed");
+    ensure!(dropped(testbed)? > before, "no packet was dropped");
+    testbed.run(RECOVERY_TIME).await?;
+    testbed.wait_until_formed().await
 }
 
-fn network(arena: &Arena) -> Result<&Network> {
-    arena.network.as_ref().context("there is no network")
+fn network(testbed: &Testbed) -> Result<&Network> {
+    testbed.network.as_ref().context("there is no network")
 }
 
-fn dropped(arena: &Arena) -> Result<u64> {
-    let network = network(arena)?;
-    (0..arena.nodes().len()).map(|n| network.dropped(n)).sum()
+fn dropped(testbed: &Testbed) -> Result<u64> {
+    let network = network(testbed)?;
+    (0..testbed.nodes().len()).map(|n| network.dropped(n)).sum()
 }

@@ -8,8 +8,8 @@ use harness::cluster::name;
 use rand::RngExt;
 
 use crate::{
-    arena::Arena,
     scenario::{Fault, Scenario},
+    testbed::Testbed,
 };
 
 pub(super) const PLANNED: Scenario = Scenario {
@@ -21,27 +21,27 @@ pub(super) const PLANNED: Scenario = Scenario {
     gap: 2_000,
     planned: true,
     begin: |_| Ok(Box::new(Planned)),
-    ..Scenario::USUAL
+    ..Scenario::DEFAULTS
 };
 
 struct Planned;
 
 impl Fault for Planned {
-    fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
-        stop_in_order(arena).boxed()
+    fn round<'a>(&'a mut self, testbed: &'a mut Testbed) -> BoxFuture<'a, Result<()>> {
+        restart_gracefully(testbed).boxed()
     }
 }
 
 /// Gracefully restarts the node that leads the most shards.
-pub(super) async fn stop_in_order(arena: &mut Arena) -> Result<()> {
-    let moment = arena.random().random_range(100..2_000);
-    arena.run(Duration::from_millis(moment)).await?;
-    let leader = *arena.by_leads().await?.first().context("no node is running")?;
-    arena.fault(format!("{} is stopped gracefully", name(leader)));
-    arena.stop_at(leader).await?;
-    let away = arena.random().random_range(0..2_000);
-    arena.run(Duration::from_millis(away)).await?;
-    arena.start_at(leader).await?;
+pub(super) async fn restart_gracefully(testbed: &mut Testbed) -> Result<()> {
+    let moment = testbed.random().random_range(100..2_000);
+    testbed.run(Duration::from_millis(moment)).await?;
+    let leader = *testbed.nodes_by_leader_count().await?.first().context("no node is running")?;
+    testbed.record_fault(format!("{} is stopped gracefully", name(leader)));
+    testbed.stop_at(leader).await?;
+    let downtime = testbed.random().random_range(0..2_000);
+    testbed.run(Duration::from_millis(downtime)).await?;
+    testbed.start_at(leader).await?;
     // The node gets leaderships back, also by graceful transfer.
-    arena.whole().await
+    testbed.wait_until_formed().await
 }

@@ -9,9 +9,9 @@ use harness::cluster::name;
 use rand::RngExt;
 
 use crate::{
-    arena::Arena,
     mechanism::{POWER_CUT, SmallFs, cut},
-    scenario::{Fault, Scenario, Site},
+    scenario::{Fault, Scenario, Setup},
+    testbed::Testbed,
 };
 
 pub(super) const POWER: Scenario = Scenario {
@@ -20,7 +20,7 @@ pub(super) const POWER: Scenario = Scenario {
     fault: "the disk loses power and all unsynced data, also during startup",
     needs: &[POWER_CUT],
     begin: |site| begin(site, false),
-    ..Scenario::USUAL
+    ..Scenario::DEFAULTS
 };
 
 pub(super) const POWER_OF_ONE: Scenario = Scenario {
@@ -40,7 +40,7 @@ pub(super) const POWER_OF_ALL: Scenario = Scenario {
 /// Ample size. The sparse image takes only the space that is used.
 const DISK: u64 = 1 << 30;
 /// One round in this many cuts the power again during startup.
-const AGAIN: u32 = 4;
+const REPEAT_RATIO: u32 = 4;
 
 struct Power {
     disks: Vec<SmallFs>,
@@ -48,20 +48,20 @@ struct Power {
     all: bool,
 }
 
-fn begin(site: &mut Site<'_>, all: bool) -> Result<Box<dyn Fault>> {
-    let disks = site.nodes.iter().map(|node| SmallFs::create(&node.disk(), DISK));
+fn begin(setup: &mut Setup<'_>, all: bool) -> Result<Box<dyn Fault>> {
+    let disks = setup.nodes.iter().map(|node| SmallFs::create(&node.disk(), DISK));
     Ok(Box::new(Power { disks: disks.collect::<Result<_>>()?, all }))
 }
 
 impl Power {
-    fn cut(&mut self, arena: &mut Arena, victims: &[usize]) -> Result<()> {
+    fn cut(&mut self, testbed: &mut Testbed, victims: &[usize]) -> Result<()> {
         for &n in victims {
-            cut(self.disks[n].at(), arena.nodes()[n].pid())?;
+            cut(self.disks[n].at(), testbed.nodes()[n].pid())?;
             // The process is stopped from here on and reports no in-flight results. Its exit is recorded later.
-            arena.turn();
+            testbed.record_leader_change();
         }
         for &n in victims {
-            arena.kill_at(n)?;
+            testbed.kill_at(n)?;
             self.disks[n].unmount()?;
             self.disks[n].mount()?;
         }
@@ -70,25 +70,25 @@ impl Power {
 }
 
 impl Fault for Power {
-    fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
+    fn round<'a>(&'a mut self, testbed: &'a mut Testbed) -> BoxFuture<'a, Result<()>> {
         async move {
-            let moment = arena.random().random_range(100..2_000);
-            arena.run(Duration::from_millis(moment)).await?;
-            let victims = if self.all { arena.running() } else { vec![arena.victim().await?] };
+            let moment = testbed.random().random_range(100..2_000);
+            testbed.run(Duration::from_millis(moment)).await?;
+            let victims = if self.all { testbed.running() } else { vec![testbed.victim().await?] };
             let who = victims.iter().map(|n| name(*n)).collect::<Vec<_>>().join(", ");
-            arena.fault(format!("power cut of {who}"));
-            self.cut(arena, &victims)?;
-            while arena.random().random_ratio(1, AGAIN) {
-                let moment = arena.random().random_range(0..600);
-                arena.fault(format!("power cut of {who} {moment} ms after the start"));
-                victims.iter().try_for_each(|n| arena.begin_start_at(*n))?;
+            testbed.record_fault(format!("power cut of {who}"));
+            self.cut(testbed, &victims)?;
+            while testbed.random().random_ratio(1, REPEAT_RATIO) {
+                let moment = testbed.random().random_range(0..600);
+                testbed.record_fault(format!("power cut of {who} {moment} ms after the start"));
+                victims.iter().try_for_each(|n| testbed.begin_start_at(*n))?;
                 tokio::time::sleep(Duration::from_millis(moment)).await;
-                self.cut(arena, &victims)?;
+                self.cut(testbed, &victims)?;
             }
             let (last, others) = victims.split_last().context("no node was selected")?;
-            others.iter().try_for_each(|n| arena.begin_start_at(*n))?;
-            arena.start_at(*last).await?;
-            arena.whole().await
+            others.iter().try_for_each(|n| testbed.begin_start_at(*n))?;
+            testbed.start_at(*last).await?;
+            testbed.wait_until_formed().await
         }
         .boxed()
     }

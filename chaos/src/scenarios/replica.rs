@@ -9,60 +9,60 @@ use futures_util::future::{BoxFuture, FutureExt};
 use harness::cluster::name;
 use rand::{RngExt, rngs::StdRng};
 
-use super::{disk_lost::replace, victim::Harm};
+use super::{disk_lost::replace, victim::CopyFault};
 use crate::{
-    arena::{Arena, Started},
     history::Damage,
-    mechanism::damage::Wound,
+    mechanism::damage::Corruption,
     scenario::Fault,
+    testbed::{Started, Testbed},
 };
 
 /// Time for which the node serves before the workload is stopped.
-const SERVES: Duration = Duration::from_secs(2);
+const SERVE_DURATION: Duration = Duration::from_secs(2);
 
 /// A fault that corrupts one replica.
-pub(super) struct Replica {
+pub(super) struct CorruptReplica {
     /// Chooses a corruption of the files under a directory.
-    pub(super) wound: fn(&Path, &mut StdRng) -> Result<Wound>,
+    pub(super) choose_corruption: fn(&Path, &mut StdRng) -> Result<Corruption>,
 }
 
-impl Fault for Replica {
-    fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
+impl Fault for CorruptReplica {
+    fn round<'a>(&'a mut self, testbed: &'a mut Testbed) -> BoxFuture<'a, Result<()>> {
         async move {
-            let moment = arena.random().random_range(100..2_000);
-            arena.run(Duration::from_millis(moment)).await?;
-            let n = arena.victim().await?;
+            let moment = testbed.random().random_range(100..2_000);
+            testbed.run(Duration::from_millis(moment)).await?;
+            let n = testbed.victim().await?;
             // A restart writes tables, so that there are some in the first round.
-            arena.kill_at(n)?;
-            arena.start_at(n).await?;
-            arena.kill_at(n)?;
-            let disk = arena.nodes()[n].disk();
-            let wound = (self.wound)(&disk, arena.random())?;
-            wound.inflict(&disk)?;
-            arena.fault(format!("kill -9 of {}, {wound}, and a start", name(n)));
-            let (refused, differences) = match arena.try_start_at(n).await? {
-                Started::Refused(words) => (Some(words), Vec::new()),
-                Started::Ready => serve(arena, n).await?,
+            testbed.kill_at(n)?;
+            testbed.start_at(n).await?;
+            testbed.kill_at(n)?;
+            let disk = testbed.nodes()[n].disk();
+            let corruption = (self.choose_corruption)(&disk, testbed.random())?;
+            corruption.apply(&disk)?;
+            testbed.record_fault(format!("kill -9 of {}, {corruption}, and a start", name(n)));
+            let (refused, differences) = match testbed.try_start_at(n).await? {
+                Started::Exited(log_tail) => (Some(log_tail), Vec::new()),
+                Started::Ready => serve(testbed, n).await?,
             };
-            if let Some(words) = &refused {
-                arena.fault(format!("the node failed with: {words}"));
+            if let Some(log_tail) = &refused {
+                testbed.record_fault(format!("the node failed with: {log_tail}"));
             }
-            let (round, harm) = (arena.round(), Harm::Wound(wound));
-            let (what, file, found_by) = (harm.to_string(), harm.file(), None);
-            arena.damage(Damage { round, what, file, found_by, refused, differences });
-            if arena.nodes()[n].pid().is_some() {
-                arena.kill_at(n)?;
+            let (round, copy_fault) = (testbed.round(), CopyFault::Files(corruption));
+            let (what, file, found_by) = (copy_fault.to_string(), copy_fault.file(), None);
+            testbed.record_damage(Damage { round, what, file, found_by, refused, differences });
+            if testbed.nodes()[n].pid().is_some() {
+                testbed.kill_at(n)?;
             }
-            replace(arena, n).await
+            replace(testbed, n).await
         }
         .boxed()
     }
 }
 
 /// Lets the node serve. Returns its error, if any, and the differences from the other nodes.
-async fn serve(arena: &mut Arena, n: usize) -> Result<(Option<String>, Vec<String>)> {
-    if arena.until_it_ends_at(n, SERVES).await.is_ok() {
-        return Ok((Some(arena.last_words_of(n)), Vec::new()));
+async fn serve(testbed: &mut Testbed, n: usize) -> Result<(Option<String>, Vec<String>)> {
+    if testbed.wait_for_exit_at(n, SERVE_DURATION).await.is_ok() {
+        return Ok((Some(testbed.log_tail_of(n)), Vec::new()));
     }
-    arena.compare(n).await
+    testbed.compare(n).await
 }

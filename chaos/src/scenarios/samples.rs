@@ -14,11 +14,11 @@ use harness::{
 use rand::RngExt;
 use serde_json::{Value, json};
 
-use super::leader_kill::kill_for_a_while;
+use super::leader_kill::kill_and_restart;
 use crate::{
-    arena::Arena,
     mechanism::Mechanism,
     scenario::{Fault, Scenario},
+    testbed::Testbed,
     workload::Workload,
 };
 
@@ -27,44 +27,44 @@ pub(super) const SAMPLES: Scenario = Scenario {
     name: "samples",
     fault: "Prometheus writes to all nodes, and the leader of the samples or of most shards is killed",
     nodes: 3,
-    workload: Workload::LITTLE,
+    workload: Workload::LIGHT,
     needs: &[Mechanism {
         name: "prometheus",
-        probe: || component::find_now("prometheus").map(drop).map_err(|why| why.to_string()),
+        probe: || component::find_blocking("prometheus").map(drop).map_err(|why| why.to_string()),
     }],
-    begin: |_| Ok(Box::new(Written(None))),
-    ..Scenario::USUAL
+    begin: |_| Ok(Box::new(RemoteWrite(None))),
+    ..Scenario::DEFAULTS
 };
 
-const PATIENCE: Duration = Duration::from_secs(90);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// The running Prometheus, and the time since which all its queues are sending.
-struct Written(Option<(Prometheus, i64)>);
+struct RemoteWrite(Option<(Prometheus, i64)>);
 
-impl Fault for Written {
-    fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
+impl Fault for RemoteWrite {
+    fn round<'a>(&'a mut self, testbed: &'a mut Testbed) -> BoxFuture<'a, Result<()>> {
         async move {
             let nodes: Vec<Api> =
-                arena.nodes().iter().map(|node| Api::at(&node.address())).collect();
+                testbed.nodes().iter().map(|node| Api::at(&node.address())).collect();
             let (prometheus, since) = match &mut self.0 {
                 Some(running) => running,
                 none => none.insert(start(&nodes).await?),
             };
-            let moment = arena.random().random_range(500..3_000);
-            arena.run(Duration::from_millis(moment)).await?;
-            let victim = if arena.round() % 4 == 3 {
-                arena.by_leads().await?[0]
+            let moment = testbed.random().random_range(500..3_000);
+            testbed.run(Duration::from_millis(moment)).await?;
+            let victim = if testbed.round() % 4 == 3 {
+                testbed.nodes_by_leader_count().await?[0]
             } else {
-                leader_of_meta(&arena.node().client()).await?
+                leader_of_meta(&testbed.node().client()).await?
             };
-            if arena.round() % 3 == 2 {
-                nodes[victim].ask("admin/tsdb/compact", &[]).await?;
+            if testbed.round() % 3 == 2 {
+                nodes[victim].post_form("admin/tsdb/compact", &[]).await?;
             }
-            kill_for_a_while(arena, victim).await?;
+            kill_and_restart(testbed, victim).await?;
             let count = compare(&prometheus.api, &nodes, *since).await?;
             control::note(&format!(
                 "round {}: {count} samples are equal on Prometheus and on each node",
-                arena.round()
+                testbed.round()
             ));
             Ok(())
         }
@@ -91,7 +91,7 @@ async fn start(nodes: &[Api]) -> Result<(Prometheus, i64)> {
     let config = json!({"scrape_configs": [job], "remote_write": nodes.iter().enumerate().map(queue).collect::<Value>()});
     let prometheus =
         Prometheus::start(&component::find("prometheus").await?, port, &config).await?;
-    eventually("all queues send", PATIENCE, async || {
+    eventually("all queues send", WAIT_TIMEOUT, async || {
         ensure!(nodes[0].value("count(count by (third) ({job='self'}))").await? == 3.0);
         Ok(())
     })
@@ -111,7 +111,7 @@ async fn compare(prometheus: &Api, nodes: &[Api], since: i64) -> Result<usize> {
             same(&node.query(&all, until).await?, &theirs, 1e-15).map(|()| theirs)
         };
         theirs =
-            eventually(&format!("{} has the samples of Prometheus", node.url), PATIENCE, equal)
+            eventually(&format!("{} has the samples of Prometheus", node.url), WAIT_TIMEOUT, equal)
                 .await?;
     }
     let lengths = theirs.as_array().into_iter().flatten().flat_map(|series| {

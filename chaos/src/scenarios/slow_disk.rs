@@ -9,9 +9,9 @@ use harness::cluster::name;
 use rand::{RngExt, seq::IndexedRandom};
 
 use crate::{
-    arena::Arena,
     mechanism::{Injection, STRACE, Tracer},
     scenario::{Fault, Scenario},
+    testbed::Testbed,
 };
 
 pub(super) const SLOW: Scenario = Scenario {
@@ -20,7 +20,7 @@ pub(super) const SLOW: Scenario = Scenario {
     fault: "every fsync takes 50 ms to 3 s longer for a while",
     needs: &[STRACE],
     begin: |_| Ok(Box::new(Slow)),
-    ..Scenario::USUAL
+    ..Scenario::DEFAULTS
 };
 
 pub(super) const SLOW_OF_THREE: Scenario = Scenario {
@@ -39,32 +39,33 @@ const THREADS: [&str; 2] = ["sync", "event-file"];
 struct Slow;
 
 impl Fault for Slow {
-    fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
+    fn round<'a>(&'a mut self, testbed: &'a mut Testbed) -> BoxFuture<'a, Result<()>> {
         async move {
-            let moment = arena.random().random_range(100..1_000);
-            arena.run(Duration::from_millis(moment)).await?;
-            let delay = *DELAYS.choose(arena.random()).context("the list of delays is empty")?;
-            let threads = match arena.random().random_range(0..4) {
+            let moment = testbed.random().random_range(100..1_000);
+            testbed.run(Duration::from_millis(moment)).await?;
+            let delay = *DELAYS.choose(testbed.random()).context("the list of delays is empty")?;
+            let threads = match testbed.random().random_range(0..4) {
                 0 => &THREADS[..1],
                 1 => &THREADS[1..],
                 _ => &THREADS[..],
             };
-            let victim = arena.victim().await?;
+            let victim = testbed.victim().await?;
             let (who, what) = (name(victim), threads.join(" and "));
-            arena.fault(format!("fsync of {what} of {who} takes {delay} ms longer"));
+            testbed.record_fault(format!("fsync of {what} of {who} takes {delay} ms longer"));
             let injection = Injection {
                 calls: "fdatasync,fsync",
                 effect: format!("delay_enter={delay}ms"),
                 paths: Vec::new(),
             };
-            let pid = arena.nodes()[victim].pid().context("the node is not running")?;
+            let pid = testbed.nodes()[victim].pid().context("the node is not running")?;
             let tracer =
                 tokio::task::block_in_place(|| Tracer::of_threads(pid, threads, &injection))?;
-            let ran = arena.run_in_turns(Duration::from_millis(2_000 + 2 * delay)).await;
+            let ran =
+                testbed.run_with_leader_changes(Duration::from_millis(2_000 + 2 * delay)).await;
             tokio::task::block_in_place(|| drop(tracer));
             ran?;
-            arena.fault("the disk is as fast as before");
-            arena.whole().await
+            testbed.record_fault("the disk is as fast as before");
+            testbed.wait_until_formed().await
         }
         .boxed()
     }

@@ -8,9 +8,9 @@ use harness::cluster::name;
 use rand::RngExt;
 
 use crate::{
-    arena::Arena,
     mechanism::cgroup::{CPU, Controller, Group},
-    scenario::{Fault, Scenario, Site},
+    scenario::{Fault, Scenario, Setup},
+    testbed::Testbed,
 };
 
 pub(super) const STARVED: Scenario = Scenario {
@@ -20,7 +20,7 @@ pub(super) const STARVED: Scenario = Scenario {
     invariants: "AEPLCMU",
     needs: &[CPU],
     begin,
-    ..Scenario::USUAL
+    ..Scenario::DEFAULTS
 };
 
 pub(super) const STARVED_OF_THREE: Scenario = Scenario {
@@ -38,28 +38,28 @@ struct Starved {
     groups: Vec<Group>,
 }
 
-fn begin(site: &mut Site<'_>) -> Result<Box<dyn Fault>> {
-    let groups = site.confined(Controller::Cpu)?;
+fn begin(setup: &mut Setup<'_>) -> Result<Box<dyn Fault>> {
+    let groups = setup.confined(Controller::Cpu)?;
     groups.iter().try_for_each(|group| group.set("cpu.cfs_period_us", &PERIOD))?;
     Ok(Box::new(Starved { groups }))
 }
 
 impl Fault for Starved {
-    fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
+    fn round<'a>(&'a mut self, testbed: &'a mut Testbed) -> BoxFuture<'a, Result<()>> {
         async move {
-            arena.run(BEFORE).await?;
-            let n = arena.victim().await?;
-            let span = Duration::from_millis(arena.random().random_range(3_000..7_000));
-            arena.fault(format!("{} is throttled to 0.1 CPU for {span:?}", name(n)));
+            testbed.run(BEFORE).await?;
+            let n = testbed.victim().await?;
+            let span = Duration::from_millis(testbed.random().random_range(3_000..7_000));
+            testbed.record_fault(format!("{} is throttled to 0.1 CPU for {span:?}", name(n)));
             let group = &self.groups[n];
             group.set("cpu.cfs_quota_us", &QUOTA)?;
-            let ran = arena.run_in_turns(span).await;
+            let ran = testbed.run_with_leader_changes(span).await;
             group.set("cpu.cfs_quota_us", &-1)?;
             ran?;
-            arena.fault("the CPU limit is removed");
-            let held_back = group.count("cpu.stat", "nr_throttled")? > 0;
-            ensure!(held_back, "the node was never throttled");
-            arena.whole().await
+            testbed.record_fault("the CPU limit is removed");
+            let throttled = group.count("cpu.stat", "nr_throttled")? > 0;
+            ensure!(throttled, "the node was never throttled");
+            testbed.wait_until_formed().await
         }
         .boxed()
     }

@@ -10,13 +10,13 @@ use rand::{Rng, RngExt, rngs::StdRng};
 
 use super::{
     io_error::newest_log,
-    replica::Replica,
-    victim::{Harm, Original},
+    replica::CorruptReplica,
+    victim::{CopyFault, DiskCopy},
 };
 use crate::{
-    arena::Arena,
-    mechanism::damage::Wound,
+    mechanism::damage::Corruption,
     scenario::{Fault, Scenario},
+    testbed::Testbed,
 };
 
 pub(super) const TORN: Scenario = Scenario {
@@ -25,22 +25,26 @@ pub(super) const TORN: Scenario = Scenario {
     fault: "the tail of the write-ahead log is truncated, zeroed, or followed by garbage",
     invariants: "AELCDM",
     begin: |site| Ok(Box::new(Torn { config: site.config.clone() })),
-    ..Scenario::USUAL
+    ..Scenario::DEFAULTS
 };
 
 pub(super) const TORN_OF_THREE: Scenario = Scenario {
     name: "torn-tail-of-three",
     fault: "the log tail of one of three nodes is torn while it is down; the node is then replaced",
     nodes: 3,
-    begin: |_| Ok(Box::new(Replica { wound: |root, random| any(root, random) })),
+    begin: |_| {
+        Ok(Box::new(CorruptReplica {
+            choose_corruption: |root, random| random_corruption(root, random),
+        }))
+    },
     ..TORN
 };
 
-const WOUNDS: u32 = 4;
+const CORRUPTIONS_PER_ROUND: u32 = 4;
 /// Maximum bytes lost by a torn write: less than a few entries.
-const FEW: u64 = 200;
-const MOST: u64 = 256 << 10;
-const MOST_GARBAGE: usize = 8 << 10;
+const MAX_TORN_BYTES: u64 = 200;
+const MAX_TRUNCATED_BYTES: u64 = 256 << 10;
+const MAX_GARBAGE_BYTES: usize = 8 << 10;
 /// A file system's block.
 const BLOCK: u64 = 4 << 10;
 
@@ -49,12 +53,12 @@ struct Torn {
 }
 
 impl Fault for Torn {
-    fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
+    fn round<'a>(&'a mut self, testbed: &'a mut Testbed) -> BoxFuture<'a, Result<()>> {
         async move {
-            let original = Original::take(arena, &self.config).await?;
-            for _ in 0..WOUNDS {
-                let wound = any(original.root(), arena.random())?;
-                original.hurt(arena, &Harm::Wound(wound), true).await?;
+            let disk_copy = DiskCopy::capture(testbed, &self.config).await?;
+            for _ in 0..CORRUPTIONS_PER_ROUND {
+                let corruption = random_corruption(disk_copy.root(), testbed.random())?;
+                disk_copy.start_corrupted(testbed, &CopyFault::Files(corruption), true).await?;
             }
             Ok(())
         }
@@ -62,13 +66,13 @@ impl Fault for Torn {
     }
 }
 
-fn any(root: &Path, random: &mut StdRng) -> Result<Wound> {
+fn random_corruption(root: &Path, random: &mut StdRng) -> Result<Corruption> {
     let file = newest_log(&root.join("data"))?.strip_prefix(root)?.to_owned();
     Ok(match random.random_range(0..4) {
-        0 => Wound::Zeros { from: last_block(&root.join(&file), random)?, file },
-        1 => Wound::Cut { file, bytes: random.random_range(1..FEW) },
-        2 => Wound::Cut { file, bytes: random.random_range(1..MOST) },
-        _ => Wound::Garbage { file, bytes: garbage(random) },
+        0 => Corruption::Zeros { from: last_block(&root.join(&file), random)?, file },
+        1 => Corruption::Truncate { file, bytes: random.random_range(1..MAX_TORN_BYTES) },
+        2 => Corruption::Truncate { file, bytes: random.random_range(1..MAX_TRUNCATED_BYTES) },
+        _ => Corruption::Garbage { file, bytes: garbage(random) },
     })
 }
 
@@ -80,7 +84,7 @@ fn last_block(file: &Path, random: &mut impl Rng) -> Result<u64> {
 
 /// Returns zeros, as in an unwritten block, or random bytes.
 fn garbage(random: &mut impl Rng) -> Vec<u8> {
-    let mut bytes = vec![0; random.random_range(1..MOST_GARBAGE)];
+    let mut bytes = vec![0; random.random_range(1..MAX_GARBAGE_BYTES)];
     if random.random() {
         random.fill(&mut bytes[..]);
     }

@@ -16,47 +16,47 @@ use anyhow::{Result, ensure};
 use harness::{Config, Node};
 use tempfile::TempDir;
 
-pub(super) use known::Known;
+pub(super) use known::KnownState;
 
 use crate::{
-    arena::Arena,
     history::Damage,
     mechanism::{
-        damage::{self, Wound},
+        damage::{self, Corruption},
         fail_points,
     },
+    testbed::Testbed,
 };
 
 /// Quiet period after which in-flight flips have been observed, and earlier writes are certain to be covered by the
 /// side file of synced positions.
-const STILL: Duration = Duration::from_millis(2_200);
+const QUIET_PERIOD: Duration = Duration::from_millis(2_200);
 /// Time limit for a start on corrupted files.
-const STARTS: Duration = Duration::from_secs(30);
+const START_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time for which the node is monitored after everything was read.
-const AFTER: Duration = Duration::from_millis(200);
+const OBSERVE_AFTER: Duration = Duration::from_millis(200);
 /// Number of log lines reported for an exit.
-const WORDS: usize = 6;
+const LOG_TAIL_LINES: usize = 6;
 
 /// A copy of a node's files, and its known state. The original node is running again.
-pub(super) struct Original {
+pub(super) struct DiskCopy {
     files: TempDir,
-    known: Known,
+    known: KnownState,
     config: Config,
 }
 
 /// The fault injected into a copy.
-pub(super) enum Harm {
+pub(super) enum CopyFault {
     /// Corruption of its files.
-    Wound(Wound),
+    Files(Corruption),
     /// Corruption of records as they are read, by fail points.
     Points(String),
 }
 
-impl Harm {
+impl CopyFault {
     /// Returns the name of the corrupted file, or `record` if there is none.
     pub(super) fn file(&self) -> String {
         let file = match self {
-            Self::Wound(wound) => wound.file().and_then(Path::file_name),
+            Self::Files(corruption) => corruption.file().and_then(Path::file_name),
             Self::Points(_) => None,
         };
         file.unwrap_or(OsStr::new("record")).to_string_lossy().into_owned()
@@ -68,68 +68,70 @@ impl Harm {
     }
 }
 
-impl fmt::Display for Harm {
+impl fmt::Display for CopyFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Wound(wound) => wound.fmt(f),
+            Self::Files(corruption) => corruption.fmt(f),
             Self::Points(points) => f.write_str(points),
         }
     }
 }
 
-impl Original {
+impl DiskCopy {
     /// Quiesces the workload, kills the node, copies its files and restarts it.
-    pub(super) async fn take(arena: &mut Arena, config: &Config) -> Result<Self> {
-        arena.crowd.calm().await;
-        arena.run(STILL).await?;
-        arena.settle().await?;
-        let mut known = Known::read(&arena.node().client(), arena.crowd.ids()).await?;
-        let sure = arena.now();
-        arena.run(STILL).await?;
-        arena.fault("kill -9, and a copy of all files");
-        arena.kill()?;
-        known.note(&arena.noted(), sure);
+    pub(super) async fn capture(testbed: &mut Testbed, config: &Config) -> Result<Self> {
+        testbed.targets.stop_flipping().await;
+        testbed.run(QUIET_PERIOD).await?;
+        testbed.settle().await?;
+        let mut known_state =
+            KnownState::read(&testbed.node().client(), testbed.targets.ids()).await?;
+        let settled_at = testbed.now();
+        testbed.run(QUIET_PERIOD).await?;
+        testbed.record_fault("kill -9, and a copy of all files");
+        testbed.kill()?;
+        known_state.add_writes(&testbed.client_log(), settled_at);
         let files = TempDir::new()?;
-        let disk = arena.node().disk();
+        let disk = testbed.node().disk();
         tokio::task::block_in_place(|| damage::copy(&disk, files.path()))?;
-        arena.start().await?;
-        Ok(Self { files, known, config: config.clone() })
+        testbed.start().await?;
+        Ok(Self { files, known: known_state, config: config.clone() })
     }
 
     pub(super) fn root(&self) -> &Path {
         self.files.path()
     }
 
-    /// Starts a node on a corrupted copy and records the outcome. If `lately` is set, writes of the last second may be
+    /// Starts a node on a corrupted copy and records the outcome. If `may_lose_recent` is set, writes of the last second may be
     /// lost (SEMANTICS 26). Returns the tail of the node's log.
-    pub(super) async fn hurt(
+    pub(super) async fn start_corrupted(
         &self,
-        arena: &mut Arena,
-        harm: &Harm,
-        lately: bool,
+        testbed: &mut Testbed,
+        copy_fault: &CopyFault,
+        may_lose_recent: bool,
     ) -> Result<String> {
-        arena.fault(harm.to_string());
-        let mut victim = Node::prepare_of(&self.config, PathBuf::new())?;
+        testbed.record_fault(copy_fault.to_string());
+        let mut victim = Node::prepare_with_binary(&self.config, PathBuf::new())?;
         victim.keep_quiet();
-        victim.launcher().clone_from(arena.node().launcher());
+        victim.launcher().clone_from(testbed.node().launcher());
         let disk = victim.disk();
         tokio::task::block_in_place(|| damage::copy(self.root(), &disk))?;
-        match harm {
-            Harm::Wound(wound) => wound.inflict(&disk)?,
-            Harm::Points(points) => fail_points::arm(victim.launcher(), points),
+        match copy_fault {
+            CopyFault::Files(corruption) => corruption.apply(&disk)?,
+            CopyFault::Points(points) => fail_points::arm(victim.launcher(), points),
         }
         victim.start_process()?;
         let (refused, differences) = if ready(&mut victim).await? {
-            self.compare(&mut victim, lately).await?
+            self.compare(&mut victim, may_lose_recent).await?
         } else {
-            (Some(words(&victim)), Vec::new())
+            (Some(last_log_lines(&victim)), Vec::new())
         };
         if let Some(words) = &refused {
-            arena.fault(format!("the node failed with: {words}"));
+            testbed.record_fault(format!("the node failed with: {words}"));
         }
-        let (what, file, found_by) = (harm.to_string(), harm.file(), harm.found_by());
-        let round = arena.round();
-        arena.damage(Damage { round, what, file, found_by, refused, differences });
+        let (what, file, found_by) =
+            (copy_fault.to_string(), copy_fault.file(), copy_fault.found_by());
+        let round = testbed.round();
+        testbed.record_damage(Damage { round, what, file, found_by, refused, differences });
         Ok(victim.log_tail())
     }
 
@@ -137,31 +139,34 @@ impl Original {
     async fn compare(
         &self,
         victim: &mut Node,
-        lately: bool,
+        may_lose_recent: bool,
     ) -> Result<(Option<String>, Vec<String>)> {
-        let mut shown = self.known.compare(&victim.client(), lately).await;
-        tokio::time::sleep(AFTER).await;
-        if victim.ended()?.is_some() {
-            return Ok((Some(words(victim)), Vec::new()));
+        let mut comparison = self.known.compare(&victim.client(), may_lose_recent).await;
+        tokio::time::sleep(OBSERVE_AFTER).await;
+        if victim.exit_status()?.is_some() {
+            return Ok((Some(last_log_lines(victim)), Vec::new()));
         }
-        shown.differences.extend(self.other_lines(victim)?);
-        if !shown.differences.is_empty() {
-            return Ok((None, shown.differences));
+        comparison.differences.extend(self.event_file_changes(victim)?);
+        if !comparison.differences.is_empty() {
+            return Ok((None, comparison.differences));
         }
-        Ok((shown.refusals.first().cloned(), Vec::new()))
+        Ok((comparison.errors.first().cloned(), Vec::new()))
     }
 
     /// Checks that the event file was only appended to, apart from the corruption itself.
-    fn other_lines(&self, victim: &Node) -> Result<Option<String>> {
+    fn event_file_changes(&self, victim: &Node) -> Result<Option<String>> {
         let before = fs::read(self.root().join("events.jsonl"))?;
         let now = fs::read(victim.events_file())?;
         let (before, now) = (lines(&before), lines(&now));
         let changed = before.iter().zip(&now).filter(|(before, now)| before != now).count();
         // A corrupted newline merges two lines.
         let gone = before.len().saturating_sub(now.len());
-        let wrong = changed > 1 && gone != 1 || gone > 1;
-        Ok(wrong.then(|| {
-            format!("of {} lines of the event file, {changed} differ and {gone} are missing", before.len())
+        let is_altered = changed > 1 && gone != 1 || gone > 1;
+        Ok(is_altered.then(|| {
+            format!(
+                "of {} lines of the event file, {changed} differ and {gone} are missing",
+                before.len()
+            )
         }))
     }
 }
@@ -173,19 +178,23 @@ fn lines(text: &[u8]) -> Vec<&[u8]> {
 /// Waits until the node is ready (true) or has exited (false).
 async fn ready(victim: &mut Node) -> Result<bool> {
     let (client, started) = (victim.client(), Instant::now());
-    while victim.ended()?.is_none() {
+    while victim.exit_status()?.is_none() {
         if client.is_ready().await {
             return Ok(true);
         }
         let took = started.elapsed();
-        ensure!(took < STARTS, "the node has neither become ready nor exited after {took:?}: {}", words(victim));
+        ensure!(
+            took < START_TIMEOUT,
+            "the node has neither become ready nor exited after {took:?}: {}",
+            last_log_lines(victim)
+        );
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     Ok(false)
 }
 
-fn words(victim: &Node) -> String {
+fn last_log_lines(victim: &Node) -> String {
     let log = victim.log_tail();
     let lines: Vec<&str> = log.lines().collect();
-    lines[lines.len().saturating_sub(WORDS)..].join(" | ")
+    lines[lines.len().saturating_sub(LOG_TAIL_LINES)..].join(" | ")
 }

@@ -6,7 +6,7 @@ use anyhow::Result;
 use rand::{SeedableRng, rngs::StdRng, seq::SliceRandom};
 
 use crate::{
-    scenario::{Fault, Scenario, Site},
+    scenario::{Fault, Scenario, Setup},
     scenarios,
 };
 
@@ -23,7 +23,7 @@ const FAULTS: [&str; 8] = [
     "one-way",
 ];
 /// The scenarios that stop a process.
-const ENDING: [&str; 3] = ["leader-kill", "follower-kill", "planned"];
+const RESTARTING: [&str; 3] = ["leader-kill", "follower-kill", "planned"];
 
 /// Returns the scenarios that this machine supports, and the others with their reasons.
 pub(super) fn possible() -> (Vec<Scenario>, Vec<(&'static str, String)>) {
@@ -31,51 +31,51 @@ pub(super) fn possible() -> (Vec<Scenario>, Vec<(&'static str, String)>) {
     for scenario in scenarios::ALL.iter().filter(|scenario| FAULTS.contains(&scenario.name)) {
         match scenario.missing(None) {
             None => possible.push(*scenario),
-            Some(why) => missing.push((scenario.name, why)),
+            Some(reason) => missing.push((scenario.name, reason)),
         }
     }
     (possible, missing)
 }
 
 /// A fault that may be drawn.
-pub(super) struct Drawn {
+pub(super) struct SoakFault {
     pub(super) scenario: Scenario,
     pub(super) fault: Box<dyn Fault>,
 }
 
-impl Drawn {
+impl SoakFault {
     /// Returns true if the fault restarts its victim's process.
     pub(super) fn ends_a_process(&self) -> bool {
-        ENDING.contains(&self.scenario.name)
+        RESTARTING.contains(&self.scenario.name)
     }
 }
 
 /// The faults of a soak.
-pub(super) struct Draw {
-    faults: Vec<Drawn>,
+pub(super) struct FaultPicker {
+    faults: Vec<SoakFault>,
     order: Order,
 }
 
-impl Draw {
+impl FaultPicker {
     /// Sets up the faults of these scenarios.
     ///
     /// # Errors
     ///
     /// Fails if one cannot be set up.
-    pub(super) fn begin(scenarios: &[Scenario], site: &mut Site<'_>) -> Result<Self> {
+    pub(super) fn begin(scenarios: &[Scenario], setup: &mut Setup<'_>) -> Result<Self> {
         let mut faults = Vec::new();
         for scenario in scenarios {
-            let fault = (scenario.begin)(site)?;
-            faults.push(Drawn { scenario: *scenario, fault });
+            let fault = (scenario.begin)(setup)?;
+            faults.push(SoakFault { scenario: *scenario, fault });
         }
-        let order = Order::new(faults.len(), site.seed);
+        let order = Order::new(faults.len(), setup.seed);
         Ok(Self { faults, order })
     }
 
     /// Returns the next fault.
-    pub(super) fn draw(&mut self) -> &mut Drawn {
-        let place = self.order.place();
-        &mut self.faults[place]
+    pub(super) fn draw(&mut self) -> &mut SoakFault {
+        let index = self.order.next_index();
+        &mut self.faults[index]
     }
 }
 
@@ -92,7 +92,7 @@ impl Order {
         Self { count, left: Vec::new(), random: StdRng::seed_from_u64(seed) }
     }
 
-    fn place(&mut self) -> usize {
+    fn next_index(&mut self) -> usize {
         if self.left.is_empty() {
             self.left = (0..self.count).collect();
             self.left.shuffle(&mut self.random);
@@ -111,28 +111,28 @@ mod tests {
     }
 
     #[test]
-    fn every_fault_is_of_three_nodes_without_fail_points_and_keeps_what_the_soak_judges() {
+    fn every_fault_uses_three_nodes_and_no_fail_points_and_keeps_the_soak_invariants() {
         for name in FAULTS {
             let scenario = scenario(name);
             assert!(scenario.nodes == 3 && !scenario.fail_points, "{name}");
             // G applies only to scenarios that bound the gap. The soak exempts the periods of the others.
-            let judged = INVARIANTS.chars().filter(|letter| *letter != 'G');
-            for letter in judged {
+            let checked = INVARIANTS.chars().filter(|letter| *letter != 'G');
+            for letter in checked {
                 assert!(scenario.invariants.contains(letter), "{name} {letter}");
             }
         }
-        assert!(ENDING.iter().all(|name| FAULTS.contains(name)));
+        assert!(RESTARTING.iter().all(|name| FAULTS.contains(name)));
     }
 
     #[test]
-    fn the_order_follows_from_the_seed_and_each_comes_once_before_any_comes_again() {
-        let places = |seed| {
+    fn order_depends_on_the_seed_and_uses_each_fault_before_repeating() {
+        let indexes = |seed| {
             let mut order = Order::new(8, seed);
-            (0..24).map(|_| order.place()).collect::<Vec<_>>()
+            (0..24).map(|_| order.next_index()).collect::<Vec<_>>()
         };
-        assert_eq!(places(7), places(7));
-        assert_ne!(places(7), places(8));
-        for eight in places(7).chunks(8) {
+        assert_eq!(indexes(7), indexes(7));
+        assert_ne!(indexes(7), indexes(8));
+        for eight in indexes(7).chunks(8) {
             let mut sorted = eight.to_vec();
             sorted.sort_unstable();
             assert_eq!(sorted, (0..8).collect::<Vec<_>>());

@@ -9,12 +9,12 @@ use std::{collections::BTreeSet, ops::Range};
 use crate::history::Moment;
 
 /// Tolerance of clocks and phases, in ms. A slot that is due this close to a window's boundary may be on either side.
-const APART: i64 = 100;
+const TOLERANCE_MS: i64 = 100;
 /// Maximum time in ms by which a probe may precede the inferred phase. Probes are never early, but the phase is
 /// inferred from slightly late ones.
-const EARLY: i64 = 50;
+const MAX_EARLY_MS: i64 = 50;
 /// Maximum time in ms by which a probe that starts at the very end of its slot arrives after it.
-const LATE: i64 = 500;
+const MAX_LATE_MS: i64 = 500;
 
 /// The schedule of a target's slots. Slot numbers are relative and may be negative.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,7 +39,7 @@ impl Grid {
 
     /// Returns the slot that contains a time.
     fn slot(&self, at: i64) -> i64 {
-        (at - self.anchor + EARLY).div_euclid(self.interval)
+        (at - self.anchor + MAX_EARLY_MS).div_euclid(self.interval)
     }
 
     fn due(&self, slot: i64) -> i64 {
@@ -52,10 +52,13 @@ impl Grid {
     }
 
     /// Returns the slots between a declaration, which took effect between two times, and `end`.
-    pub(super) fn window(&self, (asked, acknowledged): (i64, i64), end: i64) -> Window {
+    pub(super) fn window(&self, (sent, acknowledged): (i64, i64), end: i64) -> Window {
         Window {
-            first: (self.first_from(asked - APART), self.first_from(acknowledged + APART)),
-            end: (self.first_from(end - APART), self.first_from(end + APART)),
+            first: (
+                self.first_from(sent - TOLERANCE_MS),
+                self.first_from(acknowledged + TOLERANCE_MS),
+            ),
+            end: (self.first_from(end - TOLERANCE_MS), self.first_from(end + TOLERANCE_MS)),
         }
     }
 
@@ -71,16 +74,16 @@ impl Grid {
 
     /// Returns the largest subset of `slots` that the time-ordered probes can account for. If two probes arrived in one
     /// slot, the first may be a late probe of the previous slot.
-    pub(super) fn answered(&self, probes: &[i64], slots: &Range<i64>) -> BTreeSet<i64> {
-        let mut answered = self.during(probes.iter().copied(), slots);
+    pub(super) fn probed_slots(&self, probes: &[i64], slots: &Range<i64>) -> BTreeSet<i64> {
+        let mut probed = self.during(probes.iter().copied(), slots);
         for pair in probes.windows(2) {
             let slot = self.slot(pair[0]);
-            let late = self.slot(pair[1]) == slot && pair[0] - self.due(slot) <= LATE;
+            let late = self.slot(pair[1]) == slot && pair[0] - self.due(slot) <= MAX_LATE_MS;
             if late && slots.contains(&(slot - 1)) {
-                answered.insert(slot - 1);
+                probed.insert(slot - 1);
             }
         }
-        answered
+        probed
     }
 
     /// Returns the slot of the first probe.
@@ -125,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn the_rhythm_is_that_of_most_probes_wherever_in_the_interval_it_lies() {
+    fn phase_follows_the_majority_of_probes_at_any_offset() {
         for anchor in [0, 4_999, 5_001, 9_999] {
             let quiet: Vec<i64> = (0..40).map(|n| anchor + n * INTERVAL + n % 7).collect();
             let found = Grid::of(&quiet, 10_000).unwrap();
@@ -141,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn as_many_slots_are_due_as_there_are_between_declaration_and_end() {
+    fn due_slots_are_those_between_declaration_and_end() {
         for (declared, end, due) in [
             ((500, 600), 3_500, (1, 1)),
             ((500, 600), 32_000, (3, 3)),
@@ -158,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_due_at_an_end_belongs_to_the_window_or_not() {
+    fn slot_at_a_boundary_may_be_inside_or_outside_the_window() {
         let begin = grid().window((2_990, 3_010), 32_000);
         assert_eq!(begin.slots(3, Some(0)), 0..3);
         assert_eq!(begin.slots(2, Some(1)), 1..3);
@@ -169,9 +172,9 @@ mod tests {
     }
 
     #[test]
-    fn a_slot_is_answered_once_and_a_late_probe_beside_another_is_for_the_slot_before() {
+    fn slot_counts_once_and_a_late_probe_counts_for_the_previous_slot() {
         let check = |probes: &[i64], slots: &[i64]| {
-            let found: Vec<i64> = grid().answered(probes, &(0..5)).into_iter().collect();
+            let found: Vec<i64> = grid().probed_slots(probes, &(0..5)).into_iter().collect();
             assert_eq!(found, slots, "{probes:?}");
         };
         check(&[3_002, 13_001, 22_990, 33_004, 43_000], &[0, 1, 2, 3, 4]);

@@ -9,17 +9,17 @@ use super::{
     Soak,
     sample::Period,
     trend::{self, Growth},
-    uptime::{FLOOR, Slots, Uptime},
+    uptime::{MIN_UPTIME, Slots, Uptime},
 };
 use crate::{
     history::History,
-    invariants::Judgement,
+    invariants::CheckResult,
     report,
     runner::{self, Verdict},
 };
 
 /// Maximum number of violations printed. The file has all of them.
-const SHOWN: usize = 10;
+const MAX_VIOLATIONS_SHOWN: usize = 10;
 
 /// The results of a soak test.
 #[derive(Debug, Serialize)]
@@ -29,7 +29,7 @@ pub struct Outcome {
     uptime: Option<Uptime>,
     growth: Vec<Growth>,
     /// Result of checking that resource usage is flat.
-    flat: Judgement,
+    flat: CheckResult,
     periods: Vec<Period>,
     /// Faults that this machine does not support, with the reasons.
     not_injected: Vec<(&'static str, String)>,
@@ -44,18 +44,18 @@ impl Outcome {
         not_injected: Vec<(&'static str, String)>,
     ) -> Self {
         let uptime = verdict.failed.is_none().then(|| Uptime::of(history));
-        let (growth, flat) = trend::judge(&periods);
+        let (growth, flat) = trend::check_growth(&periods);
         Self { verdict, uptime, growth, flat, periods, not_injected }
     }
 
     /// Returns true if no violation was found. Anything that could not be checked is reported separately.
     #[must_use]
     pub fn held(&self) -> bool {
-        self.offences().next().is_none() && !self.verdict.broke()
+        self.violations().next().is_none() && !self.verdict.has_failed()
     }
 
     /// Returns the violations of the uptime count and of resource usage.
-    fn offences(&self) -> impl Iterator<Item = &String> {
+    fn violations(&self) -> impl Iterator<Item = &String> {
         let uptime = self.uptime.iter().flat_map(|uptime| &uptime.offences);
         uptime.chain(&self.flat.broken)
     }
@@ -76,12 +76,16 @@ impl Outcome {
     fn remarks(&self) -> String {
         let missing = self.not_injected.iter();
         let mut lines: Vec<String> =
-            missing.map(|(fault, why)| format!("not injected: {fault}: {why}")).collect();
-        lines.extend(self.flat.not_judged.iter().map(|why| format!("growth not checked: {why}")));
+            missing.map(|(fault, reason)| format!("not injected: {fault}: {reason}")).collect();
+        lines.extend(
+            self.flat.not_judged.iter().map(|reason| format!("growth not checked: {reason}")),
+        );
         let details = report::details(&self.verdict);
         lines.extend(details.lines().map(str::to_owned));
-        lines.extend(self.offences().take(SHOWN).cloned());
-        if let Some(more) = self.offences().count().checked_sub(SHOWN).filter(|more| *more > 0) {
+        lines.extend(self.violations().take(MAX_VIOLATIONS_SHOWN).cloned());
+        if let Some(more) =
+            self.violations().count().checked_sub(MAX_VIOLATIONS_SHOWN).filter(|more| *more > 0)
+        {
             lines.push(format!("and {more} more"));
         }
         lines.push(if self.held() { "the soak held" } else { "the soak is BROKEN" }.to_owned());
@@ -161,14 +165,15 @@ fn uptime(uptime: &Uptime) -> String {
     let Uptime { ledger, outside, ok, failed, missed, .. } = uptime;
     let rows = [row("ledger", *ledger), row("outside", *outside)];
     let table = report::aligned(["UPTIME", "SLOTS DUE", "CHECKED", "SHARE"], rows);
-    let (taken, most) = uptime.taken_away();
-    let missed: Vec<String> = missed.iter().map(|(why, slots)| format!("{slots} {why}")).collect();
+    let (unrecorded, most) = uptime.unrecorded();
+    let missed: Vec<String> =
+        missed.iter().map(|(reason, slots)| format!("{slots} {reason}")).collect();
     let missed = if missed.is_empty() { "none".to_owned() } else { missed.join(", ") };
     let equal = if uptime.offences.is_empty() { "equal" } else { "NOT EQUAL" };
-    let met = if ledger.uptime() >= FLOOR { "met" } else { "NOT met" };
+    let met = if ledger.uptime() >= MIN_UPTIME { "met" } else { "NOT met" };
     format!(
-        "{table}{equal}: {taken} probed slots are not recorded, faults explain up to {most}\nchecked: {ok} passed, {failed} failed; missed: {missed}\nthe floor of {:.1} % is {met}\n",
-        FLOOR * 100.0
+        "{table}{equal}: {unrecorded} probed slots are not recorded, faults explain up to {most}\nchecked: {ok} passed, {failed} failed; missed: {missed}\nthe floor of {:.1} % is {met}\n",
+        MIN_UPTIME * 100.0
     )
 }
 
@@ -190,18 +195,18 @@ mod tests {
                 seconds: 60.0,
                 not_run: None,
                 failed: None,
-                invariants: vec![('P', Judgement::default())],
+                invariants: vec![('P', CheckResult::default())],
             },
             uptime: Some(uptime),
             growth: Vec::new(),
-            flat: Judgement::default(),
+            flat: CheckResult::default(),
             periods: Vec::new(),
             not_injected: vec![("ring", "it needs root".to_owned())],
         }
     }
 
     #[test]
-    fn the_end_says_both_counts_the_floor_and_what_was_not_done() {
+    fn report_states_both_counts_the_floor_and_skipped_faults() {
         let held = outcome(Vec::new());
         let text = held.text();
         assert!(held.held());
@@ -219,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn an_offence_breaks_it_and_is_named() {
+    fn violation_fails_the_soak_and_is_reported() {
         let broken = outcome((0..12).map(|n| format!("http:{n}: odd")).collect());
         let text = broken.text();
         assert!(!broken.held() && text.contains("NOT EQUAL"), "{text}");

@@ -13,14 +13,14 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::{
-    arena::{Arena, member},
     history::Moment,
     mechanism::limits,
+    testbed::{Testbed, member},
 };
 
 /// Resource usage of one node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub(super) struct Cost {
+pub(super) struct NodeUsage {
     pub(super) node: String,
     /// Process id. A change indicates a restart.
     pub(super) pid: u32,
@@ -37,7 +37,7 @@ pub(super) struct Cost {
     pub(super) leads: u64,
 }
 
-impl fmt::Display for Cost {
+impl fmt::Display for NodeUsage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { node, resident, descriptors, threads, files, bytes, leads, .. } = self;
         let (resident, bytes) = (resident >> 20, bytes >> 20);
@@ -62,14 +62,14 @@ pub(super) struct Period {
     pub(super) whole_after: u64,
     /// When the nodes were sampled.
     pub(super) at: Moment,
-    pub(super) nodes: Vec<Cost>,
+    pub(super) nodes: Vec<NodeUsage>,
 }
 
 impl fmt::Display for Period {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { number, fault, what, whole_after, nodes, .. } = self;
         write!(f, "{number} {fault}: {what}; recovered after {whole_after} ms")?;
-        nodes.iter().try_for_each(|cost| write!(f, "; {cost}"))
+        nodes.iter().try_for_each(|node_usage| write!(f, "; {node_usage}"))
     }
 }
 
@@ -78,32 +78,32 @@ impl fmt::Display for Period {
 /// # Errors
 ///
 /// Fails if a node is not running or the cluster status is unavailable.
-pub(super) async fn costs(arena: &Arena) -> Result<Vec<Cost>> {
-    let shown = arena.cluster_shown().await?;
-    let nodes = arena.nodes().iter().enumerate();
-    nodes.map(|(n, node)| cost(node, &name(n), &shown)).collect()
+pub(super) async fn costs(testbed: &Testbed) -> Result<Vec<NodeUsage>> {
+    let cluster_status = testbed.cluster_status().await?;
+    let nodes = testbed.nodes().iter().enumerate();
+    nodes.map(|(n, node)| cost(node, &name(n), &cluster_status)).collect()
 }
 
-fn cost(node: &Node, name: &str, shown: &Value) -> Result<Cost> {
+fn cost(node: &Node, name: &str, cluster_status: &Value) -> Result<NodeUsage> {
     let pid = node.pid().with_context(|| format!("{name} is not running"))?;
-    let (files, bytes) = held(&node.data_dir());
-    Ok(Cost {
+    let (files, bytes) = disk_usage(&node.data_dir());
+    Ok(NodeUsage {
         node: name.to_owned(),
         pid,
-        resident: process::cost(pid)?.resident_bytes,
-        descriptors: limits::opened(node)?,
+        resident: process::resource_usage(pid)?.resident_bytes,
+        descriptors: limits::open_file_count(node)?,
         threads: fs::read_dir(format!("/proc/{pid}/task"))?.count() as u64,
         files,
         bytes,
-        leads: member(shown, name).and_then(|node| node["leads"].as_u64()).unwrap_or(0),
+        leads: member(cluster_status, name).and_then(|node| node["leads"].as_u64()).unwrap_or(0),
     })
 }
 
 /// Returns the number and total size of the files under a directory, ignoring files deleted during the walk.
-fn held(dir: &Path) -> (u64, u64) {
+fn disk_usage(dir: &Path) -> (u64, u64) {
     let Ok(entries) = fs::read_dir(dir) else { return (0, 0) };
     let of_entry = |entry: fs::DirEntry| match entry.metadata() {
-        Ok(found) if found.is_dir() => held(&entry.path()),
+        Ok(found) if found.is_dir() => disk_usage(&entry.path()),
         Ok(found) => (1, found.len()),
         Err(_) => (0, 0),
     };
@@ -124,7 +124,8 @@ impl Samples {
     ///
     /// Fails if it cannot be created.
     pub(super) fn create(path: &Path) -> Result<Self> {
-        let file = File::create(path).with_context(|| format!("cannot create {}", path.display()))?;
+        let file =
+            File::create(path).with_context(|| format!("cannot create {}", path.display()))?;
         Ok(Self { file, periods: Vec::new() })
     }
 
@@ -145,12 +146,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn files_are_counted_in_all_folders_and_what_is_not_there_is_nothing() {
+    fn files_are_counted_recursively_and_a_missing_directory_is_empty() {
         let dir = tempfile::tempdir().unwrap();
         fs::create_dir(dir.path().join("store")).unwrap();
         fs::write(dir.path().join("CLUSTER"), "abc").unwrap();
         fs::write(dir.path().join("store").join("1.sst"), "12345").unwrap();
-        assert_eq!(held(dir.path()), (2, 8));
-        assert_eq!(held(&dir.path().join("gone")), (0, 0));
+        assert_eq!(disk_usage(dir.path()), (2, 8));
+        assert_eq!(disk_usage(&dir.path().join("gone")), (0, 0));
     }
 }

@@ -2,12 +2,12 @@
 
 use crate::{
     history::{History, Moment},
-    invariants::{IN_THE_SOCKET, UNTIL_IT_KNOWS},
+    invariants::{IN_FLIGHT_MS, STALE_LEADER_MS},
 };
 
 /// Maximum time in ms from a target's response until its result is committed, without faults. Reports are batched for
 /// 20 ms; the rest is headroom for machines with few CPUs.
-const RECORDED: u64 = 2_000;
+const COMMIT_DELAY_MS: u64 = 2_000;
 
 /// Sorted, disjoint time ranges.
 #[derive(Debug, Default)]
@@ -16,12 +16,12 @@ pub(super) struct Spans(Vec<(Moment, Moment)>);
 impl Spans {
     /// Returns the periods in which a target's response may go unrecorded or be logged late: around process exits and
     /// leader changes, and while the harness was delayed.
-    pub(super) fn hurt(history: &History) -> Self {
-        let about = |at: Moment, after: u64| (at.saturating_sub(RECORDED), at + after);
-        let ends = history.stops().map(|at| about(at, IN_THE_SOCKET));
-        let turns = history.turns.iter().map(|at| about(*at, UNTIL_IT_KNOWS));
-        let lags = history.lags.iter().map(|lag| (lag.from, lag.until + IN_THE_SOCKET));
-        Self::of(ends.chain(turns).chain(lags).collect())
+    pub(super) fn of_faults(history: &History) -> Self {
+        let about = |at: Moment, after: u64| (at.saturating_sub(COMMIT_DELAY_MS), at + after);
+        let ends = history.exit_times().map(|at| about(at, IN_FLIGHT_MS));
+        let leader_changes = history.turns.iter().map(|at| about(*at, STALE_LEADER_MS));
+        let lags = history.lags.iter().map(|lag| (lag.from, lag.until + IN_FLIGHT_MS));
+        Self::of(ends.chain(leader_changes).chain(lags).collect())
     }
 
     fn of(mut all: Vec<(Moment, Moment)>) -> Self {
@@ -46,18 +46,18 @@ impl Spans {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::{End, Lag};
+    use crate::history::{Lag, ProcessExit};
 
     #[test]
-    fn spans_are_one_where_they_touch() {
+    fn overlapping_ranges_are_merged() {
         let (node, how) = ("n1".to_owned(), "killed".to_owned());
         let history = History {
-            ends: vec![End { node, at: 4_000, expected: true, how }],
+            ends: vec![ProcessExit { node, at: 4_000, expected: true, how }],
             turns: vec![5_000, 20_000],
             lags: vec![Lag { from: 30_000, until: 30_200 }],
             ..History::default()
         };
-        let spans = Spans::hurt(&history);
+        let spans = Spans::of_faults(&history);
         assert_eq!(spans.0, [(2_000, 7_000), (18_000, 22_000), (30_000, 30_700)]);
         for (at, within) in [(1_999, false), (2_000, true), (7_000, true), (7_001, false)] {
             assert_eq!(spans.contain(at), within, "{at}");

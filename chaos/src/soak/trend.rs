@@ -7,11 +7,11 @@
 
 use serde::Serialize;
 
-use super::sample::{Cost, Period};
-use crate::invariants::Judgement;
+use super::sample::{NodeUsage, Period};
+use crate::invariants::CheckResult;
 
 /// Minimum number of samples: three per quarter.
-const LEAST: usize = 12;
+const MIN_SAMPLES: usize = 12;
 const MIB: f64 = (1 << 20) as f64;
 const HOUR: f64 = 3_600_000.0;
 
@@ -29,49 +29,54 @@ impl Allowance {
 }
 
 /// A resource usage metric of a node.
-struct Figure {
+struct UsageMetric {
     name: &'static str,
-    of: fn(&Cost) -> f64,
+    of: fn(&NodeUsage) -> f64,
     /// `None` if the metric grows by design.
     flat: Option<Allowance>,
     /// True if the metric resets when the process restarts.
-    anew: bool,
+    resets_on_restart: bool,
 }
 
-static FIGURES: [Figure; 5] = [
+static METRICS: [UsageMetric; 5] = [
     // The number of rows and actors is constant. The allowance covers one 32 MiB memtable being full or empty, out of
     // about 200 MiB.
-    Figure {
+    UsageMetric {
         name: "memory, MiB",
         of: |cost| cost.resident as f64 / MIB,
         flat: Some(Allowance { share: 0.1, more: 16.0 }),
-        anew: true,
+        resets_on_restart: true,
     },
     // At any sample, a few probes, client connections and compactions are in progress. Nothing else stays open.
-    Figure {
+    UsageMetric {
         name: "descriptors",
         of: |cost| cost.descriptors as f64,
         flat: Some(Allowance { share: 0.0, more: 16.0 }),
-        anew: true,
+        resets_on_restart: true,
     },
     // A node has up to 64 threads for blocking work, which are created on demand and then retained
     // (`node/src/run/threads.rs`).
-    Figure {
+    UsageMetric {
         name: "threads",
         of: |cost| cost.threads as f64,
         flat: Some(Allowance { share: 0.0, more: 64.0 }),
-        anew: true,
+        resets_on_restart: true,
     },
     // Tables are compacted when a column family has four at level 0, and a log remains until it is flushed to tables. A
     // restart leaves no permanent files behind.
-    Figure {
+    UsageMetric {
         name: "files",
         of: |cost| cost.files as f64,
         flat: Some(Allowance { share: 0.1, more: 16.0 }),
-        anew: false,
+        resets_on_restart: false,
     },
     // Changes are retained for an hour, events for a week, and slot outcomes for a month (decision 9).
-    Figure { name: "data, MiB", of: |cost| cost.bytes as f64 / MIB, flat: None, anew: false },
+    UsageMetric {
+        name: "data, MiB",
+        of: |cost| cost.bytes as f64 / MIB,
+        flat: None,
+        resets_on_restart: false,
+    },
 ];
 
 /// The trend of a metric over a run.
@@ -89,7 +94,7 @@ impl Trend {
     /// Computes the trend of time-ordered (hours, value) points. Returns `None` if there are too few.
     fn of(points: &[(f64, f64)]) -> Option<Self> {
         let quarter = points.len() / 4;
-        let warm = points.get(2 * quarter..).filter(|_| points.len() >= LEAST)?;
+        let warm = points.get(2 * quarter..).filter(|_| points.len() >= MIN_SAMPLES)?;
         Some(Self {
             early: median(&points[quarter..2 * quarter]),
             late: median(&points[points.len() - quarter..]),
@@ -110,9 +115,9 @@ fn slope(points: &[(f64, f64)]) -> f64 {
 
 /// Returns the median; the upper one for an even count.
 fn median(points: &[(f64, f64)]) -> f64 {
-    let mut figures: Vec<f64> = points.iter().map(|point| point.1).collect();
-    figures.sort_unstable_by(f64::total_cmp);
-    figures.get(figures.len() / 2).copied().unwrap_or_default()
+    let mut values: Vec<f64> = points.iter().map(|point| point.1).collect();
+    values.sort_unstable_by(f64::total_cmp);
+    values.get(values.len() / 2).copied().unwrap_or_default()
 }
 
 /// The growth of one metric of one node.
@@ -128,42 +133,43 @@ pub(super) struct Growth {
 }
 
 /// Returns the growth of all metrics of all nodes, and the result of checking that they are flat.
-pub(super) fn judge(periods: &[Period]) -> (Vec<Growth>, Judgement) {
+pub(super) fn check_growth(periods: &[Period]) -> (Vec<Growth>, CheckResult) {
     let nodes = periods.first().map_or(0, |period| period.nodes.len());
-    let all = (0..nodes).flat_map(|n| FIGURES.iter().map(move |figure| growth(periods, n, figure)));
+    let all = (0..nodes)
+        .flat_map(|n| METRICS.iter().map(move |usage_metric| growth(periods, n, usage_metric)));
     let growth: Vec<Growth> = all.collect();
-    let few = periods.len() < LEAST;
-    let judgement = Judgement {
+    let few = periods.len() < MIN_SAMPLES;
+    let result = CheckResult {
         broken: growth.iter().filter_map(|growth| growth.offence.clone()).collect(),
         not_judged: few
-            .then(|| format!("{} samples were taken, {LEAST} are needed", periods.len())),
+            .then(|| format!("{} samples were taken, {MIN_SAMPLES} are needed", periods.len())),
     };
-    (growth, judgement)
+    (growth, result)
 }
 
-fn growth(periods: &[Period], n: usize, figure: &Figure) -> Growth {
+fn growth(periods: &[Period], n: usize, usage_metric: &UsageMetric) -> Growth {
     let costs = || periods.iter().filter_map(move |period| Some((period.at, period.nodes.get(n)?)));
     let points: Vec<(f64, f64)> =
-        costs().map(|(at, cost)| (at as f64 / HOUR, (figure.of)(cost))).collect();
-    let mut pids: Vec<u32> = costs().map(|(_, cost)| cost.pid).collect();
+        costs().map(|(at, node_usage)| (at as f64 / HOUR, (usage_metric.of)(node_usage))).collect();
+    let mut pids: Vec<u32> = costs().map(|(_, node_usage)| node_usage.pid).collect();
     pids.dedup();
-    let node = costs().next().map(|(_, cost)| cost.node.clone()).unwrap_or_default();
+    let node = costs().next().map(|(_, node_usage)| node_usage.node.clone()).unwrap_or_default();
     let trend = Trend::of(&points);
-    let allowed = trend.zip(figure.flat).map(|(trend, flat)| flat.of(trend.early));
-    let by_line = figure.anew && pids.len() == 1;
-    let wrong = trend.zip(allowed).and_then(|(trend, most)| violation(&trend, most, by_line));
-    let offence = wrong.map(|wrong| format!("{node}: {}: {wrong}", figure.name));
-    Growth { node, figure: figure.name, trend, allowed, offence }
+    let allowed = trend.zip(usage_metric.flat).map(|(trend, flat)| flat.of(trend.early));
+    let by_line = usage_metric.resets_on_restart && pids.len() == 1;
+    let problems = trend.zip(allowed).and_then(|(trend, most)| violation(&trend, most, by_line));
+    let offence = problems.map(|problems| format!("{node}: {}: {problems}", usage_metric.name));
+    Growth { node, figure: usage_metric.name, trend, allowed, offence }
 }
 
-fn violation(trend: &Trend, most: f64, by_line: bool) -> Option<String> {
+fn violation(trend: &Trend, limit: f64, by_line: bool) -> Option<String> {
     let Trend { early, late, per_hour } = trend;
     if by_line {
-        return (*per_hour > most).then(|| {
+        return (*per_hour > limit).then(|| {
             format!("grows by {per_hour:.0} per hour in the second half, up to {late:.0}")
         });
     }
-    (late - early > most)
+    (late - early > limit)
         .then(|| format!("{early:.0} in the second quarter, {late:.0} in the last"))
 }
 
@@ -177,21 +183,21 @@ mod tests {
     }
 
     #[test]
-    fn the_line_and_the_medians_are_those_of_the_figures() {
+    fn slope_and_medians_match_the_samples() {
         let steady = Trend::of(&hour(|minute| f64::from(minute) * 2.0 + 5.0)).unwrap();
         assert!((steady.per_hour - 120.0).abs() < 1e-6, "{steady:?}");
         assert_eq!((steady.early, steady.late), (49.0, 109.0));
         let warming = Trend::of(&hour(|minute| if minute < 30 { 0.0 } else { 9.0 })).unwrap();
         assert_eq!(warming, Trend { early: 0.0, late: 9.0, per_hour: 0.0 });
-        assert_eq!(Trend::of(&hour(f64::from)[..LEAST - 1]), None);
+        assert_eq!(Trend::of(&hour(f64::from)[..MIN_SAMPLES - 1]), None);
     }
 
-    fn cost(pid: u32, resident: u64, files: u64) -> Cost {
+    fn cost(pid: u32, resident: u64, files: u64) -> NodeUsage {
         let node = "n1".to_owned();
-        Cost { node, pid, resident, descriptors: 90, threads: 40, files, bytes: 0, leads: 5 }
+        NodeUsage { node, pid, resident, descriptors: 90, threads: 40, files, bytes: 0, leads: 5 }
     }
 
-    fn periods(of: impl Fn(u32) -> Cost) -> Vec<Period> {
+    fn periods(of: impl Fn(u32) -> NodeUsage) -> Vec<Period> {
         let period = |number: u32| Period {
             number,
             fault: "ring",
@@ -204,9 +210,9 @@ mod tests {
     }
 
     #[test]
-    fn a_leak_is_found_and_a_sawtooth_of_restarts_is_none() {
+    fn leak_is_detected_but_a_restart_sawtooth_is_not() {
         let mib = |count: u32| u64::from(count) << 20;
-        let offences = |of: &dyn Fn(u32) -> Cost| judge(&periods(of)).1.broken.len();
+        let offences = |of: &dyn Fn(u32) -> NodeUsage| check_growth(&periods(of)).1.broken.len();
         assert_eq!(offences(&|_| cost(1, mib(200), 30)), 0);
         // 90 MiB per hour: the medians are 45 MiB apart, and 39 MiB are allowed.
         assert_eq!(offences(&|n| cost(n / 6, mib(200) + mib(n) * 3 / 2, 30)), 1);
@@ -220,9 +226,9 @@ mod tests {
     }
 
     #[test]
-    fn too_few_samples_are_not_judged() {
-        let (_, judgement) = judge(&periods(|_| cost(1, 1, 1))[..5]);
-        assert!(judgement.broken.is_empty() && !judgement.held());
-        assert!(judge(&periods(|_| cost(1, 1, 1))).1.held());
+    fn too_few_samples_are_not_checked() {
+        let (_, result) = check_growth(&periods(|_| cost(1, 1, 1))[..5]);
+        assert!(result.broken.is_empty() && !result.held());
+        assert!(check_growth(&periods(|_| cost(1, 1, 1))).1.held());
     }
 }

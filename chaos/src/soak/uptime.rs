@@ -18,9 +18,9 @@ use super::{grid::Grid, spans::Spans};
 use crate::history::{History, Moment, TargetLog};
 
 /// The reasons for missed slots that the injected faults can cause.
-const BY_FAULTS: [&str; 3] = ["overload", "restart", "takeover"];
+const EXPECTED_MISS_REASONS: [&str; 3] = ["overload", "restart", "takeover"];
 /// The minimum uptime.
-pub(super) const FLOOR: f64 = 0.999;
+pub(super) const MIN_UPTIME: f64 = 0.999;
 
 /// Number of due slots, and of those that were checked.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
@@ -61,98 +61,110 @@ pub(super) struct Uptime {
 impl Uptime {
     /// Computes both counts.
     pub(super) fn of(history: &History) -> Self {
-        let hurt = Spans::hurt(history);
+        let fault_spans = Spans::of_faults(history);
         let mut uptime = Self::default();
         for target in &history.targets {
-            if let Err(why) = uptime.add(history, target, &hurt) {
-                uptime.offences.push(format!("{}: {why}", target.id));
+            if let Err(reason) = uptime.add(history, target, &fault_spans) {
+                uptime.offences.push(format!("{}: {reason}", target.id));
             }
         }
         uptime
     }
 
     /// Returns the number of probed slots that the ledger does not record, and the maximum that faults can explain.
-    pub(super) fn taken_away(&self) -> (u64, u64) {
+    pub(super) fn unrecorded(&self) -> (u64, u64) {
         let Self { ledger, outside, sure, .. } = self;
         (outside.checked.saturating_sub(ledger.checked), outside.checked.saturating_sub(*sure))
     }
 
-    fn add(&mut self, history: &History, target: &TargetLog, hurt: &Spans) -> Result<(), String> {
+    fn add(
+        &mut self,
+        history: &History,
+        target: &TargetLog,
+        fault_spans: &Spans,
+    ) -> Result<(), String> {
         let ledger = history.state.ledgers.get(&target.id).ok_or("there is no ledger")?;
-        let seen = Seen::of(history, target, ledger, hurt)?;
+        let target_view = TargetView::of(history, target, ledger, fault_spans)?;
         let recorded = ledger.ok + ledger.failed;
         self.ledger.due += ledger.expected;
         self.ledger.checked += recorded;
-        self.outside.due += ledger.expected.clamp(seen.due.0, seen.due.1);
-        self.outside.checked += seen.answered;
-        self.sure += seen.sure;
+        self.outside.due += ledger.expected.clamp(target_view.due.0, target_view.due.1);
+        self.outside.checked += target_view.probed;
+        self.sure += target_view.probed_without_fault;
         self.ok += ledger.ok;
         self.failed += ledger.failed;
         for (reason, slots) in &ledger.missed {
             *self.missed.entry(reason.clone()).or_default() += slots;
         }
-        let wrong = offences(ledger, &seen).into_iter();
-        self.offences.extend(wrong.map(|what| format!("{}: {what}", target.id)));
+        let problems = discrepancies(ledger, &target_view).into_iter();
+        self.offences.extend(problems.map(|what| format!("{}: {what}", target.id)));
         Ok(())
     }
 }
 
 /// One target's view of its slots.
 #[derive(Debug, PartialEq, Eq)]
-struct Seen {
+struct TargetView {
     /// Lower and upper bounds on the number of due slots.
     due: (u64, u64),
     /// Number of slots in which the target responded.
-    answered: u64,
+    probed: u64,
     /// Number of those that were outside of any fault.
-    sure: u64,
+    probed_without_fault: u64,
 }
 
-impl Seen {
+impl TargetView {
     fn of(
         history: &History,
         target: &TargetLog,
         ledger: &Ledger,
-        hurt: &Spans,
+        fault_spans: &Spans,
     ) -> Result<Self, String> {
-        let declared = history.declared.get(&target.id).ok_or("its declaration was not recorded")?;
+        let declared =
+            history.declared.get(&target.id).ok_or("its declaration was not recorded")?;
         let declared = (signed(declared.0), signed(declared.1));
         let to = WallTime::parse_rfc3339(&ledger.to).ok_or("its ledger has no end")?;
         let probes: Vec<i64> = target.probes.iter().map(|(at, _)| signed(*at)).collect();
-        let quiet = target.probes.iter().map(|(at, _)| *at).filter(|at| !hurt.contain(*at));
+        let quiet = target.probes.iter().map(|(at, _)| *at).filter(|at| !fault_spans.contain(*at));
         let quiet: Vec<i64> = quiet.map(signed).collect();
         let grid = Grid::of(&quiet, history.bounds.interval).ok_or("it was never checked")?;
         let window = grid.window(declared, to.0 - history.state.wall);
-        let (least, most) = window.due();
-        let most = most.max(least);
-        let slots = window.slots(ledger.expected.clamp(least, most), grid.first_of(&probes));
+        let (min_due, max_due) = window.due();
+        let max_due = max_due.max(min_due);
+        let slots = window.slots(ledger.expected.clamp(min_due, max_due), grid.first_of(&probes));
         Ok(Self {
-            due: (least, most),
-            answered: grid.answered(&probes, &slots).len() as u64,
-            sure: grid.during(quiet, &slots).len() as u64,
+            due: (min_due, max_due),
+            probed: grid.probed_slots(&probes, &slots).len() as u64,
+            probed_without_fault: grid.during(quiet, &slots).len() as u64,
         })
     }
 }
 
 /// Returns the discrepancies that no fault explains.
-fn offences(ledger: &Ledger, seen: &Seen) -> Vec<String> {
+fn discrepancies(ledger: &Ledger, target_view: &TargetView) -> Vec<String> {
     let (expected, recorded) = (ledger.expected, ledger.ok + ledger.failed);
-    let Seen { due: (least, most), answered, sure } = seen;
-    let mut wrong = Vec::new();
-    if expected < *least || expected > *most {
-        wrong.push(format!("the ledger has {expected} slots, the schedule {least} to {most}"));
+    let TargetView { due: (min_due, max_due), probed, probed_without_fault } = target_view;
+    let mut problems = Vec::new();
+    if expected < *min_due || expected > *max_due {
+        problems
+            .push(format!("the ledger has {expected} slots, the schedule {min_due} to {max_due}"));
     }
-    if recorded > *answered {
-        wrong.push(format!("{recorded} slots are recorded, but the target responded in {answered}"));
+    if recorded > *probed {
+        problems
+            .push(format!("{recorded} slots are recorded, but the target responded in {probed}"));
     }
-    if recorded < *sure {
-        wrong.push(format!(
-            "{recorded} slots are recorded, but the target responded in {sure} outside of any fault"
+    if recorded < *probed_without_fault {
+        problems.push(format!(
+            "{recorded} slots are recorded, but the target responded in {probed_without_fault} outside of any fault"
         ));
     }
-    let unexplained = ledger.missed.iter().filter(|(why, _)| !BY_FAULTS.contains(&why.as_str()));
-    wrong.extend(unexplained.map(|(why, slots)| format!("{slots} slots are missed({why})")));
-    wrong
+    let unexplained = ledger
+        .missed
+        .iter()
+        .filter(|(reason, _)| !EXPECTED_MISS_REASONS.contains(&reason.as_str()));
+    problems
+        .extend(unexplained.map(|(reason, slots)| format!("{slots} slots are missed({reason})")));
+    problems
 }
 
 fn signed(at: Moment) -> i64 {
@@ -162,13 +174,13 @@ fn signed(at: Moment) -> i64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::{Bounds, End, State};
+    use crate::history::{Bounds, FinalState, ProcessExit};
 
     /// Wall-clock time of moment 0, a whole second.
     const WALL: i64 = 1_800_000_000_000;
 
     /// Returns ten one-second slots, due at 1.2 s, 2.2 s and so on, all of them checked.
-    fn well() -> History {
+    fn valid_history() -> History {
         let id = "http:0".to_owned();
         let probes = (1..=10).map(|n| (n * 1_000 + 203, n % 4 != 0)).collect();
         let to = WallTime(WALL + 10_900).to_string();
@@ -177,7 +189,11 @@ mod tests {
             bounds: Bounds { interval: 1_000, ..Bounds::default() },
             declared: [(id.clone(), (600, 650))].into(),
             targets: vec![TargetLog { id: id.clone(), probes, ..TargetLog::default() }],
-            state: State { ledgers: [(id, ledger)].into(), wall: WALL, ..State::default() },
+            state: FinalState {
+                ledgers: [(id, ledger)].into(),
+                wall: WALL,
+                ..FinalState::default()
+            },
             ..History::default()
         }
     }
@@ -188,30 +204,30 @@ mod tests {
 
     fn end_at(history: &mut History, at: Moment) {
         let (node, how) = ("n1".to_owned(), "killed".to_owned());
-        history.ends.push(End { node, at, expected: true, how });
+        history.ends.push(ProcessExit { node, at, expected: true, how });
     }
 
     #[test]
-    fn where_nothing_is_hurt_both_count_the_same() {
-        let uptime = Uptime::of(&well());
+    fn both_counts_agree_without_faults() {
+        let uptime = Uptime::of(&valid_history());
         let all = Slots { due: 10, checked: 10 };
         assert_eq!((uptime.ledger, uptime.outside, uptime.sure), (all, all, 10));
-        assert_eq!((uptime.ok, uptime.failed, uptime.taken_away()), (8, 2, (0, 0)));
+        assert_eq!((uptime.ok, uptime.failed, uptime.unrecorded()), (8, 2, (0, 0)));
         assert_eq!(uptime.offences, Vec::<String>::new());
     }
 
     #[test]
-    fn a_slot_too_many_or_too_few_in_the_ledger_is_found() {
+    fn extra_or_missing_slot_in_the_ledger_is_detected() {
         for (expected, offences) in [(9, 1), (10, 0), (11, 1)] {
-            let mut history = well();
+            let mut history = valid_history();
             ledger(&mut history).expected = expected;
             assert_eq!(Uptime::of(&history).offences.len(), offences, "{expected}");
         }
     }
 
     #[test]
-    fn a_check_that_no_target_answered_is_found() {
-        let mut history = well();
+    fn recorded_check_without_a_probe_is_detected() {
+        let mut history = valid_history();
         history.targets[0].probes.remove(5);
         let uptime = Uptime::of(&history);
         assert_eq!((uptime.offences.len(), uptime.outside.checked), (1, 9));
@@ -219,8 +235,8 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_that_is_not_recorded_is_found_unless_a_fault_explains_it() {
-        let mut history = well();
+    fn unrecorded_response_is_detected_unless_a_fault_explains_it() {
+        let mut history = valid_history();
         let of = ledger(&mut history);
         (of.ok, of.missed) = (7, [("takeover".to_owned(), 1)].into());
         assert_eq!(Uptime::of(&history).offences.len(), 1);
@@ -228,14 +244,14 @@ mod tests {
         let uptime = Uptime::of(&history);
         assert_eq!(uptime.offences, Vec::<String>::new());
         // The missing result may be that of the response at 4.2 s or at 5.2 s.
-        assert_eq!((uptime.taken_away(), uptime.sure), ((1, 2), 8));
+        assert_eq!((uptime.unrecorded(), uptime.sure), ((1, 2), 8));
         assert!((uptime.ledger.uptime() - 0.9).abs() < 1e-9);
         assert!((uptime.outside.uptime() - 1.0).abs() < 1e-9);
     }
 
     #[test]
-    fn a_slot_that_nobody_came_for_is_missed_on_both_sides() {
-        let mut history = well();
+    fn slot_without_a_probe_is_missed_on_both_sides() {
+        let mut history = valid_history();
         history.targets[0].probes.remove(4);
         end_at(&mut history, 5_100);
         let of = ledger(&mut history);
@@ -247,8 +263,8 @@ mod tests {
     }
 
     #[test]
-    fn a_reason_that_no_fault_has_is_found() {
-        let mut history = well();
+    fn unexpected_miss_reason_is_detected() {
+        let mut history = valid_history();
         let of = ledger(&mut history);
         (of.ok, of.missed) = (7, [("crashed".to_owned(), 1)].into());
         end_at(&mut history, 5_300);
@@ -256,16 +272,16 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_counted_is_an_offence() {
-        for doctor in [
+    fn incomplete_history_is_a_violation() {
+        for tamper in [
             |history: &mut History| history.state.ledgers.clear(),
             |history: &mut History| history.declared.clear(),
             |history: &mut History| history.targets[0].probes.clear(),
             |history: &mut History| ledger(history).to.clear(),
         ] as [fn(&mut History); 4]
         {
-            let mut history = well();
-            doctor(&mut history);
+            let mut history = valid_history();
+            tamper(&mut history);
             assert_eq!(Uptime::of(&history).offences.len(), 1);
         }
     }

@@ -18,18 +18,18 @@ use rand::RngExt;
 use serde_json::{Value, json};
 use tokio::task::JoinHandle;
 
-pub(crate) use self::caller::Notes;
+pub(crate) use self::caller::ClientLog;
 use self::{
     caller::{Caller, Outcome, Shared, Write},
     registers::Kind,
 };
 use super::Workload;
-use crate::history::{ReadNote, WriteNote};
+use crate::history::{ReadRecord, WriteRecord};
 
 /// Maximum resources per writer, to keep the final inspection short.
 const RESOURCES: u64 = 50;
 /// Time limit for retrying a write. Far longer than any fault lasts.
-const PATIENCE: Duration = Duration::from_secs(180);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(180);
 
 /// The clients of a run. They stop when this is dropped.
 #[derive(Debug)]
@@ -41,21 +41,22 @@ pub struct Clients {
 impl Clients {
     /// Starts the writers, one reader per writer and node, and the clients that share registers.
     #[must_use]
-    pub fn start(nodes: Vec<Client>, workload: Workload, seed: u64, began: Instant) -> Self {
+    pub fn start(nodes: Vec<Client>, workload: Workload, seed: u64, started_at: Instant) -> Self {
         let Workload { writers, sharing, .. } = workload;
         let pause = Duration::from_millis(workload.pause);
         let readers = 1..=nodes.len() as u64;
         let shared = Arc::new(Shared { nodes: Mutex::new(nodes), ..Shared::default() });
         let mut tasks = Vec::new();
         for number in 0..writers {
-            let one = |salt: u64| Caller::new(&shared, number, seed ^ (number << 4) ^ salt, began);
+            let one =
+                |salt: u64| Caller::new(&shared, number, seed ^ (number << 4) ^ salt, started_at);
             tasks.push(tokio::spawn(one(0).write(seed, pause)));
             tasks.extend(readers.clone().map(|salt| tokio::spawn(one(salt).read(pause))));
         }
         let sharers = if sharing { registers::CLIENTS } else { 0 };
         for number in 0..sharers {
             for (kind, salt) in [(Kind::Resource, 1 << 32), (Kind::Window, 1 << 33)] {
-                let one = Caller::new(&shared, number, seed ^ (number << 4) ^ salt, began);
+                let one = Caller::new(&shared, number, seed ^ (number << 4) ^ salt, started_at);
                 tasks.push(tokio::spawn(one.share(kind, seed)));
             }
         }
@@ -63,7 +64,7 @@ impl Clients {
     }
 
     /// Adds a node to send requests to.
-    pub fn join(&self, node: Client) {
+    pub fn add_node(&self, node: Client) {
         self.shared.nodes.lock().push(node);
     }
 
@@ -72,8 +73,8 @@ impl Clients {
     /// # Errors
     ///
     /// Fails if that takes longer than `limit`.
-    pub async fn hush(&self, limit: Duration) -> Result<()> {
-        self.shared.hushed.store(true, Ordering::SeqCst);
+    pub async fn pause_writes(&self, limit: Duration) -> Result<()> {
+        self.shared.paused.store(true, Ordering::SeqCst);
         eventually("all writes are acknowledged", limit, async || {
             let writing = self.shared.writing.load(Ordering::SeqCst);
             ensure!(writing == 0, "{writing} writes are in flight");
@@ -83,15 +84,15 @@ impl Clients {
     }
 
     /// Resumes writes.
-    pub fn wake(&self) {
-        self.shared.era.fetch_add(1, Ordering::SeqCst);
-        self.shared.hushed.store(false, Ordering::SeqCst);
+    pub fn resume_writes(&self) {
+        self.shared.epoch.fetch_add(1, Ordering::SeqCst);
+        self.shared.paused.store(false, Ordering::SeqCst);
     }
 
     /// Returns everything recorded so far.
     #[must_use]
-    pub(crate) fn noted(&self) -> Notes {
-        self.shared.notes.lock().clone()
+    pub(crate) fn recorded(&self) -> ClientLog {
+        self.shared.log.lock().clone()
     }
 }
 
@@ -111,7 +112,7 @@ impl Caller {
     async fn write(mut self, seed: u64, pause: Duration) {
         for version in 1.. {
             tokio::time::sleep(pause).await;
-            self.in_turn(async |me| me.write_one(seed, version).await).await;
+            self.unless_paused(async |me| me.write_one(seed, version).await).await;
         }
     }
 
@@ -123,18 +124,18 @@ impl Caller {
             key: format!("{seed}-{}-{version}", self.number),
             body: Some(declaration(&id, version)),
         };
-        let place = {
+        let index = {
             let asked = self.now();
-            let mut notes = self.shared.notes.lock();
-            notes.writes.push(WriteNote { id, version, asked, acknowledged: None });
-            notes.writes.len() - 1
+            let mut log = self.shared.log.lock();
+            log.writes.push(WriteRecord { id, version, asked, acknowledged: None });
+            log.writes.len() - 1
         };
-        let outcome = self.until_done(&write, PATIENCE).await;
+        let outcome = self.send_with_retries(&write, WRITE_TIMEOUT).await;
         let now = self.now();
-        let mut notes = self.shared.notes.lock();
+        let mut log = self.shared.log.lock();
         match outcome {
-            Outcome::Done => notes.writes[place].acknowledged = Some(now),
-            Outcome::Refused(why) | Outcome::Unknown(why) => notes.refused.push(why),
+            Outcome::Done => log.writes[index].acknowledged = Some(now),
+            Outcome::Rejected(reason) | Outcome::Unknown(reason) => log.rejected.push(reason),
         }
     }
 
@@ -144,14 +145,14 @@ impl Caller {
             let (id, asked) = (self.resource(), self.now());
             let path = format!("/api/v1/infrastructure/resources/{id}?consistency=linearizable");
             // An error gives no information about the stored value.
-            let Ok(answer) = self.look(&path).await else { continue };
-            let version = match answer.status.as_u16() {
-                200 => version(&answer.json()),
+            let Ok(response) = self.get_from_any_node(&path).await else { continue };
+            let version = match response.status.as_u16() {
+                200 => version(&response.json()),
                 404 => None,
                 _ => continue,
             };
             let answered = self.now();
-            self.shared.notes.lock().reads.push(ReadNote { id, asked, answered, version });
+            self.shared.log.lock().reads.push(ReadRecord { id, asked, answered, version });
         }
     }
 }

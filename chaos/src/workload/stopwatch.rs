@@ -12,49 +12,51 @@ use serde_json::json;
 use tokio::task::JoinHandle;
 
 /// Time limit for a write to be acknowledged.
-const PATIENCE: Duration = Duration::from_secs(30);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Timeout of a write to one node, before another is tried.
-const ATTEMPT: Duration = Duration::from_secs(2);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Running writers. They stop when this is dropped.
 #[derive(Debug)]
-pub(crate) struct Stopwatch {
-    taken: Arc<Mutex<Vec<u64>>>,
+pub(crate) struct TimedWriters {
+    latencies: Arc<Mutex<Vec<u64>>>,
     tasks: Vec<JoinHandle<()>>,
 }
 
-impl Stopwatch {
+impl TimedWriters {
     /// Starts one writer per resource, with `pause` between its writes.
     pub(crate) fn start(nodes: &[Client], ids: &[String], pause: Duration) -> Self {
-        let taken = Arc::<Mutex<Vec<u64>>>::default();
+        let latencies = Arc::<Mutex<Vec<u64>>>::default();
         let one = |(n, id): (usize, &String)| {
-            let (id, taken) = (id.clone(), Arc::clone(&taken));
+            let (id, latencies) = (id.clone(), Arc::clone(&latencies));
             // Each writer always tries the same node first.
-            let mut nodes: Vec<Client> = nodes.iter().map(|node| node.patient(ATTEMPT)).collect();
+            let mut nodes: Vec<Client> =
+                nodes.iter().map(|node| node.with_timeout(ATTEMPT_TIMEOUT)).collect();
             let first = n % nodes.len().max(1);
             nodes.rotate_left(first);
             tokio::spawn(async move {
                 for count in 0.. {
-                    let began = Instant::now();
+                    let started_at = Instant::now();
                     // A write that times out is recorded with the time that it took.
                     let _ = write(&nodes, &id, count).await;
-                    let micros = u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX);
-                    taken.lock().push(micros);
+                    let micros =
+                        u64::try_from(started_at.elapsed().as_micros()).unwrap_or(u64::MAX);
+                    latencies.lock().push(micros);
                     tokio::time::sleep(pause).await;
                 }
             })
         };
         let tasks = ids.iter().enumerate().map(one).collect();
-        Self { taken, tasks }
+        Self { latencies, tasks }
     }
 
     /// Returns the latency of each write so far, in microseconds.
-    pub(crate) fn taken(&self) -> Vec<u64> {
-        self.taken.lock().clone()
+    pub(crate) fn latencies(&self) -> Vec<u64> {
+        self.latencies.lock().clone()
     }
 }
 
-impl Drop for Stopwatch {
+impl Drop for TimedWriters {
     fn drop(&mut self) {
         for task in &self.tasks {
             task.abort();
@@ -72,11 +74,14 @@ pub(crate) async fn write(nodes: &[Client], id: &str, count: u64) -> Result<()> 
     let key = format!("{id}-{count}-{now:?}").replace(|c: char| !c.is_ascii_graphic(), "");
     loop {
         for node in nodes {
-            if node.put(id, &body, &key).await.is_ok_and(|answer| answer.status.is_success()) {
+            if node.put(id, &body, &key).await.is_ok_and(|response| response.status.is_success()) {
                 return Ok(());
             }
         }
-        anyhow::ensure!(now.elapsed() < PATIENCE, "{id} is not acknowledged in {PATIENCE:?}");
+        anyhow::ensure!(
+            now.elapsed() < WRITE_TIMEOUT,
+            "{id} is not acknowledged in {WRITE_TIMEOUT:?}"
+        );
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }

@@ -4,18 +4,18 @@ use super::*;
 
 const OWN: IpAddr = v4(10, 0, 0, 5);
 
-fn reach(allow: &[&str]) -> AddressPolicy {
+fn policy_allowing(allow: &[&str]) -> AddressPolicy {
     let net = |text: &&str| text.parse().expect("a network");
     AddressPolicy::new(allow.iter().map(net).collect(), vec![7420, 0])
 }
 
-fn closed(reach: &AddressPolicy, address: &str, port: u16) -> Option<&'static str> {
-    let ip = unwrapped(address.parse().expect(address));
-    reach.closed((ip, port), |ip| ip == OWN)
+fn blocked_reason(policy: &AddressPolicy, address: &str, port: u16) -> Option<&'static str> {
+    let ip = embedded_ipv4(address.parse().expect(address));
+    policy.blocked_reason((ip, port), |ip| ip == OWN)
 }
 
 #[test]
-fn what_only_this_host_can_reach_is_closed_however_it_is_written() {
+fn host_local_addresses_are_blocked_in_every_notation() {
     for (what, addresses) in [
         (
             Some("a cloud's metadata service"),
@@ -57,13 +57,13 @@ fn what_only_this_host_can_reach_is_closed_however_it_is_written() {
         ),
     ] {
         for address in addresses {
-            assert_eq!(closed(&reach(&[]), address, 80), what, "{address}");
+            assert_eq!(blocked_reason(&policy_allowing(&[]), address, 80), what, "{address}");
         }
     }
 }
 
 #[test]
-fn a_port_of_the_node_is_closed_at_its_own_addresses_alone() {
+fn nodes_port_is_blocked_only_on_its_own_addresses() {
     let own = Some("a port of this node itself");
     for (address, port, what) in [
         ("10.0.0.5", 7420, own),
@@ -73,29 +73,30 @@ fn a_port_of_the_node_is_closed_at_its_own_addresses_alone() {
         // An echo request.
         ("10.0.0.5", 0, None),
     ] {
-        assert_eq!(closed(&reach(&[]), address, port), what, "{address} {port}");
+        assert_eq!(blocked_reason(&policy_allowing(&[]), address, port), what, "{address} {port}");
     }
-    assert_eq!(closed(&reach(&["10.0.0.0/8"]), "10.0.0.5", 7420), None);
-    assert!(is_here(v4(127, 0, 0, 1)));
+    assert_eq!(blocked_reason(&policy_allowing(&["10.0.0.0/8"]), "10.0.0.5", 7420), None);
+    assert!(is_local_address(v4(127, 0, 0, 1)));
 }
 
 #[test]
-fn an_entry_opens_what_it_covers_and_a_metadata_service_only_by_its_address() {
-    let wide = reach(&["127.0.0.0/8", "169.254.0.0/16", "::/0"]);
+fn allow_list_needs_the_exact_address_of_a_metadata_service() {
+    let wide = policy_allowing(&["127.0.0.0/8", "169.254.0.0/16", "::/0"]);
     for address in ["127.0.0.1", "::ffff:127.0.0.1", "169.254.20.10", "::1", "fe80::1"] {
-        assert_eq!(closed(&wide, address, 80), None, "{address}");
+        assert_eq!(blocked_reason(&wide, address, 80), None, "{address}");
     }
     for address in ["169.254.169.254", "fd00:ec2::254", "0.0.0.0", "::ffff:0.0.0.0"] {
-        assert!(closed(&wide, address, 80).is_some(), "{address}");
+        assert!(blocked_reason(&wide, address, 80).is_some(), "{address}");
     }
-    let exact = reach(&["169.254.169.254/32", "100.100.100.200/31"]);
-    assert_eq!(closed(&exact, "169.254.169.254", 80), None);
-    assert!(closed(&exact, "100.100.100.200", 80).is_some());
+    let exact = policy_allowing(&["169.254.169.254/32", "100.100.100.200/31"]);
+    assert_eq!(blocked_reason(&exact, "169.254.169.254", 80), None);
+    assert!(blocked_reason(&exact, "100.100.100.200", 80).is_some());
 }
 
 #[test]
-fn a_refusal_names_the_address_the_reason_and_the_remedy() {
-    let refused = |peer: &str| reach(&[]).permit(peer.parse().expect("an address and a port"));
+fn rejection_names_the_address_the_reason_and_the_remedy() {
+    let refused =
+        |peer: &str| policy_allowing(&[]).permit(peer.parse().expect("an address and a port"));
     let detail = "checks that are declared over the API may not reach [::ffff:127.0.0.1]:80, a loopback address; to \
         allow it, list 127.0.0.1 in `targets.allow` of the node's configuration";
     assert_eq!(refused("[::ffff:127.0.0.1]:80"), Err(ProbeError::missed(Miss::Permission, detail)));

@@ -5,7 +5,7 @@ use std::{
     net::{IpAddr, SocketAddr},
 };
 
-use model::origins::{Place, Reach};
+use model::origins::{RequestRouting, SecretDestination};
 use url::Url;
 
 use crate::{address::Address, dns::names};
@@ -61,7 +61,7 @@ impl Endpoint {
 
     /// The recipients of a secret that is sent here by a protocol other than HTTP. They match origins that are
     /// written as `host:port`.
-    pub fn places(&self) -> Vec<Place> {
+    pub fn destinations(&self) -> Vec<SecretDestination> {
         let authority = match &self.host {
             Host::Address(ip) => SocketAddr::new(*ip, self.port).to_string(),
             host => format!("{host}:{}", self.port),
@@ -69,7 +69,8 @@ impl Endpoint {
         // With one of these characters, the URL would name another host than the one that is dialed.
         let is_plain = !authority.contains(['@', '/', '\\', '?', '#', '%']);
         let url = Url::parse(&format!("https://{authority}")).ok().filter(|_| is_plain);
-        url.map(|url| Reach::new(Vec::new(), None, false).places(&url)).unwrap_or_default()
+        url.map(|url| RequestRouting::new(Vec::new(), None, false).destinations(&url))
+            .unwrap_or_default()
     }
 }
 
@@ -80,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn endpoints_read_as_people_write_them() {
+    fn endpoints_are_parsed() {
         let name = Endpoint::parse("db.example:5432").expect("a name and a port");
         assert_eq!(name, Endpoint { host: Host::Name("db.example".into()), port: 5432 });
         let v6 = Endpoint::parse("[::1]:80").expect("an address in brackets");
@@ -97,7 +98,7 @@ mod tests {
     #[test]
     fn secrets_go_to_the_host_that_is_dialed() {
         let places = |text| {
-            let places = Endpoint::parse(text).expect("a host and a port").places();
+            let places = Endpoint::parse(text).expect("a host and a port").destinations();
             places.iter().map(ToString::to_string).collect::<Vec<_>>()
         };
         assert_eq!(places("DB.example:5432"), ["db.example:5432"]);
@@ -107,7 +108,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_text_breaks_the_reading_of_endpoints(text in ".{0,60}") {
+        fn parsing_any_text_never_panics(text in ".{0,60}") {
             if let Some(endpoint) = Endpoint::parse(&text) {
                 prop_assert!(endpoint.port > 0);
                 prop_assert!(!endpoint.host.to_string().is_empty());

@@ -30,7 +30,7 @@ pub struct Peers<'a> {
     endpoint: &'a Endpoint,
     addresses: Addresses,
     /// The error for the first address that was skipped.
-    passed_over: Option<ProbeError>,
+    first_skipped: Option<ProbeError>,
 }
 
 impl<'a> Dialer<'a> {
@@ -55,7 +55,7 @@ impl<'a> Dialer<'a> {
                 found?
             }
         };
-        Ok(Peers { dialer: self, endpoint, addresses, passed_over: None })
+        Ok(Peers { dialer: self, endpoint, addresses, first_skipped: None })
     }
 
     /// Checks an address against the address policy, for sockets that the caller opens itself.
@@ -70,8 +70,8 @@ impl Peers<'_> {
         while let Some(address) = self.addresses.next().await {
             match self.permitted(&address) {
                 Ok(peer) => return Some(peer),
-                Err(fault) => {
-                    self.passed_over.get_or_insert(fault);
+                Err(error) => {
+                    self.first_skipped.get_or_insert(error);
                 }
             }
         }
@@ -79,19 +79,19 @@ impl Peers<'_> {
     }
 
     fn permitted(&self, address: &Address) -> Result<SocketAddr, ProbeError> {
-        let peer = address.at(self.endpoint.port)?;
+        let peer = address.socket_addr(self.endpoint.port)?;
         self.dialer.permit(peer).map(|()| peer)
     }
 
     /// Returns the number of addresses that may remain, for dividing the budget.
-    pub fn left(&self) -> usize {
-        self.addresses.left()
+    pub fn remaining(&self) -> usize {
+        self.addresses.remaining()
     }
 
     /// Returns the error to report when no address remains. `tried` is the error from the attempts made, if any.
     pub fn exhausted(self, tried: Option<ProbeError>) -> ProbeError {
         let without = || ProbeError::failed(format!("{} has no address", self.endpoint.host));
-        tried.or(self.passed_over).unwrap_or_else(without)
+        tried.or(self.first_skipped).unwrap_or_else(without)
     }
 }
 
@@ -105,7 +105,7 @@ mod tests {
     use crate::{Client, secrets::Secrets};
 
     #[tokio::test]
-    async fn addresses_that_are_closed_to_a_check_are_passed_over() {
+    async fn blocked_addresses_are_skipped() {
         let all = ["0.0.0.0:80", "[::1]:80", "127.0.0.1:80"];
         for (allow, declared, expected) in [
             (&[][..], Origin::Api, &[][..]),
@@ -128,9 +128,9 @@ mod tests {
                 found.push(peer.to_string());
             }
             assert_eq!(found, expected, "{allow:?}");
-            let fault = peers.exhausted(None).into_detail();
+            let error = peers.exhausted(None).into_detail();
             // The advice names the address that is tried first.
-            assert_eq!(fault.contains("list 0.0.0.0 in"), declared == Origin::Api, "{fault}");
+            assert_eq!(error.contains("list 0.0.0.0 in"), declared == Origin::Api, "{error}");
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::address::Address;
 
 /// Time to wait for the other family's answer once one family has addresses (RFC 8305, section 3). Some servers never
 /// respond to one of the two queries.
-const OTHER_FAMILY: Duration = Duration::from_millis(50);
+const RESOLUTION_DELAY: Duration = Duration::from_millis(50);
 /// Maximum number of addresses used for one name.
 pub(super) const MAX_ADDRESSES: usize = 16;
 
@@ -24,12 +24,15 @@ pub struct Addresses {
 impl Addresses {
     pub(super) fn of(found: Vec<Address>) -> Self {
         let (v4, v6) = found.into_iter().partition(|address| address.ip().is_ipv4());
-        Self { known: in_turn(v4, v6), late: None }
+        Self { known: interleave(v4, v6), late: None }
     }
 
     /// Combines one family's addresses with the other's if those arrive soon.
-    pub(super) async fn soon(found: Vec<Address>, mut late: BoxFuture<'static, Answer>) -> Self {
-        match timeout(OTHER_FAMILY, &mut late).await {
+    pub(super) async fn with_pending(
+        found: Vec<Address>,
+        mut late: BoxFuture<'static, Answer>,
+    ) -> Self {
+        match timeout(RESOLUTION_DELAY, &mut late).await {
             Ok(Answer::Addresses(others)) => Self::of([found, others].concat()),
             Ok(_) => Self::of(found),
             Err(_) => Self { late: Some(late), ..Self::of(found) },
@@ -48,7 +51,7 @@ impl Addresses {
     }
 
     /// Returns the number of addresses that may remain, for dividing the budget.
-    pub fn left(&self) -> usize {
+    pub fn remaining(&self) -> usize {
         self.known.len() + usize::from(self.late.is_some())
     }
 }
@@ -60,7 +63,7 @@ impl From<Address> for Addresses {
 }
 
 /// Alternates between the families, IPv4 first, so that a broken family costs only one attempt.
-fn in_turn(v4: VecDeque<Address>, v6: VecDeque<Address>) -> VecDeque<Address> {
+fn interleave(v4: VecDeque<Address>, v6: VecDeque<Address>) -> VecDeque<Address> {
     let (mut v4, mut v6) = (v4.into_iter(), v6.into_iter());
     let pairs = std::iter::from_fn(|| match (v4.next(), v6.next()) {
         (None, None) => None,

@@ -9,17 +9,17 @@ use hickory_proto::{
 
 use super::{
     records::{has_any, records},
-    servers::Said,
+    servers::DnsResponse,
 };
 use crate::address::Address;
 
 /// Maximum negative caching TTL, in seconds. Zones may specify a day, and a new target's name is often queried just
 /// before it exists.
-const MISSING: u32 = 300;
+const MAX_NEGATIVE_TTL: u32 = 300;
 /// Maximum TTL of any answer, in seconds.
-const LONGEST: u32 = 86_400;
+const MAX_TTL: u32 = 86_400;
 /// Maximum TTL of an answer from a fallback server, in seconds. The primary may return something else when it is back.
-const OF_STAND_IN: u32 = 5;
+const MAX_FALLBACK_TTL: u32 = 5;
 
 /// The result of looking up the addresses of one name.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,8 +36,8 @@ pub(super) enum Answer {
 
 impl Answer {
     /// Extracts the answer from a response.
-    pub(super) fn of(said: &Said, name: &Name, family: RecordType) -> Self {
-        let message = &said.message;
+    pub(super) fn of(response: &DnsResponse, name: &Name, family: RecordType) -> Self {
+        let message = &response.message;
         let addresses = records(message, name, family).filter_map(|record| record.data.ip_addr());
         let addresses: Vec<Address> = addresses.map(Address::from).collect();
         match message.metadata.response_code {
@@ -47,20 +47,20 @@ impl Answer {
         }
     }
 
-    /// Truncates the addresses to at most `most`.
-    pub(super) fn at_most(mut self, most: usize) -> Self {
+    /// Truncates the addresses to at most `max`.
+    pub(super) fn at_most(mut self, max: usize) -> Self {
         if let Self::Addresses(found) = &mut self {
-            found.truncate(most);
+            found.truncate(max);
         }
         self
     }
 
     /// Returns the less conclusive of two candidates' answers.
     pub(super) fn or_worse(self, other: Self) -> Self {
-        if other.openness() > self.openness() { other } else { self }
+        if other.uncertainty() > self.uncertainty() { other } else { self }
     }
 
-    fn openness(&self) -> u8 {
+    fn uncertainty(&self) -> u8 {
         match self {
             Self::NoSuchName => 0,
             Self::NoAddress | Self::Addresses(_) => 1,
@@ -79,18 +79,18 @@ pub(super) fn merge(one: Answer, other: Answer) -> Answer {
 }
 
 /// Returns how long an answer may be cached, if at all (RFC 2308 for negative answers).
-pub(super) fn lasts(said: &Said, family: RecordType) -> Option<Duration> {
-    let message = &said.message;
+pub(super) fn cache_ttl(response: &DnsResponse, family: RecordType) -> Option<Duration> {
+    let message = &response.message;
     let seconds = if has_any(message, family) {
-        message.answers.iter().map(|record| record.ttl).min()?.min(LONGEST)
+        message.answers.iter().map(|record| record.ttl).min()?.min(MAX_TTL)
     } else {
-        missing_for(message)?.min(MISSING)
+        negative_ttl(message)?.min(MAX_NEGATIVE_TTL)
     };
-    let seconds = if said.stands_in { seconds.min(OF_STAND_IN) } else { seconds };
+    let seconds = if response.from_fallback { seconds.min(MAX_FALLBACK_TTL) } else { seconds };
     (seconds > 0).then(|| Duration::from_secs(seconds.into()))
 }
 
-fn missing_for(message: &Message) -> Option<u32> {
+fn negative_ttl(message: &Message) -> Option<u32> {
     message.authorities.iter().find_map(|record| match &record.data {
         RData::SOA(zone) => Some(min(zone.minimum, record.ttl)),
         _ => None,
@@ -106,7 +106,7 @@ mod tests {
 
     use super::*;
 
-    fn said(code: ResponseCode, seconds: u32, stands_in: bool) -> Said {
+    fn response_with_ttl(code: ResponseCode, seconds: u32, from_fallback: bool) -> DnsResponse {
         let mut message = Message::response(1, hickory_proto::op::OpCode::Query);
         message.metadata.response_code = code;
         if code == ResponseCode::NoError {
@@ -116,13 +116,13 @@ mod tests {
             let zone = SOA::new(Name::root(), Name::root(), 1, 3_600, 900, 86_400, seconds);
             message.add_authority(Record::from_rdata(Name::root(), 86_400, RData::SOA(zone)));
         }
-        Said { message, stands_in }
+        DnsResponse { message, from_fallback }
     }
 
     #[test]
-    fn an_answer_holds_for_its_time_to_live_and_no_longer_than_is_wise() {
+    fn cache_ttl_is_the_record_ttl_up_to_a_limit() {
         use ResponseCode::{NXDomain, NoError};
-        for (code, seconds, stands_in, expected) in [
+        for (code, seconds, from_fallback, expected) in [
             (NoError, 60, false, Some(60)),
             (NoError, 0, false, None),
             (NoError, u32::MAX, false, Some(86_400)),
@@ -131,8 +131,8 @@ mod tests {
             (NXDomain, 86_400, false, Some(300)),
             (NXDomain, 86_400, true, Some(5)),
         ] {
-            let lasts = lasts(&said(code, seconds, stands_in), RecordType::A);
-            assert_eq!(lasts, expected.map(Duration::from_secs), "{code} {seconds} {stands_in}");
+            let ttl = cache_ttl(&response_with_ttl(code, seconds, from_fallback), RecordType::A);
+            assert_eq!(ttl, expected.map(Duration::from_secs), "{code} {seconds} {from_fallback}");
         }
     }
 }

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use super::answer::Answer;
 
 /// Maximum number of entries. At two per name, this covers the largest planned deployment.
-const MOST: usize = 65_536;
+const MAX_ENTRIES: usize = 65_536;
 
 /// Cached answers with their expiry, by name and record type.
 #[derive(Default)]
@@ -17,23 +17,23 @@ pub(super) struct Cache(Mutex<HashMap<(Name, RecordType), (Instant, Answer)>>);
 
 impl Cache {
     pub(super) fn get(&self, name: &Name, family: RecordType) -> Option<Answer> {
-        let known = self.0.lock();
-        let (until, answer) = known.get(&(name.clone(), family))?;
+        let entries = self.0.lock();
+        let (until, answer) = entries.get(&(name.clone(), family))?;
         (Instant::now() < *until).then(|| answer.clone())
     }
 
     /// Caches an answer. If the cache is full, evicts expired entries and then arbitrary ones.
-    pub(super) fn keep(&self, name: Name, family: RecordType, answer: Answer, until: Instant) {
-        let mut known = self.0.lock();
-        if known.len() >= MOST {
+    pub(super) fn insert(&self, name: Name, family: RecordType, answer: Answer, until: Instant) {
+        let mut entries = self.0.lock();
+        if entries.len() >= MAX_ENTRIES {
             let now = Instant::now();
-            known.retain(|_, (until, _)| now < *until);
+            entries.retain(|_, (until, _)| now < *until);
         }
-        while known.len() >= MOST {
-            let Some(any) = known.keys().next().cloned() else { break };
-            known.remove(&any);
+        while entries.len() >= MAX_ENTRIES {
+            let Some(any) = entries.keys().next().cloned() else { break };
+            entries.remove(&any);
         }
-        known.insert((name, family), (until, answer));
+        entries.insert((name, family), (until, answer));
     }
 }
 
@@ -48,10 +48,10 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_counts_for_its_time_and_its_family() {
+    fn entries_are_per_family_and_expire() {
         let (cache, soon) = (Cache::default(), Instant::now() + Duration::from_secs(60));
-        cache.keep(name("a.example."), RecordType::A, Answer::NoAddress, soon);
-        cache.keep(name("b.example."), RecordType::A, Answer::NoAddress, Instant::now());
+        cache.insert(name("a.example."), RecordType::A, Answer::NoAddress, soon);
+        cache.insert(name("b.example."), RecordType::A, Answer::NoAddress, Instant::now());
         assert_eq!(cache.get(&name("a.example."), RecordType::A), Some(Answer::NoAddress));
         assert_eq!(cache.get(&name("A.EXAMPLE."), RecordType::A), Some(Answer::NoAddress));
         assert_eq!(cache.get(&name("a.example."), RecordType::AAAA), None);
@@ -59,11 +59,11 @@ mod tests {
     }
 
     #[test]
-    fn there_is_room_for_so_many() {
+    fn cache_size_is_bounded() {
         let (cache, soon) = (Cache::default(), Instant::now() + Duration::from_secs(60));
-        for n in 0..MOST + 10 {
-            cache.keep(name(&format!("n{n}.example.")), RecordType::A, Answer::NoSuchName, soon);
+        for n in 0..MAX_ENTRIES + 10 {
+            cache.insert(name(&format!("n{n}.example.")), RecordType::A, Answer::NoSuchName, soon);
         }
-        assert_eq!(cache.0.lock().len(), MOST);
+        assert_eq!(cache.0.lock().len(), MAX_ENTRIES);
     }
 }

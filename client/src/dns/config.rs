@@ -10,10 +10,10 @@ use crate::{address::Address, dns::names};
 
 pub(super) const RESOLV_CONF: &str = "/etc/resolv.conf";
 /// The limits of glibc, so that checks resolve like other programs on this host.
-const MOST_SERVERS: usize = 3;
-const MOST_NDOTS: u32 = 15;
-const MOST_ATTEMPTS: u32 = 5;
-const MOST_SECONDS: u32 = 30;
+const MAX_SERVERS: usize = 3;
+const MAX_NDOTS: u32 = 15;
+const MAX_ATTEMPTS: u32 = 5;
+const MAX_TIMEOUT_SECONDS: u32 = 30;
 
 /// The resolver settings.
 #[derive(Debug, Clone)]
@@ -28,7 +28,7 @@ pub(super) struct Settings {
     pub(super) rotate: bool,
     pub(super) edns: bool,
     /// Use only TCP.
-    pub(super) stream: bool,
+    pub(super) tcp_only: bool,
     /// Send no AAAA queries.
     pub(super) without_ipv6: bool,
 }
@@ -50,19 +50,19 @@ impl Settings {
             warn!("{RESOLV_CONF}: {problem}");
         }
         let mut servers: Vec<Address> = config.nameservers.iter().filter_map(address).collect();
-        servers.truncate(MOST_SERVERS);
+        servers.truncate(MAX_SERVERS);
         if servers.is_empty() {
             servers.push(Address::from(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST)));
         }
         Self {
             servers,
             search: search(&config),
-            ndots: usize::try_from(config.ndots.min(MOST_NDOTS)).unwrap_or(1),
-            timeout: Duration::from_secs(config.timeout.clamp(1, MOST_SECONDS).into()),
-            attempts: config.attempts.clamp(1, MOST_ATTEMPTS),
+            ndots: usize::try_from(config.ndots.min(MAX_NDOTS)).unwrap_or(1),
+            timeout: Duration::from_secs(config.timeout.clamp(1, MAX_TIMEOUT_SECONDS).into()),
+            attempts: config.attempts.clamp(1, MAX_ATTEMPTS),
             rotate: config.rotate,
             edns: config.edns0,
-            stream: config.use_vc,
+            tcp_only: config.use_vc,
             without_ipv6: config.no_aaaa,
         }
     }
@@ -110,8 +110,8 @@ mod tests {
         assert_eq!(texts(&settings.search), ["corp.example.", "Lab_1.example."]);
         assert_eq!((settings.ndots, settings.attempts), (2, 3));
         assert_eq!(settings.timeout, Duration::from_secs(1));
-        let Settings { rotate, edns, stream, without_ipv6, .. } = settings;
-        assert_eq!([rotate, edns, stream, without_ipv6], [true; 4]);
+        let Settings { rotate, edns, tcp_only, without_ipv6, .. } = settings;
+        assert_eq!([rotate, edns, tcp_only, without_ipv6], [true; 4]);
     }
 
     #[test]
@@ -121,17 +121,17 @@ mod tests {
     }
 
     #[test]
-    fn without_the_file_or_a_server_in_it_this_host_is_asked() {
+    fn localhost_is_the_default_name_server() {
         assert_eq!(texts(&read("# none\nsearch x\n").servers), ["127.0.0.1"]);
         let none = Settings::read(Err(io::ErrorKind::NotFound.into())).expect("none is needed");
         assert_eq!(texts(&none.servers), ["127.0.0.1"]);
         assert_eq!((none.ndots, none.attempts, none.timeout.as_secs()), (1, 2, 5));
-        let refused = Settings::read(Err(io::ErrorKind::PermissionDenied.into())).unwrap_err();
-        assert!(refused.contains(RESOLV_CONF), "{refused}");
+        let error = Settings::read(Err(io::ErrorKind::PermissionDenied.into())).unwrap_err();
+        assert!(error.contains(RESOLV_CONF), "{error}");
     }
 
     #[test]
-    fn no_more_is_taken_than_other_programs_take() {
+    fn values_are_clamped_to_glibcs_limits() {
         let many = "nameserver 10.0.0.1\n".repeat(9);
         let settings = read(&format!("{many}options ndots:99 timeout:0 attempts:0\n"));
         assert_eq!((settings.servers.len(), settings.ndots, settings.attempts), (3, 15, 1));

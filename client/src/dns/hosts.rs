@@ -80,10 +80,10 @@ mod tests {
     }
 
     #[test]
-    fn semantics_4_a_hosts_file_that_cannot_be_read_is_this_hosts_fault() {
+    fn semantics_4_unreadable_hosts_file_is_a_local_error() {
         assert!(Hosts::read(Err(io::ErrorKind::NotFound.into())).is_ok(), "there need not be one");
-        let refused = Hosts::read(Err(io::ErrorKind::PermissionDenied.into())).unwrap_err();
-        assert!(refused.contains("/etc/hosts"), "{refused}");
+        let error = Hosts::read(Err(io::ErrorKind::PermissionDenied.into())).unwrap_err();
+        assert!(error.contains("/etc/hosts"), "{error}");
         let latin = Hosts::read(Ok(b"127.0.0.1 shop # caf\xe9\n".to_vec())).expect("it is read");
         assert_eq!(found(&latin, "shop"), ["127.0.0.1"]);
     }

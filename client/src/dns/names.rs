@@ -14,7 +14,7 @@ pub fn ascii(text: &str) -> Option<Cow<'_, str>> {
 }
 
 /// Returns the Unicode form of a name, for messages.
-pub fn shown(name: &str) -> Cow<'_, str> {
+pub fn to_unicode(name: &str) -> Cow<'_, str> {
     if !name.contains("xn--") {
         return Cow::Borrowed(name);
     }
@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_read_as_people_write_them() {
+    fn names_are_parsed_and_converted_to_ascii() {
         for (text, expected) in [
             ("shop.example", "shop.example"),
             ("shop.example.", "shop.example."),
@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_a_name_is_none() {
+    fn invalid_names_are_rejected() {
         let long = "x".repeat(64);
         for text in ["", "..", "a..b", "a b", "tab\tbed", &long, "xn--\u{fc}.example"] {
             assert_eq!(parse(text), None, "{text:?}");
@@ -79,15 +79,15 @@ mod tests {
     }
 
     #[test]
-    fn messages_show_what_people_wrote() {
-        assert_eq!(shown("xn--mller-kva.example"), "müller.example");
-        assert_eq!(shown("Shop.example"), "Shop.example");
-        assert_eq!(shown("xn--\u{7f}.example"), "xn--\u{7f}.example");
+    fn messages_show_the_unicode_form() {
+        assert_eq!(to_unicode("xn--mller-kva.example"), "müller.example");
+        assert_eq!(to_unicode("Shop.example"), "Shop.example");
+        assert_eq!(to_unicode("xn--\u{7f}.example"), "xn--\u{7f}.example");
     }
 
     proptest! {
         #[test]
-        fn no_text_breaks_the_reading_of_names(text in ".{0,300}") {
+        fn parsing_any_text_never_panics(text in ".{0,300}") {
             if let Some(name) = parse(&text) {
                 prop_assert!(name.len() <= 256);
             }

@@ -25,11 +25,11 @@ use crate::{
 };
 
 /// Time without a response after which a UDP query is retransmitted.
-pub const REPEAT: Duration = Duration::from_secs(1);
+pub const RETRANSMIT_INTERVAL: Duration = Duration::from_secs(1);
 /// Size of the receive buffer for datagrams.
 const MAX_DATAGRAM: usize = 4_096;
 /// The largest EDNS payload that avoids fragmentation on any network (DNS flag day 2020).
-const WHOLE_DATAGRAM: u16 = 1_232;
+const EDNS_PAYLOAD_BYTES: u16 = 1_232;
 
 /// An encoded DNS query.
 pub struct Question {
@@ -38,7 +38,7 @@ pub struct Question {
     bytes: Vec<u8>,
     /// The query with EDNS (RFC 6891), which old servers reject and old firewalls drop.
     extended: Option<Vec<u8>>,
-    stream_only: bool,
+    tcp_only: bool,
 }
 
 impl Question {
@@ -50,7 +50,7 @@ impl Question {
         message.add_query(query.clone());
         let bytes = encoded(&message, name)?;
         let id = message.metadata.id;
-        Ok(Self { id, query, bytes, extended: None, stream_only: false })
+        Ok(Self { id, query, bytes, extended: None, tcp_only: false })
     }
 
     /// Tries EDNS first, and falls back to a plain query if the server rejects or ignores it.
@@ -59,32 +59,32 @@ impl Question {
         message.metadata.recursion_desired = true;
         message.add_query(self.query.clone());
         let mut edns = Edns::new();
-        edns.set_max_payload(WHOLE_DATAGRAM);
+        edns.set_max_payload(EDNS_PAYLOAD_BYTES);
         message.set_edns(edns);
         self.extended = Some(encoded(&message, self.query.name())?);
         Ok(self)
     }
 
     /// Uses only TCP.
-    pub fn by_stream_only(self) -> Self {
-        Self { stream_only: true, ..self }
+    pub fn over_tcp_only(self) -> Self {
+        Self { tcp_only: true, ..self }
     }
 
-    /// Sends the query and returns the response, whatever its code. Retransmits after `repeat` without a response.
-    pub async fn ask(
+    /// Sends the query and returns the response, whatever its code. Retransmits after `retransmit_after` without a response.
+    pub async fn send(
         &self,
         server: SocketAddr,
-        repeat: Duration,
+        retransmit_after: Duration,
         budget: Budget,
     ) -> Result<Message, ProbeError> {
         let silent = || ProbeError::timed_out(Phase::Waiting, server);
-        if self.stream_only {
-            return budget.run(self.ask_by_stream(server), silent).await;
+        if self.tcp_only {
+            return budget.run(self.send_tcp(server), silent).await;
         }
         let mut ignored = 0_u32;
-        let work = self.ask_by_datagram(server, repeat, &mut ignored);
+        let work = self.send_udp(server, retransmit_after, &mut ignored);
         let answer = match budget.run(work, silent).await {
-            Err(_) if ignored > 0 && budget.left().is_zero() => {
+            Err(_) if ignored > 0 && budget.remaining().is_zero() => {
                 return Err(ProbeError::failed(format!(
                     "timed out {} ({server}); {ignored} datagrams that did not answer the \
                      question were ignored",
@@ -96,13 +96,13 @@ impl Question {
         if !answer.metadata.truncation {
             return Ok(answer);
         }
-        budget.run(self.ask_by_stream(server), silent).await
+        budget.run(self.send_tcp(server), silent).await
     }
 
-    async fn ask_by_datagram(
+    async fn send_udp(
         &self,
         server: SocketAddr,
-        repeat: Duration,
+        retransmit_after: Duration,
         ignored: &mut u32,
     ) -> Result<Message, ProbeError> {
         let broken = |error: io::Error| ProbeError::io(&error, Phase::Waiting, server);
@@ -113,7 +113,7 @@ impl Question {
             let bytes = extended.take();
             let is_extended = bytes.is_some();
             socket.send(bytes.unwrap_or(&self.bytes)).await.map_err(broken)?;
-            let silence = timeout(repeat, async {
+            let silence = timeout(retransmit_after, async {
                 loop {
                     let length = socket.recv(&mut buffer).await.map_err(broken)?;
                     match self.read(&buffer[..length], server)? {
@@ -123,18 +123,18 @@ impl Question {
                 }
             });
             match silence.await {
-                Ok(Ok(answer)) if is_extended && refuses_extensions(&answer) => {}
+                Ok(Ok(answer)) if is_extended && rejects_edns(&answer) => {}
                 Ok(answer) => return answer,
                 Err(_) => {}
             }
         }
     }
 
-    async fn ask_by_stream(&self, server: SocketAddr) -> Result<Message, ProbeError> {
+    async fn send_tcp(&self, server: SocketAddr) -> Result<Message, ProbeError> {
         let broken = |error: io::Error| match ProbeError::io(&error, Phase::Waiting, server) {
-            ProbeError::Failed { reason, .. } if !self.stream_only => {
-                ProbeError::failed(format!("the answer was truncated and the retry over TCP failed: {reason}"))
-            }
+            ProbeError::Failed { reason, .. } if !self.tcp_only => ProbeError::failed(format!(
+                "the answer was truncated and the retry over TCP failed: {reason}"
+            )),
             other => other,
         };
         let mut stream = TcpStream::connect(server).await.map_err(broken)?;
@@ -172,11 +172,13 @@ impl Question {
 }
 
 fn encoded(message: &Message, name: &Name) -> Result<Vec<u8>, ProbeError> {
-    message.to_vec().map_err(|error| ProbeError::failed(format!("cannot encode a query for {name}: {error}")))
+    message
+        .to_vec()
+        .map_err(|error| ProbeError::failed(format!("cannot encode a query for {name}: {error}")))
 }
 
 /// Returns true for the response codes of a server that does not support EDNS (RFC 6891, section 7).
-fn refuses_extensions(answer: &Message) -> bool {
+fn rejects_edns(answer: &Message) -> bool {
     matches!(
         answer.metadata.response_code,
         ResponseCode::FormErr | ResponseCode::NotImp | ResponseCode::ServFail
@@ -207,7 +209,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_datagram_breaks_the_reading_of_answers(tail: Vec<u8>, flags: [u8; 10]) {
+        fn parsing_any_datagram_never_panics(tail: Vec<u8>, flags: [u8; 10]) {
             let question = question();
             let server = "127.0.0.1:53".parse().expect("an address");
             let bytes = [&question.id.to_be_bytes()[..], &flags, &tail].concat();
@@ -219,7 +221,7 @@ mod tests {
         }
 
         #[test]
-        fn a_damaged_answer_is_never_another_questions(at in 0usize..30, value: u8) {
+        fn corrupted_response_never_matches_another_question(at in 0usize..30, value: u8) {
             let question = question();
             let server = "127.0.0.1:53".parse().expect("an address");
             let mut bytes = question.bytes.clone();

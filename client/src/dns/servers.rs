@@ -23,7 +23,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::{
     config::Settings,
-    question::{Question, REPEAT},
+    question::{Question, RETRANSMIT_INTERVAL},
     records::has_any,
 };
 use crate::{address::Address, budget::Budget, error::ProbeError};
@@ -34,23 +34,23 @@ const PORT: u16 = 53;
 pub(super) struct Servers {
     list: Vec<Arc<Server>>,
     settings: Settings,
-    turn: AtomicUsize,
+    next_first: AtomicUsize,
 }
 
 struct Server {
     address: Address,
     port: u16,
     /// True if the server has not responded for the full `timeout`.
-    silent: AtomicBool,
-    watched: AtomicBool,
+    unresponsive: AtomicBool,
+    probing: AtomicBool,
 }
 
 /// A conclusive response: the name exists or it does not.
-pub struct Said {
+pub struct DnsResponse {
     /// The response.
     pub message: Message,
     /// True if it came from a fallback server; the primary may return something else.
-    pub(super) stands_in: bool,
+    pub(super) from_fallback: bool,
 }
 
 impl Servers {
@@ -62,59 +62,59 @@ impl Servers {
 
     pub(super) fn at(servers: Vec<(Address, u16)>, settings: Settings) -> Self {
         let server = |(address, port)| {
-            let (silent, watched) = (AtomicBool::new(false), AtomicBool::new(false));
-            Arc::new(Server { address, port, silent, watched })
+            let (unresponsive, probing) = (AtomicBool::new(false), AtomicBool::new(false));
+            Arc::new(Server { address, port, unresponsive, probing })
         };
         let list = servers.into_iter().map(server).collect();
-        Self { list, settings, turn: AtomicUsize::new(0) }
+        Self { list, settings, next_first: AtomicUsize::new(0) }
     }
 
     /// Queries the servers in turn until one gives a conclusive response.
-    pub(super) async fn ask(
+    pub(super) async fn query(
         &self,
         name: &Name,
         kind: RecordType,
         budget: Budget,
-    ) -> Result<Said, ProbeError> {
+    ) -> Result<DnsResponse, ProbeError> {
         self.send(self.question(name, kind)?, kind, budget).await
     }
 
-    /// Like [`Self::ask`], for a query that the caller has encoded.
+    /// Like [`Self::send`], for a query that the caller has encoded.
     pub(super) async fn send(
         &self,
         question: Question,
         kind: RecordType,
         budget: Budget,
-    ) -> Result<Said, ProbeError> {
+    ) -> Result<DnsResponse, ProbeError> {
         let question = Arc::new(question);
         let order = self.order(&question);
         let count = u32::try_from(order.len()).unwrap_or(1);
         let budget = budget.at_most(self.settings.timeout * self.settings.attempts * count.max(1));
         // Leave an equal share of the time for the last server and for the check itself.
-        let patience = self.settings.timeout.min(budget.left() / (count + 1));
+        let per_server = self.settings.timeout.min(budget.remaining() / (count + 1));
         let mut race = Race::new(kind);
-        for (place, server) in order.iter().enumerate() {
-            let is_last = place + 1 == order.len();
-            let wait = if is_last { budget.left() } else { patience };
+        for (index, server) in order.iter().enumerate() {
+            let is_last = index + 1 == order.len();
+            let wait = if is_last { budget.remaining() } else { per_server };
             let until = (!is_last).then(|| Instant::now() + wait);
-            let repeat = REPEAT.min(wait / self.settings.attempts);
+            let repeat = RETRANSMIT_INTERVAL.min(wait / self.settings.attempts);
             let (asked, same) = (Arc::clone(server), Arc::clone(&question));
-            race.begin(place, async move { asked.hear(&same, repeat, budget).await });
+            race.begin(index, async move { asked.query(&same, repeat, budget).await });
             if let Some((answered_by, message)) = race.run(until).await {
                 let first = self.settings.rotate || Arc::ptr_eq(&order[answered_by], &self.list[0]);
-                return Ok(Said { message, stands_in: !first });
+                return Ok(DnsResponse { message, from_fallback: !first });
             }
-            if race.unheard.contains(&place) {
-                server.watch(&question, self.settings.timeout);
+            if race.pending.contains(&index) {
+                server.probe_in_background(&question, self.settings.timeout);
             }
         }
-        Err(race.fault())
+        Err(race.error())
     }
 
     fn question(&self, name: &Name, kind: RecordType) -> Result<Question, ProbeError> {
         let question = Question::new(name, kind)?;
         let question = if self.settings.edns { question.extended()? } else { question };
-        Ok(if self.settings.stream { question.by_stream_only() } else { question })
+        Ok(if self.settings.tcp_only { question.over_tcp_only() } else { question })
     }
 
     /// Returns the responsive servers, or all if there is none. Unresponsive servers are queried in the background to
@@ -122,105 +122,107 @@ impl Servers {
     fn order(&self, question: &Arc<Question>) -> Vec<Arc<Server>> {
         let mut order = self.list.clone();
         if self.settings.rotate && !order.is_empty() {
-            let turn = self.turn.fetch_add(1, Ordering::Relaxed) % order.len();
+            let turn = self.next_first.fetch_add(1, Ordering::Relaxed) % order.len();
             order.rotate_left(turn);
         }
         let (silent, live): (Vec<_>, Vec<_>) =
-            order.iter().cloned().partition(|server| server.silent.load(Ordering::Relaxed));
+            order.iter().cloned().partition(|server| server.unresponsive.load(Ordering::Relaxed));
         if live.is_empty() {
             return order;
         }
         for server in silent {
-            server.watch(question, self.settings.timeout);
+            server.probe_in_background(question, self.settings.timeout);
         }
         live
     }
 }
 
 impl Server {
-    async fn ask(
+    async fn send(
         &self,
         question: &Question,
         repeat: Duration,
         budget: Budget,
     ) -> Result<Message, ProbeError> {
-        let answer = question.ask(self.address.at(self.port)?, repeat, budget).await?;
-        self.silent.store(false, Ordering::Relaxed);
+        let answer = question.send(self.address.socket_addr(self.port)?, repeat, budget).await?;
+        self.unresponsive.store(false, Ordering::Relaxed);
         Ok(answer)
     }
 
-    async fn hear(&self, question: &Question, repeat: Duration, budget: Budget) -> Heard {
-        match self.ask(question, repeat, budget).await {
-            Err(fault) => Heard::Nothing(fault),
-            Ok(message) => match useless(&message) {
-                Some(why) => Heard::Useless(format!("the name server {} {why}", self.address)),
-                None => Heard::Useful(message),
+    async fn query(&self, question: &Question, repeat: Duration, budget: Budget) -> QueryResult {
+        match self.send(question, repeat, budget).await {
+            Err(error) => QueryResult::NoResponse(error),
+            Ok(message) => match inconclusive_reason(&message) {
+                Some(why) => {
+                    QueryResult::Inconclusive(format!("the name server {} {why}", self.address))
+                }
+                None => QueryResult::Conclusive(message),
             },
         }
     }
 
     /// Determines in the background, without the checks' shorter deadlines, whether the server is unresponsive. Only
     /// one such query runs at a time.
-    fn watch(self: &Arc<Self>, question: &Arc<Question>, longest: Duration) {
-        if self.watched.swap(true, Ordering::Relaxed) {
+    fn probe_in_background(self: &Arc<Self>, question: &Arc<Question>, longest: Duration) {
+        if self.probing.swap(true, Ordering::Relaxed) {
             return;
         }
         let (server, question) = (Arc::clone(self), Arc::clone(question));
         tokio::spawn(async move {
             let until = Instant::now() + longest;
-            while server.ask(&question, REPEAT, Budget::until(until)).await.is_err() {
-                if Instant::now() + REPEAT >= until {
-                    server.silent.store(true, Ordering::Relaxed);
+            while server.send(&question, RETRANSMIT_INTERVAL, Budget::until(until)).await.is_err() {
+                if Instant::now() + RETRANSMIT_INTERVAL >= until {
+                    server.unresponsive.store(true, Ordering::Relaxed);
                     break;
                 }
                 // A closed port fails immediately, so wait before retrying.
-                sleep_until(Instant::now() + REPEAT).await;
+                sleep_until(Instant::now() + RETRANSMIT_INTERVAL).await;
             }
-            server.watched.store(false, Ordering::Relaxed);
+            server.probing.store(false, Ordering::Relaxed);
         });
     }
 }
 
 /// The result of querying one server.
-enum Heard {
+enum QueryResult {
     /// The response is conclusive.
-    Useful(Message),
+    Conclusive(Message),
     /// The server returned an error or a referral.
-    Useless(String),
-    Nothing(ProbeError),
+    Inconclusive(String),
+    NoResponse(ProbeError),
 }
 
 /// The queries in flight, each identified by its server's index in the order.
 struct Race {
     kind: RecordType,
-    asked: FuturesUnordered<BoxFuture<'static, (usize, Heard)>>,
-    unheard: BTreeSet<usize>,
+    in_flight: FuturesUnordered<BoxFuture<'static, (usize, QueryResult)>>,
+    pending: BTreeSet<usize>,
     /// The best conclusive response so far.
     best: Option<(usize, Message)>,
-    fault: Option<ProbeError>,
+    error: Option<ProbeError>,
 }
 
 impl Race {
     fn new(kind: RecordType) -> Self {
-        let asked = FuturesUnordered::new();
-        Self { kind, asked, unheard: BTreeSet::new(), best: None, fault: None }
+        let in_flight = FuturesUnordered::new();
+        Self { kind, in_flight, pending: BTreeSet::new(), best: None, error: None }
     }
 
-    fn begin(&mut self, place: usize, hearing: impl Future<Output = Heard> + Send + 'static) {
-        self.unheard.insert(place);
-        self.asked.push(Box::pin(async move { (place, hearing.await) }));
+    fn begin(&mut self, index: usize, query: impl Future<Output = QueryResult> + Send + 'static) {
+        self.pending.insert(index);
+        self.in_flight.push(Box::pin(async move { (index, query.await) }));
     }
 
     /// Waits for an acceptable response until it is time to query the next server, which is immediately if a server
     /// fails. Without a next server, waits for all queries, each of which has its own timeout.
     async fn run(&mut self, until: Option<Instant>) -> Option<(usize, Message)> {
         loop {
-            let next = self.asked.next();
-            let (place, heard) = match until {
+            let next = self.in_flight.next();
+            let (index, result) = match until {
                 Some(until) => timeout_at(until, next).await.ok()??,
                 None => next.await?,
             };
-            let helps = self.take(place, heard);
+            let helps = self.record(index, result);
             if let Some(answer) = self.settled() {
                 return Some(answer);
             }
@@ -231,45 +233,44 @@ impl Race {
     }
 
     /// Records a result. Returns true if it is conclusive.
-    fn take(&mut self, place: usize, heard: Heard) -> bool {
-        let message = match heard {
-            Heard::Useful(message) => message,
-            Heard::Useless(why) => {
-                self.unheard.remove(&place);
-                self.fault = Some(ProbeError::failed(why));
+    fn record(&mut self, index: usize, result: QueryResult) -> bool {
+        let message = match result {
+            QueryResult::Conclusive(message) => message,
+            QueryResult::Inconclusive(why) => {
+                self.pending.remove(&index);
+                self.error = Some(ProbeError::failed(why));
                 return false;
             }
-            Heard::Nothing(fault) => {
-                self.fault = Some(fault);
+            QueryResult::NoResponse(error) => {
+                self.error = Some(error);
                 return false;
             }
         };
-        self.unheard.remove(&place);
+        self.pending.remove(&index);
         let is_better = |(best, known): &(usize, Message)| {
-            !has_any(known, self.kind) && (place < *best || has_any(&message, self.kind))
+            !has_any(known, self.kind) && (index < *best || has_any(&message, self.kind))
         };
         if self.best.as_ref().is_none_or(is_better) {
-            self.best = Some((place, message));
+            self.best = Some((index, message));
         }
         true
     }
 
     fn settled(&mut self) -> Option<(usize, Message)> {
-        let (place, message) = self.best.as_ref()?;
-        let counts = has_any(message, self.kind) || self.unheard.range(..place).next().is_none();
+        let (index, message) = self.best.as_ref()?;
+        let counts = has_any(message, self.kind) || self.pending.range(..index).next().is_none();
         if counts { self.best.take() } else { None }
     }
 
     /// Returns the error when no server gave an acceptable response. It is a miss, since these are the system's own
     /// servers.
-    fn fault(self) -> ProbeError {
+    fn error(self) -> ProbeError {
         if self.best.is_some() {
-            let detail =
-                "a name server is not responding, and the fallback server, which may have fewer zones, does not \
+            let detail = "a name server is not responding, and the fallback server, which may have fewer zones, does not \
                  know the name";
             return ProbeError::missed(Miss::Resolver, detail);
         }
-        match self.fault {
+        match self.error {
             Some(ProbeError::Failed { reason, .. }) => ProbeError::missed(Miss::Resolver, reason),
             Some(missed) => missed,
             None => ProbeError::missed(Miss::Resolver, "this system has no name servers"),
@@ -278,13 +279,16 @@ impl Race {
 }
 
 /// Returns the reason if a response is inconclusive.
-fn useless(answer: &Message) -> Option<String> {
-    let said = &answer.metadata;
+fn inconclusive_reason(answer: &Message) -> Option<String> {
+    let metadata = &answer.metadata;
     let is_referral = || {
         let points_on = answer.authorities.iter().any(|r| r.record_type() == RecordType::NS);
-        answer.answers.is_empty() && !said.authoritative && !said.recursion_available && points_on
+        answer.answers.is_empty()
+            && !metadata.authoritative
+            && !metadata.recursion_available
+            && points_on
     };
-    match said.response_code {
+    match metadata.response_code {
         ResponseCode::NXDomain => None,
         ResponseCode::NoError if is_referral() => Some("does not offer recursion".to_owned()),
         ResponseCode::NoError => None,

@@ -11,7 +11,7 @@ use hickory_proto::{
 use model::Miss;
 use tokio::time::Instant;
 
-use self::servers::{BROKEN, EMPTY, NO_NAME, Says, ask_server, server, stream_server};
+use self::servers::{BROKEN, EMPTY, MockAnswer, NO_NAME, raw_server, server, tcp_server};
 use super::{Loaded, Resolver, State};
 use crate::{budget::Budget, error::ProbeError};
 
@@ -50,8 +50,8 @@ fn is_miss(result: &Result<Vec<String>, ProbeError>) -> bool {
 #[tokio::test]
 async fn both_families_are_found_in_turn_and_ipv4_comes_first() {
     let server = server(|name, kind| match (name, kind) {
-        ("shop.example.", A) => Says::V4(1),
-        ("shop.example.", AAAA) => Says::V6(1),
+        ("shop.example.", A) => MockAnswer::V4(1),
+        ("shop.example.", AAAA) => MockAnswer::V6(1),
         _ => NO_NAME,
     })
     .await;
@@ -63,16 +63,17 @@ async fn both_families_are_found_in_turn_and_ipv4_comes_first() {
 
 #[tokio::test]
 async fn one_familys_silence_does_not_hold_up_the_other() {
-    let server = server(|_, kind| if kind == A { Says::V4(1) } else { Says::Nothing }).await;
+    let server =
+        server(|_, kind| if kind == A { MockAnswer::V4(1) } else { MockAnswer::Nothing }).await;
     let resolver = resolver(&[server], "");
     let budget = Budget::until(Instant::now() + BRIEF);
     let mut found = resolver.addresses("shop.example", budget).await.expect("there is one");
-    assert!(budget.left() > Duration::ZERO);
+    assert!(budget.remaining() > Duration::ZERO);
     assert_eq!(found.next().await.map(|address| address.to_string()), Some("127.0.0.1".into()));
 }
 
 #[tokio::test]
-async fn semantics_4_what_a_server_says_of_a_name_is_the_targets() {
+async fn semantics_4_negative_answer_is_a_failure_and_a_server_error_is_a_miss() {
     let server = server(|name, kind| match (name, kind) {
         ("empty.example.", _) | ("half.example.", A) => EMPTY,
         ("half.example." | "broken.example.", _) => BROKEN,
@@ -96,7 +97,7 @@ async fn semantics_4_what_a_server_says_of_a_name_is_the_targets() {
 async fn semantics_4_a_broken_candidate_is_not_hidden_by_the_search_list() {
     let server = server(|name, kind| match (name, kind) {
         ("shop.example.", _) => BROKEN,
-        ("db.corp.example.", A) => Says::V4(9),
+        ("db.corp.example.", A) => MockAnswer::V4(9),
         _ => NO_NAME,
     })
     .await;
@@ -123,8 +124,10 @@ async fn names_that_this_host_knows_need_no_server() {
 #[tokio::test]
 async fn a_server_that_is_slow_once_is_not_silent() {
     let first = server(|name, kind| match (name, kind) {
-        ("db.example.", A) => Says::Later(Duration::from_millis(150), Box::new(Says::V4(9))),
-        ("db.example.", _) => Says::Later(Duration::from_millis(150), Box::new(EMPTY)),
+        ("db.example.", A) => {
+            MockAnswer::Later(Duration::from_millis(150), Box::new(MockAnswer::V4(9)))
+        }
+        ("db.example.", _) => MockAnswer::Later(Duration::from_millis(150), Box::new(EMPTY)),
         _ => NO_NAME,
     })
     .await;
@@ -136,10 +139,10 @@ async fn a_server_that_is_slow_once_is_not_silent() {
 }
 
 #[tokio::test]
-async fn the_next_server_is_asked_when_one_is_silent_or_cannot_help() {
-    let second = server(|_, kind| if kind == A { Says::V4(9) } else { EMPTY }).await;
-    for says in [Says::Nothing, BROKEN, Says::Code(ResponseCode::Refused)] {
-        let first = server(move |_, _| says.clone()).await;
+async fn next_server_is_queried_after_a_timeout_or_an_error() {
+    let second = server(|_, kind| if kind == A { MockAnswer::V4(9) } else { EMPTY }).await;
+    for mock_answer in [MockAnswer::Nothing, BROKEN, MockAnswer::Code(ResponseCode::Refused)] {
+        let first = server(move |_, _| mock_answer.clone()).await;
         let resolver = resolver(&[first, second], "");
         let found_here = resolve_within(&resolver, "db.example", 3 * BRIEF).await;
         assert_eq!(found_here, found(&["127.0.0.9"]));
@@ -147,15 +150,15 @@ async fn the_next_server_is_asked_when_one_is_silent_or_cannot_help() {
 }
 
 #[tokio::test]
-async fn a_stand_in_that_lacks_a_name_is_believed_once_the_first_server_is_silent_for_long() {
+async fn fallback_nxdomain_is_trusted_once_the_primary_is_unresponsive() {
     let silent = std::sync::Arc::new(std::sync::atomic::AtomicBool::new(true));
     let is_silent = std::sync::Arc::clone(&silent);
     let first = server(move |_, kind| {
         let is_silent = is_silent.load(std::sync::atomic::Ordering::Relaxed);
         if is_silent {
-            Says::Nothing
+            MockAnswer::Nothing
         } else if kind == A {
-            Says::V4(9)
+            MockAnswer::V4(9)
         } else {
             EMPTY
         }
@@ -166,12 +169,12 @@ async fn a_stand_in_that_lacks_a_name_is_believed_once_the_first_server_is_silen
     assert!(is_miss(&resolve_within(&resolver, "db.example", BRIEF).await));
     let until = |expected: Result<Vec<String>, ProbeError>| {
         let resolver = &resolver;
-        let asking = async move {
+        let polling = async move {
             while resolve_within(resolver, "db.example", BRIEF).await != expected {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
         };
-        tokio::time::timeout(TEST_TIMEOUT, asking)
+        tokio::time::timeout(TEST_TIMEOUT, polling)
     };
     until(Err(ProbeError::failed("NXDOMAIN: db.example does not exist")))
         .await
@@ -181,15 +184,15 @@ async fn a_stand_in_that_lacks_a_name_is_believed_once_the_first_server_is_silen
 }
 
 #[tokio::test]
-async fn answers_are_kept_for_their_time_to_live_and_a_name_that_is_missing_for_its_zones() {
+async fn positive_and_negative_answers_are_cached_for_their_ttl() {
     let asked = std::sync::Arc::new(std::sync::atomic::AtomicU32::new(0));
     let count = std::sync::Arc::clone(&asked);
     let server = server(move |name, _| {
         count.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
         match name {
-            "brief.example." => Says::Brief(9),
-            "shop.example." => Says::V4(9),
-            "gone.example." => Says::GoneFor(900),
+            "brief.example." => MockAnswer::Brief(9),
+            "shop.example." => MockAnswer::V4(9),
+            "gone.example." => MockAnswer::GoneFor(900),
             _ => NO_NAME,
         }
     })
@@ -207,11 +210,11 @@ async fn answers_are_kept_for_their_time_to_live_and_a_name_that_is_missing_for_
 }
 
 #[tokio::test]
-async fn an_old_server_that_refuses_or_drops_extensions_is_asked_without_them() {
-    for refusal in [Says::Code(ResponseCode::FormErr), Says::Nothing] {
-        let server = ask_server(move |asked| match (&asked.edns, asked.queries[0].query_type()) {
-            (Some(_), _) => refusal.clone(),
-            (None, A) => Says::V4(9),
+async fn query_falls_back_from_edns() {
+    for rejection in [MockAnswer::Code(ResponseCode::FormErr), MockAnswer::Nothing] {
+        let server = raw_server(move |asked| match (&asked.edns, asked.queries[0].query_type()) {
+            (Some(_), _) => rejection.clone(),
+            (None, A) => MockAnswer::V4(9),
             (None, _) => EMPTY,
         })
         .await;
@@ -221,8 +224,8 @@ async fn an_old_server_that_refuses_or_drops_extensions_is_asked_without_them() 
 }
 
 #[tokio::test]
-async fn servers_are_asked_over_tcp_alone_where_the_file_says_so() {
-    let server = stream_server(|_, kind| if kind == A { Says::V4(9) } else { EMPTY }).await;
+async fn use_vc_option_queries_over_tcp_only() {
+    let server = tcp_server(|_, kind| if kind == A { MockAnswer::V4(9) } else { EMPTY }).await;
     let over_tcp = resolver(&[server], "options use-vc");
     assert_eq!(resolve(&over_tcp, "shop.example").await, found(&["127.0.0.9"]));
     assert!(is_miss(&resolve_within(&resolver(&[server], ""), "shop.example", BRIEF).await));
@@ -233,8 +236,8 @@ async fn srv_records_come_from_the_first_server_that_responds() {
     // Bound but not listening, so that connections are refused.
     let down = tokio::net::TcpSocket::new_v4().expect("a socket");
     down.bind(([127, 0, 0, 1], 0).into()).expect("a free port");
-    let server = stream_server(|name, _| match name {
-        "_node._tcp.example." => Says::Service(9100),
+    let server = tcp_server(|name, _| match name {
+        "_node._tcp.example." => MockAnswer::Service(9100),
         "broken.example." => BROKEN,
         _ => NO_NAME,
     })
@@ -250,9 +253,9 @@ async fn srv_records_come_from_the_first_server_that_responds() {
 }
 
 #[tokio::test]
-async fn servers_take_turns_where_the_file_says_so() {
-    let first = server(|_, _| Says::Brief(1)).await;
-    let second = server(|_, _| Says::Brief(2)).await;
+async fn rotate_option_alternates_servers() {
+    let first = server(|_, _| MockAnswer::Brief(1)).await;
+    let second = server(|_, _| MockAnswer::Brief(2)).await;
     let resolver = resolver(&[first, second], "options rotate no-aaaa");
     let one = resolve(&resolver, "shop.example").await;
     let other = resolve(&resolver, "shop.example").await;
@@ -261,8 +264,8 @@ async fn servers_take_turns_where_the_file_says_so() {
 
 #[tokio::test]
 async fn files_that_could_not_be_read_are_read_again_although_they_have_not_changed() {
-    let refused = "cannot read it".to_owned();
-    let state = std::sync::Arc::new(State::new(Err(refused.clone()), Err(refused)));
-    let failed = Loaded { looked: Instant::now(), stamps: [None; 2], state };
+    let error = "cannot read it".to_owned();
+    let state = std::sync::Arc::new(State::new(Err(error.clone()), Err(error)));
+    let failed = Loaded { checked_at: Instant::now(), stamps: [None; 2], state };
     assert!(failed.is_outdated([None; 2]));
 }

@@ -17,24 +17,24 @@ use futures_util::{
 };
 use parking_lot::Mutex;
 
-use crate::file_threads::{FileThreads, OF_CHECKS};
+use crate::file_threads::{CHECK_FILE_THREADS, FileThreads};
 
 /// Number of pending reads at which abandoned ones are removed.
-const KEPT: usize = 1_024;
+const MAX_PENDING_READS: usize = 1_024;
 
 /// The contents of a file, or the error from reading it.
 pub(super) type Content = Result<Arc<[u8]>, Arc<str>>;
-type Reading = BoxFuture<'static, Content>;
+type ReadFuture = BoxFuture<'static, Content>;
 /// A path and its size limit in bytes.
-type Name = (PathBuf, u64);
+type ReadKey = (PathBuf, u64);
 
 /// Reads that have not started yet.
 pub(super) struct Reads {
     threads: &'static FileThreads,
-    waiting: Mutex<BTreeMap<Name, WeakShared<Reading>>>,
+    waiting: Mutex<BTreeMap<ReadKey, WeakShared<ReadFuture>>>,
 }
 
-pub(super) static READS: Reads = Reads::new(&OF_CHECKS);
+pub(super) static READS: Reads = Reads::new(&CHECK_FILE_THREADS);
 
 impl Reads {
     const fn new(threads: &'static FileThreads) -> Self {
@@ -46,12 +46,12 @@ impl Reads {
         self.join((path.to_owned(), limit)).await
     }
 
-    fn join(&'static self, name: Name) -> Shared<Reading> {
+    fn join(&'static self, name: ReadKey) -> Shared<ReadFuture> {
         let mut waiting = self.waiting.lock();
         if let Some(reading) = waiting.get(&name).and_then(WeakShared::upgrade) {
             return reading;
         }
-        if waiting.len() >= KEPT {
+        if waiting.len() >= MAX_PENDING_READS {
             waiting.retain(|_, reading| reading.upgrade().is_some());
         }
         let reading = self.begin(name.clone()).boxed().shared();
@@ -61,7 +61,7 @@ impl Reads {
         reading
     }
 
-    async fn begin(&'static self, name: Name) -> Content {
+    async fn begin(&'static self, name: ReadKey) -> Content {
         let shown = name.0.display().to_string();
         let work = move || {
             // Callers that arrive from now on need a new read.
@@ -96,15 +96,15 @@ mod tests {
 
     use super::*;
 
-    const PATIENCE: Duration = Duration::from_secs(10);
+    const TEST_TIMEOUT: Duration = Duration::from_secs(10);
 
     static ONE: FileThreads = FileThreads::new(1);
     static SHARED: Reads = Reads::new(&ONE);
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn checks_that_wait_for_one_file_share_a_read_that_begins_after_they_asked() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("token");
+    async fn concurrent_callers_share_a_read_that_starts_after_their_request() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("token");
         std::fs::write(&path, "old").unwrap();
         let (free, wait) = mpsc::channel::<()>();
         let mut busy = std::pin::pin!(ONE.run("another", move || wait.recv().is_ok()));
@@ -115,7 +115,7 @@ mod tests {
         std::fs::write(&path, "new").unwrap();
         drop(free);
 
-        let found = timeout(PATIENCE, all).await.expect("they are read at once");
+        let found = timeout(TEST_TIMEOUT, all).await.expect("they are read at once");
         let first = found[0].clone().unwrap();
         assert_eq!(&*first, b"new");
         assert!(found.iter().all(|one| Arc::ptr_eq(one.as_ref().unwrap(), &first)), "one read");
@@ -124,11 +124,11 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_too_long_is_refused() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("token");
+    async fn oversized_file_is_rejected() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("token");
         std::fs::write(&path, "eleven char").unwrap();
-        let refused = READS.read(&path, 10).await.unwrap_err();
-        assert!(refused.ends_with("larger than 10 bytes"), "{refused}");
+        let error = READS.read(&path, 10).await.unwrap_err();
+        assert!(error.ends_with("larger than 10 bytes"), "{error}");
     }
 }

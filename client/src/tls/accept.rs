@@ -17,30 +17,30 @@ use super::certificate;
 
 /// The verifier for one session.
 #[derive(Debug)]
-pub(super) struct Witness {
+pub(super) struct DeferredVerifier {
     provider: Arc<CryptoProvider>,
     /// True if the certificate will be verified after the handshake.
-    asked: bool,
+    will_verify: bool,
     unproven: AtomicBool,
 }
 
-impl Witness {
-    pub(super) fn new(provider: Arc<CryptoProvider>, asked: bool) -> Self {
-        Self { provider, asked, unproven: AtomicBool::new(false) }
+impl DeferredVerifier {
+    pub(super) fn new(provider: Arc<CryptoProvider>, will_verify: bool) -> Self {
+        Self { provider, will_verify, unproven: AtomicBool::new(false) }
     }
 
     /// Returns false if verification is enabled and the handshake signature was invalid.
-    pub(super) fn is_satisfied(&self) -> bool {
+    pub(super) fn is_key_proven(&self) -> bool {
         !self.unproven.load(Ordering::Relaxed)
     }
 
-    fn hear(
+    fn record_signature(
         &self,
         message: &[u8],
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> HandshakeSignatureValid {
-        if self.asked && !self.proves(message, certificate, signature).unwrap_or(false) {
+        if self.will_verify && !self.proves(message, certificate, signature).unwrap_or(false) {
             self.unproven.store(true, Ordering::Relaxed);
         }
         HandshakeSignatureValid::assertion()
@@ -72,7 +72,7 @@ fn key_of(certificate: &CertificateDer<'_>) -> Option<SubjectPublicKeyInfoDer<'s
     Some(SubjectPublicKeyInfoDer::from(read.public_key().raw.to_vec()))
 }
 
-impl ServerCertVerifier for Witness {
+impl ServerCertVerifier for DeferredVerifier {
     fn verify_server_cert(
         &self,
         _leaf: &CertificateDer<'_>,
@@ -90,7 +90,7 @@ impl ServerCertVerifier for Witness {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        Ok(self.hear(message, certificate, signature))
+        Ok(self.record_signature(message, certificate, signature))
     }
 
     fn verify_tls13_signature(
@@ -99,12 +99,12 @@ impl ServerCertVerifier for Witness {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        Ok(self.hear(message, certificate, signature))
+        Ok(self.record_signature(message, certificate, signature))
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         let mut schemes = self.provider.signature_verification_algorithms.supported_schemes();
-        if !self.asked {
+        if !self.will_verify {
             // Old devices support nothing else, and the signature is not verified here.
             schemes.extend([SignatureScheme::RSA_PKCS1_SHA1, SignatureScheme::ECDSA_SHA1_Legacy]);
         }

@@ -12,7 +12,7 @@ use x509_parser::{
     x509::X509Name,
 };
 
-const SECONDS_A_DAY: f64 = 86_400.0;
+const SECONDS_PER_DAY: f64 = 86_400.0;
 
 /// The expiry of a certificate, in seconds since 1970.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -49,7 +49,7 @@ impl Expiry {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         #[expect(clippy::cast_precision_loss, reason = "seconds of a date are far below 2^53")]
         let end = self.at as f64;
-        (end - now.as_secs_f64()) / SECONDS_A_DAY
+        (end - now.as_secs_f64()) / SECONDS_PER_DAY
     }
 
     /// Returns the first second after expiry, since 1970.
@@ -63,7 +63,7 @@ impl Expiry {
         if days >= f64::from(min_days) {
             return Outcome::passed();
         }
-        let (whose, ends) = (self.whose(), day(self.at));
+        let (whose, ends) = (self.subject(), day(self.at));
         if days < 0.0 {
             return Outcome::warning(format!("{whose} expired on {ends}"));
         }
@@ -72,7 +72,7 @@ impl Expiry {
         Outcome::warning(format!("{whose} expires in {whole} {unit}, on {ends}"))
     }
 
-    fn whose(&self) -> String {
+    fn subject(&self) -> String {
         match &self.issuer {
             None => "certificate".to_owned(),
             Some(name) => format!("certificate of the issuer {name:?}"),
@@ -166,7 +166,7 @@ mod tests {
     fn in_days(days: f64) -> Expiry {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("the clock is right");
         #[expect(clippy::cast_possible_truncation, reason = "seconds of a date fit")]
-        let at = (now.as_secs_f64() + days * SECONDS_A_DAY) as i64;
+        let at = (now.as_secs_f64() + days * SECONDS_PER_DAY) as i64;
         Expiry { at, issuer: None }
     }
 
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn names_cover_hosts_as_browsers_have_it() {
+    fn names_match_hosts_as_in_browsers() {
         let covers = |pattern: &str, name: &str| {
             covers(pattern, &ServerName::try_from(name.to_owned()).expect("a name"))
         };
@@ -201,7 +201,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_bytes_break_the_reading_of_certificates(bytes: Vec<u8>) {
+        fn parsing_any_bytes_never_panics(bytes: Vec<u8>) {
             let certificate = CertificateDer::from(bytes);
             prop_assert_eq!(Expiry::of(&certificate), None);
             prop_assert_eq!(Expiry::of_linked(&[certificate.clone(), certificate]), None);

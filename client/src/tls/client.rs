@@ -18,7 +18,7 @@ use super::pem;
 use crate::{
     budget::Budget,
     error::ProbeError,
-    files::{Stamp, certificates, in_time},
+    files::{Stamp, certificates, with_timeout},
 };
 
 /// The files of a client certificate and its key.
@@ -60,12 +60,14 @@ impl ClientFiles {
         provider: &CryptoProvider,
         budget: Budget,
     ) -> Result<Arc<CertifiedKey>, ProbeError> {
-        in_time(self.read_anew(provider), budget).await
+        with_timeout(self.reload_if_changed(provider), budget).await
     }
 
-    async fn read_anew(&self, provider: &CryptoProvider) -> Result<Arc<CertifiedKey>, ProbeError> {
-        let stamps =
-            [Stamp::of_distant(&self.certificate).await, Stamp::of_distant(&self.key).await];
+    async fn reload_if_changed(
+        &self,
+        provider: &CryptoProvider,
+    ) -> Result<Arc<CertifiedKey>, ProbeError> {
+        let stamps = [Stamp::of_async(&self.certificate).await, Stamp::of_async(&self.key).await];
         if let Some((then, read)) = &*self.read.lock()
             && *then == stamps
             && stamps.iter().all(Option::is_some)
@@ -98,38 +100,38 @@ impl ClientFiles {
 
 /// Supplies the client certificate for one session, and records whether the server requested it.
 #[derive(Debug)]
-pub(super) struct Introduction {
+pub(super) struct ClientAuth {
     certificate: Option<Arc<CertifiedKey>>,
-    asked: AtomicBool,
+    requested: AtomicBool,
 }
 
-impl Introduction {
+impl ClientAuth {
     pub(super) fn new(certificate: Option<Arc<CertifiedKey>>) -> Self {
-        Self { certificate, asked: AtomicBool::new(false) }
+        Self { certificate, requested: AtomicBool::new(false) }
     }
 
-    fn was_asked(&self) -> bool {
-        self.asked.load(Ordering::Relaxed)
+    fn was_requested(&self) -> bool {
+        self.requested.load(Ordering::Relaxed)
     }
 
     /// Returns true if a certificate was sent to the server.
-    pub(super) fn was_made(&self) -> bool {
-        self.was_asked() && self.certificate.is_some()
+    pub(super) fn was_sent(&self) -> bool {
+        self.was_requested() && self.certificate.is_some()
     }
 
     /// Returns true if the server requested a certificate and the check has none.
-    pub(super) fn lacks_certificate(&self) -> bool {
-        self.was_asked() && self.certificate.is_none()
+    pub(super) fn is_certificate_missing(&self) -> bool {
+        self.was_requested() && self.certificate.is_none()
     }
 }
 
-impl ResolvesClientCert for Introduction {
+impl ResolvesClientCert for ClientAuth {
     fn resolve(
         &self,
         _authorities: &[&[u8]],
         _schemes: &[SignatureScheme],
     ) -> Option<Arc<CertifiedKey>> {
-        self.asked.store(true, Ordering::Relaxed);
+        self.requested.store(true, Ordering::Relaxed);
         self.certificate.clone()
     }
 

@@ -17,7 +17,7 @@ use rustls::{
 use serde::Deserialize;
 
 use super::pem::strict_certificates;
-use crate::file_threads::OF_SINKS;
+use crate::file_threads::SINK_FILE_THREADS;
 
 /// A file of [`TlsFiles`] that cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -52,10 +52,9 @@ impl TlsFiles {
         let files = self.clone();
         // The system's CAs are many files, so the whole set of files shares one lock name.
         let name = format!("{self:?}");
-        let loaded = OF_SINKS.run(&name, move || files.read()).await;
-        loaded.unwrap_or_else(|panic| {
-            Err(unusable("TLS", panic.to_string(), "check the node's log"))
-        })
+        let loaded = SINK_FILE_THREADS.run(&name, move || files.read()).await;
+        loaded
+            .unwrap_or_else(|panic| Err(unusable("TLS", panic.to_string(), "check the node's log")))
     }
 
     fn read(&self) -> Result<Arc<ClientConfig>, TlsFilesError> {
@@ -123,12 +122,12 @@ mod tests {
 
     use super::*;
 
-    fn refused(files: &TlsFiles) -> String {
+    fn error_message(files: &TlsFiles) -> String {
         files.read().unwrap_err().to_string()
     }
 
     #[test]
-    fn files_that_do_not_fit_are_named() {
+    fn errors_name_the_unusable_file() {
         let directory = tempfile::tempdir().unwrap();
         let at = |name: &str| Some(directory.path().join(name));
         let own = rcgen::generate_simple_self_signed(["b.example".to_owned()]).unwrap();
@@ -144,11 +143,11 @@ mod tests {
         let good =
             TlsFiles { ca_file: at("ca.pem"), cert_file: at("ca.pem"), key_file: at("own.key") };
         assert!(good.read().is_ok());
-        let none = refused(&TlsFiles { ca_file: at("none.pem"), ..good.clone() });
+        let none = error_message(&TlsFiles { ca_file: at("none.pem"), ..good.clone() });
         assert!(none.contains("none.pem") && none.contains("PEM"), "{none}");
-        let gone = refused(&TlsFiles { key_file: at("gone.key"), ..good.clone() });
+        let gone = error_message(&TlsFiles { key_file: at("gone.key"), ..good.clone() });
         assert!(gone.contains("gone.key"), "{gone}");
-        let mixed = refused(&TlsFiles { key_file: at("other.key"), ..good });
+        let mixed = error_message(&TlsFiles { key_file: at("other.key"), ..good });
         assert!(mixed.contains("ca.pem") && mixed.contains("its own private key"), "{mixed}");
     }
 }

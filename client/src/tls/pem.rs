@@ -8,7 +8,7 @@ use rustls::pki_types::{
 
 /// Parses all certificates in a file. Returns `None` if there is none or one is malformed.
 pub(super) fn certificates(file: &[u8]) -> Option<Vec<CertificateDer<'static>>> {
-    let pem = tidy(file);
+    let pem = normalize(file);
     if !pem.contains("-----BEGIN ") && file.first() == Some(&0x30) {
         // The tag of a sequence in DER.
         return Some(vec![CertificateDer::from(file.to_vec())]);
@@ -28,20 +28,23 @@ pub fn strict_certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, E
 /// Returns true if a file appears to contain certificates, usable or not.
 #[must_use]
 pub fn has_certificates(file: &[u8]) -> bool {
-    tidy(file).contains("-----BEGIN CERTIFICATE-----") || certificates(file).is_some()
+    normalize(file).contains("-----BEGIN CERTIFICATE-----") || certificates(file).is_some()
 }
 
 /// Parses the first private key in a file: PKCS #1, PKCS #8 or SEC 1.
 pub(super) fn key(file: &[u8]) -> Result<PrivateKeyDer<'static>, String> {
-    let pem = tidy(file);
+    let pem = normalize(file);
     if pem.contains("BEGIN ENCRYPTED PRIVATE KEY") || pem.contains("Proc-Type: 4,ENCRYPTED") {
-        return Err("contains a key protected by a passphrase; store it without one (openssl pkey)".to_owned());
+        return Err(
+            "contains a key protected by a passphrase; store it without one (openssl pkey)"
+                .to_owned(),
+        );
     }
     PrivateKeyDer::from_pem_slice(pem.as_bytes())
         .map_err(|_| "contains no PEM private key".to_owned())
 }
 
-fn tidy(file: &[u8]) -> String {
+fn normalize(file: &[u8]) -> String {
     let (text, _, _) = encoding_rs::UTF_8.decode(file);
     text.split(['\r', '\n']).map(str::trim).collect::<Vec<_>>().join("\n")
 }
@@ -53,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn files_are_read_as_people_have_them() {
+    fn common_file_variants_are_parsed() {
         let key_pair = KeyPair::generate().expect("keys can be made");
         let certificate = CertificateParams::new(["shop.example".to_owned()])
             .and_then(|params| params.self_signed(&key_pair))
@@ -88,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_behind_a_passphrase_says_what_to_do() {
+    fn encrypted_key_error_suggests_the_fix() {
         let encrypted = b"-----BEGIN RSA PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\n\nAAAA\n-----END RSA PRIVATE KEY-----";
         assert!(key(encrypted).is_err_and(|why| why.contains("passphrase")));
     }

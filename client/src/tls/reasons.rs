@@ -5,12 +5,12 @@ use x509_parser::{prelude::X509Certificate, public_key::PublicKey};
 
 use super::{
     certificate::{linked, name_of, names, read, unix_day},
-    client::Introduction,
+    client::ClientAuth,
 };
 
 /// Maximum number of a certificate's names in a reason.
-const NAMES_SHOWN: usize = 3;
-pub(super) const WANTS_CERTIFICATE: &str =
+const MAX_LISTED_NAMES: usize = 3;
+pub(super) const CLIENT_CERTIFICATE_REQUIRED: &str =
     "the server requires a client certificate; set client_cert_file";
 /// The failure reason for a server that responds in another protocol.
 pub const NOT_TLS: &str = "TLS: the response is not TLS";
@@ -19,7 +19,7 @@ const NOTHING_IN_COMMON: &str =
     "TLS: no version or cipher in common; the server needs TLS 1.2 with ECDHE, or TLS 1.3";
 pub(super) const NO_PROTOCOL: &str = "TLS: the server supports neither HTTP/1.1 nor HTTP/2";
 /// OIDs of signature algorithms that can be forged (RFC 3279).
-const BROKEN: [(&str, &str); 4] = [
+const BROKEN_ALGORITHMS: [(&str, &str); 4] = [
     ("1.2.840.113549.1.1.4", "MD5"),
     ("1.2.840.113549.1.1.5", "SHA-1"),
     ("1.2.840.10045.4.1", "SHA-1"),
@@ -27,7 +27,7 @@ const BROKEN: [(&str, &str); 4] = [
 ];
 
 /// Describes a certificate verification error.
-pub(super) fn refused(
+pub(super) fn invalid_certificate(
     error: &webpki::Error,
     chain: &[CertificateDer<'_>],
     expected: &str,
@@ -36,12 +36,16 @@ pub(super) fn refused(
     let text = match error {
         E::CertExpired { not_after, .. } => {
             let ended = |c: &X509Certificate<'_>| c.validity().not_after.timestamp();
-            format!("{} expired on {}", whose(chain, *not_after, ended), unix_day(*not_after))
+            format!(
+                "{} expired on {}",
+                certificate_with_date(chain, *not_after, ended),
+                unix_day(*not_after)
+            )
         }
         E::CertNotValidYet { not_before, .. } => {
             let began = |c: &X509Certificate<'_>| c.validity().not_before.timestamp();
-            let whose = whose(chain, *not_before, began);
-            format!("{whose} is not valid before {}", unix_day(*not_before))
+            let subject = certificate_with_date(chain, *not_before, began);
+            format!("{subject} is not valid before {}", unix_day(*not_before))
         }
         E::CertNotValidForName(_) => wrong_name(chain, expected),
         E::UnknownIssuer | E::CaUsedAsEndEntity => unknown_issuer(chain),
@@ -80,16 +84,16 @@ pub(super) fn unproven(chain: &[CertificateDer<'_>]) -> String {
 }
 
 /// Describes an error in the handshake or the session.
-pub(super) fn session(error: &Error, introduction: &Introduction) -> String {
+pub(super) fn session(error: &Error, client_auth: &ClientAuth) -> String {
     match error {
         Error::InvalidMessage(_) => NOT_TLS.to_owned(),
         Error::AlertReceived(AlertDescription::CertificateRequired) => {
-            format!("TLS: {WANTS_CERTIFICATE}")
+            format!("TLS: {CLIENT_CERTIFICATE_REQUIRED}")
         }
-        Error::AlertReceived(_) if introduction.lacks_certificate() => {
-            format!("TLS: {WANTS_CERTIFICATE}")
+        Error::AlertReceived(_) if client_auth.is_certificate_missing() => {
+            format!("TLS: {CLIENT_CERTIFICATE_REQUIRED}")
         }
-        Error::AlertReceived(alert) => alerted(*alert, introduction.was_made()),
+        Error::AlertReceived(alert) => describe_alert(*alert, client_auth.was_sent()),
         Error::PeerIncompatible(
             PeerIncompatible::ServerDoesNotSupportTls12Or13
             | PeerIncompatible::ServerTlsVersionIsDisabledByOurConfig,
@@ -101,9 +105,9 @@ pub(super) fn session(error: &Error, introduction: &Introduction) -> String {
 }
 
 /// Describes a TLS alert from the server (RFC 8446, section 6.2).
-fn alerted(alert: AlertDescription, introduced: bool) -> String {
+fn describe_alert(alert: AlertDescription, certificate_sent: bool) -> String {
     use AlertDescription as A;
-    let refusal = match alert {
+    let cause = match alert {
         A::ProtocolVersion => return TOO_OLD.to_owned(),
         A::NoApplicationProtocol => return NO_PROTOCOL.to_owned(),
         A::UnrecognisedName => {
@@ -122,24 +126,26 @@ fn alerted(alert: AlertDescription, introduced: bool) -> String {
         other => return format!("TLS: the server sent the alert {other:?}"),
     };
     match alert {
-        _ if introduced => format!("TLS: the server rejected the client certificate: {refusal}"),
+        _ if certificate_sent => {
+            format!("TLS: the server rejected the client certificate: {cause}")
+        }
         A::HandshakeFailure => NOTHING_IN_COMMON.to_owned(),
         other => format!("TLS: the server sent the alert {other:?}"),
     }
 }
 
 /// Names the certificate in the chain that has this date.
-fn whose(
+fn certificate_with_date(
     chain: &[CertificateDer<'_>],
     date: rustls::pki_types::UnixTime,
     of: impl Fn(&X509Certificate<'_>) -> i64,
 ) -> String {
     let read: Vec<_> = chain.iter().filter_map(|certificate| read(certificate)).collect();
-    let place = read.iter().position(|one| u64::try_from(of(one)) == Ok(date.as_secs()));
-    match place {
+    let index = read.iter().position(|one| u64::try_from(of(one)) == Ok(date.as_secs()));
+    match index {
         None | Some(0) => "certificate".to_owned(),
-        Some(place) => {
-            format!("certificate of the issuer {:?}", name_of(read[place].subject()))
+        Some(index) => {
+            format!("certificate of the issuer {:?}", name_of(read[index].subject()))
         }
     }
 }
@@ -167,11 +173,13 @@ fn weakly_signed(chain: &[CertificateDer<'_>]) -> String {
     let linked = linked(chain);
     let broken = linked.iter().filter_map(|certificate| read(certificate)).find_map(|read| {
         let id = read.signature_algorithm.algorithm.to_id_string();
-        BROKEN.iter().find(|(broken, _)| *broken == id).map(|(_, name)| *name)
+        BROKEN_ALGORITHMS.iter().find(|(broken, _)| *broken == id).map(|(_, name)| *name)
     });
     match broken {
         Some(name) => format!("certificate is signed with {name}, which can be forged"),
-        None => "certificate is signed with an algorithm that is too weak or not supported".to_owned(),
+        None => {
+            "certificate is signed with an algorithm that is too weak or not supported".to_owned()
+        }
     }
 }
 
@@ -184,16 +192,16 @@ fn wrong_name(chain: &[CertificateDer<'_>], expected: &str) -> String {
              subjectAltName"
         );
     }
-    format!("certificate is for {}, not for {expected}", shown(names))
+    format!("certificate is for {}, not for {expected}", list_names(names))
 }
 
 /// Lists the first few names of a certificate and counts the rest.
-fn shown(mut names: Vec<String>) -> String {
+fn list_names(mut names: Vec<String>) -> String {
     if names.is_empty() {
         return "no host".to_owned();
     }
-    let more = names.len().saturating_sub(NAMES_SHOWN);
-    names.truncate(NAMES_SHOWN);
+    let more = names.len().saturating_sub(MAX_LISTED_NAMES);
+    names.truncate(MAX_LISTED_NAMES);
     let shown = names.join(", ");
     if more == 0 { shown } else { format!("{shown} and {more} more") }
 }

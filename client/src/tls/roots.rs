@@ -11,18 +11,18 @@ use model::Miss;
 use parking_lot::Mutex;
 use rustls::crypto::CryptoProvider;
 
-use super::{judge::Judge, pem};
+use super::{pem, verifier::ChainVerifier};
 use crate::{
     budget::Budget,
     error::ProbeError,
-    files::{Stamp, certificates, in_time},
+    files::{Stamp, certificates, with_timeout},
 };
 
 /// The CAs that a check trusts.
 #[derive(Debug, Clone)]
 pub enum Trust {
     /// Certificates are not verified.
-    Anybody,
+    Unverified,
     /// The system's CAs.
     System,
     /// The CAs in a file, instead of the system's.
@@ -33,13 +33,13 @@ pub enum Trust {
 #[derive(Debug)]
 pub struct CaFile {
     path: PathBuf,
-    read: Mutex<Option<(Stamp, Arc<Judge>)>>,
+    read: Mutex<Option<(Stamp, Arc<ChainVerifier>)>>,
 }
 
 /// A cache of the root certificates in use.
 pub(super) struct Roots {
     provider: Arc<CryptoProvider>,
-    system: Mutex<Option<Arc<Judge>>>,
+    system: Mutex<Option<Arc<ChainVerifier>>>,
     files: Mutex<HashMap<PathBuf, Weak<CaFile>>>,
 }
 
@@ -50,21 +50,21 @@ impl Roots {
 
     pub(super) fn trust(&self, verify: bool, ca_file: Option<&str>) -> Trust {
         match ca_file {
-            _ if !verify => Trust::Anybody,
+            _ if !verify => Trust::Unverified,
             Some(path) => Trust::File(self.file(Path::new(path))),
             None => Trust::System,
         }
     }
 
-    pub(super) async fn judge(
+    pub(super) async fn verifier(
         &self,
         trust: &Trust,
         budget: Budget,
-    ) -> Result<Option<Arc<Judge>>, ProbeError> {
+    ) -> Result<Option<Arc<ChainVerifier>>, ProbeError> {
         match trust {
-            Trust::Anybody => Ok(None),
-            Trust::System => in_time(self.system(), budget).await.map(Some),
-            Trust::File(file) => in_time(self.of_file(file), budget).await.map(Some),
+            Trust::Unverified => Ok(None),
+            Trust::System => with_timeout(self.system(), budget).await.map(Some),
+            Trust::File(file) => with_timeout(self.of_file(file), budget).await.map(Some),
         }
     }
 
@@ -79,37 +79,38 @@ impl Roots {
         file
     }
 
-    async fn system(&self) -> Result<Arc<Judge>, ProbeError> {
-        if let Some(judge) = self.system.lock().clone() {
-            return Ok(judge);
+    async fn system(&self) -> Result<Arc<ChainVerifier>, ProbeError> {
+        if let Some(verifier) = self.system.lock().clone() {
+            return Ok(verifier);
         }
         let provider = Arc::clone(&self.provider);
-        let reading = move || Judge::of(&rustls_native_certs::load_native_certs().certs, &provider);
+        let reading =
+            move || ChainVerifier::of(&rustls_native_certs::load_native_certs().certs, &provider);
         let found = tokio::task::spawn_blocking(reading).await.unwrap_or_default();
-        let judge = found.map(Arc::new).ok_or_else(|| {
+        let verifier = found.map(Arc::new).ok_or_else(|| {
             ProbeError::missed(
                 Miss::Secret,
                 "this system has no root certificates; install ca-certificates or set ca_file",
             )
         })?;
-        *self.system.lock() = Some(Arc::clone(&judge));
-        Ok(judge)
+        *self.system.lock() = Some(Arc::clone(&verifier));
+        Ok(verifier)
     }
 
-    async fn of_file(&self, file: &CaFile) -> Result<Arc<Judge>, ProbeError> {
-        let stamp = Stamp::of_distant(&file.path).await;
-        if let (Some(stamp), Some((read, judge))) = (stamp, &*file.read.lock())
+    async fn of_file(&self, file: &CaFile) -> Result<Arc<ChainVerifier>, ProbeError> {
+        let stamp = Stamp::of_async(&file.path).await;
+        if let (Some(stamp), Some((read, verifier))) = (stamp, &*file.read.lock())
             && stamp == *read
         {
-            return Ok(Arc::clone(judge));
+            return Ok(Arc::clone(verifier));
         }
         let found = pem::certificates(&certificates(&file.path).await?);
-        let judge = found.and_then(|found| Judge::of_named(found, &self.provider));
-        let judge = judge.map(Arc::new).ok_or_else(|| {
+        let verifier = found.and_then(|found| ChainVerifier::from_ca_file(found, &self.provider));
+        let verifier = verifier.map(Arc::new).ok_or_else(|| {
             let path = file.path.display();
             ProbeError::missed(Miss::Secret, format!("{path} contains no usable PEM certificate"))
         })?;
-        *file.read.lock() = stamp.map(|stamp| (stamp, Arc::clone(&judge)));
-        Ok(judge)
+        *file.read.lock() = stamp.map(|stamp| (stamp, Arc::clone(&verifier)));
+        Ok(verifier)
     }
 }

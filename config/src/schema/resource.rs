@@ -4,7 +4,7 @@ use model::{Kinds, ResourceType};
 use serde_json::{Value, json};
 
 use super::{count, duration, object, text};
-use crate::sources::BESIDE;
+use crate::sources::RESOURCE_KEYS;
 
 /// The `defaults:` section.
 pub(super) fn defaults() -> Value {
@@ -33,7 +33,7 @@ pub(super) fn template(kinds: Kinds) -> Value {
 
 /// One item of `resources:`.
 pub(super) fn resource(kinds: Kinds) -> Value {
-    let types: Vec<&str> = ResourceType::declared().map(ResourceType::as_str).collect();
+    let types: Vec<&str> = ResourceType::declarable().map(ResourceType::as_str).collect();
     let mut properties = timing();
     let own = json!({
         "id": {"description": "Resource ID. Defaults to `type:name`.", "type": "string",
@@ -71,9 +71,9 @@ pub(super) fn resource(kinds: Kinds) -> Value {
 }
 
 /// The resource keys that a source accepts next to its kind.
-pub(super) fn beside_sources(kinds: Kinds) -> Value {
+pub(super) fn source_properties(kinds: Kinds) -> Value {
     let mut resource = resource(kinds);
-    let keys = BESIDE.into_iter().chain(["use"]);
+    let keys = RESOURCE_KEYS.into_iter().chain(["use"]);
     keys.map(|key| (key.to_owned(), resource["properties"][key].take())).collect()
 }
 

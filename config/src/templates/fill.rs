@@ -3,7 +3,7 @@
 use serde_json::{Map, Value};
 
 use crate::{
-    place::{Inner, Place},
+    location::{Children, LocationTree},
     yaml::weight,
 };
 
@@ -31,25 +31,30 @@ fn count(value: &Value) -> usize {
 /// Merges a template into a resource, recursively. The resource's own values win. Checks of different kinds are not
 /// merged, and neither is `equals`, the value that a response body is compared with.
 pub(super) fn fill(
-    (own, place): (&mut Value, &mut Place),
-    (base, from): (&Value, &Place),
+    (own, locations): (&mut Value, &mut LocationTree),
+    (base, from): (&Value, &LocationTree),
     budget: &mut Budget<'_>,
 ) -> Result<(), String> {
-    let (Value::Object(own), Inner::Map(places)) = (own, &mut place.inner) else { return Ok(()) };
-    let (Value::Object(base), Inner::Map(spots)) = (base, &from.inner) else { return Ok(()) };
+    let (Value::Object(own), Children::Map(child_locations)) = (own, &mut locations.children)
+    else {
+        return Ok(());
+    };
+    let (Value::Object(base), Children::Map(base_locations)) = (base, &from.children) else {
+        return Ok(());
+    };
     for (key, theirs) in base {
-        let Some(spot) = spots.get(key) else { continue };
-        match (own.get_mut(key), places.get_mut(key)) {
-            (Some(mine), Some(place)) => {
+        let Some(location) = base_locations.get(key) else { continue };
+        match (own.get_mut(key), child_locations.get_mut(key)) {
+            (Some(mine), Some(locations)) => {
                 let is_whole = key == "equals" || (key == "check" && !same_kind(mine, theirs));
                 if !is_whole {
-                    fill((mine, place), (theirs, spot), budget)?;
+                    fill((mine, locations), (theirs, location), budget)?;
                 }
             }
             _ => {
                 budget.charge(theirs)?;
                 own.insert(key.clone(), theirs.clone());
-                places.insert(key, spot.clone());
+                child_locations.insert(key, location.clone());
             }
         }
     }
@@ -67,7 +72,7 @@ fn same_kind(mine: &mut Value, theirs: &Value) -> bool {
 
 /// Removes null entries from labels, thresholds and headers, which lets a resource unset an entry of its template.
 /// Elsewhere null already counts as absent.
-pub(super) fn forget_nulls(resource: &mut Value) {
+pub(super) fn remove_nulls(resource: &mut Value) {
     let forget = |map: Option<&mut Value>| {
         if let Some(Value::Object(map)) = map {
             map.retain(|_, value| !value.is_null());

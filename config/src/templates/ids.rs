@@ -7,22 +7,23 @@ use model::{ResourceId, decode::Problem};
 use serde_json::Value;
 
 use crate::{
-    place::{Inner, Place},
-    resources::written_id,
+    location::{Children, LocationTree},
+    resources::declared_id,
 };
 
 /// Sets `id` on resources whose ids would collide. Returns a remark for each, because removing or reordering the
 /// resources changes which one gets which id.
-pub(super) fn tell_apart(
+pub(super) fn disambiguate(
     resources: &mut [Value],
-    places: &mut [Place],
-    usual: Option<&str>,
+    child_locations: &mut [LocationTree],
+    default_namespace: Option<&str>,
 ) -> Vec<Problem> {
     let mut remarks = Vec::new();
     let mut first: HashMap<ResourceId, Option<String>> = HashMap::with_capacity(resources.len());
-    for (n, (value, place)) in resources.iter_mut().zip(places).enumerate() {
-        let Some(id) = written_id(value) else { continue };
-        let namespace = value.get("namespace").and_then(Value::as_str).or(usual).map(str::to_owned);
+    for (n, (value, locations)) in resources.iter_mut().zip(child_locations).enumerate() {
+        let Some(id) = declared_id(value) else { continue };
+        let namespace =
+            value.get("namespace").and_then(Value::as_str).or(default_namespace).map(str::to_owned);
         let is_declared = value.get("id").is_some_and(|id| !id.is_null());
         let Some(known) = first.get(&id) else {
             first.insert(id, namespace);
@@ -38,9 +39,11 @@ pub(super) fn tell_apart(
             "gets the id `{id}`, because another resource has `{taken}`; write `id: {id}` to keep it even if the other one is removed"
         );
         remarks.push(Problem { pointer: format!("/resources/{n}"), detail });
-        if let (Value::Object(map), Inner::Map(places)) = (value, &mut place.inner) {
+        if let (Value::Object(map), Children::Map(child_locations)) =
+            (value, &mut locations.children)
+        {
             map.insert("id".to_owned(), Value::from(id.as_str()));
-            places.insert("id", Place::leaf(place.spot));
+            child_locations.insert("id", LocationTree::leaf(locations.location));
         }
         first.entry(id).or_insert(Some(own));
     }

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn limits_that_never_fire_are_found_and_taken() {
+fn thresholds_that_never_fire_are_accepted_with_a_warning() {
     let files = Files::new(&[(
         "b.yaml",
         "templates: {disk: {thresholds: {disk_usage: {warning: 85}}}}\n\
@@ -36,7 +36,7 @@ fn limits_that_never_fire_are_found_and_taken() {
 }
 
 #[test]
-fn what_may_not_be_meant_is_remarked_on_request() {
+fn lint_reports_settings_that_may_be_unintended() {
     let files = Files::new(&[(
         "b.yaml",
         "resources:\n\

@@ -5,7 +5,7 @@ use super::*;
 const SECRETS: &str = "secrets: {t: {file: token, origins: [\"https://api.example\", \"https://*.shop.example:8443\"]}}\n";
 
 #[test]
-fn a_check_that_sends_a_secret_past_its_origins_never_works() {
+fn check_that_sends_a_secret_outside_its_origins_is_reported() {
     let check = |name: &str, url: &str, more: &str| {
         format!("- {{type: ENDPOINT, name: {name}, check: {{http: {{url: \"{url}\", {more}}}}}}}\n")
     };
@@ -24,16 +24,19 @@ fn a_check_that_sends_a_secret_past_its_origins_never_works() {
         .iter()
         .map(|found| (found.key.clone(), found.detail.clone()))
         .collect();
-    let refused = |n: usize, place: &str| {
+    let rejected = |n: usize, place: &str| {
         let detail =
             format!("`secrets.t.origins` does not allow this secret to be sent to {place}");
         (format!("resources[{n}].check.http"), detail)
     };
-    assert_eq!(found, [refused(2, "https://shop.example:8443"), refused(3, "http://api.example")]);
+    assert_eq!(
+        found,
+        [rejected(2, "https://shop.example:8443"), rejected(3, "http://api.example")]
+    );
 }
 
 #[test]
-fn what_is_no_origin_is_found_at_its_line() {
+fn invalid_origin_is_reported_at_its_line() {
     let text = "secrets:\n  t:\n    file: token\n    origins:\n    - https://api.example/path\n";
     let found = Files::new(&[("b.yaml", text), ("token", "abc\n")]).problems();
     assert!(
@@ -43,7 +46,7 @@ fn what_is_no_origin_is_found_at_its_line() {
 }
 
 #[test]
-fn a_secret_in_plain_text_is_remarked() {
+fn plain_text_secret_gets_a_remark() {
     let headers = "headers: {X-Api-Key: k3y, Accept: text/html, Cookie: {secret: t}}";
     let text = format!(
         "secrets: {{t: {{file: token}}}}\nresources:\n\
@@ -57,11 +60,11 @@ fn a_secret_in_plain_text_is_remarked() {
 }
 
 #[test]
-fn in_a_cluster_a_secret_without_origins_goes_nowhere() {
+fn secret_without_origins_is_unsendable_in_a_cluster() {
     let text = format!("{SECRETS}  \n").replace("secrets: {", "secrets: {u: {file: token}, ");
     let config = Files::new(&[("b.yaml", &text), ("token", "abc\n")]).load();
     let problems = Problems::default();
-    crate::secrets::unsendable(&config.value.secrets, &problems);
+    crate::secrets::report_unsendable(&config.value.secrets, &problems);
     let found: Vec<String> = problems.into_vec().into_iter().map(|found| found.pointer).collect();
     assert_eq!(found, ["/secrets/u"]);
 }

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn a_resource_is_a_line_where_a_template_says_the_rest() {
+fn templates_and_defaults_complete_one_line_resources() {
     let files = Files::new(&[(
         "b.yaml",
         "defaults: {interval: 30s, labels: {site: berlin}, namespace: office}\n\
@@ -55,7 +55,7 @@ fn a_resource_is_a_line_where_a_template_says_the_rest() {
 }
 
 #[test]
-fn what_is_wrong_with_a_short_resource_is_said_at_its_line() {
+fn errors_in_templated_resources_are_reported_at_their_line() {
     let files = Files::new(&[
         (
             "b.yaml",
@@ -96,7 +96,7 @@ fn what_is_wrong_with_a_short_resource_is_said_at_its_line() {
 }
 
 #[test]
-fn anchors_may_stand_under_keys_of_the_files_own() {
+fn anchors_can_be_defined_under_extension_keys() {
     let files = Files::new(&[
         (
             "b.yaml",
@@ -139,7 +139,7 @@ fn equal_names_in_several_namespaces_are_several_resources() {
 }
 
 #[test]
-fn templates_within_templates_cannot_grow_without_bound() {
+fn nested_templates_are_bounded() {
     let mut text =
         "templates:\n  t0: {check: {http: {status: [1, 2, 3, 4, 5, 6, 7, 8]}}}\n".to_owned();
     for n in 1..40 {
@@ -160,7 +160,7 @@ fn templates_within_templates_cannot_grow_without_bound() {
 }
 
 #[test]
-fn a_file_is_read_as_windows_saves_it() {
+fn windows_encodings_and_line_endings_are_accepted() {
     let text =
         "node: {name: n1}\r\nresources:\r\n- {type: HOST, name: Büro, check: {host: {}}}\r\n";
     let expected = Files::new(&[("b.yaml", &text.replace('\r', ""))]).load().document;
@@ -180,7 +180,7 @@ fn a_file_is_read_as_windows_saves_it() {
 }
 
 #[test]
-fn a_target_of_a_template_never_replaces_that_of_a_check() {
+fn template_target_never_overrides_the_target_in_a_check() {
     let template = "templates: {t: {type: SERVICE, address: \"a:1\"}}\nresources:\n";
     let own = "- {use: t, name: own, check: {tcp: {address: \"b:1\"}}}\n- {use: t, name: base}\n";
     let config = Files::new(&[("b.yaml", &format!("{template}{own}"))]).load();

@@ -2,7 +2,7 @@
 
 use model::{
     Kinds,
-    kind::{Check, Holds, Key, Kind, Metric, Takes},
+    kind::{Check, FileContent, Key, Kind, Metric, ValueType},
 };
 
 use super::*;
@@ -15,8 +15,8 @@ impl Check for Flock {
     const NAME: &'static str = "flock";
     const ABOUT: &'static str = "Finds sheep.";
     const KEYS: &'static [Key] = &[
-        Key::new("gate_file", Takes::File(Holds::Anything), "How to get in."),
-        Key::new("meadow", Takes::Text(9), "Where."),
+        Key::new("gate_file", ValueType::File(FileContent::Anything), "How to get in."),
+        Key::new("meadow", ValueType::Text(9), "Where."),
     ];
     const METRICS: Option<&'static [Metric]> = None;
     const IS_SOURCE: bool = true;
@@ -64,7 +64,7 @@ fn a_source_is_a_resource_that_is_named_after_it() {
 }
 
 #[test]
-fn what_is_wrong_with_a_source_is_told_where_it_was_written() {
+fn source_errors_are_reported_at_their_original_location() {
     let (specs, problems) = read(
         "resources:\n\
          - {type: SERVICE, name: prod, check: {flock: {}}}\n\

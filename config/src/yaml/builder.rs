@@ -2,17 +2,17 @@
 
 use std::{borrow::Cow, collections::HashMap, ops::ControlFlow};
 
-use model::decode::shown_key;
+use model::decode::display_key;
 use saphyr::{Scalar, ScalarStyle};
 use saphyr_parser::{Event, Tag};
 use serde_json::{Map, Number, Value};
 
 use super::{
     super::{
-        place::{Inner, Place, SourceId, Spot, Tree},
-        places::Places,
+        location::{Children, Location, LocationTree, SourceId, Tree},
+        location_map::LocationMap,
     },
-    Fault, MAX_DEPTH, MAX_FAULTS, Parsed, weight,
+    MAX_DEPTH, MAX_ERRORS, Parsed, YamlError, weight,
 };
 
 /// Aliases may copy this many values, and [`COPIES_PER_VALUE`] more for each value that is written out. That keeps
@@ -40,13 +40,13 @@ pub(super) struct Builder<'b> {
 /// A list or mapping that is still open.
 struct Frame {
     anchor: usize,
-    spot: Spot,
+    location: Location,
     nodes: usize,
     kind: Kind,
 }
 
 enum Kind {
-    List(Vec<Value>, Vec<Place>),
+    List(Vec<Value>, Vec<LocationTree>),
     /// `merged` holds the mappings from `<<`, whose entries apply only to keys that are not otherwise set.
     Map {
         values: Map<String, Value>,
@@ -59,17 +59,17 @@ enum Kind {
 /// The role of the next value within a mapping.
 enum Key {
     /// A key.
-    Wanted,
+    Expected,
     /// The value of this key.
-    Have(String, Spot),
+    Have(String, Location),
     /// The value of a `<<` merge key.
     Merged,
     /// The value of a rejected key.
-    Refused,
+    Rejected,
 }
 
 type Flow = ControlFlow<()>;
-type Entries = Vec<(Box<str>, Place)>;
+type Entries = Vec<(Box<str>, LocationTree)>;
 
 impl<'b> Builder<'b> {
     pub(super) fn new(source: SourceId, budget: &'b mut usize) -> Self {
@@ -88,8 +88,8 @@ impl<'b> Builder<'b> {
     }
 
     /// Handles the next event, which starts at `line`.
-    pub(super) fn take(&mut self, event: Event<'_>, line: u32) -> Flow {
-        let spot = Spot { source: self.source, line };
+    pub(super) fn handle(&mut self, event: Event<'_>, line: u32) -> Flow {
+        let location = Location { source: self.source, line };
         match event {
             Event::Nothing | Event::StreamStart | Event::StreamEnd | Event::DocumentEnd => {
                 Flow::Continue(())
@@ -100,35 +100,39 @@ impl<'b> Builder<'b> {
             }
             Event::Scalar(text, style, anchor, tag) => {
                 let nodes = weight(&text);
-                self.charge_written(nodes, spot)?;
-                let (value, inner) = self.scalar(&text, style, tag.as_deref(), spot);
-                self.deliver(Tree { value, place: Place { spot, inner } }, anchor, nodes)
+                self.charge_written(nodes, location)?;
+                let (value, children) = self.scalar(&text, style, tag.as_deref(), location);
+                self.deliver(
+                    Tree { value, locations: LocationTree { location, children } },
+                    anchor,
+                    nodes,
+                )
             }
             Event::SequenceStart(anchor, tag) => {
-                self.refuse_tag(tag.as_deref(), spot);
-                self.open(anchor, spot, Kind::List(Vec::new(), Vec::new()))
+                self.reject_tag(tag.as_deref(), location);
+                self.open(anchor, location, Kind::List(Vec::new(), Vec::new()))
             }
             Event::MappingStart(anchor, tag) => {
-                self.refuse_tag(tag.as_deref(), spot);
+                self.reject_tag(tag.as_deref(), location);
                 let (values, places) = (Map::new(), Entries::new());
-                let (key, merged) = (Key::Wanted, Vec::new());
-                self.open(anchor, spot, Kind::Map { values, places, key, merged })
+                let (key, merged) = (Key::Expected, Vec::new());
+                self.open(anchor, location, Kind::Map { values, places, key, merged })
             }
             Event::SequenceEnd | Event::MappingEnd => self.close(),
-            Event::Alias(anchor) => self.alias(anchor, spot),
+            Event::Alias(anchor) => self.alias(anchor, location),
         }
     }
 
     /// Records a fatal error and stops parsing.
-    pub(super) fn break_off(&mut self, line: u32, detail: impl Into<String>) -> Flow {
-        self.fault(Spot { source: self.source, line }, "", detail);
-        self.parsed.broken = true;
+    pub(super) fn abort(&mut self, line: u32, detail: impl Into<String>) -> Flow {
+        self.error(Location { source: self.source, line }, "", detail);
+        self.parsed.aborted = true;
         Flow::Break(())
     }
 
     /// Returns the result.
     pub(super) fn finish(mut self) -> Parsed {
-        if !self.parsed.broken {
+        if !self.parsed.aborted {
             self.parsed.tree = self.root();
         }
         self.parsed
@@ -151,73 +155,81 @@ impl<'b> Builder<'b> {
             } else {
                 "a file may contain only one document; move the second one to conf.d/"
             };
-            let _ = self.break_off(line, detail);
+            let _ = self.abort(line, detail);
             return None;
         }
-        let spot = Spot { source: self.source, line: 1 };
-        let (items, places) =
-            documents.into_iter().map(|(_, tree)| (tree.value, tree.place)).unzip();
+        let location = Location { source: self.source, line: 1 };
+        let (items, child_locations) =
+            documents.into_iter().map(|(_, tree)| (tree.value, tree.locations)).unzip();
         let value = Value::from_iter([("kind", "List".into()), ("items", Value::Array(items))]);
-        let items = Place { spot, inner: Inner::List(places) };
-        let places = Places::new(vec![("kind".into(), Place::leaf(spot)), ("items".into(), items)]);
-        Some(Tree { value, place: Place { spot, inner: Inner::Map(places) } })
+        let items = LocationTree { location, children: Children::List(child_locations) };
+        let child_locations = LocationMap::new(vec![
+            ("kind".into(), LocationTree::leaf(location)),
+            ("items".into(), items),
+        ]);
+        Some(Tree {
+            value,
+            locations: LocationTree { location, children: Children::Map(child_locations) },
+        })
     }
 
-    fn open(&mut self, anchor: usize, spot: Spot, kind: Kind) -> Flow {
+    fn open(&mut self, anchor: usize, location: Location, kind: Kind) -> Flow {
         if self.frames.len() >= MAX_DEPTH {
-            return self.break_off(spot.line, format!("nests deeper than {MAX_DEPTH} levels"));
+            return self.abort(location.line, format!("nests deeper than {MAX_DEPTH} levels"));
         }
-        self.charge_written(1, spot)?;
-        self.frames.push(Frame { anchor, spot, nodes: 1, kind });
+        self.charge_written(1, location)?;
+        self.frames.push(Frame { anchor, location, nodes: 1, kind });
         Flow::Continue(())
     }
 
     fn close(&mut self) -> Flow {
         let frame = self.frames.pop().expect("the parser balances start and end events");
-        let (value, inner) = match frame.kind {
-            Kind::List(values, places) => (Value::Array(values), Inner::List(places)),
-            Kind::Map { mut values, mut places, merged, .. } => {
-                merged.into_iter().for_each(|from| merge(&mut values, &mut places, from));
-                (Value::Object(values), Inner::Map(Places::new(places)))
+        let (value, children) = match frame.kind {
+            Kind::List(values, child_locations) => {
+                (Value::Array(values), Children::List(child_locations))
+            }
+            Kind::Map { mut values, places: mut child_locations, merged, .. } => {
+                merged.into_iter().for_each(|from| merge(&mut values, &mut child_locations, from));
+                (Value::Object(values), Children::Map(LocationMap::new(child_locations)))
             }
         };
-        let tree = Tree { value, place: Place { spot: frame.spot, inner } };
+        let tree = Tree { value, locations: LocationTree { location: frame.location, children } };
         self.deliver(tree, frame.anchor, frame.nodes)
     }
 
-    fn alias(&mut self, anchor: usize, spot: Spot) -> Flow {
+    fn alias(&mut self, anchor: usize, location: Location) -> Flow {
         let Some(nodes) = self.anchors.get(&anchor).map(|(_, nodes)| *nodes) else {
-            return self.break_off(spot.line, "an alias cannot be used inside its own anchor");
+            return self.abort(location.line, "an alias cannot be used inside its own anchor");
         };
-        self.charge_copy(nodes, spot)?;
+        self.charge_copy(nodes, location)?;
         let mut tree = self.anchors[&anchor].0.clone();
-        tree.place.spot = spot;
+        tree.locations.location = location;
         if self.frames.len() + depth(&tree.value) > MAX_DEPTH {
-            return self.break_off(spot.line, format!("nests deeper than {MAX_DEPTH} levels"));
+            return self.abort(location.line, format!("nests deeper than {MAX_DEPTH} levels"));
         }
         self.deliver(tree, 0, nodes)
     }
 
-    fn charge_written(&mut self, nodes: usize, spot: Spot) -> Flow {
+    fn charge_written(&mut self, nodes: usize, location: Location) -> Flow {
         self.copies_left = self.copies_left.saturating_add(nodes.saturating_mul(COPIES_PER_VALUE));
-        self.charge(nodes, spot)
+        self.charge(nodes, location)
     }
 
-    fn charge_copy(&mut self, nodes: usize, spot: Spot) -> Flow {
+    fn charge_copy(&mut self, nodes: usize, location: Location) -> Flow {
         let Some(left) = self.copies_left.checked_sub(nodes) else {
             let detail = format!(
                 "aliases expand the file to more than {COPIES_PER_VALUE} times its size; nest fewer aliases, or write the values out"
             );
-            return self.break_off(spot.line, detail);
+            return self.abort(location.line, detail);
         };
         self.copies_left = left;
-        self.charge(nodes, spot)
+        self.charge(nodes, location)
     }
 
     /// Deducts `nodes` values from the budget before they are built or copied.
-    fn charge(&mut self, nodes: usize, spot: Spot) -> Flow {
+    fn charge(&mut self, nodes: usize, location: Location) -> Flow {
         let Some(left) = self.budget.checked_sub(nodes) else {
-            return self.break_off(spot.line, "has too many values after aliases are expanded");
+            return self.abort(location.line, "has too many values after aliases are expanded");
         };
         *self.budget = left;
         Flow::Continue(())
@@ -225,9 +237,9 @@ impl<'b> Builder<'b> {
 
     /// Adds a finished value to its parent collection.
     fn deliver(&mut self, tree: Tree, anchor: usize, nodes: usize) -> Flow {
-        let line = tree.place.spot.line;
+        let line = tree.locations.location.line;
         if anchor > 0 {
-            self.charge_copy(nodes, tree.place.spot)?;
+            self.charge_copy(nodes, tree.locations.location)?;
             self.anchors.insert(anchor, (tree.clone(), nodes));
         }
         let Some(frame) = self.frames.last_mut() else {
@@ -235,11 +247,11 @@ impl<'b> Builder<'b> {
             return Flow::Continue(());
         };
         frame.nodes += nodes;
-        if let Some(fault) = frame.put(tree) {
-            self.parsed.faults.push(fault);
+        if let Some(error) = frame.put(tree) {
+            self.parsed.errors.push(error);
         }
-        if self.parsed.faults.len() >= MAX_FAULTS {
-            return self.break_off(line, "too many errors; the rest of the file was not read");
+        if self.parsed.errors.len() >= MAX_ERRORS {
+            return self.abort(line, "too many errors; the rest of the file was not read");
         }
         Flow::Continue(())
     }
@@ -249,10 +261,10 @@ impl<'b> Builder<'b> {
         text: &str,
         style: ScalarStyle,
         tag: Option<&Tag>,
-        spot: Spot,
-    ) -> (Value, Inner) {
-        if self.refuse_tag(tag, spot) {
-            return (Value::Null, Inner::Leaf);
+        location: Location,
+    ) -> (Value, Children) {
+        if self.reject_tag(tag, location) {
+            return (Value::Null, Children::Leaf);
         }
         let tag = tag.map(Cow::Borrowed);
         let value = match Scalar::parse_from_cow_and_metadata(text.into(), style, tag.as_ref()) {
@@ -262,63 +274,63 @@ impl<'b> Builder<'b> {
             Some(Scalar::Integer(number)) => Value::Number(number.into()),
             Some(Scalar::FloatingPoint(number)) => match Number::from_f64(number.into_inner()) {
                 Some(number) => Value::Number(number),
-                None => self.refused(spot, format!("{text:.40} is not a finite number")),
+                None => self.reject_value(location, format!("{text:.40} is not a finite number")),
             },
             Some(Scalar::String(text)) => Value::String(text.into_owned()),
             None => {
                 let shown = format!("{text:.40}");
-                self.refused(spot, format!("{shown:?} does not match its YAML tag, or the tag is not supported (such as !!binary: only \
+                self.reject_value(location, format!("{shown:?} does not match its YAML tag, or the tag is not supported (such as !!binary: only \
                  UTF-8 text is accepted)"))
             }
         };
         let printed = (value.is_number() || value.is_boolean()).then(|| value.to_string());
         match printed.filter(|printed| printed != text) {
-            None => (value, Inner::Leaf),
-            Some(_) if self.as_written => (text.into(), Inner::Leaf),
-            Some(_) => (value, Inner::Spelled(text.into())),
+            None => (value, Children::Leaf),
+            Some(_) if self.as_written => (text.into(), Children::Leaf),
+            Some(_) => (value, Children::Spelled(text.into())),
         }
     }
 
-    fn refused(&mut self, spot: Spot, detail: String) -> Value {
-        self.fault(spot, "", detail);
+    fn reject_value(&mut self, location: Location, detail: String) -> Value {
+        self.error(location, "", detail);
         Value::Null
     }
 
-    fn refuse_tag(&mut self, tag: Option<&Tag>, spot: Spot) -> bool {
+    fn reject_tag(&mut self, tag: Option<&Tag>, location: Location) -> bool {
         let Some(tag) = tag.filter(|tag| !tag.is_yaml_core_schema()) else { return false };
         let detail = format!(
             "the tag `{tag}` is not supported; to keep a secret out of this file, use a key such as *_file"
         );
-        self.fault(spot, "", detail);
+        self.error(location, "", detail);
         true
     }
 
-    fn fault(&mut self, spot: Spot, key: &str, detail: impl Into<String>) {
-        self.parsed.faults.push(Fault { spot, key: key.to_owned(), detail: detail.into() });
+    fn error(&mut self, location: Location, key: &str, detail: impl Into<String>) {
+        self.parsed.errors.push(YamlError { location, key: key.to_owned(), detail: detail.into() });
     }
 }
 
 impl Frame {
-    fn put(&mut self, tree: Tree) -> Option<Fault> {
+    fn put(&mut self, tree: Tree) -> Option<YamlError> {
         match &mut self.kind {
-            Kind::List(values, places) => {
+            Kind::List(values, child_locations) => {
                 values.push(tree.value);
-                places.push(tree.place);
+                child_locations.push(tree.locations);
                 None
             }
-            Kind::Map { values, places, key, merged } => {
-                match std::mem::replace(key, Key::Wanted) {
-                    Key::Refused => None,
+            Kind::Map { values, places: child_locations, key, merged } => {
+                match std::mem::replace(key, Key::Expected) {
+                    Key::Rejected => None,
                     Key::Merged => take_merged(tree, merged),
-                    Key::Wanted => {
-                        let (next, fault) = read_key(tree, values, places);
+                    Key::Expected => {
+                        let (next, error) = read_key(tree, values, child_locations);
                         *key = next;
-                        fault
+                        error
                     }
-                    Key::Have(name, spot) => {
+                    Key::Have(name, location) => {
                         // Errors in a value are reported at the line of its key.
-                        let place = Place { spot, ..tree.place };
-                        places.push((name.as_str().into(), place));
+                        let locations = LocationTree { location, ..tree.locations };
+                        child_locations.push((name.as_str().into(), locations));
                         values.insert(name, tree.value);
                         None
                     }
@@ -328,52 +340,61 @@ impl Frame {
     }
 }
 
-fn read_key(tree: Tree, values: &Map<String, Value>, places: &Entries) -> (Key, Option<Fault>) {
-    let spot = tree.place.spot;
-    let fault = |key: &str, detail: String| {
-        (Key::Refused, Some(Fault { spot, key: key.to_owned(), detail }))
+fn read_key(
+    tree: Tree,
+    values: &Map<String, Value>,
+    child_locations: &Entries,
+) -> (Key, Option<YamlError>) {
+    let location = tree.locations.location;
+    let error = |key: &str, detail: String| {
+        (Key::Rejected, Some(YamlError { location, key: key.to_owned(), detail }))
     };
     match tree.value {
         Value::String(name) if name == "<<" => (Key::Merged, None),
         Value::String(name) if values.contains_key(&name) => {
-            let first = places.iter().find(|(known, _)| **known == *name);
-            let line = first.map_or(spot.line, |(_, first)| first.spot.line);
-            fault(&shown_key(&name), format!("is set twice, first in line {line}"))
+            let first = child_locations.iter().find(|(known, _)| **known == *name);
+            let line = first.map_or(location.line, |(_, first)| first.location.line);
+            error(&display_key(&name), format!("is set twice, first in line {line}"))
         }
-        Value::String(name) => (Key::Have(name, spot), None),
+        Value::String(name) => (Key::Have(name, location), None),
         scalar @ (Value::Null | Value::Bool(_) | Value::Number(_)) => {
-            fault("", format!("a key must be a string; quote it: \"{scalar}\""))
+            error("", format!("a key must be a string; quote it: \"{scalar}\""))
         }
-        Value::Array(_) | Value::Object(_) => fault("", "a key must be a string".to_owned()),
+        Value::Array(_) | Value::Object(_) => error("", "a key must be a string".to_owned()),
     }
 }
 
 /// Collects the value of `<<`: a mapping, or a list of mappings in which the first has precedence
 /// (<https://yaml.org/type/merge.html>).
-fn take_merged(tree: Tree, merged: &mut Vec<Tree>) -> Option<Fault> {
-    let spot = tree.place.spot;
-    let found = match (tree.value, tree.place.inner) {
-        (Value::Array(values), Inner::List(places)) => {
-            values.into_iter().zip(places).map(|(value, place)| Tree { value, place }).collect()
-        }
-        (value, inner) => vec![Tree { value, place: Place { spot, inner } }],
+fn take_merged(tree: Tree, merged: &mut Vec<Tree>) -> Option<YamlError> {
+    let location = tree.locations.location;
+    let found = match (tree.value, tree.locations.children) {
+        (Value::Array(values), Children::List(places)) => values
+            .into_iter()
+            .zip(places)
+            .map(|(value, locations)| Tree { value, locations })
+            .collect(),
+        (value, children) => vec![Tree { value, locations: LocationTree { location, children } }],
     };
     if found.iter().all(|tree| tree.value.is_object()) {
         merged.extend(found);
         return None;
     }
     let detail = "takes a mapping, or a list of them, such as `<<: *base`".to_owned();
-    Some(Fault { spot, key: "<<".to_owned(), detail })
+    Some(YamlError { location, key: "<<".to_owned(), detail })
 }
 
-fn merge(values: &mut Map<String, Value>, places: &mut Entries, from: Tree) {
-    let (Value::Object(more), Inner::Map(mut spots)) = (from.value, from.place.inner) else {
+fn merge(values: &mut Map<String, Value>, child_locations: &mut Entries, from: Tree) {
+    let (Value::Object(more), Children::Map(mut merged_locations)) =
+        (from.value, from.locations.children)
+    else {
         return;
     };
     for (key, value) in more {
         if !values.contains_key(&key) {
-            let place = spots.take(&key).unwrap_or(Place::leaf(from.place.spot));
-            places.push((key.as_str().into(), place));
+            let locations =
+                merged_locations.take(&key).unwrap_or(LocationTree::leaf(from.locations.location));
+            child_locations.push((key.as_str().into(), locations));
             values.insert(key, value);
         }
     }

@@ -1,7 +1,7 @@
 //! Detects syntax errors that are hard to see or come from pasting: tabs, no-break spaces and Markdown code fences.
 
 /// Searches the lines around a parser error. Returns the line number (starting at 1) and the cause.
-pub(super) fn invisible(text: &str, at: usize) -> Option<(usize, String)> {
+pub(super) fn find_hidden_cause(text: &str, at: usize) -> Option<(usize, String)> {
     let first = at.saturating_sub(2);
     let mut near = text.lines().enumerate().skip(first).take(at + 1 - first);
     near.find_map(|(n, line)| Some((n + 1, cause(line)?.to_owned())))

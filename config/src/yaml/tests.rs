@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::{
-    super::place::{Source, Sources},
+    super::location::{Source, Sources},
     *,
 };
 
@@ -12,11 +12,11 @@ fn read(text: &str) -> Parsed {
     parse(text, source, &mut 10_000)
 }
 
-fn faults(text: &str) -> Vec<String> {
+fn errors(text: &str) -> Vec<String> {
     read(text)
-        .faults
+        .errors
         .into_iter()
-        .map(|f| format!("{} {}: {}", f.spot.line, f.key, f.detail))
+        .map(|f| format!("{} {}: {}", f.location.line, f.key, f.detail))
         .collect()
 }
 
@@ -29,20 +29,20 @@ fn scalars_are_those_of_the_core_schema() {
         json!({"a": 5, "b": "5", "c": "5s", "d": "on", "e": true, "f": null, "g": 1.5,
             "h": ["x", "y"], "i": "7"})
     );
-    assert_eq!(tree.place.find("/h/1").spot.line, 8);
+    assert_eq!(tree.locations.find("/h/1").location.line, 8);
 }
 
 #[test]
 fn a_value_is_shown_at_the_line_of_its_key() {
     let tree = read("# top\nlist:\n  - name:\n      x\n  - name: y\n").tree.unwrap();
-    assert_eq!(tree.place.find("/list/0/name").spot.line, 3);
-    assert_eq!(tree.place.find("/list/1").spot.line, 5);
+    assert_eq!(tree.locations.find("/list/0/name").location.line, 3);
+    assert_eq!(tree.locations.find("/list/1").location.line, 5);
 }
 
 #[test]
-fn every_doubled_and_every_strange_key_is_named() {
+fn duplicate_and_non_string_keys_are_reported() {
     assert_eq!(
-        faults("a: 1\nb: {c: 1, c: 2}\na: 3\n7: x\n<<: [1]\n? [q]\n: 1\n"),
+        errors("a: 1\nb: {c: 1, c: 2}\na: 3\n7: x\n<<: [1]\n? [q]\n: 1\n"),
         [
             "2 c: is set twice, first in line 2",
             "3 a: is set twice, first in line 1",
@@ -54,9 +54,9 @@ fn every_doubled_and_every_strange_key_is_named() {
 }
 
 #[test]
-fn tags_and_numbers_without_end_are_refused() {
+fn custom_tags_and_non_finite_numbers_are_rejected() {
     assert_eq!(
-        faults("a: .nan\nb: .inf\nc: 1e999\nd: !secret x\n"),
+        errors("a: .nan\nb: .inf\nc: 1e999\nd: !secret x\n"),
         [
             "1 : .nan is not a finite number",
             "2 : .inf is not a finite number",
@@ -67,32 +67,34 @@ fn tags_and_numbers_without_end_are_refused() {
 }
 
 #[test]
-fn a_tab_is_named_where_it_stands() {
+fn tabs_and_pasted_characters_are_reported_at_their_line() {
     for (text, line) in
         [("node:\n\tname: n1\n", 2), ("resources:\n  - type: HOST\n\t  name: a\n", 3)]
     {
-        let found = faults(text);
-        let told = format!("{line} : is not valid YAML: the line is indented with a tab; use spaces");
-        assert_eq!(found, [told], "{text:?}");
+        let found = errors(text);
+        let expected =
+            format!("{line} : is not valid YAML: the line is indented with a tab; use spaces");
+        assert_eq!(found, [expected], "{text:?}");
     }
-    assert!(!faults("a: [\n").iter().any(|fault| fault.contains("tab")));
+    assert!(!errors("a: [\n").iter().any(|error| error.contains("tab")));
     assert!(
-        faults("a: 1\nb:\u{a0}2\nc: 3\n")[0]
+        errors("a: 1\nb:\u{a0}2\nc: 3\n")[0]
             .starts_with("2 : is not valid YAML: the line has a no-break space")
     );
     assert!(
-        faults("```yaml\na: 1\n```\n")[0].starts_with("1 : is not valid YAML: the line is the fence")
+        errors("```yaml\na: 1\n```\n")[0]
+            .starts_with("1 : is not valid YAML: the line is the fence")
     );
 }
 
 #[test]
-fn a_second_document_and_broken_text_break_off() {
+fn second_document_or_syntax_error_aborts_parsing() {
     let parsed = read("a: 1\n---\nb: 2\n");
-    assert!(parsed.broken && parsed.tree.is_none());
-    assert_eq!(parsed.faults[0].spot.line, 2);
+    assert!(parsed.aborted && parsed.tree.is_none());
+    assert_eq!(parsed.errors[0].location.line, 2);
     let parsed = read("a: 1\nb: [\n");
-    assert!(parsed.broken, "{parsed:?}");
-    assert!(parsed.faults[0].detail.starts_with("is not valid YAML: "), "{parsed:?}");
+    assert!(parsed.aborted, "{parsed:?}");
+    assert!(parsed.errors[0].detail.starts_with("is not valid YAML: "), "{parsed:?}");
 }
 
 #[test]
@@ -104,58 +106,61 @@ fn aliases_are_copies_and_their_number_is_bounded() {
         let before = vec![format!("*a{}", n - 1); 8].join(", ");
         bomb.push_str(&format!("a{n}: &a{n} [{before}]\n"));
     }
-    assert!(faults(&bomb)[0].contains("too many values after aliases are expanded"));
-    assert!(faults("a: &a [*a]\n")[0].contains("alias"), "{:?}", faults("a: &a [*a]\n"));
+    assert!(errors(&bomb)[0].contains("too many values after aliases are expanded"));
+    assert!(errors("a: &a [*a]\n")[0].contains("alias"), "{:?}", errors("a: &a [*a]\n"));
 }
 
 #[test]
-fn merge_keys_add_what_a_mapping_lacks_and_the_first_of_a_list_counts_most() {
+fn merge_keys_add_missing_entries_and_the_first_mapping_wins() {
     let text = "a: &a {x: 1, y: 1}\nb: &b {y: 2, z: 2}\n\
         c: {<<: *a, x: 3}\nd:\n  w: 4\n  <<: [*b, *a]\ne: {<<: *a, <<: *b}\n";
     let parsed = read(text);
-    assert_eq!(parsed.faults, []);
+    assert_eq!(parsed.errors, []);
     let tree = parsed.tree.unwrap();
     assert_eq!(tree.value["c"], json!({"x": 3, "y": 1}));
     assert_eq!(tree.value["d"], json!({"w": 4, "x": 1, "y": 2, "z": 2}));
     assert_eq!(tree.value["e"], json!({"x": 1, "y": 1, "z": 2}));
-    assert_eq!(tree.place.find("/d/w").spot.line, 5);
-    assert_eq!(tree.place.find("/d/z").spot.line, 2);
+    assert_eq!(tree.locations.find("/d/w").location.line, 5);
+    assert_eq!(tree.locations.find("/d/z").location.line, 2);
     let mut bomb = "a0: &a0 {x: [x, x, x, x, x, x, x, x]}\n".to_owned();
     for n in 1..12 {
         let before = format!("*a{}", n - 1);
         let many = vec![before; 8].join(", ");
         bomb.push_str(&format!("a{n}: &a{n} {{<<: [{many}], y{n}: [{many}]}}\n"));
     }
-    assert!(faults(&bomb)[0].contains("too many values after aliases are expanded"));
+    assert!(errors(&bomb)[0].contains("too many values after aliases are expanded"));
 }
 
 #[test]
 fn nesting_is_bounded_in_both_styles_and_through_aliases() {
     for text in ["[".repeat(5_000), "- ".repeat(5_000), "{a: ".repeat(200)] {
-        let found = faults(&text);
+        let found = errors(&text);
         assert!(found[0].contains("nests deeper") || found[0].contains("recursion"), "{found:?}");
     }
     let deep = |name: &str, inner: &str| {
         format!("{name}: &{name} {}{inner}{}\n", "[".repeat(40), "]".repeat(40))
     };
     let text = deep("a", "1") + &deep("b", "*a");
-    assert!(faults(&text)[0].contains("nests deeper"), "{:?}", faults(&text));
+    assert!(errors(&text)[0].contains("nests deeper"), "{:?}", errors(&text));
 }
 
 #[test]
-fn reading_ends_where_too_much_is_wrong() {
+fn parsing_stops_after_too_many_errors() {
     let text = "a: 1\n".repeat(5_000);
     let parsed = read(&text);
-    assert!(parsed.broken);
-    assert_eq!(parsed.faults.len(), MAX_FAULTS + 1);
-    assert_eq!(parsed.faults[MAX_FAULTS].detail, "too many errors; the rest of the file was not read");
+    assert!(parsed.aborted);
+    assert_eq!(parsed.errors.len(), MAX_ERRORS + 1);
+    assert_eq!(
+        parsed.errors[MAX_ERRORS].detail,
+        "too many errors; the rest of the file was not read"
+    );
 }
 
 #[test]
-fn aliases_copy_in_proportion_to_the_file_whatever_the_budget() {
+fn alias_expansion_is_proportional_to_file_size_regardless_of_budget() {
     let read = |text: &str| {
         let source = Sources::default().add(Source::File(String::new()));
-        parse(text, source, &mut 8_000_000).faults
+        parse(text, source, &mut 8_000_000).errors
     };
     let list = |item: &str, count| format!("[{}]", vec![item; count].join(","));
     let nested =

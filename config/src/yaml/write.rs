@@ -4,7 +4,7 @@ use model::terminal::escape_json;
 use serde_json::Value;
 
 /// YAML 1.2 limits implicit keys to 1,024 characters (section 7.4.2). Longer keys need an explicit `?`.
-const LONG_KEY: usize = 1_000;
+const MAX_IMPLICIT_KEY_LEN: usize = 1_000;
 
 /// Formats a value as a YAML document with a trailing newline.
 pub fn to_yaml(value: &Value) -> String {
@@ -46,7 +46,7 @@ fn write(value: &Value, depth: usize, out: &mut String) {
 
 fn write_entry(key: &str, value: &Value, depth: usize, out: &mut String) {
     let key = plain_or_quoted(key);
-    if key.len() > LONG_KEY {
+    if key.len() > MAX_IMPLICIT_KEY_LEN {
         out.push_str("? ");
         out.push_str(&key);
         out.push('\n');
@@ -112,7 +112,7 @@ mod tests {
     use crate::yaml::yaml_value;
 
     #[test]
-    fn the_layout_is_what_people_write() {
+    fn output_uses_conventional_block_style() {
         let value =
             json!([{"id": "host:n1", "labels": {}, "tags": ["a", [1]], "deep": {"x": null}}]);
         assert_eq!(
@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_is_written_reads_back_the_same() {
+    fn written_yaml_round_trips() {
         let texts = [
             "",
             " ",
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_that_are_too_long_to_be_found_are_marked() {
+    fn long_keys_are_written_as_explicit_keys() {
         let long = "k".repeat(3_000);
         let value = json!({"a": [{&long: {"b": 1}, "c": 2}], &long: "x", "é".repeat(400): [1]});
         assert_eq!(yaml_value(&to_yaml(&value)), Some(value));

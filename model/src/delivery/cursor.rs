@@ -47,7 +47,7 @@ pub enum Change<P> {
 /// The error for a change from a session that a newer one has fenced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[error("session {0} of the sink's cursor is over")]
-pub struct Outdated(pub u64);
+pub struct StaleSession(pub u64);
 
 /// The cursor of a sink that holds no events.
 impl<P> Default for SinkCursor<P> {
@@ -62,12 +62,12 @@ impl<P> SinkCursor<P> {
     /// # Errors
     ///
     /// The change is from a fenced session; the cursor is unchanged.
-    pub fn change(&mut self, change: Change<P>) -> Result<(), Outdated> {
+    pub fn change(&mut self, change: Change<P>) -> Result<(), StaleSession> {
         match change {
             Change::Take { after: session } | Change::Tell { session, .. }
                 if session != self.session =>
             {
-                return Err(Outdated(session));
+                return Err(StaleSession(session));
             }
             Change::Take { .. } => self.session = self.session.saturating_add(1),
             Change::Tell { offset, position, .. } => {

@@ -19,7 +19,7 @@ pub enum ResetTo {
 /// The error for a string that is not a reset target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("expected `oldest`, `latest` or SHARD:OFFSET, the event that is sent next, such as 3:1200")]
-pub struct NoPlace;
+pub struct InvalidResetTarget;
 
 impl ResetTo {
     /// Returns the cursor change for a shard, or `None` if the reset does not apply to it. The offset is not clamped to
@@ -37,18 +37,24 @@ impl ResetTo {
 }
 
 impl FromStr for ResetTo {
-    type Err = NoPlace;
+    type Err = InvalidResetTarget;
 
-    fn from_str(text: &str) -> Result<Self, NoPlace> {
+    fn from_str(text: &str) -> Result<Self, InvalidResetTarget> {
         match text {
             "oldest" => return Ok(Self::Oldest),
             "latest" => return Ok(Self::Latest),
             _ => {}
         }
-        let (shard, next) = text.split_once(':').ok_or(NoPlace)?;
-        let (shard, next) =
-            (shard.parse().map_err(|_| NoPlace)?, next.parse().map_err(|_| NoPlace)?);
-        if next == 0 { Err(NoPlace) } else { Ok(Self::Next(ShardId(shard), Offset(next))) }
+        let (shard, next) = text.split_once(':').ok_or(InvalidResetTarget)?;
+        let (shard, next) = (
+            shard.parse().map_err(|_| InvalidResetTarget)?,
+            next.parse().map_err(|_| InvalidResetTarget)?,
+        );
+        if next == 0 {
+            Err(InvalidResetTarget)
+        } else {
+            Ok(Self::Next(ShardId(shard), Offset(next)))
+        }
     }
 }
 
@@ -67,14 +73,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_place_is_read_as_it_is_written() {
+    fn reset_target_round_trips() {
         for text in ["oldest", "latest", "3:1200"] {
             assert_eq!(text.parse::<ResetTo>().unwrap().to_string(), text);
         }
         for text in
             ["", "3", "3:", ":7", "3:0", "-1:2", "3:1:2", "Oldest", "3:99999999999999999999"]
         {
-            assert_eq!(text.parse::<ResetTo>(), Err(NoPlace), "{text}");
+            assert_eq!(text.parse::<ResetTo>(), Err(InvalidResetTarget), "{text}");
         }
     }
 

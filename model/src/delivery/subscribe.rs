@@ -18,16 +18,16 @@ pub enum SubscribeFrom {
 /// The error for a string that is not a start position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("expected `oldest`, `latest` or a time such as 2027-01-31T22:00:00Z (RFC 3339)")]
-pub struct NoStart;
+pub struct InvalidStartPosition;
 
 impl FromStr for SubscribeFrom {
-    type Err = NoStart;
+    type Err = InvalidStartPosition;
 
-    fn from_str(text: &str) -> Result<Self, NoStart> {
+    fn from_str(text: &str) -> Result<Self, InvalidStartPosition> {
         match text {
             "oldest" => Ok(Self::Oldest),
             "latest" => Ok(Self::Latest),
-            _ => WallTime::parse_rfc3339(text).map(Self::Time).ok_or(NoStart),
+            _ => WallTime::parse_rfc3339(text).map(Self::Time).ok_or(InvalidStartPosition),
         }
     }
 }
@@ -47,12 +47,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_start_is_read_as_it_is_written() {
+    fn start_position_round_trips() {
         for text in ["oldest", "latest", "2027-01-31T22:00:00.000Z"] {
             assert_eq!(text.parse::<SubscribeFrom>().unwrap().to_string(), text);
         }
         for text in ["", "now", "2027-01-31", "17"] {
-            assert_eq!(text.parse::<SubscribeFrom>(), Err(NoStart), "{text}");
+            assert_eq!(text.parse::<SubscribeFrom>(), Err(InvalidStartPosition), "{text}");
         }
     }
 }

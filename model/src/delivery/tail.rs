@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::Offset;
 
 /// Maximum number of spans tracked beyond a hole. Untracked ones are sent again.
-const MOST_BEYOND: usize = 65_536;
+const MAX_BUFFERED_SPANS: usize = 65_536;
 
 /// The offsets that a message covers: one for an event, all missing ones for a gap.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -49,24 +49,24 @@ impl<P> Tail<P> {
     /// Starts from the first message, unless that is beyond the acknowledged offset. Earlier messages must have been
     /// trimmed after consumption, because a sink loses data only from its end.
     #[must_use]
-    pub fn whole(epoch: u64, acknowledged: Offset) -> Self {
+    pub fn from_first_message(epoch: u64, acknowledged: Offset) -> Self {
         let first_by = acknowledged.next();
         Self { epoch, held: None, first_by, position: None, beyond: BTreeMap::new() }
     }
 
     /// Processes the next message. Messages of another epoch are ignored (SEMANTICS 10).
-    pub fn take(&mut self, epoch: u64, span: Span, position: P) {
+    pub fn record(&mut self, epoch: u64, span: Span, position: P) {
         if epoch != self.epoch {
             return;
         }
         if self.held.is_none() && span.first <= self.first_by {
             self.held = Some(Offset(span.first.0.saturating_sub(1)));
         }
-        let Some(held) = self.held else { return self.put_by(span) };
+        let Some(held) = self.held else { return self.buffer(span) };
         if span.first > held.next() {
-            self.put_by(span);
+            self.buffer(span);
         } else if span.last > held {
-            self.held = Some(self.beyond_from(span.last));
+            self.held = Some(self.extend_with_buffered(span.last));
             self.position = Some(position);
         }
     }
@@ -77,16 +77,16 @@ impl<P> Tail<P> {
         Some((self.held?, self.position))
     }
 
-    fn put_by(&mut self, span: Span) {
+    fn buffer(&mut self, span: Span) {
         let last = self.beyond.entry(span.first).or_insert(span.last);
         *last = span.last.max(*last);
-        if self.beyond.len() > MOST_BEYOND {
+        if self.beyond.len() > MAX_BUFFERED_SPANS {
             self.beyond.pop_last();
         }
     }
 
     /// Extends `held` with the buffered spans that are now contiguous.
-    fn beyond_from(&mut self, mut held: Offset) -> Offset {
+    fn extend_with_buffered(&mut self, mut held: Offset) -> Offset {
         while let Some(next) = self.beyond.first_entry().filter(|next| *next.key() <= held.next()) {
             held = held.max(next.remove());
         }

@@ -5,7 +5,7 @@
 
 mod consumer;
 mod examples;
-mod judge;
+mod invariants;
 mod publisher;
 mod schedule;
 mod sink;
@@ -14,7 +14,7 @@ mod world;
 use super::*;
 use crate::Offset;
 
-use schedule::{Course, Trouble, run};
+use schedule::{Scenario, SinkFaults, run};
 
 /// A seeded publisher bug.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,28 +48,28 @@ fn first_seed() -> u64 {
     given.unwrap_or(20_261_130)
 }
 
-fn caught(bug: Bug, trouble: Trouble) -> Option<(u64, String)> {
+fn caught(bug: Bug, faults: SinkFaults) -> Option<(u64, String)> {
     let seeds = first_seed()..first_seed() + SCHEDULES;
-    let mut offences = seeds.filter_map(|seed| {
-        let offence = run(&Course { seed, trouble, bug: Some(bug) }).err()?;
-        Some((seed, offence))
+    let mut violations = seeds.filter_map(|seed| {
+        let violation = run(&Scenario { seed, faults, bug: Some(bug) }).err()?;
+        Some((seed, violation))
     });
-    offences.next()
+    violations.next()
 }
 
 #[expect(clippy::print_stderr, reason = "the seed and the violation are useful output")]
-fn is_caught(bug: Bug, trouble: Trouble) {
-    let (seed, offence) = caught(bug, trouble).unwrap_or_else(|| panic!("{bug:?} goes unnoticed"));
-    eprintln!("{bug:?}: caught by the schedule of seed {seed}: {offence}");
+fn is_caught(bug: Bug, faults: SinkFaults) {
+    let (seed, violation) = caught(bug, faults).unwrap_or_else(|| panic!("{bug:?} goes unnoticed"));
+    eprintln!("{bug:?}: caught by the schedule of seed {seed}: {violation}");
 }
 
 /// Runs all schedules, and returns how often losses and fenced sessions occurred.
-fn all_hold(trouble: Trouble) -> [u64; 2] {
+fn all_hold(faults: SinkFaults) -> [u64; 2] {
     let (mut lost, mut outdated) = (0, 0);
     for seed in first_seed()..first_seed() + SCHEDULES {
-        match run(&Course { seed, trouble, bug: None }) {
+        match run(&Scenario { seed, faults, bug: None }) {
             Ok(met) => (lost, outdated) = (lost + met.lost, outdated + met.outdated),
-            Err(offence) => panic!("{offence}: BELLWETHER_SEED={seed}"),
+            Err(violation) => panic!("{violation}: BELLWETHER_SEED={seed}"),
         }
     }
     [lost, outdated]
@@ -77,64 +77,64 @@ fn all_hold(trouble: Trouble) -> [u64; 2] {
 
 #[test]
 fn semantics_10_a_consumer_sees_every_event_once_and_in_order() {
-    let [lost, outdated] = all_hold(Trouble::Usual);
+    let [lost, outdated] = all_hold(SinkFaults::Usual);
     let often = SCHEDULES / 20;
     assert!(lost > often && outdated > often, "{lost} losses noticed, {outdated} sessions fenced");
 }
 
 /// A sink that accepts a message after rejecting the previous one breaks the order, but nothing is lost or duplicated.
 #[test]
-fn semantics_10_nothing_is_lost_at_a_sink_that_refuses_one_in_the_middle() {
-    let [_, outdated] = all_hold(Trouble::RefusesOne);
+fn semantics_10_nothing_is_lost_at_a_sink_that_rejects_one_in_the_middle() {
+    let [_, outdated] = all_hold(SinkFaults::RejectsOne);
     assert!(outdated > SCHEDULES / 10, "{outdated} sessions fenced");
 }
 
 #[test]
 fn publishing_before_the_commit_is_caught() {
-    is_caught(Bug::PublishBeforeCommit, Trouble::Usual);
+    is_caught(Bug::PublishBeforeCommit, SinkFaults::Usual);
 }
 
 #[test]
 fn a_cursor_that_moves_before_the_receipt_is_caught() {
-    is_caught(Bug::CursorBeforeReceipt, Trouble::Usual);
+    is_caught(Bug::CursorBeforeReceipt, SinkFaults::Usual);
 }
 
 #[test]
-fn going_on_after_the_last_offset_is_caught() {
-    is_caught(Bug::ResumeAfterTheLast, Trouble::RefusesOne);
+fn resuming_after_the_last_offset_is_caught() {
+    is_caught(Bug::ResumeAfterTheLast, SinkFaults::RejectsOne);
 }
 
 #[test]
-fn going_on_without_reading_the_sink_is_caught() {
-    is_caught(Bug::NoTailRead, Trouble::Usual);
+fn resuming_without_reading_the_sink_is_caught() {
+    is_caught(Bug::NoTailRead, SinkFaults::Usual);
 }
 
 #[test]
 fn a_connection_that_replaces_another_is_caught() {
-    is_caught(Bug::Reconnect, Trouble::Usual);
+    is_caught(Bug::Reconnect, SinkFaults::Usual);
 }
 
 #[test]
 fn reading_the_sink_before_connecting_is_caught() {
-    is_caught(Bug::ReadBeforeOpen, Trouble::Usual);
+    is_caught(Bug::ReadBeforeOpen, SinkFaults::Usual);
 }
 
 #[test]
 fn counting_what_was_sent_before_a_reset_is_caught() {
-    is_caught(Bug::CountEveryEpoch, Trouble::Usual);
+    is_caught(Bug::CountEveryEpoch, SinkFaults::Usual);
 }
 
 #[test]
 fn a_proposal_of_a_session_that_is_over_is_caught() {
-    is_caught(Bug::NoFence, Trouble::Usual);
+    is_caught(Bug::NoFence, SinkFaults::Usual);
 }
 
 #[test]
 fn a_session_of_a_deposed_leader_is_caught() {
-    is_caught(Bug::StaleCursor, Trouble::Usual);
+    is_caught(Bug::StaleCursor, SinkFaults::Usual);
 }
 
 #[test]
 fn a_cursor_that_stays_ahead_of_the_sink_is_caught() {
-    is_caught(Bug::KeepTheCursor, Trouble::Usual);
+    is_caught(Bug::KeepTheCursor, SinkFaults::Usual);
 }

@@ -27,7 +27,7 @@ impl Flaps {
     }
 
     /// Marks the underlying status as unknown.
-    pub(super) fn fall_silent(&mut self) {
+    pub(super) fn mark_stale(&mut self) {
         self.raw = HealthStatus::Unknown;
     }
 

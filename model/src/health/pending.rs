@@ -1,6 +1,6 @@
 //! Pending problems: those whose hold time has not elapsed yet.
 
-use super::{Health, HealthStatus, limits::violation, severity_status};
+use super::{Health, HealthStatus, severity_status, thresholds::violation};
 use crate::{Metrics, Millis, Policy, Resource, ShardTime, WallTime, threshold::Threshold};
 
 /// The status that a resource will get if a current problem persists.
@@ -20,17 +20,19 @@ impl Resource {
     #[must_use]
     pub fn pending(&self) -> Vec<Pending> {
         let state = &self.state;
-        let mut awaited = state.health.awaited(&self.spec.policy, &state.metrics);
-        awaited.sort_by_key(|(at, ..)| *at);
+        let mut pending_problems = state.health.pending(&self.spec.policy, &state.metrics);
+        pending_problems.sort_by_key(|(at, ..)| *at);
         let shown = |at: ShardTime| state.last_updated.plus(at.since(state.heard));
-        let awaited = awaited.into_iter();
-        awaited.map(|(at, status, reason)| Pending { status, at: shown(at), reason }).collect()
+        let pending_problems = pending_problems.into_iter();
+        pending_problems
+            .map(|(at, status, reason)| Pending { status, at: shown(at), reason })
+            .collect()
     }
 }
 
 impl Health {
     /// Returns the pending problems. There are none while the resource is stale or in a maintenance window.
-    fn awaited(
+    fn pending(
         &self,
         policy: &Policy,
         metrics: &Metrics,
@@ -38,14 +40,14 @@ impl Health {
         if self.mute || self.maintenance.is_some() {
             return Vec::new();
         }
-        let faults = self.seen.iter().flat_map(|seen| seen.awaited());
+        let faults = self.seen.iter().flat_map(|seen| seen.pending());
         let faults = faults.map(|(at, status, reason)| (at, status, reason.to_owned()));
         let violated = self.thresholds.iter().filter(|(_, state)| state.warning_since.is_some());
         let limits =
-            violated.filter_map(|(name, state)| Some((name, state, policy.limit_of(name)?)));
+            violated.filter_map(|(name, state)| Some((name, state, policy.threshold_for(name)?)));
         let limits = limits.flat_map(|(name, state, limit)| {
             let immediate = Threshold { hold: Millis(0), ..*limit };
-            state.awaited(limit).map(move |(level, at)| {
+            state.pending(limit).map(move |(level, at)| {
                 let reason = violation(name, metrics.get(name), &immediate, level);
                 (at, severity_status(Some(level)), reason)
             })
@@ -59,7 +61,7 @@ mod tests {
     use super::*;
     use crate::{
         health::{Input, RULES},
-        sighting::{Fault, Sighting},
+        observation::{Fault, SourceObservation},
         threshold::Direction,
     };
 
@@ -85,48 +87,53 @@ mod tests {
     }
 
     /// Returns the pending problems of a resource after these observations, one per minute.
-    fn pending(sightings: &[Sighting]) -> Vec<(u64, HealthStatus, String)> {
-        let mut health = Health::by(RULES);
-        for (minute, sighting) in (0..).zip(sightings) {
+    fn pending(observations: &[SourceObservation]) -> Vec<(u64, HealthStatus, String)> {
+        let mut health = Health::with_rules(RULES);
+        for (minute, observation) in (0..).zip(observations) {
             let now = ShardTime(minutes(minute).0);
-            health.observe(&policy(), now, &Input::Seen(sighting.clone()));
+            health.observe(&policy(), now, &Input::Seen(observation.clone()));
         }
-        let metrics = sightings.last().map(|last| last.metrics.clone()).unwrap_or_default();
-        let awaited = health.awaited(&policy(), &metrics).into_iter();
-        awaited.map(|(at, status, reason)| (at.0 / 60_000, status, reason)).collect()
+        let metrics = observations.last().map(|last| last.metrics.clone()).unwrap_or_default();
+        let pending_problems = health.pending(&policy(), &metrics).into_iter();
+        pending_problems.map(|(at, status, reason)| (at.0 / 60_000, status, reason)).collect()
     }
 
     #[test]
     fn a_fault_is_pending_until_its_last_step() {
         let silent = Fault::new("ready", "silent").warning(minutes(1)).critical(minutes(5));
-        let seen = |times: usize| vec![Sighting::default().with(silent.clone()); times];
-        let told = |at, status| vec![(at, status, "silent".to_owned())];
-        assert_eq!(pending(&seen(1)), told(1, HealthStatus::Warning));
-        assert_eq!(pending(&seen(2)), told(5, HealthStatus::Critical));
+        let seen = |times: usize| vec![SourceObservation::default().with(silent.clone()); times];
+        let expected = |at, status| vec![(at, status, "silent".to_owned())];
+        assert_eq!(pending(&seen(1)), expected(1, HealthStatus::Warning));
+        assert_eq!(pending(&seen(2)), expected(5, HealthStatus::Critical));
         assert_eq!(pending(&seen(6)), []);
     }
 
     #[test]
-    fn a_limit_is_pending_while_its_time_runs() {
-        let busy = |percent| Sighting {
+    fn threshold_is_pending_during_its_hold_time() {
+        let busy = |percent| SourceObservation {
             metrics: Metrics { cpu_usage_percent: Some(percent), ..Metrics::default() },
-            ..Sighting::default()
+            ..SourceObservation::default()
         };
         let warning = (5, HealthStatus::Warning, "cpu_usage_percent 96 above 85".to_owned());
         let critical = (6, HealthStatus::Critical, "cpu_usage_percent 96 above 95".to_owned());
         assert_eq!(pending(&[busy(90.0), busy(96.0)]), [warning, critical.clone()]);
-        assert_eq!(pending(&[busy(50.0), busy(96.0)]), [critical], "both levels are due at the same time");
+        assert_eq!(
+            pending(&[busy(50.0), busy(96.0)]),
+            [critical],
+            "both levels are due at the same time"
+        );
         assert_eq!(pending(&[busy(90.0), busy(50.0)]), []);
     }
 
     #[test]
-    fn nothing_is_pending_of_what_nobody_sees_or_somebody_works_on() {
-        let fault = Sighting::default().with(Fault::new("image", "no").warning(minutes(5)));
+    fn nothing_is_pending_while_stale_or_in_maintenance() {
+        let fault =
+            SourceObservation::default().with(Fault::new("image", "no").warning(minutes(5)));
         for input in [Input::Silent("blind".to_owned()), Input::MaintenanceBegan("w".to_owned())] {
-            let mut health = Health::by(RULES);
+            let mut health = Health::with_rules(RULES);
             health.observe(&policy(), ShardTime(0), &Input::Seen(fault.clone()));
             health.observe(&policy(), ShardTime(1), &input);
-            assert_eq!(health.awaited(&policy(), &Metrics::default()), []);
+            assert_eq!(health.pending(&policy(), &Metrics::default()), []);
         }
     }
 }

@@ -76,7 +76,7 @@ fn warnings_in_a_row_are_warning_and_criticals_win() {
 }
 
 #[test]
-fn a_threshold_speaks_for_a_target_that_answers() {
+fn threshold_determines_the_status_of_a_passing_check() {
     let mut policy = policy();
     policy.thresholds.insert("cpu_usage_percent".to_owned(), cpu_limit());
     let (health, shown) = run(&policy, &[cpu(50.0), cpu(91.24), pass(), cpu(96.0), cpu(79.0)]);
@@ -87,7 +87,7 @@ fn a_threshold_speaks_for_a_target_that_answers() {
 }
 
 #[test]
-fn silence_is_unknown_and_forgets_streaks() {
+fn stale_resource_is_unknown_and_its_streaks_reset() {
     let silent = Input::Silent("no result for 30s".to_owned());
     let (health, shown) = run(&policy(), &[pass(), fail("a"), silent.clone(), fail("b"), pass()]);
     assert_eq!(shown, ["HEALTHY", "HEALTHY", "UNKNOWN", "UNKNOWN", "HEALTHY"]);
@@ -96,7 +96,7 @@ fn silence_is_unknown_and_forgets_streaks() {
 }
 
 #[test]
-fn maintenance_lies_on_top_and_leaves_what_is_beneath() {
+fn maintenance_overlays_the_status_without_changing_it() {
     let began = Input::MaintenanceBegan("upgrade".to_owned());
     let inputs = [pass(), began, fail("x"), fail("x"), Input::MaintenanceEnded];
     let (health, shown) = run(&policy(), &inputs);

@@ -12,7 +12,7 @@ pub struct Key {
     /// A one-sentence description.
     pub about: &'static str,
     /// The type of its value.
-    pub takes: Takes,
+    pub value_type: ValueType,
     /// The behaviour if it is absent.
     pub absent: Absent,
     /// True if it may appear next to the resource's name as a shorthand.
@@ -27,32 +27,32 @@ pub enum Absent {
     /// No default, or the behaviour described in `about`.
     Nothing,
     /// An error: the key is required.
-    Refused,
+    Required,
     /// This default, as JSON or an unquoted string, is written into the declaration.
     Filled(&'static str),
     /// This default, as JSON, is implied. An explicit value that equals it is removed.
-    Usual(&'static str),
+    Implied(&'static str),
     /// The name of the declaring node.
     ThisNode,
 }
 
 /// The type of a key's value. Lengths are in bytes.
 #[derive(Debug, Clone, Copy)]
-pub enum Takes {
+pub enum ValueType {
     /// A non-empty string of at most this length, without control characters.
     Text(usize),
     /// A string of at most this length, which may contain line breaks and tabs.
     Body(usize),
     /// An integer in this inclusive range.
-    Whole(u64, u64),
+    Integer(u64, u64),
     /// A number of bytes or a string such as `2GiB`, in this inclusive range. It is stored as a number.
     Size(u64, u64),
     /// A number in this half-open range.
     Number(f64, f64),
     /// `true` or `false`.
-    YesNo,
+    Bool,
     /// A duration in this inclusive range.
-    Span(Millis, Millis),
+    Duration(Millis, Millis),
     /// An enumeration: its name for messages, and its values.
     OneOf(&'static str, &'static [&'static str]),
     /// `host:port`.
@@ -60,7 +60,7 @@ pub enum Takes {
     /// An `http` or `https` URL.
     Url,
     /// A file on the node, which only the configuration file may name (SEMANTICS 28).
-    File(Holds),
+    File(FileContent),
     /// An entry of the node's `secrets:` map.
     Secret,
     /// An entry of the kind's section in the node's configuration ([`Section`]).
@@ -68,7 +68,7 @@ pub enum Takes {
     /// HTTP headers, each a string or `{ secret: NAME }`.
     Headers,
     /// A list with at most this many items.
-    List(usize, &'static Takes),
+    List(usize, &'static ValueType),
     /// An object with these keys.
     Object(&'static [Key]),
     /// An object with these keys, or the value of the first key alone.
@@ -76,16 +76,16 @@ pub enum Takes {
     /// An object with the same keys as the one that contains it, for trees.
     Recursive,
     /// A map from names to values, with at most this many entries.
-    Map(usize, &'static Takes),
+    Map(usize, &'static ValueType),
     /// A notification template.
     Template(Blank),
     /// Any JSON.
     Any,
     /// A type defined by the kind.
-    Own(&'static Form),
+    Custom(&'static CustomType),
 }
 
-impl Takes {
+impl ValueType {
     /// The keys of the objects in such a value; empty if it has none.
     #[must_use]
     pub fn keys(&self) -> &'static [Key] {
@@ -122,24 +122,24 @@ pub struct Section {
 
 /// The expected content of a file on the node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum Holds {
+pub enum FileContent {
     /// Anything.
     Anything,
     /// CA certificates, in any format that checks accept.
-    Authorities,
+    CaCertificates,
     /// Certificates as PEM.
     Certificates,
     /// A private key as PEM.
     PrivateKey,
     /// A directory of files.
-    Files,
+    Directory,
     /// Output that the node writes.
     Output,
 }
 
 /// The decoder and schema of a custom value type.
 #[derive(Debug)]
-pub struct Form {
+pub struct CustomType {
     /// Returns the normalized value, or an error that describes the expected one.
     pub read: fn(&Value) -> Result<Value, String>,
     /// Its JSON Schema.
@@ -149,14 +149,14 @@ pub struct Form {
 impl Key {
     /// Creates an optional key.
     #[must_use]
-    pub const fn new(name: &'static str, takes: Takes, about: &'static str) -> Self {
-        Self { name, about, takes, absent: Absent::Nothing, is_target: false, global: None }
+    pub const fn new(name: &'static str, value_type: ValueType, about: &'static str) -> Self {
+        Self { name, about, value_type, absent: Absent::Nothing, is_target: false, global: None }
     }
 
     /// Makes the key required.
     #[must_use]
     pub const fn required(self) -> Self {
-        Self { absent: Absent::Refused, ..self }
+        Self { absent: Absent::Required, ..self }
     }
 
     /// Sets the behaviour if the key is absent.
@@ -187,10 +187,10 @@ impl Key {
     #[must_use]
     pub fn default(&self) -> Option<Value> {
         match self.absent {
-            Absent::Filled(json) | Absent::Usual(json) => {
+            Absent::Filled(json) | Absent::Implied(json) => {
                 Some(serde_json::from_str(json).unwrap_or_else(|_| json.into()))
             }
-            Absent::Nothing | Absent::Refused | Absent::ThisNode => None,
+            Absent::Nothing | Absent::Required | Absent::ThisNode => None,
         }
     }
 }

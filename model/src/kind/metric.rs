@@ -21,7 +21,7 @@ impl Metric {
 
 /// Returns true if a threshold name, which may be a family, can match one of the metrics.
 #[must_use]
-pub fn can_have(metrics: &[Metric], limit: &str) -> bool {
+pub fn can_match(metrics: &[Metric], limit: &str) -> bool {
     let meets = |known: &Metric| match (known.name.strip_suffix('*'), limit.strip_suffix('*')) {
         (None, None) => known.name == limit,
         (Some(family), None) => limit.starts_with(family),
@@ -36,16 +36,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn limits_meet_metrics_and_families() {
+    fn thresholds_match_metrics_and_families() {
         let metrics = ["load1", "disk_usage_percent:*", "disk_usage_percent", "swap_usage_percent"];
         let metrics = metrics.map(|name| Metric::new(name, "", ""));
         for known in
             ["load1", "disk_usage_percent:*", "disk_usage_percent:_var", "disk_usage_percent"]
         {
-            assert!(can_have(&metrics, known), "{known}");
+            assert!(can_match(&metrics, known), "{known}");
         }
         for unknown in ["load", "cpu", "disk_usage:_var", "swap:*"] {
-            assert!(!can_have(&metrics, unknown), "{unknown}");
+            assert!(!can_match(&metrics, unknown), "{unknown}");
         }
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value, json};
 
-use super::{Absent, Holds, Key, Section, Takes};
+use super::{Absent, FileContent, Key, Section, ValueType};
 use crate::{
     decode::{
         Fields, Problems, body, boolean, duration, entries, integer, items, nearest, number, size,
@@ -36,11 +36,11 @@ pub struct Context<'a> {
     /// The names in the node's `secrets:` map.
     pub secrets: &'a BTreeSet<String>,
     /// Resolves file paths, if that is possible at this stage.
-    pub files: Option<Files<'a>>,
+    pub files: Option<ResolveFile<'a>>,
 }
 
 /// Resolves a file path, given the pointer of its key, or returns why the file is unusable.
-pub type Files<'a> = &'a dyn Fn(&str, Holds, String) -> Result<String, String>;
+pub type ResolveFile<'a> = &'a dyn Fn(&str, FileContent, String) -> Result<String, String>;
 
 pub(super) struct Reader<'a> {
     pub(super) context: &'a Context<'a>,
@@ -59,14 +59,15 @@ impl Reader<'_> {
         let mut read = Map::new();
         for key in keys {
             let found = fields.raw(key.name);
-            let found = found.map(|value| self.value(&key.takes, value, &fields.at(key.name)));
-            let found =
-                found.map(Option::unwrap_or_default).filter(|value| !is_empty(&key.takes, value));
+            let found = found.map(|value| self.value(&key.value_type, value, &fields.at(key.name)));
+            let found = found
+                .map(Option::unwrap_or_default)
+                .filter(|value| !is_empty(&key.value_type, value));
             let found = found.or_else(|| self.absent(key, pointer));
-            let says_nothing = |value: &Value| {
-                matches!(key.absent, Absent::Usual(_)) && key.default().as_ref() == Some(value)
+            let is_implied = |value: &Value| {
+                matches!(key.absent, Absent::Implied(_)) && key.default().as_ref() == Some(value)
             };
-            if let Some(value) = found.filter(|value| !says_nothing(value)) {
+            if let Some(value) = found.filter(|value| !is_implied(value)) {
                 read.insert(key.name.to_owned(), value);
             }
         }
@@ -76,71 +77,71 @@ impl Reader<'_> {
 
     fn absent(&self, key: &Key, pointer: &str) -> Option<Value> {
         match key.absent {
-            Absent::Nothing | Absent::Usual(_) => None,
+            Absent::Nothing | Absent::Implied(_) => None,
             Absent::Filled(_) => key.default(),
             Absent::ThisNode => Some(self.context.node.into()),
-            Absent::Refused => {
+            Absent::Required => {
                 self.problems.report(pointer, format!("`{}` is missing", key.name));
                 None
             }
         }
     }
 
-    pub(super) fn value(&self, takes: &Takes, value: &Value, at: &str) -> Option<Value> {
-        let read = match takes {
-            Takes::Text(most) => text(*most)(value).map(Value::from),
-            Takes::Body(most) => body(*most)(value).map(Value::from),
-            Takes::Whole(from, to) => integer(*from, *to)(value).map(Value::from),
-            Takes::Size(from, to) => size(*from, *to)(value).map(Value::from),
-            Takes::Number(from, below) => within(value, *from, *below),
-            Takes::YesNo => boolean(value).map(Value::from),
-            Takes::Span(from, to) => duration(*from, *to)(value).map(|span| json!(span)),
-            Takes::OneOf(what, known) => one_of(what, known, value),
-            Takes::Address => host_port(value),
-            Takes::Url => http_url(value),
-            Takes::File(holds) => return self.file(*holds, value, at),
-            Takes::Secret => self.secret(value),
-            Takes::Entry => text(MAX_SECRET)(value).map(Value::from),
-            Takes::Template(_) => word(value).map(Value::from),
-            Takes::Any | Takes::Recursive => Ok(value.clone()),
-            Takes::Own(form) => (form.read)(value),
-            Takes::Headers => return self.headers(value, at),
-            Takes::List(most, item) => return self.list(*most, item, value, at),
-            Takes::Map(max, item) => {
+    pub(super) fn value(&self, value_type: &ValueType, value: &Value, at: &str) -> Option<Value> {
+        let read = match value_type {
+            ValueType::Text(most) => text(*most)(value).map(Value::from),
+            ValueType::Body(most) => body(*most)(value).map(Value::from),
+            ValueType::Integer(from, to) => integer(*from, *to)(value).map(Value::from),
+            ValueType::Size(from, to) => size(*from, *to)(value).map(Value::from),
+            ValueType::Number(from, below) => within(value, *from, *below),
+            ValueType::Bool => boolean(value).map(Value::from),
+            ValueType::Duration(from, to) => duration(*from, *to)(value).map(|span| json!(span)),
+            ValueType::OneOf(what, known) => one_of(what, known, value),
+            ValueType::Address => host_port(value),
+            ValueType::Url => http_url(value),
+            ValueType::File(content) => return self.file(*content, value, at),
+            ValueType::Secret => self.secret(value),
+            ValueType::Entry => text(MAX_SECRET)(value).map(Value::from),
+            ValueType::Template(_) => word(value).map(Value::from),
+            ValueType::Any | ValueType::Recursive => Ok(value.clone()),
+            ValueType::Custom(form) => (form.read)(value),
+            ValueType::Headers => return self.headers(value, at),
+            ValueType::List(most, item) => return self.list(*most, item, value, at),
+            ValueType::Map(max, item) => {
                 let all = entries(value, at, *max, self.problems)?.into_iter();
                 return Some(
                     all.filter_map(|(at, name, one)| Some((name, self.value(item, one, &at)?)))
                         .collect(),
                 );
             }
-            Takes::Shorthand(keys) if !value.is_object() => {
-                return self.value(takes, &json!({keys[0].name: value}), at);
+            ValueType::Shorthand(keys) if !value.is_object() => {
+                return self.value(value_type, &json!({keys[0].name: value}), at);
             }
-            Takes::Object(keys) | Takes::Shorthand(keys) => {
+            ValueType::Object(keys) | ValueType::Shorthand(keys) => {
                 return self.object(keys, value, at).map(Value::Object);
             }
         };
         read.map_err(|detail| self.problems.report(at, detail)).ok()
     }
 
-    fn list(&self, most: usize, takes: &Takes, value: &Value, at: &str) -> Option<Value> {
-        let found = items(value, at, most, self.problems)?;
-        let read = found.into_iter().map(|(at, item)| self.value(takes, item, &at));
+    fn list(&self, max: usize, value_type: &ValueType, value: &Value, at: &str) -> Option<Value> {
+        let found = items(value, at, max, self.problems)?;
+        let read = found.into_iter().map(|(at, item)| self.value(value_type, item, &at));
         read.collect::<Vec<_>>().into_iter().collect::<Option<_>>().map(Value::Array)
     }
 
     /// Decodes a file path. An unusable path is reported but still returned, so that other problems are found too.
-    fn file(&self, holds: Holds, value: &Value, at: &str) -> Option<Value> {
+    fn file(&self, content: FileContent, value: &Value, at: &str) -> Option<Value> {
         let written = text(MAX_PATH)(value).map_err(|detail| self.problems.report(at, detail));
         let path = written.ok()?;
         if self.context.origin == Origin::Api {
             let detail = "only the configuration file may name files of the node";
             self.problems.report(at, detail);
         }
-        let placed = self.context.files.map(|place| place(at, holds, path.clone()));
-        let placed = placed.unwrap_or_else(|| Ok(path.clone()));
-        let placed = placed.map_err(|detail| self.problems.report(at, detail));
-        Some(placed.unwrap_or(path).into())
+        let resolved = self.context.files.map(|resolve| resolve(at, content, path.clone()));
+        let resolved = resolved.unwrap_or_else(|| Ok(path.clone()));
+        let resolved = resolved.map_err(|detail| self.problems.report(at, detail));
+        Some(resolved.unwrap_or(path).into())
     }
 
     /// Decodes a secret's name. API clients get no suggestions, which would reveal other names.
@@ -172,9 +173,9 @@ impl Reader<'_> {
 
     /// Decodes a string or `{ secret: NAME }`.
     fn header(&self, value: &Value, at: &str) -> Option<Value> {
-        const BY_NAME: &[Key] = &[Key::new("secret", Takes::Secret, "The entry.")];
+        const BY_NAME: &[Key] = &[Key::new("secret", ValueType::Secret, "The entry.")];
         if !value.is_object() {
-            return self.value(&Takes::Text(MAX_HEADER), value, at);
+            return self.value(&ValueType::Text(MAX_HEADER), value, at);
         }
         let read = self.object(BY_NAME, value, at)?;
         if !read.contains_key("secret") {
@@ -211,10 +212,10 @@ pub(super) fn section(
 }
 
 /// Returns true for an empty list or object, which counts as absent unless the key accepts any JSON.
-fn is_empty(takes: &Takes, value: &Value) -> bool {
+fn is_empty(value_type: &ValueType, value: &Value) -> bool {
     let is_empty =
         value.as_array().is_some_and(Vec::is_empty) || value.as_object().is_some_and(Map::is_empty);
-    is_empty && !matches!(takes, Takes::Any)
+    is_empty && !matches!(value_type, ValueType::Any)
 }
 
 fn within(value: &Value, from: f64, below: f64) -> Result<Value, String> {

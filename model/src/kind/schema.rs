@@ -3,7 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use super::{
-    Absent, Key, Kind, Kinds, Section, Takes,
+    Absent, Key, Kind, Kinds, Section, ValueType,
     read::{MAX_ADDRESS, MAX_HEADER, MAX_HEADERS, MAX_PATH, MAX_SECRET, MAX_URL},
     types::scalar,
 };
@@ -48,7 +48,7 @@ impl Kind {
 #[must_use]
 pub fn of_keys(about: &str, keys: &[Key]) -> Value {
     let required: Vec<&str> =
-        keys.iter().filter(|key| key.absent == Absent::Refused).map(|key| key.name).collect();
+        keys.iter().filter(|key| key.absent == Absent::Required).map(|key| key.name).collect();
     let properties = keys.iter().map(|key| (key.name.to_owned(), of_key(key))).collect();
     object(about, &required, Value::Object(properties))
 }
@@ -56,7 +56,7 @@ pub fn of_keys(about: &str, keys: &[Key]) -> Value {
 /// The schema of one key, with its help text and default.
 #[must_use]
 pub fn of_key(key: &Key) -> Value {
-    let mut schema = of_value(&key.takes);
+    let mut schema = of_value(&key.value_type);
     schema["description"] = json!(key.about);
     if let Some(default) = key.default() {
         schema["default"] = default;
@@ -66,34 +66,34 @@ pub fn of_key(key: &Key) -> Value {
 
 /// The schema of a value type.
 #[must_use]
-pub fn of_value(takes: &Takes) -> Value {
-    match takes {
-        Takes::Text(most) => text(*most),
-        Takes::Body(most) => json!({"type": "string", "maxLength": most}),
-        Takes::Whole(from, to) => json!({"type": "integer", "minimum": from, "maximum": to}),
-        Takes::Size(from, to) => {
+pub fn of_value(value_type: &ValueType) -> Value {
+    match value_type {
+        ValueType::Text(most) => text(*most),
+        ValueType::Body(most) => json!({"type": "string", "maxLength": most}),
+        ValueType::Integer(from, to) => json!({"type": "integer", "minimum": from, "maximum": to}),
+        ValueType::Size(from, to) => {
             json!({"type": ["string", "integer"], "pattern": SIZE, "minimum": from, "maximum": to})
         }
-        Takes::Number(from, below) => {
+        ValueType::Number(from, below) => {
             json!({"type": "number", "minimum": from, "exclusiveMaximum": below})
         }
-        Takes::YesNo => json!({"type": "boolean"}),
-        Takes::Span(..) => json!({"type": "string", "pattern": DURATION}),
-        Takes::OneOf(_, known) => json!({"enum": known}),
-        Takes::Address => {
+        ValueType::Bool => json!({"type": "boolean"}),
+        ValueType::Duration(..) => json!({"type": "string", "pattern": DURATION}),
+        ValueType::OneOf(_, known) => json!({"enum": known}),
+        ValueType::Address => {
             json!({"type": "string", "pattern": ":[0-9]{1,5}$", "maxLength": MAX_ADDRESS})
         }
-        Takes::Url => json!({"type": "string", "pattern": "^https?://", "maxLength": MAX_URL}),
-        Takes::File(_) => text(MAX_PATH),
-        Takes::Secret | Takes::Entry => text(MAX_SECRET),
-        Takes::Headers => headers(),
-        Takes::List(most, item) => {
+        ValueType::Url => json!({"type": "string", "pattern": "^https?://", "maxLength": MAX_URL}),
+        ValueType::File(_) => text(MAX_PATH),
+        ValueType::Secret | ValueType::Entry => text(MAX_SECRET),
+        ValueType::Headers => headers(),
+        ValueType::List(most, item) => {
             json!({"type": ["array", "null"], "maxItems": most, "items": of_value(item)})
         }
-        Takes::Object(keys) => of_keys("", keys),
-        Takes::Shorthand(keys) => json!({"anyOf": [of_key(&keys[0]), of_keys("", keys)]}),
-        Takes::Recursive => json!({"type": "object"}),
-        Takes::Map(max, item) => {
+        ValueType::Object(keys) => of_keys("", keys),
+        ValueType::Shorthand(keys) => json!({"anyOf": [of_key(&keys[0]), of_keys("", keys)]}),
+        ValueType::Recursive => json!({"type": "object"}),
+        ValueType::Map(max, item) => {
             let mut schema =
                 json!({"type": ["object", "null"], "additionalProperties": of_value(item)});
             if *max < usize::MAX {
@@ -101,22 +101,22 @@ pub fn of_value(takes: &Takes) -> Value {
             }
             schema
         }
-        Takes::Template(_) => scalar(),
-        Takes::Any => json!({}),
-        Takes::Own(form) => (form.schema)(),
+        ValueType::Template(_) => scalar(),
+        ValueType::Any => json!({}),
+        ValueType::Custom(form) => (form.schema)(),
     }
 }
 
 fn headers() -> Value {
-    const BY_NAME: &[Key] = &[Key::new("secret", Takes::Secret, "The entry.").required()];
+    const BY_NAME: &[Key] = &[Key::new("secret", ValueType::Secret, "The entry.").required()];
     let plain = json!({"type": "string", "maxLength": MAX_HEADER});
     let secret = of_keys("A value from an entry of `secrets:`.", BY_NAME);
     json!({"type": ["object", "null"], "maxProperties": MAX_HEADERS,
         "additionalProperties": {"anyOf": [plain, secret]}})
 }
 
-fn text(most: usize) -> Value {
-    json!({"type": "string", "minLength": 1, "maxLength": most})
+fn text(max: usize) -> Value {
+    json!({"type": "string", "minLength": 1, "maxLength": max})
 }
 
 /// Returns the schema of an object with exactly these keys.

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::{Absent, Context, Key, Takes, read::Reader};
+use super::{Absent, Context, Key, ValueType, read::Reader};
 use crate::{
     decode::{Fields, Problems, child, entries, items},
     spec::Origin,
@@ -22,7 +22,7 @@ use crate::{
 pub struct Table<'a> {
     keys: &'static [Key],
     pointer: String,
-    /// True for the short form of [`Takes::Shorthand`], whose value has no key of its own to point to.
+    /// True for the short form of [`ValueType::Shorthand`], whose value has no key of its own to point to.
     is_short: bool,
     raw: BTreeMap<&'static str, &'a Value>,
     /// Normalized values. An invalid item of a list is `null`, so that the others keep their index.
@@ -39,7 +39,7 @@ impl<'a> Table<'a> {
         problems: &'a Problems,
     ) -> Option<Self> {
         Fields::new(value, pointer, problems)
-            .map(|fields| fields.whole(|fields| Self::of(fields, keys)))
+            .map(|fields| fields.decode_all(|fields| Self::of(fields, keys)))
     }
 
     /// Validates some keys of a mapping and leaves the others to the caller.
@@ -48,7 +48,7 @@ impl<'a> Table<'a> {
         for key in keys {
             match fields.raw(key.name) {
                 Some(value) => table.insert(key, value),
-                None if key.absent == Absent::Refused => table.require(key.name),
+                None if key.absent == Absent::Required => table.require(key.name),
                 None => {}
             }
         }
@@ -74,14 +74,14 @@ impl<'a> Table<'a> {
 
     fn insert(&mut self, key: &Key, value: &'a Value) {
         self.raw.insert(key.name, value);
-        let valid = self.validate(&key.takes, value, &self.at(key.name));
+        let valid = self.validate(&key.value_type, value, &self.at(key.name));
         self.valid.extend(valid.map(|value| (key.name, value)));
     }
 
-    fn validate(&self, takes: &Takes, value: &Value, at: &str) -> Option<Value> {
-        match takes {
-            _ if is_nested(takes) => None,
-            Takes::List(max, item) => {
+    fn validate(&self, value_type: &ValueType, value: &Value, at: &str) -> Option<Value> {
+        match value_type {
+            _ if is_nested(value_type) => None,
+            ValueType::List(max, item) => {
                 let all = items(value, at, *max, self.problems)?.into_iter();
                 Some(
                     all.map(|(at, one)| self.validate(item, one, &at).unwrap_or_default())
@@ -92,7 +92,7 @@ impl<'a> Table<'a> {
                 let secrets = BTreeSet::new();
                 let context =
                     Context { origin: Origin::Config, node: "", secrets: &secrets, files: None };
-                Reader { context: &context, problems: self.problems }.value(takes, value, at)
+                Reader { context: &context, problems: self.problems }.value(value_type, value, at)
             }
         }
     }
@@ -119,7 +119,7 @@ impl<'a> Table<'a> {
     pub fn written<T: DeserializeOwned>(&self, name: &str) -> Option<T> {
         let key = self.key(name);
         let mut value = self.valid.get(key.name)?.clone();
-        if let (Takes::List(..), Value::Array(all)) = (key.takes, &mut value) {
+        if let (ValueType::List(..), Value::Array(all)) = (key.value_type, &mut value) {
             all.retain(|item| !item.is_null());
         }
         Some(typed(name, value))
@@ -129,7 +129,8 @@ impl<'a> Table<'a> {
     #[must_use]
     pub fn default<T: DeserializeOwned>(&self, name: &str) -> Option<T> {
         let key = self.key(name);
-        self.validate(&key.takes, &key.default()?, &self.at(name)).map(|value| typed(name, value))
+        self.validate(&key.value_type, &key.default()?, &self.at(name))
+            .map(|value| typed(name, value))
     }
 
     /// The written value, or else the declared default.
@@ -171,20 +172,22 @@ impl<'a> Table<'a> {
     /// Opens a nested mapping, if it is written.
     #[must_use]
     pub fn table(&self, name: &str) -> Option<Self> {
-        self.open(&self.key(name).takes, self.raw(name)?, &self.at(name))
+        self.open(&self.key(name).value_type, self.raw(name)?, &self.at(name))
     }
 
     /// Opens a nested mapping. If it is absent, all of its keys have their defaults.
     #[must_use]
     pub fn section(&self, name: &str) -> Self {
         self.table(name).unwrap_or_else(|| {
-            Self::empty(self.key(name).takes.keys(), self.at(name), self.problems)
+            Self::empty(self.key(name).value_type.keys(), self.at(name), self.problems)
         })
     }
 
     /// Opens and decodes each mapping of a list.
     pub fn each<T>(&self, name: &str, mut decode: impl FnMut(&Self) -> Option<T>) -> Vec<T> {
-        let Takes::List(max, item) = self.key(name).takes else { panic!("`{name}` is not a list") };
+        let ValueType::List(max, item) = self.key(name).value_type else {
+            panic!("`{name}` is not a list")
+        };
         let all = self.raw(name).and_then(|value| items(value, &self.at(name), max, self.problems));
         all.into_iter()
             .flatten()
@@ -192,10 +195,12 @@ impl<'a> Table<'a> {
             .collect()
     }
 
-    /// Opens each mapping of a [`Takes::Map`], with its name.
+    /// Opens each mapping of a [`ValueType::Map`], with its name.
     #[must_use]
     pub fn entries(&self, name: &str) -> Vec<(&'a str, Self)> {
-        let Takes::Map(max, item) = self.key(name).takes else { panic!("`{name}` is not a map") };
+        let ValueType::Map(max, item) = self.key(name).value_type else {
+            panic!("`{name}` is not a map")
+        };
         let all =
             self.raw(name).and_then(|value| entries(value, &self.at(name), max, self.problems));
         all.into_iter()
@@ -204,18 +209,18 @@ impl<'a> Table<'a> {
             .collect()
     }
 
-    fn open(&self, takes: &Takes, value: &'a Value, at: &str) -> Option<Self> {
-        match *takes {
-            Takes::Shorthand(keys) if !value.is_object() => {
+    fn open(&self, value_type: &ValueType, value: &'a Value, at: &str) -> Option<Self> {
+        match *value_type {
+            ValueType::Shorthand(keys) if !value.is_object() => {
                 let mut table =
                     Self { is_short: true, ..Self::empty(keys, at.to_owned(), self.problems) };
                 table.insert(&keys[0], value);
                 Some(table)
             }
-            Takes::Object(keys) | Takes::Shorthand(keys) => {
+            ValueType::Object(keys) | ValueType::Shorthand(keys) => {
                 Self::new(keys, value, at, self.problems)
             }
-            Takes::Recursive => Self::new(self.keys, value, at, self.problems),
+            ValueType::Recursive => Self::new(self.keys, value, at, self.problems),
             _ => panic!("{at} is not declared as a mapping"),
         }
     }
@@ -244,10 +249,10 @@ impl<'a> Table<'a> {
 }
 
 /// True for values that are validated when they are opened.
-fn is_nested(takes: &Takes) -> bool {
-    match takes {
-        Takes::Object(_) | Takes::Shorthand(_) | Takes::Recursive => true,
-        Takes::List(_, item) | Takes::Map(_, item) => is_nested(item),
+fn is_nested(value_type: &ValueType) -> bool {
+    match value_type {
+        ValueType::Object(_) | ValueType::Shorthand(_) | ValueType::Recursive => true,
+        ValueType::List(_, item) | ValueType::Map(_, item) => is_nested(item),
         _ => false,
     }
 }
@@ -265,16 +270,17 @@ mod tests {
     use crate::{Millis, kind::SCALAR};
 
     const SERVER: &[Key] = &[
-        Key::new("host", Takes::Text(9), "Host.").required(),
-        Key::new("port", Takes::Whole(1, 99), "Port.").defaults_to("80"),
+        Key::new("host", ValueType::Text(9), "Host.").required(),
+        Key::new("port", ValueType::Integer(1, 99), "Port.").defaults_to("80"),
     ];
     const KEYS: &[Key] = &[
-        Key::new("wait", Takes::Span(Millis(1), Millis(60_000)), "Wait.").defaults_to("30s"),
-        Key::new("tags", Takes::List(3, &SCALAR), "Tags."),
-        Key::new("main", Takes::Object(SERVER), "Main server."),
-        Key::new("spares", Takes::List(3, &Takes::Shorthand(SERVER)), "Spare servers."),
-        Key::new("named", Takes::Map(3, &Takes::Object(SERVER)), "Servers by name."),
-        Key::new("children", Takes::List(3, &Takes::Recursive), "Children."),
+        Key::new("wait", ValueType::Duration(Millis(1), Millis(60_000)), "Wait.")
+            .defaults_to("30s"),
+        Key::new("tags", ValueType::List(3, &SCALAR), "Tags."),
+        Key::new("main", ValueType::Object(SERVER), "Main server."),
+        Key::new("spares", ValueType::List(3, &ValueType::Shorthand(SERVER)), "Spare servers."),
+        Key::new("named", ValueType::Map(3, &ValueType::Object(SERVER)), "Servers by name."),
+        Key::new("children", ValueType::List(3, &ValueType::Recursive), "Children."),
     ];
 
     fn decode<T>(value: &Value, read: impl FnOnce(&Table<'_>) -> T) -> (T, Vec<String>) {

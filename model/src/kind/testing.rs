@@ -3,8 +3,8 @@
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-use super::{Absent, Check, Findings, Holds, Key, Kind, Kinds, Metric, Takes};
-use crate::{Millis, check::Runs};
+use super::{Absent, Check, FileContent, Key, KeyProblems, Kind, Kinds, Metric, ValueType};
+use crate::{Millis, check::RunsOn};
 
 pub(crate) const KINDS: Kinds =
     Kinds::new(&[Kind::of::<Http>(), Kind::of::<Tcp>(), Kind::of::<Push>()]);
@@ -20,31 +20,32 @@ impl Check for Http {
     const NAME: &'static str = "http";
     const ABOUT: &'static str = "A request.";
     const KEYS: &'static [Key] = &[
-        Key::new("url", Takes::Url, "Where.").required().target(),
-        Key::new("headers", Takes::Headers, "Headers to send."),
-        Key::new("body_contains", Takes::Text(100), "Expected text."),
-        Key::new("bearer_token_file", Takes::File(Holds::Anything), "The token."),
-        Key::new("ca_file", Takes::File(Holds::Authorities), "CA certificates."),
-        Key::new("follow_redirects", Takes::Whole(0, 20), "Maximum redirects.").or(Absent::Usual("0")),
-        Key::new("status", Takes::List(8, &Takes::Text(7)), "Passing statuses.")
-            .or(Absent::Usual(r#"["200-299"]"#)),
+        Key::new("url", ValueType::Url, "Where.").required().target(),
+        Key::new("headers", ValueType::Headers, "Headers to send."),
+        Key::new("body_contains", ValueType::Text(100), "Expected text."),
+        Key::new("bearer_token_file", ValueType::File(FileContent::Anything), "The token."),
+        Key::new("ca_file", ValueType::File(FileContent::CaCertificates), "CA certificates."),
+        Key::new("follow_redirects", ValueType::Integer(0, 20), "Maximum redirects.")
+            .or(Absent::Implied("0")),
+        Key::new("status", ValueType::List(8, &ValueType::Text(7)), "Passing statuses.")
+            .or(Absent::Implied(r#"["200-299"]"#)),
     ];
     const METRICS: Option<&'static [Metric]> = Some(&[DURATION]);
 
-    fn refuse(document: &Map<String, Value>, found: &mut Findings) {
+    fn validate(document: &Map<String, Value>, found: &mut KeyProblems) {
         if document.contains_key("bearer_token_file") && document.contains_key("headers") {
             found.add("headers", "set this or a token");
         }
     }
 
-    fn concerns(&self, found: &mut Findings) {
+    fn warnings(&self, found: &mut KeyProblems) {
         if self.url.ends_with(":99999/") {
             found.add("url", "there is no such port");
         }
     }
 
-    fn reaches_as(&self, former: &Self) -> bool {
-        self.url.split('/').nth(2) == former.url.split('/').nth(2)
+    fn has_same_destinations(&self, previous: &Self) -> bool {
+        self.url.split('/').nth(2) == previous.url.split('/').nth(2)
     }
 }
 
@@ -55,8 +56,8 @@ impl Check for Tcp {
     const NAME: &'static str = "tcp";
     const ABOUT: &'static str = "A connection.";
     const KEYS: &'static [Key] = &[
-        Key::new("address", Takes::Address, "Where.").required().target(),
-        Key::new("tries", Takes::Whole(1, 9), "Number of attempts.").or(Absent::Filled("3")),
+        Key::new("address", ValueType::Address, "Where.").required().target(),
+        Key::new("tries", ValueType::Integer(1, 9), "Number of attempts.").or(Absent::Filled("3")),
     ];
     const METRICS: Option<&'static [Metric]> = Some(&[DURATION]);
 }
@@ -69,12 +70,15 @@ pub(crate) struct Push {
 impl Check for Push {
     const NAME: &'static str = "push";
     const ABOUT: &'static str = "A report.";
-    const KEYS: &'static [Key] =
-        &[Key::new("ttl", Takes::Span(Millis(1_000), crate::spec::MAX_TTL), "Maximum time between reports.")
-            .required()];
+    const KEYS: &'static [Key] = &[Key::new(
+        "ttl",
+        ValueType::Duration(Millis(1_000), crate::spec::MAX_TTL),
+        "Maximum time between reports.",
+    )
+    .required()];
     const METRICS: Option<&'static [Metric]> = None;
 
-    fn runs(&self) -> Runs {
-        Runs::Reported(self.ttl)
+    fn runs(&self) -> RunsOn {
+        RunsOn::Reported(self.ttl)
     }
 }

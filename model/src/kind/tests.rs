@@ -26,7 +26,7 @@ fn http(document: &Value) -> CheckSpec {
 }
 
 #[test]
-fn what_means_the_same_has_one_form() {
+fn equivalent_documents_have_one_canonical_form() {
     let plain = http(&json!({"url": "http://a/"}));
     assert_eq!(
         http(&json!({"url": "http://a/", "status": [], "follow_redirects": 0, "headers": {}})),
@@ -43,7 +43,7 @@ fn what_means_the_same_has_one_form() {
 }
 
 #[test]
-fn nothing_that_somebody_wrote_is_passed_over() {
+fn empty_value_of_the_wrong_type_is_rejected() {
     for wrong in [json!({"headers": []}), json!({"status": {}}), json!({"ca_file": []})] {
         let mut document = json!({"url": "http://a/"});
         document.as_object_mut().unwrap().extend(wrong.as_object().unwrap().clone());
@@ -72,48 +72,48 @@ fn every_problem_is_found_at_once() {
 }
 
 #[test]
-fn what_was_shown_and_comes_back_keeps_the_values() {
+fn redacted_values_that_are_sent_back_are_restored() {
     let declared = json!({"url": "https://shop.example/a?page=1&api_key=k3y#top", "body_contains": "http://me:x@y",
         "headers": {"X-Api-Key": "k3y", "Accept": "text/html", "X-Token": {"secret": "shop"}}});
-    let former = http(&declared);
-    assert!(!format!("{former:?}").contains("k3y"));
-    assert_eq!(KINDS.plain_secrets(&former), ["/headers/X-Api-Key"]);
-    let shown = KINDS.shown(&former)["http"].take();
+    let previous = http(&declared);
+    assert!(!format!("{previous:?}").contains("k3y"));
+    assert_eq!(KINDS.plain_secrets(&previous), ["/headers/X-Api-Key"]);
+    let shown = KINDS.redacted(&previous)["http"].take();
     assert_eq!(
         shown,
         json!({"url": "https://shop.example/a?page=1&api_key=***#top", "body_contains": "http://me:x@y",
         "headers": {"X-Api-Key": "***", "Accept": "text/html", "X-Token": {"secret": "shop"}}})
     );
     let mut again = http(&shown);
-    assert!(KINDS.has_hidden(&again) && !KINDS.has_hidden(&former));
-    KINDS.keep_hidden(&mut again, Some(&former)).unwrap();
-    assert_eq!(again, former);
+    assert!(KINDS.has_redacted(&again) && !KINDS.has_redacted(&previous));
+    KINDS.restore_redacted(&mut again, Some(&previous)).unwrap();
+    assert_eq!(again, previous);
 
     let mut elsewhere = shown;
     elsewhere["url"] = json!("https://evil.example/");
     let mut elsewhere = http(&elsewhere);
-    let problems = KINDS.keep_hidden(&mut elsewhere, Some(&former)).unwrap_err();
+    let problems = KINDS.restore_redacted(&mut elsewhere, Some(&previous)).unwrap_err();
     assert_eq!(problems[0].pointer, "/check/http/headers/X-Api-Key");
-    assert!(KINDS.keep_hidden(&mut http(&json!({"url": "http://a/?key=***"})), None).is_err());
+    assert!(KINDS.restore_redacted(&mut http(&json!({"url": "http://a/?key=***"})), None).is_err());
 }
 
 #[test]
-fn what_a_later_version_has_stored_is_shown_and_never_run() {
-    let later = CheckSpec::new("later", &json!({"url": "amqp://me:k3y@a/"}), Runs::Anywhere);
+fn check_from_a_newer_version_is_displayed_but_never_run() {
+    let later = CheckSpec::new("later", &json!({"url": "amqp://me:k3y@a/"}), RunsOn::Anywhere);
     assert!(KINDS.of(&later).is_none());
-    assert_eq!(KINDS.shown(&later), json!({"later": {"url": "amqp://***@a/"}}));
-    let key = CheckSpec::new("tcp", &json!({"address": "a:1", "later": 1}), Runs::Anywhere);
-    let refused = open::<Tcp>(&key).err().unwrap();
-    assert_eq!(refused, "this node's version does not know `later` of `tcp` checks");
+    assert_eq!(KINDS.redacted(&later), json!({"later": {"url": "amqp://***@a/"}}));
+    let key = CheckSpec::new("tcp", &json!({"address": "a:1", "later": 1}), RunsOn::Anywhere);
+    let error = open::<Tcp>(&key).err().unwrap();
+    assert_eq!(error, "this node's version does not know `later` of `tcp` checks");
     assert!(open::<Http>(&http(&json!({"url": "http://a/"}))).is_ok());
 }
 
 #[test]
-fn files_are_shown_with_their_places_and_may_be_renamed() {
+fn files_are_visited_with_their_pointers_and_can_be_changed() {
     let mut check =
         read(Origin::Config, &json!({"http": {"url": "http://a/", "ca_file": "ca.pem"}})).unwrap();
-    KINDS.files(&mut check, |pointer, holds, path| {
-        assert_eq!((pointer, holds), ("/ca_file", Holds::Authorities));
+    KINDS.files(&mut check, |pointer, content, path| {
+        assert_eq!((pointer, content), ("/ca_file", FileContent::CaCertificates));
         path.insert_str(0, "/etc/");
     });
     assert_eq!(check.document()["ca_file"], "/etc/ca.pem");

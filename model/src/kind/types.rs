@@ -2,24 +2,24 @@
 
 use serde_json::{Value, json};
 
-use super::{Form, Takes};
+use super::{CustomType, ValueType};
 use crate::decode::{text, texts, word};
 
 /// Maximum length of a [`PATH`], in bytes.
 const MAX_PATH: usize = 4_096;
 
 /// A string, which may be empty. An unquoted number or boolean counts as its text, as in Prometheus's files.
-pub const SCALAR: Takes =
-    Takes::Own(&Form { read: |value| word(value).map(Value::from), schema: scalar });
+pub const SCALAR: ValueType =
+    ValueType::Custom(&CustomType { read: |value| word(value).map(Value::from), schema: scalar });
 
 /// A list of [`SCALAR`]s.
-pub const SCALARS: Takes = Takes::Own(&Form {
+pub const SCALARS: ValueType = ValueType::Custom(&CustomType {
     read: |value| texts(value).map(Value::from),
     schema: || json!({"title": "list of strings", "type": ["array", "null"], "items": scalar()}),
 });
 
 /// The path of a file that need not exist when the configuration is loaded.
-pub const PATH: Takes = Takes::Own(&Form {
+pub const PATH: ValueType = ValueType::Custom(&CustomType {
     read: |value| text(MAX_PATH)(value).map(Value::from),
     schema: || json!({"title": "path", "type": "string", "minLength": 1, "maxLength": MAX_PATH}),
 });

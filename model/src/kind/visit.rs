@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{Key, Takes};
+use super::{Key, ValueType};
 use crate::decode::child;
 
 /// Calls `each` with the type, pointer and value of every key that is present. Lists are not descended into.
@@ -10,14 +10,14 @@ pub(super) fn visit(
     keys: &[Key],
     document: &mut Value,
     pointer: &str,
-    each: &mut dyn FnMut(&Takes, &str, &mut Value),
+    each: &mut dyn FnMut(&ValueType, &str, &mut Value),
 ) {
     for key in keys {
         let Some(value) = document.get_mut(key.name) else { continue };
         let pointer = child(pointer, key.name);
-        match &key.takes {
-            Takes::Object(keys) => visit(keys, value, &pointer, each),
-            takes => each(takes, &pointer, value),
+        match &key.value_type {
+            ValueType::Object(keys) => visit(keys, value, &pointer, each),
+            value_type => each(value_type, &pointer, value),
         }
     }
 }

@@ -2,11 +2,11 @@
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::{Metrics, Millis, Outcome, health::Input, sighting::Sighting};
+use crate::{Metrics, Millis, Outcome, health::Input, observation::SourceObservation};
 
 #[derive(Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "snake_case", deny_unknown_fields)]
-enum Shown {
+enum InputJson {
     Observed {
         outcome: Outcome,
         metrics: Metrics,
@@ -30,21 +30,21 @@ enum Shown {
         reason: String,
     },
     Seen {
-        sighting: Sighting,
+        sighting: SourceObservation,
     },
     Still {},
     Alone {},
 }
 
 pub(super) fn serialize<S: Serializer>(input: &Input, serializer: S) -> Result<S::Ok, S::Error> {
-    Shown::from(input.clone()).serialize(serializer)
+    InputJson::from(input.clone()).serialize(serializer)
 }
 
 pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Input, D::Error> {
-    Shown::deserialize(deserializer).map(Input::from)
+    InputJson::deserialize(deserializer).map(Input::from)
 }
 
-impl From<Input> for Shown {
+impl From<Input> for InputJson {
     fn from(input: Input) -> Self {
         match input {
             Input::Observed(outcome, metrics) => {
@@ -60,32 +60,32 @@ impl From<Input> for Shown {
             Input::MaintenanceBegan(window) => Self::MaintenanceBegan { window },
             Input::MaintenanceEnded => Self::MaintenanceEnded {},
             Input::Redeclared => Self::Redeclared {},
-            Input::Seen(sighting) => Self::Seen { sighting },
+            Input::Seen(observation) => Self::Seen { sighting: observation },
             Input::Still => Self::Still {},
             Input::Alone => Self::Alone {},
         }
     }
 }
 
-impl From<Shown> for Input {
-    fn from(shown: Shown) -> Self {
-        match shown {
-            Shown::Observed { outcome, metrics, interval: None } => {
+impl From<InputJson> for Input {
+    fn from(json: InputJson) -> Self {
+        match json {
+            InputJson::Observed { outcome, metrics, interval: None } => {
                 Self::Observed(outcome, metrics)
             }
-            Shown::Observed { outcome, metrics, interval: Some(interval) } => {
+            InputJson::Observed { outcome, metrics, interval: Some(interval) } => {
                 Self::Checked(outcome, metrics, interval)
             }
-            Shown::MaintenanceOver {} => Self::MaintenanceOver,
-            Shown::Troubled { reason } => Self::Troubled(reason),
-            Shown::Silent { reason } => Self::Silent(reason),
-            Shown::Parked { reason } => Self::Parked(reason),
-            Shown::MaintenanceBegan { window } => Self::MaintenanceBegan(window),
-            Shown::MaintenanceEnded {} => Self::MaintenanceEnded,
-            Shown::Redeclared {} => Self::Redeclared,
-            Shown::Seen { sighting } => Self::Seen(sighting),
-            Shown::Still {} => Self::Still,
-            Shown::Alone {} => Self::Alone,
+            InputJson::MaintenanceOver {} => Self::MaintenanceOver,
+            InputJson::Troubled { reason } => Self::Troubled(reason),
+            InputJson::Silent { reason } => Self::Silent(reason),
+            InputJson::Parked { reason } => Self::Parked(reason),
+            InputJson::MaintenanceBegan { window } => Self::MaintenanceBegan(window),
+            InputJson::MaintenanceEnded {} => Self::MaintenanceEnded,
+            InputJson::Redeclared {} => Self::Redeclared,
+            InputJson::Seen { sighting: observation } => Self::Seen(observation),
+            InputJson::Still {} => Self::Still,
+            InputJson::Alone {} => Self::Alone,
         }
     }
 }

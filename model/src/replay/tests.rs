@@ -69,7 +69,7 @@ fn again(stored: &Stored, policy: &Policy) -> (&'static str, String) {
 }
 
 #[test]
-fn semantics_3_other_limits_decide_otherwise() {
+fn semantics_3_other_thresholds_give_another_decision() {
     let usual = policy(&[("cpu_usage_percent", limit(85.0, 0))]);
     let steps = [(usual.clone(), cpu(50.0)), (usual.clone(), cpu(91.2))];
     let stored = run(&steps);
@@ -101,7 +101,7 @@ fn a_hold_time_counts_from_when_the_violation_was_first_seen() {
 
 /// The state of a removed threshold must be dropped, or its level would stay active forever.
 #[test]
-fn a_limit_that_is_left_out_no_longer_holds() {
+fn removed_threshold_no_longer_applies() {
     let both = policy(&[("cpu_usage_percent", limit(85.0, 0)), ("queue", limit(95.0, 0))]);
     let failing = Input::Observed(Outcome::critical("refused"), Metrics::default());
     let steps = [cpu(90.0), failing.clone(), failing, cpu(50.0)].map(|input| (both.clone(), input));
@@ -114,7 +114,7 @@ fn a_limit_that_is_left_out_no_longer_holds() {
 }
 
 #[test]
-fn inputs_are_shown_as_people_read_them() {
+fn inputs_have_a_readable_json_form() {
     let usual = policy(&[("cpu_usage_percent", limit(85.0, 0))]);
     let stored = run(&[(usual.clone(), cpu(50.0)), (usual, cpu(91.0))]);
     let shown = serde_json::to_value(&stored[1].1.inputs).unwrap();
@@ -165,10 +165,10 @@ fn any_policy() -> impl Strategy<Value = Policy> {
 }
 
 /// Generates a sequence of policies, each in effect for some inputs.
-fn any_life() -> impl Strategy<Value = Vec<(Policy, Input)>> {
-    let reign = (any_policy(), prop::collection::vec(any_input(), 1..25));
-    prop::collection::vec(reign, 1..4).prop_map(|reigns| {
-        let steps = reigns.into_iter().flat_map(|(policy, inputs)| {
+fn any_history() -> impl Strategy<Value = Vec<(Policy, Input)>> {
+    let period = (any_policy(), prop::collection::vec(any_input(), 1..25));
+    prop::collection::vec(period, 1..4).prop_map(|periods| {
+        let steps = periods.into_iter().flat_map(|(policy, inputs)| {
             inputs.into_iter().map(move |input| (policy.clone(), input))
         });
         steps.collect()
@@ -177,8 +177,8 @@ fn any_life() -> impl Strategy<Value = Vec<(Policy, Input)>> {
 
 proptest! {
     #[test]
-    fn semantics_3_the_policy_that_decided_decides_the_same_again(life in any_life()) {
-        for (policy, stored) in run(&life) {
+    fn semantics_3_original_policy_reproduces_the_decision(history in any_history()) {
+        for (policy, stored) in run(&history) {
             let decision = stored.inputs.decide(&policy);
             prop_assert_eq!(decision.status, stored.change.to);
             prop_assert_eq!(decision.reason, stored.reason);
@@ -186,8 +186,8 @@ proptest! {
     }
 
     #[test]
-    fn what_is_shown_reads_back_and_decides_the_same(life in any_life()) {
-        for (policy, stored) in run(&life) {
+    fn inputs_round_trip_through_json_and_give_the_same_decision(history in any_history()) {
+        for (policy, stored) in run(&history) {
             let text = serde_json::to_string(&stored.inputs).unwrap();
             let read: Inputs = serde_json::from_str(&text).unwrap();
             prop_assert_eq!(read.decide(&policy), stored.inputs.decide(&policy));

@@ -13,7 +13,7 @@ use crate::{
     decode::{
         Fields, Problems, body, boolean, child, duration, integer, number, resource_id, text,
     },
-    kind::{Context, can_have},
+    kind::{Context, can_match},
     selector::{MAX_KEY, MAX_VALUE, is_label_key, is_label_value},
     threshold::{Direction, Threshold},
 };
@@ -96,7 +96,7 @@ impl Defaults {
     /// advance.
     fn thresholds(&self, kinds: Kinds, check: Option<&CheckSpec>) -> BTreeMap<String, Threshold> {
         let known = check.and_then(|check| kinds.metrics(check));
-        let meets = |limit: &String| known.is_none_or(|known| can_have(known, limit));
+        let meets = |limit: &String| known.is_none_or(|known| can_match(known, limit));
         let limits = self.thresholds.iter().filter(|(limit, _)| meets(limit));
         limits.map(|(name, limit)| (name.clone(), *limit)).collect()
     }
@@ -154,10 +154,10 @@ impl SpecDecoder<'_> {
         let check = self.check(&mut fields, problems);
         let probe_region = fields.optional("probe_region", text(100));
         if let Some(check) = check.as_ref().filter(|_| probe_region.is_some()) {
-            self.travel(check, &fields, problems);
+            self.validate_remote(check, &fields, problems);
         }
         if check.as_ref().is_some_and(|check| !check.is_probed()) {
-            timing.take_reports_at_their_word(value);
+            timing.apply_push_defaults(value);
         }
         let policy = self.policy(&mut fields, &timing, check.as_ref(), problems);
         if let (Some(path), Some(body)) = (id, &declared)
@@ -165,7 +165,7 @@ impl SpecDecoder<'_> {
         {
             fields.problem("id", format!("differs from the id in the path, {path}"));
         }
-        fields.later(&["alerts", "runbook"]);
+        fields.reject_reserved(&["alerts", "runbook"]);
         if self.origin == Origin::Config {
             // Shorthand keys in a configuration file have already been expanded.
             let targets = self.kinds.targets().into_iter().map(|(target, _)| target);
@@ -196,7 +196,7 @@ impl SpecDecoder<'_> {
             description,
             probe_region,
         };
-        if let Some(detail) = self.misnamed(&spec) {
+        if let Some(detail) = self.source_id_error(&spec) {
             problems.report(child(&child(pointer, "check"), spec.check.kind()), detail);
             return None;
         }
@@ -208,7 +208,7 @@ impl SpecDecoder<'_> {
     }
 
     /// Returns an error if a source does not have the canonical id, by which its resources refer to it.
-    fn misnamed(&self, spec: &ResourceSpec) -> Option<String> {
+    fn source_id_error(&self, spec: &ResourceSpec) -> Option<String> {
         let id = ResourceId::of_source(&spec.name);
         let is_source = self.kinds.of(&spec.check).is_some_and(|kind| kind.is_source);
         (is_source && spec.id != id).then(|| {
@@ -220,8 +220,8 @@ impl SpecDecoder<'_> {
 
     /// Rejects a check that a node in another region would not run. That node applies the API's restrictions and uses
     /// none of its own configuration.
-    fn travel(&self, check: &CheckSpec, fields: &Fields<'_>, problems: &Problems) {
-        if !self.kinds.can_travel(check) {
+    fn validate_remote(&self, check: &CheckSpec, fields: &Fields<'_>, problems: &Problems) {
+        if !self.kinds.can_run_remotely(check) {
             let detail = format!("`{}` checks cannot run from another region", check.kind());
             return fields.problem("probe_region", detail);
         }
@@ -299,7 +299,7 @@ struct Timing {
 impl Timing {
     /// Defaults `failures` and `successes` to 1 for pushed results. A report is already a verdict: requiring two would
     /// hide a failed backup until the next one fails. Explicit values still apply.
-    fn take_reports_at_their_word(&mut self, declaration: &Value) {
+    fn apply_push_defaults(&mut self, declaration: &Value) {
         if declaration["failures"].is_null() {
             self.failures = 1;
         }
@@ -333,8 +333,10 @@ impl Timing {
 fn resource_type(value: &Value) -> Result<ResourceType, String> {
     let name = value.as_str().ok_or("expected a resource type such as ENDPOINT")?;
     let found = name.parse().map_err(|e: crate::resource::UnknownResourceType| e.to_string())?;
-    if ResourceType::declared().all(|known| known != found) {
-        return Err(format!("{found} is reserved for discovered resources; declare a SERVICE or a CONTAINER"));
+    if ResourceType::declarable().all(|known| known != found) {
+        return Err(format!(
+            "{found} is reserved for discovered resources; declare a SERVICE or a CONTAINER"
+        ));
     }
     Ok(found)
 }

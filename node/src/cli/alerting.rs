@@ -27,7 +27,9 @@ pub(crate) enum AlertingCommand {
     /// List firing alerts and their receivers
     Alerts(AlertsArgs),
     /// List, show and acknowledge incidents (alerts grouped by root cause)
-    #[command(after_help = "Examples:\n  bellwether incidents                   list the latest incidents\n  bellwether incidents show 12           show the timeline, impact and runbook\n  bellwether incidents ack 12 --for 2h   stop repeats and escalation")]
+    #[command(
+        after_help = "Examples:\n  bellwether incidents                   list the latest incidents\n  bellwether incidents show 12           show the timeline, impact and runbook\n  bellwether incidents ack 12 --for 2h   stop repeats and escalation"
+    )]
     Incidents {
         /// Only unresolved incidents
         #[arg(long)]
@@ -101,7 +103,7 @@ fn texts(list: &Value, key: &str) -> Vec<String> {
 }
 
 /// Prints a list as a table, or `if_empty` if it has no items.
-fn listed(
+fn print_list(
     all: &Value,
     names: Vec<String>,
     (table, if_empty): (&TableView, &str),
@@ -153,10 +155,10 @@ async fn alerts(args: &AlertsArgs, client: &Client, output: &Output) -> Result<V
             &state,
             &or_dash(Some(row.incident).filter(|number| *number > 0)),
             &names(&row.receivers, |receiver| &receiver.name).join(","),
-            row.annotations.get("summary").unwrap_or(&alerts::shown(&row.labels)),
+            row.annotations.get("summary").unwrap_or(&alerts::format_labels(&row.labels)),
         ]);
     }
-    listed(&all, fingerprints, (&table, "No alerts are firing."), output)
+    print_list(&all, fingerprints, (&table, "No alerts are firing."), output)
 }
 
 fn label<'a>(alert: &'a AlertView, name: &str) -> &'a str {
@@ -168,7 +170,7 @@ async fn why_not(id: &str, client: &Client, output: &Output) -> Result<Verdict, 
     let WhyView { remarks, alerts, incidents } = decode(&json)?;
     let mut parts = Vec::from_iter(Some(remarks).filter(|lines| !lines.is_empty()));
     for alert in &alerts {
-        let head = format!("{} is {}:", alerts::shown(&alert.labels), alert.state);
+        let head = format!("{} is {}:", alerts::format_labels(&alert.labels), alert.state);
         let reasons = alert.reasons.iter().map(|reason| format!("  - {reason}"));
         parts.push([head].into_iter().chain(reasons).collect());
     }
@@ -200,7 +202,7 @@ async fn on_call(client: &Client, output: &Output) -> Result<Verdict, CliError> 
     for shift in &shifts {
         table.row([&shift.schedule, &shift.receiver, &shift.until_local, &shift.next]);
     }
-    listed(
+    print_list(
         &all,
         names(&shifts, |shift| &shift.receiver),
         (&table, "No on-call schedule is configured; add one to alerts.schedules."),

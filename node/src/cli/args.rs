@@ -29,7 +29,7 @@ pub(crate) use super::sinks::SinksCommand;
 pub(crate) use super::sources::SourcesArgs;
 pub(crate) use super::subscriptions::SubscriptionsArgs;
 pub(crate) use super::token::TokenCommand;
-use crate::config::Origins;
+use crate::config::ConfigInputs;
 pub(crate) use topic::TopicArgs;
 
 /// Monitors infrastructure and reports health changes as ordered events without gaps.
@@ -94,7 +94,9 @@ pub(crate) enum Command {
     #[command(subcommand)]
     Check(CheckCommand),
     /// Show the keys of the configuration, and the keys and metrics of checks, sources and sinks
-    #[command(after_help = "Examples:\n  bellwether explain                    all sections, and the kinds of check, source, sink and receiver\n  bellwether explain http               the keys, defaults and metrics of the http check\n  bellwether explain history            the keys of a configuration section\n  bellwether explain node.memory_limit  one key")]
+    #[command(
+        after_help = "Examples:\n  bellwether explain                    all sections, and the kinds of check, source, sink and receiver\n  bellwether explain http               the keys, defaults and metrics of the http check\n  bellwether explain history            the keys of a configuration section\n  bellwether explain node.memory_limit  one key"
+    )]
     Explain {
         /// A configuration section or a kind of check, source, sink or receiver, optionally followed by .KEY
         #[arg(value_name = "NAME")]
@@ -124,7 +126,9 @@ pub(crate) enum Command {
     #[command(subcommand)]
     Config(ConfigCommand),
     /// List event sinks with their state and lag
-    #[command(after_help = "Examples:\n  bellwether sinks                                 list sinks with their state and lag\n  bellwether sinks reset pulsar --to oldest        send all stored events again")]
+    #[command(
+        after_help = "Examples:\n  bellwether sinks                                 list sinks with their state and lag\n  bellwether sinks reset pulsar --to oldest        send all stored events again"
+    )]
     Sinks {
         #[command(subcommand)]
         command: Option<SinksCommand>,
@@ -176,7 +180,9 @@ pub(crate) enum Command {
 
 /// `bellwether run`.
 #[derive(Debug, Clone, Args)]
-#[command(after_help = "Examples:\n  bellwether run                                 run the embedded quick start\n  bellwether run --config bellwether.yaml        load this file and the conf.d/*.yaml next to it\n  BELLWETHER_NODE__NAME=n2 bellwether run --config bellwether.yaml --data-dir /var/lib/n2")]
+#[command(
+    after_help = "Examples:\n  bellwether run                                 run the embedded quick start\n  bellwether run --config bellwether.yaml        load this file and the conf.d/*.yaml next to it\n  BELLWETHER_NODE__NAME=n2 bellwether run --config bellwether.yaml --data-dir /var/lib/n2"
+)]
 pub(crate) struct RunArgs {
     /// Configuration file; without one, the node monitors this host and itself
     #[arg(short, long, env = "BELLWETHER_CONFIG", value_name = "FILE")]
@@ -198,8 +204,8 @@ pub(crate) struct RunArgs {
 
 impl RunArgs {
     /// Returns the configuration inputs, including this process's environment.
-    pub(crate) fn origins(&self) -> Origins {
-        Origins {
+    pub(crate) fn config_inputs(&self) -> ConfigInputs {
+        ConfigInputs {
             file: self.config.clone(),
             environment: std::env::vars_os().collect(),
             listen_http: self.listen_http.clone(),
@@ -212,7 +218,9 @@ impl RunArgs {
 #[derive(Debug, Subcommand)]
 pub(crate) enum CheckCommand {
     /// Validate a configuration, and print every problem with its file, line and key
-    #[command(after_help = "Examples:\n  bellwether check config bellwether.yaml\n  bellwether check config bellwether.yaml -o json    machine-readable output\n  bellwether check config --schema                   print the JSON Schema for editors")]
+    #[command(
+        after_help = "Examples:\n  bellwether check config bellwether.yaml\n  bellwether check config bellwether.yaml -o json    machine-readable output\n  bellwether check config --schema                   print the JSON Schema for editors"
+    )]
     Config {
         /// Configuration file; the conf.d/*.yaml next to it and the environment are also read
         #[arg(value_name = "FILE", required_unless_present = "schema")]
@@ -227,7 +235,9 @@ pub(crate) enum CheckCommand {
 
 /// `bellwether get`.
 #[derive(Debug, Clone, Args)]
-#[command(after_help = "Examples:\n  bellwether get                                all resources\n  bellwether get endpoint -l team=shop          filter by type and label\n  bellwether get pods -n web                    kubectl names work: nodes, deploy, svc, pvc …\n  bellwether get host:n1 -o json                one resource as JSON\n  bellwether get --status critical -w           critical resources, then watch for changes\n  bellwether get -l team=shop --exit-status     exit 1 unless all of them are HEALTHY")]
+#[command(
+    after_help = "Examples:\n  bellwether get                                all resources\n  bellwether get endpoint -l team=shop          filter by type and label\n  bellwether get pods -n web                    kubectl names work: nodes, deploy, svc, pvc …\n  bellwether get host:n1 -o json                one resource as JSON\n  bellwether get --status critical -w           critical resources, then watch for changes\n  bellwether get -l team=shop --exit-status     exit 1 unless all of them are HEALTHY"
+)]
 pub(crate) struct GetArgs {
     /// A resource type such as ENDPOINT or pods, or a resource ID [default: all resources]
     #[arg(value_name = "TYPE|ID")]
@@ -257,13 +267,19 @@ pub(crate) struct GetArgs {
 #[derive(Debug, Subcommand)]
 pub(crate) enum EventsCommand {
     /// List past events, oldest first
-    #[command(after_help = "Examples:\n  bellwether events list --since 1h                 events of all resources\n  bellwether events list --type removed --since 7d  deleted resources, with time and owner\n  bellwether events list host:n1 --after 17 -o json")]
+    #[command(
+        after_help = "Examples:\n  bellwether events list --since 1h                 events of all resources\n  bellwether events list --type removed --since 7d  deleted resources, with time and owner\n  bellwether events list host:n1 --after 17 -o json"
+    )]
     List(ListArgs),
     /// Print events as they happen, until interrupted; resumes without a gap after a disconnect
-    #[command(after_help = "Examples:\n  bellwether events tail\n  bellwether events tail -l team=shop -o json | jq .data.reason\n  bellwether events tail --pulsar pulsar://broker:6650 --oldest    the topic's stored events, then new ones")]
+    #[command(
+        after_help = "Examples:\n  bellwether events tail\n  bellwether events tail -l team=shop -o json | jq .data.reason\n  bellwether events tail --pulsar pulsar://broker:6650 --oldest    the topic's stored events, then new ones"
+    )]
     Tail(TailArgs),
     /// Check event files or a topic for gaps, wrong order, duplicates and incomplete lines
-    #[command(after_help = "Examples:\n  bellwether events verify                                  the files of the node's file sink\n  bellwether events verify data/events.jsonl                one file\n  bellwether events verify n1/events*.jsonl n2/events*.jsonl  all nodes, including rotated files\n  bellwether events verify --pulsar pulsar://broker:6650     all events in a topic\n\nAfter a crash, a topic may contain an event more than once. Such duplicates are counted but are not errors.")]
+    #[command(
+        after_help = "Examples:\n  bellwether events verify                                  the files of the node's file sink\n  bellwether events verify data/events.jsonl                one file\n  bellwether events verify n1/events*.jsonl n2/events*.jsonl  all nodes, including rotated files\n  bellwether events verify --pulsar pulsar://broker:6650     all events in a topic\n\nAfter a crash, a topic may contain an event more than once. Such duplicates are counted but are not errors."
+    )]
     Verify {
         /// JSON Lines files, in any order [default: the files of a single node's file sink]
         #[arg(value_name = "FILE", conflicts_with = "pulsar")]
@@ -330,7 +346,9 @@ pub(crate) struct TailArgs {
 
 /// `bellwether coverage`.
 #[derive(Debug, Clone, Args)]
-#[command(after_help = "Examples:\n  bellwether coverage --since 1h\n  bellwether coverage --since 7d endpoint:shop\n  bellwether coverage --missed            list resources with missed checks, and the reasons\n\nExits 1 if the counts do not add up to the scheduled checks.")]
+#[command(
+    after_help = "Examples:\n  bellwether coverage --since 1h\n  bellwether coverage --since 7d endpoint:shop\n  bellwether coverage --missed            list resources with missed checks, and the reasons\n\nExits 1 if the counts do not add up to the scheduled checks."
+)]
 pub(crate) struct CoverageArgs {
     /// Resource ID [default: all resources]
     #[arg(value_name = "ID")]

@@ -17,21 +17,23 @@ use super::{
     client::{Client, Query},
     error::{CliError, Verdict},
     output::{Output, note},
-    rows::{items, shown, text},
+    rows::{format_scalar, items, text},
     table::TableView,
     text::{grouped, printable},
 };
-use chain::Chains;
+use chain::ChainVerifier;
 
 const AUDIT: [&str; 3] = ["api", "v1", "audit"];
 const EXPORT: [&str; 4] = ["api", "v1", "audit", "export"];
-const PAGE: usize = 5_000;
+const PAGE_SIZE: usize = 5_000;
 
 /// `bellwether audit`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum AuditCommand {
     /// List changes, newest first, with the caller, action and source address
-    #[command(after_help = "Examples:\n  bellwether audit list --since 24h\n  bellwether audit list -o json | jq '.[] | select(.deed.object==\"host:n1\")'    with the old and new values")]
+    #[command(
+        after_help = "Examples:\n  bellwether audit list --since 24h\n  bellwether audit list -o json | jq '.[] | select(.deed.object==\"host:n1\")'    with the old and new values"
+    )]
     List {
         /// Only changes within this duration
         #[arg(long, value_name = "DURATION")]
@@ -44,7 +46,9 @@ pub(crate) enum AuditCommand {
     #[command(after_help = "Example:\n  bellwether audit export > audit.jsonl")]
     Export,
     /// Verify that no entry was modified or removed; otherwise names the entry and exits 1
-    #[command(after_help = "Examples:\n  bellwether audit verify                            verify the node's audit log\n  bellwether audit verify audit.jsonl                verify an export\n  bellwether audit verify -o json > known.json       save a checkpoint on another machine, and later:\n  bellwether audit verify --known known.json         verify that no entry up to the checkpoint was removed or modified")]
+    #[command(
+        after_help = "Examples:\n  bellwether audit verify                            verify the node's audit log\n  bellwether audit verify audit.jsonl                verify an export\n  bellwether audit verify -o json > known.json       save a checkpoint on another machine, and later:\n  bellwether audit verify --known known.json         verify that no entry up to the checkpoint was removed or modified"
+    )]
     Verify {
         /// Files from `audit export` [default: the node's audit log]
         #[arg(value_name = "FILE")]
@@ -67,8 +71,9 @@ pub(super) async fn run(
             let mut query: Query = vec![("limit", limit.to_string())];
             query.extend(since.map(|since| ("since", since.to_string())));
             let entries = client.get(&AUDIT, &[], &query).await?.body;
-            let objects =
-                |all: &Value| items(all).iter().map(|one| shown(&one["deed"]["object"])).collect();
+            let objects = |all: &Value| {
+                items(all).iter().map(|one| format_scalar(&one["deed"]["object"])).collect()
+            };
             output.show(&entries, objects, |output| output.table(&table(&entries)))?;
             Ok(Verdict::Good)
         }
@@ -77,14 +82,14 @@ pub(super) async fn run(
             Ok(Verdict::Good)
         }
         AuditCommand::Verify { known, .. } => {
-            let is_joined = known.is_some();
-            let mut chains = Chains::new(&known_heads(known.as_deref())?);
+            let has_checkpoint = known.is_some();
+            let mut chain_verifier = ChainVerifier::new(&known_heads(known.as_deref())?);
             each_line(client, |line| {
-                chains.take(line);
+                chain_verifier.verify_line(line);
                 Ok(())
             })
             .await?;
-            told(chains, is_joined, output)
+            print_result(chain_verifier, has_checkpoint, output)
         }
     }
 }
@@ -95,16 +100,16 @@ pub(super) fn verify_files(
     known: Option<&Path>,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    let mut chains = Chains::new(&known_heads(known)?);
+    let mut chain_verifier = ChainVerifier::new(&known_heads(known)?);
     for path in files {
         let failed = |error: std::io::Error| {
             CliError::Failed(format!("cannot read {}: {error}", path.display()))
         };
         for line in BufReader::new(File::open(path).map_err(failed)?).lines() {
-            chains.take(&line.map_err(failed)?);
+            chain_verifier.verify_line(&line.map_err(failed)?);
         }
     }
-    told(chains, known.is_some(), output)
+    print_result(chain_verifier, known.is_some(), output)
 }
 
 /// Calls `show` for every stored entry: the log of `meta` first, then the log of each shard.
@@ -116,12 +121,13 @@ async fn each_line(
     loop {
         let mut after = 0;
         loop {
-            let mut query: Query = vec![("after", after.to_string()), ("limit", PAGE.to_string())];
+            let mut query: Query =
+                vec![("after", after.to_string()), ("limit", PAGE_SIZE.to_string())];
             query.extend(log.map(|shard: u32| ("shard", shard.to_string())));
             let page = match client.text(&EXPORT, &query).await {
                 // There are no more shards.
-                Err(CliError::Refused(refusal))
-                    if refusal.status == StatusCode::NOT_FOUND && log.is_some() =>
+                Err(CliError::Api(rejection))
+                    if rejection.status == StatusCode::NOT_FOUND && log.is_some() =>
                 {
                     return Ok(());
                 }
@@ -143,31 +149,38 @@ fn known_heads(path: Option<&Path>) -> Result<Value, CliError> {
     read.map_err(|why| CliError::Failed(format!("cannot read {}: {why}", path.display())))
 }
 
-fn told(chains: Chains, is_joined: bool, output: &Output) -> Result<Verdict, CliError> {
-    let (heads, faults) = chains.done();
+fn print_result(
+    chain_verifier: ChainVerifier,
+    has_checkpoint: bool,
+    output: &Output,
+) -> Result<Verdict, CliError> {
+    let (heads, faults) = chain_verifier.finish();
     output.show(
         &heads,
-        |all| items(all).iter().map(|one| shown(&one["log"])).collect(),
+        |all| items(all).iter().map(|one| format_scalar(&one["log"])).collect(),
         |output| {
             let mut table = TableView::new(&["LOG", "FIRST", "LAST", "SHA-256 OF THE LAST"]);
             for head in items(&heads) {
                 table.row([
                     text(head, "log"),
-                    &shown(&head["first"]),
-                    &shown(&head["last"]),
+                    &format_scalar(&head["first"]),
+                    &format_scalar(&head["last"]),
                     text(head, "sha256"),
                 ]);
             }
             output.table(&table)
         },
     )?;
-    for fault in &faults {
-        note(&printable(fault));
+    for error in &faults {
+        note(&printable(error));
     }
     if faults.is_empty() {
         let entries = items(&heads).iter().filter_map(|head| head["entries"].as_u64()).sum::<u64>();
-        let rest =
-            if is_joined { "" } else { "; use `--known` to also detect truncation at the end" };
+        let rest = if has_checkpoint {
+            ""
+        } else {
+            "; use `--known` to also detect truncation at the end"
+        };
         note(&format!("{} entries form an unbroken hash chain{rest}", grouped(entries)));
         return Ok(Verdict::Good);
     }
@@ -177,16 +190,16 @@ fn told(chains: Chains, is_joined: bool, output: &Output) -> Result<Verdict, Cli
 fn table(entries: &Value) -> TableView {
     let mut table = TableView::new(&["TIME", "WHO", "ROLE", "FROM", "CALL", "OBJECT"]);
     for entry in items(entries) {
-        let deed = &entry["deed"];
-        let name = text(deed, "name");
-        let who = if name.is_empty() { text(deed, "who") } else { name };
+        let record = &entry["deed"];
+        let name = text(record, "name");
+        let caller = if name.is_empty() { text(record, "who") } else { name };
         table.row([
             text(entry, "at"),
-            who,
-            text(deed, "role"),
-            text(deed, "from"),
-            text(deed, "call"),
-            text(deed, "object"),
+            caller,
+            text(record, "role"),
+            text(record, "from"),
+            text(record, "call"),
+            text(record, "object"),
         ]);
     }
     table

@@ -5,7 +5,7 @@
 #[cfg(feature = "s3")]
 mod bucket;
 mod create;
-mod folder;
+mod directory;
 mod list;
 mod manifest;
 mod pick;
@@ -28,7 +28,9 @@ use super::{
 #[derive(Debug, Subcommand)]
 pub(crate) enum BackupCommand {
     /// Back up a running cluster
-    #[command(after_help = "Examples:\n  bellwether backup create /var/backups/bellwether\n  bellwether backup create s3://backups/bellwether    uses the AWS_* variables; set AWS_ENDPOINT_URL for other servers\n  bellwether backup create DIR --stale                back up one node's replicas when there is no quorum\n\nEach backup gets its own directory. It contains the secrets in resource declarations, and the digests of tokens.")]
+    #[command(
+        after_help = "Examples:\n  bellwether backup create /var/backups/bellwether\n  bellwether backup create s3://backups/bellwether    uses the AWS_* variables; set AWS_ENDPOINT_URL for other servers\n  bellwether backup create DIR --stale                back up one node's replicas when there is no quorum\n\nEach backup gets its own directory. It contains the secrets in resource declarations, and the digests of tokens."
+    )]
     Create {
         /// A directory, or s3://BUCKET/PREFIX
         #[arg(value_name = "DIR-OR-URL")]
@@ -93,7 +95,7 @@ pub(super) async fn offline(command: &BackupCommand, output: &Output) -> Result<
                 data_dir: data_dir.clone(),
                 accept_data_loss: false,
             };
-            restore::run(place, &args.origins(), output).await
+            restore::run(place, &args.config_inputs(), output).await
         }
     }
 }

@@ -3,8 +3,8 @@
 //! All files are written to a temporary directory, which is removed when the command ends, including on Ctrl-C.
 
 mod disk;
+mod report;
 mod scratch;
-mod told;
 mod writes;
 
 use std::path::PathBuf;
@@ -19,7 +19,9 @@ use scratch::Scratch;
 
 /// `bellwether bench`.
 #[derive(Debug, Clone, Args)]
-#[command(after_help = "Examples:\n  bellwether bench                              measure the disk of the current directory\n  bellwether bench --dir /var/lib -o json       measure another disk, with JSON output\n\nThis takes about 15 seconds. It writes to a temporary directory, which it removes afterwards.")]
+#[command(
+    after_help = "Examples:\n  bellwether bench                              measure the disk of the current directory\n  bellwether bench --dir /var/lib -o json       measure another disk, with JSON output\n\nThis takes about 15 seconds. It writes to a temporary directory, which it removes afterwards."
+)]
 pub(crate) struct BenchArgs {
     /// Directory to write to, on the disk intended for the node's data
     #[arg(long, value_name = "DIRECTORY", default_value = ".")]
@@ -34,27 +36,27 @@ pub(super) fn run(args: &BenchArgs, output: &Output) -> Result<Verdict, CliError
     let failed = |e: std::io::Error| CliError::Failed(format!("cannot start: {e}"));
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let scratch = Scratch::new(&args.dir)?;
-    let measured = runtime.map_err(failed)?.block_on(Box::pin(async {
+    let bench_results = runtime.map_err(failed)?.block_on(Box::pin(async {
         tokio::select! {
-            measured = measure(&scratch, args.shards) => measured,
+            bench_results = measure(&scratch, args.shards) => bench_results,
             _ = tokio::signal::ctrl_c() => Err(CliError::Failed("interrupted".to_owned())),
         }
     }))?;
     output.show(
-        &told::json(args, &measured),
+        &report::json(args, &bench_results),
         |_| Vec::new(),
-        |o| told::text(o, args, &measured),
+        |o| report::text(o, args, &bench_results),
     )?;
     Ok(Verdict::Good)
 }
 
 /// The benchmark results.
-struct Measured {
+struct BenchResults {
     disk: disk::Latency,
     writes: Vec<writes::Load>,
 }
 
-async fn measure(scratch: &Scratch, shards: u32) -> Result<Measured, CliError> {
+async fn measure(scratch: &Scratch, shards: u32) -> Result<BenchResults, CliError> {
     note("measuring fdatasync");
     let disk = disk::measure(scratch.path()).await?;
     let node = writes::Node::open(scratch.path(), shards).await?;
@@ -64,5 +66,5 @@ async fn measure(scratch: &Scratch, shards: u32) -> Result<Measured, CliError> {
         writes.push(node.measure(clients).await?);
     }
     node.close().await;
-    Ok(Measured { disk, writes })
+    Ok(BenchResults { disk, writes })
 }

@@ -27,21 +27,23 @@ use authority::Authority;
 use files::{Pending, write};
 
 /// The validity of the CA, in days: ten years.
-const AUTHORITY_DAYS: u32 = 3_650;
+const CA_VALIDITY_DAYS: u32 = 3_650;
 
 /// `bellwether certs`.
 #[derive(Debug, Clone, Args)]
-#[command(after_help = "Examples:\n  bellwether certs --out certs n1 n2 n3         create a CA, and a certificate for each node\n  bellwether certs --out certs n1=10.0.0.1      make n1's certificate valid for this address, too\n  bellwether certs --out certs n4               add a node, signed by the existing CA in certs\n  bellwether certs --out certs --renew n1       replace the certificate and key of n1\n\nThe command writes ca.pem, ca.key, NAME.pem and NAME.key. If the directory already has ca.pem and\nca.key, that CA is used, so you can add nodes later. A node needs ca.pem and its own two files.\nKeep ca.key away from the nodes: anyone who has it can add nodes to the cluster.")]
+#[command(
+    after_help = "Examples:\n  bellwether certs --out certs n1 n2 n3         create a CA, and a certificate for each node\n  bellwether certs --out certs n1=10.0.0.1      make n1's certificate valid for this address, too\n  bellwether certs --out certs n4               add a node, signed by the existing CA in certs\n  bellwether certs --out certs --renew n1       replace the certificate and key of n1\n\nThe command writes ca.pem, ca.key, NAME.pem and NAME.key. If the directory already has ca.pem and\nca.key, that CA is used, so you can add nodes later. A node needs ca.pem and its own two files.\nKeep ca.key away from the nodes: anyone who has it can add nodes to the cluster."
+)]
 pub(crate) struct CertsArgs {
     /// Node names, as in `node.name`, each optionally with an IP address that clients connect to
-    #[arg(value_name = "NAME[=ADDRESS]", required = true, value_parser = named)]
-    nodes: Vec<Named>,
+    #[arg(value_name = "NAME[=ADDRESS]", required = true, value_parser = parse_subject)]
+    nodes: Vec<NodeSubject>,
     /// Output directory; created if it does not exist
     #[arg(long, value_name = "DIRECTORY")]
     out: PathBuf,
     /// Validity of the node certificates, in days
     #[arg(long, value_name = "N", default_value_t = 365,
-        value_parser = clap::value_parser!(u32).range(1..=i64::from(AUTHORITY_DAYS)))]
+        value_parser = clap::value_parser!(u32).range(1..=i64::from(CA_VALIDITY_DAYS)))]
     days: u32,
     /// Replace existing node certificates and keys; the CA is not changed
     #[arg(long)]
@@ -50,32 +52,32 @@ pub(crate) struct CertsArgs {
 
 /// A node name, and optionally the address that clients connect to.
 #[derive(Debug, Clone)]
-struct Named {
+struct NodeSubject {
     name: String,
     address: Option<IpAddr>,
 }
 
 /// Creates the certificates and prints their paths.
 pub(super) fn run(args: &CertsArgs, output: &Output) -> Result<Verdict, CliError> {
-    let (rows, found) = make(args)?;
+    let (rows, ca_existed) = make(args)?;
     output.show(&rows, names, |output| output.table(&table(&rows)))?;
-    note(&advice(args, found));
+    note(&advice(args, ca_existed));
     Ok(Verdict::Good)
 }
 
 /// Returns a row for each node, and true if the CA already existed.
 fn make(args: &CertsArgs) -> Result<(Value, bool), CliError> {
-    refuse_duplicates(&args.nodes)?;
+    reject_duplicates(&args.nodes)?;
     let now = whole_seconds(SystemTime::now());
     let until = in_days(now, args.days);
     let (authority, mut pending) = match Authority::find(&args.out)? {
         Some(authority) => (authority, Vec::new()),
-        None => Authority::make(&args.out, now, in_days(now, AUTHORITY_DAYS))?,
+        None => Authority::make(&args.out, now, in_days(now, CA_VALIDITY_DAYS))?,
     };
-    let found = pending.is_empty();
-    authority.refuse_beyond(now, until)?;
+    let ca_existed = pending.is_empty();
+    authority.check_expiry(now, until)?;
     let mut rows = Vec::new();
-    for Named { name, address } in &args.nodes {
+    for NodeSubject { name, address } in &args.nodes {
         let (certificate, key) = (file(&args.out, name, "pem"), file(&args.out, name, "key"));
         rows.push(row(name, &certificate, &key, until));
         let (certificate_pem, key_pem) = authority.sign((name, *address), now, until)?;
@@ -83,12 +85,12 @@ fn make(args: &CertsArgs) -> Result<(Value, bool), CliError> {
         pending.push(Pending::public(certificate, certificate_pem));
     }
     write(&args.out, &pending, args.renew)?;
-    Ok((Value::Array(rows), found))
+    Ok((Value::Array(rows), ca_existed))
 }
 
 /// Also rejects names that differ only in case, because DNS names (RFC 4343) and some file systems ignore case.
-fn refuse_duplicates(nodes: &[Named]) -> Result<(), CliError> {
-    for (n, Named { name, .. }) in nodes.iter().enumerate() {
+fn reject_duplicates(nodes: &[NodeSubject]) -> Result<(), CliError> {
+    for (n, NodeSubject { name, .. }) in nodes.iter().enumerate() {
         let mut former = nodes[..n].iter().map(|node| &node.name);
         if let Some(other) = former.find(|other| other.eq_ignore_ascii_case(name)) {
             return Err(CliError::Failed(format!(
@@ -127,10 +129,10 @@ fn table(rows: &Value) -> TableView {
 }
 
 /// Returns instructions for installing the files.
-fn advice(args: &CertsArgs, found: bool) -> String {
+fn advice(args: &CertsArgs, ca_existed: bool) -> String {
     let dir = args.out.display();
     let name = args.nodes.first().map_or("NAME", |node| &node.name);
-    let authority = if found {
+    let authority = if ca_existed {
         "The certificates are signed by the existing CA in"
     } else {
         "The certificates are signed by a new CA in"
@@ -141,18 +143,18 @@ fn advice(args: &CertsArgs, found: bool) -> String {
     )
 }
 
-fn named(text: &str) -> Result<Named, String> {
+fn parse_subject(text: &str) -> Result<NodeSubject, String> {
     let (name, address) = text.split_once('=').map_or((text, None), |(name, at)| (name, Some(at)));
     let address = address.map(str::parse).transpose();
     let address = address.map_err(|_| "expected an IP address after `=`, such as n1=10.0.0.1")?;
-    Ok(Named { name: node_name(name)?, address })
+    Ok(NodeSubject { name: node_name(name)?, address })
 }
 
 /// Applies the rule for `node.name`. `ca` is reserved, because it would overwrite the CA's files.
 fn node_name(text: &str) -> Result<String, String> {
     if text.eq_ignore_ascii_case("ca") {
         return Err(
-            "ca.pem and ca.key are reserved for the CA; choose another name for the node".into(),
+            "ca.pem and ca.key are reserved for the CA; choose another name for the node".into()
         );
     }
     if text.is_empty() || !is_plain_value(text) {

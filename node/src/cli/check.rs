@@ -11,12 +11,12 @@ use super::{
     text::counted,
 };
 use crate::{
-    config::{Config, ConfigProblem, Invalid, Origins, schema},
-    run::Shown,
+    config::{Config, ConfigInputs, ConfigProblem, InvalidConfig, schema},
+    run::ServerCert,
 };
 
 /// The maximum number of remarks in text output.
-const REMARKS: usize = 20;
+const MAX_SHOWN_REMARKS: usize = 20;
 
 /// Validates a file, or prints the schema.
 pub(super) fn run(command: &CheckCommand, output: &Output) -> Result<Verdict, CliError> {
@@ -36,49 +36,49 @@ pub(super) fn run(command: &CheckCommand, output: &Output) -> Result<Verdict, Cl
 }
 
 fn check(file: &Path, output: &Output) -> Result<Verdict, CliError> {
-    let origins = Origins {
+    let config_inputs = ConfigInputs {
         file: Some(file.to_owned()),
         environment: std::env::vars_os().collect(),
-        ..Origins::default()
+        ..ConfigInputs::default()
     };
-    match Config::load_with_remarks(&origins) {
+    match Config::load_with_remarks(&config_inputs) {
         Ok((config, _)) if !config.concerns.is_empty() => {
             warn(&config.warnings, output);
-            refuse(file, &Invalid::new(config.concerns), output)
+            report_invalid(file, &InvalidConfig::new(config.concerns), output)
         }
         Ok((config, remarks)) => {
-            if let Some(why) = unusable(&config) {
+            if let Some(why) = server_cert_error(&config) {
                 return Err(CliError::Failed(why));
             }
             let mut value = summary(&config);
             value["remarks"] = json!(remarks);
             value["warnings"] = json!(config.warnings);
-            output.show(&value, |_| ids(&config), |_| sentence(file, &config))?;
+            output.show(&value, |_| ids(&config), |_| summary_line(file, &config))?;
             warn(&config.warnings, output);
             if let Err(exposed) = config.listen.check_exposure(config.auth.is_some(), false) {
                 note(&format!("note: {exposed}"));
             }
             if matches!(output.format, Format::Table | Format::Wide | Format::Name) {
-                remark(&remarks);
+                print_remarks(&remarks);
             }
             Ok(Verdict::Good)
         }
-        Err(invalid) => refuse(file, &invalid, output),
+        Err(invalid_config) => report_invalid(file, &invalid_config, output),
     }
 }
 
 /// Returns the error if the server certificate in `listen.tls` cannot be loaded.
-fn unusable(config: &Config) -> Option<String> {
+fn server_cert_error(config: &Config) -> Option<String> {
     let files = config.listen.tls.as_ref()?;
-    Shown::load(files).err().map(|why| format!("listen.tls: {why}"))
+    ServerCert::load(files).err().map(|why| format!("listen.tls: {why}"))
 }
 
 /// Prints remarks as notes. They do not fail validation.
-fn remark(remarks: &[ConfigProblem]) {
-    for remark in remarks.iter().take(REMARKS) {
+fn print_remarks(remarks: &[ConfigProblem]) {
+    for remark in remarks.iter().take(MAX_SHOWN_REMARKS) {
         note(&format!("note: {remark}"));
     }
-    let more = remarks.len().saturating_sub(REMARKS);
+    let more = remarks.len().saturating_sub(MAX_SHOWN_REMARKS);
     if more > 0 {
         note(&format!("note: and {more} more; `-o json` lists all of them"));
     }
@@ -93,14 +93,18 @@ pub(super) fn warn(warnings: &[ConfigProblem], output: &Output) {
     }
 }
 
-pub(super) fn refuse(file: &Path, invalid: &Invalid, output: &Output) -> Result<Verdict, CliError> {
+pub(super) fn report_invalid(
+    file: &Path,
+    invalid_config: &InvalidConfig,
+    output: &Output,
+) -> Result<Verdict, CliError> {
     match output.format {
         Format::Table | Format::Wide | Format::Name => {
-            let count = invalid.problems.len();
-            note(&format!("{invalid}{}: {}", file.display(), counted(count, "problem")));
+            let count = invalid_config.problems.len();
+            note(&format!("{invalid_config}{}: {}", file.display(), counted(count, "problem")));
         }
         Format::Json | Format::Yaml => {
-            let value = json!({"valid": false, "problems": invalid.problems});
+            let value = json!({"valid": false, "problems": invalid_config.problems});
             output.show(&value, |_| Vec::new(), |_| String::new())?;
         }
     }
@@ -133,7 +137,7 @@ fn summary(config: &Config) -> Value {
     })
 }
 
-fn sentence(file: &Path, config: &Config) -> String {
+fn summary_line(file: &Path, config: &Config) -> String {
     let types: Vec<String> =
         types(config).into_iter().map(|(name, count)| format!("{count} {name}")).collect();
     let types = if types.is_empty() { String::new() } else { format!(" ({})", types.join(", ")) };

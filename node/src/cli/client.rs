@@ -1,8 +1,8 @@
 //! The client for the REST API.
 
 mod credentials;
+mod diagnostics;
 mod redirect;
-mod silence;
 mod stream;
 
 use std::{
@@ -22,29 +22,29 @@ use serde_json::Value;
 use tokio::time::sleep;
 
 use super::{
-    error::{CliError, Refusal},
+    error::{CliError, ErrorResponse},
     output::note,
 };
 pub(crate) use credentials::{Credentials, SOCKET};
-use silence::{disbelief, shown};
+use diagnostics::{certificate_remedy, without_credentials};
 
 /// The timeout for establishing a connection.
-const CONNECT: Duration = Duration::from_secs(5);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The timeout of a request, including the response body.
-const ANSWER: Duration = Duration::from_secs(30);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// The timeout of a request that every shard has to apply.
-const LONG: Duration = Duration::from_secs(300);
+const APPLY_TIMEOUT: Duration = Duration::from_secs(300);
 /// A stream that is idle for this long is considered dead. Keep-alives arrive far more often.
-const SILENCE: Duration = Duration::from_secs(60);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The number of retries of a write that is temporarily unavailable or has an unknown outcome.
-const REPEATS: usize = 2;
-const BETWEEN: Duration = Duration::from_secs(1);
+const MAX_RETRIES: usize = 2;
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The header with the node-assigned idempotency key. A write that is retried with this key is applied once.
-const KEY: &str = "idempotency-key";
+const IDEMPOTENCY_KEY: &str = "idempotency-key";
 /// The maximum size of a response body, in bytes.
 const MAX_BODY: usize = 64 << 20;
 /// The maximum number of redirects.
-const MAX_HOPS: usize = 10;
+const MAX_REDIRECTS: usize = 10;
 /// The maximum number of pages to fetch for one list.
 const MAX_PAGES: usize = 10_000;
 
@@ -63,17 +63,17 @@ pub(crate) type Query = Vec<(&'static str, String)>;
 pub(crate) struct Client {
     base: Url,
     /// The server URL as the user gave it.
-    named: Url,
+    server: Url,
     http: reqwest::Client,
     /// A client with a longer read timeout, for requests that every shard has to apply.
-    patient: reqwest::Client,
+    http_long_timeout: reqwest::Client,
     /// True once the warning about stale responses has been printed.
-    told: Arc<AtomicBool>,
+    warned_stale: Arc<AtomicBool>,
 }
 
 /// A successful response.
 #[derive(Debug)]
-pub(crate) struct Answer {
+pub(crate) struct JsonResponse {
     /// The response headers.
     pub(crate) headers: HeaderMap,
     /// The response body; null if it is empty.
@@ -81,49 +81,51 @@ pub(crate) struct Answer {
 }
 
 impl Client {
-    /// Creates a client for the node at `named`, which may be a Unix socket.
+    /// Creates a client for the node at `server`, which may be a Unix socket.
     ///
     /// # Errors
     ///
     /// The URL uses HTTPS and this machine has no trusted CA certificates, or a credentials file is unusable.
-    pub(crate) fn new(named: Url, credentials: &Credentials) -> Result<Self, CliError> {
-        let socket = (named.scheme() == SOCKET).then(|| credentials::socket(&named));
+    pub(crate) fn new(server: Url, credentials: &Credentials) -> Result<Self, CliError> {
+        let socket = (server.scheme() == SOCKET).then(|| credentials::socket(&server));
         let base = match &socket {
             Some(_) => Url::parse("http://localhost/").expect("this is a URL"),
-            None => named.clone(),
+            None => server.clone(),
         };
-        let (shown_to_it, authorities) = (credentials.headers()?, credentials.authorities()?);
+        let (auth_headers, ca_certificates) =
+            (credentials.headers()?, credentials.ca_certificates()?);
         let local = base.host_str().is_some_and(|host| {
             let ip = host.trim_matches(['[', ']']).parse::<std::net::IpAddr>();
             host == "localhost" || ip.is_ok_and(|ip| ip.is_loopback())
         });
-        let builder = |silence| Builder {
+        let builder = |read_timeout| Builder {
             // Watches and backups stream for as long as data arrives.
             timeout: None,
-            connect_timeout: Some(CONNECT),
-            read_timeout: Some(silence),
-            headers: shown_to_it.clone(),
+            connect_timeout: Some(CONNECT_TIMEOUT),
+            read_timeout: Some(read_timeout),
+            headers: auth_headers.clone(),
             // Bypass proxies for loopback addresses: a proxy would connect to its own localhost.
             proxy: if local { Proxy::Direct } else { Proxy::Environment },
-            ca_certificates: authorities.clone(),
+            ca_certificates: ca_certificates.clone(),
             unix_socket: socket.clone(),
             ..Builder::default()
         };
-        let build = |silence| match builder(silence).build() {
+        let build = |read_timeout| match builder(read_timeout).build() {
             // Plain HTTP must also work on a machine without trusted CA certificates.
             Err(_) if base.scheme() == "http" => {
-                Builder { ca_certificates: Some(Vec::new()), ..builder(silence) }.build()
+                Builder { ca_certificates: Some(Vec::new()), ..builder(read_timeout) }.build()
             }
             built => built,
         };
         let refused = |e| CliError::Failed(format!("cannot set up HTTPS: {}", root_cause(&e)));
-        let (http, patient) = (build(SILENCE).map_err(refused)?, build(LONG).map_err(refused)?);
-        Ok(Self { base, named, http, patient, told: Arc::default() })
+        let (http, http_long_timeout) =
+            (build(IDLE_TIMEOUT).map_err(refused)?, build(APPLY_TIMEOUT).map_err(refused)?);
+        Ok(Self { base, server, http, http_long_timeout, warned_stale: Arc::default() })
     }
 
     /// Returns the server URL without credentials, for messages.
-    pub(crate) fn shown(&self) -> Url {
-        shown(&self.named)
+    pub(crate) fn display_url(&self) -> Url {
+        without_credentials(&self.server)
     }
 
     /// Sends a GET to `path` followed by `rest`.
@@ -136,7 +138,7 @@ impl Client {
         path: &[&str],
         rest: &[&str],
         query: &Query,
-    ) -> Result<Answer, CliError> {
+    ) -> Result<JsonResponse, CliError> {
         self.send(Method::GET, self.url(path, rest, query), None).await
     }
 
@@ -146,9 +148,11 @@ impl Client {
     ///
     /// See [`CliError`].
     pub(crate) async fn text(&self, path: &[&str], query: &Query) -> Result<String, CliError> {
-        let answer = self.ask(&Method::GET, &self.url(path, &[], query), None, None).await?;
-        let (_, body) = self.whole(answer).await?;
-        String::from_utf8(body).map_err(|_| CliError::Failed("the response is not valid UTF-8".to_owned()))
+        let response =
+            self.send_once(&Method::GET, &self.url(path, &[], query), None, None).await?;
+        let (_, body) = self.read_success_body(response).await?;
+        String::from_utf8(body)
+            .map_err(|_| CliError::Failed("the response is not valid UTF-8".to_owned()))
     }
 
     /// Sends a POST with a JSON body.
@@ -156,7 +160,11 @@ impl Client {
     /// # Errors
     ///
     /// See [`CliError`].
-    pub(crate) async fn create(&self, path: &[&str], body: &Value) -> Result<Answer, CliError> {
+    pub(crate) async fn create(
+        &self,
+        path: &[&str],
+        body: &Value,
+    ) -> Result<JsonResponse, CliError> {
         self.send(Method::POST, self.url(path, &[], &Query::new()), Some(body)).await
     }
 
@@ -170,7 +178,7 @@ impl Client {
         path: &[&str],
         name: &str,
         body: Option<&Value>,
-    ) -> Result<Answer, CliError> {
+    ) -> Result<JsonResponse, CliError> {
         let method = if body.is_some() { Method::PUT } else { Method::DELETE };
         self.send(method, self.url(path, &[name], &Query::new()), body).await
     }
@@ -186,10 +194,11 @@ impl Client {
         (path, rest): (&[&str], &[&str]),
         query: &Query,
         body: &Value,
-    ) -> Result<Answer, CliError> {
-        let complete = |request: RequestBuilder| request.timeout(LONG).json(body);
+    ) -> Result<JsonResponse, CliError> {
+        let complete = |request: RequestBuilder| request.timeout(APPLY_TIMEOUT).json(body);
         let url = self.url(path, rest, query);
-        self.read(self.follow(&self.patient, &method, url, complete).await?).await
+        self.read(self.follow_redirects(&self.http_long_timeout, &method, url, complete).await?)
+            .await
     }
 
     /// Sends a POST without a body to `path` followed by `rest`.
@@ -202,7 +211,7 @@ impl Client {
         path: &[&str],
         rest: &[&str],
         query: &Query,
-    ) -> Result<Answer, CliError> {
+    ) -> Result<JsonResponse, CliError> {
         self.send(Method::POST, self.url(path, rest, query), None).await
     }
 
@@ -216,7 +225,7 @@ impl Client {
         path: &[&str],
         rest: &[&str],
         query: &Query,
-    ) -> Result<Answer, CliError> {
+    ) -> Result<JsonResponse, CliError> {
         self.send(Method::PUT, self.url(path, rest, query), None).await
     }
 
@@ -225,11 +234,15 @@ impl Client {
     /// # Errors
     ///
     /// See [`CliError`].
-    pub(crate) async fn delete(&self, path: &[&str], rest: &[&str]) -> Result<Answer, CliError> {
+    pub(crate) async fn delete(
+        &self,
+        path: &[&str],
+        rest: &[&str],
+    ) -> Result<JsonResponse, CliError> {
         self.send(Method::DELETE, self.url(path, rest, &Query::new()), None).await
     }
 
-    /// Fetches the pages of a list, up to `most` items.
+    /// Fetches the pages of a list, up to `max` items.
     ///
     /// # Errors
     ///
@@ -239,30 +252,33 @@ impl Client {
         path: &[&str],
         rest: &[&str],
         query: &Query,
-        most: usize,
+        max: usize,
     ) -> Result<Vec<Value>, CliError> {
         let mut url = self.url(path, rest, query);
         let mut rows = Vec::new();
         for _ in 0..MAX_PAGES {
-            let answer = self.send(Method::GET, url.clone(), None).await?;
-            let Value::Array(page) = answer.body else {
+            let response = self.send(Method::GET, url.clone(), None).await?;
+            let Value::Array(page) = response.body else {
                 return Err(CliError::Failed(format!(
                     "{} did not return a list",
-                    shown(&url)
+                    without_credentials(&url)
                 )));
             };
             rows.extend(page);
-            if rows.len() >= most {
-                rows.truncate(most);
+            if rows.len() >= max {
+                rows.truncate(max);
                 return Ok(rows);
             }
-            let next = answer.headers.get(LINK).and_then(|link| next_page(link.to_str().ok()?));
+            let next = response.headers.get(LINK).and_then(|link| next_page(link.to_str().ok()?));
             match next.map(|next| self.base.join(&next)) {
                 None => return Ok(rows),
                 // Never send the token to another origin.
                 Some(Ok(next)) if next.origin() == self.base.origin() => url = next,
                 Some(_) => {
-                    let detail = format!("the next-page link of {} points to another server", shown(&url));
+                    let detail = format!(
+                        "the next-page link of {} points to another server",
+                        without_credentials(&url)
+                    );
                     return Err(CliError::Failed(detail));
                 }
             }
@@ -288,23 +304,23 @@ impl Client {
         method: Method,
         url: Url,
         body: Option<&Value>,
-    ) -> Result<Answer, CliError> {
+    ) -> Result<JsonResponse, CliError> {
         let mut key = None;
-        for _ in 0..REPEATS {
-            let response = self.ask(&method, &url, body, key.as_ref()).await?;
-            let Some(name) = repeatable(&response) else { return self.read(response).await };
+        for _ in 0..MAX_RETRIES {
+            let response = self.send_once(&method, &url, body, key.as_ref()).await?;
+            let Some(name) = retry_key(&response) else { return self.read(response).await };
             note("the node cannot confirm yet that the change was applied; retrying");
             key = Some(name);
-            sleep(BETWEEN).await;
+            sleep(RETRY_DELAY).await;
         }
-        let last = self.ask(&method, &url, body, key.as_ref()).await?;
-        if repeatable(&last).is_some() {
+        let last = self.send_once(&method, &url, body, key.as_ref()).await?;
+        if retry_key(&last).is_some() {
             note("the change may still have been applied: check before you run this again");
         }
         self.read(last).await
     }
 
-    async fn ask(
+    async fn send_once(
         &self,
         method: &Method,
         url: &Url,
@@ -312,54 +328,55 @@ impl Client {
         key: Option<&HeaderValue>,
     ) -> Result<Response, CliError> {
         let complete = |request: RequestBuilder| {
-            let mut request = request.timeout(ANSWER);
+            let mut request = request.timeout(REQUEST_TIMEOUT);
             if let Some(body) = body {
                 request = request.json(body);
             }
             if let Some(key) = key {
-                request = request.header(KEY, key);
+                request = request.header(IDEMPOTENCY_KEY, key);
             }
             request
         };
-        self.follow(&self.http, method, url.clone(), complete).await
+        self.follow_redirects(&self.http, method, url.clone(), complete).await
     }
 
     /// Sends a request and follows same-origin redirects.
-    async fn follow(
+    async fn follow_redirects(
         &self,
         http: &reqwest::Client,
         method: &Method,
         mut url: Url,
         complete: impl Fn(RequestBuilder) -> RequestBuilder,
     ) -> Result<Response, CliError> {
-        for _ in 0..=MAX_HOPS {
+        for _ in 0..=MAX_REDIRECTS {
             let request = complete(http.request(method.clone(), url));
-            let answer = request.send().await.map_err(|e| self.unreachable(&e))?;
-            match redirect::next(&self.base, method, &answer)? {
+            let response = request.send().await.map_err(|e| self.unreachable(&e))?;
+            match redirect::next(&self.base, method, &response)? {
                 Some(next) => url = next,
-                None => return Ok(answer),
+                None => return Ok(response),
             }
         }
-        Err(CliError::Failed(format!("too many redirects from {}", self.shown())))
+        Err(CliError::Failed(format!("too many redirects from {}", self.display_url())))
     }
 
-    async fn read(&self, response: Response) -> Result<Answer, CliError> {
+    async fn read(&self, response: Response) -> Result<JsonResponse, CliError> {
         let status = response.status();
-        let (headers, body) = self.whole(response).await?;
+        let (headers, body) = self.read_success_body(response).await?;
         let body = match body.is_empty() || status == StatusCode::NO_CONTENT {
             true => Value::Null,
             false => serde_json::from_slice(&body).map_err(|_| {
-                let node = self.shown();
-                CliError::Failed(format!(
-                    "{node} did not return JSON; is it a Bellwether node?"
-                ))
+                let node = self.display_url();
+                CliError::Failed(format!("{node} did not return JSON; is it a Bellwether node?"))
             })?,
         };
-        Ok(Answer { headers, body })
+        Ok(JsonResponse { headers, body })
     }
 
     /// Reads the complete body, and converts an error status into an error.
-    async fn whole(&self, mut response: Response) -> Result<(HeaderMap, Vec<u8>), CliError> {
+    async fn read_success_body(
+        &self,
+        mut response: Response,
+    ) -> Result<(HeaderMap, Vec<u8>), CliError> {
         let (status, headers) = (response.status(), response.headers().clone());
         self.note_stale(&headers);
         let body = read_body(&mut response, MAX_BODY).await.map_err(|e| self.unreachable(&e))?;
@@ -368,7 +385,7 @@ impl Client {
         })?;
         if !status.is_success() {
             let retry = headers.get(RETRY_AFTER).and_then(|value| value.to_str().ok());
-            return Err(CliError::Refused(Refusal::read(status, retry, &body)));
+            return Err(CliError::Api(ErrorResponse::read(status, retry, &body)));
         }
         Ok((headers, body))
     }
@@ -377,21 +394,23 @@ impl Client {
     fn note_stale(&self, headers: &HeaderMap) {
         let since = headers.get("bellwether-stale-since").and_then(|value| value.to_str().ok());
         if let Some(since) = since
-            && !self.told.swap(true, Relaxed)
+            && !self.warned_stale.swap(true, Relaxed)
         {
             note(&format!(
                 "the response is stale: this node has not evaluated health since {since}; run `curl \
                  {}readyz?verbose` for the reason",
-                self.shown()
+                self.display_url()
             ));
         }
     }
 
     /// Converts a connection or transfer error into a message with a remedy.
     pub(crate) fn unreachable(&self, error: &reqwest::Error) -> CliError {
-        let (base, cause) = (self.shown(), root_cause(error));
-        if let Some(remedy) = disbelief(&cause) {
-            return CliError::Unreachable(format!("cannot verify the certificate of {base}: {cause}\n{remedy}"));
+        let (base, cause) = (self.display_url(), root_cause(error));
+        if let Some(remedy) = certificate_remedy(&cause) {
+            return CliError::Unreachable(format!(
+                "cannot verify the certificate of {base}: {cause}\n{remedy}"
+            ));
         }
         let what = match (error.is_connect(), error.is_timeout()) {
             (_, true) => format!("the request to {base} timed out"),
@@ -405,9 +424,9 @@ impl Client {
 }
 
 /// Returns the idempotency key if the write can be retried.
-fn repeatable(response: &Response) -> Option<HeaderValue> {
+fn retry_key(response: &Response) -> Option<HeaderValue> {
     let later = response.status() == StatusCode::SERVICE_UNAVAILABLE;
-    response.headers().get(KEY).filter(|_| later).cloned()
+    response.headers().get(IDEMPOTENCY_KEY).filter(|_| later).cloned()
 }
 
 /// The target of `rel="next"` (RFC 8288).
@@ -431,29 +450,30 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_write_of_unknown_outcome_is_repeated_under_its_name() {
+    async fn write_with_unknown_outcome_is_retried_with_its_idempotency_key() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let client = Client::new(
             format!("http://{}", listener.local_addr().unwrap()).parse().unwrap(),
             &Credentials::default(),
         );
         let node = tokio::spawn(async move {
-            let mut asked = Vec::new();
-            for answer in ["503 Service Unavailable\r\nidempotency-key: k1", "204 No Content"] {
+            let mut requests = Vec::new();
+            for response in ["503 Service Unavailable\r\nidempotency-key: k1", "204 No Content"] {
                 let (mut stream, _) = listener.accept().await.unwrap();
                 let mut request = vec![0; 4_096];
                 let length = stream.read(&mut request).await.unwrap();
-                asked.push(String::from_utf8_lossy(&request[..length]).into_owned());
-                let answer =
-                    format!("HTTP/1.1 {answer}\r\ncontent-length: 0\r\nconnection: close\r\n\r\n");
-                stream.write_all(answer.as_bytes()).await.unwrap();
+                requests.push(String::from_utf8_lossy(&request[..length]).into_owned());
+                let response = format!(
+                    "HTTP/1.1 {response}\r\ncontent-length: 0\r\nconnection: close\r\n\r\n"
+                );
+                stream.write_all(response.as_bytes()).await.unwrap();
             }
-            asked
+            requests
         });
         client.unwrap().write(&MAINTENANCE, "m", None).await.unwrap();
-        let asked = node.await.unwrap();
-        assert!(!asked[0].contains("idempotency-key"), "{}", asked[0]);
-        assert!(asked[1].contains("idempotency-key: k1"), "{}", asked[1]);
+        let requests = node.await.unwrap();
+        assert!(!requests[0].contains("idempotency-key"), "{}", requests[0]);
+        assert!(requests[1].contains("idempotency-key: k1"), "{}", requests[1]);
     }
 
     #[test]

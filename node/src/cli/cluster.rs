@@ -3,8 +3,8 @@
 mod drain;
 mod init;
 mod join;
+mod restart_lock;
 mod status;
-mod turn;
 
 use api::response::ClusterView;
 use clap::{Args, Subcommand};
@@ -26,16 +26,22 @@ const NODES: [&str; 4] = ["api", "v1", "cluster", "nodes"];
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClusterCommand {
     /// Show nodes, shards and replica moves in progress
-    #[command(after_help = "Examples:\n  bellwether cluster status\n  bellwether cluster status -w                 print again after every change, until interrupted\n  bellwether cluster status -o json | jq '.nodes[] | select(.error)'\n\nExits 1 if a node is unreachable or a shard has no leader.")]
+    #[command(
+        after_help = "Examples:\n  bellwether cluster status\n  bellwether cluster status -w                 print again after every change, until interrupted\n  bellwether cluster status -o json | jq '.nodes[] | select(.error)'\n\nExits 1 if a node is unreachable or a shard has no leader."
+    )]
     Status(StatusArgs),
     /// Create a cluster, with the node at --server as its first member; run this once
-    #[command(after_help = "Examples:\n  bellwether cluster init\n  bellwether --server http://127.0.0.1:7430 cluster init          node n2 of `make cluster`\n  bellwether --server unix:data cluster init --admin ann          with `auth:`; data is the node's data_dir\n\nThe other nodes join automatically if their `peers` include a member of the cluster and the\ncluster's CA signed their certificates (see `bellwether certs --help`).")]
+    #[command(
+        after_help = "Examples:\n  bellwether cluster init\n  bellwether --server http://127.0.0.1:7430 cluster init          node n2 of `make cluster`\n  bellwether --server unix:data cluster init --admin ann          with `auth:`; data is the node's data_dir\n\nThe other nodes join automatically if their `peers` include a member of the cluster and the\ncluster's CA signed their certificates (see `bellwether certs --help`)."
+    )]
     Init(init::InitArgs),
     /// Wait until the node has joined a cluster, and show what is blocking it
     #[command(after_help = "Example:\n  bellwether --server http://127.0.0.1:7430 cluster join")]
     Join,
     /// Transfer a node's leadership and replicas to other nodes, and show the progress
-    #[command(after_help = "Examples:\n  bellwether cluster drain n3                  returns once n3 is neither a leader nor a voter\n  bellwether cluster drain n3 --resume         return n3 to service")]
+    #[command(
+        after_help = "Examples:\n  bellwether cluster drain n3                  returns once n3 is neither a leader nor a voter\n  bellwether cluster drain n3 --resume         return n3 to service"
+    )]
     Drain {
         /// Node name or ID
         #[arg(value_name = "NODE")]
@@ -45,24 +51,32 @@ pub(crate) enum ClusterCommand {
         resume: bool,
     },
     /// Wait until it is safe to restart a node: all others are up and caught up, and none is restarting
-    #[command(after_help = "Examples:\n  bellwether cluster turn n3 --wait 10m && ssh n3 systemctl restart bellwether\n  bellwether --server unix:data cluster turn   for the local node with data_dir data, before stopping it\n  bellwether cluster turn n3 --release         cancel the restart\n\nThe command takes a cluster-wide restart lock. The lock is released once the node is back and\ncaught up, or if it does not stop within 2 minutes. Without a quorum the command does not wait,\nbecause a restart may be the fix.")]
-    Turn(turn::TurnArgs),
+    #[command(
+        after_help = "Examples:\n  bellwether cluster turn n3 --wait 10m && ssh n3 systemctl restart bellwether\n  bellwether --server unix:data cluster turn   for the local node with data_dir data, before stopping it\n  bellwether cluster turn n3 --release         cancel the restart\n\nThe command takes a cluster-wide restart lock. The lock is released once the node is back and\ncaught up, or if it does not stop within 2 minutes. Without a quorum the command does not wait,\nbecause a restart may be the fix."
+    )]
+    Turn(restart_lock::RestartLockArgs),
     /// Remove a node that has lost its disk, and allow its replacement to join
-    #[command(after_help = "Example:\n  bellwether cluster replace n3\n\nThen start n3 with its certificate and an empty data_dir: it joins as a new node. The command\nfails while the old n3 is reachable, or if a Raft group would lose its quorum.")]
+    #[command(
+        after_help = "Example:\n  bellwether cluster replace n3\n\nThen start n3 with its certificate and an empty data_dir: it joins as a new node. The command\nfails while the old n3 is reachable, or if a Raft group would lose its quorum."
+    )]
     Replace {
         /// Node name or ID
         #[arg(value_name = "NODE")]
         node: String,
     },
     /// Remove a node from the cluster permanently; its ID is never reused
-    #[command(after_help = "Example:\n  bellwether cluster remove n3\n\nDrain the node first if it is still running. The command fails if a Raft group would lose its\nquorum. The cluster no longer accepts the node's certificate. To bring back a node that has\nlost its disk, use `cluster replace` instead.")]
+    #[command(
+        after_help = "Example:\n  bellwether cluster remove n3\n\nDrain the node first if it is still running. The command fails if a Raft group would lose its\nquorum. The cluster no longer accepts the node's certificate. To bring back a node that has\nlost its disk, use `cluster replace` instead."
+    )]
     Remove {
         /// Node name or ID
         #[arg(value_name = "NODE")]
         node: String,
     },
     /// Allow a removed node to join again as a new node
-    #[command(after_help = "Example:\n  bellwether cluster allow n3\n\nThe cluster rejects the certificate of a removed node, regardless of its data_dir, ID or name.\nThis command allows the next node with that name or certificate to join, once.")]
+    #[command(
+        after_help = "Example:\n  bellwether cluster allow n3\n\nThe cluster rejects the certificate of a removed node, regardless of its data_dir, ID or name.\nThis command allows the next node with that name or certificate to join, once."
+    )]
     Allow {
         /// Former node name or ID
         #[arg(value_name = "NODE")]
@@ -95,7 +109,7 @@ pub(super) async fn run(
             note(&format!("{node} is back in service"));
             Ok(Verdict::Good)
         }
-        ClusterCommand::Turn(args) => turn::run(args, client).await,
+        ClusterCommand::Turn(args) => restart_lock::run(args, client).await,
         ClusterCommand::Replace { node } => {
             client.post(&NODES, &[node, "replace"], &Query::new()).await?;
             note(&format!(
@@ -120,7 +134,7 @@ pub(super) async fn run(
 }
 
 /// Fetches the node's view of the cluster, decoded and as JSON.
-async fn ask(client: &Client) -> Result<(ClusterView, Value), CliError> {
+async fn fetch_cluster(client: &Client) -> Result<(ClusterView, Value), CliError> {
     let json = client.get(&CLUSTER, &[], &Query::new()).await?.body;
     Ok((decode(&json)?, json))
 }

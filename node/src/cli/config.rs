@@ -8,9 +8,9 @@ mod init;
 use std::path::{Path, PathBuf};
 
 use api::{ConfigRefusal, ResourceIds, response::ConfigView};
-use model::hidden::{HIDDEN, hide_configuration};
+use model::redact::{REDACTED, redact_configuration};
 use serde_json::{Value, json};
-use sink_file::Rotated;
+use sink_file::RotatedFile;
 
 use super::{
     client::{Client, Query},
@@ -21,7 +21,7 @@ use super::{
     text::{age, grouped, now},
 };
 use crate::{
-    config::{Config, Draft, Invalid, Origins, as_environment, expanded},
+    config::{Config, ConfigInputs, Draft, InvalidConfig, as_environment, expand_home},
     kinds::KINDS,
 };
 
@@ -32,13 +32,13 @@ pub(super) use init::run as init;
 const PATH: [&str; 3] = ["api", "v1", "config"];
 
 /// The maximum number of ids shown for each kind of change.
-const SHOWN: usize = 20;
+const MAX_SHOWN: usize = 20;
 
 const NONE_STORED: &str =
     "no cluster configuration has been applied yet; apply one with `bellwether config apply FILE`";
 
 /// Returns true if no configuration is stored yet, as in a new multi-node cluster.
-fn is_stored_nowhere(config: &ConfigView) -> bool {
+fn has_no_stored_config(config: &ConfigView) -> bool {
     config.version == 0
 }
 
@@ -60,9 +60,9 @@ pub(super) async fn status(client: &Client, output: &Output) -> Result<Verdict, 
 }
 
 fn status_page(output: &Output, config: &ConfigView, lagging: usize) -> String {
-    let refusal = config.last_refusal.as_ref().map(refusal).unwrap_or_default();
-    if is_stored_nowhere(config) {
-        return format!("{NONE_STORED}\n{refusal}");
+    let rejection = config.last_refusal.as_ref().map(format_rejection).unwrap_or_default();
+    if has_no_stored_config(config) {
+        return format!("{NONE_STORED}\n{rejection}");
     }
     let by = match config.applied_by.as_deref() {
         Some("") => "to the whole cluster".to_owned(),
@@ -85,7 +85,7 @@ fn status_page(output: &Output, config: &ConfigView, lagging: usize) -> String {
     if let Some(last) = &config.last_change {
         page.push_str(&changes(&last.added, &last.changed, &last.removed));
     }
-    page.push_str(&refusal);
+    page.push_str(&rejection);
     if lagging > 0 {
         let mut table = TableView::new(&["SHARD", "VERSION"]);
         for shard in shards.iter().filter(|shard| shard.version != config.version) {
@@ -97,10 +97,14 @@ fn status_page(output: &Output, config: &ConfigView, lagging: usize) -> String {
 }
 
 /// Formats the errors of the last rejected reload, one per line.
-fn refusal(last: &ConfigRefusal) -> String {
+fn format_rejection(last: &ConfigRefusal) -> String {
     let age = age(last.at, now());
-    let lines: String =
-        last.problems.iter().take(SHOWN).map(|problem| format!("  {}\n", dash(problem))).collect();
+    let lines: String = last
+        .problems
+        .iter()
+        .take(MAX_SHOWN)
+        .map(|problem| format!("  {}\n", dash(problem)))
+        .collect();
     format!("Rejected  a newer file, {age} ago; the configuration above remains active:\n{lines}")
 }
 
@@ -117,7 +121,7 @@ fn changes(added: &ResourceIds, changed: &ResourceIds, removed: &ResourceIds) ->
 }
 
 fn first_ids(ids: &ResourceIds) -> Vec<&str> {
-    ids.first().iter().take(SHOWN).map(model::ResourceId::as_str).collect()
+    ids.first().iter().take(MAX_SHOWN).map(model::ResourceId::as_str).collect()
 }
 
 /// Compares a file with the active configuration. Exits 1 if they differ.
@@ -127,14 +131,14 @@ pub(super) async fn diff(
     output: &Output,
 ) -> Result<Verdict, CliError> {
     let config: ConfigView = decode(&client.get(&PATH, &[], &Query::new()).await?.body)?;
-    let is_of_the_cluster = is_stored_nowhere(&config) || config.applied_by.is_some();
+    let is_of_the_cluster = has_no_stored_config(&config) || config.applied_by.is_some();
     let running = Some(&config.file).filter(|file| !file.is_empty() && !is_of_the_cluster);
     let file = file.or_else(|| running.map(PathBuf::from)).ok_or_else(|| {
         CliError::Failed("specify a file to compare with the active configuration".into())
     })?;
     let local = if is_of_the_cluster { draft(&file)? } else { load(&file, &config)? };
     let (mut node, mut own) = (config.document, local.document.clone());
-    [&mut node, &mut own].into_iter().for_each(|document| hide_configuration(document, KINDS));
+    [&mut node, &mut own].into_iter().for_each(|document| redact_configuration(document, KINDS));
     let differences = diff::compare(&node, &own);
     // Redacted values cannot be compared, but the digests cover them.
     let may_differ =
@@ -142,7 +146,7 @@ pub(super) async fn diff(
     let value = json!({"file": file.display().to_string(), "version": config.version, "differences": differences});
     if may_differ {
         note(&format!(
-            "{} may differ from the active configuration in redacted values: `secrets` and `{HIDDEN}`",
+            "{} may differ from the active configuration in redacted values: `secrets` and `{REDACTED}`",
             file.display()
         ));
     } else if differences.is_empty() {
@@ -164,28 +168,30 @@ struct Local {
 /// Loads a file as `config apply` would.
 fn draft(file: &Path) -> Result<Local, CliError> {
     let draft = Draft::read(&[file.to_owned()], apply::standard_input);
-    let (document, digest) =
-        draft.map_err(|invalid| unsound(file, &invalid))?.whole(crate::kinds::KINDS);
+    let (document, digest) = draft
+        .map_err(|invalid_config| invalid_file(file, &invalid_config))?
+        .expanded(crate::kinds::KINDS);
     Ok(Local { document, digest })
 }
 
-fn unsound(file: &Path, why: &Invalid) -> CliError {
+fn invalid_file(file: &Path, why: &InvalidConfig) -> CliError {
     CliError::Failed(format!("{} is not valid:\n{why}", file.display()).trim_end().to_owned())
 }
 
 /// Loads a file with the node's environment and flag overrides, ignoring this shell's environment.
 fn load(file: &Path, running: &ConfigView) -> Result<Local, CliError> {
     let environment = as_environment(&running.overridden, &running.document);
-    let origins = Origins { file: Some(file.to_owned()), environment, ..Origins::default() };
-    let Config { document, digest, .. } =
-        Config::load(&origins).map_err(|invalid| unsound(file, &invalid))?;
+    let config_inputs =
+        ConfigInputs { file: Some(file.to_owned()), environment, ..ConfigInputs::default() };
+    let Config { document, digest, .. } = Config::load(&config_inputs)
+        .map_err(|invalid_config| invalid_file(file, &invalid_config))?;
     Ok(Local { document, digest })
 }
 
 /// Returns the files of the node's file sink, including rotated ones.
 pub(super) async fn event_files(client: &Client) -> Result<Vec<PathBuf>, CliError> {
     let config: ConfigView = decode(&client.get(&PATH, &[], &Query::new()).await?.body)?;
-    if is_stored_nowhere(&config) {
+    if has_no_stored_config(&config) {
         return Err(CliError::Failed(
             "each node of a multi-node cluster writes its own file; specify the files: bellwether events verify \
              n1/events*.jsonl n2/events*.jsonl"
@@ -198,7 +204,7 @@ pub(super) async fn event_files(client: &Client) -> Result<Vec<PathBuf>, CliErro
     })?;
     // Paths in a configuration file are relative to its directory.
     let base = Path::new(&config.file).parent();
-    let path = base.unwrap_or(Path::new("")).join(expanded(written));
+    let path = base.unwrap_or(Path::new("")).join(expand_home(written));
     let files = with_rotated(&path);
     if files.is_empty() {
         let path = path.display();
@@ -212,9 +218,9 @@ pub(super) async fn event_files(client: &Client) -> Result<Vec<PathBuf>, CliErro
 
 /// Returns the rotated files, followed by the active file.
 fn with_rotated(path: &Path) -> Vec<PathBuf> {
-    let rotated = Rotated::beside(path).unwrap_or_default();
+    let rotated_file = RotatedFile::list(path).unwrap_or_default();
     let own = path.exists().then(|| path.to_owned());
-    rotated.iter().map(Rotated::path).chain(own).collect()
+    rotated_file.iter().map(RotatedFile::path).chain(own).collect()
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use api::response::{AmountView, BillView, CostView, WasteListView};
 use clap::Args;
-use model::cost::{Day, money};
+use model::cost::{Day, format_money};
 
 use super::{
     args::Format,
@@ -18,11 +18,13 @@ use super::{
 const COST: [&str; 3] = ["api", "v1", "cost"];
 const NO_BILL: &str = "no source reads billing data; set `cost` on a cloud source";
 /// The width of the longest bar, in characters.
-const BAR: f64 = 24.0;
+const MAX_BAR_WIDTH: f64 = 24.0;
 
 /// `bellwether cost`.
 #[derive(Debug, Clone, Args)]
-#[command(after_help = "Examples:\n  bellwether cost                                   this month, by owner\n  bellwether cost --by day --owner shop             the daily cost of one owner\n  bellwether cost --by resource --untagged          resources without an owner\n  bellwether cost --by service --month 2026-11      an earlier month\n  bellwether cost --waste                           idle, unattached and oversized resources\n  bellwether get budgets                            the status of budgets\n\nAmounts are effective cost: prepayments and discounts are amortised over the usage that they cover.")]
+#[command(
+    after_help = "Examples:\n  bellwether cost                                   this month, by owner\n  bellwether cost --by day --owner shop             the daily cost of one owner\n  bellwether cost --by resource --untagged          resources without an owner\n  bellwether cost --by service --month 2026-11      an earlier month\n  bellwether cost --waste                           idle, unattached and oversized resources\n  bellwether get budgets                            the status of budgets\n\nAmounts are effective cost: prepayments and discounts are amortised over the usage that they cover."
+)]
 pub(crate) struct CostArgs {
     /// Group the cost by this dimension
     #[arg(long, default_value = "owner", value_parser = ["owner", "resource", "day", "service", "account"])]
@@ -86,11 +88,11 @@ pub(super) async fn run(
     let json = client.get(&COST, path, &args.query()).await?.body;
     let report =
         if args.waste { Report::of_waste(decode(&json)?) } else { Report::of_cost(decode(&json)?) };
-    let is_for_people = output.format == Format::Table;
-    if !(is_for_people && report.is_empty) {
+    let is_table = output.format == Format::Table;
+    if !(is_table && report.is_empty) {
         output.show(&json, |_| report.names, |output| output.table(&report.table))?;
     }
-    if is_for_people {
+    if is_table {
         report.remark.iter().for_each(|remark| note(remark));
         if report.truncated {
             note("there are more rows; see --limit");
@@ -122,7 +124,7 @@ impl Report {
     fn of_cost(cost: CostView) -> Self {
         Self {
             names: cost.rows.iter().filter_map(|row| row.key.as_deref().map(dash)).collect(),
-            table: spent(&cost),
+            table: cost_table(&cost),
             remark: remark(&cost),
             is_empty: cost.rows.is_empty(),
             truncated: cost.truncated,
@@ -147,21 +149,25 @@ impl Report {
     }
 }
 
-fn spent(answer: &CostView) -> TableView {
-    let (heading, nameless) = match answer.by.as_str() {
+fn cost_table(response: &CostView) -> TableView {
+    let (heading, nameless) = match response.by.as_str() {
         "owner" => ("OWNER", "(untagged)"),
         "resource" => ("RESOURCE", "(no resource)"),
         "day" => ("DAY", ""),
         "service" => ("SERVICE", "(no service)"),
         _ => ("ACCOUNT", "(no account)"),
     };
-    let (rows, totals) = (&answer.rows, &answer.totals);
+    let (rows, totals) = (&response.rows, &response.totals);
     let cost = |row: &AmountView| row.effective_cost;
-    let width =
-        rows.iter().chain(totals).map(|row| money(cost(row)).len()).max().unwrap_or_default();
+    let width = rows
+        .iter()
+        .chain(totals)
+        .map(|row| format_money(cost(row)).len())
+        .max()
+        .unwrap_or_default();
     let mut table = TableView::new(&[heading, "COST", ""]);
     let mut add = |name: &str, row: &AmountView, bar: &str| {
-        table.row([name, &format!("{:>width$} {}", money(cost(row)), row.currency), bar]);
+        table.row([name, &format!("{:>width$} {}", format_money(cost(row)), row.currency), bar]);
     };
     for total in totals {
         let own = || rows.iter().filter(|row| row.currency == total.currency);
@@ -181,13 +187,13 @@ fn spent(answer: &CostView) -> TableView {
     reason = "it is clamped, and NaN becomes 0"
 )]
 fn bar(share: f64) -> String {
-    let eighths = (share.clamp(0.0, 1.0) * BAR * 8.0).round() as usize;
+    let eighths = (share.clamp(0.0, 1.0) * MAX_BAR_WIDTH * 8.0).round() as usize;
     "█".repeat(eighths / 8) + ["", "▏", "▎", "▍", "▌", "▋", "▊", "▉"][eighths % 8]
 }
 
-fn waste(answer: &WasteListView) -> TableView {
+fn waste(response: &WasteListView) -> TableView {
     let mut table = TableView::new(&["ID", "NAME", "FINDING", "COST/DAY", "REASON"]);
-    for one in &answer.resources {
+    for one in &response.resources {
         table.row([
             &one.resource_id,
             &one.name,
@@ -196,13 +202,14 @@ fn waste(answer: &WasteListView) -> TableView {
             &one.reason,
         ]);
     }
-    table.row(["total", "", "", &amounts(&answer.cost_per_day), ""]);
+    table.row(["total", "", "", &amounts(&response.cost_per_day), ""]);
     table
 }
 
 fn amounts(by_currency: &BTreeMap<String, f64>) -> String {
-    let each =
-        by_currency.iter().map(|(currency, amount)| format!("{} {currency}", money(*amount)));
+    let each = by_currency
+        .iter()
+        .map(|(currency, amount)| format!("{} {currency}", format_money(*amount)));
     dash(&each.collect::<Vec<_>>().join(", "))
 }
 
@@ -234,20 +241,20 @@ mod tests {
     use crate::cli::rows::fixture;
 
     #[test]
-    fn untagged_cost_is_shown_as_such_and_each_currency_has_its_own_total_and_scale() {
+    fn untagged_cost_is_labelled_and_each_currency_has_its_own_total_and_scale() {
         let row = |key: Option<&str>, currency: &str, cost: f64| json!({"key": key, "currency": currency, "effective_cost": cost});
         let rows = [
             row(Some("shop"), "EUR", 1_200.0),
             row(None, "EUR", 75.0),
             row(Some("shop"), "USD", -3.0),
         ];
-        let answer = json!({"by": "owner", "rows": rows, "totals": [row(None, "EUR", 1_275.0), row(None, "USD", -3.0)]});
+        let response = json!({"by": "owner", "rows": rows, "totals": [row(None, "EUR", 1_275.0), row(None, "USD", -3.0)]});
         let expected = "OWNER       COST\n\
             shop        1,200.00 EUR  ████████████████████████\n\
             (untagged)     75.00 EUR  █▌\n\
             total       1,275.00 EUR\n\
             shop           -3.00 USD\n\
             total          -3.00 USD\n";
-        assert_eq!(spent(&fixture(&answer)).render(false, None), expected);
+        assert_eq!(cost_table(&fixture(&response)).render(false, None), expected);
     }
 }

@@ -9,7 +9,7 @@ use super::{
     client::{Client, Query},
     error::{CliError, Verdict},
     output::{Output, note},
-    rows::{decode, shown},
+    rows::{decode, format_scalar},
     text::{grouped, percent, printable},
 };
 
@@ -33,7 +33,7 @@ pub(super) async fn run(
     output.show(
         &json,
         // In JSON notation, which keeps the decimal point of `1.0`.
-        |_| vec![shown(&coverage.uptime_ratio.into())],
+        |_| vec![format_scalar(&coverage.uptime_ratio.into())],
         |_| {
             let (from, to) = (&coverage.from, &coverage.to);
             let head =

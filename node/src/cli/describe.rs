@@ -1,9 +1,9 @@
 //! `bellwether describe`.
 
 mod cause;
-mod limits;
 mod metrics;
-mod silence;
+mod no_result;
+mod thresholds;
 
 use api::response::{CoverageView, EventView, PolicyView};
 use model::ResourceId;
@@ -15,17 +15,17 @@ use super::{
     coverage,
     error::{CliError, Verdict},
     events,
-    get::one,
+    get::fetch_resource,
     output::Output,
-    pending::soon,
-    rows::{Resource, dash, decode, or_dash, shown},
+    pending::format_pending,
+    rows::{Resource, dash, decode, format_scalar, or_dash},
     text::{age, now, printable},
 };
 use cause::Consequences;
 use metrics::Reader;
 
 /// The number of events shown.
-const EVENTS: u64 = 10;
+const MAX_EVENTS: u64 = 10;
 
 /// The responses that make up the page, as `-o json` prints them.
 #[derive(Deserialize)]
@@ -44,17 +44,17 @@ pub(super) async fn run(
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    let json = one(id, client).await?;
+    let json = fetch_resource(id, client).await?;
     let resource: Resource = decode(&json)?;
-    let after = resource.sequence.0.saturating_sub(EVENTS);
-    let query = vec![("after", after.to_string()), ("limit", EVENTS.to_string())];
+    let after = resource.sequence.0.saturating_sub(MAX_EVENTS);
+    let query = vec![("after", after.to_string()), ("limit", MAX_EVENTS.to_string())];
     let events = client.get(&RESOURCES, &[id.as_str(), "events"], &query).await?.body;
     let query: Query = vec![("since", "1h".to_owned()), ("resource_id", id.to_string())];
     let coverage = client.get(&coverage::PATH, &[], &query).await?.body;
     let policy = match client.get(&RESOURCES, &[id.as_str(), "policy"], &Query::new()).await {
-        Ok(answer) => answer.body,
+        Ok(response) => response.body,
         // Older nodes do not have this endpoint.
-        Err(CliError::Refused(_)) => json!(null),
+        Err(CliError::Api(_)) => json!(null),
         Err(error) => return Err(error),
     };
     let causes = cause::causes(&resource, client).await?;
@@ -68,15 +68,15 @@ pub(super) async fn run(
 
 fn page(output: &Output, all: &Description) -> String {
     let resource = &all.resource;
-    let silence = silence::why(resource, &all.coverage);
-    let mut page = head(output, resource, silence, &all.causes);
+    let no_result = no_result::why(resource, &all.coverage);
+    let mut page = head(output, resource, no_result, &all.causes);
     page.push_str(&cause::page(output, &all.consequences));
     let reader = Reader::of(resource, &all.policy);
     page.push_str("\nMetrics\n");
     page.push_str(&reader.page(output.width));
     page.push_str("\nThresholds\n");
-    page.push_str(&limits::page(&reader));
-    if !is_fed(resource) {
+    page.push_str(&thresholds::page(&reader));
+    if !is_reported_by_source(resource) {
         page.push_str("\nCoverage of the last hour\n");
         page.push_str(&coverage::summary(&all.coverage));
     }
@@ -88,7 +88,7 @@ fn page(output: &Output, all: &Description) -> String {
 fn head(
     output: &Output,
     resource: &Resource,
-    silence: Option<String>,
+    no_result: Option<String>,
     causes: &[Resource],
 ) -> String {
     let (now, since, checked) = (now(), resource.health_since, resource.last_updated);
@@ -100,19 +100,22 @@ fn head(
         ("Status", format!("{status} for {}, since {since}", age(since, now))),
         ("Reason", dash(&resource.reason)),
     ];
-    lines.extend(silence.map(|why| ("No result", why)));
+    lines.extend(no_result.map(|why| ("No result", why)));
     for problem in &resource.problems {
         lines.push(("Problem", format!("{}: {}", dash(&problem.pointer), dash(&problem.detail))));
     }
     for one in &resource.pending {
-        lines.push(("Pending", format!("{} if it persists: {}", soon(one, now), dash(&one.reason))));
+        lines.push((
+            "Pending",
+            format!("{} if it persists: {}", format_pending(one, now), dash(&one.reason)),
+        ));
     }
     let names = std::iter::once("Caused by").chain(std::iter::repeat("  caused by"));
     lines.extend(names.zip(causes.iter().map(|cause| cause::line(output, cause))));
     lines.push(("Observed", format!("{} ago, at {checked}", age(checked, now))));
-    if !is_fed(resource) {
+    if !is_reported_by_source(resource) {
         lines.extend([
-            ("Check", shown(&resource.check)),
+            ("Check", format_scalar(&resource.check)),
             ("Interval", resource.interval.to_string()),
             ("Timeout", resource.timeout.to_string()),
         ]);
@@ -127,17 +130,17 @@ fn head(
         ("Cluster", or_dash(resource.cluster_id.as_ref())),
         ("Region", or_dash(resource.region.as_ref())),
         ("Managed by", dash(&resource.managed_by)),
-        ("Place", place(resource)),
+        ("Place", format_position(resource)),
     ]);
     lines.into_iter().map(|(name, value)| format!("{name:14}{value}\n")).collect()
 }
 
 /// Returns true if a source reports the resource's health, so that it has no check of its own.
-fn is_fed(resource: &Resource) -> bool {
+fn is_reported_by_source(resource: &Resource) -> bool {
     !resource.check["source"].is_null()
 }
 
-fn place(resource: &Resource) -> String {
+fn format_position(resource: &Resource) -> String {
     let Resource { shard, term, revision, generation, sequence, .. } = resource;
     let incarnation = dash(&resource.incarnation);
     format!(

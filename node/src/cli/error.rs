@@ -22,7 +22,7 @@ pub(crate) enum Verdict {
 pub(crate) enum CliError {
     /// The node returned an error response.
     #[error("{0}")]
-    Refused(Refusal),
+    Api(ErrorResponse),
     /// The arguments are invalid or contradictory.
     #[error("{0}")]
     Usage(String),
@@ -40,13 +40,13 @@ pub(crate) enum CliError {
 /// An error response from the node.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{detail}")]
-pub(crate) struct Refusal {
+pub(crate) struct ErrorResponse {
     /// The HTTP status.
     pub(crate) status: StatusCode,
     /// The node's message, with hints appended.
     pub(crate) detail: String,
     /// The validation errors of the request, each with its JSON pointer; may be empty.
-    pub(crate) faults: Vec<Problem>,
+    pub(crate) field_errors: Vec<Problem>,
 }
 
 impl From<Verdict> for ExitCode {
@@ -62,7 +62,7 @@ impl CliError {
     /// Returns the exit code that `--help` documents.
     pub(crate) fn exit_code(&self) -> ExitCode {
         match self {
-            Self::Refused(_) | Self::Failed(_) => ExitCode::FAILURE,
+            Self::Api(_) | Self::Failed(_) => ExitCode::FAILURE,
             Self::Usage(_) => ExitCode::from(2),
             Self::Unreachable(_) => ExitCode::from(3),
             Self::Closed(_) => ExitCode::SUCCESS,
@@ -70,7 +70,7 @@ impl CliError {
     }
 }
 
-impl Refusal {
+impl ErrorResponse {
     /// Parses a problem document (RFC 9457). For other bodies, the message names only the status.
     pub(crate) fn read(status: StatusCode, retry_after: Option<&str>, body: &[u8]) -> Self {
         let json: Value = serde_json::from_slice(body).unwrap_or(Value::Null);
@@ -90,8 +90,7 @@ impl Refusal {
             }
         }
         if status == StatusCode::UNAUTHORIZED {
-            detail
-                .push_str("\nset BELLWETHER_TOKEN or pass --token-file to authenticate");
+            detail.push_str("\nset BELLWETHER_TOKEN or pass --token-file to authenticate");
         }
         if let Some(delay) =
             retry_after.and_then(|text| parse_retry_after(text, super::text::now()))
@@ -103,8 +102,8 @@ impl Refusal {
             detail.push_str(&format!("\nfor details, search the node's log for request {id}"));
         }
         let fault = |FieldView { pointer, detail }| Problem { pointer, detail };
-        let faults = problem.errors.into_iter().map(fault).collect();
-        Self { status, detail: super::text::printable_lines(&detail), faults }
+        let field_errors = problem.errors.into_iter().map(fault).collect();
+        Self { status, detail: super::text::printable_lines(&detail), field_errors }
     }
 }
 
@@ -113,18 +112,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_problem_document_becomes_what_to_do() {
+    fn problem_document_becomes_a_message_with_hints() {
         let body =
             br#"{"detail":"2 fields are wrong","errors":[{"pointer":"/a","detail":"is bad"}]}"#;
-        let refusal = Refusal::read(StatusCode::BAD_REQUEST, None, body);
-        assert_eq!(refusal.to_string(), "2 fields are wrong\n  /a: is bad");
+        let rejection = ErrorResponse::read(StatusCode::BAD_REQUEST, None, body);
+        assert_eq!(rejection.to_string(), "2 fields are wrong\n  /a: is bad");
         let body = br#"{"detail":"no quorum","request_id":"r1"}"#;
-        let refusal = Refusal::read(StatusCode::SERVICE_UNAVAILABLE, Some("1"), body);
+        let rejection = ErrorResponse::read(StatusCode::SERVICE_UNAVAILABLE, Some("1"), body);
         assert_eq!(
-            refusal.to_string(),
+            rejection.to_string(),
             "no quorum\nretry in 1 s\nfor details, search the node's log for request r1"
         );
-        let refusal = Refusal::read(StatusCode::NOT_FOUND, None, b"<html>");
-        assert!(refusal.to_string().contains("is this a Bellwether node?"));
+        let rejection = ErrorResponse::read(StatusCode::NOT_FOUND, None, b"<html>");
+        assert!(rejection.to_string().contains("is this a Bellwether node?"));
     }
 }

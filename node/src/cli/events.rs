@@ -11,11 +11,11 @@ use super::{
     client::{Client, Query, RESOURCES},
     error::{CliError, Verdict},
     follow::{Change, follow},
-    get::one,
+    get::fetch_resource,
     output::{Output, note},
     rows::{Resource, decode, names, or_dash},
     table::TableView,
-    text::{cut, printable},
+    text::{ellipsize, printable},
 };
 
 pub(crate) use recent::Kind;
@@ -23,7 +23,7 @@ pub(crate) use recent::Kind;
 /// The response header with the cursor at which a watch continues a list.
 const CURSOR: &str = "bellwether-cursor";
 /// The maximum number of events per page.
-const PAGE: u32 = 1_000;
+const PAGE_SIZE: u32 = 1_000;
 
 /// Lists the events of one resource, or of all resources.
 pub(super) async fn list(
@@ -32,31 +32,31 @@ pub(super) async fn list(
     output: &Output,
 ) -> Result<Verdict, CliError> {
     match &args.id {
-        Some(id) => of_one(id, (args.after, args.limit), client, output).await,
+        Some(id) => list_for_resource(id, (args.after, args.limit), client, output).await,
         None => recent::list(args, client, output).await,
     }
 }
 
-async fn of_one(
+async fn list_for_resource(
     id: &ResourceId,
     (after, limit): (u64, u32),
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    let most = usize::try_from(limit).unwrap_or(usize::MAX);
+    let max = usize::try_from(limit).unwrap_or(usize::MAX);
     let one_more = limit.saturating_add(1);
-    let query = vec![("after", after.to_string()), ("limit", one_more.min(PAGE).to_string())];
-    let answer = client.list(&RESOURCES, &[id.as_str(), "events"], &query, most + 1).await;
-    let (json, cut) = match answer {
+    let query = vec![("after", after.to_string()), ("limit", one_more.min(PAGE_SIZE).to_string())];
+    let response = client.list(&RESOURCES, &[id.as_str(), "events"], &query, max + 1).await;
+    let (json, cut) = match response {
         Ok(mut events) => {
-            let cut = events.len() > most;
-            events.truncate(most);
+            let cut = events.len() > max;
+            events.truncate(max);
             (Value::Array(events), cut)
         }
-        Err(CliError::Refused(refusal)) if refusal.status.as_u16() == 404 => {
+        Err(CliError::Api(rejection)) if rejection.status.as_u16() == 404 => {
             // Fetch the resource itself, whose error suggests the nearest id.
-            one(id, client).await?;
-            return Err(CliError::Refused(refusal));
+            fetch_resource(id, client).await?;
+            return Err(CliError::Api(rejection));
         }
         Err(error) => return Err(error),
     };
@@ -165,8 +165,8 @@ fn status_line(
     let fill = " ".repeat(24_usize.saturating_sub(plain));
     let id = if id.is_empty() { String::new() } else { format!("{:32}  ", printable(id)) };
     let used = 24 + 2 + id.chars().count() + plain.max(24) + 2;
-    let room = output.width.map_or(usize::MAX, |width| width.saturating_sub(used).max(10));
-    let reason = cut(&printable(&status.reason), room);
+    let max_width = output.width.map_or(usize::MAX, |width| width.saturating_sub(used).max(10));
+    let reason = ellipsize(&printable(&status.reason), max_width);
     format!("{time:24}  {id}{change}{fill}  {reason}").trim_end().to_owned() + "\n"
 }
 
@@ -176,7 +176,7 @@ mod tests {
     use crate::cli::{args::Format, rows::fixture};
 
     #[test]
-    fn the_kind_of_an_event_follows_from_its_type() {
+    fn event_kind_is_derived_from_its_type() {
         for (name, expected) in [("resource.removed", "removed"), ("status.updated", "transition")]
         {
             let event = json!({"type": format!("io.bellwether.infrastructure.{name}.v1")});
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_tells_when_what_and_why() {
+    fn event_line_shows_time_change_and_reason() {
         let output = Output { format: Format::Table, colour: false, width: None };
         let row = json!({"resource_id": "host:n1", "health_status": "WARNING", "reason": "cpu",
             "previous_status": "HEALTHY", "sequence": 3});

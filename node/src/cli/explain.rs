@@ -6,7 +6,7 @@ mod sections;
 
 use model::{
     decode::nearest,
-    kind::{Absent, Key, Kind, Metric, Section, Takes, schema::of_keys},
+    kind::{Absent, Key, Kind, Metric, Section, ValueType, schema::of_keys},
 };
 use serde_json::{Value, json};
 
@@ -29,14 +29,14 @@ struct Topic {
     about: &'static str,
     keys: &'static [Key],
     section: Option<Section>,
-    measures: Measures,
+    metrics: TopicMetrics,
 }
 
-enum Measures {
+enum TopicMetrics {
     Nothing,
     /// The metrics depend on each result.
-    Anything,
-    These(&'static [Metric]),
+    Dynamic,
+    Declared(&'static [Metric]),
 }
 
 /// The note on where to declare a source, and on the keys that its table omits.
@@ -52,7 +52,7 @@ fn topics() -> impl Iterator<Item = Topic> {
         about: kind.about,
         keys: kind.keys,
         section: None,
-        measures: Measures::Nothing,
+        metrics: TopicMetrics::Nothing,
     });
     checks.chain(sinks)
 }
@@ -64,7 +64,7 @@ fn topic(kind: &Kind) -> Topic {
         about: kind.about,
         keys: kind.keys,
         section: kind.section,
-        measures: kind.metrics.map_or(Measures::Anything, Measures::These),
+        metrics: kind.metrics.map_or(TopicMetrics::Dynamic, TopicMetrics::Declared),
     }
 }
 
@@ -185,13 +185,13 @@ fn key_table(rows: &[Row], output: &Output) -> String {
             table.row([&row.path, &row.value_type, &row.default, &row.help]);
         }
     }
-    whole(&table, output)
+    render_untruncated(&table, output)
 }
 
 fn value(topic: &Topic) -> Value {
-    let metrics = match topic.measures {
-        Measures::These(metrics) => metrics,
-        Measures::Nothing | Measures::Anything => &[],
+    let metrics = match topic.metrics {
+        TopicMetrics::Declared(metrics) => metrics,
+        TopicMetrics::Nothing | TopicMetrics::Dynamic => &[],
     };
     let metrics = metrics
         .iter()
@@ -212,15 +212,17 @@ fn overview(all: &[Value], output: &Output) -> String {
     });
     format!(
         "{}\n`bellwether explain NAME[.KEY]` shows the keys and metrics of one.\n",
-        whole(&table, output)
+        render_untruncated(&table, output)
     )
 }
 
 fn details(topic: &Topic, output: &Output) -> String {
     let table = |all: &'static [Key]| {
         let mut table = TableView::new(&["KEY", "DEFAULT", "MEANING"]);
-        keys(all).iter().for_each(|(name, key)| table.row([name, &absent(key), &says(key)]));
-        whole(&table, output)
+        keys(all)
+            .iter()
+            .for_each(|(name, key)| table.row([name, &default_text(key), &key_description(key)]));
+        render_untruncated(&table, output)
     };
     let mut page =
         format!("{} {}: {}\n\n{}", topic.sort, topic.name, topic.about(), table(topic.keys));
@@ -229,26 +231,26 @@ fn details(topic: &Topic, output: &Output) -> String {
             &format!("\n`{}:` in the node's configuration: {}\n\n", section.name, section.about);
         page += &table(section.keys);
     }
-    match topic.measures {
-        Measures::Nothing => page,
-        Measures::Anything => page + "\nIts metrics depend on each result.\n",
-        Measures::These(metrics) => {
+    match topic.metrics {
+        TopicMetrics::Nothing => page,
+        TopicMetrics::Dynamic => page + "\nIts metrics depend on each result.\n",
+        TopicMetrics::Declared(metrics) => {
             let mut table = TableView::new(&["METRIC", "UNIT", "MEANING"]);
             metrics.iter().for_each(|metric| table.row([metric.name, metric.unit, metric.about]));
-            page + "\n" + &whole(&table, output)
+            page + "\n" + &render_untruncated(&table, output)
         }
     }
 }
 
 /// Renders a table without truncating descriptions; the terminal wraps long lines.
-fn whole(table: &TableView, output: &Output) -> String {
+fn render_untruncated(table: &TableView, output: &Output) -> String {
     table.render(output.colour, None)
 }
 
 /// Returns all keys, including nested ones such as `basic_auth.username`.
 fn keys(keys: &'static [Key]) -> Vec<(String, &'static Key)> {
     let all = keys.iter().flat_map(|key| {
-        let within = self::keys(key.takes.keys());
+        let within = self::keys(key.value_type.keys());
         let within =
             within.into_iter().map(|(name, inner)| (format!("{}.{name}", key.name), inner));
         std::iter::once((key.name.to_owned(), key)).chain(within)
@@ -257,17 +259,17 @@ fn keys(keys: &'static [Key]) -> Vec<(String, &'static Key)> {
 }
 
 /// Returns the description of a key, with its allowed values.
-fn says(key: &Key) -> String {
-    match key.takes {
-        Takes::OneOf(_, words) => format!("{} One of {}.", key.about, words.join(", ")),
+fn key_description(key: &Key) -> String {
+    match key.value_type {
+        ValueType::OneOf(_, words) => format!("{} One of {}.", key.about, words.join(", ")),
         _ => key.about.to_owned(),
     }
 }
 
 /// Formats the default of a key.
-fn absent(key: &Key) -> String {
+fn default_text(key: &Key) -> String {
     match key.absent {
-        Absent::Refused => REQUIRED.to_owned(),
+        Absent::Required => REQUIRED.to_owned(),
         Absent::ThisNode => "this node".to_owned(),
         _ => plain(&key.default().unwrap_or_default()),
     }

@@ -43,14 +43,14 @@ pub(crate) async fn follow(
     cursor: Option<String>,
     mut take: impl FnMut(Change) -> Result<(), CliError>,
 ) -> Result<(), CliError> {
-    let mut place = Place { cursor, is_cut_off: false };
+    let mut position = StreamPosition { cursor, is_stale: false };
     let mut backoff = BACKOFF;
     let mut first = true;
     loop {
-        match client.watch(query, place.cursor.as_deref()).await {
+        match client.watch(query, position.cursor.as_deref()).await {
             Ok(response) => {
                 if !first {
-                    note(if place.cursor.is_some() {
+                    note(if position.cursor.is_some() {
                         "reconnected"
                     } else {
                         "reconnected, starting from a new snapshot"
@@ -59,19 +59,21 @@ pub(crate) async fn follow(
                 first = false;
                 let mut events = response.bytes_stream().eventsource();
                 while let Some(Ok(event)) = events.next().await {
-                    if place.advance(event, &mut take)?.is_break() {
+                    if position.advance(event, &mut take)?.is_break() {
                         break;
                     }
                     backoff.reset();
                 }
-                note(&format!("{} closed the connection", client.shown()));
+                note(&format!("{} closed the connection", client.display_url()));
             }
-            Err(CliError::Refused(refusal)) if refusal.status == StatusCode::GONE => {
-                note("the node no longer retains all changes since the disconnect; some are missing from this output");
-                place.cursor = None;
+            Err(CliError::Api(rejection)) if rejection.status == StatusCode::GONE => {
+                note(
+                    "the node no longer retains all changes since the disconnect; some are missing from this output",
+                );
+                position.cursor = None;
             }
-            Err(CliError::Refused(refusal)) if first || !is_passing(refusal.status) => {
-                return Err(CliError::Refused(refusal));
+            Err(CliError::Api(rejection)) if first || !is_retryable(rejection.status) => {
+                return Err(CliError::Api(rejection));
             }
             Err(error) if first => return Err(error),
             Err(error) => note(error.to_string().lines().next().unwrap_or_default()),
@@ -83,28 +85,28 @@ pub(crate) async fn follow(
 }
 
 /// Returns true if a retry may succeed. When many clients reconnect at once, some are rate limited.
-fn is_passing(status: StatusCode) -> bool {
+fn is_retryable(status: StatusCode) -> bool {
     status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS
 }
 
 /// The client's position in the stream.
-struct Place {
+struct StreamPosition {
     cursor: Option<String>,
     /// True if the node last reported that it lags behind the quorum of some shard.
-    is_cut_off: bool,
+    is_stale: bool,
 }
 
 /// The lag at which the user is warned.
-const CUT_OFF_MS: u64 = 3_000;
+const STALE_AFTER_MS: u64 = 3_000;
 
-impl Place {
+impl StreamPosition {
     /// Prints a note when the stream becomes stale, and when it recovers.
     fn note_age(&mut self, data: &str) {
         let data: Value = serde_json::from_str(data).unwrap_or_default();
         let age = data["age_ms"].as_u64().unwrap_or_default();
-        let is_cut_off = age >= CUT_OFF_MS;
-        if is_cut_off != self.is_cut_off {
-            note(&match is_cut_off {
+        let is_stale = age >= STALE_AFTER_MS;
+        if is_stale != self.is_stale {
+            note(&match is_stale {
                 true => format!(
                     "changes of the last {} s may be missing: the node is partitioned, lagging or out of disk \
                      space; use another node",
@@ -113,7 +115,7 @@ impl Place {
                 false => "the node has caught up".to_owned(),
             });
         }
-        self.is_cut_off = is_cut_off;
+        self.is_stale = is_stale;
     }
 
     fn advance(

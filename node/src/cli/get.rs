@@ -1,8 +1,8 @@
 //! `bellwether get`.
 
-mod listed;
-mod none;
-mod wanted;
+mod empty;
+mod tables;
+mod type_filter;
 
 use model::{ResourceId, decode::nearest};
 use reqwest::StatusCode;
@@ -11,30 +11,30 @@ use serde_json::{Value, json};
 use super::{
     args::{Format, GetArgs},
     client::{Client, Query, RESOURCES},
-    error::{CliError, Refusal, Verdict},
+    error::{CliError, ErrorResponse, Verdict},
     follow::follow,
     output::{Output, note},
     rows::{Resource, decode, decode_each, names},
-    text::{cut, printable},
+    text::{ellipsize, printable},
 };
-use wanted::Wanted;
+use type_filter::TypeFilter;
 
 /// The maximum number of rows per page.
-const PAGE: &str = "5000";
+const PAGE_SIZE: &str = "5000";
 
 /// The parsed `TYPE|ID` argument.
-enum What {
+enum Selection {
     All,
-    Type(Wanted),
+    Type(TypeFilter),
     One(ResourceId),
 }
 
-impl What {
+impl Selection {
     /// Returns true if the selection includes this id.
-    fn has(&self, id: &str) -> bool {
+    fn includes(&self, id: &str) -> bool {
         match self {
             Self::All => true,
-            Self::Type(wanted) => wanted.has(id),
+            Self::Type(type_filter) => type_filter.includes(id),
             Self::One(one) => one.as_str() == id,
         }
     }
@@ -46,32 +46,32 @@ pub(super) async fn run(
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    let what = what(args.what.as_deref())?;
+    let selection = parse_selection(args.what.as_deref())?;
     let filtered = args.selector.is_some() || args.namespace.is_some() || args.status.is_some();
-    if let What::One(id) = &what
+    if let Selection::One(id) = &selection
         && filtered
     {
-        return Err(CliError::Usage(not_filtered(id)));
+        return Err(CliError::Usage(id_with_filter_error(id)));
     }
     if args.watch {
-        return watch(args, &what, client, output).await;
+        return watch(args, &selection, client, output).await;
     }
-    let (rows, value): (Vec<Resource>, _) = match &what {
-        What::One(id) => {
-            let one = one(id, client).await?;
+    let (rows, value): (Vec<Resource>, _) = match &selection {
+        Selection::One(id) => {
+            let one = fetch_resource(id, client).await?;
             (vec![decode(&one)?], one)
         }
-        What::All | What::Type(_) => {
-            let (rows, json) = list(args, &what, client).await?.into_iter().unzip();
+        Selection::All | Selection::Type(_) => {
+            let (rows, json) = list(args, &selection, client).await?.into_iter().unzip();
             (rows, Value::Array(json))
         }
     };
     if rows.is_empty() && output.format == Format::Table {
-        note(&none::told(args, &what, client).await?);
+        note(&empty::message(args, &selection, client).await?);
     } else {
-        let table = match what {
-            What::Type(_) => listed::of_type(&rows),
-            What::All | What::One(_) => listed::table(&rows),
+        let table = match selection {
+            Selection::Type(_) => tables::of_type(&rows),
+            Selection::All | Selection::One(_) => tables::table(&rows),
         };
         output.show(
             &value,
@@ -88,20 +88,20 @@ pub(super) async fn run(
 /// Fetches all pages of the selected resources.
 async fn list(
     args: &GetArgs,
-    what: &What,
+    selection: &Selection,
     client: &Client,
 ) -> Result<Vec<(Resource, Value)>, CliError> {
-    let mut query = filters(args, what);
-    query.push(("limit", PAGE.to_owned()));
+    let mut query = filters(args, selection);
+    query.push(("limit", PAGE_SIZE.to_owned()));
     let mut rows =
         decode_each::<Resource>(client.list(&RESOURCES, &[], &query, usize::MAX).await?)?;
-    rows.retain(|(row, _)| what.has(&row.resource_id));
+    rows.retain(|(row, _)| selection.includes(&row.resource_id));
     Ok(rows)
 }
 
 /// Returns the error for an id that is combined with a filter. The id may be a misspelt type.
-fn not_filtered(id: &ResourceId) -> String {
-    let known: Vec<&str> = wanted::known().collect();
+fn id_with_filter_error(id: &ResourceId) -> String {
+    let known: Vec<&str> = type_filter::known().collect();
     match nearest(id.as_str(), &known) {
         hint if hint.starts_with(", did") && !id.as_str().contains(':') => {
             format!("there is no type `{id}`{hint}")
@@ -111,43 +111,43 @@ fn not_filtered(id: &ResourceId) -> String {
 }
 
 /// Fetches one resource. If it does not exist, the error suggests the nearest id.
-pub(super) async fn one(id: &ResourceId, client: &Client) -> Result<Value, CliError> {
+pub(super) async fn fetch_resource(id: &ResourceId, client: &Client) -> Result<Value, CliError> {
     match client.get(&RESOURCES, &[id.as_str()], &Query::new()).await {
-        Ok(answer) => Ok(answer.body),
-        Err(CliError::Refused(refusal)) if refusal.status == StatusCode::NOT_FOUND => {
-            Err(CliError::Refused(with_hint(id, refusal, client).await))
+        Ok(response) => Ok(response.body),
+        Err(CliError::Api(rejection)) if rejection.status == StatusCode::NOT_FOUND => {
+            Err(CliError::Api(with_hint(id, rejection, client).await))
         }
         Err(error) => Err(error),
     }
 }
 
-async fn with_hint(id: &ResourceId, refusal: Refusal, client: &Client) -> Refusal {
-    let query = vec![("limit", PAGE.to_owned())];
+async fn with_hint(id: &ResourceId, rejection: ErrorResponse, client: &Client) -> ErrorResponse {
+    let query = vec![("limit", PAGE_SIZE.to_owned())];
     let first_page = client.get(&RESOURCES, &[], &query).await;
     let rows: Vec<Resource> = first_page.and_then(|page| decode(&page.body)).unwrap_or_default();
-    let mut known: Vec<&str> = wanted::known().collect();
+    let mut known: Vec<&str> = type_filter::known().collect();
     known.splice(0..0, rows.iter().map(|row| &*row.resource_id));
     let hint = nearest(id.as_str(), &known);
     let hint = if hint.starts_with(", did") { hint } else { "; `bellwether get` lists all".into() };
-    Refusal { detail: format!("there is no resource `{id}`{hint}"), ..refusal }
+    ErrorResponse { detail: format!("there is no resource `{id}`{hint}"), ..rejection }
 }
 
-fn what(argument: Option<&str>) -> Result<What, CliError> {
+fn parse_selection(argument: Option<&str>) -> Result<Selection, CliError> {
     let Some(argument) = argument.filter(|argument| *argument != "all") else {
-        return Ok(What::All);
+        return Ok(Selection::All);
     };
-    if let Some(wanted) = Wanted::named(argument) {
-        return Ok(What::Type(wanted));
+    if let Some(wanted) = TypeFilter::named(argument) {
+        return Ok(Selection::Type(wanted));
     }
-    argument.parse().map(What::One).map_err(|e: model::ids::InvalidId| {
+    argument.parse().map(Selection::One).map_err(|e: model::ids::InvalidId| {
         CliError::Usage(format!("{argument:?} is neither a resource type nor an id: {e}"))
     })
 }
 
-fn filters(args: &GetArgs, what: &What) -> Query {
+fn filters(args: &GetArgs, selection: &Selection) -> Query {
     let mut query = Query::new();
-    if let What::Type(wanted) = what {
-        query.push(("resource_type", wanted.resource_type.to_string()));
+    if let Selection::Type(type_filter) = selection {
+        query.push(("resource_type", type_filter.resource_type.to_string()));
     }
     let flags = [("labels", args.selector.clone()), ("namespace", args.namespace.clone())];
     query.extend(flags.into_iter().filter_map(|(name, value)| Some((name, value?))));
@@ -157,18 +157,18 @@ fn filters(args: &GetArgs, what: &What) -> Query {
 
 async fn watch(
     args: &GetArgs,
-    what: &What,
+    selection: &Selection,
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    if let What::One(id) = what {
-        one(id, client).await?;
+    if let Selection::One(id) = selection {
+        fetch_resource(id, client).await?;
     }
-    follow(client, &filters(args, what), None, |change| {
+    follow(client, &filters(args, selection), None, |change| {
         let resource: Resource = decode(&change.data)?;
         let id = &resource.resource_id;
         // The watch has no filter by id.
-        if !what.has(id) {
+        if !selection.includes(id) {
             return Ok(());
         }
         let mut row = change.data;
@@ -190,8 +190,9 @@ fn line(output: &Output, kind: &str, row: &Resource) -> String {
     let start = format!("{time:24}  {kind:10}  ");
     let reason = printable(&row.reason);
     let used = start.chars().count() + 11 + 2 + id.chars().count().max(32) + 2;
-    let room = output.width.map_or(usize::MAX, |width| width.saturating_sub(used).max(10));
-    format!("{start}{health}  {id:32}  {}\n", cut(&reason, room)).trim_end().to_owned() + "\n"
+    let max_width = output.width.map_or(usize::MAX, |width| width.saturating_sub(used).max(10));
+    format!("{start}{health}  {id:32}  {}\n", ellipsize(&reason, max_width)).trim_end().to_owned()
+        + "\n"
 }
 
 #[cfg(test)]
@@ -200,17 +201,17 @@ mod tests {
     use crate::cli::rows::fixture;
 
     #[test]
-    fn what_names_no_type_is_an_id_or_a_mistake() {
-        assert!(matches!(what(Some("pods")), Ok(What::Type(_))));
-        assert!(matches!(what(Some("host:n1")), Ok(What::One(_))));
-        assert!(matches!(what(Some("a b")), Err(CliError::Usage(_))));
-        let told = |id: &str| not_filtered(&id.parse().unwrap());
+    fn argument_is_a_type_an_id_or_a_usage_error() {
+        assert!(matches!(parse_selection(Some("pods")), Ok(Selection::Type(_))));
+        assert!(matches!(parse_selection(Some("host:n1")), Ok(Selection::One(_))));
+        assert!(matches!(parse_selection(Some("a b")), Err(CliError::Usage(_))));
+        let told = |id: &str| id_with_filter_error(&id.parse().unwrap());
         assert_eq!(told("deploymnt"), "there is no type `deploymnt`, did you mean `deployment`?");
         assert!(told("host:n1").starts_with("an id selects one resource"));
     }
 
     #[test]
-    fn a_line_of_a_watch_fits_the_terminal() {
+    fn watch_line_fits_the_terminal() {
         let row = json!({"resource_id": "host:n1", "health_status": "WARNING",
             "last_updated": "2026-11-21T10:00:00.000Z", "reason": "r".repeat(200)});
         let output = Output { format: Format::Table, colour: false, width: Some(100) };

@@ -1,6 +1,6 @@
 //! `bellwether maintenance`.
 
-mod reach;
+mod preflight;
 
 use api::response::WindowView;
 use model::WallTime;
@@ -8,10 +8,10 @@ use serde_json::{Value, json};
 
 use super::{
     args::{AddArgs, MaintenanceCommand},
-    ask::is_meant,
     client::{Client, MAINTENANCE, Query},
     error::{CliError, Verdict},
     output::{Output, note},
+    prompt::confirm,
     rows::{decode, names},
     table::TableView,
     text::{age, counted, now, printable},
@@ -38,23 +38,24 @@ pub(super) async fn run(
 
 async fn add(args: &AddArgs, client: &Client, output: &Output) -> Result<(), CliError> {
     if !args.yes
-        && let Some(doubt) = reach::doubt(args, client).await?
-        && !is_meant(&doubt)?
+        && let Some(warning_text) = preflight::find_unmatched(args, client).await?
+        && !confirm(&warning_text)?
     {
         return Err(CliError::Failed("no maintenance window was created".to_owned()));
     }
     let body = body(args, now());
-    let answer = client.write(&MAINTENANCE, &args.name, Some(&body)).await?.body;
-    let (asked, stored): (WindowView, Option<WindowView>) = (decode(&body)?, decode(&answer)?);
+    let response = client.write(&MAINTENANCE, &args.name, Some(&body)).await?.body;
+    let (requested, stored): (WindowView, Option<WindowView>) =
+        (decode(&body)?, decode(&response)?);
     let warning = stored.as_ref().and_then(|window| window.warning.as_ref());
     if let Some(warning) = warning {
         note(&format!("warning: {}", printable(warning)));
     }
     output.show(
-        if stored.is_some() { &answer } else { &body },
+        if stored.is_some() { &response } else { &body },
         |_| vec![args.name.clone()],
         |_| {
-            let ends = &asked.ends_at;
+            let ends = &requested.ends_at;
             if warning.is_some() && WallTime::parse_rfc3339(ends).is_some_and(|ends| ends <= now())
             {
                 return format!("{} ended at {ends}; it is stored but has no effect\n", args.name);
@@ -62,7 +63,7 @@ async fn add(args: &AddArgs, client: &Client, output: &Output) -> Result<(), Cli
             let planned = args.starts.filter(|starts| *starts > now());
             let from = planned.map(|starts| format!(" from {starts}")).unwrap_or_default();
             let covered = covered(stored.as_ref().map(|window| window.covers));
-            let within = narrowed(&asked, stored.as_ref().unwrap_or(&asked));
+            let within = narrowed(&requested, stored.as_ref().unwrap_or(&requested));
             format!(
                 "{} is scheduled until {ends}{within}; {covered} shown as MAINTENANCE{from}\n",
                 args.name
@@ -72,9 +73,9 @@ async fn add(args: &AddArgs, client: &Client, output: &Output) -> Result<(), Cli
 }
 
 /// Returns a note if the node narrowed the window's selector to the caller's scope.
-fn narrowed(asked: &WindowView, window: &WindowView) -> String {
+fn narrowed(requested: &WindowView, window: &WindowView) -> String {
     match window.selector.as_deref().unwrap_or_default() {
-        selector if selector == asked.selector.as_deref().unwrap_or_default() => String::new(),
+        selector if selector == requested.selector.as_deref().unwrap_or_default() => String::new(),
         selector => format!(" for {}, the limit of your scope", printable(selector)),
     }
 }
@@ -188,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn a_window_begins_when_the_node_accepts_it_unless_told() {
+    fn window_starts_on_acceptance_by_default() {
         let now = WallTime::parse_rfc3339("2027-01-01T00:00:00Z").unwrap();
         assert_eq!(
             body(&args(), now),
@@ -201,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn the_table_tells_what_is_in_force() {
+    fn table_shows_the_state_of_each_window() {
         let now = WallTime::parse_rfc3339("2027-01-01T00:00:00Z").unwrap();
         let window = fixture(
             &json!({"starts_at": "2026-12-31T23:00:00Z", "ends_at": "2027-01-01T01:30:00Z"}),

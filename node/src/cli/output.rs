@@ -14,7 +14,7 @@ use super::{
     args::{Common, Format},
     error::CliError,
     table::TableView,
-    text::{page, printable},
+    text::{printable, sanitize_output},
 };
 
 /// The output settings.
@@ -52,12 +52,13 @@ impl Output {
     /// [`CliError::Closed`] if the reader has closed the pipe.
     pub(crate) fn print(&self, text: &str) -> Result<(), CliError> {
         let mut stdout = io::stdout().lock();
-        stdout.write_all(page(text, self.colour).as_bytes()).and_then(|()| stdout.flush()).map_err(
-            |e| match e.kind() {
+        stdout
+            .write_all(sanitize_output(text, self.colour).as_bytes())
+            .and_then(|()| stdout.flush())
+            .map_err(|e| match e.kind() {
                 io::ErrorKind::BrokenPipe => CliError::Closed(e),
                 _ => CliError::Failed(format!("cannot write to standard output: {e}")),
-            },
-        )
+            })
     }
 
     /// Prints `value` in the requested format, using `human` for tables. A closed pipe is ignored, so that the command
@@ -138,7 +139,7 @@ pub(crate) fn status_colour(status: &str) -> Option<AnsiColor> {
 /// Prints a line to standard error.
 pub(crate) fn note(text: &str) {
     // There is nowhere to report a failure of standard error.
-    let _ = tell(&format!("{text}\n"));
+    let _ = write_stderr(&format!("{text}\n"));
 }
 
 /// Prints to standard error without a trailing newline.
@@ -146,7 +147,7 @@ pub(crate) fn note(text: &str) {
 /// # Errors
 ///
 /// Writing to standard error fails.
-pub(crate) fn tell(text: &str) -> io::Result<()> {
+pub(crate) fn write_stderr(text: &str) -> io::Result<()> {
     let mut stderr = io::stderr().lock();
-    stderr.write_all(page(text, false).as_bytes()).and_then(|()| stderr.flush())
+    stderr.write_all(sanitize_output(text, false).as_bytes()).and_then(|()| stderr.flush())
 }

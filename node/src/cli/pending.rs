@@ -6,7 +6,7 @@ use model::WallTime;
 use super::{rows::dash, text::age};
 
 /// Formats a pending change, such as `WARNING in 7m`.
-pub(crate) fn soon(pending: &PendingView, now: WallTime) -> String {
+pub(crate) fn format_pending(pending: &PendingView, now: WallTime) -> String {
     let status = dash(&pending.health_status);
     // An overdue change takes effect at the next evaluation, a few seconds later.
     if pending.at > now {
@@ -25,12 +25,12 @@ mod tests {
     use crate::cli::rows::fixture;
 
     #[test]
-    fn it_says_how_long_there_is_left() {
+    fn pending_change_shows_the_remaining_time() {
         let at = WallTime(1_800_000_000_000);
         let pending = fixture(
             &json!({"health_status": "WARNING", "at": at, "reason": "cannot pull shop:v2"}),
         );
-        assert_eq!(soon(&pending, at.minus(Millis::from_secs(420))), "WARNING in 7m");
-        assert_eq!(soon(&pending, at), "WARNING soon");
+        assert_eq!(format_pending(&pending, at.minus(Millis::from_secs(420))), "WARNING in 7m");
+        assert_eq!(format_pending(&pending, at), "WARNING soon");
     }
 }

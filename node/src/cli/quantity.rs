@@ -18,7 +18,7 @@ pub(crate) struct Unit {
 }
 
 /// The precision of an `f64`.
-const MOST_DIGITS: usize = 15;
+const MAX_DIGITS: usize = 15;
 const KIB: f64 = 1_024.0;
 const SIZES: &[(&str, f64)] = &[
     ("B", 1.0),
@@ -67,7 +67,7 @@ impl Unit {
         let mut digits = self.digits;
         loop {
             let texts: Vec<String> = numbers.iter().map(|n| self.text(*n, digits)).collect();
-            if digits == MOST_DIGITS || tell_apart(numbers, &texts) {
+            if digits == MAX_DIGITS || are_distinguishable(numbers, &texts) {
                 return texts;
             }
             digits += 1;
@@ -101,7 +101,7 @@ fn rounded(number: f64, digits: usize) -> f64 {
     if short.fract() == 0.0 { number.round() } else { short }
 }
 
-fn tell_apart(numbers: &[f64], texts: &[String]) -> bool {
+fn are_distinguishable(numbers: &[f64], texts: &[String]) -> bool {
     let all = numbers.iter().zip(texts);
     let differs = |(number, text): (&f64, &String)| {
         all.clone().all(|(other, shown)| (number == other) == (text == shown))
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_have_the_unit_in_which_people_count() {
+    fn numbers_are_scaled_to_a_readable_unit() {
         for (unit, number, text) in [
             ("bytes", 25_234_567_890.0, "23.5 GiB"),
             ("bytes", 134_217_728.0, "128 MiB"),

@@ -10,7 +10,7 @@ use super::{
     client::{Client, Query},
     error::{CliError, Verdict},
     output::{Output, note},
-    rows::{items, shown},
+    rows::{format_scalar, items},
     table::TableView,
     text::{now, printable},
 };
@@ -63,7 +63,7 @@ pub(super) async fn run(
             ]);
         }
     }
-    let answer = client
+    let response = client
         .get(
             &["api", "v1", if args.range.is_some() { "query_range" } else { "query" }],
             &[],
@@ -71,7 +71,7 @@ pub(super) async fn run(
         )
         .await?
         .body;
-    let (data, all) = (&answer["data"], items(&answer["data"]["result"]));
+    let (data, all) = (&response["data"], items(&response["data"]["result"]));
     output.show(
         data,
         |_| all.iter().map(name).collect(),
@@ -81,17 +81,17 @@ pub(super) async fn run(
                 Chart::of(all, args.range.map(|range| (end.minus(range), end))).draw(output, width)
             }
             Some("vector") => output.table(&table(all)),
-            _ => printable(&shown(&data["result"][1])) + "\n",
+            _ => printable(&format_scalar(&data["result"][1])) + "\n",
         },
     )?;
     if all.is_empty() {
         note("no series matches; `bellwether series top` shows which metrics there are");
     }
     for (key, word) in [("warnings", "warning"), ("infos", "note")] {
-        items(&answer[key]).iter().for_each(|text| {
+        items(&response[key]).iter().for_each(|text| {
             note(&format!(
                 "{word}: {}",
-                shown(text)
+                format_scalar(text)
                     .trim_start_matches("PromQL warning: ")
                     .trim_start_matches("PromQL info: ")
             ));
@@ -109,8 +109,10 @@ fn selector(series: &Value, wanted: impl Fn(&str, &Value) -> bool) -> String {
             .flatten()
             .filter(|(name, value)| wanted(name, value))
     };
-    let metric: String =
-        labels().filter(|(name, _)| *name == "__name__").map(|(_, value)| shown(value)).collect();
+    let metric: String = labels()
+        .filter(|(name, _)| *name == "__name__")
+        .map(|(_, value)| format_scalar(value))
+        .collect();
     let others: Vec<String> = labels()
         .filter(|(name, _)| *name != "__name__")
         .map(|(name, value)| format!("{name}={value}"))
@@ -130,9 +132,13 @@ fn table(all: &[Value]) -> TableView {
     let mut table = TableView::new(&["VALUE", "SERIES"]);
     for series in all {
         let value = match &series["histogram"][1] {
-            Value::Null => shown(&series["value"][1]),
+            Value::Null => format_scalar(&series["value"][1]),
             histogram => {
-                format!("count {}, sum {}", shown(&histogram["count"]), shown(&histogram["sum"]))
+                format!(
+                    "count {}, sum {}",
+                    format_scalar(&histogram["count"]),
+                    format_scalar(&histogram["sum"])
+                )
             }
         };
         table.row([&value, &name(series)]);

@@ -1,11 +1,11 @@
 //! `bellwether events replay`: re-evaluates stored transitions, or resends stored events to a sink.
 
 mod compare;
-mod decide;
 mod follow;
+mod reevaluate;
+mod report;
 mod select;
 mod sink;
-mod told;
 
 use std::path::PathBuf;
 
@@ -25,7 +25,9 @@ const SINK: &str = "Options for resending to a sink";
 
 /// `bellwether events replay`.
 #[derive(Debug, Clone, Args)]
-#[command(after_help = "Examples:\n  bellwether events replay --since 7d                  check that past transitions are reproducible\n  bellwether events replay --thresholds new.yaml       preview the effect of other thresholds\n  bellwether events replay --thresholds new.yaml -l team=shop --since 24h -o json\n  bellwether events replay --thresholds new.yaml host:n1 --limit 50\n  bellwether events replay --sink pulsar               resend all stored events to this sink\n  bellwether events replay --sink pulsar --from 3:1200 --yes\n\nnew.yaml contains only `thresholds:`, in the same format as in a resource:\n  thresholds:\n    cpu_usage_percent: { warning: 80, critical: 95, hysteresis: 5, for: 30s }\n\nThe command re-evaluates each stored transition from the state before it, and changes nothing.\nIt cannot find additional transitions that the new thresholds would have caused, because only\nthe inputs of actual transitions are stored. The prior state, including levels and hold times,\nis the one that the old thresholds produced. Events of removed resources are skipped.\n\nWithout --thresholds, the current policy is used. The command then exits 1 if a transition of the\ncurrent declaration evaluates differently, which would be a bug in Bellwether. With --thresholds,\ndifferences are the expected output, and the exit code is 0.\n\nWith --sink, the command acts like `bellwether sinks reset` and shows the progress until the sink\nhas caught up. Resent events keep their ids, so a consumer that deduplicates by id sees none\ntwice. Ctrl-C ends the command, but the replay continues.")]
+#[command(
+    after_help = "Examples:\n  bellwether events replay --since 7d                  check that past transitions are reproducible\n  bellwether events replay --thresholds new.yaml       preview the effect of other thresholds\n  bellwether events replay --thresholds new.yaml -l team=shop --since 24h -o json\n  bellwether events replay --thresholds new.yaml host:n1 --limit 50\n  bellwether events replay --sink pulsar               resend all stored events to this sink\n  bellwether events replay --sink pulsar --from 3:1200 --yes\n\nnew.yaml contains only `thresholds:`, in the same format as in a resource:\n  thresholds:\n    cpu_usage_percent: { warning: 80, critical: 95, hysteresis: 5, for: 30s }\n\nThe command re-evaluates each stored transition from the state before it, and changes nothing.\nIt cannot find additional transitions that the new thresholds would have caused, because only\nthe inputs of actual transitions are stored. The prior state, including levels and hold times,\nis the one that the old thresholds produced. Events of removed resources are skipped.\n\nWithout --thresholds, the current policy is used. The command then exits 1 if a transition of the\ncurrent declaration evaluates differently, which would be a bug in Bellwether. With --thresholds,\ndifferences are the expected output, and the exit code is 0.\n\nWith --sink, the command acts like `bellwether sinks reset` and shows the progress until the sink\nhas caught up. Resent events keep their ids, so a consumer that deduplicates by id sees none\ntwice. Ctrl-C ends the command, but the replay continues."
+)]
 pub(crate) struct ReplayArgs {
     /// Resource IDs [default: all resources]
     #[arg(value_name = "ID", conflicts_with_all = ["selector", "namespace"])]
@@ -73,7 +75,7 @@ pub(super) async fn run(
 ) -> Result<Verdict, CliError> {
     match &args.sink {
         Some(sink) => sink::run((sink, &args.from), args.yes, client, output).await,
-        None => decide::run(args, client, output).await,
+        None => reevaluate::run(args, client, output).await,
     }
 }
 
@@ -102,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_beginning_is_a_time_or_how_far_back() {
+    fn since_is_a_time_or_a_duration() {
         assert_eq!("24h".parse(), Ok(Since::Ago(Millis::from_secs(86_400))));
         let time = WallTime::parse_rfc3339("2027-01-31T22:00:00Z").unwrap();
         assert_eq!("2027-01-31T22:00:00Z".parse(), Ok(Since::At(time)));

@@ -58,7 +58,7 @@ pub(crate) fn text<'a>(value: &'a Value, key: &str) -> &'a str {
 }
 
 /// Formats a scalar for display; `-` if it is null.
-pub(crate) fn shown(value: &Value) -> String {
+pub(crate) fn format_scalar(value: &Value) -> String {
     match value {
         Value::Null => "-".to_owned(),
         Value::String(text) => dash(text),

@@ -18,7 +18,9 @@ use super::{
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum SeriesCommand {
     /// Show the metrics, jobs and labels with the most time series
-    #[command(after_help = "Examples:\n  bellwether series top\n  bellwether series top http_requests_total         find the high-cardinality labels of this metric\n  bellwether series top '{job=\"shop\"}' --since 7d   include series that have ended")]
+    #[command(
+        after_help = "Examples:\n  bellwether series top\n  bellwether series top http_requests_total         find the high-cardinality labels of this metric\n  bellwether series top '{job=\"shop\"}' --since 7d   include series that have ended"
+    )]
     Top {
         /// Only series that match this selector
         #[arg(value_name = "SELECTOR")]
@@ -47,15 +49,15 @@ pub(super) async fn run(
             .map(|row| text(row, "name").to_owned())
             .collect()
     };
-    output.show(&data, names, |output| shown(&data, *since, output))?;
+    output.show(&data, names, |output| format_cardinality(&data, *since, output))?;
     Ok(Verdict::Good)
 }
 
-fn shown(data: &Value, since: Millis, output: &Output) -> String {
+fn format_cardinality(data: &Value, since: Millis, output: &Output) -> String {
     let number = |value: &Value| value.as_u64().unwrap_or_default();
-    let (all, kept) = (number(&data["headStats"]["numSeries"]), &data["storage"]);
-    let [series, samples] = ["series", "samples"].map(|key| grouped(number(&kept[key])));
-    let [disk, memory] = ["diskBytes", "memoryBytes"].map(|key| size(number(&kept[key])));
+    let (all, storage) = (number(&data["headStats"]["numSeries"]), &data["storage"]);
+    let [series, samples] = ["series", "samples"].map(|key| grouped(number(&storage[key])));
+    let [disk, memory] = ["diskBytes", "memoryBytes"].map(|key| size(number(&storage[key])));
     let mut out = format!(
         "{} series within {since}. The node stores {series} series and {samples} samples, using {disk} of disk and {memory} of memory.\n",
         grouped(all)
@@ -74,7 +76,7 @@ fn shown(data: &Value, since: Millis, output: &Output) -> String {
             ]);
         }
         if headings[0] == "VALUES" {
-            table.leave_out("SHARE");
+            table.remove_column("SHARE");
         }
         if !items(&data[key]).is_empty() {
             out = format!("{out}\n{}", output.table(&table));

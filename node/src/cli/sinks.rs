@@ -12,7 +12,7 @@ use super::{
     output::Output,
 };
 
-pub(super) use reset::{acknowledged, look, reset};
+pub(super) use reset::{acknowledged, fetch_sink, reset};
 
 /// The API path of the sinks.
 pub(super) const SINKS: [&str; 3] = ["api", "v1", "sinks"];
@@ -26,7 +26,9 @@ pub(crate) enum SinksCommand {
 
 /// `bellwether sinks reset`.
 #[derive(Debug, Clone, Args)]
-#[command(after_help = "Examples:\n  bellwether sinks reset pulsar --to oldest        resend all stored events\n  bellwether sinks reset pulsar --to latest        skip all unacknowledged events\n  bellwether sinks reset pulsar --to 3:1200        continue shard 3 with event 1200\n\nResent events keep their ids, so a consumer that deduplicates by id sees none twice.\nThe command asks for confirmation first.")]
+#[command(
+    after_help = "Examples:\n  bellwether sinks reset pulsar --to oldest        resend all stored events\n  bellwether sinks reset pulsar --to latest        skip all unacknowledged events\n  bellwether sinks reset pulsar --to 3:1200        continue shard 3 with event 1200\n\nResent events keep their ids, so a consumer that deduplicates by id sees none twice.\nThe command asks for confirmation first."
+)]
 pub(crate) struct ResetArgs {
     /// Name of the sink
     #[arg(value_name = "NAME")]

@@ -1,15 +1,15 @@
 //! `bellwether sources`: lists discovery sources and their state.
 
-mod rehearsal;
+mod dry_run;
 
 use std::path::PathBuf;
 
 use api::response::SourceView;
 use clap::Args;
-use model::cost::money;
+use model::cost::format_money;
 use serde_json::Value;
 
-pub(super) use self::rehearsal::rehearse;
+pub(super) use self::dry_run::run_dry;
 use super::{
     args::Format,
     client::{Client, Query},
@@ -24,7 +24,9 @@ const SOURCES: [&str; 4] = ["api", "v1", "infrastructure", "sources"];
 
 /// `bellwether sources`.
 #[derive(Debug, Clone, Args)]
-#[command(after_help = "Examples:\n  bellwether sources                                    the state and daily API cost of each source\n  bellwether sources --dry-run --config my.yaml         test the sources of a file without running a node")]
+#[command(
+    after_help = "Examples:\n  bellwether sources                                    the state and daily API cost of each source\n  bellwether sources --dry-run --config my.yaml         test the sources of a file without running a node"
+)]
 pub(crate) struct SourcesArgs {
     /// Run discovery once locally, with this shell's credentials, without a node and without billable API calls
     #[arg(long, requires = "config")]
@@ -51,8 +53,8 @@ fn show(json: &Value, output: &Output) -> Result<Verdict, CliError> {
         |_| names(&sources, |one| &one.name),
         |output| output.table(&table(&sources)),
     )?;
-    let is_blind = |one: &SourceView| matches!(&*one.health_status, "CRITICAL" | "UNKNOWN");
-    Ok(if sources.iter().any(is_blind) { Verdict::Bad } else { Verdict::Good })
+    let is_failing = |one: &SourceView| matches!(&*one.health_status, "CRITICAL" | "UNKNOWN");
+    Ok(if sources.iter().any(is_failing) { Verdict::Bad } else { Verdict::Good })
 }
 
 fn table(sources: &[SourceView]) -> TableView {
@@ -70,25 +72,27 @@ fn table(sources: &[SourceView]) -> TableView {
         "REASON",
     ]);
     for source in sources {
-        let unwell =
+        let unhealthy =
             source.resources.iter().filter(|(status, count)| *status != "HEALTHY" && **count > 0);
-        let unwell: Vec<String> =
-            unwell.map(|(status, count)| format!("{} {status}", grouped(*count))).collect();
+        let unhealthy: Vec<String> =
+            unhealthy.map(|(status, count)| format!("{} {status}", grouped(*count))).collect();
         table.row([
             &source.name,
             &source.kind,
             &source.health_status,
             &age(source.last_updated, now),
             &grouped(source.resources.values().sum()),
-            &dash(&unwell.join(", ")),
-            &or_dash(daily(source, "calls_per_day").map(|calls| money(calls).replace(".00", ""))),
-            &or_dash(daily(source, "usd_per_day").map(money)),
+            &dash(&unhealthy.join(", ")),
+            &or_dash(
+                daily(source, "calls_per_day").map(|calls| format_money(calls).replace(".00", "")),
+            ),
+            &or_dash(daily(source, "usd_per_day").map(format_money)),
             &source.reason,
         ]);
     }
     if sources.iter().all(|source| daily(source, "calls_per_day").is_none()) {
-        table.leave_out("CALLS/DAY");
-        table.leave_out("USD/DAY");
+        table.remove_column("CALLS/DAY");
+        table.remove_column("USD/DAY");
     }
     table
 }
@@ -101,7 +105,7 @@ mod tests {
     use crate::cli::rows::fixture;
 
     #[test]
-    fn a_source_is_shown_with_what_it_manages() {
+    fn source_row_shows_its_resource_counts() {
         let sources = json!([{"name": "prod", "kind": "kubernetes", "health_status": "WARNING",
             "last_updated": "9999-01-01T00:00:00Z", "reason": "may not list jobs",
             "resources": {"CRITICAL": 3, "HEALTHY": 1200, "UNKNOWN": 0, "WARNING": 1}}]);

@@ -5,10 +5,10 @@ use clap::{Args, Subcommand};
 use model::delivery::SubscribeFrom;
 
 use super::{
-    ask::is_meant,
     client::{Client, Query},
     error::{CliError, Verdict},
     output::{Output, note},
+    prompt::confirm,
     rows::{decode, names, or_dash},
     table::TableView,
     text::{grouped, printable},
@@ -82,9 +82,9 @@ pub(super) async fn run(
 ) -> Result<Verdict, CliError> {
     let sink = match &args.sink {
         Some(sink) => sink.clone(),
-        None => {
-            only_topic(&decode::<Vec<_>>(&client.get(&SINKS, &[], &Query::new()).await?.body)?)?
-        }
+        None => only_pulsar_sink(&decode::<Vec<_>>(
+            &client.get(&SINKS, &[], &Query::new()).await?.body,
+        )?)?,
     };
     match &args.command {
         SubscriptionsCommand::List => list(&sink, client, output).await,
@@ -94,8 +94,8 @@ pub(super) async fn run(
             done(&format!("{} is created; events are retained for it from now on", printable(name)))
         }
         SubscriptionsCommand::Reset { name, to, yes } => {
-            let what = format!("{} continues with {}", printable(name), words(*to));
-            if !yes && !is_meant(&what)? {
+            let what = format!("{} continues with {}", printable(name), describe_position(*to));
+            if !yes && !confirm(&what)? {
                 return unchanged();
             }
             let query = vec![("to", to.to_string())];
@@ -104,7 +104,7 @@ pub(super) async fn run(
         }
         SubscriptionsCommand::Delete { name, yes } => {
             let what = format!("events will no longer be retained for {}", printable(name));
-            if !yes && !is_meant(&what)? {
+            if !yes && !confirm(&what)? {
                 return unchanged();
             }
             client.delete(&SINKS, &[&sink, "subscriptions", name]).await?;
@@ -114,14 +114,14 @@ pub(super) async fn run(
 }
 
 /// Returns the name of the only Pulsar sink.
-fn only_topic(sinks: &[SinkView]) -> Result<String, CliError> {
+fn only_pulsar_sink(sinks: &[SinkView]) -> Result<String, CliError> {
     let topics = sinks.iter().filter(|sink| sink.kind.as_deref() == Some("pulsar"));
     let names: Vec<&str> = topics.map(|sink| &*sink.name).collect();
     match &names[..] {
         [only] => Ok((*only).to_owned()),
-        [] => Err(CliError::Failed(
-            "no Pulsar sink is configured; see `bellwether sinks`".to_owned(),
-        )),
+        [] => {
+            Err(CliError::Failed("no Pulsar sink is configured; see `bellwether sinks`".to_owned()))
+        }
         several => Err(CliError::Failed(format!(
             "there are several sinks; choose one with --sink: {}",
             several.join(", ")
@@ -155,7 +155,7 @@ fn table(found: &[SubscriptionView]) -> TableView {
     table
 }
 
-fn words(from: SubscribeFrom) -> String {
+fn describe_position(from: SubscribeFrom) -> String {
     match from {
         SubscribeFrom::Oldest => "the oldest stored event".to_owned(),
         SubscribeFrom::Latest => "the next new event, and skips those before".to_owned(),
@@ -181,9 +181,9 @@ mod tests {
     use crate::cli::rows::fixture;
 
     #[test]
-    fn the_only_topic_needs_no_name() {
+    fn only_pulsar_sink_is_selected_by_default() {
         let sink = |name: &str, kind: &str| fixture(&json!({"name": name, "kind": kind}));
-        let of = |sinks: Vec<SinkView>| only_topic(&sinks);
+        let of = |sinks: Vec<SinkView>| only_pulsar_sink(&sinks);
         assert_eq!(of(vec![sink("file", "file"), sink("p", "pulsar")]).unwrap(), "p");
         let none = of(vec![sink("file", "file")]).unwrap_err().to_string();
         assert!(none.contains("no Pulsar sink is configured"), "{none}");

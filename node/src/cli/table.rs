@@ -5,13 +5,13 @@ use comfy_table::{Cell, Color, ContentArrangement, Table, presets::NOTHING};
 
 use super::{
     output::status_colour,
-    text::{cut, printable},
+    text::{ellipsize, printable},
 };
 
 /// Spaces between columns.
 const GAP: u16 = 2;
 /// The minimum width of the last column on a narrow terminal.
-const NARROWEST: usize = 10;
+const MIN_LAST_COLUMN_WIDTH: usize = 10;
 
 /// A table of strings. The `STATUS` column is coloured.
 #[derive(Debug, Clone, Default)]
@@ -33,7 +33,7 @@ impl TableView {
     }
 
     /// Removes a column.
-    pub(crate) fn leave_out(&mut self, heading: &str) {
+    pub(crate) fn remove_column(&mut self, heading: &str) {
         if let Some(column) = self.headings.iter().position(|known| *known == heading) {
             self.headings.remove(column);
             self.rows.iter_mut().for_each(|row| drop(row.remove(column)));
@@ -43,7 +43,7 @@ impl TableView {
     /// Renders the table. Every line ends in a newline.
     pub(crate) fn render(&self, colour: bool, width: Option<usize>) -> String {
         let last = self.headings.len().saturating_sub(1);
-        let room = width.map_or(usize::MAX, |width| self.room_for_last(width));
+        let max_width = width.map_or(usize::MAX, |width| self.last_column_width(width));
         let mut table = Table::new();
         table.load_style(NOTHING).set_content_arrangement(ContentArrangement::Disabled);
         if colour {
@@ -54,7 +54,7 @@ impl TableView {
         table.set_header(self.headings.clone());
         for row in &self.rows {
             let cells = row.iter().enumerate().map(|(n, text)| {
-                let shown = if n == last { cut(text, room) } else { text.clone() };
+                let shown = if n == last { ellipsize(text, max_width) } else { text.clone() };
                 self.cell(n, shown)
             });
             table.add_row(cells.collect::<Vec<_>>());
@@ -65,14 +65,14 @@ impl TableView {
         table.lines().map(|line| line.trim_end().to_owned() + "\n").collect()
     }
 
-    fn room_for_last(&self, width: usize) -> usize {
+    fn last_column_width(&self, width: usize) -> usize {
         let last = self.headings.len().saturating_sub(1);
         let widest = |n: usize| {
             let texts = self.rows.iter().map(|row| row[n].chars().count());
             texts.max().unwrap_or(0).max(self.headings[n].len())
         };
         let before: usize = (0..last).map(|n| widest(n) + usize::from(GAP)).sum();
-        width.saturating_sub(before).max(NARROWEST)
+        width.saturating_sub(before).max(MIN_LAST_COLUMN_WIDTH)
     }
 
     fn cell(&self, column: usize, text: String) -> Cell {
@@ -99,7 +99,7 @@ fn table_colour(colour: AnsiColor) -> Color {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::{args::Format, output::Output, text::page};
+    use crate::cli::{args::Format, output::Output, text::sanitize_output};
 
     fn table() -> TableView {
         let mut table = TableView::new(&["ID", "STATUS", "REASON"]);
@@ -133,7 +133,7 @@ mod tests {
         assert!(!table().render(false, None).contains('\u{1b}'));
         let output = Output { format: Format::Table, colour: true, width: None };
         for text in [text, output.status("CRITICAL", 0)] {
-            assert_eq!(page(&text, true), text, "sanitising preserves our own styles");
+            assert_eq!(sanitize_output(&text, true), text, "sanitising preserves our own styles");
         }
     }
 }

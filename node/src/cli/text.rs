@@ -3,7 +3,7 @@
 use model::{Millis, WallTime, terminal::is_control};
 
 /// An upper bound on the length of our own SGR codes, such as `38;5;7m`.
-const LONGEST_STYLE: usize = 8;
+const MAX_STYLE_LEN: usize = 8;
 
 /// Replaces the control characters in untrusted text with spaces.
 pub(crate) fn printable(text: &str) -> String {
@@ -17,7 +17,7 @@ pub(crate) fn printable_lines(text: &str) -> String {
 
 /// Sanitises complete output. Replaces all control characters except newlines, tabs and, if `styled`, our own style
 /// sequences.
-pub(crate) fn page(text: &str, styled: bool) -> String {
+pub(crate) fn sanitize_output(text: &str, styled: bool) -> String {
     let mut page = String::with_capacity(text.len());
     let mut rest = text;
     while let Some(c) = rest.chars().next() {
@@ -44,7 +44,7 @@ pub(crate) fn log_line(line: &str) -> String {
 /// Returns the escape sequence at the start of `text` if it is one that we emit: bold, a colour or a reset.
 fn own_style(text: &str) -> Option<&str> {
     let codes = text.strip_prefix("\u{1b}[")?;
-    let end = codes.bytes().take(LONGEST_STYLE).position(|byte| byte == b'm')?;
+    let end = codes.bytes().take(MAX_STYLE_LEN).position(|byte| byte == b'm')?;
     let codes = &codes[..end];
     let colour = codes.strip_prefix("38;5;").or(codes.strip_prefix('3'));
     let is_colour = colour.is_some_and(|colour| matches!(colour.as_bytes(), [b'1'..=b'7']));
@@ -53,7 +53,7 @@ fn own_style(text: &str) -> Option<&str> {
 }
 
 /// Truncates a text to `width` characters, ending in an ellipsis.
-pub(crate) fn cut(text: &str, width: usize) -> String {
+pub(crate) fn ellipsize(text: &str, width: usize) -> String {
     if text.chars().count() <= width {
         return text.to_owned();
     }
@@ -123,9 +123,9 @@ pub(crate) fn grouped(count: u64) -> String {
 }
 
 /// Formats a count with its noun: `1 shard`, `2 shards`.
-pub(crate) fn counted(count: usize, thing: &str) -> String {
+pub(crate) fn counted(count: usize, noun: &str) -> String {
     let ending = if count == 1 { "" } else { "s" };
-    format!("{} {thing}{ending}", grouped(count as u64))
+    format!("{} {noun}{ending}", grouped(count as u64))
 }
 
 #[cfg(test)]
@@ -151,14 +151,14 @@ mod tests {
     }
 
     #[test]
-    fn a_page_has_the_styles_that_are_ours_and_nothing_else_that_steers() {
+    fn output_keeps_our_styles_and_drops_other_control_sequences() {
         let own = "\u{1b}[1m\u{1b}[32mHEALTHY\u{1b}[0m \u{1b}[38;5;3mé\u{1b}[39m\tx\n";
-        assert_eq!(page(own, true), own);
-        assert!(!page(own, false).contains('\u{1b}'));
+        assert_eq!(sanitize_output(own, true), own);
+        assert!(!sanitize_output(own, false).contains('\u{1b}'));
         for theirs in ["\u{1b}[2J", "\u{1b}[8m", "\u{1b}]0;x\u{7}", "\u{1b}", "\u{9b}31m", "a\rb"] {
-            assert!(!page(theirs, true).chars().any(char::is_control), "{theirs:?}");
+            assert!(!sanitize_output(theirs, true).chars().any(char::is_control), "{theirs:?}");
         }
-        assert_eq!(page("a\u{1b}[31;8mb\u{2066}", true), "a [31;8mb ");
+        assert_eq!(sanitize_output("a\u{1b}[31;8mb\u{2066}", true), "a [31;8mb ");
     }
 
     #[test]
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn json_that_steers_nothing_means_the_same() {
+    fn escaped_json_has_no_control_characters_and_round_trips() {
         let all: String = ('\0'..='\u{9f}').chain(['\u{202e}', 'é', '\u{10ffff}']).collect();
         let value = serde_json::json!({ &all: [&all, 1] });
         for written in [value.to_string(), format!("{value:#}")] {
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn almost_all_is_never_all() {
+    fn percentages_are_never_rounded_up_to_100() {
         assert_eq!(percent(99_998_700, 100_000_000), "99.9987 %");
         assert_eq!(percent(9_999_999, 10_000_000), "99.9999 %");
         assert_eq!(percent(99_895, 100_000), "99.89 %");
@@ -192,9 +192,9 @@ mod tests {
     }
 
     #[test]
-    fn texts_are_cut_by_character_and_steer_no_terminal() {
-        assert_eq!(cut("ééééé", 3), "éé…");
-        assert_eq!(cut("abc", 3), "abc");
+    fn text_is_truncated_by_character_and_sanitised() {
+        assert_eq!(ellipsize("ééééé", 3), "éé…");
+        assert_eq!(ellipsize("abc", 3), "abc");
         assert_eq!(printable("a\u{1b}[31mb\nc\u{9b}2J\u{202e}d"), "a [31mb c 2J d");
         assert_eq!(grouped(1_234_567), "1,234,567");
         assert_eq!(grouped(999), "999");

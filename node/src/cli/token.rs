@@ -23,7 +23,9 @@ const ME: [&str; 3] = ["api", "v1", "me"];
 #[derive(Debug, Subcommand)]
 pub(crate) enum TokenCommand {
     /// Create a token and print it; it cannot be displayed again
-    #[command(after_help = "Examples:\n  bellwether token create --role viewer dashboard\n  bellwether token create --role operator -l team=shop --expires-in 90d ci\n  bellwether --server unix:/var/lib/bellwether token create --role admin ann\n\nThe last example needs no token: it uses the Unix socket in the node's data directory, as the node's user or as root. Use it to create the first token, or to recover from a lockout.")]
+    #[command(
+        after_help = "Examples:\n  bellwether token create --role viewer dashboard\n  bellwether token create --role operator -l team=shop --expires-in 90d ci\n  bellwether --server unix:/var/lib/bellwether token create --role admin ann\n\nThe last example needs no token: it uses the Unix socket in the node's data directory, as the node's user or as root. Use it to create the first token, or to recover from a lockout."
+    )]
     Create {
         /// Name of the user or service that the token is for
         #[arg(value_name = "NAME")]
@@ -91,7 +93,7 @@ pub(super) async fn run(
         TokenCommand::Revoke { id } => {
             let tokens: Vec<TokenView> =
                 decode(&client.get(&TOKENS, &[], &Query::new()).await?.body)?;
-            let id = meant(&tokens, id)?;
+            let id = resolve_token_id(&tokens, id)?;
             client.delete(&TOKENS, &[id]).await?;
             note(&format!("{} is revoked", printable(id)));
         }
@@ -100,7 +102,7 @@ pub(super) async fn run(
 }
 
 /// Resolves a token id or name to its id.
-fn meant<'a>(tokens: &'a [TokenView], wanted: &str) -> Result<&'a str, CliError> {
+fn resolve_token_id<'a>(tokens: &'a [TokenView], wanted: &str) -> Result<&'a str, CliError> {
     let by_id = tokens.iter().filter(|token| token.id == wanted);
     let by_name = tokens.iter().filter(|token| token.name == wanted);
     let found: Vec<&str> = by_id.chain(by_name).map(|token| &*token.id).collect();
@@ -137,21 +139,21 @@ fn table(tokens: &[TokenView]) -> TableView {
 pub(super) async fn whoami(client: &Client, output: &Output) -> Result<Verdict, CliError> {
     let json = client.get(&ME, &[], &Query::new()).await?.body;
     let me: CallerView = decode(&json)?;
-    output.show(&json, |_| vec![or_dash(me.id.as_ref())], |_| described(&me))?;
+    output.show(&json, |_| vec![or_dash(me.id.as_ref())], |_| format_caller(&me))?;
     Ok(Verdict::Good)
 }
 
-fn described(me: &CallerView) -> String {
+fn format_caller(me: &CallerView) -> String {
     let Some(id) = &me.id else {
         return "anonymous: this node does not require authentication\n".to_owned();
     };
     let (id, name) = (printable(id), printable(&me.name));
     let name = if name.is_empty() { String::new() } else { format!(" ({name})") };
-    let reach = match me.selector.as_str() {
+    let scope = match me.selector.as_str() {
         "" => "all resources".to_owned(),
         selector => format!("resources with {}", printable(selector)),
     };
-    format!("{id}{name}, {} of {reach}\n", me.role)
+    format!("{id}{name}, {} of {scope}\n", me.role)
 }
 
 #[cfg(test)]
@@ -160,24 +162,27 @@ mod tests {
     use crate::cli::rows::fixture;
 
     #[test]
-    fn a_token_is_revoked_by_its_name_if_no_other_has_that() {
+    fn token_can_be_revoked_by_a_unique_name() {
         let tokens: Vec<TokenView> = fixture(
             &json!([{"id": "1", "name": "ann"}, {"id": "2", "name": "ci"}, {"id": "3", "name": "ci"}]),
         );
-        assert_eq!(["2", "ann"].map(|wanted| meant(&tokens, wanted).unwrap()), ["2", "1"]);
-        assert!(meant(&tokens, "ci").unwrap_err().to_string().contains("2, 3"));
-        assert!(meant(&tokens, "bob").unwrap_err().to_string().contains("no token bob"));
+        assert_eq!(
+            ["2", "ann"].map(|wanted| resolve_token_id(&tokens, wanted).unwrap()),
+            ["2", "1"]
+        );
+        assert!(resolve_token_id(&tokens, "ci").unwrap_err().to_string().contains("2, 3"));
+        assert!(resolve_token_id(&tokens, "bob").unwrap_err().to_string().contains("no token bob"));
     }
 
     #[test]
-    fn people_read_who_they_are() {
+    fn whoami_shows_identity_role_and_scope() {
         let me =
             json!({"id": "token:a1", "name": "ci", "role": "operator", "selector": "team=shop"});
         assert_eq!(
-            described(&fixture(&me)),
+            format_caller(&fixture(&me)),
             "token:a1 (ci), operator of resources with team=shop\n"
         );
-        let anybody = json!({"id": null, "name": "", "role": "admin", "selector": ""});
-        assert!(described(&fixture(&anybody)).starts_with("anonymous"));
+        let anonymous = json!({"id": null, "name": "", "role": "admin", "selector": ""});
+        assert!(format_caller(&fixture(&anonymous)).starts_with("anonymous"));
     }
 }

@@ -4,7 +4,7 @@ use std::{collections::HashMap, ops::ControlFlow, sync::Mutex, time::Duration};
 
 use futures_util::future::try_join_all;
 use serde_json::Value;
-use sink_pulsar::{ReadPlace, TopicReader};
+use sink_pulsar::{ReadPosition, TopicReader};
 use tokio::time::sleep;
 
 use super::{
@@ -17,16 +17,16 @@ use super::{
 };
 
 /// The delay before reconnecting to a partition.
-const PAUSE: Duration = Duration::from_secs(2);
+const RECONNECT_DELAY: Duration = Duration::from_secs(2);
 
 /// The offsets that were already printed, by shard.
 #[derive(Default)]
-struct Told(HashMap<String, Offsets>);
+struct SeenOffsets(HashMap<String, Offsets>);
 
-impl Told {
+impl SeenOffsets {
     /// Records an event or gap, and returns true if any of its offsets is new.
     fn is_new(&mut self, event: &Value) -> bool {
-        let place = format!(
+        let position = format!(
             "{}/{}/{}",
             text(event, "clusterid"),
             text(event, "clusterincarnation"),
@@ -34,7 +34,7 @@ impl Told {
         );
         let Ok(offset) = text(event, "offset").parse::<u64>() else { return false };
         let first = event["data"]["from"].as_u64().map_or(offset, |from| from.min(offset));
-        self.0.entry(place).or_default().insert(first..=offset)
+        self.0.entry(position).or_default().insert(first..=offset)
     }
 }
 
@@ -42,8 +42,8 @@ impl Told {
 pub(super) async fn tail(args: &TailArgs, output: &Output) -> Result<Verdict, CliError> {
     let reader = &args.topic.reader()?;
     let partitions = reader.partitions().await.map_err(|e| CliError::Failed(e.to_string()))?;
-    let told = Mutex::new(Told::default());
-    try_join_all(partitions.iter().map(|name| follow(args, reader, name, &told, output))).await?;
+    let seen = Mutex::new(SeenOffsets::default());
+    try_join_all(partitions.iter().map(|name| follow(args, reader, name, &seen, output))).await?;
     Ok(Verdict::Good)
 }
 
@@ -52,15 +52,15 @@ async fn follow(
     args: &TailArgs,
     reader: &TopicReader,
     partition: &str,
-    told: &Mutex<Told>,
+    seen: &Mutex<SeenOffsets>,
     output: &Output,
 ) -> Result<(), CliError> {
-    let mut place = if args.oldest { ReadPlace::OLDEST } else { ReadPlace::LATEST };
+    let mut position = if args.oldest { ReadPosition::OLDEST } else { ReadPosition::LATEST };
     loop {
         let mut failed = None;
         let mut take = |event: Option<Value>| {
             let Some(event) = event else { return ControlFlow::Continue(()) };
-            let is_new = told.lock().is_ok_and(|mut told| told.is_new(&event));
+            let is_new = seen.lock().is_ok_and(|mut seen| seen.is_new(&event));
             if !is_new || !is_wanted(args, &event) {
                 return ControlFlow::Continue(());
             }
@@ -72,14 +72,14 @@ async fn follow(
                 }
             }
         };
-        let ended = reader.follow(partition, &mut place, &mut take).await;
+        let ended = reader.follow(partition, &mut position, &mut take).await;
         if let Some(error) = failed {
             return Err(error);
         }
         if let Err(error) = ended {
             note(&format!("{error}; retrying"));
         }
-        sleep(PAUSE).await;
+        sleep(RECONNECT_DELAY).await;
     }
 }
 
@@ -111,18 +111,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_told_is_not_told_again() {
-        let mut told = Told::default();
+    fn duplicate_events_are_printed_once() {
+        let mut seen = SeenOffsets::default();
         let event = |cluster: &str, shard: u32, offset: u64| {
             json!({"clusterid": cluster, "clusterincarnation": "1", "shard": shard,
                 "offset": offset.to_string()})
         };
         let order = [("a", 0, 5), ("a", 0, 6), ("a", 0, 5), ("a", 1, 5), ("b", 0, 5), ("a", 0, 7)];
-        let new = order.map(|(cluster, shard, offset)| told.is_new(&event(cluster, shard, offset)));
+        let new = order.map(|(cluster, shard, offset)| seen.is_new(&event(cluster, shard, offset)));
         assert_eq!(new, [true, true, false, true, true, true]);
         // After a reset, the sink sends events that are older than its first one.
-        let new = [3, 4, 5].map(|offset| told.is_new(&event("a", 0, offset)));
+        let new = [3, 4, 5].map(|offset| seen.is_new(&event("a", 0, offset)));
         assert_eq!(new, [true, true, false]);
-        assert!(!told.is_new(&json!({})));
+        assert!(!seen.is_new(&json!({})));
     }
 }

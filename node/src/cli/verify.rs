@@ -4,19 +4,19 @@
 
 mod acknowledged;
 mod findings;
-mod firsts;
 mod gap;
-mod lives;
+mod lifecycles;
 mod merge;
+mod parse;
 mod reader;
 #[cfg(feature = "pulsar")]
 mod runs;
 mod seen;
+mod start_offsets;
 mod stream;
 mod streams;
 #[cfg(test)]
 mod tests;
-mod told;
 #[cfg(feature = "pulsar")]
 mod topic;
 
@@ -40,7 +40,7 @@ pub(super) fn run(files: &[PathBuf], output: &Output) -> Result<Verdict, CliErro
 }
 
 /// Verifies the files of a running node's file sink.
-pub(super) async fn run_own(client: &Client, output: &Output) -> Result<Verdict, CliError> {
+pub(super) async fn run_node_files(client: &Client, output: &Output) -> Result<Verdict, CliError> {
     let mut files = event_files(client).await?;
     let acknowledged =
         Acknowledged::of(|sink| sink.kind.as_deref() == Some("file"), client).await?;
@@ -54,7 +54,7 @@ pub(super) async fn run_own(client: &Client, output: &Output) -> Result<Verdict,
         files = now;
     };
     let mut report = merge.and_then(Merge::run).map_err(|failure| unreadable(&files, &failure))?;
-    acknowledged.judge(&mut report);
+    acknowledged.check_ends(&mut report);
     show(&report, output)
 }
 

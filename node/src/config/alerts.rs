@@ -9,7 +9,7 @@ use model::{
     decode::{Fields, Problems},
     kind::Table,
 };
-use pager::{Reading, Settings};
+use pager::{Settings, SettingsContext};
 
 use super::{ConfigProblem, Listen, document_with_warnings};
 
@@ -17,7 +17,7 @@ use super::{ConfigProblem, Listen, document_with_warnings};
 pub(super) fn decode(
     table: &Table<'_>,
     listen: &Listen,
-    place: &dyn Fn(&str, &str) -> PathBuf,
+    resolve_path: &dyn Fn(&str, &str) -> PathBuf,
     problems: &Problems,
 ) -> (Settings, Vec<ConfigProblem>) {
     let warnings = RefCell::new(Vec::new());
@@ -31,8 +31,10 @@ pub(super) fn decode(
     } else {
         listen.http.to_string()
     };
-    let own_url = format!("{}://{host}", if listen.tls.is_some() { "https" } else { "http" });
-    let settings =
-        Settings::decode(table, &Reading { problems, place, document: &document, own_url });
+    let default_url = format!("{}://{host}", if listen.tls.is_some() { "https" } else { "http" });
+    let settings = Settings::decode(
+        table,
+        &SettingsContext { problems, resolve_path, document: &document, default_url },
+    );
     (settings, warnings.into_inner())
 }

@@ -2,27 +2,31 @@
 
 use std::path::PathBuf;
 
-use api::{Group, People};
+use api::{Group, OidcAuth};
 use model::{
-    access::{Right, Role},
+    access::{AccessRight, Role},
     decode::{Fields, text, word},
-    kind::{Form, Holds, Key, Table, Takes},
+    kind::{CustomType, FileContent, Key, Table, ValueType},
     selector::{MAX_SELECTOR, Selector},
 };
 use oidc::{Provider, Settings};
 use reqwest::Url;
 use serde_json::{Value, json};
 
-const TEXT: Takes = Takes::Text(1_000);
+const TEXT: ValueType = ValueType::Text(1_000);
 const MAX_ITEMS: usize = 1_000;
 
 pub(super) const KEY: Key = Key::new(
     "auth",
-    Takes::Object(&[
-        Key::new("oidc", Takes::Object(OIDC), "OpenID Connect provider that users sign in with."),
+    ValueType::Object(&[
+        Key::new(
+            "oidc",
+            ValueType::Object(OIDC),
+            "OpenID Connect provider that users sign in with.",
+        ),
         Key::new(
             "calls_per_second",
-            Takes::Whole(1, 1_000_000),
+            ValueType::Integer(1, 1_000_000),
             "Rate limit for each token or user on each node.",
         )
         .defaults_to("2000"),
@@ -37,12 +41,12 @@ const OIDC: &[Key] = &[
     Key::new("client_id", TEXT, "Client ID that is registered with the provider.").required(),
     Key::new(
         "client_secret_file",
-        Takes::File(Holds::Anything),
+        ValueType::File(FileContent::Anything),
         "File that contains the client secret.",
     ),
     Key::new(
         "ca_file",
-        Takes::File(Holds::Authorities),
+        ValueType::File(FileContent::CaCertificates),
         "CA certificates (PEM) used to verify the provider. Defaults to the system's.",
     ),
     Key::new("groups_claim", TEXT, "Claim that lists a user's groups.").defaults_to("groups"),
@@ -52,16 +56,20 @@ const OIDC: &[Key] = &[
         "URL that browsers return to after signing in. Defaults to /auth/callback on the requested host. \
          Set it behind a proxy that terminates TLS.",
     ),
-    Key::new("scopes", Takes::List(MAX_ITEMS, &TEXT), "Scopes to request in addition to `openid`.")
-        .defaults_to(r#"["profile"]"#),
+    Key::new(
+        "scopes",
+        ValueType::List(MAX_ITEMS, &TEXT),
+        "Scopes to request in addition to `openid`.",
+    )
+    .defaults_to(r#"["profile"]"#),
     Key::new(
         "audiences",
-        Takes::List(MAX_ITEMS, &TEXT),
+        ValueType::List(MAX_ITEMS, &TEXT),
         "Other clients of the provider whose tokens are also accepted.",
     ),
     Key::new(
         "roles",
-        Takes::List(MAX_ITEMS, &Takes::Object(GROUP)),
+        ValueType::List(MAX_ITEMS, &ValueType::Object(GROUP)),
         "Roles by group. The first entry that matches one of a user's groups applies.",
     )
     .required(),
@@ -69,15 +77,15 @@ const OIDC: &[Key] = &[
 
 const GROUP: &[Key] = &[
     Key::new("group", TEXT, "Name of the group at the provider.").required(),
-    Key::new("role", Takes::Own(&ROLE), "Role of the group's members.").required(),
+    Key::new("role", ValueType::Custom(&ROLE), "Role of the group's members.").required(),
     Key::new(
         "selector",
-        Takes::Text(MAX_SELECTOR),
+        ValueType::Text(MAX_SELECTOR),
         "Label selector that limits the role to some resources, such as team=shop. Defaults to all.",
     ),
 ];
 
-const ROLE: Form = Form {
+const ROLE: CustomType = CustomType {
     read: |value| role(value).map(|_| value.clone()),
     schema: || json!({"enum": Role::ALL.map(Role::as_str)}),
 };
@@ -85,16 +93,20 @@ const ROLE: Form = Form {
 /// Authentication settings: tokens, and optionally an OIDC provider for users.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Auth {
-    pub(crate) people: Option<People>,
+    pub(crate) oidc: Option<OidcAuth>,
     /// The rate limit per token or user. If `None`, the API's default applies.
     pub(crate) calls_per_second: Option<u32>,
 }
 
 /// Resolves a relative path, given its JSON pointer.
-type Place<'a> = &'a dyn Fn(&str, &str) -> PathBuf;
+type PathResolver<'a> = &'a dyn Fn(&str, &str) -> PathBuf;
 
 /// `fields` and `root` are the same mapping, but only `fields` distinguishes an empty key from an absent one.
-pub(super) fn decode(fields: &Fields<'_>, root: &Table<'_>, place: Place<'_>) -> Option<Auth> {
+pub(super) fn decode(
+    fields: &Fields<'_>,
+    root: &Table<'_>,
+    resolve_path: PathResolver<'_>,
+) -> Option<Auth> {
     if fields.is_left_empty("auth") {
         // Treating an empty key as absent would disable authentication.
         let detail =
@@ -102,12 +114,12 @@ pub(super) fn decode(fields: &Fields<'_>, root: &Table<'_>, place: Place<'_>) ->
         root.problem("auth", detail);
     }
     let table = root.table("auth")?;
-    let people = table.table("oidc").and_then(|oidc| people(&oidc, place));
-    Some(Auth { people, calls_per_second: table.written("calls_per_second") })
+    let oidc_auth = table.table("oidc").and_then(|oidc| decode_oidc(&oidc, resolve_path));
+    Some(Auth { oidc: oidc_auth, calls_per_second: table.written("calls_per_second") })
 }
 
-fn people(table: &Table<'_>, place: Place<'_>) -> Option<People> {
-    let file = |key| table.get::<String>(key).map(|path| place(&table.at(key), &path));
+fn decode_oidc(table: &Table<'_>, resolve_path: PathResolver<'_>) -> Option<OidcAuth> {
+    let file = |key| table.get::<String>(key).map(|path| resolve_path(&table.at(key), &path));
     let redirect_url = table
         .parse("redirect_url", |url| word(url)?.parse::<Url>().map_err(|error| error.to_string()));
     let groups = table.each("roles", group);
@@ -125,7 +137,7 @@ fn people(table: &Table<'_>, place: Place<'_>) -> Option<People> {
         also_audiences: table.value("audiences"),
     };
     let provider = Provider::new(settings).map_err(|why| table.reject(why.to_string())).ok()?;
-    Some(People { provider, groups, redirect_url })
+    Some(OidcAuth { provider, groups, redirect_url })
 }
 
 fn role(value: &Value) -> Result<Role, String> {
@@ -137,8 +149,11 @@ fn group(table: &Table<'_>) -> Option<Group> {
         word(value)?.parse::<Selector>().map_err(|error| error.to_string())
     });
     let (role, within) = (table.parse("role", role)?, within.unwrap_or_default());
-    if role.has(Right::Manage) && !within.is_empty() {
-        table.problem("selector", "cannot limit the admin role, which covers all resources; remove it");
+    if role.has(AccessRight::Manage) && !within.is_empty() {
+        table.problem(
+            "selector",
+            "cannot limit the admin role, which covers all resources; remove it",
+        );
     }
     Some(Group { name: table.get("group")?, role, within })
 }
@@ -160,12 +175,12 @@ mod tests {
     #[test]
     fn the_documented_rate_limit_is_the_default_of_the_api() {
         let declared =
-            Table::defaults(KEY.takes.keys(), &Problems::default()).get("calls_per_second");
+            Table::defaults(KEY.value_type.keys(), &Problems::default()).get("calls_per_second");
         assert_eq!(declared, Some(api::Limits::default().calls_per_second));
     }
 
     #[test]
-    fn an_empty_key_leaves_no_node_open() {
+    fn empty_auth_key_is_rejected() {
         assert!(read(&json!({})).0.is_none());
         assert!(read(&json!({"auth": {}})).0.is_some());
         for bad in [json!({"auth": null}), json!({"auth": true}), json!({"auth": {"tokens": []}})] {
@@ -180,7 +195,7 @@ mod tests {
                 {"group": "shop", "role": "operator", "selector": "team=shop"}]});
         let (auth, problems) = read(&json!({"auth": {"oidc": oidc}}));
         assert_eq!(problems, [""; 0]);
-        let groups = auth.unwrap().people.unwrap().groups;
+        let groups = auth.unwrap().oidc.unwrap().groups;
         assert_eq!(
             (groups[0].role, groups[1].within.to_string().as_str()),
             (Role::Admin, "team=shop")
@@ -188,12 +203,13 @@ mod tests {
     }
 
     #[test]
-    fn what_lets_nobody_in_or_too_many_is_told() {
+    fn invalid_or_empty_roles_are_reported() {
         let oidc = json!({"issuer_url": "http://login.example", "client_id": "bellwether",
             "roles": [{"group": "sre", "role": "admin", "selector": "a=b"}, {"group": "x", "role": "root"}]});
         let expected = ["/auth/oidc/roles/0/selector", "/auth/oidc/roles/1/role", "/auth/oidc"];
         assert_eq!(read(&json!({"auth": {"oidc": oidc}})).1, expected);
-        let nobody = json!({"issuer_url": "https://login.example", "client_id": "b", "roles": []});
-        assert_eq!(read(&json!({"auth": {"oidc": nobody}})).1, ["/auth/oidc/roles"]);
+        let no_roles =
+            json!({"issuer_url": "https://login.example", "client_id": "b", "roles": []});
+        assert_eq!(read(&json!({"auth": {"oidc": no_roles}})).1, ["/auth/oidc/roles"]);
     }
 }

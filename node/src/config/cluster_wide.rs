@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::kinds::{KINDS, omitted};
 
 /// The node-specific sections, in addition to those of kinds.
-const OWN: [&str; 11] = [
+const NODE_SECTIONS: [&str; 11] = [
     "cluster", "node", "listen", "peers", "tls", "auth", "sinks", "secrets", "targets", "history",
     "alerts",
 ];
@@ -24,6 +24,6 @@ pub(crate) fn read(
     secrets: &BTreeSet<String>,
 ) -> Result<AppliedConfig, Vec<Problem>> {
     let Applied { digest, document, resources } =
-        applied::read(document, KINDS, &omitted(), &OWN, secrets)?;
+        applied::read(document, KINDS, &omitted(), &NODE_SECTIONS, secrets)?;
     Ok(AppliedConfig { digest, document, resources })
 }

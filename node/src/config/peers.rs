@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use model::kind::{Form, Holds, Key, Table, Takes};
+use model::kind::{CustomType, FileContent, Key, Table, ValueType};
 use net::TlsFiles;
 use serde_json::{Value, json};
 
@@ -13,28 +13,36 @@ use super::{
 
 pub(super) const PEERS: Key = Key::new(
     "peers",
-    Takes::List(100, &ADDRESS),
+    ValueType::List(100, &ADDRESS),
     "Addresses of other nodes, such as n2.example:7422. If empty, this node bootstraps a cluster by itself.",
 );
 
 pub(super) const TLS: Key = Key::new(
     "tls",
-    Takes::Object(&[
+    ValueType::Object(&[
         Key::new(
             "ca_file",
-            Takes::File(Holds::Authorities),
+            ValueType::File(FileContent::CaCertificates),
             "CA certificate (PEM) of the cluster.",
         )
         .required(),
-        Key::new("cert_file", Takes::File(Holds::Certificates), "Certificate (PEM) of this node.")
-            .required(),
-        Key::new("key_file", Takes::File(Holds::PrivateKey), "Private key (PEM) of this node.")
-            .required(),
+        Key::new(
+            "cert_file",
+            ValueType::File(FileContent::Certificates),
+            "Certificate (PEM) of this node.",
+        )
+        .required(),
+        Key::new(
+            "key_file",
+            ValueType::File(FileContent::PrivateKey),
+            "Private key (PEM) of this node.",
+        )
+        .required(),
     ]),
     "Mutual TLS between nodes. `bellwether certs` creates the files.",
 );
 
-pub(super) const ADDRESS: Takes = Takes::Own(&Form {
+pub(super) const ADDRESS: ValueType = ValueType::Custom(&CustomType {
     read: |value| address(value).map(Value::from),
     schema: || json!({"title": "host:port", "type": "string"}),
 });
@@ -48,8 +56,8 @@ pub(crate) struct Peers {
     pub(crate) tls: Option<TlsFiles>,
 }
 
-/// Decodes `peers` and `tls`. `place` resolves relative paths.
-pub(super) fn decode(root: &Table<'_>, place: &dyn Fn(&str, &str) -> PathBuf) -> Peers {
+/// Decodes `peers` and `tls`. `resolve_path` resolves relative paths.
+pub(super) fn decode(root: &Table<'_>, resolve_path: &dyn Fn(&str, &str) -> PathBuf) -> Peers {
     let (addresses, section): (Vec<String>, _) = (root.value("peers"), root.table("tls"));
     if !addresses.is_empty() && section.is_none() {
         root.problem(
@@ -59,9 +67,9 @@ pub(super) fn decode(root: &Table<'_>, place: &dyn Fn(&str, &str) -> PathBuf) ->
         );
     }
     let tls = section.and_then(|table| {
-        let ca = pem_file(&table, "ca_file", PEM_CERTIFICATE, place);
-        let cert = pem_file(&table, "cert_file", PEM_CERTIFICATE, place);
-        let key = pem_file(&table, "key_file", PEM_KEY, place);
+        let ca = pem_file(&table, "ca_file", PEM_CERTIFICATE, resolve_path);
+        let cert = pem_file(&table, "cert_file", PEM_CERTIFICATE, resolve_path);
+        let key = pem_file(&table, "key_file", PEM_KEY, resolve_path);
         Some(TlsFiles { ca: ca?, cert: cert?, key: key? })
     });
     Peers { addresses, tls }

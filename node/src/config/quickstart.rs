@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use config::{Document, Invalid};
+use config::{Document, InvalidConfig};
 use serde_json::Value;
 
 use super::sections::local_address;
@@ -14,7 +14,7 @@ pub(crate) const TEXT: &str = include_str!("../quickstart.yaml");
 const NAME: &str = "quickstart.yaml (embedded)";
 
 /// Parses the document, without substituting its variables.
-pub(super) fn read() -> Result<Document, Invalid> {
+pub(super) fn read() -> Result<Document, InvalidConfig> {
     Document::parse(NAME, TEXT)
 }
 
@@ -31,7 +31,9 @@ pub(super) fn substitute(document: &mut Value) -> Result<(), &'static str> {
     let http = text("/listen/http");
     let address = http.parse::<SocketAddr>();
     if address.as_ref().is_ok_and(|address| address.port() == 0) {
-        return Err("needs a fixed port, because the quick start monitors this address; set one, or use --config");
+        return Err(
+            "needs a fixed port, because the quick start monitors this address; set one, or use --config",
+        );
     }
     let http = address.map_or(http, |http| local_address(http).to_string());
     let data_dir = text("/node/data_dir");

@@ -9,23 +9,23 @@ use api::HostName;
 use config::NAME;
 use model::{
     decode::Fields,
-    kind::{Form, Holds, Key, Table, Takes},
+    kind::{CustomType, FileContent, Key, Table, ValueType},
 };
 use serde_json::{Value, json};
 
 use super::{
     peers,
-    secrets::{PEM_CERTIFICATE, PEM_KEY, readable},
+    secrets::{PEM_CERTIFICATE, PEM_KEY, check_readable},
 };
 
 pub(super) const CLUSTER: Key = Key::new(
     "cluster",
-    Takes::Object(&[
+    ValueType::Object(&[
         Key::new("name", NAME, "Name of the cluster. Must be the same on all nodes.").defaults_to("bellwether"),
-        Key::new("shards", Takes::Whole(1, 256), "Number of shards that resources are split into. Fixed when the cluster is created.").defaults_to("16"),
+        Key::new("shards", ValueType::Integer(1, 256), "Number of shards that resources are split into. Fixed when the cluster is created.").defaults_to("16"),
         Key::new("founder", NAME, "Node that bootstraps the cluster once all `peers` report that they belong to none. \
              If absent, run `bellwether cluster init`."),
-        Key::new("replace_lost", Takes::YesNo, "Let a node with an empty `data_dir` replace an unreachable node with the same name and key. \
+        Key::new("replace_lost", ValueType::Bool, "Let a node with an empty `data_dir` replace an unreachable node with the same name and key. \
              Anybody who has that key and can cut the node off can then replace it, too.").defaults_to("false"),
     ]),
     "The cluster that this node belongs to.",
@@ -37,22 +37,26 @@ const MAX_BYTES: u64 = 1 << 50;
 
 pub(super) const NODE: Key = Key::new(
     "node",
-    Takes::Object(&[
+    ValueType::Object(&[
         Key::new("name", NAME, "Name of the node. `host` checks refer to nodes by it.")
             .defaults_to("n1"),
         Key::new("region", NAME, "Region of the node, and of resources that set none."),
         Key::new("zone", NAME, "Zone within the region."),
-        Key::new("data_dir", Takes::File(Holds::Files), "Directory for the node's state.")
-            .defaults_to("./data"),
+        Key::new(
+            "data_dir",
+            ValueType::File(FileContent::Directory),
+            "Directory for the node's state.",
+        )
+        .defaults_to("./data"),
         Key::new(
             "disk_reserve",
-            Takes::Size(0, MAX_BYTES),
+            ValueType::Size(0, MAX_BYTES),
             "Free space to keep on the file system of `data_dir`; below it, writes are rejected. \
              Defaults to the smaller of 256MiB and 5%.",
         ),
         Key::new(
             "memory_limit",
-            Takes::Size(MIN_MEMORY, MAX_BYTES),
+            ValueType::Size(MIN_MEMORY, MAX_BYTES),
             "Memory that the node may use; close to it, list and watch requests are rejected. \
              Defaults to the cgroup's limit.",
         ),
@@ -64,7 +68,7 @@ const DEFAULT_GRPC: &str = "127.0.0.1:7421";
 
 pub(super) const LISTEN: Key = Key::new(
     "listen",
-    Takes::Object(&[
+    ValueType::Object(&[
         Key::new("http", SOCKET, "Address for the HTTP API, streams and metrics.")
             .defaults_to("127.0.0.1:7420"),
         Key::new("grpc", SOCKET, "Address for gRPC. The default is used only if its port is free.")
@@ -78,13 +82,13 @@ pub(super) const LISTEN: Key = Key::new(
         ),
         Key::new(
             "hosts",
-            Takes::List(100, &HOST),
+            ValueType::List(100, &HOST),
             "Public host names that clients use, such as that of a proxy that forwards `Host`. \
              `*.example.org` matches all names below example.org.",
         ),
         Key::new(
             "tls",
-            Takes::Object(LISTEN_TLS),
+            ValueType::Object(LISTEN_TLS),
             "Server certificate for `http` and `grpc`. Renewed files are reloaded automatically.",
         ),
     ]),
@@ -92,16 +96,17 @@ pub(super) const LISTEN: Key = Key::new(
 );
 
 const LISTEN_TLS: &[Key] = &[
-    Key::new("cert_file", Takes::File(Holds::Certificates), "Certificate chain (PEM).").required(),
-    Key::new("key_file", Takes::File(Holds::PrivateKey), "Private key (PEM).").required(),
+    Key::new("cert_file", ValueType::File(FileContent::Certificates), "Certificate chain (PEM).")
+        .required(),
+    Key::new("key_file", ValueType::File(FileContent::PrivateKey), "Private key (PEM).").required(),
 ];
 
-const SOCKET: Takes = Takes::Own(&Form {
+const SOCKET: ValueType = ValueType::Custom(&CustomType {
     read: |value| Ok(address(value)?.to_string().into()),
     schema: || json!({"title": "IP:port", "type": "string"}),
 });
 
-const HOST: Takes = Takes::Own(&Form {
+const HOST: ValueType = ValueType::Custom(&CustomType {
     read: |value| host(value).map(|_| value.clone()),
     schema: || json!({"title": "host name", "type": "string"}),
 });
@@ -168,19 +173,19 @@ pub(crate) enum Grpc {
     /// A configured address. The node fails to start if it cannot bind it.
     At(SocketAddr),
     /// The default port on the loopback interface, used only if it is free.
-    Usual,
+    DefaultPort,
 }
 
 /// A listener that other machines can reach without both TLS and authentication.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "listen.{key} is {address}, which other machines can reach; set {lacking}, or listen on 127.0.0.1, or run with \
+    "listen.{key} is {address}, which other machines can reach; set {missing}, or listen on 127.0.0.1, or run with \
      --insecure behind a firewall or a proxy"
 )]
 pub(crate) struct ExposedListener {
     key: &'static str,
     address: SocketAddr,
-    lacking: &'static str,
+    missing: &'static str,
 }
 
 impl Listen {
@@ -193,7 +198,7 @@ impl Listen {
     pub(crate) fn grpc(&self) -> SocketAddr {
         match self.grpc {
             Grpc::At(address) => address,
-            Grpc::Usual => DEFAULT_GRPC.parse().expect("the default is an address"),
+            Grpc::DefaultPort => DEFAULT_GRPC.parse().expect("the default is an address"),
         }
     }
 
@@ -203,7 +208,7 @@ impl Listen {
     ///
     /// Names the first listener that other machines can reach.
     pub(crate) fn check_exposure(&self, auth: bool, insecure: bool) -> Result<(), ExposedListener> {
-        let lacking = match (self.tls.is_some(), auth) {
+        let missing = match (self.tls.is_some(), auth) {
             (true, true) => return Ok(()),
             (true, false) => "`auth`",
             (false, true) => "`listen.tls`",
@@ -212,7 +217,7 @@ impl Listen {
         // The peer listener is exempt, because it requires a client certificate.
         let all = [("http", self.http), ("grpc", self.grpc())];
         match all.into_iter().find(|(_, address)| !address.ip().is_loopback()) {
-            Some((key, address)) if !insecure => Err(ExposedListener { key, address, lacking }),
+            Some((key, address)) if !insecure => Err(ExposedListener { key, address, missing }),
             _ => Ok(()),
         }
     }
@@ -237,9 +242,9 @@ pub(super) fn cluster(table: &Table<'_>) -> Cluster {
     }
 }
 
-/// `place` resolves relative paths.
-pub(super) fn node(table: &Table<'_>, place: &dyn Fn(&str, &str) -> PathBuf) -> Node {
-    let data_dir = place(&table.at("data_dir"), &table.value::<String>("data_dir"));
+/// `resolve_path` resolves relative paths.
+pub(super) fn node(table: &Table<'_>, resolve_path: &dyn Fn(&str, &str) -> PathBuf) -> Node {
+    let data_dir = resolve_path(&table.at("data_dir"), &table.value::<String>("data_dir"));
     if let Some(file) = first_existing(&data_dir).filter(|path| !path.is_dir()) {
         table.problem("data_dir", format!("{} is not a directory", file.display()));
     }
@@ -257,14 +262,14 @@ fn first_existing(path: &Path) -> Option<&Path> {
     path.ancestors().find(|path| !path.as_os_str().is_empty() && path.exists())
 }
 
-pub(super) fn listen(table: &Table<'_>, place: &dyn Fn(&str, &str) -> PathBuf) -> Listen {
+pub(super) fn listen(table: &Table<'_>, resolve_path: &dyn Fn(&str, &str) -> PathBuf) -> Listen {
     let tls = table.table("tls").and_then(|tls| {
-        let cert = pem_file(&tls, "cert_file", PEM_CERTIFICATE, place);
-        Some(ListenTls { key: pem_file(&tls, "key_file", PEM_KEY, place)?, cert: cert? })
+        let cert = pem_file(&tls, "cert_file", PEM_CERTIFICATE, resolve_path);
+        Some(ListenTls { key: pem_file(&tls, "key_file", PEM_KEY, resolve_path)?, cert: cert? })
     });
     let listen = Listen {
         http: table.get("http").expect("it has a default"),
-        grpc: table.written("grpc").map_or(Grpc::Usual, Grpc::At),
+        grpc: table.written("grpc").map_or(Grpc::DefaultPort, Grpc::At),
         peer: table.get("peer").expect("it has a default"),
         advertise: table.get("advertise"),
         hosts: table.list("hosts", |_, name| host(name)),
@@ -288,16 +293,16 @@ pub(super) fn pem_file(
     table: &Table<'_>,
     key: &str,
     marker: &str,
-    place: &dyn Fn(&str, &str) -> PathBuf,
+    resolve_path: &dyn Fn(&str, &str) -> PathBuf,
 ) -> Option<PathBuf> {
-    let path = place(&table.at(key), &table.get::<String>(key)?);
-    readable(&path, Some(marker)).map_err(|detail| table.problem(key, detail)).ok()?;
+    let path = resolve_path(&table.at(key), &table.get::<String>(key)?);
+    check_readable(&path, Some(marker)).map_err(|detail| table.problem(key, detail)).ok()?;
     Some(path)
 }
 
 /// Rejects reserved top-level keys that this version does not support.
-pub(super) fn later_sections(root: &mut Fields<'_>) {
-    root.later(&["retention", "routes", "receivers"]);
+pub(super) fn reject_reserved_sections(root: &mut Fields<'_>) {
+    root.reject_reserved(&["retention", "routes", "receivers"]);
 }
 
 fn host(name: &Value) -> Result<HostName, String> {
@@ -318,16 +323,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn strangers_are_spoken_to_only_on_request() {
+    fn public_listener_needs_tls_and_auth_or_insecure() {
         let problems = model::decode::Problems::default();
         let mut listen =
-            listen(&Table::defaults(LISTEN.takes.keys(), &problems), &|_, path| path.into());
+            listen(&Table::defaults(LISTEN.value_type.keys(), &problems), &|_, path| path.into());
         assert_eq!(listen.check_exposure(false, false), Ok(()));
         listen.http = "0.0.0.0:7420".parse().unwrap();
-        let refusal = listen.check_exposure(false, false).unwrap_err().to_string();
-        assert!(refusal.starts_with("listen.http is 0.0.0.0:7420"), "{refusal}");
-        assert!(refusal.contains("--insecure"), "{refusal}");
-        assert!(refusal.contains("`listen.tls` and `auth`"), "{refusal}");
+        let rejection = listen.check_exposure(false, false).unwrap_err().to_string();
+        assert!(rejection.starts_with("listen.http is 0.0.0.0:7420"), "{rejection}");
+        assert!(rejection.contains("--insecure"), "{rejection}");
+        assert!(rejection.contains("`listen.tls` and `auth`"), "{rejection}");
         assert_eq!(listen.check_exposure(false, true), Ok(()));
         assert!(
             listen.check_exposure(true, false).unwrap_err().to_string().contains("`listen.tls`,")
@@ -337,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn a_listener_on_every_address_is_reached_on_loopback() {
+    fn wildcard_listener_is_reached_on_loopback() {
         let local = |text: &str| local_address(text.parse().unwrap()).to_string();
         assert_eq!(local("0.0.0.0:80"), "127.0.0.1:80");
         assert_eq!(local("[::]:80"), "[::1]:80");

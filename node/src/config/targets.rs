@@ -3,23 +3,23 @@
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use model::kind::{Form, Key, Table, Takes};
+use model::kind::{CustomType, Key, Table, ValueType};
 use serde_json::{Value, json};
 
 const MAX_ALLOWED: usize = 100;
 
 pub(super) const KEY: Key = Key::new(
     "targets",
-    Takes::Object(&[Key::new(
+    ValueType::Object(&[Key::new(
         "allow",
-        Takes::List(MAX_ALLOWED, &NETWORK),
+        ValueType::List(MAX_ALLOWED, &NETWORK),
         "Addresses or networks, such as 169.254.20.0/24, to allow although they are blocked by default: loopback, \
          link-local, multicast, broadcast and the node's own ports. A cloud metadata address must be listed by itself.",
     )]),
     "Address policy for checks that are declared over the API.",
 );
 
-const NETWORK: Takes = Takes::Own(&Form {
+const NETWORK: ValueType = ValueType::Custom(&CustomType {
     read: |value| network(value).map(|_| value.clone()),
     schema: || json!({"title": "IP address or network", "type": "string"}),
 });
@@ -58,7 +58,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_and_networks_are_read() {
+    fn addresses_and_networks_are_decoded() {
         assert_eq!(read(&json!({})), (Targets::default(), Vec::new()));
         let (targets, problems) =
             read(&json!({"targets": {"allow": ["127.0.0.1", "::1", "169.254.20.0/24"]}}));
@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_address_is_named_with_an_example() {
+    fn invalid_address_is_reported_with_an_example() {
         let entries = json!(["localhost", "10.0.0.0/33", "fe80::1%eth0", "127.0.0.1:80", "", 1]);
         let (targets, problems) = read(&json!({"targets": {"allow": entries}}));
         assert_eq!((targets.allow.len(), problems.len()), (0, 6), "{problems:?}");

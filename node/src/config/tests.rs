@@ -24,8 +24,8 @@ impl Files {
         Self(directory)
     }
 
-    fn origins(&self) -> Origins {
-        Origins { file: Some(self.0.path().join("b.yaml")), ..Origins::default() }
+    fn origins(&self) -> ConfigInputs {
+        ConfigInputs { file: Some(self.0.path().join("b.yaml")), ..ConfigInputs::default() }
     }
 
     fn load(&self) -> Config {
@@ -91,7 +91,7 @@ fn every_problem_is_listed_at_once_with_its_line_and_key() {
 }
 
 #[test]
-fn paths_start_at_the_file_and_overridden_ones_where_the_command_runs() {
+fn paths_are_relative_to_the_file_and_overrides_to_the_working_directory() {
     let files = Files::new(&[
         (
             "b.yaml",
@@ -118,7 +118,7 @@ fn paths_start_at_the_file_and_overridden_ones_where_the_command_runs() {
         assert_eq!(http.pointer(key).and_then(Value::as_str), path.to_str(), "{key}");
     }
 
-    let overridden = Origins { data_dir: Some("elsewhere".into()), ..files.origins() };
+    let overridden = ConfigInputs { data_dir: Some("elsewhere".into()), ..files.origins() };
     let config = Config::load(&overridden).unwrap();
     let elsewhere = std::path::absolute("elsewhere").unwrap();
     assert_eq!(config.node.data_dir, elsewhere);
@@ -127,25 +127,29 @@ fn paths_start_at_the_file_and_overridden_ones_where_the_command_runs() {
 }
 
 #[test]
-fn a_variable_of_a_section_that_the_file_lacks_moves_nothing_else() {
+fn override_of_a_missing_section_does_not_affect_its_other_keys() {
     let files = Files::new(&[("b.yaml", "cluster: {name: home}\n")]);
     let environment = vec![("BELLWETHER_NODE__REGION".into(), "eu".into())];
-    let config = Config::load(&Origins { environment, ..files.origins() }).unwrap();
+    let config = Config::load(&ConfigInputs { environment, ..files.origins() }).unwrap();
     assert_eq!(config.node.region.as_deref(), Some("eu"));
     assert_eq!(config.node.data_dir, files.0.path().join("./data"));
 }
 
 #[test]
-fn environment_and_flags_win_and_their_problems_name_them() {
+fn environment_and_flags_override_the_file_and_are_named_in_errors() {
     let files = Files::new(&[("b.yaml", "node: {name: a}\nlisten: {http: \"127.0.0.1:1\"}\n")]);
-    let mut origins = files.origins();
-    origins.environment = vec![
+    let mut config_inputs = files.origins();
+    config_inputs.environment = vec![
         ("BELLWETHER_NODE__NAME".into(), "b".into()),
         ("BELLWETHER_CLUSTER__SHARDS".into(), "999".into()),
     ];
-    origins.listen_http = Some("nowhere".into());
-    let found: Vec<_> =
-        Config::load(&origins).unwrap_err().problems.iter().map(ToString::to_string).collect();
+    config_inputs.listen_http = Some("nowhere".into());
+    let found: Vec<_> = Config::load(&config_inputs)
+        .unwrap_err()
+        .problems
+        .iter()
+        .map(ToString::to_string)
+        .collect();
     assert_eq!(
         found,
         [
@@ -153,17 +157,17 @@ fn environment_and_flags_win_and_their_problems_name_them() {
             "--listen-http: listen.http: expected an IP address and a port, such as 127.0.0.1:7420 or [::1]:7420",
         ]
     );
-    origins.environment.truncate(1);
-    origins.listen_http = Some("127.0.0.1:9".into());
-    let config = Config::load(&origins).unwrap();
+    config_inputs.environment.truncate(1);
+    config_inputs.listen_http = Some("127.0.0.1:9".into());
+    let config = Config::load(&config_inputs).unwrap();
     assert_eq!(config.node.name, "b");
     assert_eq!(config.listen.http.port(), 9);
     assert_eq!(config.document["node"]["name"], "b");
 }
 
 #[test]
-fn the_quick_start_watches_itself_where_it_listens() {
-    let config = Config::load(&Origins::default()).unwrap();
+fn quick_start_monitors_its_own_listen_address() {
+    let config = Config::load(&ConfigInputs::default()).unwrap();
     let ids: Vec<_> = config.resources.iter().map(|r| r.id.as_str()).collect();
     assert_eq!(
         ids,
@@ -175,13 +179,13 @@ fn the_quick_start_watches_itself_where_it_listens() {
             "network_device:loopback"
         ]
     );
-    let origins = Origins {
+    let config_inputs = ConfigInputs {
         listen_http: Some("0.0.0.0:8001".into()),
         data_dir: Some("/tmp/d".into()),
         environment: vec![("BELLWETHER_NODE__NAME".into(), "n7".into())],
-        ..Origins::default()
+        ..ConfigInputs::default()
     };
-    let config = Config::load(&origins).unwrap();
+    let config = Config::load(&config_inputs).unwrap();
     assert_eq!(config.resources[0].id.as_str(), "host:n7");
     let http = &config.resources[1].check.to_json()["http"];
     assert_eq!(http["url"], "http://127.0.0.1:8001/livez");
@@ -198,7 +202,7 @@ fn first_file(config: &Config) -> &Path {
 
 #[cfg(not(any(feature = "aws", feature = "google", feature = "azure", feature = "s3")))]
 #[test]
-fn a_source_that_is_not_in_the_build_gets_the_command_that_adds_it() {
+fn omitted_source_error_gives_the_rebuild_command() {
     let sources = "sources:\n- aws: {regions: [eu-west-1]}\n- azure:\n";
     assert_eq!(
         Files::new(&[("b.yaml", sources)]).problems(),
@@ -225,7 +229,7 @@ fn sizes_and_durations_have_the_same_units_in_every_section() {
 
 #[cfg(not(feature = "pulsar"))]
 #[test]
-fn a_pulsar_sink_is_refused_by_a_build_without_pulsar() {
+fn pulsar_sink_is_rejected_by_a_build_without_pulsar() {
     let sinks = "sinks:\n- pulsar: {url: \"pulsar://b\", topic: \"persistent://a/b/c\"}\n";
     let problems = Files::new(&[("b.yaml", sinks)]).problems().join("\n");
     assert!(
@@ -235,23 +239,20 @@ fn a_pulsar_sink_is_refused_by_a_build_without_pulsar() {
 }
 
 #[test]
-fn names_that_clients_ask_by_are_read_as_people_write_them() {
+fn listen_hosts_are_normalised() {
     let hosts = |list: &str| Files::new(&[("b.yaml", &format!("listen: {{ hosts: {list} }}\n"))]);
     let read = hosts("[Monitor.example., \"*.müller.example\"]").load().listen.hosts;
     let expected = ["monitor.example", "*.xn--mller-kva.example"];
     assert_eq!(read, expected.map(|name| name.parse().unwrap()));
     let problems = hosts("[a.example, \"https://a.example\"]").problems();
     let [problem] = &problems[..] else { panic!("{problems:?}") };
-    assert!(
-        problem.starts_with("b.yaml:1: listen.hosts[1]: expected a host name"),
-        "{problem}"
-    );
+    assert!(problem.starts_with("b.yaml:1: listen.hosts[1]: expected a host name"), "{problem}");
     assert!(problem.ends_with("found \"https://a.example\""), "{problem}");
     assert!(hosts("a.example").problems()[0].contains("expected a list"));
 }
 
 #[test]
-fn any_text_is_a_configuration_or_refused_with_its_place() {
+fn any_text_loads_or_is_rejected_with_its_location() {
     mutate::short("config", 5_000, |bytes| {
         config::fuzzing::document(bytes, KINDS, |root, context| decode(root, context, false));
     });

@@ -11,7 +11,7 @@ use std::{
 use raft::Shards;
 use tracing::info;
 
-use super::local;
+use super::admin_socket;
 use crate::{cli::note, config::Config};
 
 /// Prints the errors of a configuration, one per line.
@@ -21,13 +21,13 @@ pub(super) fn problems(problems: &str) {
 
 /// Returns a callback that reports how many Raft groups are loaded.
 pub(super) fn progress(data_dir: &Path) -> Arc<dyn Fn(u32, u32) + Send + Sync> {
-    let (terminal, place) = (io::stderr().is_terminal(), data_dir.display().to_string());
+    let (terminal, directory) = (io::stderr().is_terminal(), data_dir.display().to_string());
     Arc::new(move |open, total| {
         if terminal {
             let end = if open == total { "\n" } else { "" };
-            let _ = write!(io::stderr(), "\rloading {place}: {open} of {total} groups{end}");
+            let _ = write!(io::stderr(), "\rloading {directory}: {open} of {total} groups{end}");
         } else if open == total {
-            info!(data_dir = place, groups = total, "loaded");
+            info!(data_dir = directory, groups = total, "loaded");
         }
     })
 }
@@ -37,8 +37,9 @@ pub(super) fn ready(config: &Config, resources: usize, shards: &Shards) {
     let cluster = &shards.cluster().name;
     let url = format!("{}://{}", config.listen.scheme(), config.listen.http);
     // Only for a single node: one that has joined a cluster may not have replicated the tokens yet.
-    if config.auth.is_some() && config.peers.addresses.is_empty() && shards.tokens_here() == 0 {
-        let own = local::path(&config.node.data_dir);
+    if config.auth.is_some() && config.peers.addresses.is_empty() && shards.local_token_count() == 0
+    {
+        let own = admin_socket::path(&config.node.data_dir);
         info!(
             "no token exists yet; create the first one on this machine: bellwether --server unix:{} token create \
              --role admin NAME",

@@ -12,17 +12,17 @@ use std::net::SocketAddr;
 use api::Certificates;
 use model::NodeId;
 use net::{Credentials, Links, Listener, PeerMetrics, tls::TlsError};
-use raft::{Joins, NodeFacts};
+use raft::{JoinAssignment, NodeDescription};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use super::RunError;
 use crate::config::Config;
 pub(super) use member::Member;
-pub(super) use waiting::Waited;
+pub(super) use waiting::WaitOutcome;
 
 /// The id of the node that bootstrapped the cluster, and therefore never joined it.
-pub(super) const FOUNDER: NodeId = NodeId(1);
+pub(super) const BOOTSTRAP_NODE: NodeId = NodeId(1);
 
 /// The peer network, used both before and after joining a cluster.
 #[derive(Clone)]
@@ -30,9 +30,9 @@ pub(super) struct Network {
     pub(super) links: Links,
     credentials: Credentials,
     seeds: Vec<String>,
-    facts: NodeFacts,
+    facts: NodeDescription,
     /// True if lost members are replaced automatically (`cluster.replace_lost`).
-    replaces: bool,
+    replace_lost: bool,
 }
 
 impl Network {
@@ -56,10 +56,10 @@ impl Network {
         let facts = facts(config, listener.address());
         let links = Links::new(metrics.clone(), stop.clone());
         listener.serve(&links, credentials.clone());
-        let renewing = renewal::keep_fresh(links.clone(), credentials.clone(), name);
+        let renewing = renewal::watch_certificate(links.clone(), credentials.clone(), name);
         tokio::spawn(stop.clone().run_until_cancelled_owned(renewing));
-        let (seeds, replaces) = (config.peers.addresses.clone(), config.cluster.replace_lost);
-        Ok(Some(Self { links, credentials, seeds, facts, replaces }))
+        let (seeds, replace_lost) = (config.peers.addresses.clone(), config.cluster.replace_lost);
+        Ok(Some(Self { links, credentials, seeds, facts, replace_lost }))
     }
 
     /// Returns the join request that a member repeats to announce a changed address.
@@ -68,7 +68,7 @@ impl Network {
     }
 
     /// Returns this node's metadata.
-    pub(super) fn facts(&self) -> NodeFacts {
+    pub(super) fn facts(&self) -> NodeDescription {
         self.facts.clone()
     }
 
@@ -78,20 +78,20 @@ impl Network {
     /// # Errors
     ///
     /// The configuration does not allow the node to become a member.
-    pub(super) async fn settle(
+    pub(super) async fn wait_for_cluster(
         &self,
         config: &Config,
-        doors: (TcpListener, Option<Certificates>),
+        listeners: (TcpListener, Option<Certificates>),
         stop: impl Future<Output = ()>,
-    ) -> Result<Waited, RunError> {
+    ) -> Result<WaitOutcome, RunError> {
         if self.seeds.is_empty() || !raft::is_fresh(&config.node.data_dir) {
-            return Ok(Waited::Nothing);
+            return Ok(WaitOutcome::NotNeeded);
         }
-        waiting::wait(self, config, doors, stop).await
+        waiting::wait(self, config, listeners, stop).await
     }
 }
 
-fn facts(config: &Config, listening: SocketAddr) -> NodeFacts {
+fn facts(config: &Config, listening: SocketAddr) -> NodeDescription {
     let text = |part: &Option<String>| part.clone().unwrap_or_default();
     let http = config.listen.http;
     let api = if http.ip().is_unspecified() {
@@ -99,7 +99,7 @@ fn facts(config: &Config, listening: SocketAddr) -> NodeFacts {
     } else {
         format!("{}://{http}", config.listen.scheme())
     };
-    NodeFacts {
+    NodeDescription {
         name: config.node.name.clone(),
         region: text(&config.node.region),
         zone: text(&config.node.zone),
@@ -110,11 +110,11 @@ fn facts(config: &Config, listening: SocketAddr) -> NodeFacts {
 }
 
 /// Returns the metadata of a node without peers.
-pub(super) fn facts_alone(config: &Config) -> NodeFacts {
-    NodeFacts { address: String::new(), ..facts(config, config.listen.peer) }
+pub(super) fn standalone_facts(config: &Config) -> NodeDescription {
+    NodeDescription { address: String::new(), ..facts(config, config.listen.peer) }
 }
 
 /// Returns the options for opening the store of a node that has just joined.
-pub(super) fn joins(joined: &net::Joined) -> Joins {
-    Joins { cluster: joined.cluster.clone(), node: joined.node }
+pub(super) fn joins(joined: &net::Joined) -> JoinAssignment {
+    JoinAssignment { cluster: joined.cluster.clone(), node: joined.node }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use actors::Actors;
 use api::{Hooks, Limits, ReadinessCheck};
 use history::History;
-use raft::{DiskRoom, Shards};
+use raft::{DataDirSpace, Shards};
 use tokio_util::sync::CancellationToken;
 
 use super::{
@@ -22,7 +22,7 @@ pub(super) fn hooks(
     [draining, shutdown]: [CancellationToken; 2],
 ) -> Hooks {
     let [declaring, reloading, knowing, reading] = [(); 4].map(|()| Arc::clone(reloader));
-    let (roomy, watched) = (shards.clone(), memory.clone());
+    let (disk_shards, watched) = (shards.clone(), memory.clone());
     pager.watch_memory(move || watched.shortage(0));
     Hooks {
         registry: metrics.registry(shards, &memory, (history, pager)),
@@ -40,11 +40,11 @@ pub(super) fn hooks(
         }),
         subscriptions: subscriptions::hook(actors),
         readiness: Arc::new(move || {
-            let disk = roomy.disk_room().map(|room| disk(&room));
+            let disk = disk_shards.disk_usage().map(|space| disk(&space));
             [not_stopping(&draining)].into_iter().chain(disk).collect()
         }),
         kinds: KINDS,
-        short_of_memory: Arc::new(move |expected| memory.shortage(expected)),
+        memory_pressure: Arc::new(move |expected| memory.shortage(expected)),
         shutdown,
         limits: Limits { connections: descriptors.connections, ..Limits::default() },
         ..Hooks::default()
@@ -60,9 +60,9 @@ fn not_stopping(stopping: &CancellationToken) -> ReadinessCheck {
 
 /// A full disk is reported but does not fail readiness: this node still serves reads, and a write sent to another node
 /// would be forwarded back to this leader.
-fn disk(room: &DiskRoom) -> ReadinessCheck {
-    let (free, reserve) = (room.free >> 20, room.reserve >> 20);
-    let (path, full) = (room.path.display(), room.full);
+fn disk(space: &DataDirSpace) -> ReadinessCheck {
+    let (free, reserve) = (space.free >> 20, space.reserve >> 20);
+    let (path, full) = (space.path.display(), space.full);
     let what = if full { "writes are rejected" } else { "writes are accepted" };
     let detail = format!("{what}: {free} MiB free at {path}, {reserve} MiB reserved");
     ReadinessCheck { name: "disk".to_owned(), ok: !full, required: false, detail }

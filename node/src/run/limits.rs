@@ -5,13 +5,13 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tracing::{info, warn};
 
 /// The descriptors reserved for RocksDB tables, logs and event files.
-const STORE: u64 = 256;
+const STORE_DESCRIPTORS: u64 = 256;
 /// The minimum that a node needs to keep its store open.
-const LEAST: u64 = 128;
+const MIN_DESCRIPTORS: u64 = 128;
 /// A probe may hold a connection during a DNS lookup, or try two addresses.
-const OF_A_PROBE: u64 = 2;
-const MOST_PROBES: u64 = 2_048;
-const MOST_CONNECTIONS: u64 = 16_384;
+const DESCRIPTORS_PER_PROBE: u64 = 2;
+const MAX_PROBES: u64 = 2_048;
+const MAX_CONNECTIONS: u64 = 16_384;
 
 /// The limits derived from the descriptor budget.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,17 +25,17 @@ pub(super) struct Descriptors {
 /// The limit on open files is too low.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "only {0} files may be open at the same time, but a node needs at least {LEAST}, and 65536 is recommended; \
+    "only {0} files may be open at the same time, but a node needs at least {MIN_DESCRIPTORS}, and 65536 is recommended; \
      raise the limit with `ulimit -n 65536`, or LimitNOFILE= in the service"
 )]
-pub(super) struct TooFew(u64);
+pub(super) struct TooFewDescriptors(u64);
 
 /// Raises the soft limit to the hard limit and divides it.
 ///
 /// # Errors
 ///
 /// The limit is too low to run a node.
-pub(super) fn share_descriptors() -> Result<Descriptors, TooFew> {
+pub(super) fn share_descriptors() -> Result<Descriptors, TooFewDescriptors> {
     let limit = getrlimit(Resource::Nofile);
     let raised = Rlimit { current: limit.maximum, maximum: limit.maximum };
     let allowed = match setrlimit(Resource::Nofile, raised) {
@@ -52,7 +52,7 @@ pub(super) fn share_descriptors() -> Result<Descriptors, TooFew> {
     if limit.current.is_some_and(|before| before < allowed) {
         info!(from = limit.current, to = allowed, "raised the limit of open files");
     }
-    if (probes as u64) < MOST_PROBES {
+    if (probes as u64) < MAX_PROBES {
         warn!(
             allowed,
             probes, connections, "the limit of open files is low; raise LimitNOFILE= or ulimit -n"
@@ -62,13 +62,13 @@ pub(super) fn share_descriptors() -> Result<Descriptors, TooFew> {
 }
 
 /// Reserves descriptors for the store, at most half of the limit. Probes get up to half of the rest.
-fn share(allowed: u64) -> Result<Descriptors, TooFew> {
-    if allowed < LEAST {
-        return Err(TooFew(allowed));
+fn share(allowed: u64) -> Result<Descriptors, TooFewDescriptors> {
+    if allowed < MIN_DESCRIPTORS {
+        return Err(TooFewDescriptors(allowed));
     }
-    let rest = allowed - STORE.min(allowed / 2);
-    let probes = (rest / 2 / OF_A_PROBE).min(MOST_PROBES);
-    let connections = (rest - probes * OF_A_PROBE).min(MOST_CONNECTIONS);
+    let rest = allowed - STORE_DESCRIPTORS.min(allowed / 2);
+    let probes = (rest / 2 / DESCRIPTORS_PER_PROBE).min(MAX_PROBES);
+    let connections = (rest - probes * DESCRIPTORS_PER_PROBE).min(MAX_CONNECTIONS);
     let count = |number: u64| usize::try_from(number).unwrap_or(usize::MAX);
     Ok(Descriptors { probes: count(probes), connections: count(connections) })
 }
@@ -78,20 +78,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shares_add_up_to_what_is_allowed_and_leave_some_to_the_store() {
+    fn shares_fit_the_limit_and_reserve_descriptors_for_the_store() {
         for allowed in [128, 200, 256, 1_024, 4_096, 65_536, u64::MAX] {
             let Descriptors { probes, connections } = share(allowed).unwrap();
-            let used = probes as u64 * OF_A_PROBE + connections as u64;
+            let used = probes as u64 * DESCRIPTORS_PER_PROBE + connections as u64;
             assert!(probes >= 16 && connections >= 32, "{allowed}");
-            assert!(used <= allowed - STORE.min(allowed / 2), "{allowed}");
+            assert!(used <= allowed - STORE_DESCRIPTORS.min(allowed / 2), "{allowed}");
         }
         let plenty = Descriptors { probes: 2_048, connections: 16_384 };
         assert_eq!(share(65_536), Ok(plenty));
     }
 
     #[test]
-    fn too_few_are_refused_with_the_remedy() {
-        let refused = share(64).unwrap_err().to_string();
-        assert!(refused.contains("only 64") && refused.contains("ulimit -n"), "{refused}");
+    fn low_limit_is_rejected_with_a_remedy() {
+        let rejected = share(64).unwrap_err().to_string();
+        assert!(rejected.contains("only 64") && rejected.contains("ulimit -n"), "{rejected}");
     }
 }

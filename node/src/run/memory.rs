@@ -17,20 +17,20 @@ use std::{
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::{info, warn};
 
-const EVERY: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Shedding starts above this percentage of the limit, and stops below the next one.
 const SHED_ABOVE: u64 = 85;
-const TAKE_BELOW: u64 = 80;
+const RESUME_BELOW: u64 = 80;
 
 /// A handle to the memory monitor. Its thread stops when the last clone is dropped.
 #[derive(Debug, Clone)]
 pub(super) struct Memory {
-    found: Arc<Found>,
+    state: Arc<MemoryState>,
     _thread: Arc<Option<DropGuard>>,
 }
 
 #[derive(Debug, Default)]
-struct Found {
+struct MemoryState {
     /// The limit in bytes. Zero means unknown, and disables shedding.
     limit: u64,
     resident: AtomicU64,
@@ -39,7 +39,7 @@ struct Found {
 
 /// Returns the configured memory limit, or else the cgroup's, in bytes.
 pub(super) fn limit(configured: Option<u64>) -> Option<u64> {
-    configured.or_else(limit::of_control_group)
+    configured.or_else(limit::cgroup_limit)
 }
 
 impl Memory {
@@ -49,47 +49,47 @@ impl Memory {
             info!(
                 "no memory limit is known; set node.memory_limit, so that reads are rejected before memory runs out"
             );
-            return Self { found: Arc::default(), _thread: Arc::default() };
+            return Self { state: Arc::default(), _thread: Arc::default() };
         };
         info!(limit, "lists and watches are rejected above 85 % of the memory limit");
-        let (found, stop) =
-            (Arc::new(Found { limit, ..Found::default() }), CancellationToken::new());
-        let (watched, stopped) = (Arc::clone(&found), stop.clone());
+        let (state, stop) =
+            (Arc::new(MemoryState { limit, ..MemoryState::default() }), CancellationToken::new());
+        let (watched, stopped) = (Arc::clone(&state), stop.clone());
         let spawned = thread::Builder::new().name("memory".to_owned()).spawn(move || {
             while !stopped.is_cancelled() {
                 if let Some(resident) = resident() {
-                    watched.take_in(resident);
+                    watched.update(resident);
                 }
-                thread::sleep(EVERY);
+                thread::sleep(POLL_INTERVAL);
             }
         });
         if let Err(error) = spawned {
             warn!(%error, "cannot start the memory monitor");
         }
-        Self { found, _thread: Arc::new(Some(stop.drop_guard())) }
+        Self { state, _thread: Arc::new(Some(stop.drop_guard())) }
     }
 
     /// Returns the reason if reads must be shed. `expected` is the memory that reads in flight may still use. Measures
     /// again, because many reads can arrive between two polls.
     pub(super) fn shortage(&self, expected: u64) -> Option<String> {
-        if self.found.limit == 0 {
+        if self.state.limit == 0 {
             return None;
         }
         if let Some(resident) = resident() {
-            self.found.take_in(resident);
+            self.state.update(resident);
         }
-        self.found.shortage(expected)
+        self.state.shortage(expected)
     }
 
     /// Returns the limit in bytes, if known, and true if reads are being shed.
     pub(super) fn limit(&self) -> Option<(u64, bool)> {
-        let Found { limit, shedding, .. } = &*self.found;
+        let MemoryState { limit, shedding, .. } = &*self.state;
         (*limit > 0).then(|| (*limit, shedding.load(Relaxed)))
     }
 }
 
-impl Found {
-    fn take_in(&self, resident: u64) {
+impl MemoryState {
+    fn update(&self, resident: u64) {
         self.resident.store(resident, Relaxed);
         let now = is_short(resident, self.limit, self.shedding.load(Relaxed));
         // The swap ensures that only one of several concurrent callers logs the change.
@@ -119,7 +119,7 @@ impl Found {
 }
 
 fn is_short(resident: u64, limit: u64, shedding: bool) -> bool {
-    let share = if shedding { TAKE_BELOW } else { SHED_ABOVE };
+    let share = if shedding { RESUME_BELOW } else { SHED_ABOVE };
     u128::from(resident) * 100 > u128::from(limit) * u128::from(share)
 }
 
@@ -135,26 +135,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_are_shed_above_85_percent_and_taken_again_below_80() {
+    fn reads_are_shed_above_85_percent_and_resume_below_80() {
         assert!(!is_short(850, 1_000, false));
         assert!(is_short(851, 1_000, false));
         assert!(is_short(801, 1_000, true), "hysteresis prevents flapping");
         assert!(!is_short(800, 1_000, true));
-        let found = Found { limit: 1_000 << 20, ..Found::default() };
-        assert_eq!(found.shortage(0), None);
-        found.take_in(900 << 20);
-        let shortage = found.shortage(0).unwrap();
+        let state = MemoryState { limit: 1_000 << 20, ..MemoryState::default() };
+        assert_eq!(state.shortage(0), None);
+        state.update(900 << 20);
+        let shortage = state.shortage(0).unwrap();
         assert_eq!(shortage, "the node uses 900 MiB of its 1000 MiB memory limit");
-        found.take_in(700 << 20);
-        assert_eq!(found.shortage(100 << 20), None);
-        let shortage = found.shortage(200 << 20).unwrap();
+        state.update(700 << 20);
+        assert_eq!(state.shortage(100 << 20), None);
+        let shortage = state.shortage(200 << 20).unwrap();
         assert!(shortage.ends_with("and reads in progress need 200 MiB"), "{shortage}");
     }
 
     #[test]
     fn without_a_limit_nothing_is_shed_and_this_process_has_a_size() {
-        let found = Found::default();
-        assert_eq!(found.shortage(1 << 60), None);
+        let state = MemoryState::default();
+        assert_eq!(state.shortage(1 << 60), None);
         assert!(resident().is_some_and(|bytes| bytes > 1 << 20));
     }
 }

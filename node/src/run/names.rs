@@ -12,10 +12,10 @@ use crate::config::Config;
 pub(super) fn hosts(config: &Config) -> Hosts {
     let read = |path| fs::read(path).unwrap_or_default();
     let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
-    let own = own(&host, &read("/etc/hosts"), &read("/etc/resolv.conf"));
-    let places = config.peers.addresses.iter().chain(&config.listen.advertise);
-    let told = places.filter_map(|place| Some(place.rsplit_once(':')?.0.to_owned()));
-    let known = told.chain([config.node.name.clone()]).chain(own);
+    let own = machine_names(&host, &read("/etc/hosts"), &read("/etc/resolv.conf"));
+    let addresses = config.peers.addresses.iter().chain(&config.listen.advertise);
+    let configured = addresses.filter_map(|address| Some(address.rsplit_once(':')?.0.to_owned()));
+    let known = configured.chain([config.node.name.clone()]).chain(own);
     let known = known.filter_map(|name| name.parse::<HostName>().ok());
     let hosts = Hosts::new(known.chain(config.listen.hosts.iter().cloned()));
     hosts.set_external_url(config.alerts.explicit_external_url.as_ref());
@@ -24,7 +24,7 @@ pub(super) fn hosts(config: &Config) -> Hosts {
 
 /// Returns the names of this machine: its host name, its aliases in `/etc/hosts`, and its name in mDNS and in each
 /// search domain of `/etc/resolv.conf`.
-fn own(host: &str, hosts: &[u8], resolv_conf: &[u8]) -> Vec<String> {
+fn machine_names(host: &str, hosts: &[u8], resolv_conf: &[u8]) -> Vec<String> {
     let short = host.split('.').next().unwrap_or_default();
     if short.is_empty() {
         return Vec::new();
@@ -51,14 +51,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_machine_knows_its_full_name_however_it_is_set_up() {
+    fn full_host_name_is_found_in_any_setup() {
         let hosts = b"127.0.0.1 localhost\n127.0.1.1\tn1.office.example N1 # n1.old.example n1\n\
                       10.0.0.2 n2.office.example n2\n";
-        assert_eq!(own("n1", hosts, b""), ["n1.local", "n1.office.example", "N1", "n1"]);
-        assert_eq!(own("n1.dc.example", b"", b""), ["n1.local", "n1.dc.example"]);
-        let searched = own("n1", b"", b"nameserver 10.0.0.1\nsearch a.example. b.example\n");
+        assert_eq!(machine_names("n1", hosts, b""), ["n1.local", "n1.office.example", "N1", "n1"]);
+        assert_eq!(machine_names("n1.dc.example", b"", b""), ["n1.local", "n1.dc.example"]);
+        let searched =
+            machine_names("n1", b"", b"nameserver 10.0.0.1\nsearch a.example. b.example\n");
         assert_eq!(searched, ["n1.a.example", "n1.b.example", "n1.local", "n1"]);
-        assert_eq!(own("n1", b"", b"search .\n"), ["n1.local", "n1"]);
-        assert_eq!(own("", b"10.0.0.2 n2.office.example", b""), [""; 0]);
+        assert_eq!(machine_names("n1", b"", b"search .\n"), ["n1.local", "n1"]);
+        assert_eq!(machine_names("", b"10.0.0.2 n2.office.example", b""), [""; 0]);
     }
 }

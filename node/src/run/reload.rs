@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use api::{Before, ConfigChanges, ConfigFacts, ConfigRefusal, DeclarationContext};
+use api::{ConfigChanges, ConfigFacts, ConfigRefusal, ConfigSnapshot, DeclarationContext};
 use raft::{ConfigOutcome, NodeStanding, ProposeError, ReadError, Shards};
 use tokio::{
     runtime::Handle,
@@ -18,17 +18,17 @@ use tokio::{
 };
 use tracing::{error, info, warn};
 
-use super::{cluster::FOUNDER, telemetry::NodeMetrics};
+use super::{cluster::BOOTSTRAP_NODE, telemetry::NodeMetrics};
 use crate::{
-    config::{Config, Origins},
+    config::{Config, ConfigInputs},
     kinds::KINDS,
 };
 
 /// The maximum number of configuration warnings that are logged individually.
-const CONCERNS: usize = 20;
+const MAX_LOGGED_WARNINGS: usize = 20;
 /// The maximum number of running and queued reloads. Queued reloads read the latest files, so a further one would add
 /// nothing.
-const MOST: usize = 16;
+const MAX_PENDING_RELOADS: usize = 16;
 /// The delay before retrying to store the configuration at startup.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The number of retries for a node with peers. It then starts with the previous configuration.
@@ -54,13 +54,13 @@ async fn store(
     config: &Config,
     retry: impl Fn(&ProposeError, u32) -> bool,
 ) -> Result<Option<Loaded>, ProposeError> {
-    let is_anothers = shards.node_id() != FOUNDER && has_others(shards);
-    if !config.peers.addresses.is_empty() || is_anothers || shards.is_configured_by_people() {
+    let is_joined_node = shards.node_id() != BOOTSTRAP_NODE && has_others(shards);
+    if !config.peers.addresses.is_empty() || is_joined_node || shards.uses_applied_config() {
         return Ok(None);
     }
     let document = config.document.to_string();
     let origin = config.file.as_ref().map(|file| file.display().to_string()).unwrap_or_default();
-    let before = Before::of(shards);
+    let config_snapshot = ConfigSnapshot::of(shards);
     let resources = &config.resources;
     let mut retries = 0;
     let mut outcome = loop {
@@ -77,25 +77,25 @@ async fn store(
     };
     // An attempt that timed out may have stored the new version already.
     outcome.changed |= retries > 0;
-    let changes = before.changes(resources, &outcome, shards);
+    let changes = config_snapshot.changes(resources, &outcome, shards);
     Ok(Some(Loaded { outcome, changes }))
 }
 
 /// Logs the warnings of a configuration. They do not prevent loading it.
 fn warn_of_concerns(config: &Config) {
     for problems in [&config.concerns, &config.warnings] {
-        for problem in problems.iter().take(CONCERNS) {
+        for problem in problems.iter().take(MAX_LOGGED_WARNINGS) {
             warn!("{problem}");
         }
-        if problems.len() > CONCERNS {
-            let more = problems.len() - CONCERNS;
+        if problems.len() > MAX_LOGGED_WARNINGS {
+            let more = problems.len() - MAX_LOGGED_WARNINGS;
             warn!(more, "`bellwether check config` lists all of these problems");
         }
     }
 }
 
 /// Returns an error for each resource whose `probe_region` has no nodes.
-fn unserved(shards: &Shards, config: &Config) -> impl Iterator<Item = String> {
+fn unserved_regions(shards: &Shards, config: &Config) -> impl Iterator<Item = String> {
     let wanted =
         config.resources.iter().filter_map(|spec| Some((spec, spec.probe_region.as_ref()?)));
     // This node may not have registered its own region yet.
@@ -124,7 +124,7 @@ pub(super) async fn store_at_start(
 ) -> Result<(bool, Option<ConfigChanges>), ProposeError> {
     warn_of_concerns(config);
     // Only warn: the region's nodes may join later or be gone, and the other resources must still be monitored.
-    for unserved in unserved(shards, config).take(CONCERNS) {
+    for unserved in unserved_regions(shards, config).take(MAX_LOGGED_WARNINGS) {
         warn!("{unserved}");
     }
     let retry = |error: &ProposeError, retries| {
@@ -145,7 +145,7 @@ pub(super) async fn store_at_start(
             }
             if let Some(changes) = &changes {
                 let version = changes.version;
-                info!(version, "the configuration is new: {}", changes::told(changes));
+                info!(version, "the configuration is new: {}", changes::summarize(changes));
             }
             Ok((true, changes))
         }
@@ -172,15 +172,15 @@ pub(super) async fn store_at_start(
 
 /// Reloads the configuration, one reload at a time.
 pub(super) struct Reloader {
-    origins: Origins,
+    origins: ConfigInputs,
     shards: Shards,
     configure_alerts: ConfigureAlerts,
     metrics: NodeMetrics,
     /// The sections that only a restart can change.
-    fixed: Fixed,
+    fixed: RestartOnlySections,
     declarations: Mutex<Arc<DeclarationContext>>,
     facts: Mutex<ConfigFacts>,
-    places: Semaphore,
+    pending_permits: Semaphore,
     one_at_a_time: tokio::sync::Mutex<()>,
     /// The node's main runtime, because nothing may block on the API's runtime.
     runtime: Handle,
@@ -188,9 +188,9 @@ pub(super) struct Reloader {
 
 /// The sections that a running node cannot change, as JSON.
 #[derive(PartialEq)]
-struct Fixed(Vec<(&'static str, serde_json::Value)>);
+struct RestartOnlySections(Vec<(&'static str, serde_json::Value)>);
 
-impl Fixed {
+impl RestartOnlySections {
     fn of(config: &Config) -> Self {
         const SECTIONS: [&str; 10] = [
             "cluster", "node", "listen", "peers", "tls", "auth", "sinks", "secrets", "targets",
@@ -212,7 +212,7 @@ impl Fixed {
 impl Reloader {
     /// Must be called on the node's main runtime. `changes` are those of the initial load.
     pub(super) fn new(
-        origins: Origins,
+        config_inputs: ConfigInputs,
         (config, changes): (&Config, Option<ConfigChanges>),
         (shards, configure_alerts): (Shards, ConfigureAlerts),
         metrics: NodeMetrics,
@@ -220,13 +220,13 @@ impl Reloader {
         let overridden = config.overridden.clone();
         Self {
             facts: Mutex::new(ConfigFacts { overridden, changes, refusal: None }),
-            origins,
+            origins: config_inputs,
             shards,
             configure_alerts,
             metrics,
-            fixed: Fixed::of(config),
+            fixed: RestartOnlySections::of(config),
             declarations: Mutex::new(Arc::new(declarations(config))),
-            places: Semaphore::new(MOST),
+            pending_permits: Semaphore::new(MAX_PENDING_RELOADS),
             one_at_a_time: tokio::sync::Mutex::new(()),
             runtime: Handle::current(),
         }
@@ -246,23 +246,25 @@ impl Reloader {
     /// failure, the task returns one line per problem.
     pub(super) fn reload(self: &Arc<Self>) -> JoinHandle<Result<(), Vec<String>>> {
         let reloader = Arc::clone(self);
-        self.runtime.spawn(async move { reloader.take_turn().await })
+        self.runtime.spawn(async move { reloader.reload_exclusively().await })
     }
 
-    async fn take_turn(&self) -> Result<(), Vec<String>> {
-        let Ok(_place) = self.places.try_acquire() else {
-            return Err(vec![format!("{MOST} reloads are already pending; check whether reading a configuration file hangs")]);
+    async fn reload_exclusively(&self) -> Result<(), Vec<String>> {
+        let Ok(_permit) = self.pending_permits.try_acquire() else {
+            return Err(vec![format!(
+                "{MAX_PENDING_RELOADS} reloads are already pending; check whether reading a configuration file hangs"
+            )]);
         };
         let _one = self.one_at_a_time.lock().await;
         let outcome = self.try_reload().await;
         self.metrics.reloaded(outcome.is_ok());
-        let refusal = outcome.as_ref().err();
+        let rejection = outcome.as_ref().err();
         self.facts.lock().unwrap_or_else(PoisonError::into_inner).refusal =
-            refusal.map(|problems| ConfigRefusal::new(self.shards.now(), problems));
+            rejection.map(|problems| ConfigRefusal::new(self.shards.now(), problems));
         match &outcome {
             Ok(Some(changes)) => {
                 let version = changes.version;
-                info!(version, "the configuration was reloaded: {}", changes::told(changes));
+                info!(version, "the configuration was reloaded: {}", changes::summarize(changes));
             }
             Ok(None) => info!("the configuration was reloaded, and has not changed"),
             Err(problems) => error!(
@@ -276,11 +278,11 @@ impl Reloader {
 
     async fn try_reload(&self) -> Result<Option<ConfigChanges>, Vec<String>> {
         let config = self.read().await?;
-        let changed = self.fixed.changed(&Fixed::of(&config));
+        let changed = self.fixed.changed(&RestartOnlySections::of(&config));
         if !changed.is_empty() {
             return Err(changed);
         }
-        let unserved: Vec<String> = unserved(&self.shards, &config).collect();
+        let unserved: Vec<String> = unserved_regions(&self.shards, &config).collect();
         if !unserved.is_empty() {
             return Err(unserved);
         }
@@ -304,8 +306,8 @@ impl Reloader {
     }
 
     async fn read(&self) -> Result<Config, Vec<String>> {
-        let origins = self.origins.clone();
-        let read = spawn_blocking(move || Config::load(&origins)).await;
+        let config_inputs = self.origins.clone();
+        let read = spawn_blocking(move || Config::load(&config_inputs)).await;
         let loaded = read.map_err(|panic| vec![panic.to_string()])?;
         loaded.map_err(|invalid| invalid.problems.iter().map(ToString::to_string).collect())
     }
@@ -324,7 +326,7 @@ fn declarations(config: &Config) -> DeclarationContext {
 mod tests {
     use std::{fs, path::Path, time::Duration};
 
-    use raft::{NodeFacts, Options, Shown};
+    use raft::{CertIdentity, NodeDescription, Options};
     use tokio::time::{sleep, timeout};
 
     use super::*;
@@ -338,23 +340,32 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn semantics_19_the_founders_file_stays_the_configuration_when_others_join() {
+    async fn semantics_19_the_bootstrap_nodes_file_stays_the_configuration_when_others_join() {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("b.yaml");
         write(&file, &["a"]);
-        let origins = Origins { file: Some(file.clone()), ..Origins::default() };
-        let config = Config::load(&origins).unwrap();
+        let config_inputs = ConfigInputs { file: Some(file.clone()), ..ConfigInputs::default() };
+        let config = Config::load(&config_inputs).unwrap();
         let shards = Shards::open(Options::in_memory("bellwether", 1)).await.unwrap();
-        let named = |name: &str| NodeFacts { name: name.to_owned(), ..NodeFacts::default() };
+        let named =
+            |name: &str| NodeDescription { name: name.to_owned(), ..NodeDescription::default() };
         shards.describe_self(named("n1")).await.unwrap().unwrap();
-        shards.admit_node("k2".to_owned(), named("n2"), Shown::default()).await.unwrap().unwrap();
+        shards
+            .admit_node("k2".to_owned(), named("n2"), CertIdentity::default())
+            .await
+            .unwrap()
+            .unwrap();
         let metrics = NodeMetrics::new();
-        let reloader =
-            Reloader::new(origins, (&config, None), (shards.clone(), Box::new(drop)), metrics);
+        let reloader = Reloader::new(
+            config_inputs,
+            (&config, None),
+            (shards.clone(), Box::new(drop)),
+            metrics,
+        );
         let reloader = Arc::new(reloader);
         reloader.reload().await.unwrap().unwrap();
         assert_eq!(shards.status()[0].resources, 1);
-        let told = || changes::told(&reloader.facts().changes.unwrap());
+        let told = || changes::summarize(&reloader.facts().changes.unwrap());
         assert_eq!(told(), "1 added (service:a), none changed, none removed");
 
         write(&file, &["a", "b"]);
@@ -383,8 +394,8 @@ mod tests {
 
         fs::write(&file, "resorces: []\n").unwrap();
         let problems = reloader.reload().await.unwrap().unwrap_err();
-        let refusal = reloader.facts().refusal.expect("the last load was rejected");
-        assert_eq!(refusal, ConfigRefusal::new(refusal.at, &problems));
+        let rejection = reloader.facts().refusal.expect("the last load was rejected");
+        assert_eq!(rejection, ConfigRefusal::new(rejection.at, &problems));
         write(&file, &["b"]);
         reloader.reload().await.unwrap().unwrap();
         assert_eq!(reloader.facts().refusal, None, "the last load was accepted");

@@ -15,7 +15,7 @@ use tracing::{error, info};
 use super::reload::Reloader;
 
 /// Stop signals within this time of the first one count as duplicates.
-const ONE_SIGNAL: Duration = Duration::from_secs(2);
+const DUPLICATE_SIGNAL_WINDOW: Duration = Duration::from_secs(2);
 
 /// Signal handlers. They buffer signals from installation on, so that none is lost during startup.
 pub(super) struct Signals {
@@ -38,7 +38,7 @@ impl Signals {
 
     /// Exits immediately on a stop signal during loading. There is nothing to shut down gracefully yet, and a slow disk
     /// can block loading for a long time.
-    pub(super) fn end_while_loading(&mut self) -> io::Result<()> {
+    pub(super) fn exit_while_loading(&mut self) -> io::Result<()> {
         let mut early = Self::install()?;
         self.loading = Some(tokio::spawn(async move {
             early.stop().await;
@@ -79,16 +79,16 @@ impl Signals {
     }
 
     /// Exits the process on a second stop signal, because a hung disk can block shutdown forever. Signals that arrive
-    /// together, as from a terminal and a script, count as one. `told` is false if the shutdown was not started by a
+    /// together, as from a terminal and a script, count as one. `signalled` is false if the shutdown was not started by a
     /// signal.
-    pub(super) async fn insist(mut self, told: bool) {
-        if !told {
+    pub(super) async fn exit_on_second_signal(mut self, signalled: bool) {
+        if !signalled {
             self.stop().await;
         }
         let began = Instant::now();
         loop {
             self.stop().await;
-            if began.elapsed() > ONE_SIGNAL {
+            if began.elapsed() > DUPLICATE_SIGNAL_WINDOW {
                 error!(
                     "received a second stop signal; exiting immediately; all acknowledged writes are stored"
                 );

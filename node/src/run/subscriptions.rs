@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use actors::Actors;
 use api::{
-    SubscriptionAction, SubscriptionCall, SubscriptionFault, SubscriptionHook, SubscriptionStatus,
+    SubscriptionAction, SubscriptionCall, SubscriptionHook, SubscriptionHookError,
+    SubscriptionStatus,
 };
 use kit::sink::{EventSink, Subscription, SubscriptionChange, SubscriptionError};
 
@@ -17,7 +18,7 @@ pub(super) fn hook(actors: &Arc<Actors>) -> SubscriptionHook {
                 let detail = format!(
                     "this node runs no sink {name:?}; use a node that does: `bellwether sinks -o json` lists them"
                 );
-                return Err(SubscriptionFault::NotFound(detail));
+                return Err(SubscriptionHookError::NotFound(detail));
             };
             act(sink.as_ref(), action).await
         })
@@ -27,22 +28,22 @@ pub(super) fn hook(actors: &Arc<Actors>) -> SubscriptionHook {
 async fn act(
     sink: &dyn EventSink,
     action: SubscriptionAction,
-) -> Result<Vec<SubscriptionStatus>, SubscriptionFault> {
+) -> Result<Vec<SubscriptionStatus>, SubscriptionHookError> {
     let Some(subscriptions) = sink.subscriptions() else {
         let (name, kind) = (sink.name(), sink.kind());
         let detail = format!("{name} is a sink of kind {kind}, which has no subscriptions");
-        return Err(SubscriptionFault::Conflict(detail));
+        return Err(SubscriptionHookError::Conflict(detail));
     };
     let (name, change) = match action {
         SubscriptionAction::List => {
-            let found = subscriptions.list().await.map_err(|error| fault(&error))?;
+            let found = subscriptions.list().await.map_err(|error| to_api_error(&error))?;
             return Ok(found.into_iter().map(status).collect());
         }
         SubscriptionAction::Create(name, from) => (name, SubscriptionChange::Create(from)),
         SubscriptionAction::Reset(name, to) => (name, SubscriptionChange::Reset(to)),
         SubscriptionAction::Delete(name) => (name, SubscriptionChange::Delete),
     };
-    subscriptions.change(&name, change).await.map_err(|error| fault(&error))?;
+    subscriptions.change(&name, change).await.map_err(|error| to_api_error(&error))?;
     Ok(Vec::new())
 }
 
@@ -51,13 +52,13 @@ fn status(found: Subscription) -> SubscriptionStatus {
     SubscriptionStatus { name, kind, consumers, backlog, last_acknowledged }
 }
 
-fn fault(error: &SubscriptionError) -> SubscriptionFault {
+fn to_api_error(error: &SubscriptionError) -> SubscriptionHookError {
     let detail = error.to_string();
     match error {
-        SubscriptionError::NoSuch(_) => SubscriptionFault::NotFound(detail),
-        SubscriptionError::Conflict { .. } => SubscriptionFault::Conflict(detail),
+        SubscriptionError::NotFound(_) => SubscriptionHookError::NotFound(detail),
+        SubscriptionError::Conflict { .. } => SubscriptionHookError::Conflict(detail),
         SubscriptionError::Unavailable { .. } | SubscriptionError::Sink(_) => {
-            SubscriptionFault::Unavailable(detail)
+            SubscriptionHookError::Unavailable(detail)
         }
     }
 }

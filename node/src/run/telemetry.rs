@@ -98,16 +98,15 @@ impl Collector for Guards {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), std::fmt::Error> {
         let number = |bytes: u64| i64::try_from(bytes).unwrap_or(i64::MAX);
         let mut show = |name, help, value| gauge(&mut encoder, name, help, value);
-        let help =
-            "1 if the disk is stalled and this node has given up leadership";
-        show("bellwether_disk_hangs", help, i64::from(self.0.disk_hangs()))?;
-        if let Some(room) = self.0.disk_room() {
+        let help = "1 if the disk is stalled and this node has given up leadership";
+        show("bellwether_disk_hangs", help, i64::from(self.0.is_disk_stalled()))?;
+        if let Some(space) = self.0.disk_usage() {
             let help = "Free bytes on the file system of the data directory";
-            show("bellwether_disk_free_bytes", help, number(room.free))?;
+            show("bellwether_disk_free_bytes", help, number(space.free))?;
             let help = "Bytes reserved on the data disk";
-            show("bellwether_disk_reserve_bytes", help, number(room.reserve))?;
+            show("bellwether_disk_reserve_bytes", help, number(space.reserve))?;
             let help = "1 if writes are rejected because the disk is full";
-            show("bellwether_disk_full", help, i64::from(room.full))?;
+            show("bellwether_disk_full", help, i64::from(space.full))?;
         }
         if let Some((limit, shedding)) = self.1.limit() {
             let help = "Memory limit of this process in bytes";
@@ -135,7 +134,12 @@ impl Collector for Process {
             cpu.metric_type(),
         )?;
         cpu.encode(metric)?;
-        gauge(&mut encoder, "process_resident_memory_bytes", "Resident memory size in bytes", usage.resident)?;
+        gauge(
+            &mut encoder,
+            "process_resident_memory_bytes",
+            "Resident memory size in bytes",
+            usage.resident,
+        )?;
         gauge(&mut encoder, "process_open_fds", "Open file descriptors", usage.open_files)
     }
 }
@@ -163,7 +167,7 @@ impl Usage {
         let stat = std::fs::read_to_string("/proc/self/stat").ok()?;
         // The second field is the process name in parentheses, which may contain spaces.
         let fields: Vec<&str> = stat.rsplit_once(") ")?.1.split(' ').collect();
-        let ticks = processor_ticks(&fields)?;
+        let ticks = cpu_ticks(&fields)?;
         let pages: i64 = fields.get(21)?.parse().ok()?;
         let page = i64::try_from(rustix::param::page_size()).ok()?;
         let per_second = rustix::param::clock_ticks_per_second();
@@ -178,7 +182,7 @@ impl Usage {
 
 /// Returns user plus system CPU time in ticks, which can exceed 32 bits after a year on many cores. `fields` are those
 /// of `/proc/self/stat` from the third on.
-fn processor_ticks(fields: &[&str]) -> Option<u64> {
+fn cpu_ticks(fields: &[&str]) -> Option<u64> {
     let field = |at: usize| fields.get(at)?.parse::<u64>().ok();
     Some(field(11)?.saturating_add(field(12)?))
 }
@@ -188,10 +192,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_process_may_use_processors_for_years() {
+    fn cpu_ticks_do_not_overflow_32_bits() {
         let stat = "S 1 1 1 0 -1 4194560 0 0 0 0 4294967295 4294967295 0 0 20 0 1";
         let fields: Vec<&str> = stat.split(' ').collect();
-        assert_eq!(processor_ticks(&fields), Some(2 * 4_294_967_295));
-        assert_eq!(processor_ticks(&fields[..12]), None);
+        assert_eq!(cpu_ticks(&fields), Some(2 * 4_294_967_295));
+        assert_eq!(cpu_ticks(&fields[..12]), None);
     }
 }

@@ -17,15 +17,15 @@ use tokio::{
 };
 
 /// The maximum number of threads for blocking work, such as reading files.
-const BLOCKING: usize = 64;
+const MAX_BLOCKING_THREADS: usize = 64;
 /// The idle time before a thread exits. It is longer than a thread shortage is likely to last.
-const KEPT: Duration = Duration::from_secs(86_400);
+const THREAD_KEEP_ALIVE: Duration = Duration::from_secs(86_400);
 /// The threads of the store, its monitors and the sinks, including the extra ones that the store uses while opening.
-const STORE: usize = 32;
+const STORE_THREADS: usize = 32;
 /// The number of blocking threads started in advance.
-const AHEAD: usize = 4;
+const PRESTARTED_THREADS: usize = 4;
 /// The maximum time to wait until the kernel stops counting exited threads.
-const GONE: Duration = Duration::from_secs(1);
+const THREAD_EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Builds the main runtime, for everything except API requests.
 ///
@@ -33,11 +33,11 @@ const GONE: Duration = Duration::from_secs(1);
 ///
 /// The system has too few threads or file descriptors.
 pub(crate) fn runtime() -> io::Result<Runtime> {
-    prove(STORE + BLOCKING + 2 * workers())?;
+    check_thread_limit(STORE_THREADS + MAX_BLOCKING_THREADS + 2 * workers())?;
     Builder::new_multi_thread()
         .enable_all()
-        .max_blocking_threads(BLOCKING)
-        .thread_keep_alive(KEPT)
+        .max_blocking_threads(MAX_BLOCKING_THREADS)
+        .thread_keep_alive(THREAD_KEEP_ALIVE)
         .build()
 }
 
@@ -47,9 +47,9 @@ fn workers() -> usize {
 
 /// A separate runtime for API requests. The OS shares CPU time between the two runtimes' threads, so a thousand watches
 /// cannot delay Raft heartbeats. Nothing on it may block.
-pub(super) struct ForClients(Option<Runtime>);
+pub(super) struct ApiRuntime(Option<Runtime>);
 
-impl ForClients {
+impl ApiRuntime {
     /// Builds the runtime.
     ///
     /// # Errors
@@ -67,7 +67,7 @@ impl ForClients {
     }
 }
 
-impl Drop for ForClients {
+impl Drop for ApiRuntime {
     fn drop(&mut self) {
         if let Some(runtime) = self.0.take() {
             runtime.shutdown_background();
@@ -76,7 +76,7 @@ impl Drop for ForClients {
 }
 
 /// Checks that `wanted` threads can exist at once, by starting and joining them.
-fn prove(wanted: usize) -> io::Result<()> {
+fn check_thread_limit(wanted: usize) -> io::Result<()> {
     let before = running();
     let gate = Arc::new(Mutex::new(()));
     let closed = gate.lock();
@@ -91,14 +91,14 @@ fn prove(wanted: usize) -> io::Result<()> {
     for thread in made {
         thread.join().expect("the thread only waits for the gate");
     }
-    until_gone(before);
+    wait_for_thread_exit(before);
     outcome.map_err(|error| too_few(count, wanted, &error))
 }
 
 /// A joined thread briefly still counts against the limit, and would be unavailable during startup.
-fn until_gone(before: Option<usize>) {
+fn wait_for_thread_exit(before: Option<usize>) {
     let began = Instant::now();
-    while running() > before && began.elapsed() < GONE {
+    while running() > before && began.elapsed() < THREAD_EXIT_TIMEOUT {
         thread::sleep(Duration::from_millis(1));
     }
 }
@@ -117,10 +117,10 @@ fn too_few(made: usize, wanted: usize, error: &io::Error) -> io::Error {
 }
 
 /// Starts blocking threads, which then stay idle until they are needed.
-pub(super) async fn make_ahead() {
+pub(super) async fn prestart_blocking_threads() {
     // Each task runs long enough that the next one needs a new thread.
     let busy = || thread::sleep(Duration::from_millis(5));
-    for made in (0..AHEAD).map(|_| spawn_blocking(busy)).collect::<Vec<_>>() {
+    for made in (0..PRESTARTED_THREADS).map(|_| spawn_blocking(busy)).collect::<Vec<_>>() {
         // The task cannot panic.
         let _ = made.await;
     }
@@ -131,13 +131,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn threads_that_are_there_are_proven() {
-        prove(4).unwrap();
+    fn thread_limit_check_passes_with_enough_threads() {
+        check_thread_limit(4).unwrap();
     }
 
     #[test]
-    fn too_few_are_refused_with_the_remedy() {
-        let refused = too_few(3, 18, &io::ErrorKind::WouldBlock.into()).to_string();
-        assert!(refused.contains("3 more threads") && refused.contains("ulimit -u"), "{refused}");
+    fn low_thread_limit_is_rejected_with_a_remedy() {
+        let rejected = too_few(3, 18, &io::ErrorKind::WouldBlock.into()).to_string();
+        assert!(
+            rejected.contains("3 more threads") && rejected.contains("ulimit -u"),
+            "{rejected}"
+        );
     }
 }

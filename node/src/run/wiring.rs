@@ -6,7 +6,7 @@ use client::{AddressPolicy, Client, dns::Resolver, secrets::Secret, tls::SetupEr
 use history::History;
 use kit::{
     Probes, Shared,
-    sink::{EventSink, Opening, SinkError},
+    sink::{EventSink, SinkContext, SinkError},
 };
 use raft::Shards;
 
@@ -19,8 +19,8 @@ use crate::{
 /// over the API.
 pub(crate) fn client(config: &Config, guarded: bool) -> Result<Arc<Client>, SetupError> {
     let secrets = config.secrets.iter().map(|(name, secret)| {
-        let (file, origins) = (secret.file.clone(), secret.origins.clone());
-        (name.clone(), Secret { file, origins })
+        let (file, config_inputs) = (secret.file.clone(), secret.origins.clone());
+        (name.clone(), Secret { file, origins: config_inputs })
     });
     let policy = guarded.then(|| address_policy(config));
     Client::new(Resolver::system(), policy, secrets.collect()).map(Arc::new)
@@ -38,10 +38,10 @@ fn address_policy(config: &Config) -> AddressPolicy {
 }
 
 /// The memory assumed if no limit is known.
-const USUAL_MEMORY: u64 = 8 << 30;
+const DEFAULT_MEMORY_BYTES: u64 = 8 << 30;
 
 pub(super) fn history(config: &Config, shards: &Shards) -> std::io::Result<History> {
-    let memory = super::memory::limit(config.node.memory_limit).unwrap_or(USUAL_MEMORY);
+    let memory = super::memory::limit(config.node.memory_limit).unwrap_or(DEFAULT_MEMORY_BYTES);
     History::start(
         shards.clone(),
         config.history.clone(),
@@ -59,9 +59,9 @@ pub(super) async fn sinks(
     let mut open = Vec::new();
     for sink in &config.sinks {
         let (name, cluster) = (sink.name.clone(), shards.cluster().clone());
-        let opening =
-            Opening { name, cluster, shards: shards.shard_count(), client: Arc::clone(client) };
-        open.push(sink.kind.open(&sink.document, opening).await?);
+        let sink_context =
+            SinkContext { name, cluster, shards: shards.shard_count(), client: Arc::clone(client) };
+        open.push(sink.kind.open(&sink.document, sink_context).await?);
     }
     Ok(open)
 }
@@ -70,31 +70,31 @@ pub(super) async fn sinks(
 mod tests {
     use std::{net::TcpListener, time::Duration};
 
-    use kit::Finding;
+    use kit::ProbeResult;
     use model::{
-        CheckSpec, ResourceId, ResourceSpec, ResourceType, check::Runs, spec::Origin::Api,
+        CheckSpec, ResourceId, ResourceSpec, ResourceType, check::RunsOn, spec::Origin::Api,
     };
     use serde_json::json;
     use tokio::time::Instant;
 
     use super::*;
-    use crate::config::Origins;
+    use crate::config::ConfigInputs;
 
     #[tokio::test]
-    async fn a_guarded_node_opens_to_checks_of_the_api_what_its_configuration_allows() {
+    async fn address_policy_allows_only_configured_networks_for_api_checks() {
         let target = TcpListener::bind("127.0.0.1:0").unwrap();
         let check = json!({"address": target.local_addr().unwrap().to_string()});
         let id = ResourceId::from_natural("target");
         let mut spec = ResourceSpec::fed(id, ResourceType::Endpoint, "", "");
-        spec.check = CheckSpec::new("tcp", &check, Runs::Anywhere);
-        let mut config = Config::load(&Origins::default()).unwrap();
+        spec.check = CheckSpec::new("tcp", &check, RunsOn::Anywhere);
+        let mut config = Config::load(&ConfigInputs::default()).unwrap();
         for (guarded, allow, is_open) in
             [(false, None, true), (true, None, false), (true, Some("127.0.0.0/8"), true)]
         {
             config.targets.allow = allow.into_iter().map(|net| net.parse().unwrap()).collect();
             let probe = probes(&config, client(&config, guarded).unwrap()).build(&spec, Api);
-            let finding = probe.run(Instant::now() + Duration::from_secs(10)).await;
-            assert_eq!(matches!(finding, Finding::Concluded { .. }), is_open, "{finding:?}");
+            let result = probe.run(Instant::now() + Duration::from_secs(10)).await;
+            assert_eq!(matches!(result, ProbeResult::Concluded { .. }), is_open, "{result:?}");
         }
     }
 }

@@ -13,7 +13,7 @@ fn row(id: &str, status: &str) -> serde_json::Value {
 const RESOURCES: &str = "/api/v1/infrastructure/resources";
 
 #[test]
-fn nobody_there_is_exit_3_and_says_how_to_start_a_node() {
+fn unreachable_node_exits_3_with_a_hint() {
     let run = bellwether(&["get", "--server", "http://127.0.0.1:1"]);
     assert_eq!(run.code, 3, "{run:?}");
     assert!(run.stdout.is_empty());
@@ -80,7 +80,7 @@ fn a_response_that_cannot_be_decoded_names_the_field() {
 }
 
 #[test]
-fn filters_are_sent_as_the_contract_names_them() {
+fn filters_are_sent_as_api_query_parameters() {
     let path = format!(
         "{RESOURCES}?resource_type=HOST&labels=team%3Dshop&namespace=web&health_status=CRITICAL&limit=5000"
     );
@@ -104,7 +104,7 @@ fn an_unknown_id_names_the_nearest_one() {
 }
 
 #[test]
-fn a_refusal_is_shown_with_every_bad_field() {
+fn error_response_is_shown_with_every_invalid_field() {
     let problem = json!({"detail": "1 field is wrong", "errors": [{"pointer": "?limit", "detail": "is bad"}]});
     let server =
         Server::start(vec![("/api/v1/sinks".to_owned(), Canned::json(&problem).status(400))]);
@@ -185,7 +185,11 @@ fn describe_shows_what_is_pending_and_the_causes_down_to_the_root() {
     ] {
         assert!(run.stdout.contains(part), "{part:?} is not in\n{}", run.stdout);
     }
-    assert!(!run.stdout.contains("Interval"), "a resource from a source has no check:\n{}", run.stdout);
+    assert!(
+        !run.stdout.contains("Interval"),
+        "a resource from a source has no check:\n{}",
+        run.stdout
+    );
 }
 
 #[test]
@@ -206,7 +210,7 @@ fn coverage_that_does_not_add_up_is_exit_1() {
 }
 
 #[test]
-fn maintenance_is_announced_and_ended() {
+fn maintenance_is_scheduled_and_ended() {
     let path = "/api/v1/infrastructure/maintenance/upgrade".to_owned();
     let server = Server::start(vec![(path, Canned::empty(204))]);
     let run =
@@ -221,12 +225,12 @@ fn maintenance_is_announced_and_ended() {
 }
 
 #[test]
-fn maintenance_for_nobody_is_asked_about_first() {
+fn maintenance_that_matches_nothing_needs_confirmation() {
     let window = "/api/v1/infrastructure/maintenance/m".to_owned();
-    let answer = json!({"name": "m", "covers": 2, "unknown_ids": [], "ends_at": "x"});
+    let response = json!({"name": "m", "covers": 2, "unknown_ids": [], "ends_at": "x"});
     let problem = json!({"detail": "there is no such resource"});
     let server = Server::start(vec![
-        (window, Canned::json(&answer)),
+        (window, Canned::json(&response)),
         (format!("{RESOURCES}?labels=team%3Ditt&limit=1"), Canned::json(&json!([]))),
         (
             format!("{RESOURCES}?labels=team%3Dit&limit=1"),
@@ -256,24 +260,24 @@ fn maintenance_for_nobody_is_asked_about_first() {
 }
 
 #[test]
-fn nothing_found_says_how_all_is_instead() {
-    let asked =
+fn empty_status_filter_summarises_the_other_resources() {
+    let route =
         |path: &str, rows: serde_json::Value| (format!("{RESOURCES}{path}"), Canned::json(&rows));
-    let told = |rows: serde_json::Value| {
+    let stderr = |rows: serde_json::Value| {
         let server = Server::start(vec![
-            asked("?health_status=CRITICAL&limit=5000", json!([])),
-            asked("?limit=5000", rows),
+            route("?health_status=CRITICAL&limit=5000", json!([])),
+            route("?limit=5000", rows),
         ]);
         let run = server.run(&["get", "--status", "critical"]);
         assert_eq!((run.code, run.stdout.as_str()), (0, ""), "{run:?}");
         run.stderr
     };
     let fine = json!([row("host:a", "HEALTHY"), row("host:b", "HEALTHY")]);
-    assert_eq!(told(fine), "none is CRITICAL: all 2 are HEALTHY\n");
+    assert_eq!(stderr(fine), "none is CRITICAL: all 2 are HEALTHY\n");
     let mixed =
         json!([row("host:a", "HEALTHY"), row("host:b", "UNKNOWN"), row("host:c", "HEALTHY")]);
-    assert_eq!(told(mixed), "none is CRITICAL: there are 2 HEALTHY, 1 UNKNOWN\n");
-    assert!(told(json!([])).starts_with("no resource matches"));
+    assert_eq!(stderr(mixed), "none is CRITICAL: there are 2 HEALTHY, 1 UNKNOWN\n");
+    assert!(stderr(json!([])).starts_with("no resource matches"));
 }
 
 #[test]
@@ -305,7 +309,7 @@ fn recent_events_of_all_resources_end_with_the_newest() {
 }
 
 #[test]
-fn who_was_not_checked_is_listed_with_the_reasons() {
+fn missed_checks_are_listed_with_their_reasons() {
     let missed = json!([{"resource_id": "host:b", "expected": 360, "count": 36,
         "missed": {"no_route": 6, "overload": 30}}]);
     let path = "/api/v1/coverage/missed?since=1h&limit=1000".to_owned();
@@ -319,7 +323,7 @@ fn who_was_not_checked_is_listed_with_the_reasons() {
 }
 
 #[test]
-fn config_status_tells_that_a_newer_file_was_refused() {
+fn config_status_reports_a_rejected_file() {
     let config = json!({"version": 3, "digest": "sha256:0", "loaded_at": "2026-01-01T00:00:00Z", "file": "b.yaml",
         "shards": [{"shard": 0, "version": 3}], "overridden": [], "last_change": null,
         "last_refusal": {"at": "2026-01-02T00:00:00Z",
@@ -404,8 +408,8 @@ fn a_tail_resumes_after_the_last_event_that_it_showed() {
     let requests = server.requests();
     assert!(requests[1].to_lowercase().contains("last-event-id: c0\r\n"), "{requests:?}");
     assert!(requests[2].to_lowercase().contains("last-event-id: c2\r\n"), "{requests:?}");
-    let told = tail.stop();
-    assert!(told.contains("retrying in 250 ms") && told.contains("reconnected"), "{told}");
+    let stderr = tail.stop();
+    assert!(stderr.contains("retrying in 250 ms") && stderr.contains("reconnected"), "{stderr}");
 }
 
 #[test]

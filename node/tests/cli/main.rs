@@ -1,7 +1,7 @@
 //! End-to-end tests of the binary: standard output, standard error and exit codes.
 
 mod client;
-mod elsewhere;
 mod offline;
 mod replay;
 mod support;
+mod untrusted_server;

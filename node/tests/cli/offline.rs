@@ -26,7 +26,7 @@ fn check_config_prints_every_problem_and_exits_1() {
 }
 
 #[test]
-fn check_config_sums_a_sound_file_up() {
+fn check_config_summarises_a_valid_file() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("b.yaml");
     let text = "cluster: {name: home}\nresources:\n- {type: HOST, name: a, check: {host: {}}}\n";
@@ -43,7 +43,7 @@ fn check_config_sums_a_sound_file_up() {
 }
 
 #[test]
-fn check_config_refuses_what_never_works_and_remarks_what_may_be_meant() {
+fn check_config_rejects_ineffective_settings_and_notes_suspicious_ones() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("b.yaml");
     let path = file.to_str().unwrap();
@@ -51,22 +51,20 @@ fn check_config_refuses_what_never_works_and_remarks_what_may_be_meant() {
     std::fs::write(&file, text).unwrap();
     let run = bellwether(&["check", "config", path]);
     assert_eq!(run.code, 1, "{run:?}");
-    let place = format!("{path}:2: resources[0].thresholds.cpu: never fires");
-    assert!(run.stderr.starts_with(&place), "{run:?}");
+    let prefix = format!("{path}:2: resources[0].thresholds.cpu: never fires");
+    assert!(run.stderr.starts_with(&prefix), "{run:?}");
     let text = "resources:\n- {type: SERVICE, name: a, address: \"h:1\"}\n- {type: SERVICE, name: b, address: \"h:1\"}\n";
     std::fs::write(&file, text).unwrap();
     let run = bellwether(&["check", "config", path]);
     assert_eq!(run.code, 0, "{run:?}");
     assert_eq!(
         run.stderr,
-        format!(
-            "note: {path}:3: resources[1]: checks the same target as `service:a` ({path}:2)\n"
-        )
+        format!("note: {path}:3: resources[1]: checks the same target as `service:a` ({path}:2)\n")
     );
 }
 
 #[test]
-fn config_init_prints_a_configuration_that_is_sound() {
+fn config_init_prints_a_valid_configuration() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("b.yaml");
     let run = bellwether(&["config", "init"]);
@@ -78,7 +76,7 @@ fn config_init_prints_a_configuration_that_is_sound() {
 }
 
 #[test]
-fn usage_errors_are_exit_2_and_help_teaches() {
+fn usage_errors_exit_2_and_help_has_examples() {
     assert_eq!(bellwether(&["gett"]).code, 2);
     assert_eq!(bellwether(&["check", "config"]).code, 2);
     let help = bellwether(&["get", "--help"]);
@@ -95,7 +93,7 @@ fn version_and_completion_go_to_standard_output() {
 }
 
 #[test]
-fn a_node_refuses_to_listen_to_strangers_in_the_clear() {
+fn node_rejects_a_public_listener_without_tls_and_auth() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("d");
     let run =
@@ -105,7 +103,7 @@ fn a_node_refuses_to_listen_to_strangers_in_the_clear() {
 }
 
 #[test]
-fn the_quick_start_wants_to_know_its_port() {
+fn quick_start_needs_a_fixed_port() {
     let run = bellwether(&["run", "--listen-http", "127.0.0.1:0"]);
     assert_eq!(run.code, 1, "{run:?}");
     assert!(run.stderr.contains("--listen-http: listen.http: needs a fixed port"), "{run:?}");
@@ -113,7 +111,7 @@ fn the_quick_start_wants_to_know_its_port() {
 
 #[cfg(not(feature = "chaos"))]
 #[test]
-fn the_usual_binary_holds_no_fail_points() {
+fn default_binary_contains_no_fail_points() {
     let binary = std::fs::read(env!("CARGO_BIN_EXE_bellwether")).unwrap();
     for name in ["bug-ack-before-fsync", "after-sync-before-ack", "FAILPOINTS"] {
         let found = binary.windows(name.len()).any(|window| window == name.as_bytes());
@@ -125,7 +123,7 @@ fn the_usual_binary_holds_no_fail_points() {
 
 #[cfg(feature = "chaos")]
 #[test]
-fn a_binary_with_fail_points_says_so_and_refuses_names_that_it_does_not_know() {
+fn chaos_binary_is_labelled_and_rejects_unknown_fail_points() {
     let run = bellwether(&["version"]);
     assert!(run.stdout.contains("+chaos"), "{run:?}");
     let output = std::process::Command::new(env!("CARGO_BIN_EXE_bellwether"))
@@ -133,6 +131,6 @@ fn a_binary_with_fail_points_says_so_and_refuses_names_that_it_does_not_know() {
         .env("FAILPOINTS", "bug-skip-fsink=return")
         .output()
         .unwrap();
-    let told = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.code() == Some(2) && told.contains("unknown fail point"), "{told}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.code() == Some(2) && stderr.contains("unknown fail point"), "{stderr}");
 }

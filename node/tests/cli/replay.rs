@@ -48,7 +48,7 @@ fn node(events: &[Value], warning: f64) -> Server {
 }
 
 #[test]
-fn by_the_policy_in_force_every_transition_is_decided_as_it_was() {
+fn current_policy_reproduces_every_transition() {
     let server = node(&[warned(6), warned(7)], 85.0);
     let run = server.run(&["events", "replay"]);
     assert_eq!((run.code, run.stdout.as_str()), (0, ""), "{run:?}");
@@ -66,19 +66,20 @@ fn by_the_policy_in_force_every_transition_is_decided_as_it_was() {
 }
 
 #[test]
-fn a_decision_that_comes_out_otherwise_is_exit_1_and_is_named() {
+fn irreproducible_transition_is_reported_and_exits_1() {
     let server = node(&[warned(7)], 95.0);
     let run = server.run(&["events", "replay"]);
     assert_eq!(run.code, 1, "{run:?}");
     assert!(run.stdout.starts_with("TIME "), "{run:?}");
     assert!(
-        run.stderr.contains("error: event 2 of host:a at 2026-01-01T00:00:00.000Z was evaluated as"),
+        run.stderr
+            .contains("error: event 2 of host:a at 2026-01-01T00:00:00.000Z was evaluated as"),
         "{run:?}"
     );
 }
 
 #[test]
-fn candidate_thresholds_show_what_they_would_have_decided() {
+fn candidate_thresholds_show_the_transitions_that_would_differ() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("t.yaml");
     let path = file.to_str().unwrap();
@@ -110,16 +111,16 @@ fn candidate_thresholds_show_what_they_would_have_decided() {
 }
 
 #[test]
-fn what_contradicts_itself_is_exit_2_and_nobody_there_is_exit_3() {
+fn conflicting_flags_exit_2_and_an_unreachable_node_exits_3() {
     let replay = |rest: &[&str]| {
         let run =
             bellwether(&[&["events", "replay", "--server", "http://127.0.0.1:1"], rest].concat());
         (run.code, run.stderr)
     };
     assert_eq!(replay(&["--sink", "pulsar", "host:a"]).0, 2);
-    let (code, told) = replay(&["--sink", "pulsar", "--from", "oldest", "--from", "3:7"]);
+    let (code, stderr) = replay(&["--sink", "pulsar", "--from", "oldest", "--from", "3:7"]);
     assert_eq!(
-        (code, told.as_str()),
+        (code, stderr.as_str()),
         (2, "error: --from oldest is for all shards, and cannot be combined with others\n")
     );
     assert_eq!(replay(&[]).0, 3);
@@ -134,7 +135,7 @@ fn sink(cursor: u64, state: &str, error: &Value) -> (String, Canned) {
 }
 
 #[test]
-fn a_sink_is_sent_events_again_and_followed_until_it_has_them() {
+fn replay_to_a_sink_reports_progress_until_caught_up() {
     let reset = |to: &str| {
         let done = Canned::json(&json!([{"shard": 0, "cursor_offset": 0}]));
         (format!("{SINKS}/pulsar/reset?to={to}"), done)

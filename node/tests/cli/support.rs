@@ -92,15 +92,15 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    pub(crate) fn start(answers: Vec<(String, Canned)>) -> Self {
+    pub(crate) fn start(responses: Vec<(String, Canned)>) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
         let requests = Arc::new(Mutex::new(Vec::new()));
         let seen = Arc::clone(&requests);
-        let mut answers = answers;
+        let mut responses = responses;
         std::thread::spawn(move || {
             for stream in listener.incoming().flatten() {
-                serve(&stream, &mut answers, &seen);
+                serve(&stream, &mut responses, &seen);
             }
         });
         Self { url, requests }
@@ -158,14 +158,14 @@ impl Running {
     /// Kills the command and returns its standard error.
     pub(crate) fn stop(mut self) -> String {
         self.child.kill().unwrap();
-        let mut told = String::new();
-        self.child.stderr.take().unwrap().read_to_string(&mut told).unwrap();
+        let mut stderr = String::new();
+        self.child.stderr.take().unwrap().read_to_string(&mut stderr).unwrap();
         self.child.wait().unwrap();
-        told
+        stderr
     }
 }
 
-fn serve(stream: &TcpStream, answers: &mut Vec<(String, Canned)>, seen: &Mutex<Vec<String>>) {
+fn serve(stream: &TcpStream, responses: &mut Vec<(String, Canned)>, seen: &Mutex<Vec<String>>) {
     let mut input = BufReader::new(stream);
     let (mut head, mut length) = (String::new(), 0);
     loop {
@@ -185,8 +185,8 @@ fn serve(stream: &TcpStream, answers: &mut Vec<(String, Canned)>, seen: &Mutex<V
     input.read_exact(&mut body).unwrap();
     let path = head.split_whitespace().nth(1).unwrap_or_default().to_owned();
     seen.lock().unwrap().push(head + &String::from_utf8_lossy(&body));
-    let answer = next_answer(&path, answers);
-    let Canned { status, headers, body } = answer;
+    let response = next_response(&path, responses);
+    let Canned { status, headers, body } = response;
     let length = body.len();
     // The client may have disconnected already; the tests assert on its behaviour.
     let _ = (&*stream).write_all(
@@ -195,12 +195,14 @@ fn serve(stream: &TcpStream, answers: &mut Vec<(String, Canned)>, seen: &Mutex<V
     );
 }
 
-fn next_answer(path: &str, answers: &mut Vec<(String, Canned)>) -> Canned {
-    let matching: Vec<usize> = (0..answers.len()).filter(|n| answers[*n].0 == path).collect();
+fn next_response(path: &str, responses: &mut Vec<(String, Canned)>) -> Canned {
+    let matching: Vec<usize> = (0..responses.len()).filter(|n| responses[*n].0 == path).collect();
     match matching[..] {
-        [] => Canned::json(&serde_json::json!({"detail": format!("no canned response for {path}")}))
-            .status(500),
-        [only] => answers[only].1.clone(),
-        [first, ..] => answers.remove(first).1,
+        [] => {
+            Canned::json(&serde_json::json!({"detail": format!("no canned response for {path}")}))
+                .status(500)
+        }
+        [only] => responses[only].1.clone(),
+        [first, ..] => responses.remove(first).1,
     }
 }

@@ -13,17 +13,17 @@ use tonic::{Status, Streaming, transport::Channel};
 use tracing::{debug, warn};
 
 use crate::{
-    book::AddressBook,
+    address_book::AddressBook,
     client::{self, DialError, failure},
-    hello::{Myself, Peer},
+    hello::{LocalNode, Peer},
     host::{Member, Standing},
-    join::who_is_at,
+    join::query_node,
     link::{Frames, Link},
     links::Links,
-    secured::Caller,
     tls::Credentials,
+    tls_connection::Caller,
     wire::{
-        OPENING,
+        CONNECT_TIMEOUT,
         proto::{self, peer_client::PeerClient},
     },
 };
@@ -31,15 +31,15 @@ use crate::{
 /// Backoff between attempts. It starts short, so that a restarted node is reconnected quickly.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(1));
 /// Retry interval for configured peers that have not responded yet.
-const ASK_AGAIN: Duration = Duration::from_secs(2);
+const SEED_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Maintains the outbound connections until the links stop.
 #[derive(Clone)]
 pub struct Dialer {
     links: Links,
     credentials: Credentials,
-    book: AddressBook,
-    myself: Myself,
+    address_book: AddressBook,
+    myself: LocalNode,
 }
 
 impl Dialer {
@@ -47,30 +47,32 @@ impl Dialer {
     pub fn start(
         links: &Links,
         credentials: &Credentials,
-        book: &AddressBook,
-        myself: Myself,
+        address_book: &AddressBook,
+        local_node: LocalNode,
         seeds: Vec<String>,
     ) {
-        let (links, credentials, book) = (links.clone(), credentials.clone(), book.clone());
+        let (links, credentials, address_book) =
+            (links.clone(), credentials.clone(), address_book.clone());
         let stop = links.stop().clone();
-        links.rely_on(book.clone());
-        let learning = learn(links.clone(), credentials.clone(), book.clone(), seeds);
-        tokio::spawn(stop.clone().run_until_cancelled_owned(learning));
-        let dialer = Self { links, credentials, book, myself };
+        links.set_address_book(address_book.clone());
+        let discovery =
+            discover_members(links.clone(), credentials.clone(), address_book.clone(), seeds);
+        tokio::spawn(stop.clone().run_until_cancelled_owned(discovery));
+        let dialer = Self { links, credentials, address_book, myself: local_node };
         tokio::spawn(stop.run_until_cancelled_owned(dialer.run()));
     }
 
     async fn run(self) {
-        let mut changes = self.book.changes();
+        let mut changes = self.address_book.changes();
         let mut dialled: BTreeMap<NodeId, (Member, DropGuard)> = BTreeMap::new();
         loop {
             let wanted = changes.borrow_and_update().clone();
             dialled.retain(|node, (member, _)| wanted.get(node) == Some(&*member));
-            self.links.part_with_the_removed();
+            self.links.disconnect_removed();
             for (node, member) in wanted {
                 if node > self.myself.node && !dialled.contains_key(&node) {
-                    let gone = self.clone().begin(member.clone());
-                    dialled.insert(node, (member, gone));
+                    let cancel = self.clone().spawn_connection(member.clone());
+                    dialled.insert(node, (member, cancel));
                 }
             }
             if changes.changed().await.is_err() {
@@ -80,45 +82,50 @@ impl Dialer {
     }
 
     /// Keeps one node connected until the guard is dropped.
-    fn begin(self, member: Member) -> DropGuard {
-        let gone = self.links.stop().child_token();
-        tokio::spawn(gone.clone().run_until_cancelled_owned(self.keep(member)));
-        gone.drop_guard()
+    fn spawn_connection(self, member: Member) -> DropGuard {
+        let cancel = self.links.stop().child_token();
+        tokio::spawn(cancel.clone().run_until_cancelled_owned(self.maintain_connection(member)));
+        cancel.drop_guard()
     }
 
     /// Connects to one node, and reconnects whenever the connection ends or must be renewed.
-    async fn keep(self, member: Member) {
-        let (mut retries, mut told) = (0, BTreeMap::new());
+    async fn maintain_connection(self, member: Member) {
+        let (mut retries, mut reported) = (0, BTreeMap::new());
         // The tasks of this node's connections. All but the latest have been replaced, and all end with this task.
-        let mut carried = JoinSet::new();
+        let mut connections = JoinSet::new();
         let mut tried = member.clone();
         loop {
-            match self.dial(&tried, &mut carried).await {
+            match self.dial(&tried, &mut connections).await {
                 Ok(link) => {
-                    let is_wanted_anew = link.served().await;
-                    retries = if is_wanted_anew { u32::MAX } else { 0 };
-                    told.clear();
+                    let wants_reconnect = link.closed_or_reconnect().await;
+                    retries = if wants_reconnect { u32::MAX } else { 0 };
+                    reported.clear();
                 }
                 Err(error) => {
-                    self.tell(&tried, error, &mut told);
-                    tried.address = self.book.after(&member, &tried.address);
+                    self.report_failure(&tried, error, &mut reported);
+                    tried.address = self.address_book.next_address(&member, &tried.address);
                     retries = u32::saturating_add(retries, 1);
                 }
             }
             sleep(BACKOFF.delay(retries)).await;
-            while carried.try_join_next().is_some() {}
+            while connections.try_join_next().is_some() {}
         }
     }
 
     /// Records a failed attempt. A repeated error for an address is logged only at debug level.
-    fn tell(&self, member: &Member, error: DialError, told: &mut BTreeMap<String, DialError>) {
-        if told.get(&member.address) == Some(&error) {
+    fn report_failure(
+        &self,
+        member: &Member,
+        error: DialError,
+        reported: &mut BTreeMap<String, DialError>,
+    ) {
+        if reported.get(&member.address) == Some(&error) {
             debug!(node = %member.node, %error, "not connected");
         } else {
             warn!(node = %member.node, name = member.name, %error, "cannot connect to a peer; retrying");
         }
-        told.insert(member.address.clone(), error);
-        let all: Vec<_> = told.values().map(ToString::to_string).collect();
+        reported.insert(member.address.clone(), error);
+        let all: Vec<_> = reported.values().map(ToString::to_string).collect();
         self.links.failed(member.node, all.join("; "));
     }
 
@@ -126,20 +133,20 @@ impl Dialer {
     async fn dial(
         &self,
         member: &Member,
-        carried: &mut JoinSet<()>,
+        connections: &mut JoinSet<()>,
     ) -> Result<Arc<Link>, DialError> {
         let address = member.address.as_str();
         let opened = client::open(&self.credentials, address).await?;
         let ended: CancellationToken = self.links.stop().child_token();
-        let anew = self.links.get(member.node).is_some();
-        let hello = proto::Hello { to: member.node.0, anew, ..self.myself.hello() };
+        let reconnect = self.links.get(member.node).is_some();
+        let hello = proto::Hello { to: member.node.0, anew: reconnect, ..self.myself.hello() };
         let (link, out) = Link::new(hello, self.links.metrics(), ended);
-        let (frames, hello) = greet(address, opened.client, out).await?;
-        match self.known(member, hello, &opened.caller) {
+        let (frames, hello) = exchange_hellos(address, opened.client, out).await?;
+        match self.verify_peer(member, hello, &opened.caller) {
             Ok(peer) => {
-                let (links, peer) = (self.links.clone(), Peer { anew, ..peer });
-                let carrying = Arc::clone(&link);
-                carried.spawn(async move { links.carry(peer, carrying, frames).await });
+                let (links, peer) = (self.links.clone(), Peer { is_reconnect: reconnect, ..peer });
+                let served_link = Arc::clone(&link);
+                connections.spawn(async move { links.serve_link(peer, served_link, frames).await });
                 Ok(link)
             }
             Err(error) => {
@@ -150,27 +157,30 @@ impl Dialer {
     }
 
     /// Verifies that the responding node is the expected one, and returns its identity.
-    fn known(
+    fn verify_peer(
         &self,
         member: &Member,
         hello: Option<proto::Hello>,
         caller: &Caller,
     ) -> Result<Peer, String> {
-        let greeted = self.myself.greet(hello, caller);
+        let greeted = self.myself.verify_hello(hello, caller);
         let peer = greeted.and_then(|peer| self.links.admit(peer)).map_err(|error| {
-            let why = error.to_string();
-            self.links.note_refusal(&member.address, error.label(), &why);
-            why
+            let reason = error.to_string();
+            self.links.record_rejection(&member.address, error.label(), &reason);
+            reason
         })?;
         if peer.node != member.node {
-            return Err(format!("found node {} at this address, expected node {}", peer.node, member.node));
+            return Err(format!(
+                "found node {} at this address, expected node {}",
+                peer.node, member.node
+            ));
         }
         Ok(peer)
     }
 }
 
 /// Opens the stream and waits for the peer's Hello.
-async fn greet(
+async fn exchange_hellos(
     address: &str,
     mut client: PeerClient<Channel>,
     out: Frames,
@@ -180,10 +190,10 @@ async fn greet(
         let first = frames.message().await?;
         Ok::<_, Status>((frames, first.and_then(|frame| frame.hello)))
     };
-    match timeout(OPENING, greeting).await {
+    match timeout(CONNECT_TIMEOUT, greeting).await {
         Ok(greeted) => greeted.map_err(|status| failure(address, &status)),
         Err(_) => {
-            let detail = format!("the peer sent no Hello within {OPENING:?}");
+            let detail = format!("the peer sent no Hello within {CONNECT_TIMEOUT:?}");
             Err(DialError::Unreachable { address: address.to_owned(), detail })
         }
     }
@@ -191,46 +201,52 @@ async fn greet(
 
 /// Queries the configured peers for the member list until each has responded, and again whenever an unknown node
 /// connects. The address book may be stale after downtime, and is empty just after joining.
-async fn learn(links: Links, credentials: Credentials, book: AddressBook, seeds: Vec<String>) {
-    let (told, mut heard) = mpsc::channel(1);
+async fn discover_members(
+    links: Links,
+    credentials: Credentials,
+    address_book: AddressBook,
+    seeds: Vec<String>,
+) {
+    let (reported, mut receiver) = mpsc::channel(1);
     for seed in seeds {
-        let (links, credentials, book) = (links.clone(), credentials.clone(), book.clone());
-        let told = told.clone();
+        let (links, credentials, address_book) =
+            (links.clone(), credentials.clone(), address_book.clone());
+        let reported = reported.clone();
         tokio::spawn(async move {
-            let asking = ask(&links, &credentials, &book, &seed, &told);
+            let polling = poll_seed(&links, &credentials, &address_book, &seed, &reported);
             // The receiver is dropped when the node shuts down.
-            tokio::select! { () = asking => {}, () = told.closed() => {} }
+            tokio::select! { () = polling => {}, () = reported.closed() => {} }
         });
     }
-    drop(told);
-    let here = links.myself().map(|myself| myself.node);
-    while let Some(members) = heard.recv().await {
-        book.complete(members.into_iter().filter(|member| Some(member.node) != here));
+    drop(reported);
+    let here = links.local_node().map(|local_node| local_node.node);
+    while let Some(members) = receiver.recv().await {
+        address_book.add_reported(members.into_iter().filter(|member| Some(member.node) != here));
     }
 }
 
-async fn ask(
+async fn poll_seed(
     links: &Links,
     credentials: &Credentials,
-    book: &AddressBook,
+    address_book: &AddressBook,
     seed: &str,
-    told: &mpsc::Sender<Vec<Member>>,
+    reported: &mpsc::Sender<Vec<Member>>,
 ) {
-    let mut doubts = book.doubts();
+    let mut unknown_peers = address_book.unknown_peers();
     loop {
-        doubts.borrow_and_update();
-        if let Ok(told_by) = who_is_at(credentials, seed).await
-            && let Standing::Member(there) = told_by.standing
-            && links.is_one_of_us(&there, &told_by.name, &told_by.shown)
+        unknown_peers.borrow_and_update();
+        if let Ok(seed_info) = query_node(credentials, seed).await
+            && let Standing::Member(there) = seed_info.standing
+            && links.is_cluster_member(&there, &seed_info.name, &seed_info.shown)
         {
-            book.heard(there.node, seed.to_owned());
+            address_book.observed(there.node, seed.to_owned());
             let (node, address) = (there.node, seed.to_owned());
-            let itself = Member { node, name: told_by.name, address };
+            let itself = Member { node, name: seed_info.name, address };
             let all = [vec![itself], there.members].concat();
-            if told.send(all).await.is_err() || doubts.changed().await.is_err() {
+            if reported.send(all).await.is_err() || unknown_peers.changed().await.is_err() {
                 return;
             }
         }
-        sleep(ASK_AGAIN).await;
+        sleep(SEED_RETRY_INTERVAL).await;
     }
 }

@@ -3,19 +3,19 @@
 use model::{NodeId, event::ClusterIdentity};
 
 use crate::{
-    secured::Caller,
-    text::{NAME, tidy},
+    text::{MAX_NAME_BYTES, sanitize},
+    tls_connection::Caller,
     wire::proto,
 };
 
 /// The range of peer protocol versions that this node supports. Version 1, of Bellwether 0.1.0, was not extensible.
-pub(crate) const OLDEST: u32 = 2;
-/// See [`OLDEST`].
-pub(crate) const NEWEST: u32 = 2;
+pub(crate) const MIN_PROTOCOL_VERSION: u32 = 2;
+/// See [`MIN_PROTOCOL_VERSION`].
+pub(crate) const MAX_PROTOCOL_VERSION: u32 = 2;
 
 /// This node's identity, as presented to peers.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Myself {
+pub struct LocalNode {
     /// Its cluster.
     pub cluster: ClusterIdentity,
     /// Its id.
@@ -28,7 +28,7 @@ pub struct Myself {
 
 /// The reason a peer is rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Refused {
+pub enum PeerRejection {
     /// The peer belongs to another cluster.
     #[error(
         "node {name} belongs to cluster {theirs}, this node to {ours}; \
@@ -45,7 +45,7 @@ pub enum Refused {
     /// The two nodes have no protocol version in common.
     #[error(
         "node {name} runs {version} and supports peer protocol versions {oldest} to {newest}, but this node \
-         supports {OLDEST} to {NEWEST}; stop all nodes of the cluster, then start them all with the newer version"
+         supports {MIN_PROTOCOL_VERSION} to {MAX_PROTOCOL_VERSION}; stop all nodes of the cluster, then start them all with the newer version"
     )]
     Version {
         /// The peer's name.
@@ -70,11 +70,13 @@ pub enum Refused {
         carried: Vec<String>,
     },
     /// The peer has the same id as this node.
-    #[error("the peer has this node's id {0}; do not run two nodes on copies of one data directory")]
-    Myself(NodeId),
+    #[error(
+        "the peer has this node's id {0}; do not run two nodes on copies of one data directory"
+    )]
+    DuplicateId(NodeId),
     /// The peer expected another node at this node's address.
     #[error("found node {here} at this address, expected node {meant}")]
-    Mistaken {
+    WrongNode {
         /// This node's id.
         here: NodeId,
         /// The expected id.
@@ -85,10 +87,10 @@ pub enum Refused {
     NotAdmitted(String),
     /// The peer's first frame is not a Hello.
     #[error("the peer did not identify itself")]
-    Speechless,
+    MissingHello,
 }
 
-impl Refused {
+impl PeerRejection {
     /// Returns the `reason` label for metrics.
     #[must_use]
     pub fn label(&self) -> &'static str {
@@ -96,10 +98,10 @@ impl Refused {
             Self::ForeignCluster { .. } => "foreign_cluster",
             Self::Version { .. } => "version",
             Self::Name { .. } => "wrong_name",
-            Self::Myself(_) => "own_id",
-            Self::Mistaken { .. } => "wrong_node",
+            Self::DuplicateId(_) => "own_id",
+            Self::WrongNode { .. } => "wrong_node",
             Self::NotAdmitted(_) => "not_admitted",
-            Self::Speechless => "garbage",
+            Self::MissingHello => "garbage",
         }
     }
 }
@@ -115,16 +117,16 @@ pub(crate) struct Peer {
     pub(crate) name: String,
     pub(crate) version: String,
     /// True if this connection replaces a working one.
-    pub(crate) anew: bool,
+    pub(crate) is_reconnect: bool,
     /// The peer's address and certificate.
     pub(crate) caller: Caller,
 }
 
-impl Myself {
+impl LocalNode {
     pub(crate) fn hello(&self) -> proto::Hello {
         proto::Hello {
-            oldest: OLDEST,
-            newest: NEWEST,
+            oldest: MIN_PROTOCOL_VERSION,
+            newest: MAX_PROTOCOL_VERSION,
             version: self.version.clone(),
             cluster_id: self.cluster.id.to_string(),
             incarnation: self.cluster.incarnation,
@@ -137,41 +139,41 @@ impl Myself {
     }
 
     /// Validates a peer's Hello against its certificate and this node's cluster.
-    pub(crate) fn greet(
+    pub(crate) fn verify_hello(
         &self,
         hello: Option<proto::Hello>,
         caller: &Caller,
-    ) -> Result<Peer, Refused> {
-        let hello = readable(hello.ok_or(Refused::Speechless)?)?;
-        let proto::Hello { name, version, oldest, newest, anew, .. } = hello;
-        let carried = &caller.certificate.shown.names;
-        if !carries(carried, &name) {
-            return Err(Refused::Name { name, carried: carried.clone() });
+    ) -> Result<Peer, PeerRejection> {
+        let hello = sanitized(hello.ok_or(PeerRejection::MissingHello)?)?;
+        let proto::Hello { name, version, oldest, newest, anew: reconnect, .. } = hello;
+        let carried = &caller.certificate.identity.names;
+        if !contains_name(carried, &name) {
+            return Err(PeerRejection::Name { name, carried: carried.clone() });
         }
-        if !speaks(oldest, newest) {
-            return Err(Refused::Version { name, version, oldest, newest });
+        if !supports_protocol(oldest, newest) {
+            return Err(PeerRejection::Version { name, version, oldest, newest });
         }
         let ours = &self.cluster;
         let theirs = (hello.cluster_id.as_str(), hello.incarnation);
         if theirs != (ours.id.to_string().as_str(), ours.incarnation) {
             let theirs = described(&hello.cluster_name, theirs.0, theirs.1);
             let ours = described(&ours.name, &ours.id.to_string(), ours.incarnation);
-            return Err(Refused::ForeignCluster { name, theirs, ours });
+            return Err(PeerRejection::ForeignCluster { name, theirs, ours });
         }
         let node = NodeId(hello.node);
         if node == self.node {
-            return Err(Refused::Myself(node));
+            return Err(PeerRejection::DuplicateId(node));
         }
         // Accepting the connection would replace the working link to that peer.
         if hello.to != 0 && hello.to != self.node.0 {
-            return Err(Refused::Mistaken { here: self.node, meant: NodeId(hello.to) });
+            return Err(PeerRejection::WrongNode { here: self.node, meant: NodeId(hello.to) });
         }
-        Ok(Peer { node, name, version, anew, caller: caller.clone() })
+        Ok(Peer { node, name, version, is_reconnect: reconnect, caller: caller.clone() })
     }
 }
 
 /// Checks the lengths of the Hello's strings and sanitises them for display.
-fn readable(mut hello: proto::Hello) -> Result<proto::Hello, Refused> {
+fn sanitized(mut hello: proto::Hello) -> Result<proto::Hello, PeerRejection> {
     let fields = [
         ("the node name", &mut hello.name),
         ("the version", &mut hello.version),
@@ -179,22 +181,22 @@ fn readable(mut hello: proto::Hello) -> Result<proto::Hello, Refused> {
         ("the cluster name", &mut hello.cluster_name),
     ];
     for (field, text) in fields {
-        if text.len() > NAME {
-            let why = format!("{field} is too long");
-            return Err(Refused::NotAdmitted(why));
+        if text.len() > MAX_NAME_BYTES {
+            let reason = format!("{field} is too long");
+            return Err(PeerRejection::NotAdmitted(reason));
         }
-        *text = tidy(text, NAME);
+        *text = sanitize(text, MAX_NAME_BYTES);
     }
     Ok(hello)
 }
 
 /// Returns true if the version range overlaps this node's.
-pub(crate) fn speaks(oldest: u32, newest: u32) -> bool {
-    oldest <= NEWEST && newest >= OLDEST
+pub(crate) fn supports_protocol(oldest: u32, newest: u32) -> bool {
+    oldest <= MAX_PROTOCOL_VERSION && newest >= MIN_PROTOCOL_VERSION
 }
 
 /// Returns true if `name` is among a certificate's names, ignoring case as for host names.
-pub(crate) fn carries(names: &[String], name: &str) -> bool {
+pub(crate) fn contains_name(names: &[String], name: &str) -> bool {
     names.iter().any(|carried| carried.eq_ignore_ascii_case(name))
 }
 
@@ -206,61 +208,69 @@ fn described(name: &str, id: &str, incarnation: u64) -> String {
 mod tests {
     use std::sync::Arc;
 
-    use raft::Shown;
+    use raft::CertIdentity;
 
     use super::*;
     use crate::tls::Certificate;
 
-    fn myself(node: u64) -> Myself {
+    fn myself(node: u64) -> LocalNode {
         let id = "00000000-0000-0000-0000-000000000007".parse().unwrap();
         let cluster = ClusterIdentity { id, incarnation: 1, name: "home".to_owned() };
         let name = format!("n{node}");
-        Myself { cluster, node: NodeId(node), name, version: "0.1.0".to_owned() }
+        LocalNode { cluster, node: NodeId(node), name, version: "0.1.0".to_owned() }
     }
 
-    fn carried(name: &str) -> Caller {
-        let shown = Shown { names: vec![name.to_owned()], ..Shown::default() };
-        let certificate = Arc::new(Certificate { shown, ..Certificate::default() });
+    fn caller_named(name: &str) -> Caller {
+        let cert_identity =
+            CertIdentity { names: vec![name.to_owned()], ..CertIdentity::default() };
+        let certificate =
+            Arc::new(Certificate { identity: cert_identity, ..Certificate::default() });
         Caller { address: "127.0.0.1:1".parse().unwrap(), certificate }
     }
 
     #[test]
-    fn a_node_of_the_same_cluster_is_known_by_its_certificate() {
+    fn peer_of_the_same_cluster_must_match_its_certificate() {
         let hello = Some(myself(2).hello());
-        let peer = myself(1).greet(hello.clone(), &carried("N2")).unwrap();
+        let peer = myself(1).verify_hello(hello.clone(), &caller_named("N2")).unwrap();
         assert_eq!((peer.node, peer.name.as_str()), (NodeId(2), "n2"));
-        let error = myself(1).greet(hello, &carried("n3")).unwrap_err();
+        let error = myself(1).verify_hello(hello, &caller_named("n3")).unwrap_err();
         assert_eq!(error.label(), "wrong_name");
         assert!(error.to_string().contains("bellwether certs --out DIR n2"), "{error}");
     }
 
     #[test]
-    fn a_version_of_three_megabytes_or_with_control_characters_reaches_no_log() {
-        let said = |version: String| {
+    fn oversized_version_is_rejected_and_control_characters_are_replaced() {
+        let with_version = |version: String| {
             let hello = proto::Hello { version, ..myself(2).hello() };
-            myself(1).greet(Some(hello), &carried("n2"))
+            myself(1).verify_hello(Some(hello), &caller_named("n2"))
         };
-        let refused = said("9".repeat(3 << 20)).unwrap_err().to_string();
-        assert_eq!(refused, "the version is too long");
-        assert_eq!(said("1\n\u{1b}[31m".to_owned()).unwrap().version, "1\u{fffd}\u{fffd}[31m");
+        let rejected = with_version("9".repeat(3 << 20)).unwrap_err().to_string();
+        assert_eq!(rejected, "the version is too long");
+        assert_eq!(
+            with_version("1\n\u{1b}[31m".to_owned()).unwrap().version,
+            "1\u{fffd}\u{fffd}[31m"
+        );
     }
 
     #[test]
-    fn who_is_no_node_of_this_cluster_is_refused_with_the_reason() {
-        let refused = |change: &dyn Fn(&mut proto::Hello)| {
+    fn foreign_or_incompatible_peer_is_rejected_with_the_reason() {
+        let rejected = |change: &dyn Fn(&mut proto::Hello)| {
             let mut hello = myself(2).hello();
             change(&mut hello);
-            myself(1).greet(Some(hello), &carried("n2")).unwrap_err()
+            myself(1).verify_hello(Some(hello), &caller_named("n2")).unwrap_err()
         };
-        let foreign = refused(&|hello| hello.cluster_id = "other".to_owned());
+        let foreign = rejected(&|hello| hello.cluster_id = "other".to_owned());
         assert!(foreign.to_string().contains("(other, incarnation 1)"), "{foreign}");
-        let restored = refused(&|hello| hello.incarnation = 2);
+        let restored = rejected(&|hello| hello.incarnation = 2);
         assert_eq!(restored.label(), "foreign_cluster");
-        let newer = refused(&|hello| (hello.oldest, hello.newest) = (7, 9));
+        let newer = rejected(&|hello| (hello.oldest, hello.newest) = (7, 9));
         assert!(newer.to_string().contains("7 to 9") && newer.to_string().contains("2 to 2"));
-        assert_eq!(refused(&|hello| hello.node = 1), Refused::Myself(NodeId(1)));
-        let mistaken = refused(&|hello| hello.to = 3);
+        assert_eq!(rejected(&|hello| hello.node = 1), PeerRejection::DuplicateId(NodeId(1)));
+        let mistaken = rejected(&|hello| hello.to = 3);
         assert_eq!(mistaken.to_string(), "found node 1 at this address, expected node 3");
-        assert_eq!(myself(1).greet(None, &carried("n2")), Err(Refused::Speechless));
+        assert_eq!(
+            myself(1).verify_hello(None, &caller_named("n2")),
+            Err(PeerRejection::MissingHello)
+        );
     }
 }

@@ -4,22 +4,23 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use model::{NodeId, event::ClusterIdentity};
-use raft::{Acquaintance, NodeFacts, Shown};
+use raft::{CertIdentity, NodeDescription, PeerMembership};
 
 /// Handles a peer's call to a Raft group.
-pub(crate) type AnswerCall =
+pub(crate) type CallHandler =
     Arc<dyn Fn(NodeId, u64, Vec<u8>) -> BoxFuture<'static, Result<Vec<u8>, String>> + Send + Sync>;
 /// Returns what the cluster knows about a node with this id, name and certificate, or the reason it is rejected.
-pub(crate) type Admit =
-    Arc<dyn Fn(NodeId, &str, &Shown) -> Result<Acquaintance, String> + Send + Sync>;
+pub(crate) type AdmitFn =
+    Arc<dyn Fn(NodeId, &str, &CertIdentity) -> Result<PeerMembership, String> + Send + Sync>;
 /// Returns the reason a certificate is banned, if it is.
-pub(crate) type Bar = Arc<dyn Fn(&Shown) -> Option<String> + Send + Sync>;
+pub(crate) type BanCheck = Arc<dyn Fn(&CertIdentity) -> Option<String> + Send + Sync>;
 /// Called when a node becomes reachable again.
-pub(crate) type Reached = Arc<dyn Fn(NodeId) + Send + Sync>;
+pub(crate) type ReachedFn = Arc<dyn Fn(NodeId) + Send + Sync>;
 /// Decides a join request, given the request and the sender's certificate.
-pub(crate) type Join = Arc<dyn Fn(Joining, Shown) -> BoxFuture<'static, Outcome> + Send + Sync>;
+pub(crate) type JoinHandler =
+    Arc<dyn Fn(Joining, CertIdentity) -> BoxFuture<'static, Outcome> + Send + Sync>;
 /// Returns this node's membership status.
-pub(crate) type Stand = Arc<dyn Fn() -> Standing + Send + Sync>;
+pub(crate) type StatusFn = Arc<dyn Fn() -> Standing + Send + Sync>;
 
 /// The node's callbacks for the transport.
 #[derive(Clone)]
@@ -27,17 +28,17 @@ pub struct Host {
     /// This node's name.
     pub name: String,
     /// Handles calls.
-    pub answer: AnswerCall,
+    pub handle_call: CallHandler,
     /// Decides which peers may connect.
-    pub admit: Admit,
+    pub admit: AdmitFn,
     /// Identifies removed nodes.
-    pub bar: Bar,
+    pub ban_reason: BanCheck,
     /// Is notified when a peer becomes reachable.
-    pub reached: Reached,
+    pub on_reachable: ReachedFn,
     /// Handles join requests.
-    pub join: Join,
+    pub join: JoinHandler,
     /// Reports this node's membership status.
-    pub standing: Stand,
+    pub standing: StatusFn,
 }
 
 /// A request to join, or a member's announcement of its address.
@@ -50,7 +51,7 @@ pub struct Joining {
     /// True if the node's data directory shows that it is already a member.
     pub member: bool,
     /// The node's self-description. The name must be in its certificate.
-    pub facts: NodeFacts,
+    pub facts: NodeDescription,
 }
 
 /// The cluster information that a node gets after joining.
@@ -85,9 +86,9 @@ pub enum Outcome {
     /// The cluster has not been bootstrapped yet, as far as the responding node knows.
     Waiting,
     /// A temporary failure; retry later.
-    Later(String),
+    RetryLater(String),
     /// A permanent failure that an operator must fix.
-    Refused(String),
+    Rejected(String),
 }
 
 /// A node's membership status.

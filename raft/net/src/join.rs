@@ -3,34 +3,34 @@
 use std::time::Duration;
 
 use model::{NodeId, event::ClusterIdentity};
-use raft::{NodeFacts, Shown};
+use raft::{CertIdentity, NodeDescription};
 use tokio::time::timeout;
 use tonic::Status;
 
 use crate::{
-    client::{self, DialError, Opened, failure},
-    hello::{NEWEST, OLDEST},
+    client::{self, DialError, PeerConnection, failure},
+    hello::{MAX_PROTOCOL_VERSION, MIN_PROTOCOL_VERSION},
     host::{Joined, Joining, Member, Outcome, Standing},
-    text::{ADDRESS, NAME, REASON, tidy},
+    text::{MAX_ADDRESS_BYTES, MAX_NAME_BYTES, MAX_REASON_BYTES, sanitize},
     tls::Credentials,
     wire::proto,
 };
 
 /// Request timeout. A join may be forwarded to another node and must wait for a commit.
-const PATIENCE: Duration = Duration::from_secs(15);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Sends a join request to the node at `address`.
 ///
 /// # Errors
 ///
 /// Fails if the node is unreachable or its response is invalid.
-pub async fn ask_to_join(
+pub async fn request_join(
     credentials: &Credentials,
     address: &str,
     joining: Joining,
 ) -> Result<Outcome, DialError> {
     let Joining { key, cluster_name, member, facts } = joining;
-    let NodeFacts { name, region, zone, address: its_address, api, version } = facts;
+    let NodeDescription { name, region, zone, address: its_address, api, version } = facts;
     let request = proto::JoinRequest {
         key,
         cluster_name,
@@ -39,20 +39,20 @@ pub async fn ask_to_join(
         zone,
         address: its_address,
         version,
-        oldest: OLDEST,
-        newest: NEWEST,
+        oldest: MIN_PROTOCOL_VERSION,
+        newest: MAX_PROTOCOL_VERSION,
         api,
         member,
     };
     let mut client = client::open(credentials, address).await?.client;
-    let reply = within(address, client.join(request)).await?;
+    let reply = with_timeout(address, client.join(request)).await?;
     use proto::join_reply::Outcome as Reply;
     match reply.outcome {
-        Some(Reply::Joined(joined)) => Ok(Outcome::Joined(understood(address, joined)?)),
+        Some(Reply::Joined(joined)) => Ok(Outcome::Joined(parse_joined(address, joined)?)),
         Some(Reply::Waiting(_)) => Ok(Outcome::Waiting),
-        Some(Reply::Later(why)) => Ok(Outcome::Later(tidy(&why, REASON))),
-        Some(Reply::Refused(why)) => Ok(Outcome::Refused(tidy(&why, REASON))),
-        None => Err(strange(address)),
+        Some(Reply::Later(reason)) => Ok(Outcome::RetryLater(sanitize(&reason, MAX_REASON_BYTES))),
+        Some(Reply::Refused(reason)) => Ok(Outcome::Rejected(sanitize(&reason, MAX_REASON_BYTES))),
+        None => Err(invalid_response(address)),
     }
 }
 
@@ -61,65 +61,71 @@ pub async fn ask_to_join(
 /// # Errors
 ///
 /// Fails if the node is unreachable or its response is invalid.
-pub async fn ask_standing(
+pub async fn query_membership(
     credentials: &Credentials,
     address: &str,
 ) -> Result<(String, Standing), DialError> {
-    who_is_at(credentials, address).await.map(|there| (there.name, there.standing))
+    query_node(credentials, address).await.map(|node_info| (node_info.name, node_info.standing))
 }
 
 /// A node's name, membership status and certificate identity.
 pub(crate) struct QueriedNode {
     pub(crate) name: String,
     pub(crate) standing: Standing,
-    pub(crate) shown: Shown,
+    pub(crate) shown: CertIdentity,
 }
 
-/// Like [`ask_standing`], but also returns the certificate identity, which is verified to include the name.
-pub(crate) async fn who_is_at(credentials: &Credentials, address: &str) -> Result<QueriedNode, DialError> {
-    let Opened { mut client, caller } = client::open(credentials, address).await?;
-    let reply = within(address, client.standing(proto::StandingRequest {})).await?;
+/// Like [`query_membership`], but also returns the certificate identity, which is verified to include the name.
+pub(crate) async fn query_node(
+    credentials: &Credentials,
+    address: &str,
+) -> Result<QueriedNode, DialError> {
+    let PeerConnection { mut client, caller } = client::open(credentials, address).await?;
+    let reply = with_timeout(address, client.standing(proto::StandingRequest {})).await?;
     use proto::standing_reply::Standing as Reported;
     let standing = match reply.standing {
-        Some(Reported::Member(joined)) => Standing::Member(understood(address, joined)?),
+        Some(Reported::Member(joined)) => Standing::Member(parse_joined(address, joined)?),
         Some(Reported::Waiting(waiting)) => Standing::Waiting { founding: waiting.founding },
-        None => return Err(strange(address)),
+        None => return Err(invalid_response(address)),
     };
-    let (name, shown) = (tidy(&reply.name, NAME), caller.certificate.shown.clone());
-    if !shown.carries(&name) {
-        let detail =
-            format!("a certificate for {} was presented by node {name}", shown.names.join(", "));
+    let (name, cert_identity) =
+        (sanitize(&reply.name, MAX_NAME_BYTES), caller.certificate.identity.clone());
+    if !cert_identity.has_name(&name) {
+        let detail = format!(
+            "a certificate for {} was presented by node {name}",
+            cert_identity.names.join(", ")
+        );
         return Err(DialError::Refused { address: address.to_owned(), detail });
     }
-    Ok(QueriedNode { name, standing, shown })
+    Ok(QueriedNode { name, standing, shown: cert_identity })
 }
 
-async fn within<T>(
+async fn with_timeout<T>(
     address: &str,
-    asked: impl Future<Output = Result<tonic::Response<T>, Status>>,
+    request: impl Future<Output = Result<tonic::Response<T>, Status>>,
 ) -> Result<T, DialError> {
-    match timeout(PATIENCE, asked).await {
-        Ok(answered) => {
-            answered.map(tonic::Response::into_inner).map_err(|status| failure(address, &status))
+    match timeout(REQUEST_TIMEOUT, request).await {
+        Ok(result) => {
+            result.map(tonic::Response::into_inner).map_err(|status| failure(address, &status))
         }
         Err(_) => {
-            let detail = format!("no response within {PATIENCE:?}");
+            let detail = format!("no response within {REQUEST_TIMEOUT:?}");
             Err(DialError::Unreachable { address: address.to_owned(), detail })
         }
     }
 }
 
-fn understood(address: &str, joined: proto::Joined) -> Result<Joined, DialError> {
-    let id = joined.cluster_id.parse().map_err(|_| strange(address))?;
+fn parse_joined(address: &str, joined: proto::Joined) -> Result<Joined, DialError> {
+    let id = joined.cluster_id.parse().map_err(|_| invalid_response(address))?;
     let cluster = ClusterIdentity {
         id,
         incarnation: joined.incarnation,
-        name: tidy(&joined.cluster_name, NAME),
+        name: sanitize(&joined.cluster_name, MAX_NAME_BYTES),
     };
     let members = joined.members.into_iter().map(|member| Member {
         node: NodeId(member.node),
-        name: tidy(&member.name, NAME),
-        address: tidy(&member.address, ADDRESS),
+        name: sanitize(&member.name, MAX_NAME_BYTES),
+        address: sanitize(&member.address, MAX_ADDRESS_BYTES),
     });
     Ok(Joined {
         cluster,
@@ -129,7 +135,7 @@ fn understood(address: &str, joined: proto::Joined) -> Result<Joined, DialError>
     })
 }
 
-fn strange(address: &str) -> DialError {
+fn invalid_response(address: &str) -> DialError {
     let detail = "invalid response".to_owned();
     DialError::Refused { address: address.to_owned(), detail }
 }

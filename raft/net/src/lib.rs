@@ -8,11 +8,10 @@
 //! - a snapshot never delays a heartbeat by more than one of its chunks;
 //! - every queue, message and wait is bounded.
 
-mod book;
-mod callers;
+mod address_book;
 mod client;
+mod connection_limit;
 mod dial;
-mod doorway;
 mod hello;
 mod host;
 mod join;
@@ -20,20 +19,21 @@ mod link;
 mod links;
 mod listen;
 mod metrics;
-mod secured;
+mod pending_handshakes;
 mod serve;
 #[cfg(test)]
 mod tests;
 mod text;
 pub mod tls;
+mod tls_connection;
 mod wire;
 
-pub use book::AddressBook;
+pub use address_book::AddressBook;
 pub use client::DialError;
 pub use dial::Dialer;
-pub use hello::{Myself, Refused};
+pub use hello::{LocalNode, PeerRejection};
 pub use host::{Host, Joined, Joining, Member, Outcome, Standing};
-pub use join::{ask_standing, ask_to_join};
+pub use join::{query_membership, request_join};
 pub use links::{LinkState, Links};
 pub use listen::{ListenError, Listener};
 pub use metrics::PeerMetrics;

@@ -5,23 +5,23 @@ use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 use futures_util::future::{BoxFuture, FutureExt};
 use model::NodeId;
 use parking_lot::{Mutex, RwLock};
-use raft::{Acquaintance, Call, PeerError, PeerTransport, Shown};
+use raft::{Call, CertIdentity, PeerError, PeerMembership, PeerTransport};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, info, warn};
 
 use crate::{
-    book::AddressBook,
-    hello::{Myself, Peer, Refused},
+    address_book::AddressBook,
+    hello::{LocalNode, Peer, PeerRejection},
     host::{Host, Joined},
-    link::{Failure, Inlet, Link},
+    link::{Failure, Inbound, Link},
     metrics::PeerMetrics,
-    text::{REASON, tidy},
-    tls::{Credentials, Reason, Refusal},
+    text::{MAX_REASON_BYTES, sanitize},
+    tls::{Credentials, HandshakeRejection, Reason},
 };
 
 /// Grace period of a replaced connection. Longer than a write may take.
-const LAST_WORDS: Duration = Duration::from_secs(15);
+const DRAIN_PERIOD: Duration = Duration::from_secs(15);
 
 /// A handle on all connections. Clones share them.
 #[derive(Clone)]
@@ -32,12 +32,12 @@ struct Inner {
     /// Replaced connections, which still finish their in-flight calls.
     replaced: Mutex<BTreeMap<NodeId, Connected>>,
     /// The IP address that each peer last connected from or was reached at.
-    places: Mutex<BTreeMap<NodeId, IpAddr>>,
-    book: RwLock<Option<AddressBook>>,
+    peer_ips: Mutex<BTreeMap<NodeId, IpAddr>>,
+    address_book: RwLock<Option<AddressBook>>,
     /// The last connection error of each peer.
     failures: Mutex<BTreeMap<NodeId, String>>,
     host: RwLock<Option<Host>>,
-    myself: RwLock<Option<Myself>>,
+    local_node: RwLock<Option<LocalNode>>,
     metrics: PeerMetrics,
     stop: CancellationToken,
 }
@@ -70,37 +70,37 @@ impl Links {
         Self(Arc::new(Inner {
             links: Mutex::default(),
             replaced: Mutex::default(),
-            places: Mutex::default(),
-            book: RwLock::default(),
+            peer_ips: Mutex::default(),
+            address_book: RwLock::default(),
             failures: Mutex::default(),
             host: RwLock::default(),
-            myself: RwLock::default(),
+            local_node: RwLock::default(),
             metrics,
             stop,
         }))
     }
 
     /// Registers the callbacks that serve peers.
-    pub fn lend(&self, host: Host) {
+    pub fn register_host(&self, host: Host) {
         *self.0.host.write() = Some(host);
     }
 
     /// Sets this node's identity. No link is established before that.
-    pub fn introduce(&self, myself: Myself) {
-        *self.0.myself.write() = Some(myself);
+    pub fn set_local_node(&self, local_node: LocalNode) {
+        *self.0.local_node.write() = Some(local_node);
     }
 
     /// Sets the address book, which is used to recognise nodes that joined recently.
-    pub(crate) fn rely_on(&self, book: AddressBook) {
-        *self.0.book.write() = Some(book);
+    pub(crate) fn set_address_book(&self, address_book: AddressBook) {
+        *self.0.address_book.write() = Some(address_book);
     }
 
     /// Returns true if a peer is or was at this IP address.
     pub(crate) fn has_host(&self, host: IpAddr) -> bool {
         let host = host.to_canonical();
-        let book = self.0.book.read();
-        book.as_ref().is_some_and(|book| book.has_host(host))
-            || self.0.places.lock().values().any(|place| *place == host)
+        let address_book = self.0.address_book.read();
+        address_book.as_ref().is_some_and(|address_book| address_book.has_host(host))
+            || self.0.peer_ips.lock().values().any(|ip| *ip == host)
     }
 
     /// Returns the state of the connection to a node.
@@ -117,8 +117,8 @@ impl Links {
         self.0.host.read().clone()
     }
 
-    pub(crate) fn myself(&self) -> Option<Myself> {
-        self.0.myself.read().clone()
+    pub(crate) fn local_node(&self) -> Option<LocalNode> {
+        self.0.local_node.read().clone()
     }
 
     pub(crate) fn metrics(&self) -> &PeerMetrics {
@@ -130,32 +130,40 @@ impl Links {
     }
 
     /// Accepts a peer only if it is a member of the cluster.
-    pub(crate) fn admit(&self, peer: Peer) -> Result<Peer, Refused> {
+    pub(crate) fn admit(&self, peer: Peer) -> Result<Peer, PeerRejection> {
         let Some(host) = self.host() else { return Ok(peer) };
-        let (node, name, shown) = (peer.node, &peer.name, &peer.caller.certificate.shown);
-        let known = (host.admit)(node, name, shown).map_err(Refused::NotAdmitted)?;
-        let book = self.0.book.read();
-        let is_heard_of = || book.as_ref().is_some_and(|book| book.vouches_for(node, name));
-        if known == Acquaintance::Member || is_heard_of() {
+        let (node, name, cert_identity) =
+            (peer.node, &peer.name, &peer.caller.certificate.identity);
+        let known = (host.admit)(node, name, cert_identity).map_err(PeerRejection::NotAdmitted)?;
+        let address_book = self.0.address_book.read();
+        let is_reported =
+            || address_book.as_ref().is_some_and(|address_book| address_book.is_known(node, name));
+        if known == PeerMembership::Member || is_reported() {
             return Ok(peer);
         }
-        Err(Refused::NotAdmitted(format!(
+        Err(PeerRejection::NotAdmitted(format!(
             "node {node} ({name}) is not a known member of this cluster; start it with an empty data_dir to make \
              it join"
         )))
     }
 
     /// Returns true if a queried node belongs to this cluster as far as is known. It may have joined recently.
-    pub(crate) fn is_one_of_us(&self, there: &Joined, name: &str, shown: &Shown) -> bool {
-        let is_ours = self.myself().is_some_and(|myself| myself.cluster.id == there.cluster.id);
-        let is_known = |host: Host| (host.admit)(there.node, name, shown).is_ok();
+    pub(crate) fn is_cluster_member(
+        &self,
+        there: &Joined,
+        name: &str,
+        cert_identity: &CertIdentity,
+    ) -> bool {
+        let is_ours =
+            self.local_node().is_some_and(|local_node| local_node.cluster.id == there.cluster.id);
+        let is_known = |host: Host| (host.admit)(there.node, name, cert_identity).is_ok();
         is_ours && self.host().is_none_or(is_known)
     }
 
     /// Closes the connections, inbound or outbound, to peers that are no longer admitted.
-    pub(crate) fn part_with_the_removed(&self) {
+    pub(crate) fn disconnect_removed(&self) {
         for Connected { peer, link, .. } in self.all() {
-            self.part_if_removed(peer, &link);
+            self.disconnect_if_removed(peer, &link);
         }
     }
 
@@ -167,11 +175,11 @@ impl Links {
     }
 
     /// Closes the connections whose peer certificate is no longer valid.
-    pub fn judge(&self, credentials: &Credentials) {
+    pub fn revalidate_certificates(&self, credentials: &Credentials) {
         for Connected { peer, link, .. } in self.all() {
-            if let Err(why) = credentials.judge(&peer.caller.certificate) {
+            if let Err(reason) = credentials.verify_peer(&peer.caller.certificate) {
                 let (node, name) = (peer.node, peer.name);
-                warn!(%node, name, "closing the peer connection: {why}");
+                warn!(%node, name, "closing the peer connection: {reason}");
                 link.end();
             }
         }
@@ -180,33 +188,41 @@ impl Links {
     /// Reopens all connections after this node's certificate has changed. The side that dialled reconnects, and
     /// in-flight calls finish on the old connections.
     pub fn renew(&self) {
-        let Some(myself) = self.myself() else { return };
+        let Some(local_node) = self.local_node() else { return };
         for Connected { peer, link, .. } in self.all() {
-            if peer.node > myself.node { link.open_anew() } else { link.ask_for_another() }
+            if peer.node > local_node.node {
+                link.signal_reconnect();
+            } else {
+                link.request_reconnect();
+            }
         }
     }
 
-    fn part_if_removed(&self, peer: Peer, link: &Link) {
+    fn disconnect_if_removed(&self, peer: Peer, link: &Link) {
         let node = peer.node;
-        if let Err(why) = self.admit(peer) {
-            info!(%node, %why, "closing the peer connection");
+        if let Err(reason) = self.admit(peer) {
+            info!(%node, %reason, "closing the peer connection");
             link.end();
         }
     }
 
     /// Logs and counts a rejected connection.
-    pub(crate) fn note_refusal(&self, who: &str, label: &'static str, why: &str) {
-        self.0.metrics.refused(label);
-        warn!(peer = who, reason = label, "rejected a peer connection: {why}");
+    pub(crate) fn record_rejection(&self, peer_address: &str, label: &'static str, why: &str) {
+        self.0.metrics.rejected(label);
+        warn!(peer = peer_address, reason = label, "rejected a peer connection: {why}");
     }
 
     /// Logs and counts a failed handshake. A mere port probe is logged only at debug level.
-    pub(crate) fn note_stranger(&self, who: &str, refusal: &Refusal) {
-        if matches!(refusal.reason, Reason::Other(_)) {
-            self.0.metrics.refused(refusal.label());
-            debug!(peer = who, "a TLS handshake did not complete: {refusal}");
+    pub(crate) fn record_handshake_failure(
+        &self,
+        peer_address: &str,
+        rejection: &HandshakeRejection,
+    ) {
+        if matches!(rejection.reason, Reason::Other(_)) {
+            self.0.metrics.rejected(rejection.label());
+            debug!(peer = peer_address, "a TLS handshake did not complete: {rejection}");
         } else {
-            self.note_refusal(who, refusal.label(), &refusal.to_string());
+            self.record_rejection(peer_address, rejection.label(), &rejection.to_string());
         }
     }
 
@@ -216,45 +232,47 @@ impl Links {
 
     /// Serves a link until it ends. It replaces any existing link to the peer, since a node only redials if the old one
     /// is obsolete.
-    pub(crate) async fn carry<S>(&self, peer: Peer, link: Arc<Link>, frames: S)
+    pub(crate) async fn serve_link<S>(&self, peer: Peer, link: Arc<Link>, frames: S)
     where
         S: futures_util::Stream<Item = Result<crate::wire::proto::Frame, tonic::Status>> + Unpin,
     {
         let Some(host) = self.host() else { return link.end() };
         let (node, name) = (peer.node, peer.name.clone());
         info!(%node, name, version = peer.version, "connected");
-        self.enter(peer.clone(), &link);
-        (host.reached)(node);
+        self.register_link(peer.clone(), &link);
+        (host.on_reachable)(node);
         // The peer may have been removed since it was admitted.
-        self.part_if_removed(peer, &link);
-        let entered = Entered { links: self, node, link: &link };
-        let why = Inlet::new(node, Arc::clone(&link), host.answer).read(frames).await;
-        drop(entered);
+        self.disconnect_if_removed(peer, &link);
+        let registration = LinkRegistration { links: self, node, link: &link };
+        let reason = Inbound::new(node, Arc::clone(&link), host.handle_call).read(frames).await;
+        drop(registration);
         if self.get(node).is_some() {
             debug!(%node, name, "a replaced peer connection closed");
         } else if !self.0.stop.is_cancelled() {
-            let why =
-                why.map_or_else(|| "the connection was closed".to_owned(), |why| tidy(why.message(), REASON));
-            info!(%node, name, why, "the peer connection closed");
-            self.failed(node, why);
+            let reason = reason.map_or_else(
+                || "the connection was closed".to_owned(),
+                |reason| sanitize(reason.message(), MAX_REASON_BYTES),
+            );
+            info!(%node, name, reason, "the peer connection closed");
+            self.failed(node, reason);
         }
     }
 
-    pub(crate) fn failed(&self, node: NodeId, why: String) {
-        self.0.failures.lock().insert(node, why);
+    pub(crate) fn failed(&self, node: NodeId, reason: String) {
+        self.0.failures.lock().insert(node, reason);
     }
 
-    fn enter(&self, peer: Peer, link: &Arc<Link>) {
-        let (node, anew) = (peer.node, peer.anew);
+    fn register_link(&self, peer: Peer, link: &Arc<Link>) {
+        let (node, reconnect) = (peer.node, peer.is_reconnect);
         self.0.failures.lock().remove(&node);
-        self.0.places.lock().insert(node, peer.caller.address.ip().to_canonical());
+        self.0.peer_ips.lock().insert(node, peer.caller.address.ip().to_canonical());
         let connected = Connected { link: Arc::clone(link), since: Instant::now(), peer };
         let mut links = self.0.links.lock();
         let former = links.insert(node, connected);
         self.count(links.len());
         drop(links);
         match former {
-            Some(former) if anew => self.replace(former),
+            Some(former) if reconnect => self.replace(former),
             Some(former) => former.link.end(),
             None => {}
         }
@@ -267,13 +285,13 @@ impl Links {
             older.link.end();
         }
         let ending = async move {
-            sleep(LAST_WORDS).await;
+            sleep(DRAIN_PERIOD).await;
             link.end();
         };
         tokio::spawn(self.0.stop.clone().run_until_cancelled_owned(ending));
     }
 
-    fn leave(&self, node: NodeId, link: &Arc<Link>) {
+    fn unregister_link(&self, node: NodeId, link: &Arc<Link>) {
         let mut links = self.0.links.lock();
         if links.get(&node).is_some_and(|connected| Arc::ptr_eq(&connected.link, link)) {
             links.remove(&node);
@@ -298,16 +316,16 @@ impl Links {
 }
 
 /// A link's registration. Removed on drop, even if the task that serves it is cancelled.
-struct Entered<'a> {
+struct LinkRegistration<'a> {
     links: &'a Links,
     node: NodeId,
     link: &'a Arc<Link>,
 }
 
-impl Drop for Entered<'_> {
+impl Drop for LinkRegistration<'_> {
     fn drop(&mut self) {
         self.link.end();
-        self.links.leave(self.node, self.link);
+        self.links.unregister_link(self.node, self.link);
     }
 }
 
@@ -325,7 +343,7 @@ impl PeerTransport for Links {
                 Failure::NotSent(detail) => PeerError::Unreachable { node: to, detail },
                 Failure::TimedOut => PeerError::TimedOut { node: to, deadline },
                 Failure::Lost => PeerError::Lost { node: to },
-                Failure::Refused(detail) => PeerError::Refused { node: to, detail },
+                Failure::Rejected(detail) => PeerError::Rejected { node: to, detail },
             })
         }
         .boxed()

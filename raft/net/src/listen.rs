@@ -12,21 +12,24 @@ use tokio_rustls::TlsAcceptor;
 use tonic::transport::Server;
 
 use crate::{
-    callers::Callers,
-    doorway::{Admission, Doorway},
+    connection_limit::ConnectionLimiter,
     links::Links,
-    secured::Secured,
+    pending_handshakes::{HandshakeSlot, PendingHandshakes},
     serve::Service,
-    tls::{Credentials, Refusal},
-    wire::{KEEP_ALIVE, MOST_FRAME, OPENING, SILENCE, WINDOW, proto::peer_server::PeerServer},
+    tls::{Credentials, HandshakeRejection},
+    tls_connection::TlsConnection,
+    wire::{
+        CONNECT_TIMEOUT, KEEP_ALIVE, KEEP_ALIVE_TIMEOUT, MAX_FRAME_BYTES, WINDOW,
+        proto::peer_server::PeerServer,
+    },
 };
 
 /// Capacity of the queue of connections that have finished their handshake and await the server.
-const SECURED: usize = 64;
+const ACCEPT_QUEUE: usize = 64;
 /// Time limit for the peer's first byte. The side that dials sends first.
-const SILENT: Duration = Duration::from_secs(2);
+const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Backoff after a failed accept, typically because file descriptors ran out.
-const EXHAUSTED: Duration = Duration::from_millis(100);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// An error binding the peer address.
 #[derive(Debug, thiserror::Error)]
@@ -66,16 +69,16 @@ impl Listener {
 
     /// Serves until the links stop.
     pub fn serve(self, links: &Links, credentials: Credentials) -> JoinHandle<()> {
-        let (accepted, connections) = mpsc::channel(SECURED);
+        let (accepted, connections) = mpsc::channel(ACCEPT_QUEUE);
         let accepting = accept(self.listener, links.clone(), credentials.clone(), accepted);
         tokio::spawn(links.stop().clone().run_until_cancelled_owned(accepting));
         let incoming = futures_util::stream::unfold(connections, |mut connections| async move {
-            let secured: Secured = connections.recv().await?;
-            Some((Ok::<_, io::Error>(secured), connections))
+            let connection: TlsConnection = connections.recv().await?;
+            Some((Ok::<_, io::Error>(connection), connections))
         });
         let service = PeerServer::new(Service::new(links.clone(), credentials))
-            .max_decoding_message_size(MOST_FRAME)
-            .max_encoding_message_size(MOST_FRAME);
+            .max_decoding_message_size(MAX_FRAME_BYTES)
+            .max_encoding_message_size(MAX_FRAME_BYTES);
         let stop = links.stop().clone().cancelled_owned();
         tokio::spawn(async move {
             let served = Server::builder()
@@ -83,7 +86,7 @@ impl Listener {
                 .initial_connection_window_size(2 * WINDOW)
                 .max_concurrent_streams(16)
                 .http2_keepalive_interval(Some(KEEP_ALIVE))
-                .http2_keepalive_timeout(Some(SILENCE))
+                .http2_keepalive_timeout(Some(KEEP_ALIVE_TIMEOUT))
                 .add_service(service)
                 .serve_with_incoming_shutdown(incoming, stop);
             if let Err(error) = served.await {
@@ -97,52 +100,55 @@ async fn accept(
     listener: TcpListener,
     links: Links,
     credentials: Credentials,
-    accepted: mpsc::Sender<Secured>,
+    accepted: mpsc::Sender<TlsConnection>,
 ) {
-    let (doorway, callers) = (Doorway::default(), Callers::default());
+    let (handshakes, limiter) = (PendingHandshakes::default(), ConnectionLimiter::default());
     loop {
         let (stream, address) = match listener.accept().await {
             Ok(connection) => connection,
             Err(error) => {
                 tracing::debug!(%error, "cannot accept a peer connection");
-                sleep(EXHAUSTED).await;
+                sleep(ACCEPT_BACKOFF).await;
                 continue;
             }
         };
-        let place = doorway.enter(address.ip(), links.has_host(address.ip()));
+        let slot = handshakes.enter(address.ip(), links.has_host(address.ip()));
         let (links, credentials, accepted) = (links.clone(), credentials.clone(), accepted.clone());
-        let callers = callers.clone();
+        let limiter = limiter.clone();
         tokio::spawn(async move {
-            let shaken = tokio::select! {
-                shaken = shake_hands(stream, address, &credentials, &place) => shaken,
-                () = place.lost() => Err(Refusal::of(&io::Error::other("evicted because too many handshakes are pending"))),
+            let result = tokio::select! {
+                result = handshake(stream, address, &credentials, &slot) => result,
+                () = slot.evicted() => Err(HandshakeRejection::of(&io::Error::other("evicted because too many handshakes are pending"))),
             };
-            let counted = shaken.and_then(|secured| {
-                let enough = io::Error::other("too many connections with the same certificate");
-                secured.counted_by(&callers).ok_or_else(|| Refusal::of(&enough))
+            let counted = result.and_then(|secured| {
+                let limit_error =
+                    io::Error::other("too many connections with the same certificate");
+                secured.with_permit(&limiter).ok_or_else(|| HandshakeRejection::of(&limit_error))
             });
             match counted {
                 // The receiver is dropped when the node shuts down.
                 Ok(secured) => drop(accepted.send(secured).await),
-                Err(refusal) => links.note_stranger(&address.to_string(), &refusal),
+                Err(rejection) => links.record_handshake_failure(&address.to_string(), &rejection),
             }
         });
     }
 }
 
-async fn shake_hands(
+async fn handshake(
     stream: TcpStream,
     address: SocketAddr,
     credentials: &Credentials,
-    place: &Admission,
-) -> Result<Secured, Refusal> {
-    let first = timeout(SILENT, stream.peek(&mut [0])).await;
-    first.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())).map_err(|e| Refusal::of(&e))?;
-    place.spoke();
-    stream.set_nodelay(true).map_err(|error| Refusal::of(&error))?;
+    slot: &HandshakeSlot,
+) -> Result<TlsConnection, HandshakeRejection> {
+    let first = timeout(FIRST_BYTE_TIMEOUT, stream.peek(&mut [0])).await;
+    first
+        .unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
+        .map_err(|e| HandshakeRejection::of(&e))?;
+    slot.mark_active();
+    stream.set_nodelay(true).map_err(|error| HandshakeRejection::of(&error))?;
     let acceptor = TlsAcceptor::from(credentials.server());
-    let shaken = timeout(OPENING, acceptor.accept(stream)).await;
-    let shaken = shaken.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
-    let stream = shaken.map_err(|error| Refusal::of(&error))?;
-    Ok(Secured::new(stream.into(), address))
+    let result = timeout(CONNECT_TIMEOUT, acceptor.accept(stream)).await;
+    let result = result.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
+    let stream = result.map_err(|error| HandshakeRejection::of(&error))?;
+    Ok(TlsConnection::new(stream.into(), address))
 }

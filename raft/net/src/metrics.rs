@@ -34,11 +34,11 @@ struct Reason {
 /// The transport's metrics, shared by all connections of a node.
 #[derive(Debug, Clone, Default)]
 pub struct PeerMetrics {
-    refused: Family<Reason, Counter>,
+    rejected: Family<Reason, Counter>,
     pub(crate) calls: Counter,
     pub(crate) frames: Counter,
     pub(crate) bytes: Counter,
-    pub(crate) answers_dropped: Counter,
+    pub(crate) responses_dropped: Counter,
     pub(crate) links: Gauge,
 }
 
@@ -46,26 +46,30 @@ impl PeerMetrics {
     /// Registers the metrics.
     pub fn register(&self, registry: &mut Registry) {
         for reason in REASONS {
-            self.refused.get_or_create(&Reason { reason }).inc_by(0);
+            self.rejected.get_or_create(&Reason { reason }).inc_by(0);
         }
         let registry = registry.sub_registry_with_prefix("peer");
-        let told = "Rejected peer connections, by reason";
-        registry.register("connections_refused", told, self.refused.clone());
+        let help = "Rejected peer connections, by reason";
+        registry.register("connections_refused", help, self.rejected.clone());
         registry.register("calls", "Calls to other nodes", self.calls.clone());
         registry.register("frames", "Frames sent to other nodes", self.frames.clone());
-        registry.register("sent_bytes", "Bytes of calls and responses sent to other nodes", self.bytes.clone());
-        let told = "Responses dropped because the send queue to the peer was full";
-        registry.register("answers_dropped", told, self.answers_dropped.clone());
+        registry.register(
+            "sent_bytes",
+            "Bytes of calls and responses sent to other nodes",
+            self.bytes.clone(),
+        );
+        let help = "Responses dropped because the send queue to the peer was full";
+        registry.register("answers_dropped", help, self.responses_dropped.clone());
         registry.register("links", "Number of connected peers", self.links.clone());
     }
 
-    pub(crate) fn refused(&self, reason: &'static str) {
+    pub(crate) fn rejected(&self, reason: &'static str) {
         debug_assert!(REASONS.contains(&reason), "add {reason} to REASONS");
-        self.refused.get_or_create(&Reason { reason }).inc();
+        self.rejected.get_or_create(&Reason { reason }).inc();
     }
 
     #[cfg(test)]
-    pub(crate) fn refusals(&self, reason: &'static str) -> u64 {
-        self.refused.get_or_create(&Reason { reason }).get()
+    pub(crate) fn rejections(&self, reason: &'static str) -> u64 {
+        self.rejected.get_or_create(&Reason { reason }).get()
     }
 }

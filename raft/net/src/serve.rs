@@ -3,21 +3,21 @@
 use std::pin::Pin;
 
 use futures_util::{Stream, StreamExt};
-use raft::NodeFacts;
+use raft::NodeDescription;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 
 use crate::{
-    hello::{Peer, Refused, carries, speaks},
+    hello::{Peer, PeerRejection, contains_name, supports_protocol},
     host::{Host, Joined, Joining, Outcome, Standing},
     link::Link,
     links::Links,
-    secured::Caller,
-    text::{ADDRESS, NAME, oversized, tidy},
+    text::{MAX_ADDRESS_BYTES, MAX_NAME_BYTES, oversized, sanitize},
     tls::Credentials,
+    tls_connection::Caller,
     wire::{
-        OPENING,
+        CONNECT_TIMEOUT,
         proto::{self, peer_server},
     },
 };
@@ -36,12 +36,13 @@ impl Service {
     /// Returns the caller, after verifying its certificate again. The trusted CAs may have changed since the handshake.
     fn caller<T>(&self, request: &Request<T>) -> Result<Caller, Status> {
         let found = request.extensions().get::<Caller>().cloned();
-        let caller = found.ok_or_else(|| Status::internal("the request has no peer certificate"))?;
-        match self.credentials.judge(&caller.certificate) {
+        let caller =
+            found.ok_or_else(|| Status::internal("the request has no peer certificate"))?;
+        match self.credentials.verify_peer(&caller.certificate) {
             Ok(()) => Ok(caller),
-            Err(refusal) => {
-                self.links.note_stranger(&caller.address.to_string(), &refusal);
-                Err(Status::permission_denied(refusal.to_string()))
+            Err(rejection) => {
+                self.links.record_handshake_failure(&caller.address.to_string(), &rejection);
+                Err(Status::permission_denied(rejection.to_string()))
             }
         }
     }
@@ -50,10 +51,10 @@ impl Service {
         self.links.host().ok_or_else(|| Status::unavailable("this node is starting"))
     }
 
-    fn refuse(&self, caller: &Caller, refused: &Refused) -> Status {
-        let why = refused.to_string();
-        self.links.note_refusal(&caller.address.to_string(), refused.label(), &why);
-        Status::permission_denied(why)
+    fn reject(&self, caller: &Caller, rejection: &PeerRejection) -> Status {
+        let reason = rejection.to_string();
+        self.links.record_rejection(&caller.address.to_string(), rejection.label(), &reason);
+        Status::permission_denied(reason)
     }
 }
 
@@ -67,18 +68,19 @@ impl peer_server::Peer for Service {
     ) -> Result<Response<Self::TalkStream>, Status> {
         let caller = self.caller(&request)?;
         let mut frames = request.into_inner();
-        let first = timeout(OPENING, frames.message()).await;
-        let first = first.map_err(|_| self.refuse(&caller, &Refused::Speechless))??;
-        let myself = self.links.myself();
-        let myself = myself.ok_or_else(|| Status::unavailable("the node is not a cluster member yet"))?;
-        let peer: Peer = myself
-            .greet(first.and_then(|frame| frame.hello), &caller)
+        let first = timeout(CONNECT_TIMEOUT, frames.message()).await;
+        let first = first.map_err(|_| self.reject(&caller, &PeerRejection::MissingHello))??;
+        let local_node = self.links.local_node();
+        let local_node = local_node
+            .ok_or_else(|| Status::unavailable("the node is not a cluster member yet"))?;
+        let peer: Peer = local_node
+            .verify_hello(first.and_then(|frame| frame.hello), &caller)
             .and_then(|peer| self.links.admit(peer))
-            .map_err(|refused| self.refuse(&caller, &refused))?;
+            .map_err(|rejection| self.reject(&caller, &rejection))?;
         let ended: CancellationToken = self.links.stop().child_token();
-        let (link, out) = Link::new(myself.hello(), self.links.metrics(), ended);
+        let (link, out) = Link::new(local_node.hello(), self.links.metrics(), ended);
         let links = self.links.clone();
-        tokio::spawn(async move { links.carry(peer, link, frames).await });
+        tokio::spawn(async move { links.serve_link(peer, link, frames).await });
         Ok(Response::new(Box::pin(out.map(Ok))))
     }
 
@@ -87,13 +89,15 @@ impl peer_server::Peer for Service {
         request: Request<proto::JoinRequest>,
     ) -> Result<Response<proto::JoinReply>, Status> {
         let (host, caller) = (self.host()?, self.caller(&request)?);
-        let asked = request.into_inner();
-        if let Err(refused) = may_join(&asked, &caller.certificate.shown.names) {
-            let why = self.refuse(&caller, &refused).message().to_owned();
-            return Ok(Response::new(reply(Outcome::Refused(why))));
+        let join_request = request.into_inner();
+        if let Err(rejection) =
+            validate_join_request(&join_request, &caller.certificate.identity.names)
+        {
+            let reason = self.reject(&caller, &rejection).message().to_owned();
+            return Ok(Response::new(reply(Outcome::Rejected(reason))));
         }
-        let shown = caller.certificate.shown.clone();
-        Ok(Response::new(reply((host.join)(understood(asked), shown).await)))
+        let shown = caller.certificate.identity.clone();
+        Ok(Response::new(reply((host.join)(parse_join_request(join_request), shown).await)))
     }
 
     async fn standing(
@@ -101,8 +105,8 @@ impl peer_server::Peer for Service {
         request: Request<proto::StandingRequest>,
     ) -> Result<Response<proto::StandingReply>, Status> {
         let (host, caller) = (self.host()?, self.caller(&request)?);
-        if let Some(why) = (host.bar)(&caller.certificate.shown) {
-            return Err(self.refuse(&caller, &Refused::NotAdmitted(why)));
+        if let Some(reason) = (host.ban_reason)(&caller.certificate.identity) {
+            return Err(self.reject(&caller, &PeerRejection::NotAdmitted(reason)));
         }
         use proto::standing_reply::Standing as Reply;
         let standing = match (host.standing)() {
@@ -114,47 +118,54 @@ impl peer_server::Peer for Service {
     }
 }
 
-fn may_join(asked: &proto::JoinRequest, names: &[String]) -> Result<(), Refused> {
-    let name = tidy(&asked.name, NAME);
-    if let Some(field) = too_long(asked) {
-        return Err(Refused::NotAdmitted(format!("{field} is too long")));
+fn validate_join_request(
+    join_request: &proto::JoinRequest,
+    names: &[String],
+) -> Result<(), PeerRejection> {
+    let name = sanitize(&join_request.name, MAX_NAME_BYTES);
+    if let Some(field) = too_long(join_request) {
+        return Err(PeerRejection::NotAdmitted(format!("{field} is too long")));
     }
-    if !carries(names, &name) {
-        return Err(Refused::Name { name, carried: names.to_vec() });
+    if !contains_name(names, &name) {
+        return Err(PeerRejection::Name { name, carried: names.to_vec() });
     }
-    if uuid::Uuid::parse_str(&asked.key).is_err() {
-        return Err(Refused::NotAdmitted("the join key is not a UUID".to_owned()));
+    if uuid::Uuid::parse_str(&join_request.key).is_err() {
+        return Err(PeerRejection::NotAdmitted("the join key is not a UUID".to_owned()));
     }
-    if !speaks(asked.oldest, asked.newest) {
-        let (version, oldest, newest) = (tidy(&asked.version, NAME), asked.oldest, asked.newest);
-        return Err(Refused::Version { name, version, oldest, newest });
+    if !supports_protocol(join_request.oldest, join_request.newest) {
+        let (version, oldest, newest) = (
+            sanitize(&join_request.version, MAX_NAME_BYTES),
+            join_request.oldest,
+            join_request.newest,
+        );
+        return Err(PeerRejection::Version { name, version, oldest, newest });
     }
     Ok(())
 }
 
 /// Converts a join request, sanitising its strings for display.
-fn understood(asked: proto::JoinRequest) -> Joining {
-    let facts = NodeFacts {
-        name: tidy(&asked.name, NAME),
-        region: tidy(&asked.region, NAME),
-        zone: tidy(&asked.zone, NAME),
-        address: tidy(&asked.address, ADDRESS),
-        api: tidy(&asked.api, ADDRESS),
-        version: tidy(&asked.version, NAME),
+fn parse_join_request(join_request: proto::JoinRequest) -> Joining {
+    let facts = NodeDescription {
+        name: sanitize(&join_request.name, MAX_NAME_BYTES),
+        region: sanitize(&join_request.region, MAX_NAME_BYTES),
+        zone: sanitize(&join_request.zone, MAX_NAME_BYTES),
+        address: sanitize(&join_request.address, MAX_ADDRESS_BYTES),
+        api: sanitize(&join_request.api, MAX_ADDRESS_BYTES),
+        version: sanitize(&join_request.version, MAX_NAME_BYTES),
     };
-    let cluster_name = tidy(&asked.cluster_name, NAME);
-    Joining { key: asked.key, cluster_name, member: asked.member, facts }
+    let cluster_name = sanitize(&join_request.cluster_name, MAX_NAME_BYTES);
+    Joining { key: join_request.key, cluster_name, member: join_request.member, facts }
 }
 
-fn too_long(asked: &proto::JoinRequest) -> Option<&'static str> {
+fn too_long(join_request: &proto::JoinRequest) -> Option<&'static str> {
     oversized(&[
-        ("the cluster name", &asked.cluster_name, NAME),
-        ("the node name", &asked.name, NAME),
-        ("the region", &asked.region, NAME),
-        ("the zone", &asked.zone, NAME),
-        ("the version", &asked.version, NAME),
-        ("the peer address", &asked.address, ADDRESS),
-        ("the API address", &asked.api, ADDRESS),
+        ("the cluster name", &join_request.cluster_name, MAX_NAME_BYTES),
+        ("the node name", &join_request.name, MAX_NAME_BYTES),
+        ("the region", &join_request.region, MAX_NAME_BYTES),
+        ("the zone", &join_request.zone, MAX_NAME_BYTES),
+        ("the version", &join_request.version, MAX_NAME_BYTES),
+        ("the peer address", &join_request.address, MAX_ADDRESS_BYTES),
+        ("the API address", &join_request.api, MAX_ADDRESS_BYTES),
     ])
 }
 
@@ -163,8 +174,8 @@ fn reply(outcome: Outcome) -> proto::JoinReply {
     let outcome = match outcome {
         Outcome::Joined(joined) => Reply::Joined(joined.into()),
         Outcome::Waiting => Reply::Waiting(proto::Waiting { founding: false }),
-        Outcome::Later(why) => Reply::Later(why),
-        Outcome::Refused(why) => Reply::Refused(why),
+        Outcome::RetryLater(reason) => Reply::Later(reason),
+        Outcome::Rejected(reason) => Reply::Refused(reason),
     };
     proto::JoinReply { outcome: Some(outcome) }
 }

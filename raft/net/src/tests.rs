@@ -1,13 +1,15 @@
 //! Real connections over loopback, with real certificates.
 
-mod strangers;
+mod non_members;
 mod trust;
 
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::FutureExt;
 use model::{NodeId, event::ClusterIdentity};
-use raft::{Acquaintance, Call, Haste, NodeFacts, PeerError, PeerTransport, Shown};
+use raft::{
+    Call, CertIdentity, NodeDescription, PeerError, PeerMembership, PeerTransport, Priority,
+};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
@@ -17,8 +19,8 @@ use tokio_rustls::TlsConnector;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::{
-    AddressBook, Credentials, Dialer, Host, Joined, Joining, LinkState, Links, Listener, Member,
-    Myself, Outcome, PeerMetrics, Standing, ask_standing, ask_to_join,
+    AddressBook, Credentials, Dialer, Host, Joined, Joining, LinkState, Links, Listener, LocalNode,
+    Member, Outcome, PeerMetrics, Standing, query_membership, request_join,
     tls::tests::pki::{Files, Pki},
 };
 
@@ -27,10 +29,10 @@ const SECOND: Duration = Duration::from_secs(1);
 /// A node without Raft groups. It responds to a call with its name and the call's body.
 struct Node {
     links: Links,
-    book: AddressBook,
+    address_book: AddressBook,
     metrics: PeerMetrics,
     credentials: Credentials,
-    myself: Myself,
+    local_node: LocalNode,
     address: String,
     files: Files,
     stop: CancellationToken,
@@ -42,14 +44,14 @@ fn cluster(id: u128) -> ClusterIdentity {
 }
 
 fn host(name: &str) -> Host {
-    let (said, member) = (name.to_owned(), name.to_owned());
+    let (text, member) = (name.to_owned(), name.to_owned());
     Host {
         name: name.to_owned(),
-        answer: Arc::new(move |_, group, body| {
-            let answer = [said.as_bytes(), &body].concat();
+        handle_call: Arc::new(move |_, group, body| {
+            let response = [text.as_bytes(), &body].concat();
             async move {
                 match group {
-                    0 => Ok(answer),
+                    0 => Ok(response),
                     1 => Err("no".to_owned()),
                     _ => std::future::pending().await,
                 }
@@ -58,11 +60,13 @@ fn host(name: &str) -> Host {
         }),
         admit: Arc::new(|node, name, _| match node.0 {
             9 => Err(format!("{name} was removed")),
-            10.. => Ok(Acquaintance::Unheard),
-            _ => Ok(Acquaintance::Member),
+            10.. => Ok(PeerMembership::NotYetKnown),
+            _ => Ok(PeerMembership::Member),
         }),
-        bar: Arc::new(|shown| shown.carries("n9").then(|| "n9 was removed".to_owned())),
-        reached: Arc::new(|_| {}),
+        ban_reason: Arc::new(|cert_identity| {
+            cert_identity.has_name("n9").then(|| "n9 was removed".to_owned())
+        }),
+        on_reachable: Arc::new(|_| {}),
         join: Arc::new(|_, _| std::future::ready(Outcome::Waiting).boxed()),
         standing: Arc::new(move || {
             let members = vec![Member {
@@ -76,40 +80,51 @@ fn host(name: &str) -> Host {
 }
 
 impl Node {
-    async fn start(authority: &Pki, node: u64, name: &str, id: u128) -> Self {
-        Self::start_with(authority.node(name), node, name, id).await
+    async fn start(ca: &Pki, node: u64, name: &str, id: u128) -> Self {
+        Self::start_with(ca.node(name), node, name, id).await
     }
 
     async fn start_with(files: Files, node: u64, name: &str, id: u128) -> Self {
         let (metrics, stop) = (PeerMetrics::default(), CancellationToken::new());
         let credentials = files.credentials();
         let links = Links::new(metrics.clone(), stop.clone());
-        links.lend(host(name));
+        links.register_host(host(name));
         let version = "0.1.0".to_owned();
-        let myself =
-            Myself { cluster: cluster(id), node: NodeId(node), name: name.to_owned(), version };
-        links.introduce(myself.clone());
+        let local_node =
+            LocalNode { cluster: cluster(id), node: NodeId(node), name: name.to_owned(), version };
+        links.set_local_node(local_node.clone());
         let listener = Listener::bind("127.0.0.1:0".parse().unwrap()).await.unwrap();
         let address = listener.address().to_string();
         listener.serve(&links, credentials.clone());
-        let book = AddressBook::default();
+        let address_book = AddressBook::default();
         let _stopped = stop.clone().drop_guard();
-        Self { links, book, metrics, credentials, myself, address, files, stop, _stopped }
+        Self {
+            links,
+            address_book,
+            metrics,
+            credentials,
+            local_node,
+            address,
+            files,
+            stop,
+            _stopped,
+        }
     }
 
     fn dial(&self, others: &[&Self], seeds: Vec<String>) {
-        self.book.replace(others.iter().map(|other| other.member()), NodeId(0));
-        let myself = self.myself.clone();
-        Dialer::start(&self.links, &self.credentials, &self.book, myself, seeds);
+        self.address_book.replace(others.iter().map(|other| other.member()), NodeId(0));
+        let local_node = self.local_node.clone();
+        Dialer::start(&self.links, &self.credentials, &self.address_book, local_node, seeds);
     }
 
     fn member(&self) -> Member {
-        let Myself { node, name, .. } = self.myself.clone();
+        let LocalNode { node, name, .. } = self.local_node.clone();
         Member { node, name, address: self.address.clone() }
     }
 
-    async fn ask(&self, to: u64, group: u64, body: &[u8]) -> Result<Vec<u8>, PeerError> {
-        let call = Call { group, body: body.to_vec(), deadline: SECOND, haste: Haste::Now };
+    async fn call(&self, to: u64, group: u64, body: &[u8]) -> Result<Vec<u8>, PeerError> {
+        let call =
+            Call { group, body: body.to_vec(), deadline: SECOND, priority: Priority::Immediate };
         self.links.call(NodeId(to), call).await
     }
 
@@ -118,8 +133,8 @@ impl Node {
         until(connected, "a connection").await;
     }
 
-    async fn until_refused(&self, reason: &'static str) {
-        until(|| self.metrics.refusals(reason) > 0, reason).await;
+    async fn until_rejected(&self, reason: &'static str) {
+        until(|| self.metrics.rejections(reason) > 0, reason).await;
     }
 }
 
@@ -133,111 +148,111 @@ async fn until(holds: impl Fn() -> bool, what: &str) {
 
 #[tokio::test]
 async fn two_nodes_call_each_other_over_the_connection_that_one_of_them_dialled() {
-    let authority = Pki::new();
-    let n1 = Node::start(&authority, 1, "n1", 7).await;
-    let n2 = Node::start(&authority, 2, "n2", 7).await;
+    let ca = Pki::new();
+    let n1 = Node::start(&ca, 1, "n1", 7).await;
+    let n2 = Node::start(&ca, 2, "n2", 7).await;
     n1.dial(&[&n2], Vec::new());
     n2.dial(&[&n1], Vec::new());
     n1.until_connected(2).await;
     n2.until_connected(1).await;
-    assert_eq!(n1.ask(2, 0, b"?").await.unwrap(), b"n2?");
-    assert_eq!(n2.ask(1, 0, b"!").await.unwrap(), b"n1!");
-    assert!(matches!(n1.ask(2, 1, b"").await, Err(PeerError::Refused { .. })));
-    assert!(matches!(n1.ask(2, 2, b"").await, Err(PeerError::TimedOut { .. })));
-    assert!(matches!(n1.ask(3, 0, b"").await, Err(PeerError::Unreachable { .. })));
+    assert_eq!(n1.call(2, 0, b"?").await.unwrap(), b"n2?");
+    assert_eq!(n2.call(1, 0, b"!").await.unwrap(), b"n1!");
+    assert!(matches!(n1.call(2, 1, b"").await, Err(PeerError::Rejected { .. })));
+    assert!(matches!(n1.call(2, 2, b"").await, Err(PeerError::TimedOut { .. })));
+    assert!(matches!(n1.call(3, 0, b"").await, Err(PeerError::Unreachable { .. })));
     let large = vec![7; 8 << 20];
-    assert_eq!(n1.ask(2, 0, &large).await.unwrap().len(), large.len() + 2);
+    assert_eq!(n1.call(2, 0, &large).await.unwrap().len(), large.len() + 2);
 }
 
 #[tokio::test]
-async fn a_node_that_comes_back_is_connected_again() {
-    let authority = Pki::new();
-    let n1 = Node::start(&authority, 1, "n1", 7).await;
-    let n2 = Node::start(&authority, 2, "n2", 7).await;
+async fn restarted_node_is_reconnected() {
+    let ca = Pki::new();
+    let n1 = Node::start(&ca, 1, "n1", 7).await;
+    let n2 = Node::start(&ca, 2, "n2", 7).await;
     n1.dial(&[&n2], Vec::new());
     n1.until_connected(2).await;
     n2.stop.cancel();
     until(|| matches!(n1.links.state(NodeId(2)), LinkState::Down(_)), "the disconnect").await;
     drop(n2);
-    let again = Node::start(&authority, 2, "n2", 7).await;
-    n1.book.replace([again.member()], NodeId(9));
+    let again = Node::start(&ca, 2, "n2", 7).await;
+    n1.address_book.replace([again.member()], NodeId(9));
     n1.until_connected(2).await;
-    assert_eq!(n1.ask(2, 0, b"?").await.unwrap(), b"n2?");
+    assert_eq!(n1.call(2, 0, b"?").await.unwrap(), b"n2?");
 }
 
 #[tokio::test]
-async fn who_is_of_another_authority_or_cluster_or_was_removed_is_refused_and_counted() {
-    let authority = Pki::new();
-    let n1 = Node::start(&authority, 1, "n1", 7).await;
+async fn foreign_ca_foreign_cluster_and_removed_node_are_rejected_and_counted() {
+    let ca = Pki::new();
+    let n1 = Node::start(&ca, 1, "n1", 7).await;
     let foreign = Pki::new();
     let stranger = Node::start(&foreign, 0, "s", 7).await;
     stranger.dial(&[&n1], Vec::new());
-    n1.until_refused("foreign_authority").await;
-    let other = Node::start(&authority, 0, "n3", 8).await;
+    n1.until_rejected("foreign_authority").await;
+    let other = Node::start(&ca, 0, "n3", 8).await;
     other.dial(&[&n1], Vec::new());
-    n1.until_refused("foreign_cluster").await;
+    n1.until_rejected("foreign_cluster").await;
     n1.dial(&[&other], Vec::new());
-    let removed = Node::start(&authority, 9, "n9", 7).await;
-    n1.book.replace([removed.member()], NodeId(9));
-    n1.until_refused("not_admitted").await;
-    let said = |node| match n1.links.state(NodeId(node)) {
-        LinkState::Down(Some(why)) => why,
+    let removed = Node::start(&ca, 9, "n9", 7).await;
+    n1.address_book.replace([removed.member()], NodeId(9));
+    n1.until_rejected("not_admitted").await;
+    let text = |node| match n1.links.state(NodeId(node)) {
+        LinkState::Down(Some(reason)) => reason,
         state => format!("{state:?}"),
     };
-    until(|| said(9).contains("n9 was removed"), "the reason").await;
+    until(|| text(9).contains("n9 was removed"), "the reason").await;
 }
 
 #[tokio::test]
-async fn a_node_that_is_removed_loses_also_the_connections_that_it_has_dialled() {
-    let authority = Pki::new();
-    let n1 = Node::start(&authority, 1, "n1", 7).await;
-    let n2 = Node::start(&authority, 2, "n2", 7).await;
+async fn removed_node_also_loses_the_connections_that_it_dialled() {
+    let ca = Pki::new();
+    let n1 = Node::start(&ca, 1, "n1", 7).await;
+    let n2 = Node::start(&ca, 2, "n2", 7).await;
     n1.dial(&[&n2], Vec::new());
     n2.dial(&[&n1], Vec::new());
     n2.until_connected(1).await;
-    let removed = Arc::new(|_, name: &str, _: &Shown| Err(format!("{name} was removed")));
-    n2.links.lend(Host { admit: removed, ..host("n2") });
-    n2.book.replace([], NodeId(9));
+    let removed = Arc::new(|_, name: &str, _: &CertIdentity| Err(format!("{name} was removed")));
+    n2.links.register_host(Host { admit: removed, ..host("n2") });
+    n2.address_book.replace([], NodeId(9));
     // The removed node redials.
-    n2.until_refused("not_admitted").await;
+    n2.until_rejected("not_admitted").await;
     assert!(matches!(n2.links.state(NodeId(1)), LinkState::Down(_)));
-    assert!(matches!(n2.ask(1, 0, b"?").await, Err(PeerError::Unreachable { .. })));
+    assert!(matches!(n2.call(1, 0, b"?").await, Err(PeerError::Unreachable { .. })));
 }
 
 #[tokio::test]
-async fn a_certificate_of_another_node_is_refused() {
-    let authority = Pki::new();
-    let n1 = Node::start(&authority, 1, "n1", 7).await;
-    let honest = Node::start(&authority, 0, "n2", 7).await;
-    let myself = Myself { name: "n5".to_owned(), ..honest.myself.clone() };
-    honest.links.introduce(myself.clone());
-    let thief = Node { myself, ..honest };
+async fn certificate_of_another_node_is_rejected() {
+    let ca = Pki::new();
+    let n1 = Node::start(&ca, 1, "n1", 7).await;
+    let honest = Node::start(&ca, 0, "n2", 7).await;
+    let local_node = LocalNode { name: "n5".to_owned(), ..honest.local_node.clone() };
+    honest.links.set_local_node(local_node.clone());
+    let thief = Node { local_node, ..honest };
     thief.dial(&[&n1], Vec::new());
-    n1.until_refused("wrong_name").await;
-    let facts = NodeFacts { name: "n5".to_owned(), ..NodeFacts::default() };
+    n1.until_rejected("wrong_name").await;
+    let facts = NodeDescription { name: "n5".to_owned(), ..NodeDescription::default() };
     let key = uuid::Uuid::from_u128(1).to_string();
     let joining = Joining { key, cluster_name: "home".to_owned(), member: false, facts };
-    let asked = ask_to_join(&thief.credentials, &n1.address, joining.clone()).await.unwrap();
-    let Outcome::Refused(why) = asked else { panic!("{asked:?}") };
-    assert!(why.contains("bellwether certs --out DIR n5"), "{why}");
-    let facts = NodeFacts { name: "n2".to_owned(), ..NodeFacts::default() };
+    let outcome = request_join(&thief.credentials, &n1.address, joining.clone()).await.unwrap();
+    let Outcome::Rejected(reason) = outcome else { panic!("{outcome:?}") };
+    assert!(reason.contains("bellwether certs --out DIR n5"), "{reason}");
+    let facts = NodeDescription { name: "n2".to_owned(), ..NodeDescription::default() };
     let honest = Joining { facts, ..joining };
-    let asked = ask_to_join(&thief.credentials, &n1.address, honest).await.unwrap();
-    assert_eq!(asked, Outcome::Waiting);
-    let (name, standing) = ask_standing(&thief.credentials, &n1.address).await.unwrap();
+    let outcome = request_join(&thief.credentials, &n1.address, honest).await.unwrap();
+    assert_eq!(outcome, Outcome::Waiting);
+    let (name, standing) = query_membership(&thief.credentials, &n1.address).await.unwrap();
     assert_eq!((name.as_str(), matches!(standing, Standing::Member(_))), ("n1", true));
 }
 
 #[tokio::test]
-async fn garbage_ends_its_own_connection_and_nothing_else() {
-    let authority = Pki::new();
-    let n1 = Node::start(&authority, 1, "n1", 7).await;
-    let n2 = Node::start(&authority, 2, "n2", 7).await;
+async fn garbage_closes_only_its_own_connection() {
+    let ca = Pki::new();
+    let n1 = Node::start(&ca, 1, "n1", 7).await;
+    let n2 = Node::start(&ca, 2, "n2", 7).await;
     n1.dial(&[&n2], Vec::new());
     n1.until_connected(2).await;
     let mut plain = TcpStream::connect(&n2.address).await.unwrap();
     plain.write_all(b"GET / HTTP/1.1\r\n\r\n").await.unwrap();
-    n2.until_refused("not_tls").await;
+    n2.until_rejected("not_tls").await;
     // With a valid certificate: first bytes that are not HTTP/2, then a frame header with an oversized length.
     let preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".to_vec();
     let settings = [0, 0, 0, 4, 0, 0, 0, 0, 0];
@@ -251,31 +266,32 @@ async fn garbage_ends_its_own_connection_and_nothing_else() {
         // The connection must be closed, cleanly or not.
         let _ = tokio::time::timeout(10 * SECOND, stream.read_to_end(&mut rest)).await.unwrap();
     }
-    assert_eq!(n1.ask(2, 0, b"?").await.unwrap(), b"n2?");
+    assert_eq!(n1.call(2, 0, b"?").await.unwrap(), b"n2?");
 }
 
 #[tokio::test]
-async fn a_node_learns_from_its_seeds_where_the_others_are() {
-    let authority = Pki::new();
-    let n1 = Node::start(&authority, 1, "n1", 7).await;
-    let n2 = Node::start(&authority, 2, "n2", 7).await;
+async fn node_discovers_members_from_its_seeds() {
+    let ca = Pki::new();
+    let n1 = Node::start(&ca, 1, "n1", 7).await;
+    let n2 = Node::start(&ca, 2, "n2", 7).await;
     n2.dial(&[], vec!["127.0.0.1:1".to_owned(), n1.address.clone()]);
-    until(|| !n2.book.members().is_empty(), "a member").await;
-    assert_eq!(n2.book.members()[0].address, n1.address);
+    until(|| !n2.address_book.members().is_empty(), "a member").await;
+    assert_eq!(n2.address_book.members()[0].address, n1.address);
 }
 
 #[tokio::test]
-async fn a_node_that_has_moved_is_found_where_it_answers_itself() {
-    let authority = Pki::new();
-    let n1 = Node::start(&authority, 1, "n1", 7).await;
-    let n2 = Node::start(&authority, 2, "n2", 7).await;
+async fn moved_node_is_reached_at_its_seed_address() {
+    let ca = Pki::new();
+    let n1 = Node::start(&ca, 1, "n1", 7).await;
+    let n2 = Node::start(&ca, 2, "n2", 7).await;
     let itself = || {
         let members = Vec::new();
         Standing::Member(Joined { cluster: cluster(7), shards: 16, node: NodeId(2), members })
     };
-    n2.links.lend(Host { standing: Arc::new(itself), ..host("n2") });
+    n2.links.register_host(Host { standing: Arc::new(itself), ..host("n2") });
     n1.dial(&[], vec![n2.address.clone()]);
-    n1.book.replace([Member { address: "127.0.0.1:1".to_owned(), ..n2.member() }], NodeId(9));
+    n1.address_book
+        .replace([Member { address: "127.0.0.1:1".to_owned(), ..n2.member() }], NodeId(9));
     n1.until_connected(2).await;
-    assert_eq!(n1.ask(2, 0, b"?").await.unwrap(), b"n2?");
+    assert_eq!(n1.call(2, 0, b"?").await.unwrap(), b"n2?");
 }

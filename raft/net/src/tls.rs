@@ -5,12 +5,12 @@
 //! compare [`names_of`] with the expected node. Sessions are never resumed, so reloaded credentials apply from the next
 //! handshake.
 
-mod authority;
 mod certificate;
 mod contents;
 mod error;
 mod identity;
-mod refusal;
+mod rejection;
+mod server_verifier;
 #[cfg(test)]
 pub(crate) mod tests;
 
@@ -25,7 +25,7 @@ use self::{contents::Contents, identity::Identity};
 pub(crate) use certificate::Certificate;
 pub use certificate::{expires, names_of};
 pub use error::TlsError;
-pub use refusal::{Reason, Refusal, Side};
+pub use rejection::{HandshakeRejection, Reason, Side};
 
 /// Paths of a node's credentials, all in PEM format.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -89,8 +89,10 @@ impl Credentials {
     }
 
     /// Verifies a peer's certificate again, because CAs change and certificates expire.
-    pub(crate) fn judge(&self, shown: &Certificate) -> Result<(), Refusal> {
-        self.current().judge(&shown.chain).map_err(|error| Refusal::of(&error))
+    pub(crate) fn verify_peer(&self, certificate: &Certificate) -> Result<(), HandshakeRejection> {
+        self.current()
+            .verify_chain(&certificate.chain)
+            .map_err(|error| HandshakeRejection::of(&error))
     }
 
     /// Returns the digest of this node's public key.

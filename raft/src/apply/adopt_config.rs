@@ -9,8 +9,8 @@ use model::{Owner, ResourceId, ResourceSpec};
 
 use super::{Context, register, remove};
 use crate::{
-    command::{Refusal, Reply},
-    state::NEVER,
+    command::{Rejection, Reply},
+    state::IMPOSSIBLE_VERSION,
     store::keys::Kind,
 };
 
@@ -26,8 +26,8 @@ pub(super) fn stage(
         return Reply::Version(present);
     }
     // Rules version 1 accepted any version number.
-    if context.rules() >= 2 && !context.state.can_have(version) {
-        return Reply::Refused(Refusal::NotStaged(version));
+    if context.rules() >= 2 && !context.state.is_possible_version(version) {
+        return Reply::Rejected(Rejection::NotStaged(version));
     }
     context.put(context.keys.staged(version, part), specs);
     context.state.staged.insert((version, part), specs.clone());
@@ -46,13 +46,13 @@ pub(super) fn adopt(
         return Reply::Version(present);
     }
     // Rejecting `u64::MAX` is safe under any rules version: no replica has ever applied such an entry successfully.
-    if !context.state.can_have(version) {
-        return Reply::Refused(Refusal::NotStaged(version));
+    if !context.state.is_possible_version(version) {
+        return Reply::Rejected(Rejection::NotStaged(version));
     }
     let mut wanted: BTreeMap<ResourceId, ResourceSpec> = BTreeMap::new();
     for part in parts {
         let Some(specs) = context.state.staged.get(&(version, part)) else {
-            return Reply::Refused(Refusal::NotStaged(version));
+            return Reply::Rejected(Rejection::NotStaged(version));
         };
         wanted.extend(specs.iter().map(|spec| (spec.id.clone(), spec.clone())));
     }
@@ -65,7 +65,7 @@ pub(super) fn adopt(
             register::declare(context, spec, owner.clone());
         }
     }
-    forget_staged(context, version);
+    delete_staged(context, version);
     Reply::Version(version)
 }
 
@@ -84,13 +84,13 @@ fn remove_absent(context: &mut Context<'_>, wanted: &BTreeMap<ResourceId, Resour
 }
 
 /// Deletes the staged parts of this and older versions. Parts of a newer version stay, unless its number is impossible.
-fn forget_staged(context: &mut Context<'_>, version: u64) {
+fn delete_staged(context: &mut Context<'_>, version: u64) {
     let (from, to) = context.keys.all(Kind::Staged);
     let next = version.saturating_add(1);
     context.delete_range(from, context.keys.staged(next, 0));
     context.state.staged = context.state.staged.split_off(&(next, 0));
     if context.rules() >= 2 {
-        context.delete_range(context.keys.staged(NEVER, 0), to);
-        context.state.staged.split_off(&(NEVER, 0));
+        context.delete_range(context.keys.staged(IMPOSSIBLE_VERSION, 0), to);
+        context.state.staged.split_off(&(IMPOSSIBLE_VERSION, 0));
     }
 }

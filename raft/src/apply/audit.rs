@@ -6,78 +6,84 @@
 use model::{Labels, hexadecimal, selector::Selector};
 use sha2::{Digest, Sha256};
 
-use super::{Context, maintenance, nodes, register, remove, sinks, tokens, turns};
+use super::{Context, maintenance, nodes, register, remove, restart_lock, sinks, tokens};
 use crate::{
     base::name::GroupName,
-    command::{Asked, Audited, DeclareOutcome, Deed, Refusal, Reply},
+    command::{AuditRecord, Audited, AuditedAction, DeclareOutcome, Rejection, Reply},
     state::{AuditHead, AuditLine},
     store::keys::Kind,
 };
 
 /// Maximum number of audit entries per group. The oldest is deleted first.
-pub(super) const MOST: u64 = 100_000;
+pub(super) const MAX_ENTRIES: u64 = 100_000;
 
 pub(super) fn apply(context: &mut Context<'_>, audited: &Audited) -> Reply {
-    let Audited { deed, asked } = audited;
+    let Audited { record: audit, action } = audited;
     // An entry must be a single line, even if a faulty node sends control characters.
-    if deed.text.bytes().any(|byte| byte < b' ') {
-        return Reply::Refused(Refusal::WrongGroup);
+    if audit.text.bytes().any(|byte| byte < b' ') {
+        return Reply::Rejected(Rejection::WrongGroup);
     }
-    if let Err(refusal) = within(context, &deed.within, asked) {
-        return Reply::Refused(refusal);
+    if let Err(rejection) = check_scope(context, &audit.within, action) {
+        return Reply::Rejected(rejection);
     }
-    let replaces = generation(context, asked);
-    let reply = done(context, &deed.within, asked);
+    let replaces = generation(context, action);
+    let reply = perform(context, &audit.within, action);
     if has_changed(context, &reply) {
-        append(context, deed, replaces);
+        append(context, audit, replaces);
     }
     reply
 }
 
-fn done(context: &mut Context<'_>, reach: &Selector, asked: &Asked) -> Reply {
-    match asked {
-        Asked::Elsewhere => Reply::Done,
-        Asked::Register(registration) => register::apply(context, registration),
-        Asked::Remove(removal) => remove::apply(context, removal),
-        Asked::SetMaintenance { name, window } => {
-            maintenance::set(context, name, window.as_ref(), reach)
+fn perform(context: &mut Context<'_>, scope: &Selector, action: &AuditedAction) -> Reply {
+    match action {
+        AuditedAction::External => Reply::Done,
+        AuditedAction::Register(registration) => register::apply(context, registration),
+        AuditedAction::Remove(removal) => remove::apply(context, removal),
+        AuditedAction::SetMaintenance { name, window } => {
+            maintenance::set(context, name, window.as_ref(), scope)
         }
-        Asked::StandNode { node, standing, left } => nodes::stand(context, *node, *standing, *left),
-        Asked::AllowNode { node } => nodes::allow(context, *node),
-        Asked::ChangeSink(change) => sinks::change(context, change),
-        Asked::AddToken(token) => tokens::add(context, token),
-        Asked::RevokeToken(id) => tokens::revoke(context, id),
-        Asked::Turn(change) => turns::apply(context, *change),
-        Asked::ReplaceNode { node, left } => nodes::replace(context, *node, *left),
+        AuditedAction::SetNodeState { node, standing, left } => {
+            nodes::set_state(context, *node, *standing, *left)
+        }
+        AuditedAction::AllowNode { node } => nodes::allow(context, *node),
+        AuditedAction::ChangeSink(change) => sinks::change(context, change),
+        AuditedAction::AddToken(token) => tokens::add(context, token),
+        AuditedAction::RevokeToken(id) => tokens::revoke(context, id),
+        AuditedAction::RestartLock(change) => restart_lock::apply(context, *change),
+        AuditedAction::ReplaceNode { node, left } => nodes::replace(context, *node, *left),
     }
 }
 
 /// Checks that both the existing and the new resource are within the caller's scope.
-fn within(context: &Context<'_>, reach: &Selector, asked: &Asked) -> Result<(), Refusal> {
+fn check_scope(
+    context: &Context<'_>,
+    scope: &Selector,
+    action: &AuditedAction,
+) -> Result<(), Rejection> {
     let present = |id| context.resource(id).map(|row| &row.spec.labels);
-    let (former, next) = match asked {
-        Asked::Register(registration) => {
+    let (previous, next) = match action {
+        AuditedAction::Register(registration) => {
             (present(&registration.spec.id), Some(&registration.spec.labels))
         }
-        Asked::Remove(removal) => (present(&removal.id), None),
+        AuditedAction::Remove(removal) => (present(&removal.id), None),
         _ => return Ok(()),
     };
-    let is_beyond = |labels: &Labels| !reach.matches(labels);
+    let is_out_of_scope = |labels: &Labels| !scope.matches(labels);
     match next {
         // Do not reveal that a resource outside the scope exists.
-        None if former.is_some_and(is_beyond) => Err(Refusal::NotFound),
-        Some(next) if is_beyond(next) || former.is_some_and(is_beyond) => {
-            Err(Refusal::OutOfReach(reach.to_string()))
+        None if previous.is_some_and(is_out_of_scope) => Err(Rejection::NotFound),
+        Some(next) if is_out_of_scope(next) || previous.is_some_and(is_out_of_scope) => {
+            Err(Rejection::OutOfScope(scope.to_string()))
         }
         _ => Ok(()),
     }
 }
 
 /// Returns the generation that the action is about to replace or remove.
-fn generation(context: &Context<'_>, asked: &Asked) -> Option<u64> {
-    let id = match asked {
-        Asked::Register(registration) => &registration.spec.id,
-        Asked::Remove(removal) => &removal.id,
+fn generation(context: &Context<'_>, action: &AuditedAction) -> Option<u64> {
+    let id = match action {
+        AuditedAction::Register(registration) => &registration.spec.id,
+        AuditedAction::Remove(removal) => &removal.id,
         _ => return None,
     };
     context.resource(id).map(|row| row.identity.generation.0)
@@ -85,19 +91,19 @@ fn generation(context: &Context<'_>, asked: &Asked) -> Option<u64> {
 
 fn has_changed(context: &Context<'_>, reply: &Reply) -> bool {
     match reply {
-        Reply::Refused(_) | Reply::Declared { outcome: DeclareOutcome::Unchanged, .. } => false,
+        Reply::Rejected(_) | Reply::Declared { outcome: DeclareOutcome::Unchanged, .. } => false,
         // An unchanged maintenance window retains its old version.
         Reply::Version(version) => *version == context.revision.0,
         _ => true,
     }
 }
 
-fn append(context: &mut Context<'_>, deed: &Deed, replaces: Option<u64>) {
+fn append(context: &mut Context<'_>, audit: &AuditRecord, replaces: Option<u64>) {
     let head = context.state.audit;
     let number = head.number.saturating_add(1);
     let group = GroupName(context.keys.group());
     let replaces = replaces.map_or_else(|| "null".to_owned(), |generation| generation.to_string());
-    let text = if deed.text.is_empty() { "{}" } else { &deed.text };
+    let text = if audit.text.is_empty() { "{}" } else { &audit.text };
     let entry = format!(
         "{{\"log\":\"{group}\",\"number\":{number},\"previous\":\"{}\",\"at\":\"{}\",\"replaces\":{replaces},\"deed\":{text}}}",
         hexadecimal(&head.digest),
@@ -106,7 +112,7 @@ fn append(context: &mut Context<'_>, deed: &Deed, replaces: Option<u64>) {
     let digest = Sha256::digest(&entry).into();
     context.put(context.keys.number(Kind::Audit, number), &AuditLine { digest, entry });
     context.state.audit = AuditHead { number, digest };
-    if let Some(over) = number.checked_sub(MOST).filter(|over| *over > 0) {
+    if let Some(over) = number.checked_sub(MAX_ENTRIES).filter(|over| *over > 0) {
         context.delete(context.keys.number(Kind::Audit, over));
     }
 }

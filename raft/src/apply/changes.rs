@@ -6,7 +6,7 @@ use model::{HealthStatus, Resource};
 
 use super::Context;
 use crate::{
-    state::{ChangeKind, ChangeRecord, FilterFields, place_of},
+    state::{ChangeKind, ChangeRecord, FilterFields, last_change_position},
     store::keys::Kind,
 };
 
@@ -18,7 +18,7 @@ pub(super) fn record(
     previous: Option<HealthStatus>,
 ) {
     // A watcher that gets this record must not also get the row as `updated`.
-    context.state.latest.remove(place_of(row));
+    context.state.latest.remove(last_change_position(row));
     let position = context.next_position();
     let record = ChangeRecord {
         at: context.now(),

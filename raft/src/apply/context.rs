@@ -7,7 +7,7 @@ use model::{Resource, ResourceId, Revision, ShardId, ShardTime, Term, WallTime, 
 use super::journal;
 use crate::{
     command::Reply,
-    state::{JournalEntry, State, StoredRequest, StoredSpec, Unpaged, place_of},
+    state::{JournalEntry, State, StoredRequest, StoredSpec, Suppression, last_change_position},
     store::{
         disk::{Batch, Space, View},
         keys::{Keys, Kind},
@@ -58,7 +58,7 @@ impl<'a> Context<'a> {
 
     /// The leader's raw wall clock, which can move backwards. Use it for comparisons with times given by users;
     /// displayed times use the monotonic [`Context::wall`].
-    pub(crate) fn clock(&self) -> WallTime {
+    pub(crate) fn leader_clock(&self) -> WallTime {
         self.state.head.stamp.map_or(self.state.head.wall, |stamp| stamp.wall)
     }
 
@@ -108,17 +108,17 @@ impl<'a> Context<'a> {
     /// Replaces the row of a resource. Watchers get the latest row (SEMANTICS 13).
     pub(crate) fn update(&mut self, mut resource: Resource) -> Arc<Resource> {
         let id = resource.id().clone();
-        let former = place_of(&resource);
+        let previous = last_change_position(&resource);
         let position = self.next_position();
         resource.state.changed = (self.revision, position.place);
         if self.rules() >= 2 {
             resource.state.term = self.term;
         }
-        self.state.latest.moved(former, position, id.clone());
+        self.state.latest.moved(previous, position, id.clone());
         self.set_timers(&resource);
         let row = Arc::new(resource);
         let before = self.state.resources.insert(id.clone(), Arc::clone(&row));
-        journal::changed(self, before.as_deref(), Some(&row));
+        journal::record_change(self, before.as_deref(), Some(&row));
         self.dirty.insert(id);
         row
     }
@@ -133,34 +133,36 @@ impl<'a> Context<'a> {
 
     fn set_timers(&mut self, resource: &Resource) {
         let (silence, step) = (self.state.stale_at(resource), resource.state.health.next_step());
-        self.state.timers.set_silence(resource.id(), silence);
-        self.state.timers.set_step(resource.id(), step);
+        self.state.timers.set_stale(resource.id(), silence);
+        self.state.timers.set_escalation(resource.id(), step);
     }
 
     /// Sets or clears the record that paging for a resource was suppressed.
-    pub(super) fn set_unpaged(&mut self, id: &ResourceId, unpaged: Option<Unpaged>) {
-        let (key, due) =
-            (self.keys.text(Kind::Unpaged, id.as_str()), unpaged.as_ref().and_then(|one| one.due));
-        let former = match unpaged {
-            Some(unpaged) => {
-                self.put(key, &unpaged);
-                self.state.unpaged.insert(id.clone(), unpaged)
+    pub(super) fn set_suppression(&mut self, id: &ResourceId, suppression: Option<Suppression>) {
+        let (key, due) = (
+            self.keys.text(Kind::Suppression, id.as_str()),
+            suppression.as_ref().and_then(|one| one.due),
+        );
+        let previous = match suppression {
+            Some(suppression) => {
+                self.put(key, &suppression);
+                self.state.suppressed.insert(id.clone(), suppression)
             }
-            None => self.state.unpaged.remove(id).inspect(|_| self.delete(key)),
+            None => self.state.suppressed.remove(id).inspect(|_| self.delete(key)),
         };
-        self.state.timers.set_alone(id, former.and_then(|one| one.due), due);
+        self.state.timers.set_grace_end(id, previous.and_then(|one| one.due), due);
     }
 
     /// Removes a resource from the state and the store.
     pub(crate) fn drop_resource(&mut self, id: &ResourceId) -> Option<Arc<Resource>> {
         let resource = self.state.resources.remove(id)?;
-        journal::changed(self, Some(&resource), None);
+        journal::record_change(self, Some(&resource), None);
         self.state.index.remove(&resource);
-        self.state.timers.set_silence(id, None);
-        self.state.timers.set_step(id, None);
-        self.set_unpaged(id, None);
+        self.state.timers.set_stale(id, None);
+        self.state.timers.set_escalation(id, None);
+        self.set_suppression(id, None);
         self.dirty.remove(id);
-        self.state.latest.remove(place_of(&resource));
+        self.state.latest.remove(last_change_position(&resource));
         self.delete(self.keys.resource(Kind::Spec, id));
         self.delete(self.keys.resource(Kind::State, id));
         for kind in [Kind::Run, Kind::Epoch] {
@@ -172,12 +174,12 @@ impl<'a> Context<'a> {
     }
 
     /// Returns the stored reply if this request was seen before.
-    pub(crate) fn answered(&self, id: &str) -> io::Result<Option<Reply>> {
-        let Some(id) = self.state.requests.held_as(id) else { return Ok(None) };
+    pub(crate) fn stored_reply(&self, id: &str) -> io::Result<Option<Reply>> {
+        let Some(id) = self.state.requests.stored_id(id) else { return Ok(None) };
         Ok(self.state.requests.get(id, &self.keys.text(Kind::Request, id))?)
     }
 
-    pub(crate) fn keep_request(&mut self, id: &str, outcome: &StoredRequest) {
+    pub(crate) fn store_request(&mut self, id: &str, outcome: &StoredRequest) {
         let key = self.keys.text(Kind::Request, id);
         let stored = encode(&key, outcome);
         self.state.requests.insert(id, outcome.at, &stored);

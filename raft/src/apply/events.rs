@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// Feeds one input into a resource's health state and stores the result.
-pub(super) fn decide(
+pub(super) fn evaluate(
     context: &mut Context<'_>,
     mut resource: Resource,
     input: Input,
@@ -24,11 +24,11 @@ pub(super) fn decide(
     let change = resource.state.health.observe(&spec.policy, context.now(), &input);
     resource.state.suppressed_by = parents::cause_of(context, &resource);
     let Some(change) = change else {
-        parents::remember(context, &resource, false);
+        parents::track_suppression(context, &resource, false);
         return context.update(resource);
     };
     let prior = context.resource(&spec.id).map(|row| row.state.health.clone());
-    let former = FilterFields { health_status: change.from, ..FilterFields::of(&resource) };
+    let previous = FilterFields { health_status: change.from, ..FilterFields::of(&resource) };
     let decided_from = DecidedFrom {
         input,
         prior: prior.unwrap_or_default(),
@@ -40,9 +40,9 @@ pub(super) fn decide(
     }
     context.state.index.move_status(&spec.id, change.from, change.to);
     publish(context, &mut resource, EventKind::StatusUpdated, Some(&change), Some(decided_from));
-    parents::remember(context, &resource, true);
+    parents::track_suppression(context, &resource, true);
     let row = context.update(resource);
-    changes::record(context, ChangeKind::Transition, &row, Some(former), Some(change.from));
+    changes::record(context, ChangeKind::Transition, &row, Some(previous), Some(change.from));
     row
 }
 
@@ -54,7 +54,7 @@ pub(super) fn publish(
     change: Option<&health::Change>,
     decided_from: Option<DecidedFrom>,
 ) {
-    uptime::told(context, resource, kind);
+    uptime::on_event(context, resource, kind);
     let sequence = resource.state.sequence.next();
     let offset = context.state.head.outbox_head.next();
     resource.state.sequence = sequence;

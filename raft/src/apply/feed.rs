@@ -4,40 +4,40 @@
 //! written only when a fault escalates.
 
 use model::{
-    Owner, Resource, ResourceId, ResourceSpec, ShardTime, health::Input, sighting::Sighting,
-    spec::FEED_SILENCE,
+    Owner, Resource, ResourceId, ResourceSpec, ShardTime, health::Input,
+    observation::SourceObservation, spec::FEED_TIMEOUT,
 };
 
 use super::{Context, events, observe, register, remove};
 use crate::{
     bug,
-    command::{FeedSight, Feeding, Finding, Refusal, Reply},
-    state::{FeedRecord, NEVER, SourceRecord, is_fed_by},
+    command::{FeedStatus, Rejection, Reply, SourceBatch, SourceUpdate},
+    state::{FeedRecord, IMPOSSIBLE_VERSION, SourceRecord, is_fed_by},
     store::keys::Kind,
 };
 
-pub(super) fn apply(context: &mut Context<'_>, feeding: &Feeding) -> Reply {
-    let Feeding { source, epoch, number, findings, feeds } = feeding;
+pub(super) fn apply(context: &mut Context<'_>, batch: &SourceBatch) -> Reply {
+    let SourceBatch { source, epoch, number, updates, feeds } = batch;
     let known = context.state.sources.get(source).cloned().unwrap_or_default();
     let begins = *number == 0;
     // No log grows this long. Accepting such an epoch from a faulty node would reject all later ones.
-    let is_possible = *epoch < NEVER;
+    let is_possible = *epoch < IMPOSSIBLE_VERSION;
     if !is_possible || *epoch < known.epoch || (*epoch > known.epoch && !begins) {
-        return Reply::Refused(Refusal::SourceReplaced);
+        return Reply::Rejected(Rejection::SourceReplaced);
     }
     let mut skipped = Vec::new();
     let is_repeat = *epoch == known.epoch && *number <= known.number;
     if begins && !is_repeat {
-        keep(context, source, SourceRecord { epoch: *epoch, number: 0, ..known });
+        store_source(context, source, SourceRecord { epoch: *epoch, number: 0, ..known });
     } else if !is_repeat {
-        for finding in findings {
-            skipped.extend(take_in(context, source, finding));
+        for source_update in updates {
+            skipped.extend(apply_update(context, source, source_update));
         }
         let mut record = SourceRecord { number: *number, ..known };
         for sight in feeds {
-            see(context, source, &mut record, sight);
+            apply_feed_status(context, source, &mut record, sight);
         }
-        keep(context, source, record);
+        store_source(context, source, record);
     }
     Reply::Fed { revision: context.revision, skipped }
 }
@@ -56,9 +56,9 @@ pub(super) fn drop_source(context: &mut Context<'_>, source: &ResourceId) -> Rep
     Reply::Done
 }
 
-fn keep(context: &mut Context<'_>, source: &ResourceId, record: SourceRecord) {
+fn store_source(context: &mut Context<'_>, source: &ResourceId, record: SourceRecord) {
     for (name, feed) in &record.feeds {
-        let at = context.state.feed_silent_at(feed);
+        let at = context.state.feed_deadline(feed);
         context.state.timers.set_feed(source, name, at);
     }
     context.put(context.keys.text(Kind::Source, source.as_str()), &record);
@@ -66,37 +66,37 @@ fn keep(context: &mut Context<'_>, source: &ResourceId, record: SourceRecord) {
 }
 
 /// Applies one update. Returns the resource's id if it has another owner.
-fn take_in(
+fn apply_update(
     context: &mut Context<'_>,
     source: &ResourceId,
-    finding: &Finding,
+    source_update: &SourceUpdate,
 ) -> Option<ResourceId> {
-    let id = match finding {
-        Finding::Declared(spec, _) | Finding::Checked(spec) => &spec.id,
-        Finding::Seen(id, _) | Finding::Gone(id) => id,
+    let id = match source_update {
+        SourceUpdate::Declared(spec, _) | SourceUpdate::Checked(spec) => &spec.id,
+        SourceUpdate::Seen(id, _) | SourceUpdate::Gone(id) => id,
     };
     let present = context.resource(id).cloned();
     if present.as_ref().is_some_and(|row| !is_fed_by(row, source)) {
         return Some(id.clone());
     }
-    match finding {
-        Finding::Declared(spec, sighting) => {
+    match source_update {
+        SourceUpdate::Declared(spec, source_observation) => {
             // A different object now has this name.
             if present.is_some_and(|row| row.spec.check != spec.check) {
                 remove::remove(context, id);
             }
-            declare(context, source, spec, sighting.clone().sanitized());
+            declare(context, source, spec, source_observation.clone().sanitized());
         }
-        Finding::Seen(_, sighting) => {
+        SourceUpdate::Seen(_, source_observation) => {
             if let Some(row) = present {
-                look(context, (*row).clone(), sighting.clone().sanitized());
+                apply_observation(context, (*row).clone(), source_observation.clone().sanitized());
             }
         }
-        Finding::Checked(spec) => {
+        SourceUpdate::Checked(spec) => {
             let owner = Owner::Source(source.as_str().to_owned());
             register::declare(context, (**spec).clone(), owner);
         }
-        Finding::Gone(_) => remove::remove(context, id),
+        SourceUpdate::Gone(_) => remove::remove(context, id),
     }
     None
 }
@@ -106,10 +106,10 @@ fn declare(
     context: &mut Context<'_>,
     source: &ResourceId,
     spec: &ResourceSpec,
-    sighting: Sighting,
+    source_observation: SourceObservation,
 ) {
     let owner = Owner::Source(source.as_str().to_owned());
-    let seen = Input::Seen(sighting.clone());
+    let seen = Input::Seen(source_observation.clone());
     let (outcome, row) = register::declare_as(context, spec.clone(), owner, |health, now| {
         let mut judged = health.clone();
         judged.observe(&spec.policy, now, &seen);
@@ -119,53 +119,57 @@ fn declare(
     });
     // `None` means that the shard is full.
     if outcome.is_some() {
-        look(context, (*row).clone(), sighting);
+        apply_observation(context, (*row).clone(), source_observation);
     }
 }
 
-fn look(context: &mut Context<'_>, mut resource: Resource, sighting: Sighting) {
-    let at = context.clock();
-    observe::note(context, &mut resource, &sighting.metrics, at);
-    events::decide(context, resource, Input::Seen(sighting));
+fn apply_observation(
+    context: &mut Context<'_>,
+    mut resource: Resource,
+    source_observation: SourceObservation,
+) {
+    let at = context.leader_clock();
+    observe::record_metrics(context, &mut resource, &source_observation.metrics, at);
+    events::evaluate(context, resource, Input::Seen(source_observation));
 }
 
 /// Applies the status of one feed.
-fn see(
+fn apply_feed_status(
     context: &mut Context<'_>,
     source: &ResourceId,
     record: &mut SourceRecord,
-    sight: &FeedSight,
+    sight: &FeedStatus,
 ) {
-    let was_blind = record.feeds.get(&sight.feed).is_some_and(|feed| feed.blind);
-    match &sight.blind {
+    let was_blind = record.feeds.get(&sight.feed).is_some_and(|feed| feed.failing);
+    match &sight.error {
         Some(_) if was_blind => {}
         Some(reason) => make_unknown(context, source, &sight.feed, reason),
-        None => go_on(context, source, &sight.feed),
+        None => escalate_due_faults(context, source, &sight.feed),
     }
-    let feed = FeedRecord { heard: context.now(), blind: sight.blind.is_some() };
+    let feed = FeedRecord { reported_at: context.now(), failing: sight.error.is_some() };
     record.feeds.insert(sight.feed.clone(), feed);
 }
 
 /// Handles a feed's heartbeat: re-evaluates its resources whose faults are due to escalate.
-fn go_on(context: &mut Context<'_>, source: &ResourceId, feed: &str) {
+fn escalate_due_faults(context: &mut Context<'_>, source: &ResourceId, feed: &str) {
     let now: ShardTime = context.now();
-    for id in context.state.timers.steps_due(now) {
+    for id in context.state.timers.escalations_due(now) {
         let row = context.resource(&id).cloned();
         let is_its = |row: &Resource| is_fed_by(row, source) && row.spec.check.feed() == Some(feed);
         if let Some(row) = row.filter(|row| is_its(row)) {
-            events::decide(context, (*row).clone(), Input::Still);
+            events::evaluate(context, (*row).clone(), Input::Still);
         }
     }
 }
 
 /// Marks a feed's resources UNKNOWN because the feed has timed out.
-pub(super) fn fall_silent(context: &mut Context<'_>, source: &ResourceId, name: &str) {
+pub(super) fn time_out(context: &mut Context<'_>, source: &ResourceId, name: &str) {
     let Some(mut record) = context.state.sources.get(source).cloned() else { return };
-    make_unknown(context, source, name, &format!("no word from {source} for {FEED_SILENCE}"));
+    make_unknown(context, source, name, &format!("no word from {source} for {FEED_TIMEOUT}"));
     if let Some(feed) = record.feeds.get_mut(name) {
-        feed.blind = true;
+        feed.failing = true;
     }
-    keep(context, source, record);
+    store_source(context, source, record);
 }
 
 fn make_unknown(context: &mut Context<'_>, source: &ResourceId, feed: &str, reason: &str) {
@@ -175,8 +179,8 @@ fn make_unknown(context: &mut Context<'_>, source: &ResourceId, feed: &str, reas
             continue;
         }
         let row = context.resource(&id).cloned();
-        if let Some(row) = row.filter(|row| row.state.health.can_fall_silent()) {
-            events::decide(context, (*row).clone(), Input::Silent(reason.to_owned()));
+        if let Some(row) = row.filter(|row| row.state.health.can_go_stale()) {
+            events::evaluate(context, (*row).clone(), Input::Silent(reason.to_owned()));
         }
     }
 }

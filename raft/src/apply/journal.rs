@@ -7,12 +7,12 @@ use model::{HealthStatus, Millis, Resource, WallTime};
 use super::Context;
 use crate::{
     command::Reply,
-    state::{Forwarded, Reading, Shot},
+    state::{Forwarded, ResourceSample, ResourceUpdate},
     store::keys::{Keys, Kind},
 };
 
 /// Interval at which an idle resource is journaled again, to stay within PromQL's five-minute lookback.
-const REPEAT: Millis = Millis::from_secs(90);
+const REFRESH_INTERVAL: Millis = Millis::from_secs(90);
 /// Offset between shards for that refresh, in milliseconds, because one thread applies all shards.
 const STAGGER: i64 = 1_700;
 
@@ -27,13 +27,13 @@ pub(super) fn forwarded(context: &mut Context<'_>, receiver: &str, upto: &[u64])
 }
 
 /// Journals a row change, unless it makes no difference to the TSDB.
-pub(super) fn changed(
+pub(super) fn record_change(
     context: &mut Context<'_>,
     before: Option<&Resource>,
     now: Option<&Resource>,
 ) {
     let measured = context.measured.take();
-    if !context.state.keeps_journal {
+    if !context.state.journal_enabled {
         return;
     }
     let is_other = before.zip(now).is_none_or(|(before, now)| {
@@ -44,33 +44,41 @@ pub(super) fn changed(
             || has_lost()
     });
     if is_other || measured.is_some() {
-        let before = before.filter(|_| is_other).map(|row| Box::new(Shot::of(row)));
-        context.journal.readings.push(Reading { before, now: now.map(Shot::of), measured });
+        let before = before.filter(|_| is_other).map(|row| Box::new(ResourceSample::of(row)));
+        context.journal.readings.push(ResourceUpdate {
+            before,
+            now: now.map(ResourceSample::of),
+            measured,
+        });
     }
 }
 
-/// Journals the idle resources again if the interval has passed. `former` is the wall clock of the previous entry.
-pub(super) fn repeat(context: &mut Context<'_>, former: WallTime) {
+/// Journals the idle resources again if the interval has passed. `previous` is the wall clock of the previous entry.
+pub(super) fn refresh_idle(context: &mut Context<'_>, previous: WallTime) {
     let round = |wall: WallTime| {
         wall.0
             .saturating_add(STAGGER * i64::from(context.shard().0))
-            .div_euclid(REPEAT.0.cast_signed())
+            .div_euclid(REFRESH_INTERVAL.0.cast_signed())
     };
     let wall = context.wall();
-    if !context.state.keeps_journal || round(former) == round(wall) {
+    if !context.state.journal_enabled || round(previous) == round(wall) {
         return;
     }
     let now = context.now();
-    let quiet = context.state.resources.values().filter(|row| row.state.heard.plus(REPEAT) <= now);
+    let quiet = context
+        .state
+        .resources
+        .values()
+        .filter(|row| row.state.heard.plus(REFRESH_INTERVAL) <= now);
     context.journal.readings.extend(quiet.map(|row| {
         let measured = (row.state.health.status() != HealthStatus::Unknown).then_some(wall);
-        Reading { before: None, now: Some(Shot::of(row)), measured }
+        ResourceUpdate { before: None, now: Some(ResourceSample::of(row)), measured }
     }));
 }
 
 pub(super) fn write(context: &mut Context<'_>) {
     let mut entry = std::mem::take(&mut context.journal);
-    if context.state.keeps_journal && !(entry.batches.is_empty() && entry.readings.is_empty()) {
+    if context.state.journal_enabled && !(entry.batches.is_empty() && entry.readings.is_empty()) {
         entry.at = context.wall();
         context.put(Keys::journal(context.keys.group(), context.revision.0), &entry);
     }

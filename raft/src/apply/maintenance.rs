@@ -14,18 +14,18 @@ use model::{
 
 use super::{Context, changes, events, register};
 use crate::{
-    command::{Refusal, Reply},
+    command::{Rejection, Reply},
     state::{ChangeKind, FilterFields, MetaMaintenance},
     store::keys::Kind,
 };
 
 /// Maximum number of windows in `meta`, including deleted ones. At the limit the oldest ended or deleted window is
 /// evicted; only a shard that was unavailable all that time could still need it.
-pub(super) const MOST: usize = 10_000;
+pub(super) const MAX_WINDOWS: usize = 10_000;
 /// A resource with an interval up to this needs no extra check when its maintenance ends.
-const SOON: Millis = Millis::from_secs(10);
+const SHORT_INTERVAL: Millis = Millis::from_secs(10);
 /// A shard's limit is higher, so that all of `meta`'s windows fit next to those that `meta` has evicted.
-const MOST_OF_A_SHARD: usize = 2 * MOST;
+const MAX_WINDOWS_PER_SHARD: usize = 2 * MAX_WINDOWS;
 
 /// `meta`: stores a window or its deletion under a new version. `within` is the caller's scope.
 pub(super) fn set(
@@ -43,11 +43,13 @@ pub(super) fn set(
     }
     let is_new = present.is_none();
     if is_new && window.is_none() {
-        return Reply::Refused(Refusal::NotFound);
+        return Reply::Rejected(Rejection::NotFound);
     }
-    if is_new && context.state.meta_maintenance.len() >= MOST && !forget_one(context) {
-        let full = format!("the limit of {MOST} active or scheduled maintenance windows is reached; delete one first");
-        return Reply::Refused(Refusal::Full(full));
+    if is_new && context.state.meta_maintenance.len() >= MAX_WINDOWS && !evict_from_meta(context) {
+        let full = format!(
+            "the limit of {MAX_WINDOWS} active or scheduled maintenance windows is reached; delete one first"
+        );
+        return Reply::Rejected(Rejection::LimitReached(full));
     }
     let within = window.map_or(Selector::ALL, |_| within.clone());
     let stored = MetaMaintenance { version: context.revision.0, window: window.cloned(), within };
@@ -57,8 +59,8 @@ pub(super) fn set(
 }
 
 /// Evicts the oldest ended or deleted window from `meta`. Returns false if there is none.
-fn forget_one(context: &mut Context<'_>) -> bool {
-    let wall = context.clock();
+fn evict_from_meta(context: &mut Context<'_>) -> bool {
+    let wall = context.leader_clock();
     let over = |held: &MetaMaintenance| held.window.as_ref().is_none_or(|w| w.ends_at <= wall);
     let windows = context.state.meta_maintenance.iter().filter(|(_, held)| over(held));
     let oldest = windows.min_by_key(|(_, held)| held.version).map(|(name, _)| name.clone());
@@ -69,7 +71,7 @@ fn forget_one(context: &mut Context<'_>) -> bool {
 }
 
 /// Evicts the oldest ended or deleted window from a shard.
-fn forget_one_here(context: &mut Context<'_>) {
+fn evict_from_shard(context: &mut Context<'_>) {
     let now = context.now();
     let over =
         |held: &ShardMaintenance| held.window.as_ref().is_none_or(|(_, span)| span.ends <= now);
@@ -91,26 +93,28 @@ pub(super) fn adopt(
     if context.state.window_version(name).is_some_and(|present| present >= version) {
         return Reply::Version(version);
     }
-    if context.rules() >= 2 && !context.state.can_have(version) {
-        return Reply::Refused(Refusal::Full(format!("invalid maintenance window version {version}")));
+    if context.rules() >= 2 && !context.state.is_possible_version(version) {
+        return Reply::Rejected(Rejection::LimitReached(format!(
+            "invalid maintenance window version {version}"
+        )));
     }
     let held = &context.state.maintenance;
-    if held.len() >= MOST_OF_A_SHARD && !held.contains_key(name) {
-        forget_one_here(context);
+    if held.len() >= MAX_WINDOWS_PER_SHARD && !held.contains_key(name) {
+        evict_from_shard(context);
     }
-    let (now, wall) = (context.now(), context.clock());
+    let (now, wall) = (context.now(), context.leader_clock());
     let window = window.map(|window| {
         let span = Span::accepted(window, now, wall);
         (window.clone(), span)
     });
     let stored = ShardMaintenance { version, window, within: within.clone() };
     context.put(context.keys.text(Kind::Maintenance, name), &stored);
-    let former = context.state.maintenance.insert(name.to_owned(), stored.clone());
+    let previous = context.state.maintenance.insert(name.to_owned(), stored.clone());
     // Remove the old window's timers. A restarted replica would not have them, and the replicas would evaluate in
     // different orders.
     let moments =
         |held: &ShardMaintenance| held.window.as_ref().map(|(_, span)| [span.starts, span.ends]);
-    for at in former.as_ref().and_then(moments).into_iter().flatten() {
+    for at in previous.as_ref().and_then(moments).into_iter().flatten() {
         context.state.timers.remove_window(name, at);
     }
     for at in moments(&stored).into_iter().flatten().filter(|at| *at > now) {
@@ -153,18 +157,18 @@ pub(super) fn refresh(context: &mut Context<'_>, resource: Arc<Resource>) -> Arc
         Some(name) => Input::MaintenanceBegan(name),
         // A resource that is not probed cannot be checked on demand, so its last report counts.
         None if context.rules() < 2 || !resource.spec.check.is_probed() => Input::MaintenanceEnded,
-        None if resource.spec.interval > SOON => return check_soon(context, resource),
+        None if resource.spec.interval > SHORT_INTERVAL => return check_soon(context, resource),
         None => Input::MaintenanceOver,
     };
-    events::decide(context, resource, input)
+    events::evaluate(context, resource, input)
 }
 
 /// Starts a new schedule, so that the first check after maintenance is not hours away. The status does not change until
 /// that check, so a `Declared` change notifies the resource's actor.
 fn check_soon(context: &mut Context<'_>, mut resource: Resource) -> Arc<Resource> {
-    let former = FilterFields::of(&resource);
+    let previous = FilterFields::of(&resource);
     register::start_epoch(context, &mut resource);
-    let row = events::decide(context, resource, Input::MaintenanceOver);
-    changes::record(context, ChangeKind::Declared, &row, Some(former), None);
+    let row = events::evaluate(context, resource, Input::MaintenanceOver);
+    changes::record(context, ChangeKind::Declared, &row, Some(previous), None);
     row
 }

@@ -6,7 +6,7 @@
 use model::{
     Metrics, Miss, Outcome, Resource, WallTime,
     health::Input,
-    slots::{Ended, Refused, Run},
+    slots::{Run, SlotRejection, SlotResult},
 };
 
 use super::{Context, events};
@@ -16,10 +16,10 @@ use crate::{
 };
 
 pub(super) fn apply(context: &mut Context<'_>, reports: &[Report]) -> Reply {
-    Reply::Observed(reports.iter().map(|report| take_in(context, report)).collect())
+    Reply::Observed(reports.iter().map(|report| apply_report(context, report)).collect())
 }
 
-fn take_in(context: &mut Context<'_>, report: &Report) -> ReportReply {
+fn apply_report(context: &mut Context<'_>, report: &Report) -> ReportReply {
     if report.term < context.term.0 && !bug!("bug-ignore-term") {
         return ReportReply::Stale(format!("term {} has ended", report.term));
     }
@@ -62,20 +62,20 @@ fn result(
     (outcome, metrics): (Outcome, Metrics),
     observed_at: WallTime,
 ) -> Result<(), String> {
-    let ended = if outcome.is_passed() { Ended::Ok } else { Ended::Failed };
-    end_slot(context, &mut resource, slot, ended)?;
-    note(context, &mut resource, &metrics, observed_at);
+    let slot_result = if outcome.is_passed() { SlotResult::Ok } else { SlotResult::Failed };
+    end_slot(context, &mut resource, slot, slot_result)?;
+    record_metrics(context, &mut resource, &metrics, observed_at);
     let input = if context.rules() >= 2 {
         Input::Checked(outcome, metrics, resource.spec.interval)
     } else {
         Input::Observed(outcome, metrics)
     };
-    events::decide(context, resource, input);
+    events::evaluate(context, resource, input);
     Ok(())
 }
 
 /// Stores the metrics and their time, for display and staleness.
-pub(super) fn note(
+pub(super) fn record_metrics(
     context: &mut Context<'_>,
     resource: &mut Resource,
     metrics: &Metrics,
@@ -96,17 +96,17 @@ fn missed(
     slot: (u32, u64),
     reason: Miss,
 ) -> Result<(), String> {
-    end_slot(context, &mut resource, slot, Ended::Missed(reason))?;
+    end_slot(context, &mut resource, slot, SlotResult::Missed(reason))?;
     if context.rules() >= 2 {
         resource.state.missed = Some(reason);
-        resource.state.health.hinder(&why(&resource, reason));
+        resource.state.health.set_unchecked_reason(&explain_miss(&resource, reason));
     }
     context.update(resource);
     Ok(())
 }
 
 /// Explains to users why there is no result. The text is replicated state: changing it requires a new rules version.
-pub(super) fn why(resource: &Resource, reason: Miss) -> String {
+pub(super) fn explain_miss(resource: &Resource, reason: Miss) -> String {
     match resource.spec.check.node() {
         Some(node) if reason == Miss::NoProber => {
             format!("node {node}, whose host is meant, does not run the checks of this resource")
@@ -139,8 +139,8 @@ fn parked(
     slot: (u32, u64),
     (reason, detail): (Miss, String),
 ) -> Result<(), String> {
-    end_slot(context, &mut resource, slot, Ended::Missed(reason))?;
-    events::decide(context, resource, Input::Parked(detail));
+    end_slot(context, &mut resource, slot, SlotResult::Missed(reason))?;
+    events::evaluate(context, resource, Input::Parked(detail));
     Ok(())
 }
 
@@ -165,19 +165,24 @@ pub(super) fn end_slot(
     context: &mut Context<'_>,
     resource: &mut Resource,
     (epoch, slot): (u32, u64),
-    ended: Ended,
+    slot_result: SlotResult,
 ) -> Result<(), String> {
     let now = context.now();
-    if let Err(refused) = resource.state.ledger.check(epoch, slot, now) {
-        if bug!("bug-slot-twice") && matches!(refused, Refused::Repeated(_)) {
-            store_runs(context, resource, &[Run { epoch, from: slot, to: slot + 1, ended }]);
+    if let Err(slot_rejection) = resource.state.ledger.check(epoch, slot, now) {
+        if bug!("bug-slot-twice") && matches!(slot_rejection, SlotRejection::Repeated(_)) {
+            store_runs(
+                context,
+                resource,
+                &[Run { epoch, from: slot, to: slot + 1, ended: slot_result }],
+            );
             return Ok(());
         }
-        return Err(refused.to_string());
+        return Err(slot_rejection.to_string());
     }
     end_earlier(context, resource, slot, Miss::Overload);
     let ledger = &mut resource.state.ledger;
-    let runs = ledger.end(epoch, slot, ended, Miss::Overload, now).map_err(|e| e.to_string())?;
+    let runs =
+        ledger.end(epoch, slot, slot_result, Miss::Overload, now).map_err(|e| e.to_string())?;
     store_runs(context, resource, &runs);
     Ok(())
 }
@@ -185,7 +190,7 @@ pub(super) fn end_slot(
 /// Stores closed runs.
 pub(super) fn store_runs(context: &mut Context<'_>, resource: &Resource, runs: &[Run]) {
     for run in runs {
-        if run.ended == Ended::Missed(Miss::Restart) && bug!("bug-restart-slots") {
+        if run.ended == SlotResult::Missed(Miss::Restart) && bug!("bug-restart-slots") {
             continue;
         }
         let key = context.keys.run(resource.id(), run.epoch, run.to);

@@ -7,18 +7,18 @@ use model::{HealthStatus, Millis, Resource, ResourceId, Revision, health::Input}
 
 use super::{Context, events};
 use crate::{
-    command::{ParentSight, Reply},
-    state::Unpaged,
+    command::{ParentStatus, Reply},
+    state::Suppression,
     store::keys::Kind,
 };
 
 /// Minimum time for a resource to recover after its parent, extended to two check intervals if those are longer.
 const GRACE: Millis = Millis::from_secs(60);
 /// First rules version that publishes an event when the grace period ends.
-const TOLD_SINCE: u32 = 4;
+const GRACE_EVENT_RULES: u32 = 4;
 
-pub(super) fn apply(context: &mut Context<'_>, told: &[ParentSight]) -> Reply {
-    for ParentSight { parent, down } in told {
+pub(super) fn apply(context: &mut Context<'_>, parents: &[ParentStatus]) -> Reply {
+    for ParentStatus { parent, down } in parents {
         let key = context.keys.text(Kind::Parent, parent.as_str());
         let before = match down {
             Some(revision) => {
@@ -45,40 +45,40 @@ fn refresh(context: &mut Context<'_>, id: &ResourceId) {
     if row.state.suppressed_by != cause {
         let mut row = (*row).clone();
         row.state.suppressed_by = cause;
-        remember(context, &row, false);
+        track_suppression(context, &row, false);
         context.update(row);
     }
 }
 
 /// Updates whether a page is still owed for a resource, after an event or a change of its suppressing parent.
-pub(super) fn remember(context: &mut Context<'_>, resource: &Resource, is_told: bool) {
+pub(super) fn track_suppression(context: &mut Context<'_>, resource: &Resource, has_event: bool) {
     let id = resource.id();
-    let former = context.state.unpaged.get(id).copied();
-    if context.rules() < TOLD_SINCE || former.is_none() && !is_told {
+    let previous = context.state.suppressed.get(id).copied();
+    if context.rules() < GRACE_EVENT_RULES || previous.is_none() && !has_event {
         return;
     }
-    let follows = resource.state.suppressed_by.is_some();
-    let is_well = matches!(resource.status(), HealthStatus::Healthy | HealthStatus::Maintenance);
-    let next = match former {
-        _ if is_well || is_told && !follows => None,
-        _ if follows => Some(Unpaged { due: None }),
-        Some(Unpaged { due: None }) => {
+    let is_suppressed = resource.state.suppressed_by.is_some();
+    let is_healthy = matches!(resource.status(), HealthStatus::Healthy | HealthStatus::Maintenance);
+    let next = match previous {
+        _ if is_healthy || has_event && !is_suppressed => None,
+        _ if is_suppressed => Some(Suppression { due: None }),
+        Some(Suppression { due: None }) => {
             let checks =
                 if resource.spec.check.is_probed() { resource.spec.interval.0 * 2 } else { 0 };
             let due = context.now().plus(GRACE.max(Millis(checks)));
-            Some(Unpaged { due: Some(due) })
+            Some(Suppression { due: Some(due) })
         }
         due => due,
     };
-    if next != former {
-        context.set_unpaged(id, next);
+    if next != previous {
+        context.set_suppression(id, next);
     }
 }
 
 /// Handles the end of the grace period of a resource that has not recovered with its parent.
-pub(super) fn stands_alone(context: &mut Context<'_>, id: &ResourceId) {
+pub(super) fn end_grace_period(context: &mut Context<'_>, id: &ResourceId) {
     if let Some(resource) = context.resource(id).cloned() {
-        events::decide(context, (*resource).clone(), Input::Alone);
+        events::evaluate(context, (*resource).clone(), Input::Alone);
     }
 }
 

@@ -3,38 +3,38 @@
 //! The first report closes the slot; later ones still affect health (SEMANTICS 6). `observed_at` must increase and be
 //! at most five minutes in the future (SEMANTICS 20).
 
-use model::{Millis, health::Input, slots::Ended};
+use model::{Millis, health::Input, slots::SlotResult};
 
 use super::{Context, events, observe};
-use crate::command::{Push, Refusal, Reply};
+use crate::command::{Push, Rejection, Reply};
 
-const MOST_AHEAD: Millis = Millis::from_secs(300);
+const MAX_CLOCK_SKEW: Millis = Millis::from_secs(300);
 
 pub(super) fn apply(context: &mut Context<'_>, push: &Push) -> Reply {
-    match take_in(context, push) {
+    match apply_push(context, push) {
         Ok(()) => Reply::Pushed { revision: context.revision },
-        Err(refusal) => Reply::Refused(refusal),
+        Err(rejection) => Reply::Rejected(rejection),
     }
 }
 
-fn take_in(context: &mut Context<'_>, push: &Push) -> Result<(), Refusal> {
-    let resource = context.resource(&push.resource).cloned().ok_or(Refusal::NotFound)?;
+fn apply_push(context: &mut Context<'_>, push: &Push) -> Result<(), Rejection> {
+    let resource = context.resource(&push.resource).cloned().ok_or(Rejection::NotFound)?;
     if resource.spec.check.is_probed() {
-        return Err(Refusal::NotPush);
+        return Err(Rejection::NotPush);
     }
-    let latest = context.clock().plus(MOST_AHEAD);
+    let latest = context.leader_clock().plus(MAX_CLOCK_SKEW);
     if push.observed_at > latest {
-        return Err(Refusal::Ahead(context.clock()));
+        return Err(Rejection::Ahead(context.leader_clock()));
     }
     // Ignore a timestamp accepted while a leader's clock was ahead; it would reject all reports until that time.
-    let former = resource.state.pushed_at.filter(|at| context.rules() < 2 || *at <= latest);
-    if let Some(former) = former.filter(|at| push.observed_at <= *at) {
-        return Err(Refusal::Older(former));
+    let previous = resource.state.pushed_at.filter(|at| context.rules() < 2 || *at <= latest);
+    if let Some(previous) = previous.filter(|at| push.observed_at <= *at) {
+        return Err(Rejection::Older(previous));
     }
     let mut resource = (*resource).clone();
     let (outcome, metrics) = (push.outcome.clone().sanitized(), push.metrics.clone().sanitized());
     resource.state.pushed_at = Some(push.observed_at);
-    let ended = if outcome.is_passed() { Ended::Ok } else { Ended::Failed };
+    let slot_result = if outcome.is_passed() { SlotResult::Ok } else { SlotResult::Failed };
     let epoch = *resource.state.ledger.epoch();
     if let Some(slot) = epoch.current(context.now())
         && slot >= resource.state.ledger.next()
@@ -42,9 +42,9 @@ fn take_in(context: &mut Context<'_>, push: &Push) -> Result<(), Refusal> {
         // Earlier slots passed without a report.
         observe::end_earlier(context, &mut resource, slot, model::Miss::NoReport);
         // The slot is due and open, so this cannot fail.
-        let _ = observe::end_slot(context, &mut resource, (epoch.number, slot), ended);
+        let _ = observe::end_slot(context, &mut resource, (epoch.number, slot), slot_result);
     }
-    observe::note(context, &mut resource, &metrics, push.observed_at);
-    events::decide(context, resource, Input::Observed(outcome, metrics));
+    observe::record_metrics(context, &mut resource, &metrics, push.observed_at);
+    events::evaluate(context, resource, Input::Observed(outcome, metrics));
     Ok(())
 }

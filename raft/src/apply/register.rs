@@ -17,23 +17,25 @@ use model::{
 
 use super::{Context, changes, events};
 use crate::{
-    command::{DeclareOutcome, Precondition, Refusal, Registration, Reply},
+    command::{DeclareOutcome, Precondition, Registration, Rejection, Reply},
     state::{ChangeKind, FilterFields},
 };
 
 /// Maximum number of resources per shard.
-const MOST: usize = 1_000_000;
+const MAX_RESOURCES_PER_SHARD: usize = 1_000_000;
 
 pub(super) fn apply(context: &mut Context<'_>, registration: &Registration) -> Reply {
     let Registration { spec, owner, precondition } = registration;
     let present = context.resource(&spec.id).cloned();
-    if let Err(refusal) = check(present.as_deref(), owner, *precondition) {
-        return Reply::Refused(refusal);
+    if let Err(rejection) = check(present.as_deref(), owner, *precondition) {
+        return Reply::Rejected(rejection);
     }
     let (outcome, row) = declare(context, spec.clone(), owner.clone());
     match outcome {
         Some(outcome) => Reply::Declared { outcome, resource: Box::new((*row).clone()) },
-        None => Reply::Refused(Refusal::Full(format!("a shard holds at most {MOST} resources"))),
+        None => Reply::Rejected(Rejection::LimitReached(format!(
+            "a shard holds at most {MAX_RESOURCES_PER_SHARD} resources"
+        ))),
     }
 }
 
@@ -42,7 +44,7 @@ pub(super) fn check(
     present: Option<&Resource>,
     owner: &Owner,
     precondition: Precondition,
-) -> Result<(), Refusal> {
+) -> Result<(), Rejection> {
     let generation = present.map(|resource| resource.identity.generation);
     let met = match precondition {
         Precondition::None => true,
@@ -53,9 +55,9 @@ pub(super) fn check(
     if let Some(resource) = present
         && resource.identity.owner != *owner
     {
-        return Err(Refusal::OwnedBy(resource.identity.owner.clone()));
+        return Err(Rejection::OwnedBy(resource.identity.owner.clone()));
     }
-    if met { Ok(()) } else { Err(Refusal::Precondition(generation)) }
+    if met { Ok(()) } else { Err(Rejection::Precondition(generation)) }
 }
 
 /// Declares a resource without checking ownership. The outcome is `None` if the shard is full.
@@ -82,7 +84,7 @@ pub(super) fn declare_as(
             (Some(DeclareOutcome::Replaced), replace(context, (*present).clone(), spec, owner))
         }
         None => {
-            let full = context.state.resources.len() >= MOST;
+            let full = context.state.resources.len() >= MAX_RESOURCES_PER_SHARD;
             let mut fresh = fresh(context, spec, owner);
             judge(&mut fresh.state.health, context.now());
             if full {
@@ -105,7 +107,7 @@ fn fresh(context: &mut Context<'_>, spec: ResourceSpec, owner: Owner) -> Resourc
             config_version: context.state.head.config_version,
         },
         state: ResourceState {
-            health: Health::by(context.rules()),
+            health: Health::with_rules(context.rules()),
             metrics: Metrics::default(),
             last_updated: wall,
             heard: now,
@@ -137,7 +139,7 @@ fn replace(
     spec: ResourceSpec,
     owner: Owner,
 ) -> Arc<Resource> {
-    let former = FilterFields::of(&resource);
+    let previous = FilterFields::of(&resource);
     context.state.index.remove(&resource);
     let interval = spec.slot_interval();
     resource.spec = Arc::new(spec);
@@ -152,8 +154,8 @@ fn replace(
     if context.rules() >= 2 {
         events::publish(context, &mut resource, EventKind::Changed, None, None);
     }
-    let row = events::decide(context, resource, Input::Redeclared);
-    changes::record(context, ChangeKind::Declared, &row, Some(former), None);
+    let row = events::evaluate(context, resource, Input::Redeclared);
+    changes::record(context, ChangeKind::Declared, &row, Some(previous), None);
     enter_maintenance(context, row)
 }
 

@@ -4,18 +4,19 @@ use model::{ResourceId, event::EventKind};
 
 use super::{Context, changes, events, register};
 use crate::{
-    command::{Refusal, Removal, Reply},
+    command::{Rejection, Removal, Reply},
     state::ChangeKind,
 };
 
 pub(super) fn apply(context: &mut Context<'_>, removal: &Removal) -> Reply {
     let present = context.resource(&removal.id).cloned();
-    if let Err(refusal) = register::check(present.as_deref(), &removal.owner, removal.precondition)
+    if let Err(rejection) =
+        register::check(present.as_deref(), &removal.owner, removal.precondition)
     {
-        return Reply::Refused(refusal);
+        return Reply::Rejected(rejection);
     }
     if present.is_none() {
-        return Reply::Refused(Refusal::NotFound);
+        return Reply::Rejected(Rejection::NotFound);
     }
     drop(present);
     remove(context, &removal.id);

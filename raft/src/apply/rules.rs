@@ -7,14 +7,14 @@ use std::sync::Arc;
 use model::health::PUSH_RULES;
 
 use super::{Context, uptime};
-use crate::{command::Reply, state::SIXTH};
+use crate::{command::Reply, state::ALERTING_RULES};
 
 /// Raises the rules version. It never decreases, because the stored state already depends on the newer rules.
 pub(super) fn raise(context: &mut Context<'_>, version: u32) -> Reply {
     if version <= context.rules() {
         return Reply::Done;
     }
-    let begins_uptime = context.rules() < SIXTH && version >= SIXTH;
+    let begins_uptime = context.rules() < ALERTING_RULES && version >= ALERTING_RULES;
     if context.rules() < PUSH_RULES && version >= PUSH_RULES {
         // The downtime before this term was not recorded, so the upgrade keeps the deadlines that are in force.
         let state = &*context.state;
@@ -28,7 +28,7 @@ pub(super) fn raise(context: &mut Context<'_>, version: u32) -> Reply {
     let all: Vec<_> = context.state.resources.values().cloned().collect();
     for resource in all {
         let mut resource = Arc::unwrap_or_clone(resource);
-        resource.state.health.judge_by(version);
+        resource.state.health.set_rules(version);
         if begins_uptime {
             uptime::mark(context, &resource);
         }

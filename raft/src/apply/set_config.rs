@@ -2,13 +2,13 @@
 
 use super::Context;
 use crate::{
-    command::{ConfigDocument, Refusal, Reply},
+    command::{ConfigDocument, Rejection, Reply},
     state::StoredConfig,
     store::keys::Kind,
 };
 
 /// Number of versions retained for rollback and diff.
-const KEPT: u64 = 20;
+const RETAINED_VERSIONS: u64 = 20;
 
 /// `by` is the caller of `config apply`, or `None` for a configuration file.
 pub(super) fn apply(
@@ -18,15 +18,18 @@ pub(super) fn apply(
 ) -> Reply {
     let present = context.state.config.as_ref().map_or(0, |config| config.version);
     if document.replaces != present {
-        return Reply::Refused(Refusal::Version(present));
+        return Reply::Rejected(Rejection::Version(present));
     }
     let version = present.saturating_add(1);
     let (loaded_at, document) = (context.wall(), document.clone());
     let stored = StoredConfig { version, loaded_at, document, applied_by: by.cloned() };
     context.put(context.keys.number(Kind::Config, version), &stored);
-    if version > KEPT {
+    if version > RETAINED_VERSIONS {
         let (first, _) = context.keys.all(Kind::Config);
-        context.delete_range(first, context.keys.number(Kind::Config, version - KEPT + 1));
+        context.delete_range(
+            first,
+            context.keys.number(Kind::Config, version - RETAINED_VERSIONS + 1),
+        );
     }
     context.state.head.config_version = version;
     context.state.config = Some(stored);

@@ -7,7 +7,7 @@ use crate::command::Stamp;
 
 /// Upper bound of a stamp's elapsed time. A larger value from a faulty leader would saturate the group's time and stop
 /// it.
-const LONGEST: Millis = Millis(WallTime::MAX.0.unsigned_abs());
+const MAX_ELAPSED: Millis = Millis(WallTime::MAX.0.unsigned_abs());
 /// Time that a job gets to retry its report after even the shortest failover.
 const MIN_PUSH_GRACE: Millis = Millis::from_secs(60);
 
@@ -15,13 +15,13 @@ const MIN_PUSH_GRACE: Millis = Millis::from_secs(60);
 pub(super) fn advance(context: &mut Context<'_>, stamp: &Stamp) {
     let term = context.term;
     let head = &mut context.state.head;
-    let told = Millis(stamp.elapsed);
-    let elapsed = if head.rules_version >= 2 { told.min(LONGEST) } else { told };
+    let stamped = Millis(stamp.elapsed);
+    let elapsed = if head.rules_version >= 2 { stamped.min(MAX_ELAPSED) } else { stamped };
     if stamp.first_of_term {
         head.time = head.time.plus(elapsed);
         head.term = term;
         head.term_began = head.time;
-        let same = head.stamp.is_none_or(|former| former.node == stamp.node);
+        let same = head.stamp.is_none_or(|previous| previous.node == stamp.node);
         head.gap = if same { Miss::Restart } else { Miss::Takeover };
         if head.rules_version >= PUSH_RULES {
             // Jobs get as long as the shard was unavailable, so its own downtime makes none overdue.
@@ -34,7 +34,7 @@ pub(super) fn advance(context: &mut Context<'_>, stamp: &Stamp) {
     head.wall = head.wall.max(stamp.wall);
     head.stamp = Some(*stamp);
     if stamp.first_of_term {
-        context.state.set_silences();
-        uptime::led_again(context, elapsed);
+        context.state.reset_stale_timers();
+        uptime::on_term_start(context, elapsed);
     }
 }

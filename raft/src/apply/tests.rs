@@ -1,26 +1,26 @@
 //! Tests of apply as a pure function from a log to stored bytes.
 
 mod audit;
-mod book;
 mod changes;
 mod configurations;
 mod extreme;
 mod feed;
 mod harness;
 mod journal;
+mod kv;
 mod maintenance;
 mod nodes;
 mod parents;
 mod push;
 mod replay;
+mod restart_lock;
 mod rules;
 mod sinks;
-mod turns;
 
 use model::{
     HealthStatus, Millis, Miss, Outcome, Sequence, ShardTime,
     maintenance::Maintenance,
-    slots::{Ended, Run},
+    slots::{Run, SlotResult},
 };
 use proptest::prelude::*;
 
@@ -30,7 +30,7 @@ use harness::{Harness, any_script, run};
 
 #[test]
 fn semantics_1_a_rejected_proposal_loses_no_time_and_time_never_goes_back() {
-    let mut log = Harness::founded();
+    let mut log = Harness::bootstrapped();
     log.at(1_000).apply(Command::Tick);
     log.at(500).apply(Command::Tick);
     assert_eq!(log.state.head.time, ShardTime(1_000));
@@ -43,8 +43,8 @@ fn semantics_1_a_rejected_proposal_loses_no_time_and_time_never_goes_back() {
 }
 
 #[test]
-fn semantics_1_a_term_that_is_opened_twice_counts_the_time_before_each_opening() {
-    let mut log = Harness::founded();
+fn semantics_1_reopening_a_term_counts_the_time_before_each_opening() {
+    let mut log = Harness::bootstrapped();
     log.at(1_000).apply(Command::Tick);
     log.new_term(700);
     log.resume_term(300);
@@ -55,7 +55,7 @@ fn semantics_1_a_term_that_is_opened_twice_counts_the_time_before_each_opening()
 
 #[test]
 fn semantics_2_silence_is_unknown_but_a_leaderless_gap_is_not() {
-    let mut log = Harness::founded();
+    let mut log = Harness::bootstrapped();
     log.declare("a");
     log.at(1_000).result("a", Outcome::passed());
     assert_eq!(log.status("a"), HealthStatus::Healthy);
@@ -69,15 +69,15 @@ fn semantics_2_silence_is_unknown_but_a_leaderless_gap_is_not() {
 }
 
 #[test]
-fn semantics_2_a_leader_that_had_no_majority_for_long_calls_nobody_unknown() {
-    let mut log = Harness::founded();
+fn semantics_2_a_long_quorum_loss_makes_no_resource_unknown() {
+    let mut log = Harness::bootstrapped();
     log.declare("a");
     log.at(1_000).result("a", Outcome::passed());
     log.resume_term(3_600_000);
     assert_eq!(log.state.head.time, ShardTime(3_601_000));
     assert_eq!(log.status("a"), HealthStatus::Healthy);
     log.at(1_000).result("a", Outcome::passed());
-    let overload = |run: &&Run| run.ended == Ended::Missed(Miss::Overload);
+    let overload = |run: &&Run| run.ended == SlotResult::Missed(Miss::Overload);
     assert_eq!(log.runs("a").iter().find(overload), None, "no slot was missed due to overload");
     log.at(3_000).apply(Command::Tick);
     assert_eq!(log.status("a"), HealthStatus::Healthy);
@@ -86,8 +86,8 @@ fn semantics_2_a_leader_that_had_no_majority_for_long_calls_nobody_unknown() {
 }
 
 #[test]
-fn semantics_2_a_shorter_interval_gives_the_next_check_its_time() {
-    let mut log = Harness::founded();
+fn semantics_2_shortening_the_interval_leaves_time_for_the_next_check() {
+    let mut log = Harness::bootstrapped();
     log.declare("a");
     log.redeclare("a", |spec| {
         (spec.interval, spec.policy.stale_after) = (Millis(60_000), Millis(180_000));
@@ -103,8 +103,8 @@ fn semantics_2_a_shorter_interval_gives_the_next_check_its_time() {
 }
 
 #[test]
-fn semantics_4_a_missed_slot_never_speaks_of_the_target() {
-    let mut log = Harness::founded();
+fn semantics_4_a_missed_slot_does_not_change_health() {
+    let mut log = Harness::bootstrapped();
     log.declare("a");
     log.at(1_000).result("a", Outcome::passed());
     for (round, reason) in (1..).zip(Miss::ALL) {
@@ -118,7 +118,7 @@ fn semantics_4_a_missed_slot_never_speaks_of_the_target() {
 
 #[test]
 fn semantics_6_slots_of_a_restart_are_missed_and_counted() {
-    let mut log = Harness::founded();
+    let mut log = Harness::bootstrapped();
     log.declare("a");
     log.at(1_000).result("a", Outcome::passed());
     let next = log.resource("a").state.ledger.next();
@@ -129,15 +129,15 @@ fn semantics_6_slots_of_a_restart_are_missed_and_counted() {
     let runs = log.runs("a");
     let missed: u64 = runs
         .iter()
-        .filter(|run| run.ended == model::slots::Ended::Missed(Miss::Restart))
+        .filter(|run| run.ended == model::slots::SlotResult::Missed(Miss::Restart))
         .map(|run| run.to - run.from)
         .sum();
     assert!(missed >= 9, "{runs:?}");
 }
 
 #[test]
-fn semantics_6_a_result_of_a_former_declaration_decides_nothing() {
-    let mut log = Harness::founded();
+fn semantics_6_a_result_for_an_old_generation_is_ignored() {
+    let mut log = Harness::bootstrapped();
     log.declare("a");
     let old = log.report_of(
         "a",
@@ -152,12 +152,12 @@ fn semantics_6_a_result_of_a_former_declaration_decides_nothing() {
     log.at(1_500).apply(Command::Observe(vec![old]));
     assert_eq!(log.status("a"), HealthStatus::Unknown);
     let open = *log.resource("a").state.ledger.open().unwrap();
-    assert_eq!(open.ended, model::slots::Ended::Missed(Miss::Changed));
+    assert_eq!(open.ended, model::slots::SlotResult::Missed(Miss::Changed));
 }
 
 #[test]
-fn semantics_6_a_check_that_was_repaired_is_not_parked_for_the_former_one() {
-    let mut log = Harness::founded();
+fn semantics_6_a_fixed_check_is_not_parked_by_a_report_for_the_old_generation() {
+    let mut log = Harness::bootstrapped();
     log.declare("a");
     log.at(1_000).result("a", Outcome::passed());
     let parked = ReportBody::Parked { detail: "crashed 5 times".to_owned() };
@@ -168,25 +168,25 @@ fn semantics_6_a_check_that_was_repaired_is_not_parked_for_the_former_one() {
 }
 
 #[test]
-fn semantics_6_a_check_that_cannot_be_made_shows_why_and_its_slot_has_the_reason() {
-    let mut log = Harness::founded();
+fn semantics_6_a_check_that_cannot_run_reports_the_reason_in_health_and_slot() {
+    let mut log = Harness::bootstrapped();
     log.declare("a");
     let (reason, detail) = (Miss::Secret, "cannot be checked: cannot read token".to_owned());
     log.at(1_000).report("a", ReportBody::Unchecked { reason, detail: detail.clone() });
     let resource = log.resource("a");
-    assert_eq!(resource.state.ledger.open().unwrap().ended, Ended::Missed(reason));
+    assert_eq!(resource.state.ledger.open().unwrap().ended, SlotResult::Missed(reason));
     assert_eq!((log.status("a"), resource.state.health.reason()), (HealthStatus::Unknown, detail));
 }
 
 #[test]
-fn semantics_6_nobody_could_report_while_the_monitor_was_down() {
-    let mut log = Harness::founded();
+fn semantics_6_push_slots_during_downtime_are_missed_for_restart() {
+    let mut log = Harness::bootstrapped();
     log.declare_push("p");
     assert!(matches!(log.at(1_000).push("p", 100), Reply::Pushed { .. }));
     log.new_term(10_000);
     assert!(matches!(log.at(3_500).push("p", 200), Reply::Pushed { .. }));
     let missed = |why| {
-        let runs = log.runs("p").into_iter().filter(|run| run.ended == Ended::Missed(why));
+        let runs = log.runs("p").into_iter().filter(|run| run.ended == SlotResult::Missed(why));
         runs.map(|run| run.to - run.from).sum::<u64>()
     };
     assert!(missed(Miss::Restart) >= 9, "{:?}", log.runs("p"));
@@ -194,8 +194,8 @@ fn semantics_6_nobody_could_report_while_the_monitor_was_down() {
 }
 
 #[test]
-fn semantics_6_a_deposed_leaders_late_result_is_refused() {
-    let mut log = Harness::founded();
+fn semantics_6_a_deposed_leaders_late_result_is_rejected() {
+    let mut log = Harness::bootstrapped();
     log.declare("a");
     let late = log.report_of(
         "a",
@@ -214,8 +214,8 @@ fn semantics_6_a_deposed_leaders_late_result_is_refused() {
 }
 
 #[test]
-fn semantics_8_a_removed_id_starts_again_with_a_new_life() {
-    let mut log = Harness::founded();
+fn semantics_8_a_removed_id_gets_a_new_incarnation() {
+    let mut log = Harness::bootstrapped();
     log.declare("a");
     let first = log.resource("a").identity.incarnation;
     log.remove("a");
@@ -239,14 +239,14 @@ fn window(log: &Harness, minutes: u64) -> Maintenance {
 }
 
 #[test]
-fn semantics_18_maintenance_holds_for_what_is_and_what_comes_and_ends_by_itself() {
-    let mut log = Harness::founded();
+fn semantics_18_maintenance_covers_existing_and_new_resources_and_expires() {
+    let mut log = Harness::bootstrapped();
     log.declare("a");
     log.at(1_000).result("a", Outcome::passed());
     let adopt =
         |version, window| Command::AdoptMaintenance { name: "m".to_owned(), version, window };
-    let asked = Some(window(&log, 1));
-    log.apply(adopt(5, asked.clone()));
+    let requested = Some(window(&log, 1));
+    log.apply(adopt(5, requested.clone()));
     log.declare("b");
     assert_eq!(log.status("a"), HealthStatus::Maintenance);
     assert_eq!(log.status("b"), HealthStatus::Maintenance);
@@ -257,18 +257,18 @@ fn semantics_18_maintenance_holds_for_what_is_and_what_comes_and_ends_by_itself(
     log.at(61_500).apply(Command::Tick);
     assert_ne!(log.status("a"), HealthStatus::Maintenance);
     log.apply(adopt(6, None));
-    log.apply(adopt(5, asked));
+    log.apply(adopt(5, requested));
     assert_ne!(log.status("b"), HealthStatus::Maintenance, "a deletion is not undone");
 }
 
 #[test]
 fn semantics_18_a_window_that_begins_or_ends_without_a_leader_is_not_lost() {
-    let mut log = Harness::founded();
+    let mut log = Harness::bootstrapped();
     log.declare("a");
     log.at(1_000).result("a", Outcome::passed());
-    let asked = Some(window(&log, 1));
+    let requested = Some(window(&log, 1));
     let name = || "m".to_owned();
-    log.apply(Command::AdoptMaintenance { name: name(), version: 1, window: asked });
+    log.apply(Command::AdoptMaintenance { name: name(), version: 1, window: requested });
     log.reload();
     log.new_term(3_600_000);
     assert_eq!(log.status("a"), HealthStatus::Healthy, "it ended in the gap");
@@ -283,19 +283,19 @@ fn semantics_18_a_window_that_begins_or_ends_without_a_leader_is_not_lost() {
 }
 
 #[test]
-fn semantics_20_a_push_moves_forward_and_not_far_ahead() {
-    let mut log = Harness::founded();
+fn semantics_20_push_timestamps_must_increase_and_not_be_far_ahead() {
+    let mut log = Harness::bootstrapped();
     log.declare_push("p");
     assert!(matches!(log.at(1_000).push("p", 100), Reply::Pushed { .. }));
-    assert!(matches!(log.push("p", 100), Reply::Refused(Refusal::Older(_))));
-    assert!(matches!(log.push("p", 10_000_000), Reply::Refused(Refusal::Ahead(_))));
+    assert!(matches!(log.push("p", 100), Reply::Rejected(Rejection::Older(_))));
+    assert!(matches!(log.push("p", 10_000_000), Reply::Rejected(Rejection::Ahead(_))));
     assert!(matches!(log.push("p", 101), Reply::Pushed { .. }));
     assert_eq!(log.status("p"), HealthStatus::Healthy);
 }
 
 #[test]
-fn the_store_holds_what_memory_holds() {
-    let mut log = Harness::founded();
+fn stored_state_equals_in_memory_state() {
+    let mut log = Harness::bootstrapped();
     log.declare("a");
     log.declare("b");
     log.at(1_000).result("a", Outcome::critical("refused"));
@@ -347,7 +347,7 @@ proptest! {
     }
 
     #[test]
-    fn semantics_7_coverage_adds_up_whatever_happens(script in any_script()) {
+    fn semantics_7_coverage_adds_up_for_any_log(script in any_script()) {
         let log = run(&script);
         for id in ["a", "b", "c"] {
             if let Some(coverage) = log.coverage(id) {
@@ -359,7 +359,7 @@ proptest! {
     #[test]
     fn restarting_from_the_store_at_any_point_changes_nothing(script in any_script(), at in 0usize..40) {
         let straight = run(&script);
-        let mut resumed = Harness::founded();
+        let mut resumed = Harness::bootstrapped();
         for (number, step) in script.steps().iter().enumerate() {
             if number == at {
                 resumed.reload();
@@ -372,7 +372,7 @@ proptest! {
 
 #[test]
 fn semantics_19_a_version_that_is_adopted_leaves_the_staged_parts_of_a_newer_one() {
-    let mut log = Harness::founded();
+    let mut log = Harness::bootstrapped();
     for (version, id) in [(1, "a"), (2, "b")] {
         let specs = vec![harness::spec(id)];
         log.apply(Command::StageConfig { version, part: 0, specs });

@@ -7,7 +7,7 @@ use model::{
 
 use super::{Context, events, feed, maintenance, observe, parents};
 use crate::{
-    command::{Refusal, Reply},
+    command::{Rejection, Reply},
     state::TimerKey,
 };
 
@@ -15,14 +15,14 @@ pub(super) fn fire_due(context: &mut Context<'_>) {
     while let Some((_, key)) = context.state.timers.pop(context.state.head.time) {
         match key {
             TimerKey::Window(name) => maintenance::refresh_window(context, &name),
-            TimerKey::Silence(id) => fall_silent(context, &id),
-            TimerKey::Feed(source, name) => feed::fall_silent(context, &source, &name),
-            TimerKey::Alone(id) => parents::stands_alone(context, &id),
+            TimerKey::Stale(id) => mark_stale(context, &id),
+            TimerKey::Feed(source, name) => feed::time_out(context, &source, &name),
+            TimerKey::GraceEnd(id) => parents::end_grace_period(context, &id),
         }
     }
 }
 
-fn fall_silent(context: &mut Context<'_>, id: &ResourceId) {
+fn mark_stale(context: &mut Context<'_>, id: &ResourceId) {
     let Some(resource) = context.resource(id).cloned() else { return };
     let silence = resource.spec.policy.stale_after;
     let is_probed = resource.spec.check.is_probed();
@@ -37,24 +37,24 @@ fn fall_silent(context: &mut Context<'_>, id: &ResourceId) {
     } else if context.rules() >= 2 {
         // Reasons are replicated state: changing these texts requires a new rules version.
         let never = resource.state.health.is_unchecked();
-        let missed = resource.state.missed.map(|missed| observe::why(&resource, missed));
+        let missed = resource.state.missed.map(|missed| observe::explain_miss(&resource, missed));
         match (missed, never) {
             (Some(missed), _) => reason = format!("{reason}: {missed}"),
             (None, true) => reason = format!("{reason}, and none before"),
             (None, false) => {}
         }
     }
-    events::decide(context, (*resource).clone(), Input::Silent(reason));
+    events::evaluate(context, (*resource).clone(), Input::Silent(reason));
 }
 
 /// `Troubled`: publishes an event for a problem that was only displayed while the node could not write.
-pub(super) fn troubled(context: &mut Context<'_>, id: &ResourceId, reason: &str) -> Reply {
+pub(super) fn record_outage(context: &mut Context<'_>, id: &ResourceId, reason: &str) -> Reply {
     let Some(resource) = context.resource(id).cloned() else {
-        return Reply::Refused(Refusal::NotFound);
+        return Reply::Rejected(Rejection::NotFound);
     };
     let mut resource = (*resource).clone();
     // Give the next check time to run before the resource becomes stale.
     resource.state.heard = context.now();
-    events::decide(context, resource, Input::Troubled(reason.to_owned()));
+    events::evaluate(context, resource, Input::Troubled(reason.to_owned()));
     Reply::Done
 }

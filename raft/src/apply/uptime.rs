@@ -5,12 +5,12 @@ use std::io;
 use model::{
     Millis, Resource,
     event::EventKind,
-    uptime::{LONGEST, Mark},
+    uptime::{MAX_PERIOD, Mark},
 };
 
 use super::Context;
 use crate::{
-    state::{SIXTH, Unled},
+    state::{ALERTING_RULES, LeaderlessPeriod},
     store::{
         disk::Space,
         keys::{Kind, after},
@@ -18,16 +18,16 @@ use crate::{
 };
 
 /// One week more than the longest period that can be queried.
-pub(super) const KEPT: Millis = Millis(LONGEST.0 + 7 * 86_400_000);
+pub(super) const RETENTION: Millis = Millis(MAX_PERIOD.0 + 7 * 86_400_000);
 /// A shard with resources writes an entry at least every 90 seconds, so a shorter pause does not indicate an outage.
 /// For probed resources the ledger records those.
-const PAUSE: Millis = Millis::from_secs(120);
-const SET_BACK: Millis = Millis::from_secs(2 * 3_600);
-const REASON: usize = 200;
+const MIN_LEADERLESS_PERIOD: Millis = Millis::from_secs(120);
+const MAX_CLOCK_SETBACK: Millis = Millis::from_secs(2 * 3_600);
+const MAX_REASON_CHARS: usize = 200;
 
 /// Updates the uptime records for an event.
-pub(super) fn told(context: &mut Context<'_>, resource: &Resource, kind: EventKind) {
-    if context.rules() < SIXTH {
+pub(super) fn on_event(context: &mut Context<'_>, resource: &Resource, kind: EventKind) {
+    if context.rules() < ALERTING_RULES {
         return;
     }
     match kind {
@@ -42,12 +42,14 @@ pub(super) fn told(context: &mut Context<'_>, resource: &Resource, kind: EventKi
 
 /// Records a resource's current health. The last record within one millisecond wins.
 pub(super) fn mark(context: &mut Context<'_>, resource: &Resource) {
-    let (at, reason) =
-        (context.clock(), resource.state.health.reason().chars().take(REASON).collect());
+    let (at, reason) = (
+        context.leader_clock(),
+        resource.state.health.reason().chars().take(MAX_REASON_CHARS).collect(),
+    );
     let key = context.keys.mark(resource.id(), at);
     // The clock was set back, so delete the marks that would appear to be later than this one. Only do so for a limited
     // range: a clock that is far behind may be the wrong one and must not erase history.
-    let later = after(&key)..context.keys.mark(resource.id(), at.plus(SET_BACK));
+    let later = after(&key)..context.keys.mark(resource.id(), at.plus(MAX_CLOCK_SETBACK));
     if at < context.wall() && !later.is_empty() {
         context.delete_range(later.start, later.end);
     }
@@ -55,22 +57,25 @@ pub(super) fn mark(context: &mut Context<'_>, resource: &Resource) {
 }
 
 /// Records a leaderless period if a term starts long enough after the previous entry.
-pub(super) fn led_again(context: &mut Context<'_>, pause: Millis) {
-    if context.rules() >= SIXTH && pause >= PAUSE && !context.state.resources.is_empty() {
-        let now = context.clock();
+pub(super) fn on_term_start(context: &mut Context<'_>, pause: Millis) {
+    if context.rules() >= ALERTING_RULES
+        && pause >= MIN_LEADERLESS_PERIOD
+        && !context.state.resources.is_empty()
+    {
+        let now = context.leader_clock();
         context.put(
-            context.keys.number(Kind::Unled, now.0.max(0).cast_unsigned()),
-            &Unled(now.minus(pause), now),
+            context.keys.number(Kind::Leaderless, now.0.max(0).cast_unsigned()),
+            &LeaderlessPeriod(now.minus(pause), now),
         );
     }
 }
 
 /// Deletes expired records, except the mark that is still in effect.
 pub(super) fn trim(context: &mut Context<'_>) -> io::Result<()> {
-    if context.rules() < SIXTH {
+    if context.rules() < ALERTING_RULES {
         return Ok(());
     }
-    let (keys, horizon) = (context.keys, context.clock().minus(KEPT));
+    let (keys, horizon) = (context.keys, context.leader_clock().minus(RETENTION));
     for id in context.state.resources.keys().cloned().collect::<Vec<_>>() {
         let first = keys.resource(Kind::Mark, &id);
         if let Some((in_force, _)) =
@@ -81,8 +86,8 @@ pub(super) fn trim(context: &mut Context<'_>) -> io::Result<()> {
         }
     }
     context.delete_range(
-        keys.single(Kind::Unled),
-        keys.number(Kind::Unled, horizon.0.max(0).cast_unsigned()),
+        keys.single(Kind::Leaderless),
+        keys.number(Kind::Leaderless, horizon.0.max(0).cast_unsigned()),
     );
     Ok(())
 }

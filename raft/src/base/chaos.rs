@@ -115,7 +115,7 @@ struct Plan {
 struct Point {
     percent: f64,
     after: u64,
-    most: u64,
+    max_hits: u64,
     kind: Kind,
     value: u64,
     passed: AtomicU64,
@@ -187,10 +187,15 @@ impl Plan {
             if name == "seed" {
                 plan.seed = action.parse().map_err(|_| format!("{part}: expected a number"))?;
             } else if NAMES.contains(&name) {
-                let point = Point::parse(action).ok_or_else(|| format!("{part}: invalid action, expected [P%][N+][M*]KIND[(VALUE)]"))?;
+                let point = Point::parse(action).ok_or_else(|| {
+                    format!("{part}: invalid action, expected [P%][N+][M*]KIND[(VALUE)]")
+                })?;
                 plan.points.insert(name.to_owned(), point);
             } else {
-                return Err(format!("{name}: unknown fail point; valid names are {}", NAMES.join(", ")));
+                return Err(format!(
+                    "{name}: unknown fail point; valid names are {}",
+                    NAMES.join(", ")
+                ));
             }
         }
         Ok(plan)
@@ -201,7 +206,7 @@ impl Point {
     fn parse(action: &str) -> Option<Self> {
         let (percent, action) = action.split_once('%').unwrap_or(("100", action));
         let (after, action) = action.split_once('+').unwrap_or(("0", action));
-        let (most, action) = action.split_once('*').unwrap_or(("18446744073709551615", action));
+        let (max, action) = action.split_once('*').unwrap_or(("18446744073709551615", action));
         let (kind, value) = match action.split_once('(') {
             Some((kind, rest)) => (kind, rest.strip_suffix(')')?),
             None => (action, "0"),
@@ -217,7 +222,7 @@ impl Point {
         Some(Self {
             percent: percent.parse().ok()?,
             after: after.parse().ok()?,
-            most: most.parse().ok()?,
+            most: max.parse().ok()?,
             kind,
             value: value.parse().ok()?,
             passed: AtomicU64::new(0),
@@ -244,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn a_point_strikes_as_often_as_it_was_told() {
+    fn a_fail_point_triggers_as_configured() {
         assert_eq!(struck("return", 2), [true, true]);
         assert_eq!(struck("1+abort", 3), [false, true, true]);
         assert_eq!(struck("1+1*return(5)", 4), [false, true, false, false]);
@@ -254,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn what_names_no_point_or_no_action_is_refused() {
+    fn unknown_fail_points_and_actions_are_rejected() {
         let plan = Plan::parse("seed=3; bug-skip-fsync=1%return;before-sync=sleep(20)").unwrap();
         assert_eq!((plan.seed, plan.points.len()), (3, 2));
         assert_eq!(plan.points["before-sync"].value, 20);

@@ -180,7 +180,7 @@ pub enum OpenError {
          ({node}); replace this node (run bellwether cluster replace NODE against another node) and start it \
          with an empty data_dir, so that it joins as a new node"
     )]
-    NotAlone {
+    NotSoleVoter {
         /// This node.
         node: NodeId,
         /// Another voter.
@@ -198,7 +198,7 @@ pub enum OpenError {
         "{0} exists, but the file CLUSTER next to it is missing: a restore was interrupted, or the file was \
          lost; empty the data_dir and restore the backup again (bellwether backup restore)"
     )]
-    Nobodys(PathBuf),
+    IdentityMissing(PathBuf),
     /// A record is damaged.
     #[error(
         "stored record is damaged: {0}; restore the data directory from a copy, or move it away to start afresh"

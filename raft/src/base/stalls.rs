@@ -15,16 +15,16 @@ use tokio::time::{Instant, sleep_until};
 
 const TICK: Duration = Duration::from_millis(20);
 /// Normal timer lateness, which does not count as a stall.
-const USUAL: Duration = Duration::from_millis(10);
+const TIMER_SLACK: Duration = Duration::from_millis(10);
 
 /// Total stall time. Clones share it.
 #[derive(Debug, Clone)]
 pub struct Stalls {
-    counted: Arc<Counted>,
+    counted: Arc<StallCounters>,
 }
 
 #[derive(Debug)]
-struct Counted {
+struct StallCounters {
     began: Instant,
     /// Total of the finished stalls, in microseconds.
     sum: AtomicU64,
@@ -36,11 +36,14 @@ impl Stalls {
     /// Starts the monitoring task, which runs until the last clone is dropped.
     #[must_use]
     pub fn watch() -> Self {
-        let counted =
-            Counted { began: Instant::now(), sum: AtomicU64::new(0), due: micros(TICK).into() };
-        let counted = Arc::new(counted);
-        tokio::spawn(watch(Arc::downgrade(&counted), counted.began + TICK));
-        Self { counted }
+        let stall_counters = StallCounters {
+            began: Instant::now(),
+            sum: AtomicU64::new(0),
+            due: micros(TICK).into(),
+        };
+        let stall_counters = Arc::new(stall_counters);
+        tokio::spawn(watch(Arc::downgrade(&stall_counters), stall_counters.began + TICK));
+        Self { counted: stall_counters }
     }
 
     /// Returns the total stall time, including a stall in progress.
@@ -50,23 +53,23 @@ impl Stalls {
     }
 }
 
-impl Counted {
+impl StallCounters {
     fn overdue(&self) -> Duration {
         let due = Duration::from_micros(self.due.load(SeqCst));
         let late = self.began.elapsed().saturating_sub(due);
-        if late > USUAL { late } else { Duration::ZERO }
+        if late > TIMER_SLACK { late } else { Duration::ZERO }
     }
 }
 
-async fn watch(counted: Weak<Counted>, mut due: Instant) {
+async fn watch(stall_counters: Weak<StallCounters>, mut due: Instant) {
     loop {
         sleep_until(due).await;
-        let Some(counted) = counted.upgrade() else { return };
-        let late = counted.overdue();
+        let Some(stall_counters) = stall_counters.upgrade() else { return };
+        let late = stall_counters.overdue();
         due = Instant::now() + TICK;
         // With this order, a concurrent reader counts a stall twice instead of missing it.
-        counted.sum.fetch_add(micros(late), SeqCst);
-        counted.due.store(micros(due - counted.began), SeqCst);
+        stall_counters.sum.fetch_add(micros(late), SeqCst);
+        stall_counters.due.store(micros(due - stall_counters.began), SeqCst);
     }
 }
 
@@ -79,7 +82,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_stall_counts_at_once_and_once() {
+    async fn a_stall_is_counted_immediately() {
         let stalls = Stalls::watch();
         tokio::time::sleep(Duration::from_millis(50)).await;
         let before = stalls.sum();

@@ -10,7 +10,7 @@ use super::ConfigDocument;
 
 /// One step of applying a configuration.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub enum Applied {
+pub enum ApplyConfigStep {
     /// `meta`: records the document.
     Document {
         /// The document.

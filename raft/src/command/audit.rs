@@ -3,20 +3,20 @@
 use model::{NodeId, WallTime, access::Role, maintenance::Maintenance, selector::Selector};
 use serde::{Deserialize, Serialize};
 
-use super::{Command, NodeStanding, Registration, Removal, SinkChange, TurnChange};
+use super::{Command, NodeStanding, Registration, Removal, RestartLockChange, SinkChange};
 
 /// A change and its audit record. Both are stored atomically.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Audited {
     /// The audit record.
-    pub deed: Deed,
+    pub record: AuditRecord,
     /// The requested change.
-    pub asked: Asked,
+    pub action: AuditedAction,
 }
 
 /// The audit record of a request, and the caller's scope.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Deed {
+pub struct AuditRecord {
     /// A single-line JSON object, written by the node that received the request.
     pub text: String,
     /// The caller's scope. Resources outside it cannot be changed.
@@ -25,9 +25,9 @@ pub struct Deed {
 
 /// An action that can be audited.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub enum Asked {
+pub enum AuditedAction {
     /// `meta`: an action outside the replicated state. It is audited before it is performed.
-    Elsewhere,
+    External,
     /// See [`Command::Register`].
     Register(Box<Registration>),
     /// See [`Command::Remove`].
@@ -39,8 +39,8 @@ pub enum Asked {
         /// The window; absent to delete.
         window: Option<Maintenance>,
     },
-    /// See [`Command::StandNode`].
-    StandNode {
+    /// See [`Command::SetNodeState`].
+    SetNodeState {
         /// The node.
         node: NodeId,
         /// The new state.
@@ -59,8 +59,8 @@ pub enum Asked {
     AddToken(Box<Token>),
     /// `meta`: revokes the token with this id.
     RevokeToken(String),
-    /// See [`Command::Turn`].
-    Turn(TurnChange),
+    /// See [`Command::RestartLock`].
+    RestartLock(RestartLockChange),
     /// See [`Command::ReplaceNode`].
     ReplaceNode {
         /// Its id.
@@ -86,21 +86,21 @@ pub struct Token {
     /// The expiry time, if any.
     pub expires_at: Option<WallTime>,
     /// The creation time, assigned when the command is applied.
-    pub made_at: WallTime,
+    pub created_at: WallTime,
     /// True for the login session of a user who signed in through an identity provider.
     pub is_session: bool,
 }
 
-impl Asked {
+impl AuditedAction {
     /// Returns true if the action is applied in `meta`.
     pub(crate) const fn is_for_meta(&self) -> bool {
         !matches!(self, Self::Register(_) | Self::Remove(_) | Self::ChangeSink(_))
     }
 
-    /// Converts the action to a command, which is audited if `deed` is given.
-    pub(crate) fn by(self, deed: Option<Deed>) -> Command {
-        let Some(deed) = deed else { return self.unaudited() };
-        Command::Audited(Box::new(Audited { deed, asked: self }))
+    /// Converts the action to a command, which is audited if `audit` is given.
+    pub(crate) fn into_command(self, audit: Option<AuditRecord>) -> Command {
+        let Some(audit) = audit else { return self.unaudited() };
+        Command::Audited(Box::new(Audited { record: audit, action: self }))
     }
 
     fn unaudited(self) -> Command {
@@ -108,14 +108,16 @@ impl Asked {
             Self::Register(registration) => Command::Register(registration),
             Self::Remove(removal) => Command::Remove(removal),
             Self::SetMaintenance { name, window } => Command::SetMaintenance { name, window },
-            Self::StandNode { node, standing, left } => Command::StandNode { node, standing, left },
+            Self::SetNodeState { node, standing, left } => {
+                Command::SetNodeState { node, standing, left }
+            }
             Self::AllowNode { node } => Command::AllowNode { node },
             Self::ChangeSink(change) => Command::ChangeSink(change),
-            Self::Turn(change) => Command::Turn(change),
+            Self::RestartLock(change) => Command::RestartLock(change),
             Self::ReplaceNode { node, left } => Command::ReplaceNode { node, left },
             // These actions are always audited.
-            Self::Elsewhere | Self::AddToken(_) | Self::RevokeToken(_) => {
-                Self::by(self, Some(Deed::default()))
+            Self::External | Self::AddToken(_) | Self::RevokeToken(_) => {
+                Self::into_command(self, Some(AuditRecord::default()))
             }
         }
     }

@@ -6,7 +6,7 @@ use model::NodeId;
 use serde::{Deserialize, Serialize};
 
 /// The id of the node that bootstrapped the cluster. It is the only node that never joined.
-pub(crate) const FOUNDER: NodeId = NodeId(1);
+pub(crate) const BOOTSTRAP_NODE: NodeId = NodeId(1);
 
 /// The SHA-256 digest of a public key, as certificates carry it (RFC 5280, `subjectPublicKeyInfo`).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -14,24 +14,24 @@ pub struct KeyDigest(pub [u8; 32]);
 
 /// The identity in a node's certificate.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Shown {
+pub struct CertIdentity {
     /// The names in the certificate.
     pub names: Vec<String>,
     /// The digest of its public key.
     pub key: KeyDigest,
 }
 
-impl Shown {
+impl CertIdentity {
     /// Returns true if the certificate contains this name, ignoring case.
     #[must_use]
-    pub fn carries(&self, name: &str) -> bool {
+    pub fn has_name(&self, name: &str) -> bool {
         self.names.iter().any(|carried| carried.eq_ignore_ascii_case(name))
     }
 }
 
 /// The information that a node reports about itself.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NodeFacts {
+pub struct NodeDescription {
     /// Its name, unique within the cluster.
     pub name: String,
     /// Its region; may be empty.

@@ -2,7 +2,7 @@
 
 use model::{
     Generation, NodeId, Owner, Resource, ResourceId, Revision,
-    delivery::{Outdated, SinkCursor},
+    delivery::{SinkCursor, StaleSession},
 };
 use serde::{Deserialize, Serialize};
 
@@ -33,7 +33,7 @@ pub enum Reply {
     /// A version, epoch or time, depending on the command.
     Version(u64),
     /// The command was rejected and changed nothing.
-    Refused(Refusal),
+    Rejected(Rejection),
     /// The id assigned to a node.
     Node(NodeId),
     /// A sink's cursor after the change.
@@ -69,7 +69,7 @@ pub enum ReportReply {
 
 /// The reason why a command was rejected.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-pub enum Refusal {
+pub enum Rejection {
     /// The resource has another owner.
     #[error("the resource is managed by {0}")]
     OwnedBy(Owner),
@@ -99,13 +99,13 @@ pub enum Refusal {
     WrongGroup,
     /// A limit of the group is reached.
     #[error("{0}")]
-    Full(String),
+    LimitReached(String),
     /// Another member has this name.
     #[error("node {1} is named {0} already; give this one another node.name")]
-    NodeName(String, NodeId),
+    NodeNameTaken(String, NodeId),
     /// A node with another name has joined with this join key.
     #[error("node {0} ({1}) has joined with a copy of this data_dir; empty it")]
-    NodeKey(NodeId, String),
+    JoinKeyReused(NodeId, String),
     /// Another node was removed after the safety check.
     #[error("another node was removed at the same time; check bellwether cluster status and retry")]
     NodesChanged,
@@ -120,7 +120,7 @@ pub enum Refusal {
     NodeRemoved(NodeId),
     /// A newer publisher session of the sink has started.
     #[error("{0}")]
-    SinkOutdated(Outdated),
+    SinkOutdated(StaleSession),
     /// The idempotency key was used for a different request.
     #[error("the Idempotency-Key was used for another request within the last 10 minutes")]
     KeyReused,
@@ -129,7 +129,7 @@ pub enum Refusal {
         "its certificate belongs to node {0} ({1}), which was removed from the cluster; to allow it to rejoin, \
          run bellwether cluster allow {1} against a member"
     )]
-    NodeBarred(NodeId, String),
+    NodeBanned(NodeId, String),
     /// Only a removed node needs permission to rejoin.
     #[error("node {0} was not removed from the cluster")]
     NodeNotRemoved(NodeId),
@@ -138,10 +138,10 @@ pub enum Refusal {
     SourceReplaced,
     /// The resource is outside the caller's scope.
     #[error("your permissions are limited to resources that match {0}")]
-    OutOfReach(String),
+    OutOfScope(String),
     /// The node cannot be replaced, because it still responds.
     #[error("node {0} still responds; stop it first")]
-    NodeAnswers(NodeId),
+    NodeAlive(NodeId),
     /// The node cannot be replaced, because a group would lose its quorum.
     #[error(
         "without node {0}, {1} would have no majority; start the nodes that are down, or add one"

@@ -54,7 +54,7 @@ impl Applier {
     ///
     /// # Errors
     /// The job panicked.
-    pub(crate) async fn beside<T: Send + 'static>(
+    pub(crate) async fn run_blocking<T: Send + 'static>(
         &self,
         job: impl FnOnce() -> T + Send + 'static,
     ) -> io::Result<T> {
@@ -114,7 +114,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn jobs_run_in_order_and_a_panic_ends_only_its_own() {
+    async fn jobs_run_in_order_and_a_panic_fails_only_its_own_job() {
         let applier = Applier::start().unwrap();
         assert_eq!(applier.run(|| 1).await.unwrap(), 1);
         let error = applier.run(|| -> u8 { panic!("out of order") }).await.unwrap_err();

@@ -26,9 +26,9 @@ use tracing::{debug, warn};
 
 use super::{
     Leadership, Role,
+    heartbeat_gate::HeartbeatGate,
     machine::{Raft, Replica},
     read_index,
-    silence::Silence,
     slowdown::Slowdown,
 };
 use crate::{
@@ -38,28 +38,28 @@ use crate::{
     failpoint,
     store::{
         disk::Fatal,
+        disk_space::DiskSpace,
         log::LogStore,
-        room::Room,
         types::{CommittedLeaderId, ServerMetrics, TypeConfig},
     },
 };
-use in_flight::{Callers, Cargo, EntryInFlight, InFlight};
-use packing::fitting;
+use in_flight::{Callers, EntryInFlight, EntryKind, InFlight};
+use packing::take_batch;
 
 /// Maximum number of commands per entry.
-const MOST: usize = 1_024;
+const MAX_COMMANDS_PER_ENTRY: usize = 1_024;
 /// An entry that is not committed within this time has an unknown outcome.
-const DEADLINE: Duration = Duration::from_secs(10);
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for a new leader to confirm that it has applied all committed entries.
-const BARRIER: Duration = Duration::from_secs(2);
+const BARRIER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Interval at which the leader of a multi-voter group checks that it still has a quorum.
-const LOOK: Duration = Duration::from_millis(100);
+const LEADERSHIP_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Interval at which an idle group proposes a tick.
-const IDLE: Duration = Duration::from_secs(10);
+const IDLE_TICK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The result of an applied proposal.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct Answer {
+pub struct Committed {
     /// The command's reply.
     pub reply: Reply,
     /// The log index of its entry.
@@ -75,10 +75,10 @@ pub(crate) struct Pending {
     pub(crate) envelope: Envelope,
     /// Its encoded size in bytes.
     pub(crate) size: usize,
-    pub(crate) answer: oneshot::Sender<Result<Answer, ProposeError>>,
+    pub(crate) reply_tx: oneshot::Sender<Result<Committed, ProposeError>>,
 }
 
-type Landing = Result<(Vec<Reply>, Revision, Term), ProposeError>;
+type CommitResult = Result<(Vec<Reply>, Revision, Term), ProposeError>;
 
 /// The batching task of one group.
 pub(crate) struct Batcher {
@@ -89,14 +89,14 @@ pub(crate) struct Batcher {
     pub(crate) log: LogStore,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) inbox: mpsc::Receiver<Pending>,
-    pub(crate) room: Option<Arc<Room>>,
+    pub(crate) disk_space: Option<Arc<DiskSpace>>,
     /// Called if consensus stops unexpectedly, which would leave the group without a leader or with a stale view of it.
     pub(crate) fatal: Fatal,
     /// The leadership state according to openraft.
     pub(crate) consensus: ServerMetrics,
     /// The role published to the rest of the node. It becomes `Leader` only once the term is open.
     pub(crate) role: watch::Sender<Role>,
-    pub(crate) silence: Silence,
+    pub(crate) gate: HeartbeatGate,
     pub(crate) slowdown: Slowdown,
     /// True while writes are paused for a leadership transfer.
     pub(crate) paused: watch::Receiver<bool>,
@@ -106,10 +106,10 @@ impl Batcher {
     /// Runs until the inbox is closed and all in-flight entries have completed.
     pub(crate) async fn run(mut self) {
         let mut in_flight = InFlight::default();
-        let (mut waiting, mut ended) = (Vec::with_capacity(MOST), false);
+        let (mut waiting, mut ended) = (Vec::with_capacity(MAX_COMMANDS_PER_ENTRY), false);
         self.follow_leadership().await;
-        let mut look = interval(LOOK);
-        look.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut poll = interval(LEADERSHIP_POLL_INTERVAL);
+        poll.set_missed_tick_behavior(MissedTickBehavior::Delay);
         // Tracked outside the `select!`, so that other wake-ups do not postpone an idle shard's tick.
         let (mut quiet_since, mut led) = (Instant::now(), false);
         loop {
@@ -120,9 +120,10 @@ impl Batcher {
                 quiet_since = Instant::now();
             }
             let paused = *self.paused.borrow() && leads;
-            let can_send = (in_flight.has_room() || !leads) && !paused;
+            let can_send = (in_flight.has_capacity() || !leads) && !paused;
             let idle = in_flight.is_empty() && leads && !paused;
-            let until_due = self.until_due().min(IDLE.saturating_sub(quiet_since.elapsed()));
+            let until_due =
+                self.until_due().min(IDLE_TICK_INTERVAL.saturating_sub(quiet_since.elapsed()));
             tokio::select! {
                 biased;
                 changed = self.consensus.changed(), if !ended => match changed {
@@ -134,22 +135,22 @@ impl Batcher {
                     }
                 },
                 // A persistent interval, so that a busy inbox cannot postpone it.
-                _ = look.tick(), if !self.is_settled() => {
+                _ = poll.tick(), if !self.is_settled() => {
                     self.follow_leadership().await;
                     // A term that is slow to open must not starve the inbox.
-                    look.reset_after(self.slowdown.scale(LOOK));
+                    poll.reset_after(self.slowdown.scale(LEADERSHIP_POLL_INTERVAL));
                 }
                 Ok(()) = self.paused.changed() => {}
-                Some((callers, landing)) = in_flight.landed(), if !in_flight.is_empty() => {
-                    deliver(self.shard, callers, landing);
+                Some((callers, result)) = in_flight.next_completed(), if !in_flight.is_empty() => {
+                    deliver(self.shard, callers, result);
                 }
                 () = ready(()), if can_send && !waiting.is_empty() => {
                     quiet_since = Instant::now();
-                    if let Some(entry) = self.launch(fitting(&mut waiting)) {
+                    if let Some(entry) = self.launch(take_batch(&mut waiting)) {
                         in_flight.begin(entry);
                     }
                 }
-                count = self.inbox.recv_many(&mut waiting, MOST), if can_send => {
+                count = self.inbox.recv_many(&mut waiting, MAX_COMMANDS_PER_ENTRY), if can_send => {
                     if count == 0 {
                         break;
                     }
@@ -162,8 +163,8 @@ impl Batcher {
                 }
             }
         }
-        while let Some((callers, landing)) = in_flight.landed().await {
-            deliver(self.shard, callers, landing);
+        while let Some((callers, result)) = in_flight.next_completed().await {
+            deliver(self.shard, callers, result);
         }
     }
 
@@ -195,7 +196,7 @@ impl Batcher {
         }
         let data = self.raft.data_metrics();
         let heard = data.borrow_watched().last_quorum_acked;
-        heard.is_some_and(|at| at.elapsed() < self.slowdown.scale(LEASE)) && !self.silence.holds()
+        heard.is_some_and(|at| at.elapsed() < self.slowdown.scale(LEASE)) && !self.gate.is_closed()
     }
 
     /// Returns true if this node was just elected: it has no quorum response yet and has not opened its term, which
@@ -224,7 +225,7 @@ impl Batcher {
             Ok(term) => self.open_term(term).await,
             Err(leader) => Role::Follower { leader },
         };
-        self.role.send_if_modified(|former| std::mem::replace(former, role) != role);
+        self.role.send_if_modified(|previous| std::mem::replace(previous, role) != role);
     }
 
     /// Applies everything that previous leaders committed, then opens the term.
@@ -239,7 +240,7 @@ impl Batcher {
         }
         let barrier = self.raft.ensure_linearizable(read_index(&self.slowdown));
         let follower = Role::Follower { leader: None };
-        match self.slowdown.timeout(BARRIER, barrier).await {
+        match self.slowdown.timeout(BARRIER_TIMEOUT, barrier).await {
             Ok(Ok(_)) => {}
             Ok(Err(error)) => {
                 debug!(shard = %self.shard, term, %error, "no quorum confirmed the leadership");
@@ -274,9 +275,11 @@ impl Batcher {
     async fn has_applied_its_log(&self) -> bool {
         let last = self.log.last().map_or(0, |id| id.index);
         let mut applied = self.replica.applied();
-        let level =
-            self.slowdown.timeout(BARRIER, applied.wait_for(|applied| applied.0 >= last)).await;
-        level.is_ok_and(|waited| waited.is_ok())
+        let caught_up = self
+            .slowdown
+            .timeout(BARRIER_TIMEOUT, applied.wait_for(|applied| applied.0 >= last))
+            .await;
+        caught_up.is_ok_and(|waited| waited.is_ok())
     }
 
     /// Returns the time since the previous command (SEMANTICS 1). Uses the boot clock if that entry was stamped in this
@@ -308,7 +311,7 @@ impl Batcher {
     }
 
     fn launch(&self, pending: Vec<Pending>) -> Option<EntryInFlight> {
-        let (envelopes, callers) = pending.into_iter().map(|p| (p.envelope, p.answer)).unzip();
+        let (envelopes, callers) = pending.into_iter().map(|p| (p.envelope, p.reply_tx)).unzip();
         self.propose(envelopes, callers)
     }
 
@@ -320,7 +323,7 @@ impl Batcher {
         };
         let now = self.clock.boot_millis();
         let stamp = self.stamp(false, now.saturating_sub(leadership.base), now);
-        let cargo = Cargo::of(&envelopes);
+        let kind = EntryKind::of(&envelopes);
         let proposal = Proposal { stamp, envelopes: envelopes.into() };
         let attempt = write(
             self.raft.clone(),
@@ -329,13 +332,13 @@ impl Batcher {
             leadership.term.0,
             proposal,
         );
-        let landing = async move { (callers, attempt.await) }.boxed();
-        Some(EntryInFlight { cargo, landing })
+        let result = async move { (callers, attempt.await) }.boxed();
+        Some(EntryInFlight { kind, completion: result })
     }
 
     /// Proposes a tick, which fires timers and runs retention. Retention is how a full disk regains space.
     fn tick(&self) -> Option<EntryInFlight> {
-        if self.room.as_ref().is_some_and(|room| room.is_critical()) {
+        if self.disk_space.as_ref().is_some_and(|space| space.is_critical()) {
             return None;
         }
         self.propose(vec![Command::Tick.into()], Vec::new())
@@ -350,11 +353,16 @@ impl Batcher {
     }
 
     fn until_due(&self) -> Duration {
-        let full = self.room.as_ref().is_some_and(|room| room.is_full());
-        let Some(leadership) = self.leadership().filter(|_| !full) else { return IDLE };
+        let full = self.disk_space.as_ref().is_some_and(|space| space.is_full());
+        let Some(leadership) = self.leadership().filter(|_| !full) else {
+            return IDLE_TICK_INTERVAL;
+        };
         let now = leadership.shard_time(self.clock.boot_millis());
         let next = self.replica.state.read().timers.next();
-        next.map_or(IDLE, |due: ShardTime| due.since(now).max(Millis(1)).as_duration()).min(IDLE)
+        next.map_or(IDLE_TICK_INTERVAL, |due: ShardTime| {
+            due.since(now).max(Millis(1)).as_duration()
+        })
+        .min(IDLE_TICK_INTERVAL)
     }
 }
 
@@ -365,15 +373,15 @@ async fn write(
     shard: ShardId,
     term: u64,
     proposal: Proposal,
-) -> Landing {
-    let (responder, landed) = ProgressResponder::<TypeConfig, _>::complete_only();
+) -> CommitResult {
+    let (responder, completed) = ProgressResponder::<TypeConfig, _>::complete_only();
     let leader = CommittedLeaderId::new(term);
     let sent = raft.write(proposal).with_leader(leader).responder(responder).await;
     if let Err(fatal) = sent {
         debug!(%shard, %fatal, "consensus has stopped");
         return Err(ProposeError::Stopping(shard));
     }
-    match slowdown.timeout(DEADLINE, landed).await {
+    match slowdown.timeout(COMMIT_TIMEOUT, completed).await {
         Ok(Ok(Ok(response))) => {
             if let Some(millis) = failpoint!("bug-publish-before-commit") {
                 sleep(Duration::from_millis(millis)).await;
@@ -388,12 +396,12 @@ async fn write(
     }
 }
 
-fn deliver(shard: ShardId, callers: Callers, landing: Landing) {
-    match landing {
+fn deliver(shard: ShardId, callers: Callers, result: CommitResult) {
+    match result {
         Ok((replies, revision, term)) => {
             for (caller, reply) in callers.into_iter().zip(replies) {
                 // If the caller is gone, the write still stands and only the reply is lost.
-                let _ = caller.send(Ok(Answer { reply, revision, shard, term }));
+                let _ = caller.send(Ok(Committed { reply, revision, shard, term }));
             }
         }
         Err(error) => {

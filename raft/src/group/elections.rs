@@ -21,7 +21,7 @@ use tokio::{
 
 use super::{
     Group,
-    beat::at_once,
+    heartbeat::poll_once,
     machine::Raft,
     peer::PeerTransport,
     slowdown::{Factor, Slowdown},
@@ -33,13 +33,13 @@ const MARGIN: Duration = Duration::from_millis(20);
 /// Time that a replica has for its election before the next replica starts. Longer than a vote takes.
 const TURN: Duration = Duration::from_millis(300);
 /// Maximum poll interval. Shorter than any lease that starts in between.
-const LOOK: Duration = Duration::from_millis(250);
+const MAX_POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// An id that no node has.
-const NOBODY: u64 = u64::MAX;
+const NO_NODE: u64 = u64::MAX;
 
 /// A replica's election timer, driven by leader contact and votes. Clones share it.
 #[derive(Clone)]
-pub(crate) struct Calls {
+pub(crate) struct ElectionTimer {
     times: Arc<Mutex<Times>>,
     slowdown: Slowdown,
     transport: Arc<dyn PeerTransport>,
@@ -59,7 +59,7 @@ struct Times {
     begun: Option<Instant>,
 }
 
-impl Calls {
+impl ElectionTimer {
     pub(crate) fn new(slowdown: Slowdown, transport: Arc<dyn PeerTransport>) -> Self {
         let (announced, reset) = (Factor::ONE, Instant::now());
         let times = Times { leader: None, announced, reset, voted: None, begun: None };
@@ -67,7 +67,7 @@ impl Calls {
     }
 
     /// Records a message from a leader and its announced slowdown.
-    pub(crate) fn leader(&self, node: NodeId, announced: Factor) {
+    pub(crate) fn on_leader_message(&self, node: NodeId, announced: Factor) {
         let mut times = self.times.lock();
         (times.leader, times.announced) = (Some((node, Instant::now())), announced);
     }
@@ -85,18 +85,18 @@ impl Calls {
     }
 
     /// Returns true if a leader has sent a message within this time, whether or not it was accepted.
-    pub(crate) fn were_made(&self, within: Duration) -> bool {
+    pub(crate) fn leader_seen_within(&self, within: Duration) -> bool {
         self.times.lock().leader.is_some_and(|(_, at)| at.elapsed() < within)
     }
 
     /// Records a vote for another replica, which then gets time to announce its leadership.
-    pub(crate) fn voted(&self) {
+    pub(crate) fn on_vote(&self) {
         self.times.lock().voted = Some(Instant::now());
     }
 
     /// Handles a candidate that cannot win because its log is shorter than this replica's. Returns true if this replica
     /// must start an election, and records that start.
-    pub(crate) fn challenged(&self) -> bool {
+    pub(crate) fn on_stale_candidate(&self) -> bool {
         self.take_turn(0, 1)
     }
 
@@ -134,7 +134,8 @@ impl Group {
             (seen.state, seen.vote)
         };
         if state != ServerState::Leader {
-            return vote.committed && self.calls.were_made(self.calls.lease());
+            return vote.committed
+                && self.election_timer.leader_seen_within(self.election_timer.lease());
         }
         let acked = self.raft.data_metrics().borrow_watched().last_quorum_acked;
         self.raft.voter_ids().count() < 2
@@ -155,7 +156,7 @@ impl Drop for Elections {
 struct Watched {
     number: u64,
     raft: Raft,
-    calls: Calls,
+    timer: ElectionTimer,
     /// The vote at the last poll.
     vote: Option<StoredVote>,
 }
@@ -163,14 +164,18 @@ struct Watched {
 impl Elections {
     pub(crate) fn start(groups: &[Group]) -> Self {
         let watched = (0..).zip(groups).map(|(number, group)| {
-            let (raft, calls) = (group.raft.clone(), group.calls.clone());
-            Watched { number, raft, calls, vote: None }
+            let (raft, timer) = (group.raft.clone(), group.election_timer.clone());
+            Watched { number, raft, timer, vote: None }
         });
         let mut watched: Vec<Watched> = watched.collect();
         Self(tokio::spawn(async move {
             loop {
-                let next = watched.iter_mut().filter_map(Watched::look).min();
-                sleep(next.map_or(LOOK, |next| next - Instant::now()).min(LOOK)).await;
+                let next = watched.iter_mut().filter_map(Watched::poll).min();
+                sleep(
+                    next.map_or(MAX_POLL_INTERVAL, |next| next - Instant::now())
+                        .min(MAX_POLL_INTERVAL),
+                )
+                .await;
             }
         }))
     }
@@ -178,12 +183,12 @@ impl Elections {
 
 impl Watched {
     /// Starts an election if one is due, and returns the next deadline.
-    fn look(&mut self) -> Option<Instant> {
+    fn poll(&mut self) -> Option<Instant> {
         let (turn, turns) = self.turn()?;
-        if self.calls.take_turn(turn, turns) {
-            begin(&self.raft);
+        if self.timer.take_turn(turn, turns) {
+            start_pre_vote(&self.raft);
         }
-        Some(self.calls.due(turn, turns))
+        Some(self.timer.due(turn, turns))
     }
 
     /// Returns this replica's turn and the number of turns, or `None` if it is the leader or not a voter.
@@ -193,25 +198,25 @@ impl Watched {
         let vote = StoredVote::from(&seen.vote);
         if self.vote.replace(vote) != Some(vote) {
             // An election is under way, or has just ended.
-            self.calls.voted();
+            self.timer.on_vote();
         }
         if seen.state == ServerState::Leader {
-            let mut times = self.calls.times.lock();
+            let mut times = self.timer.times.lock();
             (times.reset, times.announced) = (Instant::now(), Factor::ONE);
             return None;
         }
         let voters: BTreeSet<u64> = seen.membership_config.membership().voter_ids().collect();
-        let leader = if vote.committed && vote.node != seen.id { vote.node } else { NOBODY };
+        let leader = if vote.committed && vote.node != seen.id { vote.node } else { NO_NODE };
         turn(&voters, leader, seen.id, self.number)
     }
 }
 
 /// Requests a pre-vote. If the group's queue is full, a later poll retries.
-pub(crate) fn begin(raft: &Raft) {
+pub(crate) fn start_pre_vote(raft: &Raft) {
     // openraft does not start a pre-vote during its own, longer lease. A transfer ends that lease.
     let vote = raft.server_metrics().borrow_watched().vote;
-    let _ = at_once(raft.handle_transfer_leader(TransferLeaderRequest::new(vote, NOBODY, None)));
-    let _ = at_once(raft.trigger().elect(true));
+    let _ = poll_once(raft.handle_transfer_leader(TransferLeaderRequest::new(vote, NO_NODE, None)));
+    let _ = poll_once(raft.trigger().elect(true));
 }
 
 /// Returns a voter's turn among the non-leaders. The order is rotated per group, so that a failed node's groups are
@@ -265,22 +270,22 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_turn_comes_after_the_lease_and_after_a_vote() {
-        let calls = Calls::new(Slowdown::start(), Arc::new(OneLink));
-        assert!(!calls.challenged(), "it has just started");
-        let due = |turn| calls.due(turn, 2) - Instant::now();
-        calls.leader(NodeId(1), Factor::from_percent(300));
+        let timer = ElectionTimer::new(Slowdown::start(), Arc::new(OneLink));
+        assert!(!timer.on_stale_candidate(), "it has just started");
+        let due = |turn| timer.due(turn, 2) - Instant::now();
+        timer.on_leader_message(NodeId(1), Factor::from_percent(300));
         assert_eq!(due(1), 3 * (LEASE + MARGIN + TURN), "the leader is slow");
-        calls.leader(NodeId(2), Factor::from_percent(300));
+        timer.on_leader_message(NodeId(2), Factor::from_percent(300));
         assert_eq!(due(0), LEASE + 3 * MARGIN, "its connection has closed");
-        calls.leader(NodeId(1), Factor::from_percent(0));
+        timer.on_leader_message(NodeId(1), Factor::from_percent(0));
         assert_eq!(due(0), LEASE + MARGIN);
         assert_eq!(due(1), LEASE + MARGIN + TURN);
         sleep(LEASE).await;
-        assert!(!calls.challenged());
-        calls.voted();
+        assert!(!timer.on_stale_candidate());
+        timer.on_vote();
         assert_eq!(due(0), TURN);
         sleep(TURN).await;
-        assert!(calls.challenged() && !calls.challenged(), "once per turn");
+        assert!(timer.on_stale_candidate() && !timer.on_stale_candidate(), "once per turn");
         assert_eq!(due(0), TURN * 2, "the other replicas go first");
     }
 }

@@ -8,7 +8,7 @@ use openraft::{Instant as _, type_config::async_runtime::watch::WatchReceiver};
 use super::{Group, Role};
 
 /// Time without a quorum after which a group counts as stalled. Long enough for an election.
-const QUORUM_SILENCE: Duration = Duration::from_secs(2);
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A shard that cannot commit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,7 +29,7 @@ impl Group {
     }
 
     /// Returns the time since this replica, or the leader that it follows, last heard from a quorum.
-    pub(crate) fn silence(&self) -> Option<Duration> {
+    pub(crate) fn since_quorum(&self) -> Option<Duration> {
         if self.role_now().is_leader() {
             let data = self.raft.data_metrics();
             let acked = data.borrow_watched().last_quorum_acked.map(|at| at.elapsed());
@@ -37,15 +37,15 @@ impl Group {
             let alone = self.raft.voter_ids().count() < 2;
             let silence = acked.filter(|_| !alone).unwrap_or_default();
             // Recorded for the time after this node loses leadership.
-            self.heard.lock().majority(silence);
+            self.contact.lock().on_quorum_response(silence);
             return Some(silence);
         }
-        self.heard.lock().silence()
+        self.contact.lock().since_contact()
     }
 
     /// Returns the time since this replica was last known to be caught up.
     pub(crate) fn age(&self) -> Option<Duration> {
-        if self.role_now().is_leader() { self.silence() } else { self.heard.lock().age() }
+        if self.role_now().is_leader() { self.since_quorum() } else { self.contact.lock().age() }
     }
 
     /// Returns true if there was recent contact with a quorum.
@@ -54,7 +54,9 @@ impl Group {
             Role::Leader(_) => true,
             Role::Follower { leader } => {
                 leader.is_some()
-                    && self.silence().is_some_and(|silence| silence < self.scale(QUORUM_SILENCE))
+                    && self
+                        .since_quorum()
+                        .is_some_and(|silence| silence < self.scale(QUORUM_TIMEOUT))
             }
         }
     }
@@ -62,10 +64,10 @@ impl Group {
     /// Returns the group's stall, or `None` if it is making progress.
     pub(crate) fn stall(&self) -> Option<Stall> {
         let leads = matches!(self.role_now(), Role::Leader(_));
-        let full = leads && self.room.as_ref().is_some_and(|room| room.is_full());
+        let full = leads && self.disk_space.as_ref().is_some_and(|space| space.is_full());
         // Tolerate a missing leader for the duration of an election.
-        let alone =
-            !leads && self.silence().is_none_or(|silence| silence >= self.scale(QUORUM_SILENCE));
+        let alone = !leads
+            && self.since_quorum().is_none_or(|silence| silence >= self.scale(QUORUM_TIMEOUT));
         (full || alone).then(|| Stall { since: self.replica.state.read().head.wall })
     }
 }

@@ -11,18 +11,18 @@ use tokio::{
 };
 use tracing::{debug, warn};
 
-use super::{Group, members::MembersError};
+use super::{Group, members::MembershipError};
 
 /// Timeout for the leader's tasks to stop. After it, the transfer counts as unclean.
-const ENDING: Duration = Duration::from_secs(3);
+const TASK_STOP_TIMEOUT: Duration = Duration::from_secs(3);
 /// Timeout for the target voter to catch up while writes are paused.
-const LEVEL: Duration = Duration::from_millis(200);
-const LOOK: Duration = Duration::from_millis(2);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// Timeouts for the old leader to step down and for the new leader to open its term.
-const FOLLOWED: Duration = Duration::from_secs(1);
-const OPENED: Duration = Duration::from_millis(300);
+const STEP_DOWN_TIMEOUT: Duration = Duration::from_secs(1);
+const TERM_OPEN_TIMEOUT: Duration = Duration::from_millis(300);
 /// Maximum number of concurrent transfers per node. More would slow down each of them.
-const AT_ONCE: usize = 3;
+const MAX_CONCURRENT_TRANSFERS: usize = 3;
 
 /// Coordination between a group and its leader's tasks. Clones share it.
 #[derive(Debug, Clone)]
@@ -39,19 +39,19 @@ pub(crate) struct HandOver {
 
 /// Limits the concurrent transfers of a node's groups.
 #[derive(Debug, Clone)]
-pub(crate) struct Turns(Arc<Semaphore>);
+pub(crate) struct TransferPermits(Arc<Semaphore>);
 
-impl Default for Turns {
+impl Default for TransferPermits {
     fn default() -> Self {
-        Self(Arc::new(Semaphore::new(AT_ONCE)))
+        Self(Arc::new(Semaphore::new(MAX_CONCURRENT_TRANSFERS)))
     }
 }
 
 /// A guard that a leader task holds until it has stopped. It delays a leadership transfer.
 #[derive(Debug)]
-pub struct Hold(Arc<watch::Sender<usize>>);
+pub struct LeadershipGuard(Arc<watch::Sender<usize>>);
 
-impl Drop for Hold {
+impl Drop for LeadershipGuard {
     fn drop(&mut self) {
         self.0.send_modify(|holds| *holds = holds.saturating_sub(1));
     }
@@ -96,45 +96,48 @@ impl Group {
     }
 
     /// Returns a guard that delays leadership transfers, up to a timeout.
-    pub(crate) fn hold(&self) -> Hold {
+    pub(crate) fn hold(&self) -> LeadershipGuard {
         let holds = &self.handover.holds;
         holds.send_modify(|holds| *holds += 1);
-        Hold(Arc::clone(holds))
+        LeadershipGuard(Arc::clone(holds))
     }
 
     /// Stops the leader's tasks, then transfers leadership to another voter.
-    pub(crate) async fn hand_to(&self, to: NodeId) -> Result<(), MembersError> {
-        let _alone = self.handover.one_at_a_time.lock().await;
+    pub(crate) async fn transfer_gracefully(&self, to: NodeId) -> Result<(), MembershipError> {
+        let _exclusive = self.handover.one_at_a_time.lock().await;
         // Check first: stopping the tasks for a transfer that fails would cause missed slots.
-        self.fit(to)?;
+        self.check_transfer_target(to)?;
         self.handover.yielding.send_replace(true);
         let _yielding = Yielding(&self.handover);
         let mut holds = self.handover.holds.subscribe();
-        if timeout(self.scale(ENDING), holds.wait_for(|holds| *holds == 0)).await.is_err() {
+        if timeout(self.scale(TASK_STOP_TIMEOUT), holds.wait_for(|holds| *holds == 0))
+            .await
+            .is_err()
+        {
             warn!(group = self.number(), to = %to, "leadership is transferred before all work has ended; events may repeat");
         }
         // The semaphore is never closed, so this cannot fail.
-        let _turn = self.turns.0.acquire().await;
-        let former = self.replica.state.read().head.term;
-        self.transfer_level(to).await?;
+        let _permit = self.transfer_permits.0.acquire().await;
+        let previous = self.replica.state.read().head.term;
+        self.transfer_when_caught_up(to).await?;
         // Wait, or the leader's tasks would briefly restart.
         let mut role = self.role();
         let followed = role.wait_for(|role| !role.is_leader());
-        let _ = timeout(self.scale(FOLLOWED), followed).await;
-        let _ = timeout(self.scale(OPENED), self.opened_after(former)).await;
+        let _ = timeout(self.scale(STEP_DOWN_TIMEOUT), followed).await;
+        let _ = timeout(self.scale(TERM_OPEN_TIMEOUT), self.opened_after(previous)).await;
         Ok(())
     }
 
     /// Pauses writes, and transfers leadership once the target has the whole log.
-    async fn transfer_level(&self, to: NodeId) -> Result<(), MembersError> {
+    async fn transfer_when_caught_up(&self, to: NodeId) -> Result<(), MembershipError> {
         self.handover.paused.send_replace(true);
         debug!(group = self.number(), %to, "transferring leadership");
         let _paused = Paused(&self.handover);
-        let until = Instant::now() + self.scale(LEVEL);
+        let until = Instant::now() + self.scale(CATCH_UP_TIMEOUT);
         loop {
             match self.transfer(to).await {
-                Err(MembersError::NotLevel { .. }) if Instant::now() < until => {
-                    sleep(self.scale(LOOK)).await;
+                Err(MembershipError::NotCaughtUp { .. }) if Instant::now() < until => {
+                    sleep(self.scale(POLL_INTERVAL)).await;
                 }
                 done => return done,
             }
@@ -142,11 +145,11 @@ impl Group {
     }
 
     /// Returns once a later term has been opened.
-    async fn opened_after(&self, former: Term) {
+    async fn opened_after(&self, previous: Term) {
         let mut applied = self.replica.applied();
         loop {
             drop(applied.borrow_and_update());
-            if self.replica.state.read().head.term > former || applied.changed().await.is_err() {
+            if self.replica.state.read().head.term > previous || applied.changed().await.is_err() {
                 return;
             }
         }

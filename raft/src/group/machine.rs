@@ -20,7 +20,7 @@ use openraft::{
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
-use super::{applier::Applier, peer::Sending};
+use super::{applier::Applier, peer::OutgoingSnapshots};
 use crate::{
     apply,
     base::name::GroupName,
@@ -32,8 +32,8 @@ use crate::{
         record::{decode, encode},
         snapshot::{self, SnapshotBytes},
         types::{
-            Applied, Entry, LogId, Members, Replies, SnapshotMeta, StoredLogId, StoredMembershipOf,
-            TypeConfig, read_applied,
+            AppliedState, Entry, LogId, Members, Replies, SnapshotMeta, StoredLogId,
+            StoredMembershipOf, TypeConfig, read_applied,
         },
     },
 };
@@ -47,9 +47,9 @@ pub(crate) struct Replica {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) state: RwLock<State>,
     /// The applied id and membership as stored. Lock it after `state`.
-    stored: Mutex<Applied>,
+    stored: Mutex<AppliedState>,
     applied: watch::Sender<Revision>,
-    pub(crate) sending: Sending,
+    pub(crate) outgoing_snapshots: OutgoingSnapshots,
     fatal: Fatal,
 }
 
@@ -62,9 +62,17 @@ impl Replica {
             state::verify(view.as_ref(), keys)?;
             (load(view.as_ref(), keys)?, Mutex::new(read_applied(view.as_ref(), keys)?))
         };
-        let (applied, _) = watch::channel(Revision(state.applied));
-        let (state, sending) = (RwLock::new(state), Sending::default());
-        Ok(Arc::new(Self { keys, disk, state, stored, applied, sending, fatal }))
+        let (applied_state, _) = watch::channel(Revision(state.applied));
+        let (state, outgoing_snapshots) = (RwLock::new(state), OutgoingSnapshots::default());
+        Ok(Arc::new(Self {
+            keys,
+            disk,
+            state,
+            stored,
+            applied: applied_state,
+            outgoing_snapshots,
+            fatal,
+        }))
     }
 
     /// Subscribes to the last applied log index.
@@ -87,7 +95,7 @@ impl Replica {
     }
 
     /// Runs work that must not fail. After an error the replica cannot be trusted, so the process exits.
-    fn trusted<T>(&self, work: impl FnOnce(&Self) -> io::Result<T>) -> io::Result<T> {
+    fn or_fatal<T>(&self, work: impl FnOnce(&Self) -> io::Result<T>) -> io::Result<T> {
         work(self).inspect_err(|error| {
             let group = GroupName(self.keys.group());
             (self.fatal)(&format!("cannot apply the log of {group}: {error}"));
@@ -96,25 +104,25 @@ impl Replica {
 
     fn apply_chunk(&self, entries: Vec<Entry>) -> io::Result<Vec<Replies>> {
         let mut state = self.state.write();
-        let mut applied = self.stored.lock();
+        let mut applied_state = self.stored.lock();
         let (mut batch, mut replies) = (Batch::default(), Vec::with_capacity(entries.len()));
         for entry in entries {
             if apply::reads_the_store(&state) {
-                self.commit(&mut batch, &applied)?;
+                self.commit(&mut batch, &applied_state)?;
             }
-            applied.last = Some(entry.log_id.into());
-            replies.push(self.apply_one(&mut state, &mut batch, &mut applied, &entry)?);
+            applied_state.last = Some(entry.log_id.into());
+            replies.push(self.apply_one(&mut state, &mut batch, &mut applied_state, &entry)?);
         }
-        self.commit(&mut batch, &applied)?;
-        state.applied = applied.last.map_or(0, |id| id.index);
+        self.commit(&mut batch, &applied_state)?;
+        state.applied = applied_state.last.map_or(0, |id| id.index);
         self.applied.send_replace(Revision(state.applied));
         Ok(replies)
     }
 
     /// Writes the changes so far, together with the applied id.
-    fn commit(&self, batch: &mut Batch, applied: &Applied) -> io::Result<()> {
+    fn commit(&self, batch: &mut Batch, applied_state: &AppliedState) -> io::Result<()> {
         let key = self.keys.single(Kind::Applied);
-        let value = encode(&key, applied);
+        let value = encode(&key, applied_state);
         batch.put(Space::State, key, value);
         // No sync is needed: the entries stay in the log until this write is durable.
         self.disk.write_applied(&std::mem::take(batch))
@@ -124,15 +132,15 @@ impl Replica {
         &self,
         state: &mut State,
         batch: &mut Batch,
-        applied: &mut Applied,
+        applied_state: &mut AppliedState,
         entry: &Entry,
     ) -> io::Result<Replies> {
         let StoredLogId { term, index } = entry.log_id.into();
         match &entry.payload {
             EntryPayload::Blank => Ok(Replies::default()),
             EntryPayload::Membership(membership) => {
-                applied.members = membership.into();
-                applied.members_at = Some(StoredLogId { term, index });
+                applied_state.members = membership.into();
+                applied_state.members_at = Some(StoredLogId { term, index });
                 Ok(Replies::default())
             }
             EntryPayload::Normal(proposal) => {
@@ -144,28 +152,28 @@ impl Replica {
 
     /// Replaces the group's entire state with a snapshot.
     fn install(&self, meta: &SnapshotMeta, bytes: &SnapshotBytes) -> io::Result<()> {
-        let mut batch = snapshot::replacing(self.keys, bytes)?;
-        let applied = Applied::of(meta);
+        let mut batch = snapshot::install_batch(self.keys, bytes)?;
+        let applied_state = AppliedState::of(meta);
         let key = self.keys.single(Kind::Applied);
-        let value = encode(&key, &applied);
+        let value = encode(&key, &applied_state);
         batch.put(Space::State, key, value);
         let mut state = self.state.write();
-        let keeps_journal = state.keeps_journal;
-        if keeps_journal {
+        let journal_enabled = state.journal_enabled;
+        if journal_enabled {
             // Flush the journal first, because log replay could not recreate it after a crash.
             self.disk.flush_applied()?;
             self.note_gap(
                 &mut batch,
                 state.head.wall,
-                (state.applied, applied.last.map_or(0, |id| id.index)),
+                (state.applied, applied_state.last.map_or(0, |id| id.index)),
             )?;
         }
         self.disk.write(&batch)?;
         // A snapshot replaces purged entries, so it must be as durable as they were.
         self.disk.sync()?;
         *state = load(self.disk.view().as_ref(), self.keys)?;
-        state.keeps_journal = keeps_journal;
-        *self.stored.lock() = applied;
+        state.journal_enabled = journal_enabled;
+        *self.stored.lock() = applied_state;
         self.applied.send_replace(Revision(state.applied));
         Ok(())
     }
@@ -173,9 +181,9 @@ impl Replica {
     /// Records a gap in the journal. A snapshot contains no samples, so the TSDB must fetch them from a peer.
     fn note_gap(&self, batch: &mut Batch, wall: WallTime, hole: (u64, u64)) -> io::Result<()> {
         let key = Keys::gap(self.keys.group());
-        let former: Option<Gap> =
+        let previous: Option<Gap> =
             self.disk.get(Space::State, &key)?.map(|bytes| decode(&key, &bytes)).transpose()?;
-        let mut gap = former.unwrap_or_default();
+        let mut gap = previous.unwrap_or_default();
         gap.widen(hole, wall);
         let value = encode(&key, &gap);
         batch.put(Space::State, key, value);
@@ -207,7 +215,7 @@ pub(crate) struct Starting(Arc<AtomicBool>);
 
 impl Starting {
     /// Ends the startup phase. Later snapshots include their data.
-    pub(crate) fn over(&self) {
+    pub(crate) fn finish(&self) {
         self.0.store(false, Ordering::SeqCst);
     }
 }
@@ -232,13 +240,13 @@ impl Machine {
         work: impl FnOnce(&Replica) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
         let replica = Arc::clone(&self.replica);
-        self.applier.beside(move || replica.trusted(work)).await?
+        self.applier.run_blocking(move || replica.or_fatal(work)).await?
     }
 
     /// Applies entries on the apply thread.
     async fn applied(&self, entries: Vec<Entry>) -> io::Result<Vec<Replies>> {
         let replica = Arc::clone(&self.replica);
-        self.applier.run(move || replica.trusted(|replica| replica.apply_chunk(entries))).await?
+        self.applier.run(move || replica.or_fatal(|replica| replica.apply_chunk(entries))).await?
     }
 }
 
@@ -247,8 +255,8 @@ impl RaftStateMachine<TypeConfig> for Machine {
     type SnapshotBuilder = Self;
 
     async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembershipOf)> {
-        let applied = read_applied(self.replica.disk.as_ref(), self.replica.keys)?;
-        Ok((applied.last.map(Into::into), applied.membership()))
+        let applied_state = read_applied(self.replica.disk.as_ref(), self.replica.keys)?;
+        Ok((applied_state.last.map(Into::into), applied_state.membership()))
     }
 
     async fn apply<S>(&mut self, entries: S) -> io::Result<()>
@@ -257,14 +265,16 @@ impl RaftStateMachine<TypeConfig> for Machine {
     {
         let mut chunks = entries.ready_chunks(CHUNK);
         while let Some(chunk) = chunks.next().await {
-            let (mut applied, mut waiting): (Vec<Entry>, Vec<Option<ApplyResponder<TypeConfig>>>) =
-                (Vec::with_capacity(chunk.len()), Vec::with_capacity(chunk.len()));
+            let (mut applied_state, mut waiting): (
+                Vec<Entry>,
+                Vec<Option<ApplyResponder<TypeConfig>>>,
+            ) = (Vec::with_capacity(chunk.len()), Vec::with_capacity(chunk.len()));
             for item in chunk {
                 let (entry, responder) = item?;
-                applied.push(entry);
+                applied_state.push(entry);
                 waiting.push(responder);
             }
-            let replies = self.applied(applied).await?;
+            let replies = self.applied(applied_state).await?;
             failpoint!("after-apply-before-reply");
             for (responder, reply) in waiting.into_iter().zip(replies) {
                 if let Some(responder) = responder {
@@ -281,7 +291,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
 
     /// Postpones snapshots while one is being sent: openraft would purge the entries that its receiver needs next.
     async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<Self> {
-        let may = force || self.replica.sending.spares(self.replica.revision().0);
+        let may = force || self.replica.outgoing_snapshots.allows_purge(self.replica.revision().0);
         may.then(|| self.clone())
     }
 
@@ -296,12 +306,12 @@ impl RaftStateMachine<TypeConfig> for Machine {
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<snapshot::Snapshot>> {
         // Snapshots are not cached: the store itself is the latest snapshot.
-        let applied = read_applied(self.replica.disk.as_ref(), self.replica.keys)?;
-        if applied.last.is_none() {
+        let applied_state = read_applied(self.replica.disk.as_ref(), self.replica.keys)?;
+        if applied_state.last.is_none() {
             return Ok(None);
         }
         if self.starting.0.load(Ordering::SeqCst) {
-            return Ok(Some(snapshot::described(&applied)));
+            return Ok(Some(snapshot::metadata_only(&applied_state)));
         }
         self.pack().await.map(Some)
     }
@@ -313,8 +323,8 @@ impl RaftSnapshotBuilder<TypeConfig> for Machine {
     /// Returns metadata only. openraft (0.10.0-alpha.37) uses it just to decide which entries to purge; the data is
     /// serialised on demand.
     async fn build_snapshot(&mut self) -> io::Result<snapshot::Snapshot> {
-        let applied = read_applied(self.replica.disk.as_ref(), self.replica.keys)?;
-        Ok(snapshot::described(&applied))
+        let applied_state = read_applied(self.replica.disk.as_ref(), self.replica.keys)?;
+        Ok(snapshot::metadata_only(&applied_state))
     }
 }
 

@@ -9,37 +9,37 @@
 //! - an undecodable request changes nothing and gets an error response;
 //! - a node can vote, lead or transfer leadership only under its own id.
 
-mod admits;
-mod alone;
-mod arriving;
+mod authorize;
 mod bounds;
+mod contact;
 mod forward;
-mod forwarded;
-mod heard;
 mod message;
 mod network;
 mod serve;
 mod snapshot;
+mod snapshot_receiver;
+mod standalone;
 #[cfg(test)]
 mod tests;
+mod validate;
 
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use model::NodeId;
 
-pub use alone::Alone;
-pub(crate) use arriving::{Arriving, Memory};
-pub(crate) use bounds::Doubts;
-pub(crate) use heard::Heard;
+pub(crate) use bounds::RejectionLog;
+pub(crate) use contact::LeaderContact;
 pub(crate) use message::{decode, encode};
 pub(crate) use network::Peers;
-pub use snapshot::LONGEST_CALL;
-pub(crate) use snapshot::{Pieces, Sending};
+pub use snapshot::MAX_CALL_TIMEOUT;
+pub(crate) use snapshot::{ChunkLocks, OutgoingSnapshots};
+pub(crate) use snapshot_receiver::{SnapshotMemory, SnapshotReceiver};
+pub use standalone::StandaloneTransport;
 
 /// Maximum size of a request or response. A transport must support it and may reject larger ones. The largest message
 /// is an entry with a complete 64 MiB configuration.
-pub const MOST_BYTES: usize = 72 << 20;
+pub const MAX_CALL_BYTES: usize = 72 << 20;
 
 /// A request to a node.
 #[derive(Debug, Clone)]
@@ -51,16 +51,16 @@ pub struct Call {
     /// The timeout.
     pub deadline: Duration,
     /// The priority.
-    pub haste: Haste,
+    pub priority: Priority,
 }
 
 /// The priority of a request and its response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Haste {
+pub enum Priority {
     /// Send immediately: a caller is waiting.
-    Now,
+    Immediate,
     /// May wait a few milliseconds to share a packet with other groups' messages to the same node.
-    Company,
+    Batched,
     /// Yields to all other traffic to the same node. Used for snapshot chunks.
     Bulk,
 }
@@ -92,7 +92,7 @@ pub enum PeerError {
     },
     /// The node rejected the call.
     #[error("node {node} rejected the request: {detail}")]
-    Refused {
+    Rejected {
         /// The node.
         node: NodeId,
         /// Its reason.

@@ -35,16 +35,17 @@ pub struct GroupReport {
 
 impl Group {
     pub(crate) fn report(&self) -> GroupReport {
-        self.silence();
+        self.since_quorum();
         let metrics = self.raft.metrics().borrow_watched().clone();
         let membership = metrics.membership_config.membership();
         // During joint consensus, `voters` is the new set.
-        let (voters, former) = match &membership.get_joint_config()[..] {
+        let (voters, previous) = match &membership.get_joint_config()[..] {
             [] => Default::default(),
             [voters] => (voters.clone(), BTreeSet::new()),
-            [former, .., voters] => (voters.clone(), former.clone()),
+            [previous, .., voters] => (voters.clone(), previous.clone()),
         };
-        let [voters, former] = [voters, former].map(|set| set.into_iter().map(NodeId).collect());
+        let [voters, previous] =
+            [voters, previous].map(|set| set.into_iter().map(NodeId).collect());
         let matched = metrics.replication.iter().flatten();
         let role = self.role_now();
         GroupReport {
@@ -57,7 +58,7 @@ impl Group {
             learners: membership.learner_ids().map(NodeId).collect(),
             changing: membership.get_joint_config().len() > 1,
             voters,
-            former,
+            former: previous,
             last: metrics.last_log_index.unwrap_or(0),
             applied: metrics.last_applied.map_or(0, |id| id.index),
             matched: matched

@@ -3,13 +3,13 @@
 use std::{io, sync::Arc};
 
 #[cfg(test)]
-use super::Shortening;
+use super::PurgePolicy;
 use super::applier::Applier;
 use crate::{
     base::error::OpenError,
     store::{
         disk::{Disk, Fatal},
-        shorten::Shortener,
+        log_purge::LogPurger,
         sync::SyncQueue,
     },
 };
@@ -19,7 +19,7 @@ use crate::{
 pub(crate) struct Workers {
     pub(crate) applier: Applier,
     pub(crate) sync: SyncQueue,
-    pub(crate) shortener: Shortener,
+    pub(crate) purger: LogPurger,
 }
 
 /// Parameters of a simulation, which has no threads.
@@ -29,7 +29,7 @@ pub(crate) struct Simulated {
     pub(crate) fsync: Arc<dyn Fn() -> std::time::Duration + Send + Sync>,
     /// How long applying entries takes.
     pub(crate) apply: fn() -> std::time::Duration,
-    pub(crate) shortening: Shortening,
+    pub(crate) purge_policy: PurgePolicy,
 }
 
 impl Workers {
@@ -41,11 +41,11 @@ impl Workers {
         let applier = Applier::start().map_err(no_thread)?;
         let sync = SyncQueue::start(Arc::clone(disk), fatal).inspect_err(|_| applier.close());
         let sync = sync.map_err(no_thread)?;
-        let shortener = Shortener::start(Arc::clone(disk), sync.clone()).inspect_err(|_| {
+        let purger = LogPurger::start(Arc::clone(disk), sync.clone()).inspect_err(|_| {
             applier.close();
             sync.close();
         });
-        Ok(Self { applier, sync, shortener: shortener.map_err(no_thread)? })
+        Ok(Self { applier, sync, purger: purger.map_err(no_thread)? })
     }
 
     /// Creates workers without threads, for a simulation.
@@ -54,15 +54,15 @@ impl Workers {
         let fsync = Arc::clone(&simulated.fsync);
         let sync = SyncQueue::simulated(Arc::clone(disk), fatal, move || fsync());
         let (disk, after) = (Arc::clone(disk), sync.clone());
-        let shortener = Shortener::simulated(disk, after, simulated.apply);
-        Self { applier: Applier::simulated(simulated.apply), sync, shortener }
+        let purger = LogPurger::simulated(disk, after, simulated.apply);
+        Self { applier: Applier::simulated(simulated.apply), sync, purger }
     }
 
     /// Finishes the queued work and joins the threads. Exiting while a thread still uses the store would crash the
     /// process.
     pub(crate) fn close(&self) {
         self.applier.close();
-        self.shortener.close();
+        self.purger.close();
         self.sync.close();
     }
 }

@@ -6,7 +6,7 @@ use futures_util::future::BoxFuture;
 use model::ShardId;
 
 use super::Shards;
-use crate::{base::error::ReadError, command::Token, node::query::AuditPage};
+use crate::{base::error::ReadError, command::Token, groups::query::AuditPage};
 
 impl Shards {
     /// Returns a token by its id, from the local replica of `meta`.
@@ -17,7 +17,7 @@ impl Shards {
 
     /// Returns the number of tokens in the local replica of `meta`.
     #[must_use]
-    pub fn tokens_here(&self) -> usize {
+    pub fn local_token_count(&self) -> usize {
         self.groups().meta().replica.state.read().tokens.len()
     }
 
@@ -37,12 +37,12 @@ impl Shards {
     ///
     /// # Errors
     /// The group is unavailable, or an entry is damaged.
-    pub fn audited(
+    pub fn audit_log(
         &self,
         shard: Option<ShardId>,
         after: u64,
         limit: usize,
     ) -> BoxFuture<'_, Result<AuditPage, ReadError>> {
-        Box::pin(self.groups().audited(shard, after, limit))
+        Box::pin(self.groups().audit_log(shard, after, limit))
     }
 }

@@ -6,7 +6,7 @@ use model::ShardId;
 use super::Shards;
 use crate::{
     base::error::ReadError,
-    node::query::{Consistency, Packed},
+    groups::query::{Consistency, GroupBackup},
 };
 
 impl Shards {
@@ -15,11 +15,11 @@ impl Shards {
     ///
     /// # Errors
     /// The group is unavailable, or a record is damaged.
-    pub fn pack(
+    pub fn export_group(
         &self,
         shard: Option<ShardId>,
         consistency: Consistency,
-    ) -> BoxFuture<'_, Result<Packed, ReadError>> {
-        Box::pin(self.groups().pack(shard, consistency))
+    ) -> BoxFuture<'_, Result<GroupBackup, ReadError>> {
+        Box::pin(self.groups().export_group(shard, consistency))
     }
 }

@@ -10,7 +10,7 @@ use model::{
 use tokio::sync::watch;
 
 use super::Shards;
-use crate::{base::error::ReadError, node::query::ChangePage};
+use crate::{base::error::ReadError, groups::query::ChangePage};
 
 impl Shards {
     /// Subscribes to the last applied revision of a shard.
@@ -70,12 +70,12 @@ impl Shards {
     ///
     /// # Errors
     /// A record is damaged.
-    pub fn as_it_was(
+    pub fn resource_at(
         &self,
         id: &ResourceId,
         shard: ShardId,
         entry: Revision,
     ) -> Result<Option<Arc<Resource>>, ReadError> {
-        self.groups().as_it_was(id, shard, entry)
+        self.groups().resource_at(id, shard, entry)
     }
 }

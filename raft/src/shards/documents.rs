@@ -6,10 +6,10 @@ use model::{ResourceId, ResourceSpec, ShardId, maintenance::Maintenance};
 use super::Shards;
 use crate::{
     base::error::{ProposeError, ReadError},
-    command::Refusal,
-    node::{
-        config::{Application, ConfigOutcome, NewConfig},
-        maintain::MaintenanceOutcome,
+    command::Rejection,
+    groups::{
+        config::{ConfigApplyParams, ConfigOutcome, NewConfig},
+        maintenance::MaintenanceOutcome,
         query::{ConfigStatus, ConfigVersion, MaintenanceView, Read},
     },
 };
@@ -29,7 +29,7 @@ impl Shards {
     ) -> BoxFuture<'a, Result<ConfigOutcome, ProposeError>> {
         Box::pin(async move {
             let new = NewConfig { digest, document, file, resources };
-            let loaded = self.bring(new, None).await?;
+            let loaded = self.distribute_config(new, None).await?;
             Ok(loaded.expect("a file always replaces the current version"))
         })
     }
@@ -42,17 +42,17 @@ impl Shards {
     pub fn apply_config<'a>(
         &'a self,
         new: NewConfig<'a>,
-        applied: Application<'a>,
+        applied: ConfigApplyParams<'a>,
     ) -> BoxFuture<'a, Result<Result<ConfigOutcome, u64>, ProposeError>> {
-        Box::pin(self.bring(new, Some(applied)))
+        Box::pin(self.distribute_config(new, Some(applied)))
     }
 
-    async fn bring(
+    async fn distribute_config(
         &self,
         new: NewConfig<'_>,
-        applied: Option<Application<'_>>,
+        applied: Option<ConfigApplyParams<'_>>,
     ) -> Result<Result<ConfigOutcome, u64>, ProposeError> {
-        self.fleet.can_be_read(new.resources).await?;
+        self.manager.ensure_supported(new.resources).await?;
         self.groups().load_config(new, applied).await
     }
 
@@ -69,7 +69,7 @@ impl Shards {
     /// Returns the resources that a configuration would skip because they have another owner.
     #[must_use]
     pub fn owned_by_others(&self, resources: &[ResourceSpec]) -> Vec<ResourceId> {
-        self.groups().foreign(resources)
+        self.groups().owned_by_others(resources)
     }
 
     /// Returns true if this node must complete an interrupted `config apply`: it leads `meta`, and a shard has not
@@ -81,8 +81,8 @@ impl Shards {
 
     /// Returns true if the resources come from `config apply` instead of a configuration file.
     #[must_use]
-    pub fn is_configured_by_people(&self) -> bool {
-        self.groups().is_configured_by_people()
+    pub fn uses_applied_config(&self) -> bool {
+        self.groups().uses_applied_config()
     }
 
     /// Returns the retained versions, newest first.
@@ -121,7 +121,7 @@ impl Shards {
         name: &'a str,
         window: Option<Maintenance>,
         request: Option<String>,
-    ) -> BoxFuture<'a, Result<Result<MaintenanceOutcome, Refusal>, ProposeError>> {
+    ) -> BoxFuture<'a, Result<Result<MaintenanceOutcome, Rejection>, ProposeError>> {
         Box::pin(self.groups().set_maintenance(name, window, request, None))
     }
 

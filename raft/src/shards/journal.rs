@@ -9,7 +9,7 @@ use super::Shards;
 use crate::{
     base::error::{ProposeError, ReadError},
     command::Command,
-    node::journal::JournalPage,
+    groups::journal::JournalPage,
     state::Gap,
 };
 
@@ -30,8 +30,8 @@ impl Shards {
 
     /// Returns true if all nodes support samples.
     #[must_use]
-    pub fn takes_samples(&self) -> bool {
-        self.groups().takes_samples()
+    pub fn supports_samples(&self) -> bool {
+        self.groups().supports_samples()
     }
 
     /// Returns true if this node leads `meta`.
@@ -48,12 +48,12 @@ impl Shards {
         Box::pin(self.groups().meta().barrier())
     }
 
-    /// Reads a group's journal after an index, up to about `most_bytes`.
+    /// Reads a group's journal after an index, up to about `max_bytes`.
     ///
     /// # Errors
     /// An I/O error.
-    pub fn journal(&self, group: usize, after: u64, most_bytes: usize) -> io::Result<JournalPage> {
-        self.groups().journal(group, after, most_bytes)
+    pub fn journal(&self, group: usize, after: u64, max_bytes: usize) -> io::Result<JournalPage> {
+        self.groups().journal(group, after, max_bytes)
     }
 
     /// Deletes the range `(after, upto]` of each group's journal.
@@ -98,7 +98,7 @@ impl Shards {
     ///
     /// # Errors
     /// See [`ProposeError`].
-    pub fn note_forwarded(
+    pub fn record_forwarded(
         &self,
         receiver: &str,
         upto: Vec<u64>,
@@ -111,7 +111,7 @@ impl Shards {
 
     /// Purges the log of `meta` up to an index. The automatic policy counts entries, and entries with samples are
     /// large.
-    pub fn shorten_meta(&self, upto: u64) -> BoxFuture<'_, ()> {
+    pub fn purge_meta_log(&self, upto: u64) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let trigger = self.groups().meta().raft.trigger();
             // These fail only if consensus has stopped. The snapshot enables the next purge.

@@ -9,11 +9,11 @@ use tokio::time::Instant;
 use super::Shards;
 use crate::{
     base::error::ProposeError,
-    command::{KeyDigest, NodeFacts, NodeStanding, Refusal, Shown},
-    fleet::survey::{NodeReport, Survey},
+    cluster::survey::{NodeReport, Survey},
+    command::{CertIdentity, KeyDigest, NodeDescription, NodeStanding, Rejection},
     state::{
-        NodeRecord, Turns,
-        acquaintance::{Acquaintance, Stranger, acquaintance, barred},
+        NodeRecord, RestartLock,
+        peer_identity::{NotAMember, PeerMembership, find_banned, verify_peer},
     },
 };
 
@@ -21,19 +21,19 @@ impl Shards {
     /// Returns all nodes, including removed ones, from the local replica of `meta`.
     #[must_use]
     pub fn nodes(&self) -> Vec<(NodeId, NodeRecord)> {
-        self.fleet.nodes()
+        self.manager.nodes()
     }
 
     /// Returns the number of removed nodes.
     #[must_use]
-    pub fn nodes_left(&self) -> usize {
-        self.fleet.nodes_left()
+    pub fn removed_node_count(&self) -> usize {
+        self.manager.removed_node_count()
     }
 
     /// Returns the holder and the queue of the restart lock, from the local replica.
     #[must_use]
-    pub fn turns(&self) -> Turns {
-        self.fleet.turns()
+    pub fn restart_lock(&self) -> RestartLock {
+        self.manager.restart_lock()
     }
 
     /// Joins a node to the cluster. A retry with the same key gets the same id.
@@ -44,10 +44,10 @@ impl Shards {
     pub fn admit_node(
         &self,
         key: String,
-        facts: NodeFacts,
-        shown: Shown,
-    ) -> BoxFuture<'_, Result<Result<NodeId, Refusal>, ProposeError>> {
-        Box::pin(self.fleet.admit_node(key, facts, shown))
+        facts: NodeDescription,
+        cert_identity: CertIdentity,
+    ) -> BoxFuture<'_, Result<Result<NodeId, Rejection>, ProposeError>> {
+        Box::pin(self.manager.admit_node(key, facts, cert_identity))
     }
 
     /// Publishes this node's information, unless it is unchanged.
@@ -56,20 +56,20 @@ impl Shards {
     /// See [`Shards::admit_node`].
     pub fn describe_self(
         &self,
-        facts: NodeFacts,
-    ) -> BoxFuture<'_, Result<Result<(), Refusal>, ProposeError>> {
-        Box::pin(self.fleet.describe_self(facts))
+        facts: NodeDescription,
+    ) -> BoxFuture<'_, Result<Result<(), Rejection>, ProposeError>> {
+        Box::pin(self.manager.describe_self(facts))
     }
 
     /// Publishes the key of this node's certificate, unless it is unchanged.
     ///
     /// # Errors
     /// See [`Shards::admit_node`].
-    pub fn show_key(
+    pub fn register_key(
         &self,
         key: KeyDigest,
-    ) -> BoxFuture<'_, Result<Result<(), Refusal>, ProposeError>> {
-        Box::pin(self.fleet.show_key(key))
+    ) -> BoxFuture<'_, Result<Result<(), Rejection>, ProposeError>> {
+        Box::pin(self.manager.register_key(key))
     }
 
     /// Allows a removed node to join again under a new id.
@@ -79,8 +79,8 @@ impl Shards {
     pub fn allow_node(
         &self,
         node: NodeId,
-    ) -> BoxFuture<'_, Result<Result<(), Refusal>, ProposeError>> {
-        Box::pin(self.fleet.allow_node(node, None))
+    ) -> BoxFuture<'_, Result<Result<(), Rejection>, ProposeError>> {
+        Box::pin(self.manager.allow_node(node, None))
     }
 
     /// Removes a lost node and allows its replacement to join, in one entry.
@@ -90,52 +90,53 @@ impl Shards {
     pub fn replace_lost(
         &self,
         node: NodeId,
-    ) -> BoxFuture<'_, Result<Result<(), Refusal>, ProposeError>> {
-        Box::pin(self.fleet.replace_lost(node, None))
+    ) -> BoxFuture<'_, Result<Result<(), Rejection>, ProposeError>> {
+        Box::pin(self.manager.replace_lost(node, None))
     }
 
     /// Returns true if a node responds, even with an error.
-    pub fn is_heard(&self, node: NodeId) -> BoxFuture<'_, bool> {
-        Box::pin(self.fleet.is_heard(node))
+    pub fn is_reachable(&self, node: NodeId) -> BoxFuture<'_, bool> {
+        Box::pin(self.manager.is_reachable(node))
     }
 
-    /// Sets a node's membership state. `left` is the value of [`Shards::nodes_left`] from before the safety check.
+    /// Sets a node's membership state. `left` is the value of [`Shards::removed_node_count`] from before the safety check.
     ///
     /// # Errors
     /// See [`Shards::admit_node`].
-    pub fn set_standing(
+    pub fn set_node_state(
         &self,
         node: NodeId,
         standing: NodeStanding,
         left: usize,
-    ) -> BoxFuture<'_, Result<Result<(), Refusal>, ProposeError>> {
-        Box::pin(self.fleet.set_standing(node, standing, left, None))
+    ) -> BoxFuture<'_, Result<Result<(), Rejection>, ProposeError>> {
+        Box::pin(self.manager.set_node_state(node, standing, left, None))
     }
 
     /// Returns a rejection if the certificate belongs to a removed node.
     #[must_use]
-    pub fn barred(&self, shown: &Shown) -> Option<Refusal> {
+    pub fn check_ban(&self, cert_identity: &CertIdentity) -> Option<Rejection> {
         let state = self.groups().meta().replica.state.read();
-        barred(&state.nodes, shown).map(|(id, name)| Refusal::NodeBarred(id, name.to_owned()))
+        find_banned(&state.nodes, cert_identity)
+            .map(|(id, name)| Rejection::NodeBanned(id, name.to_owned()))
     }
 
     /// Verifies a peer's claimed id and name and its certificate against the membership.
     ///
     /// # Errors
     /// The peer is not a member.
-    pub fn acquaintance(
+    pub fn verify_peer(
         &self,
         node: NodeId,
         name: &str,
-        shown: &Shown,
-    ) -> Result<Acquaintance, Stranger> {
-        acquaintance(&self.groups().meta().replica.state.read().nodes, node, name, shown)
+        cert_identity: &CertIdentity,
+    ) -> Result<PeerMembership, NotAMember> {
+        verify_peer(&self.groups().meta().replica.state.read().nodes, node, name, cert_identity)
     }
 
     /// Resumes replication immediately to a node that is reachable again. openraft would retry up to a second later,
     /// and a group that needs this voter would be blocked until then.
-    pub fn reached(&self, node: NodeId) {
-        self.fleet.reached(node);
+    pub fn on_reconnect(&self, node: NodeId) {
+        self.manager.on_reconnect(node);
     }
 
     /// Serves the call `name` for other nodes. `handler` gets a clone of `state`, the request body and a deadline,
@@ -152,7 +153,7 @@ impl Shards {
         S: Clone + Send + Sync + 'static,
         F: Future<Output = Result<Vec<u8>, String>> + Send + 'static,
     {
-        self.fleet.handlers.register(
+        self.manager.handlers.register(
             name,
             Box::new(move |body, deadline| Box::pin(handler(state.clone(), body, deadline))),
         );
@@ -170,13 +171,13 @@ impl Shards {
         body: Vec<u8>,
         (time_limit, timeout): (Duration, Duration),
     ) -> BoxFuture<'a, Result<Vec<u8>, String>> {
-        Box::pin(self.fleet.call_node(node, name, body, (time_limit, timeout)))
+        Box::pin(self.manager.call_node(node, name, body, (time_limit, timeout)))
     }
 
     /// The member of the cluster with this name.
     #[must_use]
     pub fn node_named(&self, name: &str) -> Option<NodeId> {
-        self.fleet.node_named(name)
+        self.manager.node_named(name)
     }
 
     /// Returns the nodes of a region.
@@ -184,30 +185,30 @@ impl Shards {
     /// # Errors
     /// The region has no nodes. The message lists the regions that have.
     pub fn region(&self, region: &str) -> Result<Vec<NodeId>, String> {
-        self.fleet.region(region)
+        self.manager.region(region)
     }
 
     /// Handles a request from the node `from` to one of this node's groups.
     ///
     /// # Errors
     /// The group does not exist, the request is invalid, or this node is stopping.
-    pub fn answer_peer<'a>(
+    pub fn handle_peer_request<'a>(
         &'a self,
         from: NodeId,
         group: u64,
         body: &'a [u8],
     ) -> BoxFuture<'a, Result<Vec<u8>, String>> {
-        Box::pin(self.fleet.answer(from, group, body))
+        Box::pin(self.manager.handle_request(from, group, body))
     }
 
     /// Polls the status of all nodes, with a timeout of one second times the slowdown factor.
     pub fn survey(&self) -> BoxFuture<'_, Survey> {
-        Box::pin(self.fleet.survey())
+        Box::pin(self.manager.survey())
     }
 
     /// Returns this node's status.
     #[must_use]
     pub fn node_report(&self) -> NodeReport {
-        self.fleet.node_report()
+        self.manager.node_report()
     }
 }

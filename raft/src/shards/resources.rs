@@ -12,8 +12,8 @@ use super::Shards;
 use crate::{
     base::error::{ProposeError, ReadError},
     command::{Envelope, Push, Registration, Removal},
-    group::batcher::Answer,
-    node::query::{Consistency, CoverageReport, ListQuery, Page, Read, Row, Served},
+    group::batcher::Committed,
+    groups::query::{Consistency, CoverageReport, ListQuery, Page, Read, ReadFreshness, Row},
     state::OutboxRecord,
 };
 
@@ -26,7 +26,7 @@ impl Shards {
         &self,
         shard: ShardId,
         envelope: impl Into<Envelope>,
-    ) -> BoxFuture<'_, Result<Answer, ProposeError>> {
+    ) -> BoxFuture<'_, Result<Committed, ProposeError>> {
         self.propose_envelope(shard, envelope.into())
     }
 
@@ -34,7 +34,7 @@ impl Shards {
         &self,
         shard: ShardId,
         envelope: Envelope,
-    ) -> BoxFuture<'_, Result<Answer, ProposeError>> {
+    ) -> BoxFuture<'_, Result<Committed, ProposeError>> {
         Box::pin(self.groups().propose(shard, envelope))
     }
 
@@ -46,7 +46,7 @@ impl Shards {
         &self,
         registration: Registration,
         request: Option<String>,
-    ) -> BoxFuture<'_, Result<Answer, ProposeError>> {
+    ) -> BoxFuture<'_, Result<Committed, ProposeError>> {
         Box::pin(self.groups().declare(registration, request, None))
     }
 
@@ -58,7 +58,7 @@ impl Shards {
         &self,
         removal: Removal,
         request: Option<String>,
-    ) -> BoxFuture<'_, Result<Answer, ProposeError>> {
+    ) -> BoxFuture<'_, Result<Committed, ProposeError>> {
         Box::pin(self.groups().remove(removal, request, None))
     }
 
@@ -70,7 +70,7 @@ impl Shards {
         &self,
         push: Push,
         request: Option<String>,
-    ) -> BoxFuture<'_, Result<Answer, ProposeError>> {
+    ) -> BoxFuture<'_, Result<Committed, ProposeError>> {
         Box::pin(self.groups().push(push, request))
     }
 
@@ -105,14 +105,14 @@ impl Shards {
 
     /// Like [`Shards::resources`], with the disk-full status of this node's host overlaid as in lists.
     #[must_use]
-    pub fn shown_here(&self, shard: ShardId) -> Vec<Arc<Resource>> {
-        self.groups().shown_here(shard)
+    pub fn local_resources_with_overlay(&self, shard: ShardId) -> Vec<Arc<Resource>> {
+        self.groups().local_resources_with_overlay(shard)
     }
 
     /// Returns the direct dependents of a resource, from the local replicas.
     #[must_use]
-    pub fn dependents_here(&self, id: &ResourceId) -> Vec<Arc<Resource>> {
-        self.shard_ids().flat_map(|shard| self.groups().dependents_here(shard, id)).collect()
+    pub fn local_dependents(&self, id: &ResourceId) -> Vec<Arc<Resource>> {
+        self.shard_ids().flat_map(|shard| self.groups().local_dependents(shard, id)).collect()
     }
 
     /// Returns the health of a cluster, rolled up from the parts that `within` selects. `None` if there are none.
@@ -184,7 +184,7 @@ impl Shards {
 
     /// Returns the freshness of the local replicas of all shards.
     #[must_use]
-    pub fn freshness(&self) -> Served {
+    pub fn freshness(&self) -> ReadFreshness {
         self.groups().freshness()
     }
 }

@@ -6,8 +6,8 @@ use model::{Offset, ShardId};
 use super::Shards;
 use crate::{
     base::error::ReadError,
-    fleet::survey::{SinkHealth, SinkSource, SinkStatus, SinkSurvey},
-    node::query::OutboxPage,
+    cluster::survey::{SinkHealth, SinkHealthFn, SinkStatus, SinkSurvey},
+    groups::query::OutboxPage,
     state::SinkCursor,
 };
 
@@ -34,22 +34,22 @@ impl Shards {
     /// Returns each sink's progress in each shard, from the local replicas.
     #[must_use]
     pub fn sinks(&self) -> Vec<SinkStatus> {
-        self.fleet.sinks()
+        self.manager.sinks()
     }
 
     /// Registers the callback for the health of this node's sinks. Later registrations are ignored.
-    pub fn lend_sinks(&self, source: SinkSource) {
-        self.fleet.lend_sinks(source);
+    pub fn register_sink_health(&self, source: SinkHealthFn) {
+        self.manager.register_sink_health(source);
     }
 
     /// The sinks that this node runs.
     #[must_use]
     pub fn node_sinks(&self) -> Vec<SinkHealth> {
-        self.fleet.node_sinks()
+        self.manager.node_sinks()
     }
 
     /// Polls all nodes for their sinks, with a timeout of one second times the slowdown factor.
     pub fn survey_sinks(&self) -> BoxFuture<'_, SinkSurvey> {
-        Box::pin(self.fleet.survey_sinks())
+        Box::pin(self.manager.survey_sinks())
     }
 }

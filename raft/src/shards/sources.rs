@@ -8,7 +8,7 @@ use model::{Resource, ResourceId, ShardId};
 use super::Shards;
 use crate::{
     base::error::ProposeError,
-    command::{Command, Feeding, ParentSight, Refusal},
+    command::{Command, ParentStatus, Rejection, SourceBatch},
 };
 
 impl Shards {
@@ -29,9 +29,9 @@ impl Shards {
     pub fn feed(
         &self,
         shard: ShardId,
-        feeding: Feeding,
-    ) -> BoxFuture<'_, Result<Result<Vec<ResourceId>, Refusal>, ProposeError>> {
-        Box::pin(self.groups().feed(shard, feeding))
+        batch: SourceBatch,
+    ) -> BoxFuture<'_, Result<Result<Vec<ResourceId>, Rejection>, ProposeError>> {
+        Box::pin(self.groups().feed(shard, batch))
     }
 
     /// Removes all of a source's resources from a shard. The source must no longer be declared.
@@ -51,43 +51,45 @@ impl Shards {
 
     /// Returns a resource from the local replica.
     #[must_use]
-    pub fn here(&self, id: &ResourceId) -> Option<Arc<Resource>> {
-        self.groups().here(id)
+    pub fn local_resource(&self, id: &ResourceId) -> Option<Arc<Resource>> {
+        self.groups().local_resource(id)
     }
 
     /// Returns the resources with a label, from the local replicas.
     #[must_use]
-    pub fn labelled_here(&self, key: &str, value: &str) -> Vec<Arc<Resource>> {
-        self.shard_ids().flat_map(|shard| self.groups().labelled_here(shard, key, value)).collect()
+    pub fn local_with_label(&self, key: &str, value: &str) -> Vec<Arc<Resource>> {
+        self.shard_ids()
+            .flat_map(|shard| self.groups().local_with_label(shard, key, value))
+            .collect()
     }
 
     /// Returns the ids of a source's resources in a shard, from the local replica.
     #[must_use]
-    pub fn fed_here(&self, shard: ShardId, source: &ResourceId) -> Vec<ResourceId> {
-        self.groups().fed_here(shard, source)
+    pub fn local_ids_of_source(&self, shard: ShardId, source: &ResourceId) -> Vec<ResourceId> {
+        self.groups().local_ids_of_source(shard, source)
     }
 
     /// Returns the sources that have written to a shard, from the local replica.
     #[must_use]
-    pub fn sources_here(&self, shard: ShardId) -> Vec<ResourceId> {
-        self.groups().sources_here(shard)
+    pub fn local_sources(&self, shard: ShardId) -> Vec<ResourceId> {
+        self.groups().local_sources(shard)
     }
 
     /// Returns the parents of a shard's resources, and those that the shard considers down.
     #[must_use]
-    pub fn parents_here(&self, shard: ShardId) -> (Vec<ResourceId>, BTreeSet<ResourceId>) {
-        self.groups().parents_here(shard)
+    pub fn local_parents(&self, shard: ShardId) -> (Vec<ResourceId>, BTreeSet<ResourceId>) {
+        self.groups().local_parents(shard)
     }
 
     /// Reports to a shard which parents of its resources are down.
     ///
     /// # Errors
     /// See [`ProposeError`]; retry.
-    pub fn tell_parents(
+    pub fn report_parents(
         &self,
         shard: ShardId,
-        told: Vec<ParentSight>,
+        parents: Vec<ParentStatus>,
     ) -> BoxFuture<'_, Result<(), ProposeError>> {
-        Box::pin(self.groups().tell_parents(shard, told))
+        Box::pin(self.groups().report_parents(shard, parents))
     }
 }

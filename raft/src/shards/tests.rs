@@ -10,7 +10,7 @@ mod restore;
 
 use std::{path::Path, sync::Arc};
 
-use model::{CheckSpec, Millis, Outcome, ResourceId, ResourceSpec, WallTime, check::Runs};
+use model::{CheckSpec, Millis, Outcome, ResourceId, ResourceSpec, WallTime, check::RunsOn};
 use serde_json::json;
 
 use super::*;
@@ -18,7 +18,7 @@ use crate::{
     base::error::ProposeError,
     command::{Command, Reply, Report, ReportBody, ReportReply},
     fixture::{ManualClock, as_clock, registration, spec},
-    group::{Leadership, Role, batcher::Answer},
+    group::{Leadership, Role, batcher::Committed},
     store::disk::{Disk, MemoryDisk},
 };
 
@@ -40,15 +40,15 @@ fn leadership(shards: &Shards, shard: ShardId) -> Option<Leadership> {
 }
 
 /// Declares a resource with a request id derived from its id.
-async fn declare(shards: &Shards, id: &str) -> Result<Answer, ProposeError> {
+async fn declare(shards: &Shards, id: &str) -> Result<Committed, ProposeError> {
     shards.declare(registration(spec(id)), Some(format!("declare-{id}"))).await
 }
 
 /// During a rolling upgrade, the log must contain nothing that an older node cannot decode.
 #[tokio::test]
-async fn a_check_that_older_nodes_cannot_read_waits_for_them() {
+async fn a_check_that_older_nodes_cannot_decode_is_rejected_until_the_upgrade() {
     let shards = Shards::open(Options::in_memory("home", 1)).await.unwrap();
-    let check = CheckSpec::new("later", &json!({"a": 1}), Runs::Anywhere);
+    let check = CheckSpec::new("later", &json!({"a": 1}), RunsOn::Anywhere);
     let later = || registration(ResourceSpec { check: check.clone(), ..spec("a") });
     let shard = shards.shard_of(&later().spec.id);
     let set = |rules| {
@@ -91,7 +91,7 @@ async fn observe(shards: &Shards, id: &ResourceId, passed: bool) -> Result<u64, 
 }
 
 /// Declares resources and reports a few results for each. Half of them change health.
-async fn live(shards: &Shards, clock: &ManualClock, resources: usize) {
+async fn populate(shards: &Shards, clock: &ManualClock, resources: usize) {
     let ids: Vec<ResourceId> = (0..resources).map(|n| format!("r{n}").parse().unwrap()).collect();
     for id in &ids {
         declare(shards, id.as_str()).await.unwrap();

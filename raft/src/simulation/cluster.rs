@@ -13,26 +13,27 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{
-    apply, chance, fsync,
-    links::{Links, Net, Weather},
+    apply, fsync,
+    links::{LinkFaults, Links, Net},
+    random_in,
 };
 use crate::{
     base::clock::Clock,
     fixture::stored,
-    group::{Role, Shortening, workers::Simulated},
-    node::{Joins, Options},
+    group::{PurgePolicy, Role, workers::Simulated},
+    groups::{JoinAssignment, Options},
     shards::Shards,
     store::{
-        disk::{CutDisk, Disk, MemoryDisk, Space},
+        disk::{Disk, MemoryDisk, PowerCutDisk, Space},
         keys::Keys,
         log::written_committed,
     },
 };
 
-const PATIENCE: Duration = Duration::from_secs(60);
-const LOOK: Duration = Duration::from_millis(20);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Purges early enough that a replica that was down needs a snapshot.
-const SHORTENING: Shortening = Shortening { after: 12, kept: 4 };
+const PURGE_POLICY: PurgePolicy = PurgePolicy { snapshot_after: 12, retained: 4 };
 
 /// One machine's clocks, with its own boot id and a wall clock that is hours off from the others'.
 struct OwnClock {
@@ -64,7 +65,7 @@ impl Clock for OwnClock {
 /// A machine, which outlives its node's process.
 struct Machine {
     disk: Arc<MemoryDisk>,
-    power: Arc<CutDisk>,
+    power: Arc<PowerCutDisk>,
     clock: Arc<OwnClock>,
 }
 
@@ -73,7 +74,7 @@ pub(crate) struct Cluster {
     pub(crate) net: Arc<Net>,
     machines: Mutex<BTreeMap<NodeId, Machine>>,
     shards: u32,
-    founder: Joins,
+    founder: JoinAssignment,
 }
 
 impl Cluster {
@@ -85,18 +86,18 @@ impl Cluster {
         let machine = switched_on(first, None);
         let founder = start(&net, first, &machine, shards, None).await;
         machines.insert(first, machine);
-        let joins = Joins { cluster: founder.cluster().clone(), node: first };
+        let join_assignment = JoinAssignment { cluster: founder.cluster().clone(), node: first };
         for node in &nodes[1..] {
             let machine = switched_on(*node, None);
-            let joins = Joins { node: *node, ..joins.clone() };
-            start(&net, *node, &machine, shards, Some(joins)).await;
+            let join_assignment = JoinAssignment { node: *node, ..join_assignment.clone() };
+            start(&net, *node, &machine, shards, Some(join_assignment)).await;
             machines.insert(*node, machine);
         }
         let voters = nodes.iter().copied().collect();
         for group in 0..=u64::from(shards) {
             founder.set_voters(group, &voters).await.unwrap();
         }
-        Self { net, machines: Mutex::new(machines), shards, founder: joins }
+        Self { net, machines: Mutex::new(machines), shards, founder: join_assignment }
     }
 
     pub(crate) fn node(&self, node: NodeId) -> Shards {
@@ -107,7 +108,7 @@ impl Cluster {
     pub(crate) fn any(&self) -> Shards {
         let mut running = self.net.running();
         assert!(!running.is_empty(), "all nodes are down");
-        let at = usize::try_from(chance(0..running.len() as u64)).unwrap();
+        let at = usize::try_from(random_in(0..running.len() as u64)).unwrap();
         running.swap_remove(at).1
     }
 
@@ -149,7 +150,7 @@ impl Cluster {
 
     /// Kills a node like a power cut: all or a suffix of the unsynced writes are lost.
     pub(crate) async fn kill(&self, node: NodeId) {
-        self.machines.lock()[&node].power.cut_with_luck(chance(0..4));
+        self.machines.lock()[&node].power.cut_keeping(random_in(0..4));
         if let Some(shards) = self.net.leave(node) {
             shards.close().await;
         }
@@ -166,18 +167,18 @@ impl Cluster {
                 continue;
             }
             let machine = switched_on(node, self.machines.lock().get(&node));
-            let joins = Joins { node, ..self.founder.clone() };
-            start(&self.net, node, &machine, self.shards, Some(joins)).await;
+            let join_assignment = JoinAssignment { node, ..self.founder.clone() };
+            start(&self.net, node, &machine, self.shards, Some(join_assignment)).await;
             self.machines.lock().insert(node, machine);
         }
     }
 
     /// Tries to transfer each shard's leadership to a random node.
-    pub(crate) async fn shuffle_leads(&self) {
+    pub(crate) async fn shuffle_leaders(&self) {
         let all = self.all();
         for shard in (0..self.shards).map(ShardId) {
             let Some(leader) = self.leader(shard) else { continue };
-            let to = all[usize::try_from(chance(0..all.len() as u64)).unwrap()];
+            let to = all[usize::try_from(random_in(0..all.len() as u64)).unwrap()];
             // A transfer to a lagging node or to the leader fails, which is fine here.
             let _ = leader.transfer(Shards::group_number(shard), to).await;
         }
@@ -186,7 +187,7 @@ impl Cluster {
     /// Sets the voters of each group to a random subset of at least two nodes.
     pub(crate) async fn shuffle_voters(&self) {
         let mut voters: BTreeSet<NodeId> = self.all().into_iter().collect();
-        let out = usize::try_from(chance(0..voters.len() as u64 + 1)).unwrap();
+        let out = usize::try_from(random_in(0..voters.len() as u64 + 1)).unwrap();
         if let Some(out) = voters.iter().nth(out).copied() {
             voters.remove(&out);
         }
@@ -199,20 +200,20 @@ impl Cluster {
         let voters: BTreeSet<NodeId> = self.all().into_iter().collect();
         for group in 0..=u64::from(self.shards) {
             let all_in = async { while !self.try_voters(group, &voters).await {} };
-            let done = timeout(PATIENCE, all_in).await.is_ok();
-            assert!(done, "not all nodes became voters of group {group}\n{}", self.picture());
+            let done = timeout(WAIT_TIMEOUT, all_in).await.is_ok();
+            assert!(done, "not all nodes became voters of group {group}\n{}", self.describe());
         }
     }
 
     /// Tries one membership change. After an error or a timeout it may still take effect.
     async fn try_voters(&self, group: u64, voters: &BTreeSet<NodeId>) -> bool {
         let Some(leader) = self.leader_of(group) else {
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
             return false;
         };
         let changed = timeout(Duration::from_secs(2), leader.set_voters(group, voters)).await;
         if !matches!(changed, Ok(Ok(()))) {
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
         matches!(changed, Ok(Ok(())))
     }
@@ -221,8 +222,8 @@ impl Cluster {
         self.net.heal();
     }
 
-    pub(crate) fn set_weather(&self, weather: Weather) {
-        self.net.set_weather(weather);
+    pub(crate) fn set_link_faults(&self, faults: LinkFaults) {
+        self.net.set_link_faults(faults);
     }
 
     /// Waits until other nodes lead all shards.
@@ -238,7 +239,7 @@ impl Cluster {
 
     /// Waits until all replicas have the same applied index.
     pub(crate) async fn settle(&self) {
-        let level = || {
+        let is_caught_up = || {
             let running = self.net.running();
             (0..=u64::from(self.shards)).all(|group| {
                 let of_group = |shards: &Shards| shards.progress(group);
@@ -250,21 +251,21 @@ impl Cluster {
                 }) && led
             })
         };
-        self.eventually(level, "all replicas are caught up").await;
+        self.eventually(is_caught_up, "all replicas are caught up").await;
     }
 
     async fn eventually(&self, done: impl Fn() -> bool, what: &str) {
         let wait = async {
             while !done() {
-                sleep(LOOK).await;
+                sleep(POLL_INTERVAL).await;
             }
         };
-        let done = timeout(PATIENCE, wait).await.is_ok();
-        assert!(done, "not within {PATIENCE:?}: {what}\n{}", self.picture());
+        let done = timeout(WAIT_TIMEOUT, wait).await.is_ok();
+        assert!(done, "not within {WAIT_TIMEOUT:?}: {what}\n{}", self.describe());
     }
 
     /// Returns each node's metrics of each group, one per line.
-    fn picture(&self) -> String {
+    fn describe(&self) -> String {
         let running = self.net.running();
         let of_group = |group: u64| {
             running.iter().map(move |(id, shards)| {
@@ -303,11 +304,11 @@ impl Shards {
 }
 
 /// Powers a machine on, with its previous disk and clock if it has them.
-fn switched_on(node: NodeId, former: Option<&Machine>) -> Machine {
-    let disk = former.map(|machine| Arc::clone(&machine.disk)).unwrap_or_default();
-    let clock = former.map(|machine| Arc::clone(&machine.clock));
+fn switched_on(node: NodeId, previous: Option<&Machine>) -> Machine {
+    let disk = previous.map(|machine| Arc::clone(&machine.disk)).unwrap_or_default();
+    let clock = previous.map(|machine| Arc::clone(&machine.clock));
     let clock = clock.unwrap_or_else(|| Arc::new(OwnClock::new(node)));
-    Machine { power: CutDisk::over(&disk), disk, clock }
+    Machine { power: PowerCutDisk::over(&disk), disk, clock }
 }
 
 async fn start(
@@ -315,17 +316,17 @@ async fn start(
     node: NodeId,
     machine: &Machine,
     shards: u32,
-    joins: Option<Joins>,
+    join_assignment: Option<JoinAssignment>,
 ) -> Shards {
     let power = Arc::clone(&machine.power);
     let fsync = Arc::new(move || fsync().max(power.hangs_for()));
     let options = Options {
-        disk: Some(Arc::<CutDisk>::clone(&machine.power) as Arc<dyn Disk>),
+        disk: Some(Arc::<PowerCutDisk>::clone(&machine.power) as Arc<dyn Disk>),
         fatal: Arc::new(|_| {}),
         transport: Arc::new(Links { from: node, net: Arc::clone(net) }),
-        joins,
+        joins: join_assignment,
         clock: Arc::<OwnClock>::clone(&machine.clock) as Arc<dyn Clock>,
-        simulated: Some(Simulated { fsync, apply, shortening: SHORTENING }),
+        simulated: Some(Simulated { fsync, apply, purge_policy: PURGE_POLICY }),
         ..Options::in_memory("home", shards)
     };
     let committed: Vec<_> = (0..=u64::from(shards))

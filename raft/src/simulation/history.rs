@@ -6,14 +6,15 @@ use model::{NodeId, ResourceId};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{
-    Cluster, chance,
+    Cluster,
     leaders::{Leaders, Seen},
-    links::Weather,
+    links::LinkFaults,
+    random_in,
 };
 use crate::{
     command::{DeclareOutcome, Reply},
     fixture::{registration, spec},
-    node::query::Consistency,
+    groups::query::Consistency,
     shards::Shards,
 };
 
@@ -21,7 +22,7 @@ pub(super) const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 pub(super) const SHARDS: u32 = 2;
 const PAUSE: Duration = Duration::from_millis(20);
 /// Timeout after which a client gives up.
-const PATIENCE: Duration = Duration::from_secs(4);
+const CLIENT_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Declares a resource, retrying on random nodes. Returns true if the write was acknowledged.
 pub(super) async fn declare(cluster: &Cluster, id: &str) -> bool {
@@ -40,7 +41,7 @@ pub(super) async fn declare(cluster: &Cluster, id: &str) -> bool {
             sleep(PAUSE).await;
         }
     };
-    if timeout(PATIENCE, attempts).await.is_err() {
+    if timeout(CLIENT_TIMEOUT, attempts).await.is_err() {
         return false;
     }
     // Any node that serves a linearizable read must have the write. An isolated node returns an error.
@@ -64,26 +65,26 @@ pub(super) async fn has(shards: &Shards, id: &str) -> bool {
 
 /// The summary of a history. A difference between two runs of one seed reveals nondeterminism.
 #[derive(Debug, PartialEq)]
-pub(super) struct Told {
+pub(super) struct HistorySummary {
     acknowledged: Vec<String>,
     applied: Vec<u64>,
     took: Duration,
 }
 
-async fn hurt(cluster: &Cluster) {
-    let node = || NODES[usize::try_from(chance(0..3)).unwrap()];
+async fn inject_fault(cluster: &Cluster) {
+    let node = || NODES[usize::try_from(random_in(0..3)).unwrap()];
     let victim = node();
-    match chance(0..8) {
+    match random_in(0..8) {
         0 => cluster.kill(victim).await,
         1 => cluster.isolate(victim),
         2 => cluster.net.cut(victim, node()),
-        3 => cluster.shuffle_leads().await,
+        3 => cluster.shuffle_leaders().await,
         5 => cluster.shuffle_voters().await,
-        6 => cluster.hang_disk(victim, Duration::from_millis(chance(100..6_000))),
-        4 => cluster.set_weather(Weather {
-            delay: Duration::from_millis(chance(1..150)),
-            lost: chance(0..200),
-            repeated: chance(0..200),
+        6 => cluster.hang_disk(victim, Duration::from_millis(random_in(100..6_000))),
+        4 => cluster.set_link_faults(LinkFaults {
+            delay: Duration::from_millis(random_in(1..150)),
+            lost: random_in(0..200),
+            repeated: random_in(0..200),
         }),
         _ => {
             cluster.kill(victim).await;
@@ -95,7 +96,7 @@ async fn hurt(cluster: &Cluster) {
 /// Injects kills, power cuts, disk stalls, symmetric and asymmetric partitions, loss, duplicates, delays, leadership
 /// transfers and membership changes, with logs so short that a returning node needs a snapshot. Checks that no
 /// acknowledged write is lost, that results are fenced by term, and that the replicas end up equal.
-pub(super) async fn history() -> Told {
+pub(super) async fn history() -> HistorySummary {
     let began = Instant::now();
     let cluster = Cluster::of(&NODES, SHARDS).await;
     let seen = Seen::default();
@@ -104,22 +105,22 @@ pub(super) async fn history() -> Told {
     for round in 0..6 {
         // Writes are in flight during the fault.
         let writes = async {
-            let mut told = Vec::new();
+            let mut acked = Vec::new();
             for number in 0..4 {
                 let id = format!("r{round}-{number}");
                 if declare(&cluster, &id).await {
                     seen.acknowledge(&id.parse().unwrap());
-                    told.push(id);
+                    acked.push(id);
                 }
             }
-            told
+            acked
         };
-        let after = Duration::from_millis(chance(0..30));
-        let (told, ()) = tokio::join!(writes, async {
+        let after = Duration::from_millis(random_in(0..30));
+        let (acked, ()) = tokio::join!(writes, async {
             sleep(after).await;
-            hurt(&cluster).await;
+            inject_fault(&cluster).await;
         });
-        acknowledged.extend(told);
+        acknowledged.extend(acked);
         cluster.heal();
         cluster.restart_the_dead().await;
     }
@@ -133,11 +134,11 @@ pub(super) async fn history() -> Told {
         }
     }
     assert!(!acknowledged.is_empty(), "no write was acknowledged");
-    let wrong = seen.wrong();
+    let wrong = seen.violations();
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     cluster.assert_equal();
     let first = cluster.node(NODES[0]);
     let applied = first.shard_ids().map(|shard| first.applied(shard).borrow().0).collect();
     cluster.close().await;
-    Told { acknowledged, applied, took: began.elapsed() }
+    HistorySummary { acknowledged, applied, took: began.elapsed() }
 }

@@ -14,31 +14,31 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{chance, links::Net};
+use super::{links::Net, random_in};
 use crate::{
     command::{Command, Reply, Report, ReportBody, ReportReply},
     group::{Leadership, Role},
-    node::query::Consistency,
+    groups::query::Consistency,
     shards::Shards,
 };
 
-const LOOK: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Number of polls between checks for a due slot.
-const PROBES: u64 = 10;
+const POLLS_PER_PROBE: u64 = 10;
 /// Maximum probe duration in milliseconds, long enough to outlast a leadership.
-const PROBE: u64 = 1_500;
-const PATIENCE: Duration = Duration::from_secs(5);
+const MAX_PROBE_MILLIS: u64 = 1_500;
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The observations of clients and leaders so far. Clones share it.
 #[derive(Clone, Default)]
-pub(super) struct Seen(Arc<Mutex<Sights>>);
+pub(super) struct Seen(Arc<Mutex<Observations>>);
 
 #[derive(Default)]
-struct Sights {
+struct Observations {
     acknowledged: Vec<ResourceId>,
     /// Resource, incarnation, epoch and number of each slot that accepted a result.
     taken: BTreeSet<(ResourceId, Incarnation, u32, u64)>,
-    wrong: Vec<String>,
+    violations: Vec<String>,
 }
 
 impl Seen {
@@ -46,12 +46,12 @@ impl Seen {
         self.0.lock().acknowledged.push(id.clone());
     }
 
-    pub(super) fn wrong(&self) -> Vec<String> {
-        self.0.lock().wrong.clone()
+    pub(super) fn violations(&self) -> Vec<String> {
+        self.0.lock().violations.clone()
     }
 
     fn note(&self, wrong: String) {
-        self.0.lock().wrong.push(wrong);
+        self.0.lock().violations.push(wrong);
     }
 
     fn acknowledged(&self) -> Vec<ResourceId> {
@@ -80,8 +80,8 @@ impl Leaders {
             for look in 1.. {
                 // Any leader elected from here on must have all of these.
                 let before = watch.seen.acknowledged();
-                sleep(LOOK).await;
-                watch.look(&before, look % PROBES == 0).await;
+                sleep(POLL_INTERVAL).await;
+                watch.poll(&before, look % POLLS_PER_PROBE == 0).await;
             }
         }))
     }
@@ -96,7 +96,7 @@ struct Watch {
 }
 
 impl Watch {
-    async fn look(&mut self, before: &[ResourceId], probes: bool) {
+    async fn poll(&mut self, before: &[ResourceId], probes: bool) {
         for (node, shards) in self.net.running() {
             for shard in shards.shard_ids() {
                 let role = *shards.role(shard).borrow();
@@ -119,13 +119,13 @@ impl Watch {
         term: Term,
         before: &[ResourceId],
     ) {
-        let life = self.net.life(place.0);
-        let former = self.led.insert(place, (life, term));
-        if former == Some((life, term)) {
+        let life = self.net.start_count(place.0);
+        let previous = self.led.insert(place, (life, term));
+        if previous == Some((life, term)) {
             return;
         }
         let (node, shard) = place;
-        if former.is_some_and(|(_, led)| led >= term) {
+        if previous.is_some_and(|(_, led)| led >= term) {
             self.seen.note(format!(
                 "node {node} was restarted and leads shard {shard} in its old term {term}"
             ));
@@ -151,7 +151,7 @@ impl Watch {
         let last = self.probed.insert((shard, leadership.term), slot);
         if last < Some(slot) {
             let report = report(&row.resource, leadership.term, slot, shards);
-            tokio::spawn(tell(shards.clone(), shard, report, self.seen.clone()));
+            tokio::spawn(submit_report(shards.clone(), shard, report, self.seen.clone()));
         }
     }
 }
@@ -172,18 +172,20 @@ fn report(resource: &Resource, term: Term, slot: u64, shards: &Shards) -> Report
 
 /// Reports a result after the probe's delay, to the current leader. It must count at most once, and only in the term
 /// that scheduled it (SEMANTICS 6).
-async fn tell(shards: Shards, shard: ShardId, report: Report, seen: Seen) {
-    sleep(Duration::from_millis(chance(1..PROBE))).await;
+async fn submit_report(shards: Shards, shard: ShardId, report: Report, seen: Seen) {
+    sleep(Duration::from_millis(random_in(1..MAX_PROBE_MILLIS))).await;
     let proposed = shards.propose(shard, Command::Observe(vec![report.clone()]));
-    let Ok(Ok(answer)) = timeout(PATIENCE, proposed).await else { return };
+    let Ok(Ok(answer)) = timeout(PROPOSE_TIMEOUT, proposed).await else { return };
     let Reply::Observed(replies) = answer.reply else {
         return seen.note(format!("unexpected reply to a report: {:?}", answer.reply));
     };
     match &replies[..] {
         [ReportReply::Accepted] => {}
         [ReportReply::Stale(why)] if why.contains("not due") => {
-            return seen
-                .note(format!("{}: the leader's time differs from the shard's: {why}", report.resource));
+            return seen.note(format!(
+                "{}: the leader's time differs from the shard's: {why}",
+                report.resource
+            ));
         }
         _ => return,
     }

@@ -11,18 +11,18 @@ use model::NodeId;
 use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 
-use super::chance;
+use super::random_in;
 use crate::{
     group::peer::{Call, PeerError, PeerTransport},
     shards::Shards,
 };
 
 /// A connection without traffic for this long counts as lost.
-const SILENCE: Duration = Duration::from_secs(3);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The faults of all links, per direction.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Weather {
+pub(crate) struct LinkFaults {
     /// The maximum delay.
     pub(crate) delay: Duration,
     /// Lost packets per thousand.
@@ -31,40 +31,40 @@ pub(crate) struct Weather {
     pub(crate) repeated: u64,
 }
 
-impl Weather {
-    pub(crate) const FAIR: Self = Self { delay: Duration::from_millis(1), lost: 0, repeated: 0 };
+impl LinkFaults {
+    pub(crate) const NONE: Self = Self { delay: Duration::from_millis(1), lost: 0, repeated: 0 };
 }
 
 /// The running nodes and the state of their links.
 pub(crate) struct Net {
     running: Mutex<BTreeMap<NodeId, Shards>>,
     /// How often each node was started.
-    lives: Mutex<BTreeMap<NodeId, u64>>,
+    start_counts: Mutex<BTreeMap<NodeId, u64>>,
     /// The links that are cut, by direction.
     cut: Mutex<BTreeSet<(NodeId, NodeId)>>,
-    weather: Mutex<Weather>,
+    faults: Mutex<LinkFaults>,
 }
 
 impl Net {
     pub(crate) fn new() -> Arc<Self> {
-        let (running, lives, cut) = (Mutex::default(), Mutex::default(), Mutex::default());
-        Arc::new(Self { running, lives, cut, weather: Mutex::new(Weather::FAIR) })
+        let (running, start_counts, cut) = (Mutex::default(), Mutex::default(), Mutex::default());
+        Arc::new(Self { running, start_counts, cut, faults: Mutex::new(LinkFaults::NONE) })
     }
 
-    pub(crate) fn set_weather(&self, weather: Weather) {
-        *self.weather.lock() = weather;
+    pub(crate) fn set_link_faults(&self, faults: LinkFaults) {
+        *self.faults.lock() = faults;
     }
 
     pub(crate) fn enter(&self, node: NodeId, shards: Shards) {
-        *self.lives.lock().entry(node).or_default() += 1;
+        *self.start_counts.lock().entry(node).or_default() += 1;
         let others = self.running();
         self.running.lock().insert(node, shards);
-        others.iter().for_each(|(_, other)| other.reached(node));
+        others.iter().for_each(|(_, other)| other.on_reconnect(node));
     }
 
     /// How often a node was started.
-    pub(crate) fn life(&self, node: NodeId) -> u64 {
-        self.lives.lock().get(&node).copied().unwrap_or_default()
+    pub(crate) fn start_count(&self, node: NodeId) -> u64 {
+        self.start_counts.lock().get(&node).copied().unwrap_or_default()
     }
 
     pub(crate) fn leave(&self, node: NodeId) -> Option<Shards> {
@@ -86,7 +86,7 @@ impl Net {
 
     pub(crate) fn heal(&self) {
         self.cut.lock().clear();
-        self.set_weather(Weather::FAIR);
+        self.set_link_faults(LinkFaults::NONE);
     }
 
     pub(crate) fn carries(&self, from: NodeId, to: NodeId) -> bool {
@@ -95,18 +95,18 @@ impl Net {
 
     /// Delivers a packet. For a lost packet the future never completes.
     async fn carry(&self, from: NodeId, to: NodeId) {
-        let Weather { delay, lost, .. } = *self.weather.lock();
-        let most = u64::try_from(delay.as_micros()).unwrap_or(u64::MAX);
-        sleep(Duration::from_micros(chance(50..most.max(51)))).await;
+        let LinkFaults { delay, lost, .. } = *self.faults.lock();
+        let max = u64::try_from(delay.as_micros()).unwrap_or(u64::MAX);
+        sleep(Duration::from_micros(random_in(50..max.max(51)))).await;
         // A killed node sends nothing, even while its tasks are still shutting down.
         let ended = self.node(from).is_none();
-        if ended || !self.carries(from, to) || chance(0..1_000) < lost {
+        if ended || !self.carries(from, to) || random_in(0..1_000) < lost {
             pending::<()>().await;
         }
     }
 
     fn repeats(&self) -> bool {
-        chance(0..1_000) < self.weather.lock().repeated
+        random_in(0..1_000) < self.faults.lock().repeated
     }
 }
 
@@ -132,18 +132,18 @@ impl PeerTransport for Links {
             net.carry(from, to).await;
             if net.repeats() {
                 // The response to the duplicate is dropped.
-                let _ = shards.answer_peer(from, call.group, &call.body).await;
+                let _ = shards.handle_peer_request(from, call.group, &call.body).await;
             }
-            let answer = shards.answer_peer(from, call.group, &call.body).await;
+            let response = shards.handle_peer_request(from, call.group, &call.body).await;
             net.carry(to, from).await;
-            answer.map_err(|detail| PeerError::Refused { node: to, detail })
+            response.map_err(|detail| PeerError::Rejected { node: to, detail })
         };
         async move {
-            let late = match deadline > SILENCE {
+            let late = match deadline > IDLE_TIMEOUT {
                 true => PeerError::Lost { node: to },
                 false => PeerError::TimedOut { node: to, deadline },
             };
-            timeout(deadline.min(SILENCE), passing).await.unwrap_or(Err(late))
+            timeout(deadline.min(IDLE_TIMEOUT), passing).await.unwrap_or(Err(late))
         }
         .boxed()
     }

@@ -16,35 +16,38 @@ use super::{
     run,
 };
 use crate::{
-    command::{NodeFacts, NodeStanding, Shown},
+    command::{CertIdentity, NodeDescription, NodeStanding},
     fixture::{registration, spec},
     shards::Shards,
 };
 
 /// Maximum number of histories within which a bug must be caught.
-const MOST: u64 = 200;
+const MAX_HISTORIES: u64 = 200;
 /// The first seed. `BELLWETHER_SEED` overrides it.
-const FIRST: u64 = 1;
+const FIRST_SEED: u64 = 1;
 
 #[expect(clippy::print_stderr, reason = "prints which history caught the bug, and how")]
 fn is_caught<F: Future<Output = ()>>(bug: &'static str, story: fn() -> F) {
     let given = std::env::var("BELLWETHER_SEED").ok().and_then(|text| text.parse().ok());
-    let first: u64 = given.unwrap_or(FIRST);
+    let first: u64 = given.unwrap_or(FIRST_SEED);
     let with_it = |seed| {
         let _bug = Bug::seed(bug);
         catch_unwind(AssertUnwindSafe(|| run(seed, story()))).err()
     };
-    for seed in (0..MOST).map(|n| first.wrapping_add(n)) {
+    for seed in (0..MAX_HISTORIES).map(|n| first.wrapping_add(n)) {
         if let Some(caught) = with_it(seed) {
             run(seed, story());
-            eprintln!("{bug}: caught by the history of seed {seed}: {}", said(caught.as_ref()));
+            eprintln!(
+                "{bug}: caught by the history of seed {seed}: {}",
+                panic_message(caught.as_ref())
+            );
             return;
         }
     }
-    panic!("{bug} is not caught by {MOST} histories from BELLWETHER_SEED={first} on");
+    panic!("{bug} is not caught by {MAX_HISTORIES} histories from BELLWETHER_SEED={first} on");
 }
 
-fn said(panic: &(dyn Any + Send)) -> &str {
+fn panic_message(panic: &(dyn Any + Send)) -> &str {
     let text = panic.downcast_ref::<String>().map(String::as_str);
     text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("a panic")
 }
@@ -54,7 +57,7 @@ async fn any_history() {
 }
 
 #[test]
-fn a_result_of_a_term_that_is_over_is_caught() {
+fn a_result_from_an_ended_term_is_caught() {
     is_caught("bug-ignore-term", any_history);
 }
 
@@ -74,29 +77,29 @@ fn a_committed_index_that_is_forgotten_at_a_restart_is_caught() {
 }
 
 #[test]
-fn entries_that_go_before_what_came_of_them_is_durable_are_caught() {
+fn purging_entries_before_the_state_is_durable_is_caught() {
     is_caught("bug-shorten-before-written", any_history);
 }
 
 #[test]
-fn a_lead_that_is_resumed_after_a_restart_is_caught() {
+fn resuming_leadership_after_a_restart_is_caught() {
     is_caught("bug-leader-restore", any_history);
 }
 
 #[test]
-fn a_lead_that_goes_to_a_node_that_is_behind_is_caught() {
-    is_caught("bug-transfer-behind", a_lead_is_offered_to_one_that_is_behind);
+fn a_transfer_to_a_lagging_node_is_caught() {
+    is_caught("bug-transfer-behind", transfer_to_lagging_node);
 }
 
 #[test]
-fn an_id_that_is_given_twice_is_caught() {
-    is_caught("bug-reuse-node-id", one_that_lost_its_disk_asks_to_join);
+fn reusing_a_node_id_is_caught() {
+    is_caught("bug-reuse-node-id", rejoin_after_disk_loss);
 }
 
 /// Maximum tolerated duration of a write.
-const STANDSTILL: Duration = Duration::from_millis(250);
+const MAX_WRITE_TIME: Duration = Duration::from_millis(250);
 
-async fn a_lead_is_offered_to_one_that_is_behind() {
+async fn transfer_to_lagging_node() {
     let cluster = Cluster::of(&NODES, SHARDS).await;
     assert!(declare(&cluster, "before").await);
     cluster.isolate(NODES[2]);
@@ -104,7 +107,7 @@ async fn a_lead_is_offered_to_one_that_is_behind() {
     let write = async |id: &str| {
         let began = Instant::now();
         leader.declare(registration(spec(id)), None).await.unwrap();
-        assert!(began.elapsed() < STANDSTILL, "{id} took {:?}", began.elapsed());
+        assert!(began.elapsed() < MAX_WRITE_TIME, "{id} took {:?}", began.elapsed());
     };
     write("within").await;
     let group = Shards::group_number(ShardId::of(&"after".parse().unwrap(), SHARDS));
@@ -113,7 +116,7 @@ async fn a_lead_is_offered_to_one_that_is_behind() {
     cluster.close().await;
 }
 
-async fn one_that_lost_its_disk_asks_to_join() {
+async fn rejoin_after_disk_loss() {
     let cluster = Cluster::of(&NODES, SHARDS).await;
     let first = cluster.node(NODES[0]);
     for (node, name) in [(NODES[1], "n2"), (NODES[2], "n3")] {
@@ -123,7 +126,8 @@ async fn one_that_lost_its_disk_asks_to_join() {
     cluster.kill(NODES[2]).await;
     let again = first.admit_node("another key".to_owned(), facts("n3"), shown("n3")).await.unwrap();
     assert!(again.is_err(), "a member's name was given to another node: {again:?}");
-    let removed = first.set_standing(NODES[2], NodeStanding::Removed, first.nodes_left()).await;
+    let removed =
+        first.set_node_state(NODES[2], NodeStanding::Removed, first.removed_node_count()).await;
     assert_eq!(removed, Ok(Ok(())));
     assert_eq!(first.allow_node(NODES[2]).await, Ok(Ok(())));
     let again = first.admit_node("another key".to_owned(), facts("n3"), shown("n3")).await;
@@ -131,12 +135,12 @@ async fn one_that_lost_its_disk_asks_to_join() {
     cluster.close().await;
 }
 
-fn shown(name: &str) -> Shown {
-    Shown { names: vec![name.to_owned()], ..Shown::default() }
+fn shown(name: &str) -> CertIdentity {
+    CertIdentity { names: vec![name.to_owned()], ..CertIdentity::default() }
 }
 
-fn facts(name: &str) -> NodeFacts {
-    NodeFacts {
+fn facts(name: &str) -> NodeDescription {
+    NodeDescription {
         name: name.to_owned(),
         region: String::new(),
         zone: String::new(),

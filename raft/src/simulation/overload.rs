@@ -14,13 +14,13 @@ use tokio::time::{Instant, advance, sleep};
 use super::{
     Cluster, apply,
     history::{NODES, SHARDS},
-    links::Weather,
+    links::LinkFaults,
     run,
 };
 use crate::{
     fixture::{registration, spec},
-    group::{Role, Shortening, workers::Simulated},
-    node::{Options, query::Consistency},
+    group::{PurgePolicy, Role, workers::Simulated},
+    groups::{Options, query::Consistency},
     shards::Shards,
 };
 
@@ -56,7 +56,7 @@ fn semantics_25_a_cluster_whose_responses_take_longer_than_a_lease_keeps_and_ele
     for seed in 1..=5 {
         run(seed, async {
             let cluster = Cluster::of(&NODES, SHARDS).await;
-            cluster.set_weather(Weather { delay: SECOND * 6 / 10, ..Weather::FAIR });
+            cluster.set_link_faults(LinkFaults { delay: SECOND * 6 / 10, ..LinkFaults::NONE });
             sleep(20 * SECOND).await;
             serves(&cluster, "before").await;
             let took = failover(&cluster).await;
@@ -106,7 +106,7 @@ fn a_start_outlasts_a_stall_at_any_of_its_writes() {
             let fsync = Arc::new(move || {
                 if count.fetch_add(1, Relaxed) == stalled { 200 * SECOND } else { SECOND / 1_000 }
             });
-            let simulated = Some(Simulated { fsync, apply, shortening: Shortening::USUAL });
+            let simulated = Some(Simulated { fsync, apply, purge_policy: PurgePolicy::DEFAULT });
             let opened = Shards::open(Options { simulated, ..Options::in_memory("home", 1) }).await;
             opened.unwrap_or_else(|error| panic!("fsync {stalled}: {error}")).close().await;
         });

@@ -6,7 +6,7 @@ use openraft::{AsyncRuntime, OptionalSend};
 use openraft_rt_tokio::TokioRuntime;
 use rand::{SeedableRng, rngs::StdRng};
 
-use super::{chance, watch::InOrder};
+use super::{random_in, watch::InOrder};
 
 /// A deterministic wrapper of tokio's runtime.
 #[derive(Debug)]
@@ -61,7 +61,7 @@ impl AsyncRuntime for Runtime {
     }
 
     fn thread_rng() -> StdRng {
-        StdRng::seed_from_u64(chance(0..u64::MAX))
+        StdRng::seed_from_u64(random_in(0..u64::MAX))
     }
 
     fn new(threads: usize) -> Self {

@@ -10,14 +10,14 @@ use model::{NodeId, ShardId};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{
-    Cluster, chance,
+    Cluster,
     history::{NODES, SHARDS, declare, has, history, read},
-    run,
+    random_in, run,
 };
 use crate::{
     base::error::ProposeError,
     fixture::{registration, seed, spec},
-    group::{Role, members::MembersError},
+    group::{Role, members::MembershipError},
     shards::Shards,
 };
 
@@ -26,13 +26,16 @@ fn simulated<T>(history: impl Future<Output = T>) -> T {
 }
 
 #[test]
-fn what_one_node_acknowledges_all_three_have() {
+fn acknowledged_writes_reach_all_three_nodes() {
     simulated(async {
         let cluster = Cluster::of(&NODES, SHARDS).await;
         for number in 0..20 {
             let id = format!("r{number}");
             assert!(declare(&cluster, &id).await);
-            assert!(read(&cluster, &id.parse().unwrap()).await, "all nodes serve reads without faults");
+            assert!(
+                read(&cluster, &id.parse().unwrap()).await,
+                "all nodes serve reads without faults"
+            );
         }
         cluster.settle().await;
         for node in NODES {
@@ -46,18 +49,18 @@ fn what_one_node_acknowledges_all_three_have() {
 }
 
 #[test]
-fn a_lead_is_handed_over_and_only_to_a_level_voter() {
+fn leadership_is_transferred_only_to_a_caught_up_voter() {
     simulated(async {
         let cluster = Cluster::of(&NODES, SHARDS).await;
         assert!(declare(&cluster, "r1").await);
         let group = Shards::group_number(ShardId::of(&"r1".parse().unwrap(), SHARDS));
         let leader = cluster.node(NODES[0]);
         let itself = leader.transfer(group, NODES[0]).await.unwrap_err();
-        assert!(matches!(itself, MembersError::NotLevel { .. }), "{itself}");
+        assert!(matches!(itself, MembershipError::NotCaughtUp { .. }), "{itself}");
         let stranger = leader.transfer(group, NodeId(9)).await.unwrap_err();
         assert!(stranger.to_string().contains("not a voter"), "{stranger}");
         let leaves = leader.set_voters(group, &NODES[1..].iter().copied().collect()).await;
-        assert!(matches!(leaves, Err(MembersError::Leads { .. })), "{leaves:?}");
+        assert!(matches!(leaves, Err(MembershipError::IsLeader { .. })), "{leaves:?}");
         cluster.settle().await;
         leader.transfer(group, NODES[1]).await.unwrap();
         assert!(declare(&cluster, "r2").await, "the group still accepts writes");
@@ -66,25 +69,27 @@ fn a_lead_is_handed_over_and_only_to_a_level_voter() {
 }
 
 #[test]
-fn a_lead_that_is_handed_over_costs_one_election() {
+fn a_leadership_transfer_costs_one_election() {
     simulated(async {
         let cluster = Cluster::of(&NODES, 1).await;
         let term = async |node: NodeId| {
             let mut role = cluster.node(node).role(ShardId(0));
             let led = timeout(Duration::from_secs(5), role.wait_for(Role::is_leader)).await;
             let led = led.expect("the target node becomes the leader").unwrap();
-            let Role::Leader(leadership) = *led else { unreachable!("the wait ended with this role") };
+            let Role::Leader(leadership) = *led else {
+                unreachable!("the wait ended with this role")
+            };
             leadership.term.0
         };
-        let mut former = term(NODES[0]).await;
+        let mut previous = term(NODES[0]).await;
         for (from, to) in (0..300).map(|n| (NODES[n % 3], NODES[(n + 1) % 3])) {
             // Wait until the leases of previous leaders have expired.
-            sleep(Duration::from_millis(chance(1_000..1_300))).await;
+            sleep(Duration::from_millis(random_in(1_000..1_300))).await;
             cluster.settle().await;
             cluster.node(from).transfer(Shards::group_number(ShardId(0)), to).await.unwrap();
             let now = term(to).await;
-            assert_eq!(now, former + 1, "one election for each transfer");
-            former = now;
+            assert_eq!(now, previous + 1, "one election for each transfer");
+            previous = now;
         }
         cluster.close().await;
     });
@@ -108,7 +113,7 @@ fn a_node_that_comes_back_has_all_entries_soon() {
 }
 
 #[test]
-fn time_passes_in_a_shard_where_nothing_happens() {
+fn time_advances_in_an_idle_shard() {
     simulated(async {
         let cluster = Cluster::of(&NODES, 1).await;
         cluster.settle().await;
@@ -147,7 +152,7 @@ fn a_minority_acknowledges_nothing_and_catches_up() {
 }
 
 #[test]
-fn a_write_that_a_cut_off_leader_holds_is_done_by_the_next() {
+fn a_write_forwarded_to_an_isolated_leader_is_retried_on_the_next() {
     simulated(async {
         let cluster = Cluster::of(&NODES, SHARDS).await;
         assert!(declare(&cluster, "before").await);
@@ -165,7 +170,7 @@ fn a_write_that_a_cut_off_leader_holds_is_done_by_the_next() {
 }
 
 #[test]
-fn a_leader_whose_disk_hangs_leaves_its_leads_to_others() {
+fn a_leader_with_a_stalled_disk_is_replaced() {
     simulated(async {
         let cluster = Cluster::of(&NODES, SHARDS).await;
         assert!(declare(&cluster, "before").await);
@@ -190,7 +195,7 @@ fn a_leader_whose_disk_hangs_leaves_its_leads_to_others() {
 }
 
 #[test]
-fn semantics_1_a_takeover_adds_and_loses_no_time_whatever_the_wall_clocks_say() {
+fn semantics_1_a_failover_adds_and_loses_no_time_despite_clock_skew() {
     simulated(async {
         let cluster = Cluster::of(&NODES, SHARDS).await;
         assert!(declare(&cluster, "r1").await);
@@ -233,7 +238,7 @@ fn semantics_16_a_node_that_was_just_started_is_not_ready_until_it_knows_all_lea
             cluster.net.cut(third, second);
             cluster.restart_the_dead().await;
             let (began, started) = (Instant::now(), cluster.node(third));
-            let hears = |shard| started.groups().group(ShardId(shard)).silence().is_some();
+            let hears = |shard| started.groups().group(ShardId(shard)).since_quorum().is_some();
             until(|| hears(0)).await;
             assert!(!hears(1) && !started.groups().is_ready());
             if heals {

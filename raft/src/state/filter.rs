@@ -83,15 +83,15 @@ impl Filter {
 
     /// Returns true if a row's previous fields meet every condition.
     #[must_use]
-    pub fn matched(&self, former: &FilterFields) -> bool {
-        among(&self.resource_type, Some(&former.resource_type))
-            && among(&self.health_status, Some(&former.health_status))
-            && among(&self.namespace, former.namespace.as_deref())
-            && among(&self.region, former.region.as_deref())
-            && among(&self.cluster_id, former.cluster_id.as_deref())
-            && self.name_prefix.as_deref().is_none_or(|prefix| former.name.starts_with(prefix))
-            && among(&self.managed_by, Some(&former.managed_by))
-            && self.labels.matches(&former.labels)
+    pub fn matched(&self, previous: &FilterFields) -> bool {
+        among(&self.resource_type, Some(&previous.resource_type))
+            && among(&self.health_status, Some(&previous.health_status))
+            && among(&self.namespace, previous.namespace.as_deref())
+            && among(&self.region, previous.region.as_deref())
+            && among(&self.cluster_id, previous.cluster_id.as_deref())
+            && self.name_prefix.as_deref().is_none_or(|prefix| previous.name.starts_with(prefix))
+            && among(&self.managed_by, Some(&previous.managed_by))
+            && self.labels.matches(&previous.labels)
     }
 }
 

@@ -18,7 +18,7 @@ pub struct JournalEntry {
     /// Batches of samples, as they were proposed.
     pub batches: Vec<Arc<[u8]>>,
     /// The resource updates, in order.
-    pub readings: Vec<Reading>,
+    pub readings: Vec<ResourceUpdate>,
 }
 
 impl Record for JournalEntry {
@@ -32,11 +32,11 @@ impl Record for JournalEntry {
 
 /// A resource that was observed, has changed, or is refreshed while idle.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct Reading {
+pub struct ResourceUpdate {
     /// Its previous state, if some of its series may end here.
-    pub before: Option<Box<Shot>>,
+    pub before: Option<Box<ResourceSample>>,
     /// Its current state, or `None` if it was removed.
-    pub now: Option<Shot>,
+    pub now: Option<ResourceSample>,
     /// The measurement time of its metrics, or `None` if they must not be recorded.
     pub measured: Option<WallTime>,
 }
@@ -44,7 +44,7 @@ pub struct Reading {
 /// The labels and values of a resource's time series.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "these are the fields of a resource")]
-pub struct Shot {
+pub struct ResourceSample {
     pub id: ResourceId,
     pub resource_type: ResourceType,
     pub name: String,
@@ -55,7 +55,7 @@ pub struct Shot {
     pub metrics: Metrics,
 }
 
-impl Shot {
+impl ResourceSample {
     pub(crate) fn of(Resource { spec, state, .. }: &Resource) -> Self {
         Self {
             id: spec.id.clone(),
@@ -81,12 +81,12 @@ pub struct Gap {
 
 impl Gap {
     /// Maximum number of separate ranges. Beyond it the oldest are merged.
-    const MOST: usize = 32;
+    const MAX_HOLES: usize = 32;
 
     pub(crate) fn widen(&mut self, hole: (u64, u64), wall: WallTime) {
         self.since.get_or_insert(wall);
         self.holes.push(hole);
-        if self.holes.len() > Self::MOST {
+        if self.holes.len() > Self::MAX_HOLES {
             self.holes[0].1 = self.holes.remove(1).1;
         }
     }

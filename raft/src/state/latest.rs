@@ -9,9 +9,9 @@ use model::{ResourceId, cursor::Position};
 
 /// Ids by the position of their last change.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Latest(BTreeMap<Position, ResourceId>);
+pub(crate) struct LatestChanges(BTreeMap<Position, ResourceId>);
 
-impl Latest {
+impl LatestChanges {
     /// Records a new change of a row.
     pub(crate) fn moved(&mut self, from: Position, to: Position, id: ResourceId) {
         self.0.remove(&from);
@@ -24,7 +24,7 @@ impl Latest {
     }
 
     /// Removes the positions up to `upto`, which have expired.
-    pub(crate) fn forget(&mut self, upto: Position) {
+    pub(crate) fn expire(&mut self, upto: Position) {
         while self.0.first_key_value().is_some_and(|(at, _)| *at <= upto) {
             self.0.pop_first();
         }
@@ -44,7 +44,7 @@ impl Latest {
 }
 
 /// Returns the position of a row's last change.
-pub(crate) fn place_of(resource: &model::Resource) -> Position {
+pub(crate) fn last_change_position(resource: &model::Resource) -> Position {
     let (revision, place) = resource.state.changed;
     Position { index: revision.0, place }
 }

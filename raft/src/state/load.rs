@@ -10,8 +10,8 @@ use model::{
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{
-    AuditHead, AuditLine, BookPage, ChangeRecord, MetaMaintenance, NodeRecord, SinkCursor,
-    SourceRecord, State, StoredConfig, StoredRequest, Unpaged, place_of,
+    AuditHead, AuditLine, ChangeRecord, KvValue, MetaMaintenance, NodeRecord, SinkCursor,
+    SourceRecord, State, StoredConfig, StoredRequest, Suppression, last_change_position,
 };
 use crate::{
     command::Token,
@@ -75,19 +75,19 @@ pub(crate) fn load(view: &dyn View, keys: Keys) -> io::Result<State> {
     records(view, keys, Kind::Parent, |id, down: Revision| {
         state.parents_down.extend(ResourceId::new(id).ok().map(|id| (id, down)));
     })?;
-    records(view, keys, Kind::Unpaged, |id, unpaged: Unpaged| {
-        state.unpaged.extend(ResourceId::new(id).ok().map(|id| (id, unpaged)));
+    records(view, keys, Kind::Suppression, |id, suppression: Suppression| {
+        state.suppressed.extend(ResourceId::new(id).ok().map(|id| (id, suppression)));
     })?;
     records(view, keys, Kind::Token, |id, token: Token| {
         state.tokens.insert(id, Arc::new(token));
     })?;
-    records(view, keys, Kind::OpenPage, |name, BookPage(value)| {
-        state.book.pages.insert(name, value);
+    records(view, keys, Kind::ActiveRecord, |name, KvValue(value)| {
+        state.kv.records.insert(name, value);
     })?;
     state.audit = last_audited(view, keys)?;
-    let turns = keys.single(Kind::Turns);
+    let turns = keys.single(Kind::RestartLock);
     if let Some(bytes) = view.get(Space::State, &turns)? {
-        state.turns = decode(&turns, &bytes)?;
+        state.restart_lock = decode(&turns, &bytes)?;
     }
     load_requests(view, keys, &mut state)?;
     load_staged(view, keys, &mut state)?;
@@ -101,9 +101,9 @@ pub(crate) fn load(view: &dyn View, keys: Keys) -> io::Result<State> {
 }
 
 /// Checks that a snapshot can be loaded after installation. Undecodable records with valid checksums would prevent the
-/// node from ever starting again. `most` limits the uncompressed size.
-pub(crate) fn check(keys: Keys, packed: &SnapshotBytes, most: u64) -> io::Result<()> {
-    load(&snapshot::held(keys, packed, most)?, keys).map(drop)
+/// node from ever starting again. `max` limits the uncompressed size.
+pub(crate) fn check(keys: Keys, packed: &SnapshotBytes, max: u64) -> io::Result<()> {
+    load(&snapshot::to_view(keys, packed, max)?, keys).map(drop)
 }
 
 /// Verifies the checksum of every record of a group, including those that are not loaded into memory.
@@ -122,9 +122,9 @@ impl State {
     pub(crate) fn rebuild_timers(&mut self) {
         self.timers = super::Timers::default();
         self.set_windows();
-        self.set_silences();
-        for (id, unpaged) in &self.unpaged {
-            self.timers.set_alone(id, None, unpaged.due);
+        self.reset_stale_timers();
+        for (id, suppression) in &self.suppressed {
+            self.timers.set_grace_end(id, None, suppression.due);
         }
     }
 
@@ -140,7 +140,7 @@ impl State {
     }
 
     /// Recomputes the staleness deadlines. Windows that started or ended in a leaderless gap stay due.
-    pub(crate) fn set_silences(&mut self) {
+    pub(crate) fn reset_stale_timers(&mut self) {
         let deadlines: Vec<_> = self
             .resources
             .values()
@@ -150,8 +150,8 @@ impl State {
             })
             .collect();
         for (id, at, step) in deadlines {
-            self.timers.set_silence(&id, at);
-            self.timers.set_step(&id, step);
+            self.timers.set_stale(&id, at);
+            self.timers.set_escalation(&id, step);
         }
         self.set_feeds();
     }
@@ -176,20 +176,20 @@ fn load_resources(view: &dyn View, keys: Keys, state: &mut State) -> io::Result<
         let declared = |stored: &StoredSpec| id.strip_suffix('\0') == Some(stored.spec.id.as_str());
         if let Some(StoredSpec { spec, identity }) = specs.next_if(declared) {
             let spec = Arc::new(spec);
-            take_in(state, Resource { spec, identity, state: decode(key, bytes)? });
+            insert_resource(state, Resource { spec, identity, state: decode(key, bytes)? });
         }
         Ok(())
     })?;
     match specs.next() {
-        Some(lacking) => {
-            let key = keys.resource(Kind::State, &lacking.spec.id);
-            Err(Damaged::Shape { key: record::show(&key) }.into())
+        Some(without_state) => {
+            let key = keys.resource(Kind::State, &without_state.spec.id);
+            Err(Damaged::Malformed { key: record::format_key(&key) }.into())
         }
         None => Ok(()),
     }
 }
 
-fn take_in(state: &mut State, resource: Resource) {
+fn insert_resource(state: &mut State, resource: Resource) {
     #[cfg(feature = "chaos")]
     let resource = crate::base::chaos::maybe_without_pending(resource);
     state.index.insert(&resource);
@@ -200,7 +200,7 @@ fn take_in(state: &mut State, resource: Resource) {
 fn load_latest(view: &dyn View, keys: Keys, state: &mut State) -> io::Result<()> {
     let floor = state.head.change_floor;
     for resource in state.resources.values() {
-        let at = place_of(resource);
+        let at = last_change_position(resource);
         if at > floor {
             state.latest.moved(at, at, resource.id().clone());
         }
@@ -209,11 +209,11 @@ fn load_latest(view: &dyn View, keys: Keys, state: &mut State) -> io::Result<()>
     let mut outcome = Ok(());
     view.scan(Space::State, &from, &to, &mut |key, bytes| {
         outcome = decode::<ChangeRecord>(key, bytes).map(|record| {
-            let told = place_of(&record.row);
-            let follows =
-                position_of(key) == Some(Position { place: told.place.saturating_add(1), ..told });
+            let changed_at = last_change_position(&record.row);
+            let follows = position_of(key)
+                == Some(Position { place: changed_at.place.saturating_add(1), ..changed_at });
             if follows {
-                state.latest.remove(told);
+                state.latest.remove(changed_at);
             }
         });
         if outcome.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }

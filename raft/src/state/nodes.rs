@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    command::{KeyDigest, NodeFacts, NodeStanding, Shown},
+    command::{CertIdentity, KeyDigest, NodeDescription, NodeStanding},
     store::record::Record,
 };
 
@@ -13,7 +13,7 @@ use crate::{
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeRecord {
     /// Its self-reported information.
-    pub facts: NodeFacts,
+    pub facts: NodeDescription,
     /// The join key, which the node generates once, so that a retried join gets the same id.
     pub key: String,
     /// Its membership state.
@@ -27,14 +27,14 @@ pub struct NodeRecord {
 impl NodeRecord {
     /// Creates the record of an active node.
     #[must_use]
-    pub fn new(facts: NodeFacts, key: String) -> Self {
+    pub fn new(facts: NodeDescription, key: String) -> Self {
         let (standing, keys) = (NodeStanding::Active, Vec::new());
         Self { facts, key, standing, keys, may_return: false }
     }
 
     /// Returns true if the certificate has this node's name or one of its keys.
-    pub(crate) fn could_show(&self, shown: &Shown) -> bool {
-        shown.carries(&self.facts.name) || self.keys.contains(&shown.key)
+    pub(crate) fn matches_certificate(&self, cert_identity: &CertIdentity) -> bool {
+        cert_identity.has_name(&self.facts.name) || self.keys.contains(&cert_identity.key)
     }
 }
 
@@ -43,7 +43,7 @@ impl Record for NodeRecord {
 }
 
 /// Counts the removed nodes.
-pub(crate) fn left<'a>(nodes: impl Iterator<Item = &'a NodeRecord>) -> usize {
+pub(crate) fn count_removed<'a>(nodes: impl Iterator<Item = &'a NodeRecord>) -> usize {
     nodes.filter(|node| node.standing == NodeStanding::Removed).count()
 }
 
@@ -55,7 +55,7 @@ mod tests {
     /// The record format of version 0.1.0.
     #[derive(Serialize, Deserialize)]
     struct Released {
-        facts: NodeFacts,
+        facts: NodeDescription,
         key: String,
         standing: NodeStanding,
     }
@@ -65,8 +65,8 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_the_release_has_removed_is_read_as_one_that_may_not_return() {
-        let facts = NodeFacts { name: "n3".to_owned(), ..NodeFacts::default() };
+    fn a_node_removed_by_version_0_1_0_may_not_rejoin() {
+        let facts = NodeDescription { name: "n3".to_owned(), ..NodeDescription::default() };
         let released =
             Released { facts: facts.clone(), key: "k".to_owned(), standing: NodeStanding::Removed };
         let read: NodeRecord = decode(b"k", &encode(b"k", &released)).unwrap();

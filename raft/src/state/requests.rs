@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// The separator before the digest in a request id.
-const DIGEST: char = '\n';
+const DIGEST_SEPARATOR: char = '\n';
 
 /// The outcome of a write.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -45,22 +45,22 @@ pub(crate) struct Requests {
 
 impl Requests {
     /// The retention of a reply.
-    pub(crate) const KEPT: Millis = Millis::from_secs(600);
+    pub(crate) const RETENTION: Millis = Millis::from_secs(600);
     /// Maximum number of replies.
-    pub(crate) const MOST: usize = 100_000;
+    pub(crate) const MAX_COUNT: usize = 100_000;
     /// Maximum total size. Large declarations that are constantly repeated would otherwise fill the memory within the
     /// retention.
-    pub(crate) const MOST_BYTES: usize = 32 << 20;
+    pub(crate) const MAX_BYTES: usize = 32 << 20;
 
     /// Returns the id under which a request's reply is stored. Ids from the first release had no digest.
-    pub(crate) fn held_as<'a>(&self, id: &'a str) -> Option<&'a str> {
-        let name = id.split_once(DIGEST).map(|(name, _)| name);
+    pub(crate) fn stored_id<'a>(&self, id: &'a str) -> Option<&'a str> {
+        let name = id.split_once(DIGEST_SEPARATOR).map(|(name, _)| name);
         [Some(id), name].into_iter().flatten().find(|id| self.by_id.contains_key(*id))
     }
 
     /// Returns true if the same key is stored with another digest.
-    pub(crate) fn holds_another(&self, id: &str) -> bool {
-        let Some((name, _)) = id.split_once(DIGEST) else { return false };
+    pub(crate) fn is_key_reused(&self, id: &str) -> bool {
+        let Some((name, _)) = id.split_once(DIGEST_SEPARATOR) else { return false };
         let begin = &id[..=name.len()];
         let from = (Bound::Included(begin), Bound::Unbounded);
         let held = self.by_id.range::<str, _>(from).next();
@@ -87,8 +87,8 @@ impl Requests {
     /// Removes one reply that has expired or exceeds a limit.
     pub(crate) fn expire(&mut self, now: ShardTime) -> Option<Arc<str>> {
         let (at, _) = self.order.first()?;
-        let too_many = self.by_id.len() > Self::MOST || self.bytes > Self::MOST_BYTES;
-        if now.since(*at) < Self::KEPT && !too_many {
+        let too_many = self.by_id.len() > Self::MAX_COUNT || self.bytes > Self::MAX_BYTES;
+        if now.since(*at) < Self::RETENTION && !too_many {
             return None;
         }
         let (_, id) = self.order.pop_first()?;
@@ -114,13 +114,13 @@ mod tests {
     }
 
     #[test]
-    fn semantics_17_outcomes_are_kept_for_ten_minutes_and_the_oldest_go_first() {
+    fn semantics_17_replies_are_retained_for_ten_minutes_and_expire_oldest_first() {
         let mut requests = Requests::default();
         for (id, at) in [("b", 2), ("a", 1), ("c", 2)] {
             requests.insert(id, ShardTime(at), &stored(at));
         }
         assert_eq!(requests.get("a", KEY), Ok(Some(Reply::Done)));
-        let kept = Requests::KEPT.0;
+        let kept = Requests::RETENTION.0;
         assert!(expired(&mut requests, kept).is_empty());
         assert_eq!(expired(&mut requests, kept + 1), ["a"]);
         assert_eq!(requests.get("a", KEY), Ok(None));
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn semantics_17_a_name_belongs_to_one_request() {
+    fn semantics_17_a_key_belongs_to_one_request() {
         let mut requests = Requests::default();
         for id in ["put a k\n11", "put a old"] {
             requests.insert(id, ShardTime(1), &stored(1));
@@ -143,19 +143,23 @@ mod tests {
             ("put a old\n11", Some("put a old"), false),
             ("put a k", None, false),
         ] {
-            assert_eq!((requests.held_as(id), requests.holds_another(id)), (held, another), "{id}");
+            assert_eq!(
+                (requests.stored_id(id), requests.is_key_reused(id)),
+                (held, another),
+                "{id}"
+            );
         }
     }
 
     #[test]
-    fn outcomes_are_bounded_by_their_number_and_by_what_they_take() {
+    fn replies_are_bounded_by_count_and_size() {
         let mut requests = Requests::default();
-        for n in 0..=Requests::MOST {
+        for n in 0..=Requests::MAX_COUNT {
             requests.insert(&format!("{n:07}"), ShardTime(1), &stored(1));
         }
         assert_eq!(expired(&mut requests, 1), ["0000000"]);
         let mut requests = Requests::default();
-        let large = vec![0; Requests::MOST_BYTES / 4];
+        let large = vec![0; Requests::MAX_BYTES / 4];
         for id in ["a", "b", "c", "d", "e", "f"] {
             requests.insert(id, ShardTime(1), &large);
         }
@@ -163,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_outcome_is_an_error_and_no_answer() {
+    fn a_damaged_reply_is_an_error() {
         let mut requests = Requests::default();
         let mut bytes = stored(1);
         bytes[1] ^= 1;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::{Owner, Resource, ResourceId, ShardTime, spec::FEED_SILENCE};
+use model::{Owner, Resource, ResourceId, ShardTime, spec::FEED_TIMEOUT};
 use serde::{Deserialize, Serialize};
 
 use super::State;
@@ -22,9 +22,9 @@ pub(crate) struct SourceRecord {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FeedRecord {
     /// The time of its last status report.
-    pub(crate) heard: ShardTime,
+    pub(crate) reported_at: ShardTime,
     /// True if its resources were marked UNKNOWN because it is failing.
-    pub(crate) blind: bool,
+    pub(crate) failing: bool,
 }
 
 impl Record for SourceRecord {
@@ -33,8 +33,8 @@ impl Record for SourceRecord {
 
 impl State {
     /// Returns the time at which a feed without reports times out. A new term gives its source time to restart.
-    pub(crate) fn feed_silent_at(&self, feed: &FeedRecord) -> Option<ShardTime> {
-        (!feed.blind).then(|| feed.heard.max(self.head.term_began).plus(FEED_SILENCE))
+    pub(crate) fn feed_deadline(&self, feed: &FeedRecord) -> Option<ShardTime> {
+        (!feed.failing).then(|| feed.reported_at.max(self.head.term_began).plus(FEED_TIMEOUT))
     }
 
     /// Recomputes the timeouts of all feeds.
@@ -43,7 +43,7 @@ impl State {
             record.feeds.iter().map(move |(name, feed)| (source, name, feed))
         });
         let deadlines: Vec<_> = all
-            .map(|(source, name, feed)| (source.clone(), name.clone(), self.feed_silent_at(feed)))
+            .map(|(source, name, feed)| (source.clone(), name.clone(), self.feed_deadline(feed)))
             .collect();
         for (source, name, at) in deadlines {
             self.timers.set_feed(&source, &name, at);

@@ -11,39 +11,39 @@ pub(crate) enum TimerKey {
     /// A maintenance window begins or ends.
     Window(String),
     /// A resource becomes stale.
-    Silence(ResourceId),
+    Stale(ResourceId),
     /// A feed of a source times out.
     Feed(ResourceId, String),
     /// The grace period of a resource that has not recovered with its parent ends.
-    Alone(ResourceId),
+    GraceEnd(ResourceId),
 }
 
 /// Deadlines, ordered by time and key.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Timers {
     due: BTreeSet<(ShardTime, TimerKey)>,
-    silence: BTreeMap<ResourceId, ShardTime>,
+    stale: BTreeMap<ResourceId, ShardTime>,
     feeds: BTreeMap<(ResourceId, String), ShardTime>,
-    steps: Steps,
+    escalations: Escalations,
 }
 
 /// The times at which faults reported by sources may escalate. They never fire by themselves; they are evaluated on the
 /// source's next report.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-struct Steps {
+struct Escalations {
     due: BTreeSet<(ShardTime, ResourceId)>,
     at: BTreeMap<ResourceId, ShardTime>,
 }
 
 impl Timers {
     /// Sets or clears a resource's staleness deadline.
-    pub(crate) fn set_silence(&mut self, id: &ResourceId, at: Option<ShardTime>) {
-        if let Some(former) = self.silence.remove(id) {
-            self.due.remove(&(former, TimerKey::Silence(id.clone())));
+    pub(crate) fn set_stale(&mut self, id: &ResourceId, at: Option<ShardTime>) {
+        if let Some(previous) = self.stale.remove(id) {
+            self.due.remove(&(previous, TimerKey::Stale(id.clone())));
         }
         if let Some(at) = at {
-            self.silence.insert(id.clone(), at);
-            self.due.insert((at, TimerKey::Silence(id.clone())));
+            self.stale.insert(id.clone(), at);
+            self.due.insert((at, TimerKey::Stale(id.clone())));
         }
     }
 
@@ -51,8 +51,8 @@ impl Timers {
     pub(crate) fn set_feed(&mut self, source: &ResourceId, feed: &str, at: Option<ShardTime>) {
         let key = (source.clone(), feed.to_owned());
         let timer = TimerKey::Feed(source.clone(), feed.to_owned());
-        if let Some(former) = self.feeds.remove(&key) {
-            self.due.remove(&(former, timer.clone()));
+        if let Some(previous) = self.feeds.remove(&key) {
+            self.due.remove(&(previous, timer.clone()));
         }
         if let Some(at) = at {
             self.feeds.insert(key, at);
@@ -61,32 +61,32 @@ impl Timers {
     }
 
     /// Replaces the end of a resource's grace period.
-    pub(crate) fn set_alone(
+    pub(crate) fn set_grace_end(
         &mut self,
         id: &ResourceId,
-        former: Option<ShardTime>,
+        previous: Option<ShardTime>,
         at: Option<ShardTime>,
     ) {
-        if let Some(former) = former {
-            self.due.remove(&(former, TimerKey::Alone(id.clone())));
+        if let Some(previous) = previous {
+            self.due.remove(&(previous, TimerKey::GraceEnd(id.clone())));
         }
-        self.due.extend(at.map(|at| (at, TimerKey::Alone(id.clone()))));
+        self.due.extend(at.map(|at| (at, TimerKey::GraceEnd(id.clone()))));
     }
 
     /// Sets or clears the time at which a resource's fault may escalate.
-    pub(crate) fn set_step(&mut self, id: &ResourceId, at: Option<ShardTime>) {
-        if let Some(former) = self.steps.at.remove(id) {
-            self.steps.due.remove(&(former, id.clone()));
+    pub(crate) fn set_escalation(&mut self, id: &ResourceId, at: Option<ShardTime>) {
+        if let Some(previous) = self.escalations.at.remove(id) {
+            self.escalations.due.remove(&(previous, id.clone()));
         }
         if let Some(at) = at {
-            self.steps.at.insert(id.clone(), at);
-            self.steps.due.insert((at, id.clone()));
+            self.escalations.at.insert(id.clone(), at);
+            self.escalations.due.insert((at, id.clone()));
         }
     }
 
     /// Returns the resources whose faults are due to escalate.
-    pub(crate) fn steps_due(&self, now: ShardTime) -> Vec<ResourceId> {
-        let due = self.steps.due.iter().take_while(|(at, _)| *at <= now);
+    pub(crate) fn escalations_due(&self, now: ShardTime) -> Vec<ResourceId> {
+        let due = self.escalations.due.iter().take_while(|(at, _)| *at <= now);
         due.map(|(_, id)| id.clone()).collect()
     }
 
@@ -108,11 +108,11 @@ impl Timers {
         }
         let (at, key) = self.due.pop_first()?;
         match &key {
-            TimerKey::Silence(id) => drop(self.silence.remove(id)),
+            TimerKey::Stale(id) => drop(self.stale.remove(id)),
             TimerKey::Feed(source, feed) => {
                 self.feeds.remove(&(source.clone(), feed.clone()));
             }
-            TimerKey::Window(_) | TimerKey::Alone(_) => {}
+            TimerKey::Window(_) | TimerKey::GraceEnd(_) => {}
         }
         Some((at, key))
     }

@@ -5,9 +5,9 @@
 
 mod cause;
 mod current;
-#[cfg(test)]
-mod cut;
 mod memory;
+#[cfg(test)]
+mod power_cut;
 mod rocks;
 #[cfg(test)]
 mod tests;
@@ -15,10 +15,10 @@ mod torn;
 
 use std::{io, ops::ControlFlow, sync::Arc};
 
-#[cfg(test)]
-pub(crate) use cut::CutDisk;
 pub use memory::MemoryDisk;
 pub(crate) use memory::Rows;
+#[cfg(test)]
+pub(crate) use power_cut::PowerCutDisk;
 pub use rocks::RocksDisk;
 
 /// The two key spaces of the store, which are written and compacted differently.

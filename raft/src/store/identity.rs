@@ -11,8 +11,8 @@ use model::{NodeId, WallTime, event::ClusterIdentity};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use super::privacy;
-use crate::{base::error::OpenError, command::FOUNDER};
+use super::permissions;
+use crate::{base::error::OpenError, command::BOOTSTRAP_NODE};
 
 /// The data directory format that this version writes. Format 1, from version 0.1.0, is upgraded on the first start,
 /// after which that version can no longer read it.
@@ -54,17 +54,17 @@ struct Format {
 /// Returns true if a data directory belongs to no node yet.
 #[must_use]
 pub fn is_fresh(directory: &Path) -> bool {
-    !directory.join(NAME).exists() && !directory.join(privacy::STORE).exists()
+    !directory.join(NAME).exists() && !directory.join(permissions::STORE).exists()
 }
 
 impl Identity {
-    pub(crate) fn found(cluster_name: &str, shards: u32, cluster_id: Uuid) -> Self {
+    pub(crate) fn bootstrap(cluster_name: &str, shards: u32, cluster_id: Uuid) -> Self {
         Self {
             format: FORMAT,
             cluster_id,
             cluster_name: cluster_name.to_owned(),
             cluster_incarnation: 1,
-            node_id: FOUNDER,
+            node_id: BOOTSTRAP_NODE,
             shards,
             founded: false,
         }
@@ -75,7 +75,7 @@ impl Identity {
         Self {
             cluster_incarnation: cluster.incarnation,
             node_id,
-            ..Self::found(&cluster.name, shards, cluster.id)
+            ..Self::bootstrap(&cluster.name, shards, cluster.id)
         }
     }
 
@@ -85,22 +85,22 @@ impl Identity {
     }
 
     /// Returns the identity marked as bootstrapped.
-    pub(crate) fn once_founded(&self) -> Self {
+    pub(crate) fn as_bootstrapped(&self) -> Self {
         Self { founded: true, ..self.clone() }
     }
 
     /// Returns the identity with a new cluster incarnation, the only thing that distinguishes lost events from those
     /// that replace them (SEMANTICS 12). The number is the clock in seconds, so restoring one backup twice gives two
     /// incarnations.
-    pub(crate) fn anew(&self, now: WallTime) -> Self {
+    pub(crate) fn next_incarnation(&self, now: WallTime) -> Self {
         let seconds = u64::try_from(now.0 / 1_000).unwrap_or_default();
         let cluster_incarnation = seconds.max(self.cluster_incarnation + 1);
         Self { cluster_incarnation, ..self.clone() }
     }
 
     /// Returns true if this node bootstrapped its cluster. Ids are never reused.
-    pub(crate) fn is_founder(&self) -> bool {
-        self.node_id == FOUNDER
+    pub(crate) fn is_bootstrap_node(&self) -> bool {
+        self.node_id == BOOTSTRAP_NODE
     }
 
     pub(crate) fn cluster(&self) -> ClusterIdentity {
@@ -143,7 +143,7 @@ impl Identity {
         let path = directory.join(NAME);
         let sealed = Sealed { identity: self.clone(), checksum: Some(self.checksum()) };
         let text = serde_json::to_string_pretty(&sealed).expect("an identity is plain data");
-        let written = privacy::replace(&path, format!("{text}\n").as_bytes());
+        let written = permissions::replace_atomically(&path, format!("{text}\n").as_bytes());
         written.map(drop).map_err(|source| OpenError::Io { path, source })
     }
 
@@ -190,15 +190,15 @@ impl DirectoryLock {
     /// Creates the directory if necessary, locks it, and restricts it to its owner.
     pub(crate) fn take(directory: &Path) -> Result<Self, OpenError> {
         let io = |path: PathBuf| move |source| OpenError::Io { path, source };
-        privacy::make_private(directory).map_err(io(directory.to_owned()))?;
+        permissions::make_private(directory).map_err(io(directory.to_owned()))?;
         let path = directory.join(LOCK);
         let mut options = fs::OpenOptions::new();
         options.create(true).truncate(false).write(true).mode(0o600);
-        options.custom_flags(privacy::as_it_is());
+        options.custom_flags(permissions::no_follow_flags());
         let file = options.open(&path).map_err(io(path.clone()))?;
         match file.try_lock() {
             Ok(()) => {
-                privacy::close(directory);
+                permissions::restrict(directory);
                 Ok(Self { _file: file })
             }
             Err(TryLockError::WouldBlock) => Err(OpenError::InUse(directory.to_owned())),
@@ -212,11 +212,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_directory_of_another_cluster_or_a_newer_format_is_refused() {
+    fn a_directory_of_another_cluster_or_a_newer_format_is_rejected() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path();
         assert_eq!(Identity::read(path).unwrap(), None);
-        let identity = Identity::found("home", 16, Uuid::from_u128(7));
+        let identity = Identity::bootstrap("home", 16, Uuid::from_u128(7));
         identity.write(path).unwrap();
         assert_eq!(Identity::read(path).unwrap(), Some(identity.clone()));
         assert!(identity.check(path, "home", 16).is_ok());
@@ -233,14 +233,14 @@ mod tests {
     }
 
     #[test]
-    fn a_bit_that_flips_changes_nothing_or_is_found() {
+    fn a_flipped_bit_is_harmless_or_detected() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path();
-        let identity = Identity::found("home", 16, Uuid::from_u128(7));
+        let identity = Identity::bootstrap("home", 16, Uuid::from_u128(7));
         identity.write(path).unwrap();
-        let sound = fs::read(path.join(NAME)).unwrap();
-        for bit in 0..sound.len() * 8 {
-            let mut bytes = sound.clone();
+        let intact = fs::read(path.join(NAME)).unwrap();
+        for bit in 0..intact.len() * 8 {
+            let mut bytes = intact.clone();
             bytes[bit / 8] ^= 1 << (bit % 8);
             fs::write(path.join(NAME), &bytes).unwrap();
             let read = Identity::read(path);
@@ -251,16 +251,16 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_without_a_checksum_is_read() {
+    fn a_file_without_a_checksum_is_accepted() {
         let directory = tempfile::tempdir().unwrap();
-        let identity = Identity::found("home", 16, Uuid::from_u128(7));
+        let identity = Identity::bootstrap("home", 16, Uuid::from_u128(7));
         let text = serde_json::to_string(&identity).unwrap();
         fs::write(directory.path().join(NAME), text).unwrap();
         assert_eq!(Identity::read(directory.path()).unwrap(), Some(identity));
     }
 
     #[test]
-    fn a_second_process_is_refused() {
+    fn a_second_process_is_rejected() {
         let directory = tempfile::tempdir().unwrap();
         let first = DirectoryLock::take(directory.path()).unwrap();
         assert!(matches!(DirectoryLock::take(directory.path()), Err(OpenError::InUse(_))));

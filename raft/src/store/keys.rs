@@ -60,26 +60,26 @@ pub(crate) enum Kind {
     Token = 0x57,
     /// `[number]` an audit entry (`AuditLine`).
     Audit = 0x58,
-    /// `[id]` a resource whose paging was suppressed by a parent (`Unpaged`).
-    Unpaged = 0x59,
-    /// The restart lock, in `meta` (`Turns`).
-    Turns = 0x5a,
+    /// `[id]` a resource whose paging was suppressed by a parent (`Suppression`).
+    Suppression = 0x59,
+    /// The restart lock, in `meta` (`RestartLock`).
+    RestartLock = 0x5a,
     /// `[receiver]` remote-write progress, in `meta` (`Forwarded`).
     Forwarded = 0x5b,
-    /// `[key]` an active record of the key-value store, in `meta` (`BookPage`).
-    OpenPage = 0x5c,
-    /// `[key]` an archived record of the key-value store, in `meta` (`BookPage`).
-    FiledPage = 0x5d,
-    /// `[end]` a long period in which the shard had no leader (`Unled`).
-    Unled = 0x5e,
-    /// `[group][index]` an entry's data for the TSDB, under [`OWN`] (`JournalEntry`).
+    /// `[key]` an active record of the key-value store, in `meta` (`KvValue`).
+    ActiveRecord = 0x5c,
+    /// `[key]` an archived record of the key-value store, in `meta` (`KvValue`).
+    ArchivedRecord = 0x5d,
+    /// `[end]` a long period in which the shard had no leader (`Leaderless`).
+    Leaderless = 0x5e,
+    /// `[group][index]` an entry's data for the TSDB, under [`NODE_LOCAL`] (`JournalEntry`).
     Journal = 0x60,
-    /// `[group]` the entries missing from the journal, under [`OWN`] (`Gap`).
+    /// `[group]` the entries missing from the journal, under [`NODE_LOCAL`] (`Gap`).
     Gap = 0x61,
 }
 
 /// The pseudo-group for keys that are local to this node.
-const OWN: Keys = Keys { group: u64::MAX - 1 };
+const NODE_LOCAL: Keys = Keys { group: u64::MAX - 1 };
 
 /// Builds the keys of one group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -139,10 +139,10 @@ impl Keys {
         key
     }
 
-    pub(crate) fn event(self, id: &ResourceId, life: Incarnation, sequence: u64) -> Vec<u8> {
+    pub(crate) fn event(self, id: &ResourceId, incarnation: Incarnation, sequence: u64) -> Vec<u8> {
         let mut key = self.resource(Kind::EventIndex, id);
-        key.extend(life.index.to_be_bytes());
-        key.extend(life.position.to_be_bytes());
+        key.extend(incarnation.index.to_be_bytes());
+        key.extend(incarnation.position.to_be_bytes());
         key.extend(sequence.to_be_bytes());
         key
     }
@@ -160,13 +160,13 @@ impl Keys {
     }
 
     pub(crate) fn journal(group: u64, index: u64) -> Vec<u8> {
-        let mut key = OWN.number(Kind::Journal, group);
+        let mut key = NODE_LOCAL.number(Kind::Journal, group);
         key.extend(index.to_be_bytes());
         key
     }
 
     pub(crate) fn gap(group: u64) -> Vec<u8> {
-        OWN.number(Kind::Gap, group)
+        NODE_LOCAL.number(Kind::Gap, group)
     }
 
     /// Returns the key range of the whole group, in either space.
@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn positions_read_back() {
+    fn positions_round_trip() {
         let position = Position { index: 77, place: 5 };
         assert_eq!(position_of(&Keys::new(1).position(Kind::Change, position)), Some(position));
     }

@@ -20,11 +20,11 @@ use parking_lot::Mutex;
 use super::{
     disk::{Batch, Disk, Space},
     keys::{Keys, Kind},
-    marks::Marks,
+    log_purge::{Job, LogPurger, PurgedIndex},
     record::{decode, encode},
-    shorten::{Gone, Job, Shortener},
     sync::SyncQueue,
     types::{Entry, LeaderId, LogEntry, LogId, Members, StoredLogId, StoredVote, TypeConfig},
+    watermark_writer::WatermarkState,
 };
 use crate::{base::clock::Clock, bug, failpoint};
 use tail::{Tail, bounds};
@@ -35,8 +35,8 @@ pub(crate) struct LogStore {
     keys: Keys,
     disk: Arc<dyn Disk>,
     sync: SyncQueue,
-    shortener: Shortener,
-    gone: Gone,
+    purger: LogPurger,
+    purged_upto: PurgedIndex,
     clock: Arc<dyn Clock>,
     tail: Arc<Mutex<Tail>>,
     /// The last vote since the start.
@@ -44,7 +44,7 @@ pub(crate) struct LogStore {
     /// The commit index that has not been written yet.
     committed: Arc<Mutex<Option<LogId>>>,
     /// The side file that records how far the log was synced (SEMANTICS 26).
-    marks: Option<Marks>,
+    marks: Option<WatermarkState>,
 }
 
 impl LogStore {
@@ -57,9 +57,9 @@ impl LogStore {
         group: u64,
         disk: Arc<dyn Disk>,
         sync: SyncQueue,
-        shortener: Shortener,
+        purger: LogPurger,
         clock: Arc<dyn Clock>,
-        marks: Option<Marks>,
+        watermark_state: Option<WatermarkState>,
     ) -> io::Result<Self> {
         let keys = Keys::new(group);
         let purged = read_log_id(disk.as_ref(), &keys.single(Kind::Purged))?;
@@ -69,20 +69,20 @@ impl LogStore {
             None => purged,
         };
         read_log_id(disk.as_ref(), &keys.single(Kind::Committed))?;
-        vote::mend(disk.as_ref(), keys, last)?;
+        vote::repair(disk.as_ref(), keys, last)?;
         let tail = Arc::new(Mutex::new(Tail::new(purged, last)));
         let (vote, committed) = (Arc::default(), Arc::default());
         Ok(Self {
             keys,
             disk,
             sync,
-            shortener,
-            gone: Gone::default(),
+            purger,
+            purged_upto: PurgedIndex::default(),
             clock,
             tail,
             vote,
             committed,
-            marks,
+            marks: watermark_state,
         })
     }
 
@@ -113,14 +113,14 @@ impl LogStore {
     }
 
     async fn lower_mark(&self, last: Option<LogId>) -> io::Result<()> {
-        let Some(marks) = self.marks.clone() else { return Ok(()) };
+        let Some(watermark_state) = self.marks.clone() else { return Ok(()) };
         let group = self.keys.group();
-        let lowering = move || marks.lower(group, last.map(StoredLogId::from));
+        let lowering = move || watermark_state.lower(group, last.map(StoredLogId::from));
         tokio::task::spawn_blocking(lowering).await.map_err(io::Error::other)?
     }
 
-    /// Reads entries from disk, stopping with the one that reaches `most_bytes`.
-    fn stored(&self, from: u64, to: u64, mut most_bytes: usize) -> io::Result<Vec<Entry>> {
+    /// Reads entries from disk, stopping with the one that reaches `max_bytes`.
+    fn stored(&self, from: u64, to: u64, mut max_bytes: usize) -> io::Result<Vec<Entry>> {
         let mut found = Vec::new();
         let mut problem = None;
         let (low, high) = (self.keys.number(Kind::Entry, from), self.keys.number(Kind::Entry, to));
@@ -129,8 +129,8 @@ impl LogStore {
         ) {
             Ok(entry) => {
                 found.push(entry.into());
-                most_bytes = most_bytes.saturating_sub(bytes.len());
-                if most_bytes > 0 {
+                max_bytes = max_bytes.saturating_sub(bytes.len());
+                if max_bytes > 0 {
                     std::ops::ControlFlow::Continue(())
                 } else {
                     std::ops::ControlFlow::Break(())
@@ -146,7 +146,7 @@ impl LogStore {
 }
 
 /// Approximate size of one replication message.
-const MESSAGE: usize = 512 << 10;
+const MESSAGE_BYTES: usize = 512 << 10;
 
 /// Rejects entries with a gap, which the code that applies or sends them would silently skip.
 fn without_holes(entries: Vec<Entry>) -> io::Result<Vec<Entry>> {
@@ -197,7 +197,8 @@ impl RaftLogReader<TypeConfig> for LogStore {
         to: u64,
     ) -> Result<Vec<Entry>, io::Error> {
         let (first, held) = self.tail.lock().get(from, to);
-        let stored = if from < first { self.stored(from, first, MESSAGE)? } else { Vec::new() };
+        let stored =
+            if from < first { self.stored(from, first, MESSAGE_BYTES)? } else { Vec::new() };
         without_holes(if stored.is_empty() { held } else { stored })
     }
 
@@ -225,8 +226,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         let value = encode(&key, &StoredVote::from(vote));
         let mut batch = Batch::default();
         batch.put(Space::Log, key, value);
-        let former = self.vote.lock().replace(*vote);
-        if vote.committed && former.is_some_and(|former| former.leader_id == vote.leader_id) {
+        let previous = self.vote.lock().replace(*vote);
+        if vote.committed && previous.is_some_and(|previous| previous.leader_id == vote.leader_id) {
             // The vote itself is already durable. Its `committed` flag need not be awaited: it is written before the
             // term's entries and is irrelevant after a restart.
             self.sync.submit(batch, None);
@@ -307,13 +308,13 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         let within = tail.last.is_some_and(|last| last.index >= upto.index);
         tail.purge(upto, self.clock.boot_millis());
         drop(tail);
-        let job = Job { upto: upto.index, batch, gone: self.gone.clone() };
+        let job = Job { upto: upto.index, batch, purged: self.purged_upto.clone() };
         if within {
-            self.shortener.shorten(job);
+            self.purger.purge(job);
         } else {
             // The purge is for a received snapshot, which is already durable. Delaying it would leave a gap before the
             // next appended entry.
-            self.shortener.shorten_now(job);
+            self.purger.purge_now(job);
         }
         Ok(())
     }
@@ -325,7 +326,7 @@ mod tests {
     use crate::store::types::Payload;
 
     #[test]
-    fn a_log_with_a_hole_is_not_read() {
+    fn a_log_with_a_gap_is_an_error() {
         let entry = |index| -> Entry {
             LogEntry { id: StoredLogId { term: 1, index }, payload: Payload::Blank }.into()
         };

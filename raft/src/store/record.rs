@@ -5,14 +5,14 @@
 
 use std::io;
 
-use model::grow;
+use model::schema_evolution;
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::bug;
 
 const CHECKSUM: usize = 4;
 
-/// A stored record type. Trailing fields can be added without a new version ([`model::grow`]). Any other change needs a
+/// A stored record type. Trailing fields can be added without a new version ([`model::schema_evolution`]). Any other change needs a
 /// new version, and [`Record::migrate`] converts from each older version to the next.
 pub(crate) trait Record: Serialize + DeserializeOwned {
     /// The version that is written.
@@ -38,7 +38,7 @@ pub(crate) enum Damaged {
     #[error("record version {version} at key {key} is not known to this version")]
     Version { key: String, version: u8 },
     #[error("record at key {key} is malformed")]
-    Shape { key: String },
+    Malformed { key: String },
 }
 
 impl From<Damaged> for io::Error {
@@ -60,13 +60,13 @@ pub(crate) fn seal(key: &[u8], mut bytes: Vec<u8>) -> Vec<u8> {
 }
 
 pub(crate) fn decode<R: Record>(key: &[u8], bytes: &[u8]) -> Result<R, Damaged> {
-    let damaged = || Damaged::Checksum { key: show(key) };
+    let damaged = || Damaged::Checksum { key: format_key(key) };
     let (version, body) = verified(key, bytes)?.split_first().ok_or_else(damaged)?;
-    let shape = || Damaged::Shape { key: show(key) };
+    let shape = || Damaged::Malformed { key: format_key(key) };
     if *version == R::VERSION {
-        return grow::read(body).map_err(|_| shape());
+        return schema_evolution::read(body).map_err(|_| shape());
     }
-    R::migrate(*version, body).ok_or(Damaged::Version { key: show(key), version: *version })
+    R::migrate(*version, body).ok_or(Damaged::Version { key: format_key(key), version: *version })
 }
 
 /// Verifies a value's checksum without decoding it.
@@ -81,7 +81,7 @@ fn verified<'a>(key: &[u8], bytes: &'a [u8]) -> Result<&'a [u8], Damaged> {
             bug!("bug-bad-checksum") || checksum(key, payload) == u32::from_le_bytes(**sum)
         })
         .map(|(payload, _)| payload)
-        .ok_or_else(|| Damaged::Checksum { key: show(key) })
+        .ok_or_else(|| Damaged::Checksum { key: format_key(key) })
 }
 
 /// Includes the key, so that a value written to the wrong key is detected too.
@@ -90,7 +90,7 @@ fn checksum(key: &[u8], payload: &[u8]) -> u32 {
 }
 
 /// Formats a key for messages: `group 3 kind 0x20 "host:n1"`.
-pub(crate) fn show(key: &[u8]) -> String {
+pub(crate) fn format_key(key: &[u8]) -> String {
     let Some((group, rest)) = key.split_first_chunk::<8>() else {
         return format!("{key:02x?}");
     };
@@ -138,16 +138,16 @@ mod tests {
         const VERSION: u8 = 3;
 
         fn migrate(version: u8, bytes: &[u8]) -> Option<Self> {
-            let former = match version {
+            let previous = match version {
                 2 => postcard::from_bytes(bytes).ok()?,
                 older => Second::migrate(older, bytes)?,
             };
-            Some(Self { name: former.name, count: former.count, region: None })
+            Some(Self { name: previous.name, count: previous.count, region: None })
         }
     }
 
     #[test]
-    fn former_versions_are_read_through_the_chain() {
+    fn older_versions_are_migrated_step_by_step() {
         let first = encode(b"k", &First("n".to_owned()));
         let read: Third = decode(b"k", &first).unwrap();
         assert_eq!(read, Third { name: "n".to_owned(), count: 0, region: None });
@@ -157,7 +157,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_flipped_bit_is_found_and_its_key_is_named(count: u64, bit in 0usize..10_000) {
+        fn any_flipped_bit_is_detected_and_its_key_is_named(count: u64, bit in 0usize..10_000) {
             let record = Second { name: "n".to_owned(), count };
             let key = [&7u64.to_be_bytes()[..], b" host:n1"].concat();
             let mut bytes = encode(&key, &record);
@@ -168,12 +168,12 @@ mod tests {
         }
 
         #[test]
-        fn arbitrary_bytes_never_pass_for_a_record(bytes in prop::collection::vec(any::<u8>(), 0..64)) {
+        fn arbitrary_bytes_never_decode_as_a_record(bytes in prop::collection::vec(any::<u8>(), 0..64)) {
             prop_assert!(decode::<Second>(b"k", &bytes).is_err());
         }
 
         #[test]
-        fn a_value_in_the_wrong_place_is_found(count: u64) {
+        fn a_value_under_the_wrong_key_is_detected(count: u64) {
             let bytes = encode(b"a", &Second { name: "n".to_owned(), count });
             prop_assert!(decode::<Second>(b"b", &bytes).is_err());
         }

@@ -14,13 +14,13 @@ use super::{
     disk::{Batch, Rows, Space, View},
     keys::{Keys, Kind},
     record::{Record, decode, encode, verify},
-    types::{Applied, CommittedLeaderId, read_applied},
+    types::{AppliedState, CommittedLeaderId, read_applied},
 };
 
 const NAME: &[u8] = b"snapshot";
-const LEVEL: i32 = 1;
+const ZSTD_LEVEL: i32 = 1;
 /// Maximum uncompressed size of a snapshot.
-pub(crate) const MOST: u64 = 8 << 30;
+pub(crate) const MAX_UNPACKED_BYTES: u64 = 8 << 30;
 
 /// The compressed data.
 pub(crate) type SnapshotBytes = Vec<u8>;
@@ -40,7 +40,7 @@ mod tests;
 
 /// Serialises a group's applied state. A damaged record is an error and is never sent.
 pub(crate) fn build(view: &dyn View, keys: Keys) -> io::Result<Snapshot> {
-    let applied = read_applied(view, keys)?;
+    let applied_state = read_applied(view, keys)?;
     let (from, to) = keys.everything();
     let (mut rows, mut outcome) = (Vec::new(), Ok(()));
     view.scan(Space::State, &from, &to, &mut |key, value| {
@@ -51,17 +51,17 @@ pub(crate) fn build(view: &dyn View, keys: Keys) -> io::Result<Snapshot> {
     outcome?;
     // The applied id is carried in openraft's snapshot metadata.
     rows.retain(|(key, _)| key.first() != Some(&(Kind::Applied as u8)));
-    let packed = zstd::bulk::compress(&encode(NAME, &Content(rows)), LEVEL)?;
-    Ok(Snapshot { snapshot: packed, ..described(&applied) })
+    let packed = zstd::bulk::compress(&encode(NAME, &Content(rows)), ZSTD_LEVEL)?;
+    Ok(Snapshot { snapshot: packed, ..metadata_only(&applied_state) })
 }
 
 /// Returns a snapshot with metadata only. It cannot be installed.
-pub(crate) fn described(applied: &Applied) -> Snapshot {
-    Snapshot { meta: applied.described(), snapshot: SnapshotBytes::new() }
+pub(crate) fn metadata_only(applied_state: &AppliedState) -> Snapshot {
+    Snapshot { meta: applied_state.snapshot_meta(), snapshot: SnapshotBytes::new() }
 }
 
 /// The batch that replaces a group's state by a snapshot's.
-pub(crate) fn replacing(keys: Keys, packed: &SnapshotBytes) -> io::Result<Batch> {
+pub(crate) fn install_batch(keys: Keys, packed: &SnapshotBytes) -> io::Result<Batch> {
     let (from, to) = keys.everything();
     let mut batch = Batch::default();
     batch.delete_range(Space::State, from, to);
@@ -73,20 +73,20 @@ pub(crate) fn replacing(keys: Keys, packed: &SnapshotBytes) -> io::Result<Batch>
 
 /// Returns a snapshot's rows with their full keys, in order.
 pub(crate) fn unpacked(keys: Keys, packed: &SnapshotBytes) -> io::Result<Vec<(Vec<u8>, Vec<u8>)>> {
-    rows(keys, packed, MOST)
+    rows(keys, packed, MAX_UNPACKED_BYTES)
 }
 
-/// Returns a snapshot's rows as an in-memory store. `most` limits the uncompressed size.
-pub(crate) fn held(keys: Keys, packed: &SnapshotBytes, most: u64) -> io::Result<Rows> {
-    let rows = rows(keys, packed, most)?.into_iter();
+/// Returns a snapshot's rows as an in-memory store. `max` limits the uncompressed size.
+pub(crate) fn to_view(keys: Keys, packed: &SnapshotBytes, max: u64) -> io::Result<Rows> {
+    let rows = rows(keys, packed, max)?.into_iter();
     Ok(rows.map(|(key, value)| ((Space::State, key), value)).collect())
 }
 
 /// Decodes and verifies a snapshot's rows.
 ///
 /// Each value's checksum covers its key, including the group, so a snapshot cannot be installed in another group.
-fn rows(keys: Keys, packed: &SnapshotBytes, most: u64) -> io::Result<Vec<(Vec<u8>, Vec<u8>)>> {
-    let Content(rows) = decode(NAME, &unpack(packed, most)?)?;
+fn rows(keys: Keys, packed: &SnapshotBytes, max: u64) -> io::Result<Vec<(Vec<u8>, Vec<u8>)>> {
+    let Content(rows) = decode(NAME, &unpack(packed, max)?)?;
     let (from, _) = keys.everything();
     let whole = rows.into_iter().map(|(rest, value)| {
         let key = [from.as_slice(), &rest].concat();
@@ -96,15 +96,15 @@ fn rows(keys: Keys, packed: &SnapshotBytes, most: u64) -> io::Result<Vec<(Vec<u8
     whole.collect()
 }
 
-fn unpack(packed: &[u8], most: u64) -> io::Result<Vec<u8>> {
+fn unpack(packed: &[u8], max: u64) -> io::Result<Vec<u8>> {
     let mut unpacked = Vec::new();
     zstd::stream::read::Decoder::new(packed)?
-        .take(most.saturating_add(1))
+        .take(max.saturating_add(1))
         .read_to_end(&mut unpacked)?;
-    if unpacked.len() as u64 > most {
+    if unpacked.len() as u64 > max {
         let detail = format!(
             "the uncompressed snapshot exceeds this node's limit of {} MiB: raise node.memory_limit",
-            most >> 20
+            max >> 20
         );
         return Err(io::Error::new(io::ErrorKind::InvalidData, detail));
     }

@@ -26,12 +26,12 @@ pub(crate) type Done = Box<dyn FnOnce(io::Result<()>) + Send>;
 
 /// A disk that has not completed a round within this time is stalled. Merely slow disks take less, and giving up
 /// leadership costs an election.
-const HANGS: Duration = Duration::from_secs(2);
+const STALL_THRESHOLD: Duration = Duration::from_secs(2);
 
 /// The same threshold while a snapshot is being installed.
-const INSTALLS: Duration = Duration::from_secs(30);
+const INSTALL_STALL_THRESHOLD: Duration = Duration::from_secs(30);
 /// Time after a stall during which the disk is still considered unreliable.
-const LATELY: Duration = Duration::from_secs(10);
+const STALL_COOLDOWN: Duration = Duration::from_secs(10);
 
 /// See [`SyncQueue::installing`].
 pub(crate) struct Installing(Arc<SyncStats>);
@@ -59,7 +59,7 @@ pub(crate) struct SyncStats {
     /// The start of the current round.
     round: Mutex<Option<Instant>>,
     /// The end of the last round that counted as a stall.
-    hung: Mutex<Option<Instant>>,
+    last_stall: Mutex<Option<Instant>>,
     /// The number of snapshots being installed.
     installing: AtomicU32,
 }
@@ -72,14 +72,14 @@ impl SyncStats {
     }
 
     /// Returns the duration of the current round so far.
-    fn under_way(&self) -> Duration {
+    fn round_elapsed(&self) -> Duration {
         self.round.lock().map_or(Duration::ZERO, |since| since.elapsed())
     }
 
     /// Returns the duration after which a round counts as a stall.
-    fn patience(&self) -> Duration {
+    fn stall_threshold(&self) -> Duration {
         let installs = self.installing.load(Ordering::Relaxed) > 0;
-        if installs { INSTALLS } else { HANGS }
+        if installs { INSTALL_STALL_THRESHOLD } else { STALL_THRESHOLD }
     }
 
     fn begin_round(&self) {
@@ -87,8 +87,8 @@ impl SyncStats {
     }
 
     fn end_round(&self) {
-        if self.under_way() >= self.patience() {
-            *self.hung.lock() = Some(Instant::now());
+        if self.round_elapsed() >= self.stall_threshold() {
+            *self.last_stall.lock() = Some(Instant::now());
         }
         self.round.lock().take();
     }
@@ -119,7 +119,7 @@ impl SyncQueue {
         let thread = thread::Builder::new()
             .name("sync".to_owned())
             .spawn(move || run(disk.as_ref(), &receiver, &fatal, &seen))?;
-        let submit: Submit = Box::new(move |job| sender.send(job).map_err(|refused| refused.0));
+        let submit: Submit = Box::new(move |job| sender.send(job).map_err(|unsent| unsent.0));
         let (jobs, thread) =
             (Arc::new(Mutex::new(Some(submit))), Arc::new(Mutex::new(Some(thread))));
         Ok(Self { jobs, thread, stats })
@@ -148,18 +148,18 @@ impl SyncQueue {
                 }
             }
         });
-        let submit: Submit = Box::new(move |job| sender.send(job).map_err(|refused| refused.0));
+        let submit: Submit = Box::new(move |job| sender.send(job).map_err(|unsent| unsent.0));
         Self { jobs: Arc::new(Mutex::new(Some(submit))), thread: Arc::default(), stats }
     }
 
     /// Queues a batch. `done` runs once it is durable.
     pub(crate) fn submit(&self, batch: Batch, done: Option<Done>) {
         let job = Job { batch, done };
-        let refused = match &*self.jobs.lock() {
+        let unsent = match &*self.jobs.lock() {
             Some(submit) => submit(job).err(),
             None => Some(job),
         };
-        if let Some(done) = refused.and_then(|job| job.done) {
+        if let Some(done) = unsent.and_then(|job| job.done) {
             done(Err(io::Error::other("the store is closed")));
         }
     }
@@ -180,14 +180,14 @@ impl SyncQueue {
     }
 
     /// Returns true if the disk is stalled, so other nodes should not wait for this one.
-    pub(crate) fn hangs(&self) -> bool {
-        self.stats.under_way() >= self.stats.patience()
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.stats.round_elapsed() >= self.stats.stall_threshold()
     }
 
     /// Returns true if the disk is stalled or recently was. A node with intermittent stalls should not lead.
-    pub(crate) fn hung_lately(&self) -> bool {
-        let ended = *self.stats.hung.lock();
-        self.hangs() || ended.is_some_and(|at| at.elapsed() < LATELY)
+    pub(crate) fn stalled_recently(&self) -> bool {
+        let ended = *self.stats.last_stall.lock();
+        self.is_stalled() || ended.is_some_and(|at| at.elapsed() < STALL_COOLDOWN)
     }
 
     /// Returns a guard to hold during a snapshot installation, which delays other rounds even on a healthy disk.
@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_acknowledged_survives_a_power_cut() {
+    async fn acknowledged_writes_survive_a_power_cut() {
         let disk = Arc::new(MemoryDisk::new());
         let queue = SyncQueue::start(disk.clone(), Arc::new(|_| {})).unwrap();
         queue.persist(put(1)).await.unwrap();

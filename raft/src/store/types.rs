@@ -78,7 +78,7 @@ impl Record for StoredLogId {
 
 /// Maximum number of terms that a candidate may be ahead; back-to-back elections would need a lifetime for as many. A
 /// leader may be twice as far ahead, so that all replicas can follow after one jump to the limit.
-pub(crate) const LEAP: u64 = 1 << 32;
+pub(crate) const MAX_TERM_JUMP: u64 = 1 << 32;
 
 /// A vote as stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -125,7 +125,7 @@ impl Members {
     }
 
     /// Creates a membership with a single voter.
-    pub(crate) fn alone(node: u64) -> Self {
+    pub(crate) fn single(node: u64) -> Self {
         let addresses = BTreeMap::from([(node, String::new())]);
         Self { voters: vec![BTreeSet::from([node])], addresses }
     }
@@ -180,7 +180,7 @@ impl LogEntry {
     }
 
     /// Returns true if the entry is valid. An entry from another node may contain anything.
-    pub(crate) fn is_sound(&self) -> bool {
+    pub(crate) fn is_valid(&self) -> bool {
         match &self.payload {
             Payload::Members(members) => members.are_valid(),
             Payload::Blank | Payload::Proposal(_) => true,
@@ -223,17 +223,17 @@ impl From<LogEntry> for Entry {
 
 /// A group's last applied log id and its membership.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Applied {
+pub(crate) struct AppliedState {
     pub(crate) last: Option<StoredLogId>,
     pub(crate) members_at: Option<StoredLogId>,
     pub(crate) members: Members,
 }
 
-impl Record for Applied {
+impl Record for AppliedState {
     const VERSION: u8 = 1;
 }
 
-impl Applied {
+impl AppliedState {
     /// Converts from snapshot metadata.
     pub(crate) fn of(meta: &SnapshotMeta) -> Self {
         Self {
@@ -244,7 +244,7 @@ impl Applied {
     }
 
     /// Converts to snapshot metadata.
-    pub(crate) fn described(&self) -> SnapshotMeta {
+    pub(crate) fn snapshot_meta(&self) -> SnapshotMeta {
         let last_log_id = self.last.map(Into::into);
         SnapshotMeta { last_log_id, last_membership: self.membership() }
     }
@@ -255,10 +255,10 @@ impl Applied {
 }
 
 /// Reads the applied id and membership from the store, which is authoritative after a restart and between chunks.
-pub(crate) fn read_applied(view: &dyn View, keys: Keys) -> io::Result<Applied> {
+pub(crate) fn read_applied(view: &dyn View, keys: Keys) -> io::Result<AppliedState> {
     let key = keys.single(Kind::Applied);
     match view.get(Space::State, &key)? {
         Some(bytes) => Ok(decode(&key, &bytes)?),
-        None => Ok(Applied::default()),
+        None => Ok(AppliedState::default()),
     }
 }

@@ -20,7 +20,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    privacy::replace,
+    permissions::replace_atomically,
     record::{Record, decode, encode},
     types::StoredLogId,
 };
@@ -113,7 +113,7 @@ impl WatermarkFile {
             Err(error) => return Err(error),
         };
         let (first, second) = bytes.split_at(bytes.len() / 2);
-        let halves = [first, second].into_iter().filter_map(half);
+        let halves = [first, second].into_iter().filter_map(decode_half);
         match halves.max_by_key(|half| half.number) {
             Some(latest) => Ok(latest.marks),
             // Older versions wrote the marks without halves.
@@ -125,13 +125,13 @@ impl WatermarkFile {
     pub(crate) fn write(&self, marks: &Watermarks) -> io::Result<()> {
         let mut open = self.open.lock();
         let number = open.as_ref().map_or(1, |halves| halves.number + 1);
-        let said = said(&Half { number, marks: marks.clone() });
-        match open.as_mut().filter(|halves| said.len() <= halves.size) {
-            Some(halves) => halves.overwrite(number, &said),
+        let encoded = encode_half(&Half { number, marks: marks.clone() });
+        match open.as_mut().filter(|halves| encoded.len() <= halves.size) {
+            Some(halves) => halves.overwrite(number, &encoded),
             None => {
                 // If this fails, the next attempt must create the file again.
                 *open = None;
-                *open = Some(Halves::create(&self.path, number, &said)?);
+                *open = Some(Halves::create(&self.path, number, &encoded)?);
                 Ok(())
             }
         }
@@ -140,17 +140,17 @@ impl WatermarkFile {
 
 impl Halves {
     /// Replaces the file atomically.
-    fn create(path: &Path, number: u64, said: &[u8]) -> io::Result<Self> {
+    fn create(path: &Path, number: u64, encoded: &[u8]) -> io::Result<Self> {
         // Leave space for the marks to grow, since their numbers are varint-encoded.
-        let size = (2 * said.len()).next_multiple_of(PAGE);
+        let size = (2 * encoded.len()).next_multiple_of(PAGE);
         let mut halves = vec![0; 2 * size];
-        let place = place(number, size);
-        halves[place..place + said.len()].copy_from_slice(said);
-        Ok(Self { file: replace(path, &halves)?, size, number })
+        let offset = half_offset(number, size);
+        halves[offset..offset + encoded.len()].copy_from_slice(encoded);
+        Ok(Self { file: replace_atomically(path, &halves)?, size, number })
     }
 
-    fn overwrite(&mut self, number: u64, said: &[u8]) -> io::Result<()> {
-        self.file.write_all_at(said, place(number, self.size) as u64)?;
+    fn overwrite(&mut self, number: u64, encoded: &[u8]) -> io::Result<()> {
+        self.file.write_all_at(encoded, half_offset(number, self.size) as u64)?;
         self.file.sync_data()?;
         self.number = number;
         Ok(())
@@ -158,18 +158,18 @@ impl Halves {
 }
 
 /// Returns the offset of the half with this number.
-fn place(number: u64, size: usize) -> usize {
+fn half_offset(number: u64, size: usize) -> usize {
     if number.is_multiple_of(2) { 0 } else { size }
 }
 
-fn said(half: &Half) -> Vec<u8> {
+fn encode_half(half: &Half) -> Vec<u8> {
     let record = encode(NAME.as_bytes(), half);
     let length = u32::try_from(record.len()).expect("the marks are far smaller than 4 GiB");
     [&length.to_le_bytes(), record.as_slice()].concat()
 }
 
 /// Decodes a half. Returns `None` if it is torn or was never written.
-fn half(bytes: &[u8]) -> Option<Half> {
+fn decode_half(bytes: &[u8]) -> Option<Half> {
     let (length, rest) = bytes.split_first_chunk::<LENGTH>()?;
     let length = usize::try_from(u32::from_le_bytes(*length)).ok()?;
     decode(NAME.as_bytes(), rest.get(..length)?).ok()
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn semantics_26_a_half_that_a_crash_has_spoilt_leaves_the_one_before() {
+    fn semantics_26_a_torn_half_falls_back_to_the_previous_one() {
         let directory = tempfile::tempdir().unwrap();
         let file = WatermarkFile::new(directory.path());
         for index in 1..=5 {
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_is_written_again_after_a_start_says_what_was_written_last() {
+    fn the_last_write_wins_across_restarts() {
         let directory = tempfile::tempdir().unwrap();
         (1..=9).for_each(|n| WatermarkFile::new(directory.path()).write(&marks(n)).unwrap());
         let file = WatermarkFile::new(directory.path());
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn semantics_26_entries_that_a_later_term_has_cut_off_are_no_loss() {
+    fn semantics_26_entries_truncated_by_a_later_term_are_not_data_loss() {
         let end = |term, index| Some(StoredLogId { term, index });
         let mark = Mark::from(StoredLogId { term: 3, index: 100 });
         assert!(!mark.is_beyond(end(3, 100)) && !mark.is_beyond(end(4, 91)));
@@ -252,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn marks_of_former_versions_compare_indexes() {
+    fn marks_of_older_versions_compare_indexes() {
         let old = BTreeMap::from([(4_u64, 9_u64)]);
         let body = postcard::to_extend(&old, vec![1]).unwrap();
         let bytes = super::super::record::seal(NAME.as_bytes(), body);

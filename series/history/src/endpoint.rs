@@ -6,13 +6,13 @@ use std::{
 };
 
 use client::http::{Builder, describe_chain, read_body};
-use model::hidden::HIDDEN;
+use model::redact::REDACTED;
 use reqwest::{Certificate, Client, Method, RequestBuilder, Response, header::HeaderMap};
 use url::Url;
 
 /// Credentials and TLS settings. Secret files are read for each request, so that they can be rotated.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Access {
+pub(crate) struct HttpAccess {
     pub(crate) bearer_token_file: Option<PathBuf>,
     pub(crate) basic_auth: Option<(String, PathBuf)>,
     pub(crate) ca_file: Option<PathBuf>,
@@ -26,7 +26,7 @@ pub(crate) struct Access {
 pub struct Endpoint {
     /// Base URL.
     pub url: Url,
-    pub(crate) access: Access,
+    pub(crate) access: HttpAccess,
 }
 
 impl Endpoint {
@@ -61,7 +61,7 @@ impl Endpoint {
             url.set_query(Some(&form));
             self.request(Method::GET, url).await?
         };
-        request.timeout(crate::QUERY_TIME).send().await.map_err(describe_chain)
+        request.timeout(crate::QUERY_TIMEOUT).send().await.map_err(describe_chain)
     }
 }
 
@@ -72,7 +72,7 @@ async fn read(file: &Path) -> Result<String, String> {
     Ok(text.trim_start_matches('\u{feff}').trim().to_owned())
 }
 
-impl Access {
+impl HttpAccess {
     pub(crate) async fn request(&self, method: Method, url: Url) -> Result<RequestBuilder, String> {
         let mut request = self.client().await?.request(method, url).headers(self.headers.clone());
         if let Some(file) = &self.bearer_token_file {
@@ -97,9 +97,9 @@ impl Access {
             ..Builder::default()
         };
         if let Some(file) = &self.ca_file {
-            let authorities = Certificate::from_pem_bundle(read(file).await?.as_bytes());
+            let certificates = Certificate::from_pem_bundle(read(file).await?.as_bytes());
             builder.ca_certificates =
-                Some(authorities.map_err(|error| format!("{}: {error}", file.display()))?);
+                Some(certificates.map_err(|error| format!("{}: {error}", file.display()))?);
         }
         let client = builder.build().map_err(describe_chain)?;
         Ok(self.client.get_or_init(|| client))
@@ -107,28 +107,30 @@ impl Access {
 }
 
 /// Describes an error response by its status and the start of its body.
-pub(crate) async fn refusal(mut answer: Response) -> String {
-    let words = answer.chunk().await.ok().flatten().unwrap_or_default();
-    let words = without_query(&String::from_utf8_lossy(&words), answer.url());
-    format!("HTTP {}: {:.200}", answer.status(), words.trim().replace(char::is_control, " "))
+pub(crate) async fn describe_error(mut response: Response) -> String {
+    let text = response.chunk().await.ok().flatten().unwrap_or_default();
+    let text = without_query(&String::from_utf8_lossy(&text), response.url());
+    format!("HTTP {}: {:.200}", response.status(), text.trim().replace(char::is_control, " "))
 }
 
 /// Error pages often repeat the request's URL, whose query may hold a password.
 fn without_query(text: &str, url: &Url) -> String {
     let pairs = url.query().unwrap_or_default().split('&');
     pairs.fold(text.to_owned(), |text, pair| match pair.split_once('=') {
-        Some((name, value)) if !value.is_empty() => text.replace(pair, &format!("{name}={HIDDEN}")),
+        Some((name, value)) if !value.is_empty() => {
+            text.replace(pair, &format!("{name}={REDACTED}"))
+        }
         _ => text,
     })
 }
 
-/// Reads the body of a 2xx response, failing if it exceeds `most` bytes.
-pub(crate) async fn body(mut answer: Response, most: usize) -> Result<Vec<u8>, String> {
-    if !answer.status().is_success() {
-        return Err(refusal(answer).await);
+/// Reads the body of a 2xx response, failing if it exceeds `max` bytes.
+pub(crate) async fn body(mut response: Response, max: usize) -> Result<Vec<u8>, String> {
+    if !response.status().is_success() {
+        return Err(describe_error(response).await);
     }
-    let body = read_body(&mut answer, most).await.map_err(describe_chain)?;
-    body.ok_or_else(|| format!("the response is longer than {} MiB", most >> 20))
+    let body = read_body(&mut response, max).await.map_err(describe_chain)?;
+    body.ok_or_else(|| format!("the response is longer than {} MiB", max >> 20))
 }
 
 #[cfg(test)]

@@ -14,109 +14,119 @@ use tracing::warn;
 use wire::remote_write::Message;
 
 use crate::{
-    Shared, Unavailable, feed,
-    peers::{Request, Stretch},
-    settings::Receiver,
+    Shared, Unavailable, ingest,
+    peers::{JournalRange, PeerRequest},
+    settings::RemoteWriteTarget,
 };
-use deliver::Courier;
+use deliver::RemoteWriter;
 
-const LOOK: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// A message is sent once it reaches this many samples or bytes.
-const FULL: (usize, usize) = (5_000, 4 << 20);
+const MESSAGE_LIMITS: (usize, usize) = (5_000, 4 << 20);
 /// Time to wait for an unreachable node that may have entries missing from this one.
-const AWAY: Duration = Duration::from_secs(600);
+const PEER_WAIT_TIMEOUT: Duration = Duration::from_secs(600);
 
 pub(crate) async fn run(shared: Arc<Shared>, number: usize) {
-    let mut told = String::new();
+    let mut last_logged = String::new();
     loop {
         if shared.shards.leads_meta()
-            && let Err(Unavailable(why)) = lead(&shared, number).await
-            && why != told
+            && let Err(Unavailable(why)) = send_while_leader(&shared, number).await
+            && why != last_logged
         {
             warn!(
                 receiver = shared.settings.remote_write[number].name,
                 why, "remote write has paused"
             );
-            told = why;
+            last_logged = why;
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Entries read from one group's journal that have not been sent yet.
-struct Lane {
+struct GroupBuffer {
     entries: VecDeque<(u64, JournalEntry)>,
     read: u64,
 }
 
-impl Lane {
+impl GroupBuffer {
     fn sent(&self) -> u64 {
         self.entries.front().map_or(self.read, |(index, _)| index - 1)
     }
 }
 
 /// Sends while this node is the leader.
-async fn lead(shared: &Arc<Shared>, number: usize) -> Result<(), Unavailable> {
+async fn send_while_leader(shared: &Arc<Shared>, number: usize) -> Result<(), Unavailable> {
     let receiver = &shared.settings.remote_write[number];
     let failed = |error: &dyn std::error::Error| Unavailable(error.to_string());
     shared.shards.meta_barrier().await.map_err(|error| failed(&error))?;
     let sent = shared.shards.forwarded(&receiver.name).map_err(|error| failed(&error))?;
-    let mut lanes: Vec<Lane> =
-        sent.into_iter().map(|read| Lane { entries: VecDeque::new(), read }).collect();
-    let mut courier = Courier::new(shared, receiver);
+    let mut buffers: Vec<GroupBuffer> =
+        sent.into_iter().map(|read| GroupBuffer { entries: VecDeque::new(), read }).collect();
+    let mut sender = RemoteWriter::new(shared, receiver);
     while shared.shards.leads_meta() {
-        refill(shared, &mut lanes).await?;
-        if lanes.iter().all(|lane| lane.entries.is_empty()) {
-            sleep(LOOK).await;
+        refill(shared, &mut buffers).await?;
+        if buffers.iter().all(|buffer| buffer.entries.is_empty()) {
+            sleep(POLL_INTERVAL).await;
             continue;
         }
         let messages;
-        (messages, lanes) =
-            shared.blocking(move |shared| (pack(shared, number, &mut lanes), lanes)).await?;
-        let is_level = lanes
+        (messages, buffers) =
+            shared.blocking(move |shared| (pack(shared, number, &mut buffers), buffers)).await?;
+        let is_caught_up = buffers
             .iter()
             .zip(shared.shards.applied_indexes())
-            .all(|(lane, applied)| lane.entries.is_empty() && lane.read + 8 > applied);
+            .all(|(buffer, applied)| buffer.entries.is_empty() && buffer.read + 8 > applied);
         for message in &messages {
-            courier.deliver(message).await?;
+            sender.deliver(message).await?;
         }
-        let upto = lanes.iter().map(Lane::sent).collect();
-        shared.shards.note_forwarded(&receiver.name, upto).await.map_err(|error| failed(&error))?;
-        courier.is_repeating = false;
-        if is_level {
-            sleep(LOOK / 5).await;
+        let upto = buffers.iter().map(GroupBuffer::sent).collect();
+        shared
+            .shards
+            .record_forwarded(&receiver.name, upto)
+            .await
+            .map_err(|error| failed(&error))?;
+        sender.is_resending = false;
+        if is_caught_up {
+            sleep(POLL_INTERVAL / 5).await;
         }
     }
     Ok(())
 }
 
-async fn refill(shared: &Arc<Shared>, lanes: &mut [Lane]) -> Result<(), Unavailable> {
-    for ((group, lane), applied) in
-        lanes.iter_mut().enumerate().zip(shared.shards.applied_indexes())
+async fn refill(shared: &Arc<Shared>, buffers: &mut [GroupBuffer]) -> Result<(), Unavailable> {
+    for ((group, buffer), applied) in
+        buffers.iter_mut().enumerate().zip(shared.shards.applied_indexes())
     {
-        if lane.entries.is_empty() && lane.read < applied {
-            let page = match shared.journal(group, lane.read).await? {
-                Stretch::Page(page) => page,
-                Stretch::Hole(upto) => borrow(shared, group, (lane.read, upto)).await,
+        if buffer.entries.is_empty() && buffer.read < applied {
+            let page = match shared.journal(group, buffer.read).await? {
+                JournalRange::Page(page) => page,
+                JournalRange::Hole(upto) => {
+                    fetch_from_peer(shared, group, (buffer.read, upto)).await
+                }
             };
-            *lane = Lane { entries: page.entries.into(), read: page.upto };
+            *buffer = GroupBuffer { entries: page.entries.into(), read: page.upto };
         }
     }
     Ok(())
 }
 
 /// Fetches a page from a peer to fill a gap in the local journal. If no peer has it, the gap is skipped.
-async fn borrow(shared: &Shared, group: usize, (after, mut upto): (u64, u64)) -> JournalPage {
-    let (began, mut is_anybody_away) = (Instant::now(), true);
-    while std::mem::take(&mut is_anybody_away) && began.elapsed() < AWAY {
-        for node in shared.others() {
-            match shared.ask_peer(node, &Request::Journal { group, after }).await {
-                Ok(Stretch::Page(page)) if page.upto > after => return page,
-                Ok(Stretch::Hole(end)) => upto = upto.min(end),
-                Ok(Stretch::Page(_)) | Err(_) => is_anybody_away = true,
+async fn fetch_from_peer(
+    shared: &Shared,
+    group: usize,
+    (after, mut upto): (u64, u64),
+) -> JournalPage {
+    let (began, mut is_peer_unreachable) = (Instant::now(), true);
+    while std::mem::take(&mut is_peer_unreachable) && began.elapsed() < PEER_WAIT_TIMEOUT {
+        for node in shared.peers() {
+            match shared.call_peer(node, &PeerRequest::Journal { group, after }).await {
+                Ok(JournalRange::Page(page)) if page.upto > after => return page,
+                Ok(JournalRange::Hole(end)) => upto = upto.min(end),
+                Ok(JournalRange::Page(_)) | Err(_) => is_peer_unreachable = true,
             }
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
     warn!(
         group,
@@ -128,23 +138,23 @@ async fn borrow(shared: &Shared, group: usize, (after, mut upto): (u64, u64)) ->
 }
 
 /// Merges the entries of all groups in time order, because receivers reject samples much older than their newest.
-fn pack(shared: &Shared, number: usize, lanes: &mut [Lane]) -> Vec<Message> {
+fn pack(shared: &Shared, number: usize, buffers: &mut [GroupBuffer]) -> Vec<Message> {
     let (receiver, applied) =
         (&shared.settings.remote_write[number], shared.shards.applied_indexes());
     let mut messages = vec![Message::default()];
-    while let Some((group, lane)) = lanes
+    while let Some((group, buffer)) = buffers
         .iter_mut()
         .enumerate()
-        .filter(|(_, lane)| !lane.entries.is_empty())
-        .min_by_key(|(_, lane)| lane.entries[0].1.at)
+        .filter(|(_, buffer)| !buffer.entries.is_empty())
+        .min_by_key(|(_, buffer)| buffer.entries[0].1.at)
     {
-        let Some((_, entry)) = lane.entries.pop_front() else { break };
-        feed::unpack(shared, &entry, |batch| add(receiver, batch, &mut messages));
+        let Some((_, entry)) = buffer.entries.pop_front() else { break };
+        ingest::unpack(shared, &entry, |batch| add(receiver, batch, &mut messages));
         // This group's next page may be older than the other groups' entries.
-        let must_refill = lane.entries.is_empty()
-            && lane.read < applied[group]
+        let must_refill = buffer.entries.is_empty()
+            && buffer.read < applied[group]
             && entry.at.0 < shared.now() - 60_000;
-        if must_refill || messages.len() > 1 || messages[0].entries() >= FULL.0 {
+        if must_refill || messages.len() > 1 || messages[0].entries() >= MESSAGE_LIMITS.0 {
             break;
         }
     }
@@ -152,16 +162,16 @@ fn pack(shared: &Shared, number: usize, lanes: &mut [Lane]) -> Vec<Message> {
     messages
 }
 
-fn add(receiver: &Receiver, batch: &series::Batch, messages: &mut Vec<Message>) {
+fn add(receiver: &RemoteWriteTarget, batch: &series::Batch, messages: &mut Vec<Message>) {
     for entry in batch.entries() {
-        if messages.last().is_none_or(|message| message.size() >= FULL.1) {
+        if messages.last().is_none_or(|message| message.size() >= MESSAGE_LIMITS.1) {
             messages.push(Message::default());
         }
         let last = messages.len() - 1;
         if receiver.relabel.is_empty() {
             messages[last].push(entry.labels, entry.time, &entry.datum);
         } else if let Some(labels) = receiver.relabel.labels(entry.labels) {
-            messages[last].push(labels.lend(), entry.time, &entry.datum);
+            messages[last].push(labels.view(), entry.time, &entry.datum);
         }
     }
 }

@@ -8,16 +8,16 @@
 //! - the journal retains a sample until the store has flushed it and every receiver has accepted it;
 //! - all work runs on dedicated threads, at a lower priority than those that evaluate health.
 
-mod ask;
 mod endpoint;
-mod feed;
 mod forward;
-mod keep;
-mod mend;
+mod ingest;
 mod metrics;
 mod peers;
 mod progress;
+mod query;
+mod repair;
 mod resources;
+mod retention;
 mod scrape;
 mod settings;
 mod threads;
@@ -30,15 +30,15 @@ use std::{
 };
 
 use raft::Shards;
-use series::{Gate, Store};
+use series::{AdmissionController, Store};
 use tokio::sync::{Notify, watch};
 use tracing::error;
 
-pub use ask::{Asking, QUERY_TIME};
 pub use endpoint::Endpoint;
+pub use query::{QUERY_TIMEOUT, QueryContext};
 pub use resources::{ITEM, PREFIX, label_name};
 pub use scrape::TargetState;
-pub use settings::{KEYS, Reading, Settings};
+pub use settings::{KEYS, Settings, SettingsContext};
 use threads::Threads;
 
 /// Temporary failure of the history service; a retry may succeed.
@@ -51,7 +51,7 @@ pub struct Unavailable(pub String);
 pub enum WriteError {
     /// The request is invalid, so a retry would fail too.
     #[error(transparent)]
-    Unreadable(#[from] wire::Fault),
+    Invalid(#[from] wire::DecodeError),
     /// The request is safe to retry.
     #[error(transparent)]
     Unavailable(#[from] Unavailable),
@@ -68,16 +68,16 @@ struct Shared {
     /// Memory limit in bytes for series, the head and queries together.
     memory: usize,
     store: OnceLock<Result<Store, String>>,
-    gate: Gate,
+    admission: AdmissionController,
     threads: Threads,
     /// Index up to which the store has ingested each group's journal.
-    fed: watch::Sender<Vec<u64>>,
-    /// Wakes the ingest task when a caller is waiting for `fed`.
-    hurry: Notify,
+    ingested: watch::Sender<Vec<u64>>,
+    /// Wakes the ingest task when a caller is waiting for `ingested`.
+    wake_ingest: Notify,
     counts: metrics::Counts,
     progress: progress::ProgressFile,
     leases: peers::Leases,
-    targets: scrape::States,
+    targets: scrape::TargetStates,
 }
 
 impl History {
@@ -93,25 +93,25 @@ impl History {
         directory: PathBuf,
         node_memory: u64,
     ) -> io::Result<Self> {
-        let memory = settings.memory.unwrap_or((node_memory / 4).max(settings::LEAST_MEMORY));
+        let memory = settings.memory.unwrap_or((node_memory / 4).max(settings::MIN_MEMORY));
         let memory = usize::try_from(memory).unwrap_or(usize::MAX);
         let (applied, me) = (shards.applied_indexes(), shards.node_id());
         let was_member =
-            shards.takes_samples() && shards.nodes().iter().any(|(node, _)| *node != me);
+            shards.supports_samples() && shards.nodes().iter().any(|(node, _)| *node != me);
         let progress = progress::ProgressFile::read(&directory, &applied, was_member);
         // If this fails, opening the store reports the error, or the next flush writes the file.
-        let _ = raft::make_private(&directory).and_then(|()| progress.change(|_| ()));
-        let sealed = progress.get().sealed.clone();
+        let _ = raft::make_private(&directory).and_then(|()| progress.update(|_| ()));
+        let flushed = progress.get().flushed.clone();
         let shared = Arc::new(Shared {
-            gate: Gate::new(settings.limits(memory / 8 * 3)),
+            admission: AdmissionController::new(settings.limits(memory / 8 * 3)),
             threads: Threads::start()?,
-            fed: watch::Sender::new(sealed),
+            ingested: watch::Sender::new(flushed),
             store: OnceLock::new(),
-            hurry: Notify::new(),
+            wake_ingest: Notify::new(),
             counts: metrics::Counts::default(),
             progress,
             leases: peers::Leases::default(),
-            targets: scrape::States::default(),
+            targets: scrape::TargetStates::default(),
             shards,
             settings,
             memory,
@@ -141,11 +141,11 @@ impl History {
     ///
     /// Fails on an I/O error, or if the store is not open.
     pub async fn compact(&self) -> Result<(), Unavailable> {
-        self.0.catch_up(QUERY_TIME).await;
+        self.0.catch_up(QUERY_TIMEOUT).await;
         self.0
             .with_store(|shared, store| {
-                keep::seal_now(shared, store)?;
-                while store.tidy(shared.now(), &shared.policy(store), true)? {}
+                retention::flush_now(shared, store)?;
+                while store.compact(shared.now(), &shared.policy(store), true)? {}
                 Ok(())
             })
             .await
@@ -164,11 +164,11 @@ impl Shared {
             error!("{why}");
         }
         let shared = || Arc::clone(&self);
-        self.threads.spawn(feed::run(shared()));
-        self.threads.spawn(keep::seal(shared()));
-        self.threads.spawn(keep::tidy(shared()));
-        self.threads.spawn(keep::tick(shared()));
-        self.threads.spawn(mend::run(shared()));
+        self.threads.spawn(ingest::run(shared()));
+        self.threads.spawn(retention::run_flushes(shared()));
+        self.threads.spawn(retention::run_compaction(shared()));
+        self.threads.spawn(retention::run_ticks(shared()));
+        self.threads.spawn(repair::run(shared()));
         (0..self.settings.remote_write.len())
             .for_each(|number| self.threads.spawn(forward::run(shared(), number)));
         (0..self.settings.scrape_configs.len())

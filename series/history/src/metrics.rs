@@ -15,11 +15,11 @@ use crate::History;
 
 #[derive(Debug, Default)]
 pub(crate) struct Counts {
-    pub(crate) taken: AtomicU64,
-    pub(crate) refused: AtomicU64,
-    pub(crate) left_out: AtomicU64,
+    pub(crate) accepted: AtomicU64,
+    pub(crate) rejected: AtomicU64,
+    pub(crate) dropped_samples: AtomicU64,
     pub(crate) sent: AtomicU64,
-    pub(crate) unwanted: AtomicU64,
+    pub(crate) rejected_by_receiver: AtomicU64,
     pub(crate) failed_sends: AtomicU64,
     pub(crate) dropped_bytes: AtomicU64,
     pub(crate) queue_bytes: AtomicU64,
@@ -41,21 +41,21 @@ impl Collector for History {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let (counts, store) = (&self.0.counts, self.0.store());
         let usage = store.as_ref().map(|store| store.usage()).unwrap_or_default();
-        let is_whole =
-            store.is_ok_and(|store| store.damaged().is_empty()) && self.0.lacks_since().is_none();
+        let is_complete = store.is_ok_and(|store| store.corrupt_days().is_empty())
+            && self.0.missing_since().is_none();
         for (name, help, count) in [
-            ("samples_taken", "Samples received by this node and stored", &counts.taken),
-            ("samples_refused", "Samples rejected by this node", &counts.refused),
+            ("samples_taken", "Samples received by this node and stored", &counts.accepted),
+            ("samples_refused", "Samples rejected by this node", &counts.rejected),
             (
                 "samples_left_out",
                 "Samples of new series dropped because history.memory was exhausted",
-                &counts.left_out,
+                &counts.dropped_samples,
             ),
             ("samples_sent", "Samples accepted by remote write receivers", &counts.sent),
             (
                 "samples_unwanted",
                 "Samples permanently rejected by remote write receivers",
-                &counts.unwanted,
+                &counts.rejected_by_receiver,
             ),
             (
                 "failed_sends",
@@ -93,7 +93,7 @@ impl Collector for History {
             (
                 "whole",
                 "1 if the history is open and no sample is known to be missing or damaged",
-                is_whole.into(),
+                is_complete.into(),
             ),
         ] {
             let (name, gauge) =

@@ -6,43 +6,43 @@ use model::NodeId;
 use parking_lot::Mutex;
 use raft::{JournalPage, NodeStanding, legacy_calls::HISTORY};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use series::Part;
+use series::Block;
 use tokio::time::Instant;
 
 use crate::{History, Shared, Unavailable};
 
 /// Prefix of every request, by which version 0.2.0 recognises the call.
-const MARK: &[u8] = b"\0history";
+const REQUEST_PREFIX: &[u8] = b"\0history";
 /// Maximum size of one response. Heartbeats on the same connection wait behind it.
-pub(crate) const PIECE: usize = 256 << 10;
+pub(crate) const MAX_RESPONSE_BYTES: usize = 256 << 10;
 /// Long, because the peer may have to flush its head.
-const PATIENCE: Duration = Duration::from_secs(60);
+const CALL_TIMEOUT: Duration = Duration::from_secs(60);
 /// Blocks stay pinned for a node for this long after its last request.
-const LEASE: Duration = Duration::from_secs(120);
+const LEASE_TTL: Duration = Duration::from_secs(120);
 
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum Request {
-    /// Lists the blocks with samples in `span`, once the peer has ingested `indexes`. Returns an [`Offer`].
-    Offer { to: NodeId, span: (i64, i64), indexes: Vec<u64> },
+pub(crate) enum PeerRequest {
+    /// Lists the blocks with samples in `span`, once the peer has ingested `indexes`. Returns an [`BlockList`].
+    ListBlocks { to: NodeId, span: (i64, i64), indexes: Vec<u64> },
     /// Reads bytes from a block of the last listing.
-    Piece { to: NodeId, part: usize, offset: u64 },
+    ReadBlock { to: NodeId, part: usize, offset: u64 },
     /// Reports that the copy of a block was corrupt, so that the peer verifies its own.
-    Doubt { to: NodeId, part: usize },
-    /// Reads a group's journal after an index. Returns a [`Stretch`].
+    VerifyBlock { to: NodeId, part: usize },
+    /// Reads a group's journal after an index. Returns a [`JournalRange`].
     Journal { group: usize, after: u64 },
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Offer {
+pub(crate) struct BlockList {
     /// True if the peer is not missing any samples itself.
-    pub(crate) is_whole: bool,
+    pub(crate) is_complete: bool,
     /// Names and sizes of the blocks, newest first.
-    pub(crate) parts: Vec<(String, u64)>,
+    pub(crate) blocks: Vec<(String, u64)>,
 }
 
 /// Result of reading a journal after an index.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum Stretch {
+pub(crate) enum JournalRange {
     Page(JournalPage),
     /// No reliable entries up to this index.
     Hole(u64),
@@ -55,21 +55,21 @@ pub(crate) struct Leases(Mutex<HashMap<NodeId, Lease>>);
 #[derive(Debug)]
 struct Lease {
     used: Instant,
-    parts: Vec<Arc<Part>>,
+    blocks: Vec<Arc<Block>>,
 }
 
 impl Leases {
     pub(crate) fn expire(&self) {
-        self.0.lock().retain(|_, lease| lease.used.elapsed() < LEASE);
+        self.0.lock().retain(|_, lease| lease.used.elapsed() < LEASE_TTL);
     }
 
-    fn part(&self, of: NodeId, number: usize) -> Result<Arc<Part>, Unavailable> {
+    fn block(&self, of: NodeId, number: usize) -> Result<Arc<Block>, Unavailable> {
         let mut all = self.0.lock();
-        let part = all.get_mut(&of).and_then(|lease| {
+        let block = all.get_mut(&of).and_then(|lease| {
             lease.used = Instant::now();
-            lease.parts.get(number).cloned()
+            lease.blocks.get(number).cloned()
         });
-        part.ok_or_else(|| Unavailable("the lease on the listed blocks has expired".to_owned()))
+        block.ok_or_else(|| Unavailable("the lease on the listed blocks has expired".to_owned()))
     }
 }
 
@@ -81,36 +81,41 @@ impl History {
     /// Registers the handler for requests from other nodes.
     pub fn register_calls(&self) {
         self.0.shards.register_call(HISTORY, self.clone(), |history, body, _| async move {
-            history.answer_peer(&body).await.map_err(|error| error.0)
+            history.handle_peer_request(&body).await.map_err(|error| error.0)
         });
     }
 
-    async fn answer_peer(&self, bytes: &[u8]) -> Result<Vec<u8>, Unavailable> {
-        let request = bytes.strip_prefix(MARK).and_then(|rest| postcard::from_bytes(rest).ok());
+    async fn handle_peer_request(&self, bytes: &[u8]) -> Result<Vec<u8>, Unavailable> {
+        let peer_request =
+            bytes.strip_prefix(REQUEST_PREFIX).and_then(|rest| postcard::from_bytes(rest).ok());
         let shared = &self.0;
-        match request.ok_or_else(|| Unavailable("the request cannot be read".to_owned()))? {
-            Request::Offer { to, span, indexes } => {
-                shared.offer(to, span, &indexes).await.map(|offer| encode(&offer))
+        match peer_request.ok_or_else(|| Unavailable("the request cannot be read".to_owned()))? {
+            PeerRequest::ListBlocks { to, span, indexes } => {
+                shared.list_blocks(to, span, &indexes).await.map(|block_list| encode(&block_list))
             }
-            Request::Piece { to, part, offset } => {
-                let part = shared.leases.part(to, part)?;
-                shared.with_store(move |_, _| Ok(encode(&part.bytes(offset, PIECE)?))).await
+            PeerRequest::ReadBlock { to, part: block, offset } => {
+                let block = shared.leases.block(to, block)?;
+                shared
+                    .with_store(move |_, _| Ok(encode(&block.bytes(offset, MAX_RESPONSE_BYTES)?)))
+                    .await
             }
-            Request::Doubt { to, part } => {
-                let part = shared.leases.part(to, part)?;
-                shared.blocking(move |_| encode(&part.verify())).await
+            PeerRequest::VerifyBlock { to, part: block } => {
+                let block = shared.leases.block(to, block)?;
+                shared.blocking(move |_| encode(&block.verify())).await
             }
-            Request::Journal { group, after } if group < shared.shards.applied_indexes().len() => {
+            PeerRequest::Journal { group, after }
+                if group < shared.shards.applied_indexes().len() =>
+            {
                 shared.journal(group, after).await.map(|page| encode(&page))
             }
-            Request::Journal { .. } => Err(Unavailable("there is no such group".to_owned())),
+            PeerRequest::Journal { .. } => Err(Unavailable("there is no such group".to_owned())),
         }
     }
 }
 
 impl Shared {
     /// Returns the other members of the cluster.
-    pub(crate) fn others(&self) -> Vec<NodeId> {
+    pub(crate) fn peers(&self) -> Vec<NodeId> {
         let members = self
             .shards
             .nodes()
@@ -119,14 +124,15 @@ impl Shared {
         members.map(|(id, _)| id).filter(|id| *id != self.shards.node_id()).collect()
     }
 
-    pub(crate) async fn ask_peer<T: DeserializeOwned>(
+    pub(crate) async fn call_peer<T: DeserializeOwned>(
         &self,
         node: NodeId,
-        request: &Request,
+        peer_request: &PeerRequest,
     ) -> Result<T, Unavailable> {
-        let body = [MARK, &encode(request)].concat();
-        let answer = self.shards.call_node(node, HISTORY, body, (PATIENCE, PATIENCE)).await;
-        postcard::from_bytes(&answer.map_err(Unavailable)?)
+        let body = [REQUEST_PREFIX, &encode(peer_request)].concat();
+        let response =
+            self.shards.call_node(node, HISTORY, body, (CALL_TIMEOUT, CALL_TIMEOUT)).await;
+        postcard::from_bytes(&response.map_err(Unavailable)?)
             .map_err(|_| Unavailable("cannot decode the peer's response".to_owned()))
     }
 
@@ -134,44 +140,49 @@ impl Shared {
         self: &Arc<Self>,
         group: usize,
         after: u64,
-    ) -> Result<Stretch, Unavailable> {
+    ) -> Result<JournalRange, Unavailable> {
         let read = move |shared: &Self| {
-            let mut page = shared.shards.journal(group, after, PIECE)?;
+            let mut page = shared.shards.journal(group, after, MAX_RESPONSE_BYTES)?;
             // Read after the page, because a snapshot may arrive at any time.
             let holes = shared.shards.gap(group)?.unwrap_or_default().holes;
             let dropped = (0, shared.progress.get().dropped[group]);
             match holes.into_iter().chain([dropped]).filter(|hole| hole.1 > after).min() {
-                Some((before, upto)) if before <= after => return Ok(Stretch::Hole(upto)),
+                Some((before, upto)) if before <= after => return Ok(JournalRange::Hole(upto)),
                 Some((before, _)) => page.upto = page.upto.min(before),
                 None => {}
             }
             page.entries.retain(|(index, _)| *index <= page.upto);
-            Ok(if page.is_damaged { Stretch::Hole(page.upto) } else { Stretch::Page(page) })
+            Ok(if page.is_damaged {
+                JournalRange::Hole(page.upto)
+            } else {
+                JournalRange::Page(page)
+            })
         };
         self.blocking(read).await?.map_err(|error: std::io::Error| Unavailable(error.to_string()))
     }
 
-    async fn offer(
+    async fn list_blocks(
         self: &Arc<Self>,
         to: NodeId,
         (from, until): (i64, i64),
         indexes: &[u64],
-    ) -> Result<Offer, Unavailable> {
-        if !self.others().contains(&to) || !self.reach(indexes, PATIENCE / 6).await {
+    ) -> Result<BlockList, Unavailable> {
+        if !self.peers().contains(&to) || !self.wait_for_indexes(indexes, CALL_TIMEOUT / 6).await {
             return Err(Unavailable("the peer has not caught up either".to_owned()));
         }
         self.with_store(move |shared, store| {
             let is_damaged =
-                store.damaged().iter().any(|day| *day.start() <= until && *day.end() >= from);
-            let is_whole = !is_damaged && shared.lacks_since().is_none_or(|since| since > until);
-            store.seal()?;
-            let parts: Vec<_> = store.sound_parts(&(from..=until)).into_iter().rev().collect();
-            let offer = Offer {
-                is_whole,
-                parts: parts.iter().map(|part| (part.name(), part.size())).collect(),
+                store.corrupt_days().iter().any(|day| *day.start() <= until && *day.end() >= from);
+            let is_complete =
+                !is_damaged && shared.missing_since().is_none_or(|since| since > until);
+            store.flush()?;
+            let blocks: Vec<_> = store.valid_blocks(&(from..=until)).into_iter().rev().collect();
+            let block_list = BlockList {
+                is_complete,
+                blocks: blocks.iter().map(|block| (block.name(), block.size())).collect(),
             };
-            shared.leases.0.lock().insert(to, Lease { used: Instant::now(), parts });
-            Ok(offer)
+            shared.leases.0.lock().insert(to, Lease { used: Instant::now(), blocks });
+            Ok(block_list)
         })
         .await
     }

@@ -10,7 +10,7 @@ const NAME: &str = "PROGRESS";
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Progress {
     /// Index up to which each group's journal has been flushed to blocks.
-    pub(crate) sealed: Vec<u64>,
+    pub(crate) flushed: Vec<u64>,
     /// Index up to which each group's journal was deleted before the receivers had it.
     pub(crate) dropped: Vec<u64>,
     /// Time from which this node may have lost samples.
@@ -19,7 +19,7 @@ pub(crate) struct Progress {
 
 pub(crate) struct ProgressFile {
     path: PathBuf,
-    now: Mutex<Progress>,
+    current: Mutex<Progress>,
     writing: Mutex<()>,
 }
 
@@ -35,7 +35,7 @@ impl ProgressFile {
         });
         let mut now =
             stored.unwrap_or(Progress { lost: may_have_had.then_some(0), ..Progress::default() });
-        for indexes in [&mut now.sealed, &mut now.dropped] {
+        for indexes in [&mut now.flushed, &mut now.dropped] {
             // A log that has lost its tail reuses those indexes.
             *indexes = (0..)
                 .zip(applied)
@@ -44,19 +44,19 @@ impl ProgressFile {
                 })
                 .collect();
         }
-        Self { path, now: Mutex::new(now), writing: Mutex::default() }
+        Self { path, current: Mutex::new(now), writing: Mutex::default() }
     }
 
     pub(crate) fn get(&self) -> MutexGuard<'_, Progress> {
-        self.now.lock()
+        self.current.lock()
     }
 
     /// Updates and writes the progress. The change takes effect in memory even if the write fails.
-    pub(crate) fn change(&self, change: impl FnOnce(&mut Progress)) -> io::Result<()> {
+    pub(crate) fn update(&self, change: impl FnOnce(&mut Progress)) -> io::Result<()> {
         let _one = self.writing.lock();
         change(&mut self.get());
         let bytes = postcard::to_stdvec(&*self.get()).map_err(io::Error::other)?;
-        raft::replace(
+        raft::replace_atomically(
             &self.path,
             &[&xxhash_rust::xxh3::xxh3_64(&bytes).to_le_bytes()[..], &bytes].concat(),
         )
@@ -64,8 +64,8 @@ impl ProgressFile {
     }
 
     /// Records that samples from this time on must be copied from a peer.
-    pub(crate) fn lose(&self, since: i64) -> io::Result<()> {
-        self.change(|progress| {
+    pub(crate) fn mark_lost(&self, since: i64) -> io::Result<()> {
+        self.update(|progress| {
             progress.lost = Some(progress.lost.map_or(since, |known| known.min(since)));
         })
     }

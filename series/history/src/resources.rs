@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use model::Millis;
-use raft::{JournalEntry, Reading, Shot};
+use raft::{JournalEntry, ResourceSample, ResourceUpdate};
 use series::{Batch, Labels, NAME, STALE};
 
 /// Name prefix of these series.
@@ -12,7 +12,7 @@ pub const PREFIX: &str = "bellwether_resource_";
 pub const ITEM: &str = "item";
 
 const STATUS: &str = "health_status";
-const OURS: [&str; 7] =
+const RESERVED_LABELS: [&str; 7] =
     ["resource_id", "resource_type", "name", "namespace", "cluster_id", STATUS, ITEM];
 
 /// Converts a journal entry to samples. Metrics measured more than `late` before the entry affect health, but are not
@@ -20,19 +20,19 @@ const OURS: [&str; 7] =
 pub(crate) fn samples(entry: &JournalEntry, late: Millis) -> Batch {
     // The last value of a series at a given time wins.
     let mut points = BTreeMap::new();
-    for Reading { before, now, measured } in &entry.readings {
+    for ResourceUpdate { before, now, measured } in &entry.readings {
         let current = now.as_ref().map(series).unwrap_or_default();
         let times = [Some(entry.at), measured.filter(|time| *time >= entry.at.minus(late))];
-        for (place, (labels, value)) in current.iter().enumerate() {
-            if let Some(time) = times[place.min(1)] {
+        for (index, (labels, value)) in current.iter().enumerate() {
+            if let Some(time) = times[index.min(1)] {
                 points.insert((time.0, labels.clone()), *value);
             }
         }
-        for (place, (labels, _)) in
+        for (index, (labels, _)) in
             before.as_deref().map(series).unwrap_or_default().iter().enumerate()
         {
             if current.iter().all(|(kept, _)| kept != labels) {
-                points.insert((times[place.min(1)].unwrap_or(entry.at).0, labels.clone()), STALE);
+                points.insert((times[index.min(1)].unwrap_or(entry.at).0, labels.clone()), STALE);
             }
         }
     }
@@ -41,48 +41,54 @@ pub(crate) fn samples(entry: &JournalEntry, late: Millis) -> Batch {
     batch
 }
 
-fn plain(name: &str) -> String {
+fn sanitize(name: &str) -> String {
     name.replace(|found: char| !found.is_ascii_alphanumeric(), "_")
 }
 
 /// Returns the name that a resource's label has in series and alerts.
 #[must_use]
 pub fn label_name(key: &str) -> String {
-    let name = plain(key);
-    let is_free =
-        name.starts_with(|first: char| first.is_ascii_alphabetic()) && !OURS.contains(&&*name);
+    let name = sanitize(key);
+    let is_free = name.starts_with(|first: char| first.is_ascii_alphabetic())
+        && !RESERVED_LABELS.contains(&&*name);
     if is_free { name } else { format!("label_{name}") }
 }
 
 /// Returns the health series first, then the metrics.
-fn series(shot: &Shot) -> Vec<(Labels, f64)> {
-    let own = shot.labels.iter().map(|(key, value)| (label_name(key), &**value));
+fn series(resource_sample: &ResourceSample) -> Vec<(Labels, f64)> {
+    let own = resource_sample.labels.iter().map(|(key, value)| (label_name(key), &**value));
     let own: Vec<(String, &str)> = own.collect();
-    let (namespace, cluster) = (shot.namespace.as_deref(), shot.cluster_id.as_deref());
+    let (namespace, cluster) =
+        (resource_sample.namespace.as_deref(), resource_sample.cluster_id.as_deref());
     let ours = [
-        shot.id.as_str(),
-        shot.resource_type.as_str(),
-        &shot.name,
+        resource_sample.id.as_str(),
+        resource_sample.resource_type.as_str(),
+        &resource_sample.name,
         namespace.unwrap_or(""),
         cluster.unwrap_or(""),
     ];
     let shared = Labels::of(
-        own.iter().map(|(name, value)| (&**name, *value)).chain(OURS.into_iter().zip(ours)),
+        own.iter()
+            .map(|(name, value)| (&**name, *value))
+            .chain(RESERVED_LABELS.into_iter().zip(ours)),
     );
     let named = |metric: &str, label: (&str, &str)| {
         Labels::of(shared.iter().chain([(NAME, &*format!("{PREFIX}{metric}")), label]))
     };
-    let metrics = shot.metrics.iter().map(|(metric, value)| {
+    let metrics = resource_sample.metrics.iter().map(|(metric, value)| {
         let (metric, item) = metric.split_once(':').unwrap_or((metric, ""));
         (
             named(
-                &if metric == "health" { "health_value".to_owned() } else { plain(metric) },
+                &if metric == "health" { "health_value".to_owned() } else { sanitize(metric) },
                 (ITEM, item),
             ),
             value,
         )
     });
-    [(named("health", (STATUS, shot.status.as_str())), 1.0)].into_iter().chain(metrics).collect()
+    [(named("health", (STATUS, resource_sample.status.as_str())), 1.0)]
+        .into_iter()
+        .chain(metrics)
+        .collect()
 }
 
 #[cfg(test)]
@@ -92,8 +98,8 @@ mod tests {
 
     use super::*;
 
-    fn shot(status: HealthStatus, metrics: Metrics) -> Shot {
-        Shot {
+    fn shot(status: HealthStatus, metrics: Metrics) -> ResourceSample {
+        ResourceSample {
             id: ResourceId::from_natural("db"),
             resource_type: ResourceType::Host,
             name: "db".to_owned(),
@@ -106,11 +112,11 @@ mod tests {
     }
 
     #[test]
-    fn a_former_status_and_a_metric_that_is_gone_end_at_once() {
+    fn previous_status_and_removed_metric_get_staleness_markers() {
         let before =
             Some(Box::new(shot(HealthStatus::Healthy, Metrics::default().with("cost:USD", 2.0))));
         let now = Some(shot(HealthStatus::Critical, Metrics::default().with("load.1", 0.5)));
-        let readings = vec![Reading { before, now, measured: Some(WallTime(990)) }];
+        let readings = vec![ResourceUpdate { before, now, measured: Some(WallTime(990)) }];
         let batch = samples(
             &JournalEntry { at: WallTime(1_000), batches: Vec::new(), readings },
             Millis(60),

@@ -5,7 +5,7 @@
 //! samples.
 
 mod discovery;
-mod page;
+mod fetch;
 pub(crate) mod relabel;
 mod target;
 
@@ -22,12 +22,12 @@ use tokio::{sync::Semaphore, time::sleep};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::warn;
 
-use crate::{History, Shared, endpoint::Access};
+use crate::{History, Shared, endpoint::HttpAccess};
 pub(crate) use discovery::Discovery;
 use relabel::Relabel;
 use target::Target;
 
-const MOST_TARGETS: usize = 20_000;
+const MAX_TARGETS: usize = 20_000;
 
 /// An entry of `scrape_configs`.
 #[derive(Debug, Clone)]
@@ -42,7 +42,7 @@ pub(crate) struct Job {
     pub(crate) honor_labels: bool,
     pub(crate) honor_timestamps: bool,
     pub(crate) sample_limit: usize,
-    pub(crate) access: Access,
+    pub(crate) access: HttpAccess,
     pub(crate) discoveries: Vec<Discovery>,
     pub(crate) relabel: Relabel,
     pub(crate) metric_relabel: Relabel,
@@ -65,15 +65,15 @@ pub struct TargetState {
     pub error: Option<String>,
 }
 
-pub(crate) struct States {
+pub(crate) struct TargetStates {
     all: Mutex<BTreeMap<(usize, Target), TargetState>>,
     /// Limits the number of response bodies read concurrently.
-    pages: Semaphore,
+    body_reads: Semaphore,
 }
 
-impl Default for States {
+impl Default for TargetStates {
     fn default() -> Self {
-        Self { all: Mutex::default(), pages: Semaphore::new(16) }
+        Self { all: Mutex::default(), body_reads: Semaphore::new(16) }
     }
 }
 
@@ -101,23 +101,30 @@ pub(crate) async fn run(shared: Arc<Shared>, number: usize) {
         vec![Default::default(); job.discoveries.len()];
     let mut running: HashMap<Target, DropGuard> = HashMap::new();
     loop {
-        for (discovery, (targets, told)) in job.discoveries.iter().zip(&mut found) {
+        for (discovery, (targets, last_logged)) in job.discoveries.iter().zip(&mut found) {
             let failure = discovery.refresh(&shared.settings, targets).await.err();
-            if let Some(why) = failure.as_ref().filter(|_| failure != *told) {
-                warn!(job = job.name, why, "service discovery failed; keeping the previous targets");
+            if let Some(why) = failure.as_ref().filter(|_| failure != *last_logged) {
+                warn!(
+                    job = job.name,
+                    why, "service discovery failed; keeping the previous targets"
+                );
             }
-            *told = failure;
+            *last_logged = failure;
         }
         let all = found
             .iter()
             .flat_map(|(targets, _)| targets)
             .filter_map(|labels| Target::of(job, labels));
-        let wanted: HashSet<Target> = all.take(MOST_TARGETS).collect();
+        let wanted: HashSet<Target> = all.take(MAX_TARGETS).collect();
         running.retain(|target, _| wanted.contains(target));
         for target in wanted {
             running.entry(target.clone()).or_insert_with(|| {
                 let gone = CancellationToken::new();
-                shared.threads.spawn(follow(Arc::clone(&shared), (number, target), gone.clone()));
+                shared.threads.spawn(scrape_loop(
+                    Arc::clone(&shared),
+                    (number, target),
+                    gone.clone(),
+                ));
                 gone.drop_guard()
             });
         }
@@ -126,14 +133,14 @@ pub(crate) async fn run(shared: Arc<Shared>, number: usize) {
     }
 }
 
-async fn follow(shared: Arc<Shared>, key: (usize, Target), gone: CancellationToken) {
+async fn scrape_loop(shared: Arc<Shared>, key: (usize, Target), gone: CancellationToken) {
     let (job, target) = (&shared.settings.scrape_configs[key.0], &key.1);
     let hash = xxhash_rust::xxh3::xxh3_64(format!("{} {}", target.labels, target.url).as_bytes());
     let role = shared.shards.role(ShardId((hash >> 32) as u32 % shared.shards.shard_count()));
     let idle = TargetState {
         job: job.name.clone(),
         labels: target.labels.clone(),
-        url: model::hidden::url(&target.url),
+        url: model::redact::url(&target.url),
         ..TargetState::default()
     };
     let mut known = HashSet::new();
@@ -141,7 +148,7 @@ async fn follow(shared: Arc<Shared>, key: (usize, Target), gone: CancellationTok
     while let Some(time) = gone.run_until_cancelled(next_slot(&shared, job.interval, hash)).await {
         let mut state = idle.clone();
         if role.borrow().is_leader() {
-            (state.seconds, state.error) = page::scrape(&shared, &key, time, &mut known).await;
+            (state.seconds, state.error) = fetch::scrape(&shared, &key, time, &mut known).await;
             state.at = Some(time);
         } else {
             known.clear();
@@ -159,8 +166,8 @@ async fn follow(shared: Arc<Shared>, key: (usize, Target), gone: CancellationTok
         }
     }
     shared.targets.all.lock().remove(&key);
-    let (mut ends, now) = (Batch::default(), shared.now());
-    known.iter().for_each(|labels| ends.push_float(labels, now, STALE));
+    let (mut stale_markers, now) = (Batch::default(), shared.now());
+    known.iter().for_each(|labels| stale_markers.push_float(labels, now, STALE));
     // Without these staleness markers, the series would end only after the five-minute lookback.
-    let _ = shared.write_own(ends, job.interval.as_duration()).await;
+    let _ = shared.write_with_retries(stale_markers, job.interval.as_duration()).await;
 }

@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, path::PathBuf};
 use model::{
     Millis,
     decode::word,
-    kind::{Form, Key, Table, Takes},
+    kind::{CustomType, Key, Table, ValueType},
 };
 use serde_json::{Value, json};
 use series::{Labels, Limits, Rollup};
@@ -18,61 +18,65 @@ use crate::{
     scrape::{Job, relabel::Relabel},
 };
 
-pub(crate) const LEAST_MEMORY: u64 = 16 << 20;
+pub(crate) const MIN_MEMORY: u64 = 16 << 20;
 const MAX_SIZE: u64 = 1 << 50;
 const MAX_ENTRIES: usize = 1_000;
 const MINUTE: Millis = Millis::from_secs(60);
 const DAY: Millis = Millis::from_secs(86_400);
-const LONGEST: Millis = DAY.times(100 * 366);
+const MAX_RETENTION: Millis = DAY.times(100 * 366);
 /// Maximum clock skew of a sender, in milliseconds into the future.
-const EARLY: i64 = 600_000;
+const MAX_FUTURE_MS: i64 = 600_000;
 
 /// The keys of the section.
 pub const KEYS: &[Key] = &[
-    Key::new("retention", Takes::Span(MINUTE, LONGEST), "How long samples are retained.")
-        .defaults_to("30d"),
-    Key::new("disk", Takes::Size(1 << 10, MAX_SIZE), "Maximum disk space for stored samples.")
+    Key::new(
+        "retention",
+        ValueType::Duration(MINUTE, MAX_RETENTION),
+        "How long samples are retained.",
+    )
+    .defaults_to("30d"),
+    Key::new("disk", ValueType::Size(1 << 10, MAX_SIZE), "Maximum disk space for stored samples.")
         .defaults_to("20GiB"),
     Key::new(
         "memory",
-        Takes::Size(LEAST_MEMORY, MAX_SIZE),
+        ValueType::Size(MIN_MEMORY, MAX_SIZE),
         "Maximum memory for series and queries. Defaults to a quarter of the node's memory.",
     ),
     Key::new(
         "queue",
-        Takes::Size(1 << 20, MAX_SIZE),
+        ValueType::Size(1 << 20, MAX_SIZE),
         "Maximum disk space for samples queued for remote write.",
     )
     .defaults_to("20GiB"),
     Key::new(
         "late",
-        Takes::Span(MINUTE, DAY.times(366)),
+        ValueType::Duration(MINUTE, DAY.times(366)),
         "Maximum age of a sample when it arrives.",
     )
     .defaults_to("3h"),
     Key::new(
         "rollups",
-        Takes::List(8, &Takes::Object(ROLLUP)),
+        ValueType::List(8, &ValueType::Object(ROLLUP)),
         "Downsampling rules for old samples.",
     ),
     Key::new(
         "limits",
-        Takes::Object(LIMITS),
+        ValueType::Object(LIMITS),
         "Cardinality limits: distinct values of a label within one metric.",
     ),
     Key::new(
         "read_url",
-        Takes::Shorthand(access::ENDPOINT),
+        ValueType::Shorthand(access::ENDPOINT),
         "A server with the Prometheus query API that serves queries instead of this node.",
     ),
     Key::new(
         "remote_write",
-        Takes::List(8, &Takes::Object(REMOTE_WRITE)),
+        ValueType::List(8, &ValueType::Object(REMOTE_WRITE)),
         "Remote write endpoints that receive all samples.",
     ),
     Key::new(
         "scrape_configs",
-        Takes::List(MAX_ENTRIES, &Takes::Object(scrape::JOB)),
+        ValueType::List(MAX_ENTRIES, &ValueType::Object(scrape::JOB)),
         "Scrape jobs, as in Prometheus.",
     ),
 ];
@@ -80,21 +84,25 @@ pub const KEYS: &[Key] = &[
 const ROLLUP: &[Key] = &[
     Key::new(
         "after",
-        Takes::Span(Millis(0), LONGEST),
+        ValueType::Duration(Millis(0), MAX_RETENTION),
         "Age from which samples are downsampled, such as 7d.",
     )
     .required(),
-    Key::new("every", Takes::Span(MINUTE, DAY), "Resolution after downsampling, such as 5m.")
-        .required(),
+    Key::new(
+        "every",
+        ValueType::Duration(MINUTE, DAY),
+        "Resolution after downsampling, such as 5m.",
+    )
+    .required(),
 ];
 
 const MAX_COUNT: u64 = u32::MAX as u64;
 const LIMITS: &[Key] = &[
-    Key::new("label_values", Takes::Whole(1, MAX_COUNT), "Limit for any label.")
+    Key::new("label_values", ValueType::Integer(1, MAX_COUNT), "Limit for any label.")
         .defaults_to("50000"),
     Key::new(
         "labels",
-        Takes::Map(usize::MAX, &Takes::Whole(1, MAX_COUNT)),
+        ValueType::Map(usize::MAX, &ValueType::Integer(1, MAX_COUNT)),
         "Limits for individual labels, by label name.",
     ),
 ];
@@ -103,7 +111,7 @@ const REMOTE_WRITE: &[Key] = &[
     access::URL,
     Key::new(
         "name",
-        Takes::Text(200),
+        ValueType::Text(200),
         "Identifies the endpoint's position in the queue, so that the URL can change. Defaults to the URL's host and path.",
     ),
     Key::new(
@@ -119,7 +127,7 @@ const REMOTE_WRITE: &[Key] = &[
 ];
 
 /// Validated by [`labels`].
-const LABELS: Takes = Takes::Own(&Form {
+const LABELS: ValueType = ValueType::Custom(&CustomType {
     read: |value| labels(value).map(|_| value.clone()),
     schema: || json!({"title": "map of strings", "type": "object"}),
 });
@@ -138,14 +146,14 @@ pub struct Settings {
     pub(crate) rollups: Vec<Rollup>,
     label_values: usize,
     labels: BTreeMap<String, usize>,
-    pub(crate) remote_write: Vec<Receiver>,
+    pub(crate) remote_write: Vec<RemoteWriteTarget>,
     pub(crate) scrape_configs: Vec<Job>,
     pub(crate) parse_yaml: fn(&[u8]) -> Result<Value, String>,
 }
 
 /// An entry of `remote_write`.
 #[derive(Debug, Clone)]
-pub(crate) struct Receiver {
+pub(crate) struct RemoteWriteTarget {
     /// Identifies its position in the queue.
     pub(crate) name: String,
     pub(crate) endpoint: Endpoint,
@@ -153,9 +161,9 @@ pub(crate) struct Receiver {
 }
 
 /// Helpers that the configuration loader provides for decoding this section.
-pub struct Reading<'a> {
+pub struct SettingsContext<'a> {
     /// Resolves a path, given its location in the document and its text.
-    pub place: &'a dyn Fn(&str, &str) -> PathBuf,
+    pub resolve_path: &'a dyn Fn(&str, &str) -> PathBuf,
     /// Parses a targets file.
     pub parse_yaml: fn(&[u8]) -> Result<Value, String>,
 }
@@ -163,7 +171,7 @@ pub struct Reading<'a> {
 impl Settings {
     /// Decodes the section, which is declared by [`KEYS`].
     #[must_use]
-    pub fn decode(table: &Table<'_>, reading: &Reading<'_>) -> Self {
+    pub fn decode(table: &Table<'_>, context: &SettingsContext<'_>) -> Self {
         let limits = table.section("limits");
         let settings = Self {
             retention: table.value("retention"),
@@ -172,12 +180,12 @@ impl Settings {
             queue: table.value("queue"),
             late: table.value("late"),
             rollups: table.each("rollups", rollup),
-            read_url: table.table("read_url").and_then(|one| access::endpoint(&one, reading)),
-            remote_write: table.each("remote_write", |one| receiver(one, reading)),
-            scrape_configs: table.each("scrape_configs", |one| scrape::job(one, reading)),
+            read_url: table.table("read_url").and_then(|one| access::endpoint(&one, context)),
+            remote_write: table.each("remote_write", |one| receiver(one, context)),
+            scrape_configs: table.each("scrape_configs", |one| scrape::job(one, context)),
             label_values: limits.value("label_values"),
             labels: limits.value("labels"),
-            parse_yaml: reading.parse_yaml,
+            parse_yaml: context.parse_yaml,
         };
         distinct(table, "remote_write", settings.remote_write.iter().map(|one| &one.name));
         distinct(table, "scrape_configs", settings.scrape_configs.iter().map(|one| &one.name));
@@ -185,10 +193,10 @@ impl Settings {
     }
 
     pub(crate) fn limits(&self, series_bytes: usize) -> Limits {
-        let late = self.late.min(self.retention).0.cast_signed();
+        let max_age = self.late.min(self.retention).0.cast_signed();
         Limits {
-            late,
-            early: EARLY,
+            max_age,
+            max_future: MAX_FUTURE_MS,
             series_bytes,
             label_values: self.label_values,
             labels: self.labels.clone(),
@@ -208,12 +216,12 @@ fn rollup(table: &Table<'_>) -> Option<Rollup> {
     Some(Rollup { after: after.0.cast_signed(), every: every.0.cast_signed() })
 }
 
-fn receiver(table: &Table<'_>, reading: &Reading<'_>) -> Option<Receiver> {
-    let endpoint = access::endpoint(table, reading);
+fn receiver(table: &Table<'_>, context: &SettingsContext<'_>) -> Option<RemoteWriteTarget> {
+    let endpoint = access::endpoint(table, context);
     let relabel = scrape::relabel(table, "write_relabel_configs");
     let endpoint = endpoint?;
     let address = || endpoint.url[url::Position::BeforeHost..url::Position::AfterPath].to_owned();
-    Some(Receiver { name: table.get("name").unwrap_or_else(address), endpoint, relabel })
+    Some(RemoteWriteTarget { name: table.get("name").unwrap_or_else(address), endpoint, relabel })
 }
 
 pub(crate) fn labels(value: &Value) -> Result<Labels, String> {

@@ -15,9 +15,9 @@ use crate::Unavailable;
 /// Nice increment, which gives each thread a third of the CPU share of a normal one.
 const NICENESS: i32 = 5;
 /// Maximum number of writes being read or stored concurrently. Others wait.
-const WRITES: usize = 32;
+const MAX_CONCURRENT_WRITES: usize = 32;
 /// Time that shutdown waits for blocking work.
-const LAST_WORK: Duration = Duration::from_secs(2);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) struct Threads {
     runtime: Mutex<Option<Runtime>>,
@@ -25,7 +25,7 @@ pub(crate) struct Threads {
     stop: CancellationToken,
     tasks: TaskTracker,
     /// Maximum number of concurrent queries, and of writes being decoded.
-    pub(crate) width: usize,
+    pub(crate) parallelism: usize,
     pub(crate) queries: Arc<Semaphore>,
     pub(crate) decoders: Semaphore,
     pub(crate) writes: Arc<Semaphore>,
@@ -33,15 +33,15 @@ pub(crate) struct Threads {
 
 impl Threads {
     pub(crate) fn start() -> io::Result<Self> {
-        let width = thread::available_parallelism().map_or(2, usize::from).clamp(2, 8);
+        let parallelism = thread::available_parallelism().map_or(2, usize::from).clamp(2, 8);
         let runtime = Builder::new_multi_thread()
             .enable_all()
             .thread_name("history")
-            .worker_threads(width / 2)
-            .max_blocking_threads(2 * width + 12)
+            .worker_threads(parallelism / 2)
+            .max_blocking_threads(2 * parallelism + 12)
             // Keep idle threads, so that they are available when the OS cannot spawn more.
             .thread_keep_alive(Duration::from_secs(86_400))
-            .thread_stack_size(promql::STACK)
+            .thread_stack_size(promql::STACK_SIZE)
             // On Linux this affects only the calling thread.
             .on_thread_start(|| {
                 if cfg!(target_os = "linux") {
@@ -54,10 +54,10 @@ impl Threads {
             runtime: Mutex::new(Some(runtime)),
             stop: CancellationToken::new(),
             tasks: TaskTracker::new(),
-            width,
-            queries: Arc::new(Semaphore::new(width)),
-            decoders: Semaphore::new(width),
-            writes: Arc::new(Semaphore::new(WRITES)),
+            parallelism,
+            queries: Arc::new(Semaphore::new(parallelism)),
+            decoders: Semaphore::new(parallelism),
+            writes: Arc::new(Semaphore::new(MAX_CONCURRENT_WRITES)),
         })
     }
 
@@ -86,7 +86,7 @@ impl Threads {
         self.stop.cancel();
         self.tasks.close();
         // Abandoning the remaining work is safe: its files take effect only once they are complete.
-        let _ = timeout(LAST_WORK, self.tasks.wait()).await;
+        let _ = timeout(DRAIN_TIMEOUT, self.tasks.wait()).await;
         self.shut_down();
     }
 

@@ -9,14 +9,14 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use raft::ProposeError;
 use series::{Admission, Batch};
 use tokio::{sync::OwnedSemaphorePermit, time::timeout};
-use wire::{Decoded, Fault};
+use wire::{DecodeError, Decoded};
 
 use crate::{History, Shared, Unavailable, WriteError};
 
 /// Time that a write waits for a permit, and for a store that is behind.
-const PATIENCE: Duration = Duration::from_secs(5);
+const WRITE_WAIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of batches of one write that are proposed concurrently.
-const AT_ONCE: usize = 4;
+const MAX_CONCURRENT_PROPOSALS: usize = 4;
 
 impl History {
     /// Acquires a permit to read and store a request body, which bounds the total memory of writes.
@@ -24,9 +24,11 @@ impl History {
     /// # Errors
     ///
     /// Fails if too many writes are in progress.
-    pub async fn turn_to_write(&self) -> Result<OwnedSemaphorePermit, Unavailable> {
-        let turn = timeout(PATIENCE, Arc::clone(&self.0.threads.writes).acquire_owned()).await;
-        turn.ok()
+    pub async fn write_permit(&self) -> Result<OwnedSemaphorePermit, Unavailable> {
+        let permit =
+            timeout(WRITE_WAIT_TIMEOUT, Arc::clone(&self.0.threads.writes).acquire_owned()).await;
+        permit
+            .ok()
             .and_then(Result::ok)
             .ok_or_else(|| Unavailable("too many writes are in progress; try again".to_owned()))
     }
@@ -38,56 +40,56 @@ impl History {
     /// See [`WriteError`].
     pub async fn write(
         &self,
-        decode: impl FnOnce() -> Result<Decoded, Fault> + Send + 'static,
+        decode: impl FnOnce() -> Result<Decoded, DecodeError> + Send + 'static,
     ) -> Result<Admission, WriteError> {
         self.0.write(decode).await
     }
 
-    /// Stores the output of rules, retrying for up to `patience`, for example while there is no leader.
+    /// Stores the output of rules, retrying for up to `retry_for`, for example while there is no leader.
     ///
     /// # Errors
     ///
     /// See [`WriteError`].
-    pub async fn record(&self, batch: Batch, patience: Duration) -> Result<Admission, WriteError> {
-        self.0.write_own(batch, patience).await
+    pub async fn record(&self, batch: Batch, retry_for: Duration) -> Result<Admission, WriteError> {
+        self.0.write_with_retries(batch, retry_for).await
     }
 }
 
 impl Shared {
     pub(crate) async fn write(
         self: &Arc<Self>,
-        decode: impl FnOnce() -> Result<Decoded, Fault> + Send + 'static,
+        decode: impl FnOnce() -> Result<Decoded, DecodeError> + Send + 'static,
     ) -> Result<Admission, WriteError> {
-        self.has_room().await?;
-        let turn = self.threads.decoders.acquire().await;
+        self.check_capacity().await?;
+        let permit = self.threads.decoders.acquire().await;
         let admit = |shared: &Self| {
             let Decoded { batch, mut admission, .. } = decode()?;
-            shared.gate.admit(shared.store()?, &batch, shared.now(), &mut admission);
+            shared.admission.admit(shared.store()?, &batch, shared.now(), &mut admission);
             let packed: Vec<Arc<[u8]>> =
-                admission.taken.drain(..).map(|batch| Batch::pack(&batch).into()).collect();
+                admission.accepted.drain(..).map(|batch| Batch::pack(&batch).into()).collect();
             Ok::<_, WriteError>((admission, packed))
         };
         let (admission, packed) = self.blocking(admit).await??;
-        drop(turn);
+        drop(permit);
         let proposals: Vec<_> =
             packed.into_iter().map(|batch| self.shards.append_samples(batch)).collect();
         stream::iter(proposals)
-            .buffered(AT_ONCE)
+            .buffered(MAX_CONCURRENT_PROPOSALS)
             .try_collect::<Vec<_>>()
             .await
             .map_err(|error| not_stored(&error))?;
-        self.counts.taken.fetch_add(admission.samples + admission.histograms, Relaxed);
-        self.counts.refused.fetch_add(admission.refused, Relaxed);
+        self.counts.accepted.fetch_add(admission.samples + admission.histograms, Relaxed);
+        self.counts.rejected.fetch_add(admission.rejected, Relaxed);
         Ok(admission)
     }
 
-    /// Writes samples produced by this node, retrying for up to `patience`.
-    pub(crate) async fn write_own(
+    /// Writes samples produced by this node, retrying for up to `retry_for`.
+    pub(crate) async fn write_with_retries(
         self: &Arc<Self>,
         batch: Batch,
-        patience: Duration,
+        retry_for: Duration,
     ) -> Result<Admission, WriteError> {
-        let until = tokio::time::Instant::now() + patience;
+        let until = tokio::time::Instant::now() + retry_for;
         loop {
             let batch = batch.clone();
             match self.write(|| Ok(batch.into())).await {
@@ -99,18 +101,23 @@ impl Shared {
         }
     }
 
-    async fn has_room(&self) -> Result<(), Unavailable> {
-        if self.is_short_of_room() {
+    async fn check_capacity(&self) -> Result<(), Unavailable> {
+        if self.is_disk_nearly_full() {
             return Err(Unavailable(
                 "the disk is nearly full, and the remaining space is reserved for health checks: free disk space".to_owned(),
             ));
         }
         // Admission reads the store, so a store that is behind applies backpressure to senders.
-        if self.reach(&[self.shards.applied_indexes()[0].max(1)], PATIENCE).await {
+        if self
+            .wait_for_indexes(&[self.shards.applied_indexes()[0].max(1)], WRITE_WAIT_TIMEOUT)
+            .await
+        {
             return Ok(());
         }
         self.store()?;
-        Err(Unavailable("samples are arriving faster than this node can store them; try again".to_owned()))
+        Err(Unavailable(
+            "samples are arriving faster than this node can store them; try again".to_owned(),
+        ))
     }
 }
 

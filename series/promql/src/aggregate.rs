@@ -32,27 +32,31 @@ pub(crate) fn key(labels: &Labels, modifier: &LabelModifier) -> Labels {
 
 /// A map from label sets to values, in insertion order.
 pub(crate) struct Groups<T> {
-    places: HashMap<Labels, usize>,
+    indexes: HashMap<Labels, usize>,
     pub(crate) all: Vec<(Labels, T)>,
 }
 
 impl<T> Default for Groups<T> {
     fn default() -> Self {
-        Self { places: HashMap::new(), all: Vec::new() }
+        Self { indexes: HashMap::new(), all: Vec::new() }
     }
 }
 
 impl<T> Groups<T> {
-    pub(crate) fn of(&mut self, key: Labels, new: impl FnOnce() -> Result<T>) -> Result<&mut T> {
-        let place = *self.places.entry(key.clone()).or_insert(self.all.len());
-        if place == self.all.len() {
+    pub(crate) fn get_or_insert(
+        &mut self,
+        key: Labels,
+        new: impl FnOnce() -> Result<T>,
+    ) -> Result<&mut T> {
+        let index = *self.indexes.entry(key.clone()).or_insert(self.all.len());
+        if index == self.all.len() {
             self.all.push((key, new()?));
         }
-        Ok(&mut self.all[place].1)
+        Ok(&mut self.all[index].1)
     }
 
     pub(crate) fn find(&self, key: &Labels) -> Option<&T> {
-        self.places.get(key).map(|place| &self.all[*place].1)
+        self.indexes.get(key).map(|index| &self.all[*index].1)
     }
 }
 
@@ -60,7 +64,7 @@ impl Groups<Vec<Row>> {
     pub(crate) fn by(rows: Vec<Row>, key: impl Fn(&Labels) -> Labels) -> Result<Self> {
         let mut groups = Self::default();
         for row in rows {
-            groups.of(key(&row.labels), || Ok(Vec::new()))?.push(row);
+            groups.get_or_insert(key(&row.labels), || Ok(Vec::new()))?.push(row);
         }
         Ok(groups)
     }
@@ -102,14 +106,14 @@ impl Engine<'_> {
             for step in 0..steps.count() {
                 let written = match row.get(step) {
                     Some(Value::Float(value)) if value.is_finite() => value.to_string(),
-                    Some(Value::Float(value)) => number::text(value),
+                    Some(Value::Float(value)) => number::format_value(value),
                     Some(Value::Histogram(found)) => histogram::text(&found),
                     None => continue,
                 };
                 let labels = group.with(label, &written);
-                let counts = groups.of(labels.clone(), || {
+                let counts = groups.get_or_insert(labels.clone(), || {
                     let counts = Row::empty(labels, false, steps.count());
-                    self.hold(counts.size()).map(|()| counts)
+                    self.reserve(counts.size()).map(|()| counts)
                 })?;
                 counts.floats[step] = counts.float(step).unwrap_or(0.0) + 1.0;
             }
@@ -119,6 +123,6 @@ impl Engine<'_> {
     }
 
     fn ignored_histogram(&self, aggregate: &AggregateExpr) {
-        self.notes.inform(format_args!("ignored histogram in {} aggregation", aggregate.op));
+        self.annotations.info(format_args!("ignored histogram in {} aggregation", aggregate.op));
     }
 }

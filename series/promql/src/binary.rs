@@ -10,7 +10,7 @@ use promql_parser::parser::{
     },
     value::ValueType,
 };
-use series::Reset;
+use series::ResetHint;
 
 use crate::{
     Result, Steps,
@@ -22,9 +22,9 @@ use crate::{
 /// Result of applying an operator to two values.
 enum Outcome {
     Value(Value),
-    Holds(bool),
+    Comparison(bool),
     /// The operator is not defined for these operands.
-    Nothing,
+    Undefined,
 }
 
 fn between_floats(operator: TokenId, left: f64, right: f64) -> Outcome {
@@ -36,13 +36,13 @@ fn between_floats(operator: TokenId, left: f64, right: f64) -> Outcome {
         T_MOD => left % right,
         T_POW => left.powf(right),
         T_ATAN2 => left.atan2(right),
-        T_EQLC => return Outcome::Holds(left == right),
-        T_NEQ => return Outcome::Holds(left != right),
-        T_GTR => return Outcome::Holds(left > right),
-        T_LSS => return Outcome::Holds(left < right),
-        T_GTE => return Outcome::Holds(left >= right),
-        T_LTE => return Outcome::Holds(left <= right),
-        _ => return Outcome::Nothing,
+        T_EQLC => return Outcome::Comparison(left == right),
+        T_NEQ => return Outcome::Comparison(left != right),
+        T_GTR => return Outcome::Comparison(left > right),
+        T_LSS => return Outcome::Comparison(left < right),
+        T_GTE => return Outcome::Comparison(left >= right),
+        T_LTE => return Outcome::Comparison(left <= right),
+        _ => return Outcome::Undefined,
     };
     Outcome::Value(Value::Float(value))
 }
@@ -52,11 +52,11 @@ impl Outcome {
     fn value(self, binary: &BinaryExpr, kept: Value) -> Option<Value> {
         match self {
             Self::Value(value) => Some(value),
-            Self::Holds(holds) if binary.return_bool() => {
+            Self::Comparison(holds) if binary.return_bool() => {
                 Some(Value::Float(f64::from(u8::from(holds))))
             }
-            Self::Holds(holds) => holds.then_some(kept),
-            Self::Nothing => None,
+            Self::Comparison(holds) => holds.then_some(kept),
+            Self::Undefined => None,
         }
     }
 }
@@ -94,7 +94,7 @@ impl Engine<'_> {
                 let (left, right) = if is_left { (&value, &scalar) } else { (&scalar, &value) };
                 self.put(&mut row, step, self.between(binary, left, right).value(binary, value))?;
             }
-            sink(Row { nameless: row.nameless || drops_name(binary), ..row })
+            sink(Row { drop_name: row.drop_name || drops_name(binary), ..row })
         })
     }
 
@@ -108,28 +108,29 @@ impl Engine<'_> {
             }
             (Histogram(found), T_DIV, Float(divisor)) => histogram::divided(found, *divisor),
             (Histogram(left), id @ (T_EQLC | T_NEQ), Histogram(right)) => {
-                return Outcome::Holds(histogram::are_equal(left, right) == (id == T_EQLC));
+                return Outcome::Comparison(histogram::are_equal(left, right) == (id == T_EQLC));
             }
             (Histogram(left), id @ (T_ADD | T_SUB), Histogram(right)) => {
                 let (sign, name) =
                     if id == T_ADD { (1.0, "addition") } else { (-1.0, "subtraction") };
-                let Some(mut sum) = histogram::combined(left, right, sign, &self.notes) else {
-                    self.notes.warn(format_args!(
+                let Some(mut sum) = histogram::combined(left, right, sign, &self.annotations)
+                else {
+                    self.annotations.warn(format_args!(
                         "incompatible bucket layout encountered for binary operator {operator}"
                     ));
-                    return Outcome::Nothing;
+                    return Outcome::Undefined;
                 };
-                histogram::check_hints([left.reset, right.reset], name, &self.notes);
-                sum.reset = if id == T_SUB { Reset::Gauge } else { sum.reset };
+                histogram::check_hints([left.reset, right.reset], name, &self.annotations);
+                sum.reset = if id == T_SUB { ResetHint::Gauge } else { sum.reset };
                 sum
             }
             _ => {
                 let [left, right] = [left, right]
                     .map(|value| if let Float(_) = value { "float" } else { "histogram" });
-                self.notes.inform(format_args!(
+                self.annotations.info(format_args!(
                     "incompatible sample types encountered for binary operator \"{operator}\": {left} {operator} {right}"
                 ));
-                return Outcome::Nothing;
+                return Outcome::Undefined;
             }
         };
         Outcome::Value(made.into())

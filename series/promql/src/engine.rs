@@ -13,18 +13,19 @@ use promql_parser::parser::{Expr, value::ValueType};
 use series::{Labels, Samples, Store};
 
 use crate::{
-    Error, Query, Result, Steps, histogram,
-    notes::Notes,
+    Error, Query, Result, Steps,
+    annotations::Annotations,
+    histogram,
     parse::without_parentheses,
     row::{self, Row, Value},
 };
 
 /// Maximum distance of a timestamp from 1970 (30,000 years), so that sums of times and durations cannot overflow.
-pub(crate) const FURTHEST: i64 = 1_000_000_000_000_000;
+pub(crate) const MAX_TIMESTAMP: i64 = 1_000_000_000_000_000;
 
 /// Resource limits of a query.
 #[derive(Debug, Clone)]
-pub struct Bounds {
+pub struct QueryLimits {
     /// Memory limit in bytes.
     pub bytes: usize,
     /// Time at which evaluation is aborted.
@@ -46,7 +47,7 @@ pub struct Series {
 
 /// The value of a query.
 #[derive(Debug, Clone)]
-pub enum Answer {
+pub enum QueryValue {
     /// A number.
     Scalar(f64),
     /// A string.
@@ -59,9 +60,9 @@ pub enum Answer {
 
 /// The value of a query, with its annotations.
 #[derive(Debug, Clone)]
-pub struct Outcome {
+pub struct QueryResult {
     /// The value.
-    pub answer: Answer,
+    pub value: QueryValue,
     /// Warning annotations: the result is probably not what was intended.
     pub warnings: Vec<String>,
     /// Info annotations: the result may not be what was intended.
@@ -73,18 +74,28 @@ pub struct Outcome {
 /// # Errors
 ///
 /// See [`Error`].
-pub fn evaluate(store: &Store, query: &Query, steps: Steps, bounds: &Bounds) -> Result<Outcome> {
+pub fn evaluate(
+    store: &Store,
+    query: &Query,
+    steps: Steps,
+    query_limits: &QueryLimits,
+) -> Result<QueryResult> {
     if [steps.start, steps.end, steps.step]
         .iter()
-        .any(|time| !(-FURTHEST..=FURTHEST).contains(time))
+        .any(|time| !(-MAX_TIMESTAMP..=MAX_TIMESTAMP).contains(time))
     {
         return Err(Error::Invalid("a time is out of range".to_owned()));
     }
-    let engine =
-        Engine { store, bounds, whole: steps, held: Cell::new(0), notes: Notes::default() };
-    let answer = engine.answer(&query.0)?;
-    let [warnings, infos] = engine.notes.told();
-    Ok(Outcome { answer, warnings, infos })
+    let engine = Engine {
+        store,
+        bounds: query_limits,
+        query_steps: steps,
+        reserved: Cell::new(0),
+        annotations: Annotations::default(),
+    };
+    let result = engine.evaluate_root(&query.0)?;
+    let [warnings, infos] = engine.annotations.into_lists();
+    Ok(QueryResult { value: result, warnings, infos })
 }
 
 /// Consumes the rows of an expression one at a time.
@@ -92,29 +103,31 @@ pub(crate) type Sink<'a> = &'a mut dyn FnMut(Row) -> Result;
 
 pub(crate) struct Engine<'a> {
     pub(crate) store: &'a Store,
-    pub(crate) bounds: &'a Bounds,
+    pub(crate) bounds: &'a QueryLimits,
     /// The steps of the top-level query. A subquery has its own.
-    pub(crate) whole: Steps,
-    held: Cell<usize>,
-    pub(crate) notes: Notes,
+    pub(crate) query_steps: Steps,
+    reserved: Cell<usize>,
+    pub(crate) annotations: Annotations,
 }
 
 impl Engine<'_> {
-    fn answer(&self, expr: &Expr) -> Result<Answer> {
-        let (steps, kind) = (self.whole, expr.value_type());
-        self.hold_steps(steps)?;
+    fn evaluate_root(&self, expr: &Expr) -> Result<QueryValue> {
+        let (steps, kind) = (self.query_steps, expr.value_type());
+        self.reserve_steps(steps)?;
         match (kind, steps.step) {
-            (ValueType::String, 0) => Ok(Answer::Text(text(expr).to_owned())),
-            (ValueType::Scalar, 0) => Ok(Answer::Scalar(self.scalar(expr, steps)?[0])),
-            (ValueType::Matrix, 0) => self.matrix(expr).map(Answer::Matrix),
-            (ValueType::Vector, 0) => self.series(self.collect(expr, steps)?).map(Answer::Vector),
+            (ValueType::String, 0) => Ok(QueryValue::Text(text(expr).to_owned())),
+            (ValueType::Scalar, 0) => Ok(QueryValue::Scalar(self.scalar(expr, steps)?[0])),
+            (ValueType::Matrix, 0) => self.matrix(expr).map(QueryValue::Matrix),
+            (ValueType::Vector, 0) => {
+                self.series(self.collect(expr, steps)?).map(QueryValue::Vector)
+            }
             (ValueType::Scalar, _) => self
                 .series(vec![Row::of(Labels::default(), false, self.scalar(expr, steps)?)])
-                .map(Answer::Matrix),
+                .map(QueryValue::Matrix),
             (ValueType::Vector, _) => {
                 let mut series = self.series(self.collect(expr, steps)?)?;
                 series.sort_by(|one, other| one.labels.cmp(&other.labels));
-                Ok(Answer::Matrix(series))
+                Ok(QueryValue::Matrix(series))
             }
             _ => Err(Error::Invalid(format!(
                 "invalid expression type \"{kind}\" for range query, must be Scalar or instant Vector"
@@ -123,12 +136,12 @@ impl Engine<'_> {
     }
 
     fn series(&self, mut rows: Vec<Row>) -> Result<Vec<Series>> {
-        rows.iter_mut().for_each(Row::drop_name);
+        rows.iter_mut().for_each(Row::apply_drop_name);
         let series = row::join_equal(rows)?.into_iter().map(|row| {
             let mut samples = Samples::default();
-            row.samples(self.whole, &mut samples);
+            row.samples(self.query_steps, &mut samples);
             // Accounts for the timestamps and the serialized response.
-            self.hold(32 * samples.len())?;
+            self.reserve(32 * samples.len())?;
             Ok(Series { labels: row.labels, samples })
         });
         series.collect()
@@ -136,44 +149,47 @@ impl Engine<'_> {
 
     fn matrix(&self, expr: &Expr) -> Result<Vec<Series>> {
         let mut all = Vec::new();
-        self.ranges(expr, self.whole, &mut |labels, nameless, samples, _| {
-            self.hold(
+        self.ranges(expr, self.query_steps, &mut |labels, drop_name, samples, _| {
+            self.reserve(
                 128 + 40 * samples.len()
                     + samples.histograms.iter().map(|(_, one)| one.size()).sum::<usize>(),
             )?;
-            let labels =
-                if nameless { labels.filter(|label| !row::is_of_metric(label)) } else { labels };
+            let labels = if drop_name {
+                labels.filter(|label| !row::is_metadata_label(label))
+            } else {
+                labels
+            };
             all.push(Series { labels, samples: samples.clone() });
             Ok(())
         })?;
         all.sort_by(|one, other| one.labels.cmp(&other.labels));
         if all.windows(2).any(|two| two[0].labels == two[1].labels) {
-            Err(row::same_labels())
+            Err(row::duplicate_labelset())
         } else {
             Ok(all)
         }
     }
 
     /// Charges bytes to the query's memory budget.
-    pub(crate) fn hold(&self, bytes: usize) -> Result {
-        self.held.set(self.held.get().saturating_add(bytes));
-        if self.held.get() > self.bounds.bytes { Err(Error::TooLarge) } else { Ok(()) }
+    pub(crate) fn reserve(&self, bytes: usize) -> Result {
+        self.reserved.set(self.reserved.get().saturating_add(bytes));
+        if self.reserved.get() > self.bounds.bytes { Err(Error::TooLarge) } else { Ok(()) }
     }
 
     pub(crate) fn release(&self, bytes: usize) {
-        self.held.set(self.held.get() - bytes);
+        self.reserved.set(self.reserved.get() - bytes);
     }
 
     /// Charges for the temporary rows and scalars that are in flight at once over these steps.
-    pub(crate) fn hold_steps(&self, steps: Steps) -> Result {
-        self.hold(steps.count().saturating_mul(64))
+    pub(crate) fn reserve_steps(&self, steps: Steps) -> Result {
+        self.reserve(steps.count().saturating_mul(64))
     }
 
-    pub(crate) fn room(&self) -> usize {
-        self.bounds.bytes.saturating_sub(self.held.get())
+    pub(crate) fn remaining_bytes(&self) -> usize {
+        self.bounds.bytes.saturating_sub(self.reserved.get())
     }
 
-    pub(crate) fn in_time(&self) -> Result {
+    pub(crate) fn check_deadline(&self) -> Result {
         let is_over =
             self.bounds.cancelled.load(Ordering::Relaxed) || Instant::now() > self.bounds.deadline;
         if is_over { Err(Error::Timeout) } else { Ok(()) }
@@ -183,10 +199,10 @@ impl Engine<'_> {
     pub(crate) fn put(&self, row: &mut Row, step: usize, value: Option<Value>) -> Result {
         if let Some(Value::Histogram(made)) = &value {
             row.computed += made.size();
-            if row.computed > self.room() {
+            if row.computed > self.remaining_bytes() {
                 return Err(Error::TooLarge);
             }
-            self.in_time()?;
+            self.check_deadline()?;
         }
         row.set(step, value);
         Ok(())
@@ -197,7 +213,7 @@ impl Engine<'_> {
         let mut rows = Vec::new();
         self.vector(expr, steps, &mut |row| {
             if !row.is_empty() {
-                self.hold(row.size())?;
+                self.reserve(row.size())?;
                 rows.push(row);
             }
             Ok(())
@@ -206,7 +222,7 @@ impl Engine<'_> {
     }
 
     pub(crate) fn vector(&self, expr: &Expr, steps: Steps, sink: Sink<'_>) -> Result {
-        self.in_time()?;
+        self.check_deadline()?;
         match without_parentheses(expr) {
             Expr::VectorSelector(selector) => self.instants(selector, steps, false, sink),
             Expr::Aggregate(aggregate) => self.aggregate(aggregate, steps, sink),
@@ -234,14 +250,14 @@ impl Engine<'_> {
                     self.put(&mut row, step, change(value, step))?;
                 }
             }
-            sink(Row { nameless: true, ..row })
+            sink(Row { drop_name: true, ..row })
         })
     }
 
     /// Evaluates a scalar expression to one value per step.
     pub(crate) fn scalar(&self, expr: &Expr, steps: Steps) -> Result<Vec<f64>> {
-        self.in_time()?;
-        self.hold(8 * steps.count())?;
+        self.check_deadline()?;
+        self.reserve(8 * steps.count())?;
         match without_parentheses(expr) {
             Expr::NumberLiteral(number) => Ok(vec![number.val; steps.count()]),
             Expr::Unary(negated) => {

@@ -18,7 +18,7 @@ use crate::{
     row::{Row, Value},
 };
 
-fn of_float(name: &str) -> Option<fn(f64) -> f64> {
+fn float_function(name: &str) -> Option<fn(f64) -> f64> {
     Some(match name {
         "abs" => f64::abs,
         "ceil" => f64::ceil,
@@ -47,7 +47,7 @@ fn of_float(name: &str) -> Option<fn(f64) -> f64> {
     })
 }
 
-fn of_histogram(name: &str) -> Option<fn(&Histogram) -> f64> {
+fn histogram_function(name: &str) -> Option<fn(&Histogram) -> f64> {
     Some(match name {
         "histogram_count" => |found| found.count,
         "histogram_sum" => |found| found.sum,
@@ -64,7 +64,7 @@ fn extreme(pick: fn(f64, f64) -> f64, one: f64, other: f64) -> f64 {
 }
 
 fn with_parameters(name: &str, value: f64, parameters: &[Vec<f64>], step: usize) -> Option<f64> {
-    let parameter = |place: usize| parameters.get(place).map_or(1.0, |values| values[step]);
+    let parameter = |index: usize| parameters.get(index).map_or(1.0, |values| values[step]);
     match name {
         "clamp" if parameter(1) < parameter(0) => None,
         "clamp" => Some(extreme(f64::max, parameter(0), extreme(f64::min, parameter(1), value))),
@@ -87,10 +87,10 @@ impl Engine<'_> {
             let values = (0..steps.count()).map(|step| function(seconds(steps.time(step))));
             return sink(Row::of(Labels::default(), false, values.collect()));
         };
-        if let Some(function) = of_float(name) {
+        if let Some(function) = float_function(name) {
             return self.map_floats(first, steps, sink, |value, _| Some(function(value)));
         }
-        if let Some(function) = of_histogram(name) {
+        if let Some(function) = histogram_function(name) {
             return self.map(first, steps, sink, |value, _| match value {
                 Value::Histogram(found) => Some(Value::Float(function(&found))),
                 Value::Float(_) => None,
@@ -148,14 +148,14 @@ impl Engine<'_> {
             _ => Vec::new(),
         };
         // A label is copied to the result if its last matcher is its only `=` matcher.
-        let known = all.iter().enumerate().filter(|(place, one)| {
+        let known = all.iter().enumerate().filter(|(index, one)| {
             let same = |other: &series::Matcher| other.name == one.name;
             let is_first =
-                !all[..*place].iter().any(|other| same(other) && other.operator == Operator::Is);
-            one.operator == Operator::Is
+                !all[..*index].iter().any(|other| same(other) && other.operator == Operator::Equal);
+            one.operator == Operator::Equal
                 && one.name != NAME
                 && is_first
-                && !all[place + 1..].iter().any(same)
+                && !all[index + 1..].iter().any(same)
         });
         let labels = Labels::of(known.map(|(_, one)| (&*one.name, &*one.value)));
         let mut absent = Row::of(labels, false, vec![1.0; steps.count()]);
@@ -173,10 +173,10 @@ impl Engine<'_> {
     pub(crate) fn scalar_call(&self, call: &Call, steps: Steps) -> Result<Vec<f64>> {
         let value = match call.func.name {
             "pi" => std::f64::consts::PI,
-            "start" => seconds(self.whole.start),
-            "end" => seconds(self.whole.end),
-            "step" => seconds(self.whole.step),
-            "range" => seconds(self.whole.end - self.whole.start),
+            "start" => seconds(self.query_steps.start),
+            "end" => seconds(self.query_steps.end),
+            "step" => seconds(self.query_steps.step),
+            "range" => seconds(self.query_steps.end - self.query_steps.start),
             "time" => {
                 return Ok((0..steps.count()).map(|step| seconds(steps.time(step))).collect());
             }

@@ -2,9 +2,9 @@
 
 mod estimate;
 
-use series::{Buckets, Histogram, Labels, Reset};
+use series::{Buckets, Histogram, Labels, ResetHint};
 
-use crate::{notes::Notes, number};
+use crate::{annotations::Annotations, number};
 pub use estimate::{Bucket, buckets};
 pub(crate) use estimate::{Classic, fraction, quantile, variance};
 
@@ -20,7 +20,7 @@ fn mapped(histogram: &Histogram, change: impl Fn(f64) -> f64) -> Histogram {
     counts
         .chain([&mut out.count, &mut out.sum, &mut out.zero_count])
         .for_each(|count| *count = change(*count));
-    out.reset = if change(1.0) < 0.0 { Reset::Gauge } else { out.reset };
+    out.reset = if change(1.0) < 0.0 { ResetHint::Gauge } else { out.reset };
     compact(out)
 }
 
@@ -46,7 +46,7 @@ pub(crate) fn divided(histogram: &Histogram, divisor: f64) -> Histogram {
 
 pub(crate) fn are_equal(one: &Histogram, other: &Histogram) -> bool {
     let plain = |histogram: &Histogram| {
-        compact(Histogram { sum: 0.0, reset: Reset::Unknown, ..histogram.clone() })
+        compact(Histogram { sum: 0.0, reset: ResetHint::Unknown, ..histogram.clone() })
     };
     one.sum.to_bits() == other.sum.to_bits() && plain(one) == plain(other)
 }
@@ -115,9 +115,9 @@ fn sum_of_aligned([mut sum, other]: [Histogram; 2], sign: f64) -> Histogram {
     sum.sum += sign * other.sum;
     sum.zero_count += sign * other.zero_count;
     sum.reset = match (sum.reset, other.reset) {
-        (Reset::Gauge, _) | (_, Reset::Gauge) => Reset::Gauge,
+        (ResetHint::Gauge, _) | (_, ResetHint::Gauge) => ResetHint::Gauge,
         (one, other) if one == other => one,
-        _ => Reset::Unknown,
+        _ => ResetHint::Unknown,
     };
     compact(sum)
 }
@@ -127,28 +127,28 @@ pub(crate) fn combined(
     one: &Histogram,
     other: &Histogram,
     sign: f64,
-    notes: &Notes,
+    annotations: &Annotations,
 ) -> Option<Histogram> {
     let sum = sum_of_aligned(aligned(one, other)?, sign);
     if one.bounds != other.bounds {
-        reconciled(if sign > 0.0 { "addition" } else { "subtraction" }, notes);
+        reconciled(if sign > 0.0 { "addition" } else { "subtraction" }, annotations);
     }
     Some(sum)
 }
 
-fn reconciled(during: &str, notes: &Notes) {
-    notes.inform(format_args!("mismatched custom buckets were reconciled during {during}"));
+fn reconciled(during: &str, annotations: &Annotations) {
+    annotations.info(format_args!("mismatched custom buckets were reconciled during {during}"));
 }
 
-pub(crate) fn check_hints(hints: [Reset; 2], during: &str, notes: &Notes) {
-    if hints.contains(&Reset::Yes) && hints.contains(&Reset::No) {
-        notes.warn(format_args!("conflicting counter resets during histogram {during}"));
+pub(crate) fn check_hints(hints: [ResetHint; 2], during: &str, annotations: &Annotations) {
+    if hints.contains(&ResetHint::Yes) && hints.contains(&ResetHint::No) {
+        annotations.warn(format_args!("conflicting counter resets during histogram {during}"));
     }
 }
 
 /// True if a counter was reset between two samples: the hint says so, a count decreased, or the buckets became finer.
 pub(crate) fn was_reset(before: &Histogram, now: &Histogram) -> bool {
-    if now.reset == Reset::Yes
+    if now.reset == ResetHint::Yes
         || now.count < before.count
         || now.schema > before.schema
         || now.zero_threshold < before.zero_threshold
@@ -165,24 +165,24 @@ pub(crate) fn was_reset(before: &Histogram, now: &Histogram) -> bool {
 
 /// Running sum of histograms.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Total {
+pub(crate) struct HistogramSum {
     sum: Option<Histogram>,
     count: f64,
     /// The `Yes` and `No` reset hints seen so far.
-    hints: [Reset; 2],
+    hints: [ResetHint; 2],
 }
 
-impl Total {
-    pub(crate) fn add(&mut self, next: &Histogram, notes: &Notes) {
+impl HistogramSum {
+    pub(crate) fn add(&mut self, next: &Histogram, annotations: &Annotations) {
         self.count += 1.0;
-        if matches!(next.reset, Reset::Yes | Reset::No) {
-            self.hints[usize::from(next.reset == Reset::No)] = next.reset;
+        if matches!(next.reset, ResetHint::Yes | ResetHint::No) {
+            self.hints[usize::from(next.reset == ResetHint::No)] = next.reset;
         }
         self.sum = match self.sum.take() {
             None => (self.count == 1.0).then(|| next.clone()),
             Some(sum) => aligned(&sum, next).map(|both| {
                 if sum.bounds != next.bounds {
-                    reconciled("aggregation", notes);
+                    reconciled("aggregation", annotations);
                 }
                 sum_of_aligned(both, 1.0)
             }),
@@ -190,10 +190,15 @@ impl Total {
     }
 
     /// Returns the sum or the mean, or `None` if the bucket layouts are incompatible.
-    pub(crate) fn finish(self, is_mean: bool, of: &Labels, notes: &Notes) -> Option<Histogram> {
-        check_hints(self.hints, "aggregation", notes);
+    pub(crate) fn finish(
+        self,
+        is_mean: bool,
+        of: &Labels,
+        annotations: &Annotations,
+    ) -> Option<Histogram> {
+        check_hints(self.hints, "aggregation", annotations);
         if self.sum.is_none() {
-            notes.mixed_schemas(of);
+            annotations.mixed_schemas(of);
         }
         self.sum.map(|sum| divided(&sum, if is_mean { self.count } else { 1.0 }))
     }
@@ -204,13 +209,14 @@ pub(crate) fn text(histogram: &Histogram) -> String {
     let listed = buckets(histogram).into_iter().map(|bucket| {
         let (opens, closes) =
             (if bucket.has_lower { '[' } else { '(' }, if bucket.has_upper { ']' } else { ')' });
-        let [lower, upper, count] = [bucket.lower, bucket.upper, bucket.count].map(number::text);
+        let [lower, upper, count] =
+            [bucket.lower, bucket.upper, bucket.count].map(number::format_value);
         format!(", {opens}{lower},{upper}{closes}:{count}")
     });
     format!(
         "{{count:{}, sum:{}{}}}",
-        number::text(histogram.count),
-        number::text(histogram.sum),
+        number::format_value(histogram.count),
+        number::format_value(histogram.sum),
         listed.collect::<String>()
     )
 }

@@ -4,27 +4,27 @@
 //! An expression is evaluated for all steps at once, one series at a time. Each series passes through the selector,
 //! functions and aggregation before the next is read, so `sum(rate(…))` holds only one series and the sums.
 //!
-//! Invariant: all memory that a query holds counts against its [`Bounds`].
+//! Invariant: all memory that a query holds counts against its [`QueryLimits`].
 
 mod aggregate;
+mod annotations;
 mod binary;
 mod engine;
 mod functions;
 mod histogram;
-mod notes;
 mod number;
 mod parse;
 mod row;
 mod select;
 
-pub use engine::{Answer, Bounds, Outcome, Series, evaluate};
+pub use engine::{QueryLimits, QueryResult, QueryValue, Series, evaluate};
 pub use histogram::{Bucket, buckets};
-pub use number::text;
+pub use number::format_value;
 pub use parse::{Query, selector};
 pub use row::Steps;
 
 /// Stack size for threads that parse queries. The parser recurses as deeply as the query nests.
-pub const STACK: usize = 64 << 20;
+pub const STACK_SIZE: usize = 64 << 20;
 
 /// Error of a query.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -46,8 +46,8 @@ pub enum Error {
     Timeout,
 }
 
-impl From<series::TooMany> for Error {
-    fn from(_: series::TooMany) -> Self {
+impl From<series::SelectionTooLarge> for Error {
+    fn from(_: series::SelectionTooLarge) -> Self {
         Self::TooLarge
     }
 }

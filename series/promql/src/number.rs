@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 
 /// Formats a value as Prometheus does.
 #[must_use]
-pub fn text(value: f64) -> String {
+pub fn format_value(value: f64) -> String {
     match value.abs() {
         f64::INFINITY => (if value > 0.0 { "+Inf" } else { "-Inf" }).to_owned(),
         size if size >= 1e21 => format!("{value:e}").replace('e', "e+"),
@@ -21,7 +21,7 @@ pub fn text(value: f64) -> String {
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Sum {
     sum: f64,
-    lost: f64,
+    compensation: f64,
 }
 
 impl Sum {
@@ -35,12 +35,13 @@ impl Sum {
         let next = self.sum + value;
         let (large, small) =
             if self.sum.abs() >= value.abs() { (self.sum, value) } else { (value, self.sum) };
-        self.lost = if next.is_infinite() { 0.0 } else { self.lost + ((large - next) + small) };
+        self.compensation =
+            if next.is_infinite() { 0.0 } else { self.compensation + ((large - next) + small) };
         self.sum = next;
     }
 
     pub(crate) fn value(self) -> f64 {
-        self.sum + self.lost
+        self.sum + self.compensation
     }
 }
 
@@ -54,12 +55,12 @@ pub(crate) fn mean(sum: f64, shrunk: impl FnOnce() -> f64, count: f64) -> f64 {
 
 /// The population variance in one pass (Welford, Technometrics 4, 1962).
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Spread {
+pub(crate) struct Variance {
     mean: Sum,
     squares: Sum,
 }
 
-impl Spread {
+impl Variance {
     /// `count` includes this value.
     pub(crate) fn add(&mut self, value: f64, count: f64) {
         let distance = value - self.mean.value();
@@ -83,13 +84,13 @@ pub(crate) fn nan_last(one: f64, other: f64, descending: bool) -> Ordering {
 }
 
 /// Returns the fixed result (an infinity or NaN) for a quantile outside 0 to 1.
-pub(crate) fn beyond(quantile: f64) -> Option<f64> {
+pub(crate) fn out_of_range_quantile(quantile: f64) -> Option<f64> {
     (!(0.0..=1.0).contains(&quantile)).then_some(quantile * f64::INFINITY)
 }
 
 /// Interpolates between the two nearest values. `values` must not be empty, and is reordered.
 pub(crate) fn quantile(share: f64, values: &mut [f64]) -> f64 {
-    beyond(share).unwrap_or_else(|| {
+    out_of_range_quantile(share).unwrap_or_else(|| {
         let rank = share * (values.len() - 1) as f64;
         let (_, lower, above) =
             values.select_nth_unstable_by(rank as usize, |one, other| nan_first(*one, *other));
@@ -107,8 +108,8 @@ pub(crate) fn seconds(millis: i64) -> f64 {
 mod tests {
     #[test]
     fn values_are_written_as_prometheus_writes_them() {
-        let written =
-            [1e21, 1.5e-7, -2e-12, 1e20, 0.25, f64::NAN, f64::NEG_INFINITY].map(super::text);
+        let written = [1e21, 1.5e-7, -2e-12, 1e20, 0.25, f64::NAN, f64::NEG_INFINITY]
+            .map(super::format_value);
         assert_eq!(
             written,
             ["1e+21", "1.5e-07", "-2e-12", "100000000000000000000", "0.25", "NaN", "-Inf"]

@@ -12,23 +12,23 @@ use series::{Matcher, NAME, Operator};
 
 use crate::{Error, Result};
 
-const LONGEST: usize = 64 << 10;
-const DEEPEST: usize = 256;
+const MAX_QUERY_BYTES: usize = 64 << 10;
+const MAX_DEPTH: usize = 256;
 /// Maximum number of brackets and operators, which bounds the parser's recursion.
-const MOST_NESTING: usize = 4_096;
+const MAX_NESTING: usize = 4_096;
 /// Marks a regex that is passed through the parser as a plain value. The parser would compile it by different rules
 /// than Prometheus, and without a size limit. Unicode reserves this character for internal use.
 const PATTERN: char = '\u{fdd0}';
 /// The same for `!~`.
 const NEGATED: char = '\u{fdd1}';
-const MOST_PATTERNS: usize = 200;
+const MAX_PATTERNS: usize = 200;
 
 /// A valid expression.
 #[derive(Debug, Clone)]
 pub struct Query(pub(crate) Expr);
 
 impl Query {
-    /// Parses a query. Needs a stack of [`crate::STACK`] in the worst case.
+    /// Parses a query. Needs a stack of [`crate::STACK_SIZE`] in the worst case.
     ///
     /// # Errors
     ///
@@ -37,12 +37,12 @@ impl Query {
         let invalid = |why: &str| {
             Error::Invalid(format!("parse error: {}", why.replace([PATTERN, NEGATED], "~")))
         };
-        if text.len() > LONGEST {
+        if text.len() > MAX_QUERY_BYTES {
             return Err(invalid("the query is longer than 64 KiB"));
         }
         let prepared = prepare(text).map_err(invalid)?;
         // The parser's time is the product of length and depth. The margin covers the error of the estimate.
-        if depth::estimate(&prepared) > 2 * DEEPEST {
+        if depth::estimate(&prepared) > 2 * MAX_DEPTH {
             return Err(too_deep());
         }
         // The parser panics on durations of more than 2^64 seconds.
@@ -108,10 +108,10 @@ fn prepare(text: &str) -> std::result::Result<String, &'static str> {
         }
         rest = &rest[taken..];
     }
-    if out.matches([PATTERN, NEGATED]).count() > MOST_PATTERNS {
+    if out.matches([PATTERN, NEGATED]).count() > MAX_PATTERNS {
         return Err("the query has more than 200 regular expressions");
     }
-    if nesting > MOST_NESTING {
+    if nesting > MAX_NESTING {
         Err("the query has more than 4,096 brackets and operators")
     } else {
         Ok(out)
@@ -121,9 +121,9 @@ fn prepare(text: &str) -> std::result::Result<String, &'static str> {
 /// Returns the length of the string literal at the start of `rest`.
 fn quoted(rest: &str, quote: char) -> usize {
     let mut chars = rest.char_indices().skip(1);
-    while let Some((place, found)) = chars.next() {
+    while let Some((index, found)) = chars.next() {
         if found == quote {
-            return place + 1;
+            return index + 1;
         }
         if found == '\\' && quote != '`' {
             chars.next();
@@ -141,13 +141,13 @@ fn zero_offset(rest: &str) -> Option<usize> {
 
 fn too_deep() -> Error {
     Error::Invalid(format!(
-        "the query nests more than {DEEPEST} deep, and each operator of a chain is a level; use one selector such as \
+        "the query nests more than {MAX_DEPTH} deep, and each operator of a chain is a level; use one selector such as \
          {{job=~\"a|b\"}} in place of many"
     ))
 }
 
 fn walk(expr: &Expr, depth: usize, visit: &mut dyn FnMut(&VectorSelector) -> Result) -> Result {
-    if depth > DEEPEST {
+    if depth > MAX_DEPTH {
         return Err(too_deep());
     }
     let below: Vec<&Expr> = match expr {
@@ -157,7 +157,7 @@ fn walk(expr: &Expr, depth: usize, visit: &mut dyn FnMut(&VectorSelector) -> Res
         Expr::Unary(one) => vec![&one.expr],
         Expr::Paren(one) => vec![&one.expr],
         Expr::Subquery(one) => vec![&one.expr],
-        Expr::Binary(two) if fills_nothing(two) => return Err(Error::Invalid(
+        Expr::Binary(two) if is_invalid_fill(two) => return Err(Error::Invalid(
             "parse error: filling in missing series needs two instant vectors, and no set operator"
                 .to_owned(),
         )),
@@ -168,7 +168,7 @@ fn walk(expr: &Expr, depth: usize, visit: &mut dyn FnMut(&VectorSelector) -> Res
     below.into_iter().try_for_each(|expr| walk(expr, depth + 1, visit))
 }
 
-fn fills_nothing(binary: &BinaryExpr) -> bool {
+fn is_invalid_fill(binary: &BinaryExpr) -> bool {
     let fills = binary
         .modifier
         .as_ref()
@@ -186,18 +186,19 @@ pub(crate) fn matchers(selector: &VectorSelector) -> Result<Vec<Matcher>> {
     if selector.matchers.matchers.len() > 64 {
         return Err(invalid("a selector has more than 64 matchers"));
     }
-    let mut all: Vec<Matcher> = selector.name.iter().map(|name| Matcher::is(NAME, name)).collect();
+    let mut all: Vec<Matcher> =
+        selector.name.iter().map(|name| Matcher::equal(NAME, name)).collect();
     for written in &selector.matchers.matchers {
         let (operator, value) =
             match (written.value.strip_prefix(PATTERN), written.value.strip_prefix(NEGATED)) {
-                _ if written.op != MatchOp::Equal => (Operator::IsNot, &*written.value),
+                _ if written.op != MatchOp::Equal => (Operator::NotEqual, &*written.value),
                 (Some(pattern), _) => (Operator::Matches, pattern),
                 (_, Some(pattern)) => (Operator::MatchesNot, pattern),
-                (None, None) => (Operator::Is, &*written.value),
+                (None, None) => (Operator::Equal, &*written.value),
             };
         all.push(Matcher::new(&written.name, operator, value).map_err(|why| invalid(&why))?);
     }
-    if all.iter().all(|matcher| matcher.admits("")) {
+    if all.iter().all(|matcher| matcher.matches("")) {
         return Err(invalid("vector selector must contain at least one non-empty matcher"));
     }
     Ok(all)

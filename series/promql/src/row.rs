@@ -34,8 +34,8 @@ impl Steps {
         }
     }
 
-    pub(crate) fn time(self, place: usize) -> i64 {
-        self.start + place as i64 * self.step
+    pub(crate) fn time(self, index: usize) -> i64 {
+        self.start + index as i64 * self.step
     }
 }
 
@@ -55,7 +55,7 @@ impl From<Histogram> for Value {
 pub(crate) struct Row {
     pub(crate) labels: Labels,
     /// True if the metric name is dropped at the end. Until then it still distinguishes series.
-    pub(crate) nameless: bool,
+    pub(crate) drop_name: bool,
     /// One value per step; the staleness marker if there is no float.
     pub(crate) floats: Vec<f64>,
     /// One entry per step, or empty.
@@ -65,17 +65,17 @@ pub(crate) struct Row {
 }
 
 /// True if a label describes the metric, and is dropped along with its name.
-pub(crate) fn is_of_metric(label: &str) -> bool {
+pub(crate) fn is_metadata_label(label: &str) -> bool {
     matches!(label, NAME | "__type__" | "__unit__")
 }
 
 impl Row {
-    pub(crate) fn empty(labels: Labels, nameless: bool, steps: usize) -> Self {
-        Self::of(labels, nameless, vec![STALE; steps])
+    pub(crate) fn empty(labels: Labels, drop_name: bool, steps: usize) -> Self {
+        Self::of(labels, drop_name, vec![STALE; steps])
     }
 
-    pub(crate) fn of(labels: Labels, nameless: bool, floats: Vec<f64>) -> Self {
-        Self { labels, nameless, floats, histograms: Vec::new(), computed: 0 }
+    pub(crate) fn of(labels: Labels, drop_name: bool, floats: Vec<f64>) -> Self {
+        Self { labels, drop_name, floats, histograms: Vec::new(), computed: 0 }
     }
 
     pub(crate) fn float(&self, step: usize) -> Option<f64> {
@@ -126,9 +126,9 @@ impl Row {
         128 + labels + 8 * (self.floats.len() + self.histograms.len()) + histograms
     }
 
-    pub(crate) fn drop_name(&mut self) {
-        if std::mem::take(&mut self.nameless) {
-            self.labels = self.labels.filter(|label| !is_of_metric(label));
+    pub(crate) fn apply_drop_name(&mut self) {
+        if std::mem::take(&mut self.drop_name) {
+            self.labels = self.labels.filter(|label| !is_metadata_label(label));
         }
     }
 
@@ -146,23 +146,23 @@ impl Row {
     }
 }
 
-pub(crate) fn same_labels() -> Error {
+pub(crate) fn duplicate_labelset() -> Error {
     Error::Execution("vector cannot contain metrics with the same labelset".to_owned())
 }
 
 /// Merges rows with equal labels, which must not have values at the same step. Preserves the order.
 pub(crate) fn join_equal(rows: Vec<Row>) -> Result<Vec<Row>> {
-    let (mut joined, mut places) = (Vec::<Row>::with_capacity(rows.len()), HashMap::new());
+    let (mut joined, mut indexes) = (Vec::<Row>::with_capacity(rows.len()), HashMap::new());
     for row in rows {
-        let place = *places.entry(row.labels.clone()).or_insert(joined.len());
-        let Some(first) = joined.get_mut(place) else {
+        let index = *indexes.entry(row.labels.clone()).or_insert(joined.len());
+        let Some(first) = joined.get_mut(index) else {
             joined.push(row);
             continue;
         };
-        first.nameless |= row.nameless;
+        first.drop_name |= row.drop_name;
         for step in (0..row.floats.len()).filter(|step| row.has(*step)) {
             if first.has(step) {
-                return Err(same_labels());
+                return Err(duplicate_labelset());
             }
             first.set(step, row.get(step));
         }

@@ -7,32 +7,32 @@ use std::{
 };
 
 use promql_parser::parser::{AtModifier, Expr, Offset, SubqueryExpr, VectorSelector};
-use series::{Labels, Reset, Samples, is_stale};
+use series::{Labels, ResetHint, Samples, is_stale};
 
 use crate::{
     Error, Result, Steps,
-    engine::{Engine, FURTHEST, Sink},
+    engine::{Engine, MAX_TIMESTAMP, Sink},
     number::seconds,
     parse::{matchers, without_parentheses},
     row::{self, Row, Value},
 };
 
 /// Default step of a subquery.
-const USUAL_STEP: i64 = 60_000;
+const DEFAULT_STEP: i64 = 60_000;
 
 /// The end time of each step's window, and its width.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Gaze {
+pub(crate) struct Lookback {
     /// The steps after applying `@` and `offset`.
     pub(crate) ends: Steps,
     pub(crate) width: i64,
 }
 
 /// Consumes a series: its labels, true if its name is to be dropped, and its samples for all steps.
-pub(crate) type RangeSink<'a> = &'a mut dyn FnMut(Labels, bool, &Samples, Gaze) -> Result;
+pub(crate) type RangeSink<'a> = &'a mut dyn FnMut(Labels, bool, &Samples, Lookback) -> Result;
 
 fn millis(span: Duration) -> i64 {
-    i64::try_from(span.as_millis()).map_or(FURTHEST, |millis| millis.min(FURTHEST))
+    i64::try_from(span.as_millis()).map_or(MAX_TIMESTAMP, |millis| millis.min(MAX_TIMESTAMP))
 }
 
 impl Engine<'_> {
@@ -40,8 +40,8 @@ impl Engine<'_> {
         let last = steps.time(steps.count().saturating_sub(1));
         let ends = match at {
             None => Steps { end: last, ..steps },
-            Some(AtModifier::Start) => Steps::at(self.whole.start),
-            Some(AtModifier::End) => Steps::at(self.whole.end),
+            Some(AtModifier::Start) => Steps::at(self.query_steps.start),
+            Some(AtModifier::End) => Steps::at(self.query_steps.end),
             Some(AtModifier::At(time)) => Steps::at(
                 time.duration_since(SystemTime::UNIX_EPOCH)
                     .map_or_else(|before| -millis(before.duration()), millis),
@@ -62,18 +62,18 @@ impl Engine<'_> {
         range: RangeInclusive<i64>,
         each: &mut dyn FnMut(Labels, &mut Samples) -> Result,
     ) -> Result {
-        let selection = self.store.select(&matchers(selector)?, range, self.room());
+        let selection = self.store.select(&matchers(selector)?, range, self.remaining_bytes());
         let selection = selection?;
-        self.hold(selection.size())?;
-        selection.read(self.room() / 32, |labels, samples| {
-            self.in_time().and_then(|()| each(labels.clone(), samples))
+        self.reserve(selection.size())?;
+        selection.read(self.remaining_bytes() / 32, |labels, samples| {
+            self.check_deadline().and_then(|()| each(labels.clone(), samples))
         })?;
         self.release(selection.size());
-        if !selection.is_whole() {
-            self.notes.warn("some samples are missing: a file of this node is damaged and not yet copied from another");
+        if !selection.is_complete() {
+            self.annotations.warn("some samples are missing: a file of this node is damaged and not yet copied from another");
         }
         if selection.is_rolled_up() {
-            self.notes.inform("old samples are rolled up: counts, sums and averages over time cover only the retained samples");
+            self.annotations.info("old samples are rolled up: counts, sums and averages over time cover only the retained samples");
         }
         Ok(())
     }
@@ -135,15 +135,19 @@ impl Engine<'_> {
         match without_parentheses(expr) {
             Expr::MatrixSelector(matrix) => {
                 let ends = self.ends(steps, matrix.vs.at.as_ref(), matrix.vs.offset.as_ref());
-                let gaze = Gaze { ends, width: millis(matrix.range) };
+                let lookback = Lookback { ends, width: millis(matrix.range) };
                 self.read(
                     &matrix.vs,
-                    ends.start - gaze.width + 1..=ends.end,
+                    ends.start - lookback.width + 1..=ends.end,
                     &mut |labels, samples| {
                         if samples.values.iter().any(|value| is_stale(*value)) {
                             samples.retain(|_, value| !is_stale(value));
                         }
-                        if samples.is_empty() { Ok(()) } else { sink(labels, false, samples, gaze) }
+                        if samples.is_empty() {
+                            Ok(())
+                        } else {
+                            sink(labels, false, samples, lookback)
+                        }
                     },
                 )
             }
@@ -154,28 +158,28 @@ impl Engine<'_> {
 
     fn subquery(&self, subquery: &SubqueryExpr, steps: Steps, sink: RangeSink<'_>) -> Result {
         let ends = self.ends(steps, subquery.at.as_ref(), subquery.offset.as_ref());
-        let gaze = Gaze { ends, width: millis(subquery.range) };
-        let step = subquery.step.map_or(USUAL_STEP, millis).max(1);
+        let lookback = Lookback { ends, width: millis(subquery.range) };
+        let step = subquery.step.map_or(DEFAULT_STEP, millis).max(1);
         let inner = Steps {
-            start: ((ends.start - gaze.width).div_euclid(step) + 1) * step,
+            start: ((ends.start - lookback.width).div_euclid(step) + 1) * step,
             end: ends.end,
             step,
         };
         if inner.count() == 0 {
             return Ok(());
         }
-        self.hold_steps(inner)?;
+        self.reserve_steps(inner)?;
         let mut samples = Samples::default();
         for row in row::join_equal(self.collect(&subquery.expr, inner)?)? {
-            self.in_time()?;
+            self.check_deadline()?;
             row.samples(inner, &mut samples);
             // Several steps may select the same sample, whose reset must count only once.
             for (_, found) in
-                samples.histograms.iter_mut().filter(|(_, found)| found.reset == Reset::Yes)
+                samples.histograms.iter_mut().filter(|(_, found)| found.reset == ResetHint::Yes)
             {
-                Arc::make_mut(found).reset = Reset::Unknown;
+                Arc::make_mut(found).reset = ResetHint::Unknown;
             }
-            sink(row.labels, row.nameless, &samples, gaze)?;
+            sink(row.labels, row.drop_name, &samples, lookback)?;
         }
         Ok(())
     }

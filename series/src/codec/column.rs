@@ -5,7 +5,7 @@
 
 use pco::{ChunkConfig, data_types::Number, standalone};
 
-use super::{Damaged, Reader, Writer};
+use super::{Corrupt, Reader, Writer};
 
 const CONSTANT: u8 = 0;
 const DECIMAL: u8 = 1;
@@ -20,10 +20,10 @@ pub(crate) fn compress<T: Number>(numbers: &[T]) -> Vec<u8> {
 pub(crate) fn decompress<T: Number + Default>(
     bytes: &[u8],
     count: usize,
-) -> Result<Vec<T>, Damaged> {
+) -> Result<Vec<T>, Corrupt> {
     let mut numbers = vec![T::default(); count];
-    let progress = standalone::simple_decompress_into(bytes, &mut numbers).map_err(|_| Damaged)?;
-    if progress.n_processed == count { Ok(numbers) } else { Err(Damaged) }
+    let progress = standalone::simple_decompress_into(bytes, &mut numbers).map_err(|_| Corrupt)?;
+    if progress.n_processed == count { Ok(numbers) } else { Err(Corrupt) }
 }
 
 /// Encodes values. `values` must not be empty.
@@ -36,7 +36,7 @@ pub(crate) fn write_values(values: &[f64]) -> Vec<u8> {
     decimal(values).unwrap_or_else(|| [vec![BINARY], compress(values)].concat())
 }
 
-fn whole(value: f64, scale: f64) -> Option<i64> {
+fn scaled_integer(value: f64, scale: f64) -> Option<i64> {
     let whole = (value * scale).round() as i64;
     ((whole as f64 / scale).to_bits() == value.to_bits()).then_some(whole)
 }
@@ -44,44 +44,50 @@ fn whole(value: f64, scale: f64) -> Option<i64> {
 fn decimal(values: &[f64]) -> Option<Vec<u8>> {
     let few = values.len() / 16;
     let fits = |scale: &f64| {
-        values.iter().filter(|value| whole(**value, *scale).is_none()).nth(few / 4).is_none()
+        values
+            .iter()
+            .filter(|value| scaled_integer(**value, *scale).is_none())
+            .nth(few / 4)
+            .is_none()
     };
     let digits = SCALES.iter().position(fits).or_else(|| {
         // Fallback for many non-finite values, such as staleness markers.
         SCALES.iter().position(|scale| {
-            values.iter().all(|value| !value.is_finite() || whole(*value, *scale).is_some())
+            values
+                .iter()
+                .all(|value| !value.is_finite() || scaled_integer(*value, *scale).is_some())
         })
     })?;
-    let (mut wholes, mut others) = (Vec::with_capacity(values.len()), Vec::new());
-    for (place, value) in values.iter().enumerate() {
-        wholes.push(whole(*value, SCALES[digits]).unwrap_or_else(|| {
-            others.unsigned(place as u64);
-            others.float(*value);
-            wholes.last().copied().unwrap_or(0)
+    let (mut integers, mut exceptions) = (Vec::with_capacity(values.len()), Vec::new());
+    for (position, value) in values.iter().enumerate() {
+        integers.push(scaled_integer(*value, SCALES[digits]).unwrap_or_else(|| {
+            exceptions.unsigned(position as u64);
+            exceptions.float(*value);
+            integers.last().copied().unwrap_or(0)
         }));
     }
     let mut bytes = vec![DECIMAL, digits as u8];
-    bytes.sized(&others);
-    bytes.extend(compress(&wholes));
-    (others.len() <= 10 * few).then_some(bytes)
+    bytes.sized(&exceptions);
+    bytes.extend(compress(&integers));
+    (exceptions.len() <= 10 * few).then_some(bytes)
 }
 
-pub(crate) fn read_values(bytes: &[u8], count: usize) -> Result<Vec<f64>, Damaged> {
+pub(crate) fn read_values(bytes: &[u8], count: usize) -> Result<Vec<f64>, Corrupt> {
     let mut reader = Reader(bytes);
     match reader.byte()? {
         CONSTANT => Ok(vec![reader.float()?; count]),
         BINARY => decompress(reader.0, count),
         DECIMAL => {
-            let scale = *SCALES.get(usize::from(reader.byte()?)).ok_or(Damaged)?;
-            let mut others = Reader(reader.sized()?);
-            let wholes = decompress::<i64>(reader.0, count)?.into_iter();
-            let mut values: Vec<f64> = wholes.map(|whole| whole as f64 / scale).collect();
-            while !others.is_empty() {
-                let place = others.size()?;
-                *values.get_mut(place).ok_or(Damaged)? = others.float()?;
+            let scale = *SCALES.get(usize::from(reader.byte()?)).ok_or(Corrupt)?;
+            let mut exceptions = Reader(reader.sized()?);
+            let integers = decompress::<i64>(reader.0, count)?.into_iter();
+            let mut values: Vec<f64> = integers.map(|whole| whole as f64 / scale).collect();
+            while !exceptions.is_empty() {
+                let position = exceptions.size()?;
+                *values.get_mut(position).ok_or(Corrupt)? = exceptions.float()?;
             }
             Ok(values)
         }
-        _ => Err(Damaged),
+        _ => Err(Corrupt),
     }
 }

@@ -3,7 +3,7 @@
 
 use std::ops::RangeInclusive;
 
-use super::{Damaged, Reader, Writer};
+use super::{Corrupt, Reader, Writer};
 use crate::Samples;
 
 /// An appendable sequence of float samples, in any time order.
@@ -39,7 +39,7 @@ pub(crate) fn read(
     bytes: &[u8],
     range: &RangeInclusive<i64>,
     into: &mut Samples,
-) -> Result<(), Damaged> {
+) -> Result<(), Corrupt> {
     let (mut reader, mut time, mut interval, mut bits) = (Reader(bytes), 0_i64, 0_i64, 0);
     while !reader.is_empty() {
         let is_first = reader.0.len() == bytes.len();

@@ -15,7 +15,7 @@ pub struct Usage {
     /// Number of samples. Duplicates count twice until their blocks are compacted.
     pub samples: u64,
     /// Number of block files.
-    pub parts: usize,
+    pub blocks: usize,
     /// Total size of the block files.
     pub disk_bytes: u64,
     /// Memory used for the labels and locations of series.
@@ -30,7 +30,7 @@ pub struct Usage {
 
 /// Cardinality statistics: names and counts, largest first.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Top {
+pub struct Cardinality {
     /// Number of series counted.
     pub series: u64,
     /// Series count by metric.
@@ -54,7 +54,7 @@ impl Inner {
             [] => all(),
             _ => selectors.iter().map(|matchers| self.index.select(matchers)).union(),
         };
-        found.iter().filter(|id| self.index.get(*id).meets(range)).collect()
+        found.iter().filter(|id| self.index.get(*id).overlaps(range)).collect()
     }
 }
 
@@ -63,33 +63,33 @@ impl Store {
     #[must_use]
     pub fn usage(&self) -> Usage {
         let inner = self.inner.read();
-        let heads = || [&inner.head].into_iter().chain(inner.sealed.as_deref());
-        let stored: u64 = inner.parts.iter().map(|part| part.summary.samples).sum();
+        let heads = || [&inner.head].into_iter().chain(inner.flushing.as_deref());
+        let stored: u64 = inner.blocks.iter().map(|block| block.summary.samples).sum();
         Usage {
             series: inner.index.len(),
             samples: stored + heads().map(|head| head.samples).sum::<u64>(),
-            parts: inner.parts.len(),
-            disk_bytes: inner.parts.iter().map(|part| part.size()).sum(),
+            blocks: inner.blocks.len(),
+            disk_bytes: inner.blocks.iter().map(|block| block.size()).sum(),
             series_bytes: inner.series_bytes(),
             head_bytes: heads().map(|head| head.bytes).sum(),
-            newest: inner.parts.iter().map(|part| part.summary.last).max(),
-            oldest: inner.parts.first().map(|part| part.summary.first),
+            newest: inner.blocks.iter().map(|block| block.summary.last).max(),
+            oldest: inner.blocks.first().map(|block| block.summary.first),
         }
     }
 
-    /// Returns up to `most` series that match any of the selectors and may have samples in the range, sorted.
+    /// Returns up to `max` series that match any of the selectors and may have samples in the range, sorted.
     #[must_use]
     pub fn series(
         &self,
         selectors: &[Vec<Matcher>],
         range: &RangeInclusive<i64>,
-        most: usize,
+        max: usize,
     ) -> Vec<Labels> {
         let inner = self.inner.read();
         let mut found: Vec<_> = inner
             .any_of(selectors, range)
             .iter()
-            .take(most)
+            .take(max)
             .map(|id| inner.index.get(id).labels.clone())
             .collect();
         drop(inner);
@@ -110,7 +110,7 @@ impl Store {
             .index
             .postings
             .iter()
-            .filter(|(_, values)| values.values().any(|with| !with.is_disjoint(&ids)));
+            .filter(|(_, values)| values.values().any(|postings| !postings.is_disjoint(&ids)));
         used.map(|(name, _)| name.to_string()).collect()
     }
 
@@ -126,42 +126,50 @@ impl Store {
         let ids = inner.any_of(selectors, range);
         let values = inner.index.postings.get(name).into_iter().flatten();
         values
-            .filter(|(_, with)| !with.is_disjoint(&ids))
+            .filter(|(_, postings)| !postings.is_disjoint(&ids))
             .map(|(value, _)| value.to_string())
             .collect()
     }
 
-    /// Returns cardinality statistics of the matching series, with the `most` largest entries in each list.
+    /// Returns cardinality statistics of the matching series, with the `max` largest entries in each list.
     #[must_use]
-    pub fn top(&self, selectors: &[Vec<Matcher>], range: &RangeInclusive<i64>, most: usize) -> Top {
+    pub fn cardinality(
+        &self,
+        selectors: &[Vec<Matcher>],
+        range: &RangeInclusive<i64>,
+        max: usize,
+    ) -> Cardinality {
         let inner = self.inner.read();
         let ids = inner.any_of(selectors, range);
-        let mut top = Top { series: ids.len(), ..Top::default() };
+        let mut cardinality = Cardinality { series: ids.len(), ..Cardinality::default() };
         for (name, values) in &inner.index.postings {
-            let counts = values.iter().map(|(value, with)| (&**value, with.intersection_len(&ids)));
+            let counts =
+                values.iter().map(|(value, postings)| (&**value, postings.intersection_len(&ids)));
             let counts: Vec<_> = counts.filter(|(_, count)| *count > 0).collect();
-            top.labels.push((name.to_string(), counts.len() as u64));
-            top.bytes
+            cardinality.labels.push((name.to_string(), counts.len() as u64));
+            cardinality
+                .bytes
                 .push((name.to_string(), counts.iter().map(|(value, _)| value.len() as u64).sum()));
-            let counts = largest(counts, most);
-            top.pairs
+            let counts = largest(counts, max);
+            cardinality
+                .pairs
                 .extend(counts.iter().map(|(value, count)| (format!("{name}={value}"), *count)));
             let counts = counts.into_iter().map(|(value, count)| (value.to_owned(), count));
             match &**name {
-                NAME => top.metrics.extend(counts),
-                "job" => top.jobs.extend(counts),
+                NAME => cardinality.metrics.extend(counts),
+                "job" => cardinality.jobs.extend(counts),
                 _ => {}
             }
         }
         let [labels, bytes, pairs] =
-            [top.labels, top.bytes, top.pairs].map(|all| largest(all, most));
-        Top { labels, bytes, pairs, ..top }
+            [cardinality.labels, cardinality.bytes, cardinality.pairs].map(|all| largest(all, max));
+        Cardinality { labels, bytes, pairs, ..cardinality }
     }
 }
 
-fn largest<T: Ord>(mut counts: Vec<(T, u64)>, most: usize) -> Vec<(T, u64)> {
+fn largest<T: Ord>(mut counts: Vec<(T, u64)>, max: usize) -> Vec<(T, u64)> {
     counts.retain(|(_, count)| *count > 0);
     counts.sort_unstable_by(|one, other| other.1.cmp(&one.1).then_with(|| one.0.cmp(&other.0)));
-    counts.truncate(most);
+    counts.truncate(max);
     counts
 }

@@ -15,29 +15,29 @@ pub struct Rollup {
     pub every: i64,
 }
 
-pub(super) fn thin(labels: &Labels, samples: &mut Samples, every: i64) {
-    let counts =
+pub(super) fn downsample(labels: &Labels, samples: &mut Samples, every: i64) {
+    let is_counter =
         ["_total", "_count", "_sum", "_bucket"].iter().any(|end| labels.name().ends_with(end));
     let mut keep = vec![false; samples.times.len()];
     let mut from = 0;
     for window in
         samples.times.chunk_by(|one, next| one.div_euclid(every) == next.div_euclid(every))
     {
-        let places = from..from + window.len();
-        let numbers = places.clone().filter(|place| !samples.values[*place].is_nan());
+        let positions = from..from + window.len();
+        let numbers = positions.clone().filter(|position| !samples.values[*position].is_nan());
         let by_value =
             |one: &usize, other: &usize| samples.values[*one].total_cmp(&samples.values[*other]);
         let extremes = [numbers.clone().min_by(by_value), numbers.max_by(by_value)];
-        for place in extremes.into_iter().flatten().chain([places.start, places.end - 1]) {
-            keep[place] = true;
+        for position in extremes.into_iter().flatten().chain([positions.start, positions.end - 1]) {
+            keep[position] = true;
         }
-        for place in places.clone().skip(1) {
-            let (before, value) = (samples.values[place - 1], samples.values[place]);
-            if counts && value < before || before.is_nan() != value.is_nan() {
-                keep[place - 1..=place].fill(true);
+        for position in positions.clone().skip(1) {
+            let (before, value) = (samples.values[position - 1], samples.values[position]);
+            if is_counter && value < before || before.is_nan() != value.is_nan() {
+                keep[position - 1..=position].fill(true);
             }
         }
-        from = places.end;
+        from = positions.end;
     }
     let mut keep = keep.into_iter();
     samples.retain(|_, _| keep.next().unwrap_or(true));

@@ -12,36 +12,36 @@ use std::{
 
 use super::Store;
 use crate::{
-    DAY, Labels, Matcher, Part, Samples,
-    head::Excerpt,
-    part::{Condition, Scratch},
+    Block, DAY, Labels, Matcher, Samples,
+    block::{Integrity, Scratch},
+    head::SeriesSnapshot,
 };
 
 /// Number of series that a decoder thread passes to the reader at a time.
-const RUN: usize = 24;
+const DECODE_BATCH: usize = 24;
 
 /// Number of decoder threads per query.
-static HELPERS: LazyLock<usize> = LazyLock::new(|| {
+static DECODER_THREADS: LazyLock<usize> = LazyLock::new(|| {
     thread::available_parallelism()
         .map_or(0, |cores| if cores.get() > 1 { cores.get().min(4) } else { 0 })
 });
 
 /// A series, with its samples from the flushing head and the active head.
-type Chosen = (u32, Labels, [Excerpt; 2]);
+type SelectedSeries = (u32, Labels, [SeriesSnapshot; 2]);
 
 /// The selection exceeds the caller's memory limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the selection exceeds the memory limit")]
-pub struct TooMany;
+pub struct SelectionTooLarge;
 
 /// A snapshot of the selected series.
 #[derive(Debug)]
 pub struct Selection {
     range: RangeInclusive<i64>,
-    series: Vec<Chosen>,
-    parts: Vec<Arc<Part>>,
+    series: Vec<SelectedSeries>,
+    blocks: Vec<Arc<Block>>,
     bytes: usize,
-    is_whole: AtomicBool,
+    is_complete: AtomicBool,
 }
 
 impl Store {
@@ -50,9 +50,10 @@ impl Store {
     #[must_use]
     pub fn rolled_up(&self) -> Option<(i64, i64)> {
         let inner = self.inner.read();
-        let coarse = inner.parts.iter().map(|part| part.summary).filter(|part| part.resolution > 0);
+        let coarse =
+            inner.blocks.iter().map(|block| block.summary).filter(|block| block.resolution > 0);
         coarse
-            .map(|part| (part.last, part.resolution))
+            .map(|block| (block.last, block.resolution))
             .reduce(|one, other| (one.0.max(other.0), one.1.max(other.1)))
     }
 
@@ -60,33 +61,34 @@ impl Store {
     ///
     /// # Errors
     ///
-    /// Fails if the selection would need more than `most_bytes`.
+    /// Fails if the selection would need more than `max_bytes`.
     pub fn select(
         &self,
         matchers: &[Matcher],
         range: RangeInclusive<i64>,
-        most_bytes: usize,
-    ) -> Result<Selection, TooMany> {
+        max_bytes: usize,
+    ) -> Result<Selection, SelectionTooLarge> {
         let inner = self.inner.read();
         let (mut series, mut bytes) = (Vec::new(), 0);
         for id in inner.index.select(matchers) {
             let known = inner.index.get(id);
-            if known.meets(&range) {
-                let sealed = inner.sealed.as_ref().map(|head| head.excerpt(id)).unwrap_or_default();
-                let heads = [sealed, inner.head.excerpt(id)];
+            if known.overlaps(&range) {
+                let flushing =
+                    inner.flushing.as_ref().map(|head| head.snapshot(id)).unwrap_or_default();
+                let heads = [flushing, inner.head.snapshot(id)];
                 bytes += 24 + heads[0].size() + heads[1].size();
-                if bytes > most_bytes {
-                    return Err(TooMany);
+                if bytes > max_bytes {
+                    return Err(SelectionTooLarge);
                 }
                 series.push((id, known.labels.clone(), heads));
             }
         }
-        let parts = inner.parts.iter().filter(|part| part.meets(&range)).cloned().collect();
+        let blocks = inner.blocks.iter().filter(|block| block.overlaps(&range)).cloned().collect();
         let days = range.start().div_euclid(DAY)..=range.end().div_euclid(DAY);
-        let is_whole = !inner.aside.iter().any(|day| days.contains(day));
+        let is_complete = !inner.quarantined_days.iter().any(|day| days.contains(day));
         drop(inner);
         series.sort_unstable_by(|one, other| one.1.packed().cmp(other.1.packed()));
-        Ok(Selection { range, series, parts, bytes, is_whole: is_whole.into() })
+        Ok(Selection { range, series, blocks, bytes, is_complete: is_complete.into() })
     }
 }
 
@@ -99,40 +101,42 @@ impl Selection {
 
     /// True if no corrupt data has been skipped so far.
     #[must_use]
-    pub fn is_whole(&self) -> bool {
-        self.is_whole.load(Relaxed)
+    pub fn is_complete(&self) -> bool {
+        self.is_complete.load(Relaxed)
     }
 
     /// True if some of the samples are downsampled.
     #[must_use]
     pub fn is_rolled_up(&self) -> bool {
-        self.parts.iter().any(|part| part.summary.resolution > 0)
+        self.blocks.iter().any(|block| block.summary.resolution > 0)
     }
 
     /// Calls `each` for every series that has samples, in order. With many series, other threads decode ahead.
     ///
     /// # Errors
     ///
-    /// Returns the error of `each`, or fails if one series needs more memory than `most` floats.
-    pub fn read<E: From<TooMany>>(
+    /// Returns the error of `each`, or fails if one series needs more memory than `max` floats.
+    pub fn read<E: From<SelectionTooLarge>>(
         &self,
-        most: usize,
+        max: usize,
         mut each: impl FnMut(&Labels, &mut Samples) -> Result<(), E>,
     ) -> Result<(), E> {
         let (mut scratch, mut own) = (Scratch::default(), Samples::default());
-        let count = if self.series.len() >= 4 * RUN { *HELPERS } else { 0 };
+        let count = if self.series.len() >= 4 * DECODE_BATCH { *DECODER_THREADS } else { 0 };
         thread::scope(|scope| {
-            let helpers: Vec<_> = (0..count)
-                .map(|number| self.help(scope, (number, count), most / (4 * RUN * count)))
+            let decoders: Vec<_> = (0..count)
+                .map(|number| {
+                    self.spawn_decoder(scope, (number, count), max / (4 * DECODE_BATCH * count))
+                })
                 .collect();
-            for (number, run) in self.series.chunks(RUN).enumerate() {
+            for (number, run) in self.series.chunks(DECODE_BATCH).enumerate() {
                 let ahead =
-                    helpers.get(number % count.max(1)).and_then(|helper| helper.recv().ok());
+                    decoders.get(number % count.max(1)).and_then(|decoder| decoder.recv().ok());
                 let mut ahead = ahead.unwrap_or_default().into_iter();
                 for series in run {
                     let mut read = ahead.next().flatten();
                     if read.is_none() {
-                        self.decode(series, &mut scratch, &mut own, most)?;
+                        self.decode(series, &mut scratch, &mut own, max)?;
                     }
                     let samples = read.as_mut().unwrap_or(&mut own);
                     if !samples.is_empty() {
@@ -146,27 +150,27 @@ impl Selection {
 
     /// Spawns a thread that decodes one batch in `every`. The reader decodes large series itself, and all of them if
     /// the thread cannot be spawned.
-    fn help<'s>(
+    fn spawn_decoder<'s>(
         &'s self,
         scope: &'s Scope<'s, '_>,
         (first, every): (usize, usize),
-        most: usize,
+        max: usize,
     ) -> Receiver<Vec<Option<Samples>>> {
         let (sender, receiver) = sync_channel(1);
         let _ = thread::Builder::new().spawn_scoped(scope, move || {
-            let (mut scratch, mut usual) = (Scratch::default(), 0);
+            let (mut scratch, mut capacity) = (Scratch::default(), 0);
             let mut decode = |series| {
                 let mut samples = Samples {
-                    times: Vec::with_capacity(usual),
-                    values: Vec::with_capacity(usual),
+                    times: Vec::with_capacity(capacity),
+                    values: Vec::with_capacity(capacity),
                     ..Samples::default()
                 };
-                self.decode(series, &mut scratch, &mut samples, most).ok()?;
-                usual = samples.times.len();
+                self.decode(series, &mut scratch, &mut samples, max).ok()?;
+                capacity = samples.times.len();
                 Some(samples)
             };
             self.series
-                .chunks(RUN)
+                .chunks(DECODE_BATCH)
                 .skip(first)
                 .step_by(every)
                 .try_for_each(|run| sender.send(run.iter().map(&mut decode).collect()))
@@ -176,27 +180,27 @@ impl Selection {
 
     fn decode(
         &self,
-        (id, _, heads): &Chosen,
+        (id, _, heads): &SelectedSeries,
         scratch: &mut Scratch,
         samples: &mut Samples,
-        most: usize,
-    ) -> Result<(), TooMany> {
+        max: usize,
+    ) -> Result<(), SelectionTooLarge> {
         samples.clear();
-        let mut is_whole = true;
-        for part in &self.parts {
-            let read = part.read((*id, &self.range), scratch, (samples, most));
-            is_whole &= read.is_ok() || part.condition() == Condition::Replaced;
+        let mut is_complete = true;
+        for block in &self.blocks {
+            let read = block.read((*id, &self.range), scratch, (samples, max));
+            is_complete &= read.is_ok() || block.integrity() == Integrity::Replaced;
         }
         for head in heads {
-            is_whole &= head.read(&self.range, samples).is_ok();
+            is_complete &= head.read(&self.range, samples).is_ok();
         }
-        if !is_whole {
-            self.is_whole.store(false, Relaxed);
+        if !is_complete {
+            self.is_complete.store(false, Relaxed);
         }
-        if samples.weight() > most {
-            return Err(TooMany);
+        if samples.weight() > max {
+            return Err(SelectionTooLarge);
         }
-        samples.settle();
+        samples.sort_and_dedup();
         Ok(())
     }
 }

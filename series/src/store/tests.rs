@@ -11,7 +11,7 @@ fn policy() -> Policy {
     Policy {
         retention: 30 * DAY,
         disk_bytes: u64::MAX,
-        room: u64::MAX,
+        scratch_bytes: u64::MAX,
         late: 0,
         rollups: Vec::new(),
     }
@@ -25,19 +25,19 @@ fn put(store: &Store, name: &str, samples: impl IntoIterator<Item = (i64, f64)>)
 
 /// Returns the samples of a metric, and true if none was corrupt.
 fn read(store: &Store, name: &str) -> (Samples, bool) {
-    let selection = store.select(&[Matcher::is(NAME, name)], ALWAYS, usize::MAX).unwrap();
+    let selection = store.select(&[Matcher::equal(NAME, name)], ALWAYS, usize::MAX).unwrap();
     let mut samples = Samples::default();
     selection
         .read(usize::MAX, |_, found| {
             std::mem::swap(&mut samples, found);
-            Ok::<_, TooMany>(())
+            Ok::<_, SelectionTooLarge>(())
         })
         .unwrap();
-    (samples, selection.is_whole())
+    (samples, selection.is_complete())
 }
 
-fn tidy(store: &Store, now: i64, policy: &Policy) {
-    while store.tidy(now, policy, false).unwrap() {}
+fn compact_all(store: &Store, now: i64, policy: &Policy) {
+    while store.compact(now, policy, false).unwrap() {}
 }
 
 fn value() -> impl Strategy<Value = f64> {
@@ -52,7 +52,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 24, rng_seed: RngSeed::Fixed(31), ..ProptestConfig::default() })]
 
     #[test]
-    fn samples_come_back_bit_for_bit_whatever_is_done_in_between(
+    fn samples_round_trip_bit_for_bit_through_flush_compaction_and_reopen(
         steps in prop::collection::vec((0..5, prop::collection::vec((-300_i64..300, value()), 0..300)), 1..10),
     ) {
         let directory = tempfile::tempdir().unwrap();
@@ -64,12 +64,12 @@ proptest! {
             }
             put(&store, "m", samples);
             if then > 0 {
-                store.seal().unwrap();
+                store.flush().unwrap();
             }
             match then {
-                2 => tidy(&store, DAY, &policy()),
+                2 => compact_all(&store, DAY, &policy()),
                 3 => store = Store::open(directory.path()).unwrap(),
-                _ => store.forget_series(),
+                _ => store.remove_empty_series(),
             }
             let found: Vec<_> = read(&store, "m").0.floats().map(|(time, value)| (time, value.to_bits())).collect();
             prop_assert_eq!(found, expected.clone().into_iter().collect::<Vec<_>>());
@@ -78,17 +78,17 @@ proptest! {
 }
 
 #[test]
-fn floats_and_histograms_of_several_days_are_all_kept() {
+fn floats_and_histograms_of_several_days_are_all_stored() {
     let directory = tempfile::tempdir().unwrap();
     let store = Store::open(directory.path()).unwrap();
     let (labels, mut batch) = (Labels::of([(NAME, "m")]), Batch::default());
     let histogram = Histogram { count: 2.0, positive: vec![(1, 2.0)], ..Histogram::default() };
     for day in [0, 1, 3] {
-        batch.push(labels.lend(), day * DAY + 1, &Datum::Histogram(Box::new(histogram.clone())));
+        batch.push(labels.view(), day * DAY + 1, &Datum::Histogram(Box::new(histogram.clone())));
     }
     store.append(&batch);
     put(&store, "m", [(DAY, 1.0), (2 * DAY, 2.0)]);
-    store.seal().unwrap();
+    store.flush().unwrap();
     let (samples, _) = read(&Store::open(directory.path()).unwrap(), "m");
     assert_eq!((samples.times.len(), samples.histograms.len()), (2, 3));
     assert_eq!(*samples.histograms[2].1, histogram);
@@ -103,37 +103,38 @@ fn a_label_that_is_absent_has_the_empty_value() {
     }
     store.append(&batch);
     for (operator, value, expected) in [
-        (Operator::Is, "", &[""][..]),
-        (Operator::IsNot, "a", &["", "ab"]),
+        (Operator::Equal, "", &[""][..]),
+        (Operator::NotEqual, "a", &["", "ab"]),
         (Operator::Matches, "a.*", &["a", "ab"]),
         (Operator::Matches, "a|", &["", "a"]),
         (Operator::MatchesNot, ".+", &[""]),
     ] {
-        let matchers = vec![Matcher::new("zone", operator, value).unwrap(), Matcher::is(NAME, "m")];
+        let matchers =
+            vec![Matcher::new("zone", operator, value).unwrap(), Matcher::equal(NAME, "m")];
         let found = store.series(&[matchers], &ALWAYS, 10);
         assert_eq!(found.iter().map(|labels| labels.get("zone")).collect::<Vec<_>>(), expected);
     }
 }
 
 #[test]
-fn the_oldest_days_go_first_and_their_series_with_them() {
+fn oldest_days_and_their_series_are_deleted_first() {
     let directory = tempfile::tempdir().unwrap();
     let store = Store::open(directory.path()).unwrap();
     for (day, name) in [(0, "ancient"), (39, "old"), (40, "new")] {
         put(&store, name, (0..10).map(|second| (day * DAY + second * 1_000, 1.0)));
     }
-    store.seal().unwrap();
-    assert_eq!((store.expire(40 * DAY, &policy()).unwrap(), store.usage().parts), (0, 2));
+    store.flush().unwrap();
+    assert_eq!((store.expire(40 * DAY, &policy()).unwrap(), store.usage().blocks), (0, 2));
     let tight = Policy { disk_bytes: store.usage().disk_bytes - 1, ..policy() };
     assert!(store.expire(40 * DAY, &tight).unwrap() > 0);
-    store.forget_series();
+    store.remove_empty_series();
     assert_eq!(store.label_values(NAME, &[], &ALWAYS), ["new".to_owned()].into());
     put(&store, "heir", [(40 * DAY, 7.0)]);
     assert_eq!((read(&store, "heir").0.values, read(&store, "new").0.len()), (vec![7.0], 10));
 }
 
 #[test]
-fn without_memory_for_new_series_the_known_ones_go_on() {
+fn existing_series_accept_samples_at_the_memory_limit() {
     let directory = tempfile::tempdir().unwrap();
     let (store, mut batch) = (Store::open(directory.path()).unwrap(), Batch::default());
     put(&store, "known", [(0, 1.0)]);
@@ -145,7 +146,7 @@ fn without_memory_for_new_series_the_known_ones_go_on() {
 }
 
 #[test]
-fn many_series_come_in_order_whoever_decodes_them_and_reading_may_end_early() {
+fn parallel_decoding_preserves_order_and_reading_can_stop_early() {
     let directory = tempfile::tempdir().unwrap();
     let store = Store::open(directory.path()).unwrap();
     (100..400)
@@ -154,9 +155,9 @@ fn many_series_come_in_order_whoever_decodes_them_and_reading_may_end_early() {
         .select(&[Matcher::new(NAME, Operator::Matches, ".+").unwrap()], ALWAYS, usize::MAX)
         .unwrap();
     // Only the smaller series fit in the decoder threads' memory limit.
-    for (most, expected) in [(50_000, (Ok(()), 300)), (150, (Err(TooMany), 51))] {
+    for (max, expected) in [(50_000, (Ok(()), 300)), (150, (Err(SelectionTooLarge), 51))] {
         let mut counts = Vec::new();
-        let read = selection.read(most, |_, samples| {
+        let read = selection.read(max, |_, samples| {
             counts.push(samples.len());
             Ok(())
         });
@@ -165,7 +166,7 @@ fn many_series_come_in_order_whoever_decodes_them_and_reading_may_end_early() {
 }
 
 #[test]
-fn a_roll_up_keeps_the_extremes_and_what_a_counter_has_grown() {
+fn rollup_retains_the_extremes_and_the_increase_of_a_counter() {
     let directory = tempfile::tempdir().unwrap();
     let store = Store::open(directory.path()).unwrap();
     let saw = |step: i64| (step * 15_000, (step % 47) as f64);
@@ -177,8 +178,8 @@ fn a_roll_up_keeps_the_extremes_and_what_a_counter_has_grown() {
             .sum::<f64>()
     };
     let before = read(&store, "hits_total").0;
-    store.seal().unwrap();
-    tidy(
+    store.flush().unwrap();
+    compact_all(
         &store,
         9 * DAY,
         &Policy { rollups: vec![Rollup { after: DAY, every: 3_600_000 }], ..policy() },
@@ -189,29 +190,29 @@ fn a_roll_up_keeps_the_extremes_and_what_a_counter_has_grown() {
 }
 
 #[test]
-fn no_flipped_byte_is_served_and_a_copy_mends_it() {
+fn flipped_byte_is_never_served_and_a_copy_repairs_it() {
     let (ours, theirs) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let peer = Store::open(theirs.path()).unwrap();
     put(&peer, "m", (0..100).map(|step| (step * 1_000, step as f64)));
-    peer.seal().unwrap();
-    let sound = peer.sound_parts(&ALWAYS)[0].bytes(0, 1 << 20).unwrap();
-    for place in 0..sound.len() {
-        let directory = ours.path().join(place.to_string());
-        let mut bytes = sound.clone();
-        bytes[place] ^= 0x10;
+    peer.flush().unwrap();
+    let valid = peer.valid_blocks(&ALWAYS)[0].bytes(0, 1 << 20).unwrap();
+    for position in 0..valid.len() {
+        let directory = ours.path().join(position.to_string());
+        let mut bytes = valid.clone();
+        bytes[position] ^= 0x10;
         fs::create_dir(&directory).unwrap();
         fs::write(directory.join("0_0.part"), bytes).unwrap();
         let store = Store::open(&directory).unwrap();
-        let (samples, is_whole) = read(&store, "m");
-        assert!(samples.is_empty() && !is_whole, "byte {place}");
-        assert_eq!(store.damaged(), [0..=DAY - 1], "byte {place}");
-        let draft = store.draft();
-        fs::write(&draft, &sound).unwrap();
-        store.adopt(&draft).unwrap();
-        store.mended(&(0..=DAY - 1)).unwrap();
-        tidy(&store, 0, &policy());
-        let (samples, is_whole) = read(&store, "m");
-        assert!(is_whole && samples.len() == 100 && store.damaged().is_empty());
+        let (samples, is_complete) = read(&store, "m");
+        assert!(samples.is_empty() && !is_complete, "byte {position}");
+        assert_eq!(store.corrupt_days(), [0..=DAY - 1], "byte {position}");
+        let temp_path = store.temp_path();
+        fs::write(&temp_path, &valid).unwrap();
+        store.import_block(&temp_path).unwrap();
+        store.mark_repaired(&(0..=DAY - 1)).unwrap();
+        compact_all(&store, 0, &policy());
+        let (samples, is_complete) = read(&store, "m");
+        assert!(is_complete && samples.len() == 100 && store.corrupt_days().is_empty());
         assert_eq!(fs::read_dir(&directory).unwrap().count(), 1);
     }
 }

@@ -4,15 +4,15 @@ use std::{borrow::Cow, fmt::Write};
 
 use series::{Exemplar, Labels, NAME};
 
-use crate::Fault;
+use crate::DecodeError;
 
-const MOST_LABELS: usize = 1_024;
+const MAX_LABELS: usize = 1_024;
 
 /// A metadata or sample line.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Line<'a> {
     /// `# HELP`, `# TYPE` or `# UNIT`: the keyword, the metric name and the text.
-    About(&'a str, Cow<'a, str>, Cow<'a, str>),
+    Metadata(&'a str, Cow<'a, str>, Cow<'a, str>),
     /// A sample.
     Sample(Sample<'a>),
 }
@@ -31,27 +31,33 @@ pub struct Sample<'a> {
 }
 
 /// Parses the lines of a response. OpenMetrics has timestamps in seconds, and must end with `# EOF`.
-pub fn lines(page: &str, is_open_metrics: bool) -> impl Iterator<Item = Result<Line<'_>, Fault>> {
-    let is_cut = is_open_metrics && !page.trim_end().ends_with("# EOF");
+pub fn lines(
+    page: &str,
+    is_open_metrics: bool,
+) -> impl Iterator<Item = Result<Line<'_>, DecodeError>> {
+    let is_truncated = is_open_metrics && !page.trim_end().ends_with("# EOF");
     let all = page.trim_start_matches('\u{feff}').lines().zip(1_usize..).filter_map(
         move |(text, number)| {
-            let mut rest = Rest(text.trim());
-            let line = match rest.0.strip_prefix('#') {
-                _ if rest.0.is_empty() => return None,
-                Some(comment) => Ok(about(Rest(comment))?),
-                None => rest.sample(is_open_metrics).map(Line::Sample),
+            let mut line_parser = LineParser(text.trim());
+            let line = match line_parser.0.strip_prefix('#') {
+                _ if line_parser.0.is_empty() => return None,
+                Some(comment) => Ok(parse_metadata(LineParser(comment))?),
+                None => line_parser.sample(is_open_metrics).map(Line::Sample),
             };
             Some(line.map_err(|why| {
-                Fault::Malformed(format!("line {number}: {why}: {:?}", format!("{text:.80}")))
+                DecodeError::Malformed(format!("line {number}: {why}: {:?}", format!("{text:.80}")))
             }))
         },
     );
-    all.chain(is_cut.then(|| Err(Fault::malformed("the response does not end with # EOF"))))
+    all.chain(
+        is_truncated.then(|| Err(DecodeError::malformed("the response does not end with # EOF"))),
+    )
 }
 
-fn about(mut rest: Rest<'_>) -> Option<Line<'_>> {
-    let word = Some(rest.word(&[])).filter(|word| ["HELP", "TYPE", "UNIT"].contains(word))?;
-    Some(Line::About(word, rest.name().ok()?, unescaped(rest.0.trim())))
+fn parse_metadata(mut line_parser: LineParser<'_>) -> Option<Line<'_>> {
+    let word =
+        Some(line_parser.word(&[])).filter(|word| ["HELP", "TYPE", "UNIT"].contains(word))?;
+    Some(Line::Metadata(word, line_parser.name().ok()?, unescaped(line_parser.0.trim())))
 }
 
 fn unescaped(text: &str) -> Cow<'_, str> {
@@ -63,14 +69,14 @@ fn unescaped(text: &str) -> Cow<'_, str> {
 }
 
 /// Parser over the rest of a line.
-struct Rest<'a>(&'a str);
+struct LineParser<'a>(&'a str);
 
 type Pairs<'a> = Vec<(Cow<'a, str>, Cow<'a, str>)>;
 
-impl<'a> Rest<'a> {
-    fn eats(&mut self, sign: char) -> bool {
+impl<'a> LineParser<'a> {
+    fn consume(&mut self, sign: char) -> bool {
         self.0 = self.0.trim_start();
-        self.0.strip_prefix(sign).map(|rest| self.0 = rest).is_some()
+        self.0.strip_prefix(sign).map(|line_parser| self.0 = line_parser).is_some()
     }
 
     fn word(&mut self, ends: &[char]) -> &'a str {
@@ -89,13 +95,13 @@ impl<'a> Rest<'a> {
             is_escaped = byte == b'\\' && !is_escaped;
             ends
         });
-        let (text, rest) = self.0.split_at(end.ok_or("a quote is not closed")?);
-        self.0 = &rest[1..];
+        let (text, line_parser) = self.0.split_at(end.ok_or("a quote is not closed")?);
+        self.0 = &line_parser[1..];
         Ok(unescaped(text))
     }
 
     fn name(&mut self) -> Result<Cow<'a, str>, &'static str> {
-        if self.eats('"') {
+        if self.consume('"') {
             return self.quoted();
         }
         Some(self.word(&['{', '}', '=', ',']))
@@ -106,21 +112,21 @@ impl<'a> Rest<'a> {
 
     /// Parses labels, starting after the opening brace.
     fn labels(&mut self, pairs: &mut Pairs<'a>) -> Result<(), &'static str> {
-        while !self.eats('}') {
+        while !self.consume('}') {
             let name = self.name()?;
-            pairs.push(match self.eats('=') {
-                true if self.eats('"') => (name, self.quoted()?),
+            pairs.push(match self.consume('=') {
+                true if self.consume('"') => (name, self.quoted()?),
                 true => return Err("expected a value in double quotes"),
                 false => (NAME.into(), name),
             });
-            if !self.eats(',') && !self.0.starts_with('}') || pairs.len() > MOST_LABELS {
+            if !self.consume(',') && !self.0.starts_with('}') || pairs.len() > MAX_LABELS {
                 return Err("expected a comma or a closing brace");
             }
         }
         Ok(())
     }
 
-    fn measured(&mut self, in_seconds: bool) -> Result<(f64, Option<i64>), &'static str> {
+    fn value_and_time(&mut self, in_seconds: bool) -> Result<(f64, Option<i64>), &'static str> {
         let value = self.word(&[]).parse().map_err(|_| "expected a number")?;
         let time = match self.word(&['#']) {
             "" => None,
@@ -137,16 +143,16 @@ impl<'a> Rest<'a> {
         if !self.0.starts_with('{') {
             labels.push((NAME.into(), self.name()?));
         }
-        if self.eats('{') {
+        if self.consume('{') {
             self.labels(&mut labels)?;
         }
-        let ((value, time), mut exemplar) = (self.measured(is_open_metrics)?, None);
-        if self.eats('#') && self.eats('{') {
+        let ((value, time), mut exemplar) = (self.value_and_time(is_open_metrics)?, None);
+        if self.consume('#') && self.consume('{') {
             let mut pairs = Vec::new();
             self.labels(&mut pairs)?;
             let (labels, (value, time)) = (
                 Labels::of(pairs.iter().map(|(name, value)| (&**name, &**value))),
-                self.measured(true)?,
+                self.value_and_time(true)?,
             );
             exemplar = Some((Exemplar { labels, value }, time));
         }
@@ -190,7 +196,10 @@ pub fn write(page: &mut String, labels: &Labels, value: &str, time: i64) {
 mod tests {
     use super::*;
 
-    fn samples(page: &str, is_open_metrics: bool) -> Result<Vec<(Labels, Sample<'_>)>, Fault> {
+    fn samples(
+        page: &str,
+        is_open_metrics: bool,
+    ) -> Result<Vec<(Labels, Sample<'_>)>, DecodeError> {
         let all = lines(page, is_open_metrics).collect::<Result<Vec<_>, _>>()?.into_iter();
         let all = all
             .filter_map(|line| if let Line::Sample(sample) = line { Some(sample) } else { None });
@@ -202,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_reads_back_whatever_its_text() {
+    fn any_label_text_round_trips() {
         let labels =
             Labels::of([(NAME, "http.requests"), ("path", "C:\\new\n\"x\"} #"), ("größe", "1")]);
         let mut page = "\u{feff}# a comment\r\n\r\n".to_owned();
@@ -212,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn open_metrics_has_seconds_exemplars_and_an_end() {
+    fn open_metrics_has_seconds_exemplars_and_an_eof_marker() {
         let page =
             "# TYPE hits counter\nhits_total {a=\"1\",} 3 1.5 # {trace_id=\"ab\"} 0.2\n# EOF\n";
         let (_, sample) = samples(page, true).unwrap().remove(0);
@@ -224,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fault_is_named_with_its_line() {
+    fn parse_error_names_its_line() {
         for (line, why) in [
             ("<html>", "a name"),
             ("a{b=c} 1", "double quotes"),
@@ -232,8 +241,8 @@ mod tests {
             ("a 1,5", "a number"),
             ("a{", "a name"),
         ] {
-            let said = samples(&format!("up 1\n{line}"), false).unwrap_err().to_string();
-            assert!(said.starts_with("line 2") && said.contains(why), "{said}");
+            let message = samples(&format!("up 1\n{line}"), false).unwrap_err().to_string();
+            assert!(message.starts_with("line 2") && message.contains(why), "{message}");
         }
     }
 }

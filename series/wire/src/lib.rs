@@ -12,11 +12,11 @@ use std::io::Read;
 use series::{Admission, Batch, Datum, LabelsRef};
 
 /// Maximum decoded size of one message's samples and labels.
-const MOST_BYTES: usize = 64 << 20;
+const MAX_DECODED_BYTES: usize = 64 << 20;
 
 /// An error that rejects a whole message.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Fault {
+pub enum DecodeError {
     /// The message is malformed.
     #[error("{0}")]
     Malformed(String),
@@ -25,7 +25,7 @@ pub enum Fault {
     TooLarge(usize),
 }
 
-impl Fault {
+impl DecodeError {
     fn malformed(why: impl std::fmt::Display) -> Self {
         Self::Malformed(why.to_string())
     }
@@ -50,9 +50,13 @@ impl From<Batch> for Decoded {
 
 impl Decoded {
     /// Bounds the decoding time: a few bytes of a message can refer to long labels repeatedly.
-    fn charge(&mut self, bytes: usize) -> Result<(), Fault> {
+    fn charge(&mut self, bytes: usize) -> Result<(), DecodeError> {
         self.work += bytes;
-        if self.work > 8 * MOST_BYTES { Err(Fault::TooLarge(MOST_BYTES)) } else { Ok(()) }
+        if self.work > 8 * MAX_DECODED_BYTES {
+            Err(DecodeError::TooLarge(MAX_DECODED_BYTES))
+        } else {
+            Ok(())
+        }
     }
 
     /// Adds an entry.
@@ -60,22 +64,31 @@ impl Decoded {
     /// # Errors
     ///
     /// Fails if the decoded message has become too large.
-    pub fn push(&mut self, labels: LabelsRef<'_>, time: i64, datum: &Datum) -> Result<(), Fault> {
+    pub fn push(
+        &mut self,
+        labels: LabelsRef<'_>,
+        time: i64,
+        datum: &Datum,
+    ) -> Result<(), DecodeError> {
         self.charge(labels.size())?;
         self.batch.push(labels, time, datum);
-        if self.batch.size() > MOST_BYTES { Err(Fault::TooLarge(MOST_BYTES)) } else { Ok(()) }
+        if self.batch.size() > MAX_DECODED_BYTES {
+            Err(DecodeError::TooLarge(MAX_DECODED_BYTES))
+        } else {
+            Ok(())
+        }
     }
 }
 
-/// Decompresses gzip to at most `most` bytes.
+/// Decompresses gzip to at most `max` bytes.
 ///
 /// # Errors
 ///
 /// Fails if the data is not gzip, or exceeds the limit.
-pub fn gunzip(packed: &[u8], most: usize) -> Result<Vec<u8>, Fault> {
+pub fn gunzip(packed: &[u8], max: usize) -> Result<Vec<u8>, DecodeError> {
     let mut plain = Vec::new();
     let read =
-        flate2::read::MultiGzDecoder::new(packed).take(most as u64 + 1).read_to_end(&mut plain);
-    read.map_err(|error| Fault::Malformed(format!("the body is not gzip: {error}")))?;
-    if plain.len() > most { Err(Fault::TooLarge(most)) } else { Ok(plain) }
+        flate2::read::MultiGzDecoder::new(packed).take(max as u64 + 1).read_to_end(&mut plain);
+    read.map_err(|error| DecodeError::Malformed(format!("the body is not gzip: {error}")))?;
+    if plain.len() > max { Err(DecodeError::TooLarge(max)) } else { Ok(plain) }
 }

@@ -20,10 +20,10 @@ use opentelemetry_proto::tonic::{
 use prost::Message;
 use series::{Admission, Datum, Exemplar, Histogram, Labels, Metadata, NAME, STALE};
 
-use crate::{Decoded, Fault};
+use crate::{DecodeError, Decoded};
 
 /// Maximum size of a message, compressed or not. This is gRPC's default limit.
-pub const MOST_BYTES: usize = 4 << 20;
+pub const MAX_BODY_BYTES: usize = 4 << 20;
 
 const DELTA: i32 = AggregationTemporality::Delta as i32;
 
@@ -32,25 +32,24 @@ const DELTA: i32 = AggregationTemporality::Delta as i32;
 /// # Errors
 ///
 /// Fails if the body is not a valid request.
-pub fn parse(body: &[u8], is_json: bool) -> Result<Request, Fault> {
+pub fn parse(body: &[u8], is_json: bool) -> Result<Request, DecodeError> {
     let parsed = if is_json {
-        serde_json::from_slice(body).map_err(Fault::malformed)
+        serde_json::from_slice(body).map_err(DecodeError::malformed)
     } else {
-        Request::decode(body).map_err(Fault::malformed)
+        Request::decode(body).map_err(DecodeError::malformed)
     };
     parsed.map_err(|why| {
-        Fault::Malformed(format!("the body is not an ExportMetricsServiceRequest: {why}"))
+        DecodeError::Malformed(format!("the body is not an ExportMetricsServiceRequest: {why}"))
     })
 }
 
 /// Builds the response, which reports any rejected data points.
 #[must_use]
 pub fn response(admission: &Admission) -> Response {
-    let rejected_data_points = admission.refused.cast_signed();
+    let rejected_data_points = admission.rejected.cast_signed();
     Response {
-        partial_success: admission.complaint().map(|error_message| ExportMetricsPartialSuccess {
-            rejected_data_points,
-            error_message,
+        partial_success: admission.rejection_message().map(|error_message| {
+            ExportMetricsPartialSuccess { rejected_data_points, error_message }
         }),
     }
 }
@@ -71,15 +70,15 @@ pub fn response_body(admission: &Admission, is_json: bool) -> Vec<u8> {
 /// # Errors
 ///
 /// Fails if there are too many.
-pub fn translate(request: &Request) -> Result<Decoded, Fault> {
+pub fn translate(request: &Request) -> Result<Decoded, DecodeError> {
     let mut decoded = Decoded::default();
     for group in &request.resource_metrics {
         let (target, others) =
             names::target(group.resource.as_ref().map_or(&[], |resource| &resource.attributes));
         let mut translator =
             Translator { decoded: &mut decoded, target, name: String::new(), latest: None };
-        if translator.target.lend().size() > 8_192 {
-            translator.decoded.admission.refuse(
+        if translator.target.view().size() > 8_192 {
+            translator.decoded.admission.reject(
                 1,
                 "the name of a service is too long",
                 String::new,
@@ -94,7 +93,7 @@ pub fn translate(request: &Request) -> Result<Decoded, Fault> {
         {
             let labels =
                 Labels::of(others.iter().chain(target.iter()).chain([(NAME, "target_info")]));
-            decoded.push(labels.lend(), time, &Datum::Float(1.0))?;
+            decoded.push(labels.view(), time, &Datum::Float(1.0))?;
         }
     }
     Ok(decoded)
@@ -124,12 +123,12 @@ fn bound(value: f64) -> String {
 }
 
 impl Translator<'_> {
-    fn metric(&mut self, metric: &Metric) -> Result<(), Fault> {
+    fn metric(&mut self, metric: &Metric) -> Result<(), DecodeError> {
         let (kind, deltas) = match &metric.data {
             None => {
                 self.decoded
                     .admission
-                    .refuse(1, "a metric has no data that can be read", || metric.name.clone());
+                    .reject(1, "a metric has no data that can be read", || metric.name.clone());
                 return Ok(());
             }
             Some(Data::Gauge(_)) => ("gauge", None),
@@ -153,18 +152,18 @@ impl Translator<'_> {
         );
         if let Some((DELTA, points)) = deltas {
             let why = "delta temporality is not supported: export cumulative values, or use the deltatocumulative processor";
-            self.decoded.admission.refuse(points as u64, why, || self.name.clone());
+            self.decoded.admission.reject(points as u64, why, || self.name.clone());
             return Ok(());
         }
-        let about = Metadata {
+        let metadata = Metadata {
             kind: kind.to_owned(),
             help: format!("{:.1000}", metric.description),
             unit: format!("{:.20}", names::unit(&metric.unit)),
         };
         self.decoded.push(
-            Labels::of([(NAME, &*self.name)]).lend(),
+            Labels::of([(NAME, &*self.name)]).view(),
             0,
-            &Datum::Metadata(Box::new(about)),
+            &Datum::Metadata(Box::new(metadata)),
         )?;
         match &metric.data {
             Some(Data::Gauge(all)) => {
@@ -195,11 +194,11 @@ impl Translator<'_> {
         point: &Point,
         (suffix, label): (&str, Option<(&str, &str)>),
         datum: Datum,
-    ) -> Result<Labels, Fault> {
+    ) -> Result<Labels, DecodeError> {
         let name = format!("{}{suffix}", self.name);
         let labels = Labels::of(point.labels.iter().chain(label).chain([(NAME, &*name)]));
         self.decoded.push(
-            labels.lend(),
+            labels.view(),
             point.time,
             &if point.is_stale { Datum::Float(STALE) } else { datum },
         )?;
@@ -207,15 +206,15 @@ impl Translator<'_> {
     }
 
     /// Adds the exemplars whose values match `wanted`.
-    fn examples(
+    fn add_exemplars(
         &mut self,
         series: &Labels,
-        examples: &[Example],
+        exemplars: &[Example],
         wanted: impl Fn(f64) -> bool,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), DecodeError> {
         let hexadecimal =
             |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
-        for example in examples.iter().take(256) {
+        for example in exemplars.iter().take(256) {
             let value = match example.value {
                 Some(exemplar::Value::AsDouble(value)) if wanted(value) => value,
                 Some(exemplar::Value::AsInt(value)) if wanted(value as f64) => value as f64,
@@ -226,7 +225,7 @@ impl Translator<'_> {
                 ("span_id", &*hexadecimal(&example.span_id)),
             ]);
             self.decoded.push(
-                series.lend(),
+                series.view(),
                 millis(example.time_unix_nano),
                 &Datum::Exemplar(Exemplar { labels, value }),
             )?;
@@ -234,28 +233,28 @@ impl Translator<'_> {
         Ok(())
     }
 
-    fn number(&mut self, sent: &NumberDataPoint) -> Result<(), Fault> {
-        self.decoded.charge(self.target.lend().size())?;
+    fn number(&mut self, sent: &NumberDataPoint) -> Result<(), DecodeError> {
+        self.decoded.charge(self.target.view().size())?;
         let point = self.point(&sent.attributes, sent.time_unix_nano, sent.flags);
         let value = match sent.value {
             Some(number_data_point::Value::AsDouble(value)) => value,
             Some(number_data_point::Value::AsInt(value)) => value as f64,
             None if point.is_stale => STALE,
             None => {
-                self.decoded.admission.refuse(1, "a data point has no value", || self.name.clone());
+                self.decoded.admission.reject(1, "a data point has no value", || self.name.clone());
                 return Ok(());
             }
         };
         let series = self.put(&point, ("", None), Datum::Float(value))?;
-        self.examples(&series, &sent.exemplars, |_| true)
+        self.add_exemplars(&series, &sent.exemplars, |_| true)
     }
 
-    fn totals(&mut self, point: &Point, count: u64, sum: Option<f64>) -> Result<(), Fault> {
+    fn totals(&mut self, point: &Point, count: u64, sum: Option<f64>) -> Result<(), DecodeError> {
         self.put(point, ("_count", None), Datum::Float(count as f64))?;
         sum.map_or(Ok(()), |sum| self.put(point, ("_sum", None), Datum::Float(sum)).map(drop))
     }
 
-    fn classic(&mut self, sent: &HistogramDataPoint) -> Result<(), Fault> {
+    fn classic(&mut self, sent: &HistogramDataPoint) -> Result<(), DecodeError> {
         let point = self.point(&sent.attributes, sent.time_unix_nano, sent.flags);
         self.totals(&point, sent.count, sent.sum)?;
         let (mut reached, mut lower) = (0.0, f64::NEG_INFINITY);
@@ -266,13 +265,13 @@ impl Translator<'_> {
         for (upper, count) in finite.chain([(f64::INFINITY, sent.count as f64)]) {
             let series =
                 self.put(&point, ("_bucket", Some(("le", &bound(upper)))), Datum::Float(count))?;
-            self.examples(&series, &sent.exemplars, |value| value > lower && value <= upper)?;
+            self.add_exemplars(&series, &sent.exemplars, |value| value > lower && value <= upper)?;
             lower = upper;
         }
         Ok(())
     }
 
-    fn summary(&mut self, sent: &SummaryDataPoint) -> Result<(), Fault> {
+    fn summary(&mut self, sent: &SummaryDataPoint) -> Result<(), DecodeError> {
         let point = self.point(&sent.attributes, sent.time_unix_nano, sent.flags);
         self.totals(&point, sent.count, Some(sent.sum))?;
         let mut quantiles = sent.quantile_values.iter();
@@ -286,7 +285,7 @@ impl Translator<'_> {
         })
     }
 
-    fn native(&mut self, sent: &ExponentialHistogramDataPoint) -> Result<(), Fault> {
+    fn native(&mut self, sent: &ExponentialHistogramDataPoint) -> Result<(), DecodeError> {
         let point = self.point(&sent.attributes, sent.time_unix_nano, sent.flags);
         // OTLP indexes a bucket by its lower bound, and Prometheus by its upper bound.
         let side = |side: &Option<Buckets>| {
@@ -309,6 +308,6 @@ impl Translator<'_> {
         };
         histogram.coarsen(8);
         let series = self.put(&point, ("", None), Datum::Histogram(Box::new(histogram)))?;
-        self.examples(&series, &sent.exemplars, |_| true)
+        self.add_exemplars(&series, &sent.exemplars, |_| true)
     }
 }

@@ -3,7 +3,7 @@
 
 use prost::encoding::{WireType, decode_varint, encode_key, encode_varint};
 
-use crate::Fault;
+use crate::DecodeError;
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Field<'a> {
@@ -12,11 +12,11 @@ pub(crate) enum Field<'a> {
     Bytes(&'a [u8]),
 }
 
-fn broken() -> Fault {
-    Fault::malformed("the body is not a protobuf message of remote write")
+fn broken() -> DecodeError {
+    DecodeError::malformed("the body is not a protobuf message of remote write")
 }
 
-pub(crate) fn varint(bytes: &mut &[u8]) -> Result<u64, Fault> {
+pub(crate) fn varint(bytes: &mut &[u8]) -> Result<u64, DecodeError> {
     match bytes {
         [first @ ..0x80, rest @ ..] => {
             let number = u64::from(*first);
@@ -30,8 +30,8 @@ pub(crate) fn varint(bytes: &mut &[u8]) -> Result<u64, Fault> {
 /// Visits each field with its number.
 pub(crate) fn fields<'a>(
     mut message: &'a [u8],
-    mut visit: impl FnMut(u64, Field<'a>) -> Result<(), Fault>,
-) -> Result<(), Fault> {
+    mut visit: impl FnMut(u64, Field<'a>) -> Result<(), DecodeError>,
+) -> Result<(), DecodeError> {
     while !message.is_empty() {
         let key = varint(&mut message)?;
         let length = match key & 7 {
@@ -54,8 +54,8 @@ pub(crate) fn fields<'a>(
     Ok(())
 }
 
-pub(crate) fn text(bytes: &[u8]) -> Result<&str, Fault> {
-    str::from_utf8(bytes).map_err(|_| Fault::malformed("a label is not valid UTF-8"))
+pub(crate) fn text(bytes: &[u8]) -> Result<&str, DecodeError> {
+    str::from_utf8(bytes).map_err(|_| DecodeError::malformed("a label is not valid UTF-8"))
 }
 
 pub(crate) fn put_bytes(out: &mut Vec<u8>, number: u32, bytes: &[u8]) {

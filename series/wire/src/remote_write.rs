@@ -8,16 +8,16 @@ mod tests;
 use series::{Datum, Exemplar, Labels, Metadata, NAME, Packer};
 
 use crate::{
-    Decoded, Fault,
+    DecodeError, Decoded,
     protobuf::{Field, fields, text, varint},
 };
 pub use send::Message;
 
 /// Maximum size of a message, compressed or not.
-pub const MOST_BYTES: usize = 32 << 20;
-const MOST_SYMBOLS: usize = 1 << 20;
+pub const MAX_BODY_BYTES: usize = 32 << 20;
+const MAX_SYMBOLS: usize = 1 << 20;
 /// Maximum number of labels read per series. It is above the limit that admission enforces.
-const MOST_PAIRS: usize = 1_024;
+const MAX_LABELS: usize = 1_024;
 
 /// Metric types, indexed by their protobuf value.
 const TYPES: [&str; 8] =
@@ -27,9 +27,9 @@ const TYPES: [&str; 8] =
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Version {
     /// `prometheus.WriteRequest`
-    One,
+    V1,
     /// `io.prometheus.write.v2.Request`
-    Two,
+    V2,
 }
 
 impl Version {
@@ -41,8 +41,8 @@ impl Version {
             kind.is_empty() || kind.eq_ignore_ascii_case("application/x-protobuf")
         })?;
         match parts.find_map(|part| part.strip_prefix("proto=")) {
-            None | Some("prometheus.WriteRequest") => Some(Self::One),
-            Some("io.prometheus.write.v2.Request") => Some(Self::Two),
+            None | Some("prometheus.WriteRequest") => Some(Self::V1),
+            Some("io.prometheus.write.v2.Request") => Some(Self::V2),
             Some(_) => None,
         }
     }
@@ -52,17 +52,18 @@ impl Version {
 ///
 /// # Errors
 ///
-/// See [`Fault`].
-pub fn decode(version: Version, body: &[u8]) -> Result<Decoded, Fault> {
-    let not_snappy =
-        |error| Fault::Malformed(format!("the body is not in the block format of snappy: {error}"));
-    if snap::raw::decompress_len(body).map_err(not_snappy)? > MOST_BYTES {
-        return Err(Fault::TooLarge(MOST_BYTES));
+/// See [`DecodeError`].
+pub fn decode(version: Version, body: &[u8]) -> Result<Decoded, DecodeError> {
+    let not_snappy = |error| {
+        DecodeError::Malformed(format!("the body is not in the block format of snappy: {error}"))
+    };
+    if snap::raw::decompress_len(body).map_err(not_snappy)? > MAX_BODY_BYTES {
+        return Err(DecodeError::TooLarge(MAX_BODY_BYTES));
     }
     read(version, &snap::raw::Decoder::new().decompress_vec(body).map_err(not_snappy)?)
 }
 
-fn read(version: Version, message: &[u8]) -> Result<Decoded, Fault> {
+fn read(version: Version, message: &[u8]) -> Result<Decoded, DecodeError> {
     let mut reader = Reader {
         version,
         symbols: Vec::new(),
@@ -72,25 +73,25 @@ fn read(version: Version, message: &[u8]) -> Result<Decoded, Fault> {
     };
     let mut decoded = Decoded::default();
     fields(message, |number, field| match (version, number, field) {
-        (Version::Two, 4, Field::Bytes(_)) if reader.symbols.len() >= MOST_SYMBOLS => {
-            Err(Fault::TooLarge(MOST_BYTES))
+        (Version::V2, 4, Field::Bytes(_)) if reader.symbols.len() >= MAX_SYMBOLS => {
+            Err(DecodeError::TooLarge(MAX_BODY_BYTES))
         }
-        (Version::Two, 4, Field::Bytes(symbol)) => {
+        (Version::V2, 4, Field::Bytes(symbol)) => {
             text(symbol).map(|symbol| reader.symbols.push(symbol))
         }
-        (Version::One, 5, _) => {
-            Err(Fault::malformed("the body is remote write 2.0: declare that in Content-Type"))
-        }
-        (Version::Two, 1, _) => {
-            Err(Fault::malformed("this is remote write 1.0, but Content-Type says 2.0"))
+        (Version::V1, 5, _) => Err(DecodeError::malformed(
+            "the body is remote write 2.0: declare that in Content-Type",
+        )),
+        (Version::V2, 1, _) => {
+            Err(DecodeError::malformed("this is remote write 1.0, but Content-Type says 2.0"))
         }
         _ => Ok(()),
     })?;
     fields(message, |number, field| match (version, number, field) {
-        (Version::One, 1, Field::Bytes(series)) | (Version::Two, 5, Field::Bytes(series)) => {
+        (Version::V1, 1, Field::Bytes(series)) | (Version::V2, 5, Field::Bytes(series)) => {
             reader.series(series, &mut decoded)
         }
-        (Version::One, 3, Field::Bytes(about)) => reader.metadata(about, "", &mut decoded),
+        (Version::V1, 3, Field::Bytes(metadata)) => reader.metadata(metadata, "", &mut decoded),
         _ => Ok(()),
     })?;
     Ok(decoded)
@@ -108,32 +109,32 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    fn symbol(&self, number: u64) -> Result<&'a str, Fault> {
+    fn symbol(&self, number: u64) -> Result<&'a str, DecodeError> {
         let found = usize::try_from(number).ok().and_then(|number| self.symbols.get(number));
         found
             .copied()
-            .ok_or_else(|| Fault::malformed("a label refers to a symbol that does not exist"))
+            .ok_or_else(|| DecodeError::malformed("a label refers to a symbol that does not exist"))
     }
 
     /// Reads the labels of a series or an exemplar.
-    fn labels(&self, message: &'a [u8], pairs: &mut Pairs<'a>) -> Result<(), Fault> {
+    fn labels(&self, message: &'a [u8], pairs: &mut Pairs<'a>) -> Result<(), DecodeError> {
         let mut name = None;
         let mut refer = |pairs: &mut Pairs<'a>, number| {
             match (name.take(), self.symbol(number)?) {
                 (None, symbol) => name = Some(symbol),
                 (Some(name), value) => {
-                    pairs.extend((pairs.len() < MOST_PAIRS).then_some((name, value)));
+                    pairs.extend((pairs.len() < MAX_LABELS).then_some((name, value)));
                 }
             }
             Ok(())
         };
         pairs.clear();
         fields(message, |number, field| match (self.version, number, field) {
-            (Version::One, 1, Field::Bytes(label)) if pairs.len() < MOST_PAIRS => {
+            (Version::V1, 1, Field::Bytes(label)) if pairs.len() < MAX_LABELS => {
                 pair(label).map(|pair| pairs.push(pair))
             }
-            (Version::Two, 1, Field::Number(number)) => refer(pairs, number),
-            (Version::Two, 1, Field::Bytes(mut packed)) => {
+            (Version::V2, 1, Field::Number(number)) => refer(pairs, number),
+            (Version::V2, 1, Field::Bytes(mut packed)) => {
                 while !packed.is_empty() {
                     refer(pairs, varint(&mut packed)?)?;
                 }
@@ -141,14 +142,14 @@ impl<'a> Reader<'a> {
             }
             _ => Ok(()),
         })?;
-        name.map_or(Ok(()), |_| Err(Fault::malformed("a label has a name and no value")))
+        name.map_or(Ok(()), |_| Err(DecodeError::malformed("a label has a name and no value")))
     }
 
-    fn series(&mut self, message: &'a [u8], decoded: &mut Decoded) -> Result<(), Fault> {
+    fn series(&mut self, message: &'a [u8], decoded: &mut Decoded) -> Result<(), DecodeError> {
         let (mut pairs, mut packer) =
             (std::mem::take(&mut self.pairs), std::mem::take(&mut self.packer));
         if let Err(why) = self.labels(message, &mut pairs) {
-            decoded.admission.refuse(1, &why.to_string(), || {
+            decoded.admission.reject(1, &why.to_string(), || {
                 format!("{:.200}", pairs.first().map_or("", |pair| pair.1))
             });
             return Ok(());
@@ -167,24 +168,24 @@ impl<'a> Reader<'a> {
             let Field::Bytes(bytes) = field else { return Ok(()) };
             let (time, datum) = match (self.version, number) {
                 (_, 2) => timed(bytes, 1).map(|(time, value)| (time, Datum::Float(value)))?,
-                (Version::One, 4) | (Version::Two, 3) => match histogram::read(bytes) {
+                (Version::V1, 4) | (Version::V2, 3) => match histogram::read(bytes) {
                     Ok(read) => read,
                     Err(why) => {
-                        decoded.admission.refuse(1, &why.to_string(), || format!("{metric:.200}"));
+                        decoded.admission.reject(1, &why.to_string(), || format!("{metric:.200}"));
                         return Ok(());
                     }
                 },
-                (Version::One, 3) | (Version::Two, 4) => {
+                (Version::V1, 3) | (Version::V2, 4) => {
                     decoded.charge(4_096).and_then(|()| self.exemplar(bytes))?
                 }
-                (Version::Two, 5) if decoded.charge(size).is_ok() && self.described != metric => {
+                (Version::V2, 5) if decoded.charge(size).is_ok() && self.described != metric => {
                     return self.metadata(bytes, metric, decoded);
                 }
                 _ => return Ok(()),
             };
             match &labels {
                 Ok(labels) => decoded.push(*labels, time, &datum)?,
-                Err(why) => decoded.admission.refuse(1, why, || format!("{metric:.200}")),
+                Err(why) => decoded.admission.reject(1, why, || format!("{metric:.200}")),
             }
             Ok(())
         })?;
@@ -192,11 +193,11 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    fn exemplar(&self, message: &'a [u8]) -> Result<(i64, Datum), Fault> {
+    fn exemplar(&self, message: &'a [u8]) -> Result<(i64, Datum), DecodeError> {
         let (mut pairs, (time, value)) = (Vec::new(), timed(message, 2)?);
         self.labels(message, &mut pairs)?;
         if pairs.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>() > 0xffff {
-            return Err(Fault::malformed("the labels of an exemplar are longer than 64 KiB"));
+            return Err(DecodeError::malformed("the labels of an exemplar are longer than 64 KiB"));
         }
         Ok((time, Datum::Exemplar(Exemplar { labels: Labels::of(pairs), value })))
     }
@@ -206,16 +207,16 @@ impl<'a> Reader<'a> {
         message: &'a [u8],
         mut metric: &'a str,
         decoded: &mut Decoded,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), DecodeError> {
         let (mut kind, mut help, mut unit) = (0, "", "");
         fields(message, |number, field| {
             match (self.version, number, field) {
                 (_, 1, Field::Number(number)) => kind = number,
-                (Version::One, 2, Field::Bytes(bytes)) => metric = text(bytes)?,
-                (Version::One, 4, Field::Bytes(bytes)) => help = text(bytes)?,
-                (Version::One, 5, Field::Bytes(bytes)) => unit = text(bytes)?,
-                (Version::Two, 3, Field::Number(number)) => help = self.symbol(number)?,
-                (Version::Two, 4, Field::Number(number)) => unit = self.symbol(number)?,
+                (Version::V1, 2, Field::Bytes(bytes)) => metric = text(bytes)?,
+                (Version::V1, 4, Field::Bytes(bytes)) => help = text(bytes)?,
+                (Version::V1, 5, Field::Bytes(bytes)) => unit = text(bytes)?,
+                (Version::V2, 3, Field::Number(number)) => help = self.symbol(number)?,
+                (Version::V2, 4, Field::Number(number)) => unit = self.symbol(number)?,
                 _ => {}
             }
             Ok(())
@@ -225,12 +226,13 @@ impl<'a> Reader<'a> {
             return Ok(());
         }
         let kind = TYPES.get(kind as usize).unwrap_or(&TYPES[0]).to_string();
-        let about = Metadata { kind, help: format!("{help:.1000}"), unit: format!("{unit:.20}") };
-        decoded.push(Labels::of([(NAME, metric)]).lend(), 0, &Datum::Metadata(Box::new(about)))
+        let metadata =
+            Metadata { kind, help: format!("{help:.1000}"), unit: format!("{unit:.20}") };
+        decoded.push(Labels::of([(NAME, metric)]).view(), 0, &Datum::Metadata(Box::new(metadata)))
     }
 }
 
-fn pair(message: &[u8]) -> Result<(&str, &str), Fault> {
+fn pair(message: &[u8]) -> Result<(&str, &str), DecodeError> {
     let mut pair = ("", "");
     fields(message, |number, field| {
         match (number, field) {
@@ -244,7 +246,7 @@ fn pair(message: &[u8]) -> Result<(&str, &str), Fault> {
 }
 
 /// Reads a value from field `first`, and its timestamp from the next field.
-fn timed(message: &[u8], first: u64) -> Result<(i64, f64), Fault> {
+fn timed(message: &[u8], first: u64) -> Result<(i64, f64), DecodeError> {
     let mut found = (0, 0.0);
     fields(message, |number, field| {
         match field {

@@ -13,14 +13,14 @@ const OTHERS: [&str; 4] = ["lib", "fixture", "fuzzing", "simulation"];
 const MACROS: [&str; 2] = ["bug", "failpoint"];
 
 #[test]
-fn every_layer_uses_those_below_it_alone() {
+fn every_layer_uses_only_lower_layers() {
     let src = src_of("raft");
-    let mut faults = Vec::new();
+    let mut errors = Vec::new();
     for layer in LAYERS {
         let top = Source::read(src.join(layer).with_extension("rs"), vec![layer.to_owned()]);
-        top.visit(&mut |source| faults.extend(violations(source)));
+        top.visit(&mut |source| errors.extend(violations(source)));
     }
-    assert!(faults.is_empty(), "{}\nThe layers, from the bottom: {LAYERS:?}", faults.join("\n"));
+    assert!(errors.is_empty(), "{}\nThe layers, from the bottom: {LAYERS:?}", errors.join("\n"));
 }
 
 #[test]
@@ -35,7 +35,7 @@ fn every_module_belongs_to_a_layer() {
 }
 
 #[test]
-fn lists_over_several_lines_and_paths_in_code_are_understood() {
+fn multi_line_imports_and_inline_paths_are_parsed() {
     let text = "use crate::{\n    bug,\n    group::{\n        Group, peer::{self, Call as Asked},\n    },\n};\n\
                 #[cfg(test)]\nuse crate::simulation::run;\n// crate::fleet::Fleet\n\
                 fn f() -> super::super::node::Groups {\n    $crate::node::g(super::h)\n}\nimpl Group {}\n";
@@ -50,10 +50,10 @@ fn lists_over_several_lines_and_paths_in_code_are_understood() {
         "state::h",
     ];
     assert_eq!(source.paths().iter().map(|path| path.join("::")).collect::<Vec<_>>(), expected);
-    let faults = violations(&source);
-    assert_eq!(faults.len(), 5, "{faults:?}");
-    assert_eq!(faults[0], "load.rs: `state` is below `group`, and imports crate::group::Group");
-    assert_eq!(faults[4], "load.rs: methods of Group belong to `group`, its own layer");
+    let errors = violations(&source);
+    assert_eq!(errors.len(), 5, "{errors:?}");
+    assert_eq!(errors[0], "load.rs: `state` is below `group`, and imports crate::group::Group");
+    assert_eq!(errors[4], "load.rs: methods of Group belong to `group`, its own layer");
 }
 
 fn violations(source: &Source) -> Vec<String> {
@@ -68,14 +68,17 @@ fn violations(source: &Source) -> Vec<String> {
             path[0],
             path.join("::")
         )),
-        None => Some(format!("{file}: crate::{} is imported through the crate root; import it from its layer", path.join("::"))),
+        None => Some(format!(
+            "{file}: crate::{} is imported through the crate root; import it from its layer",
+            path.join("::")
+        )),
     });
     // An inherent method defined in a higher layer would let any user of the type call upward.
     let methods = source.text.lines().filter_map(|line| {
         let name = line.strip_prefix("impl ")?.split([' ', '<']).next()?;
         let owner = paths.iter().find(|path| path.last().is_some_and(|last| last == name))?;
-        let is_elsewhere = !line.contains(" for ") && owner[0] != layer;
-        is_elsewhere
+        let is_other_layer = !line.contains(" for ") && owner[0] != layer;
+        is_other_layer
             .then(|| format!("{file}: methods of {name} belong to `{}`, its own layer", owner[0]))
     });
     upward.chain(methods).collect()

@@ -23,7 +23,7 @@ use mutation::mutate;
 /// The default seed; `BELLWETHER_SEED` overrides it.
 const SEED: u64 = 20_261_121;
 /// Time limit for one input, with headroom for a busy machine.
-const PATIENCE: Duration = Duration::from_secs(10);
+const INPUT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// One file of a corpus.
 struct Sample {
@@ -46,13 +46,13 @@ pub fn short(target: &str, mutations: u32, property: impl Fn(&[u8])) {
         samples.len()
     ));
     for sample in &samples {
-        hold(&property, &sample.bytes, &format!("corpus/{target}/{}", sample.name));
+        check_property(&property, &sample.bytes, &format!("corpus/{target}/{}", sample.name));
     }
     let mut random = StdRng::seed_from_u64(seed);
     let seeds: Vec<&[u8]> = samples.iter().map(|sample| &sample.bytes[..]).collect();
     for n in 0..mutations {
         let input = mutate(&seeds, &mut random);
-        hold(&property, &input, &format!("mutation {n} of seed {seed}"));
+        check_property(&property, &input, &format!("mutation {n} of seed {seed}"));
     }
 }
 
@@ -61,10 +61,12 @@ fn corpus(target: &str) -> Vec<Sample> {
     // Prefer the directory of the crate under test: this crate may have been built in another checkout.
     let crate_under_test = std::env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from);
     let start = crate_under_test.unwrap_or_else(|| env!("CARGO_MANIFEST_DIR").into());
-    let mut folders = start.ancestors().map(|folder| folder.join("tests/fuzz/corpus").join(target));
-    let folder = folders.find(|folder| folder.is_dir()).unwrap_or_else(|| start.clone());
-    let entries = fs::read_dir(&folder)
-        .unwrap_or_else(|error| panic!("no corpus at {}: {error}", folder.display()));
+    let mut directories =
+        start.ancestors().map(|directory| directory.join("tests/fuzz/corpus").join(target));
+    let directory =
+        directories.find(|directory| directory.is_dir()).unwrap_or_else(|| start.clone());
+    let entries = fs::read_dir(&directory)
+        .unwrap_or_else(|error| panic!("no corpus at {}: {error}", directory.display()));
     let mut samples: Vec<Sample> = entries
         .map(|entry| {
             let path = entry.expect("the corpus directory is readable").path();
@@ -72,12 +74,12 @@ fn corpus(target: &str) -> Vec<Sample> {
             Sample { name, bytes: fs::read(&path).expect("the corpus file is readable") }
         })
         .collect();
-    assert!(!samples.is_empty(), "{} is empty", folder.display());
+    assert!(!samples.is_empty(), "{} is empty", directory.display());
     samples.sort_by(|a, b| a.name.cmp(&b.name));
     samples
 }
 
-fn hold(property: &impl Fn(&[u8]), input: &[u8], origin: &str) {
+fn check_property(property: &impl Fn(&[u8]), input: &[u8], origin: &str) {
     let started = Instant::now();
     let outcome = catch_unwind(AssertUnwindSafe(|| property(input)));
     let took = started.elapsed();
@@ -85,7 +87,7 @@ fn hold(property: &impl Fn(&[u8]), input: &[u8], origin: &str) {
         report(input, origin, "the property does not hold");
         resume_unwind(panic as Box<dyn Any + Send>);
     }
-    if took > PATIENCE {
+    if took > INPUT_TIMEOUT {
         report(input, origin, "took too long");
         panic!("{origin} took {took:?}");
     }
@@ -125,7 +127,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "found")]
-    fn a_property_that_does_not_hold_fails_the_run() {
+    fn a_violated_property_fails_the_run() {
         short("selector", 1_000, |input| assert!(!input.contains(&0xff), "found"));
     }
 }

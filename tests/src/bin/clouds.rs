@@ -9,19 +9,21 @@ use tokio::signal::unix::{SignalKind, signal};
 
 #[tokio::main]
 async fn main() -> Result<()> {
-    let (mut interrupted, mut told) =
+    let (mut interrupted, mut terminated) =
         (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     let clouds = Clouds::start(Clouds::available().await?).await?;
     clouds.populate().await?;
-    if let Some(folder) = std::env::var_os("AZURE_EXAMPLES").filter(|folder| !folder.is_empty()) {
-        clouds.add_azure_examples(folder.as_ref())?;
+    if let Some(directory) =
+        std::env::var_os("AZURE_EXAMPLES").filter(|directory| !directory.is_empty())
+    {
+        clouds.add_azure_examples(directory.as_ref())?;
     }
     let exports =
         clouds.environment().into_iter().map(|(name, value)| format!("export {name}='{value}'\n"));
     write!(std::io::stdout(), "{}", exports.collect::<String>())?;
     tokio::select! {
         _ = interrupted.recv() => {}
-        _ = told.recv() => {}
+        _ = terminated.recv() => {}
     }
     Ok(())
 }

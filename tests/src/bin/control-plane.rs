@@ -9,13 +9,13 @@ use tokio::signal::unix::{SignalKind, signal};
 
 #[tokio::main]
 async fn main() -> Result<()> {
-    let (mut interrupted, mut told) =
+    let (mut interrupted, mut terminated) =
         (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     let plane = ControlPlane::start(ControlPlane::available().await?, &Part::ALL).await?;
     writeln!(std::io::stdout(), "{}", plane.kubeconfig(User::Admin, None)?.display())?;
     tokio::select! {
         _ = interrupted.recv() => {}
-        _ = told.recv() => {}
+        _ = terminated.recv() => {}
     }
     Ok(())
 }

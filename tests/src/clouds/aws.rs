@@ -4,7 +4,7 @@ use anyhow::{Context, Result, ensure};
 use reqwest::{Method, RequestBuilder};
 use serde_json::{Value, json};
 
-use super::answers::elements;
+use super::messages::elements;
 
 /// A moto client for one account and region. Cheap to clone.
 #[derive(Debug, Clone)]
@@ -53,8 +53,8 @@ impl Moto {
             _ => "2016-11-15",
         };
         let form = [&[("Action", action), ("Version", version)], parameters].concat();
-        let answer = self.signed(Method::POST, service, "").form(&form).send().await?;
-        let (status, xml) = (answer.status(), answer.text().await?);
+        let response = self.signed(Method::POST, service, "").form(&form).send().await?;
+        let (status, xml) = (response.status(), response.text().await?);
         ensure!(status.is_success(), "{action}: {xml}");
         Ok(elements(&xml, wanted).into_iter().map(str::to_owned).collect())
     }

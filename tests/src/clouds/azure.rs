@@ -10,13 +10,13 @@ use serde_json::{Value, json};
 
 use super::{
     SUBSCRIPTION,
-    answers::{Answer, Asked},
+    messages::{CloudRequest, CloudResponse},
 };
 
 /// Rows per page. Small, so that tests exercise pagination.
-const PAGE: usize = 5;
+const PAGE_SIZE: usize = 5;
 const BILL: &str = "focus/part_0_0001.csv";
-const WRITTEN: &str = "Tue, 01 Dec 2026 00:00:00 GMT";
+const LAST_MODIFIED: &str = "Tue, 01 Dec 2026 00:00:00 GMT";
 
 /// The state of the Azure mock.
 #[derive(Default)]
@@ -27,21 +27,22 @@ pub(super) struct Azure {
 }
 
 /// Builds a Resource Graph row.
-pub(super) fn row(sort: &str, name: &str, properties: &Value) -> Value {
-    json!({"id": format!("/subscriptions/{SUBSCRIPTION}/resourceGroups/shop/providers/{sort}/{name}"), "name": name, "type": sort.to_lowercase(),
+pub(super) fn row(resource_type: &str, name: &str, properties: &Value) -> Value {
+    json!({"id": format!("/subscriptions/{SUBSCRIPTION}/resourceGroups/shop/providers/{resource_type}/{name}"), "name": name, "type": resource_type.to_lowercase(),
         "location": "westeurope", "tags": {"env": "prod"}, "properties": properties})
 }
 
 /// Builds the Resource Health row for a resource.
 pub(super) fn health(of: &Value, properties: &Value) -> Value {
-    let sort = "microsoft.resourcehealth/availabilitystatuses";
-    json!({"id": format!("{}/providers/{sort}/current", of["id"].as_str().unwrap_or_default()), "name": "current", "type": sort, "properties": properties})
+    let resource_type = "microsoft.resourcehealth/availabilitystatuses";
+    json!({"id": format!("{}/providers/{resource_type}/current", of["id"].as_str().unwrap_or_default()), "name": "current", "type": resource_type, "properties": properties})
 }
 
 impl Azure {
-    pub(super) fn answer(&self, asked: &Asked) -> Answer {
-        let body: Value = serde_json::from_slice(&asked.body).unwrap_or_default();
-        let url = Url::parse(&format!("http://azure{}", asked.uri)).expect("a request path forms a valid URL");
+    pub(super) fn respond(&self, request: &CloudRequest) -> CloudResponse {
+        let body: Value = serde_json::from_slice(&request.body).unwrap_or_default();
+        let url = Url::parse(&format!("http://azure{}", request.uri))
+            .expect("a request path forms a valid URL");
         let parameter = |name: &str| {
             url.query_pairs()
                 .find(|(key, _)| key == name)
@@ -49,9 +50,9 @@ impl Azure {
                 .unwrap_or_default()
         };
         let bill = self.bill.lock().clone();
-        Answer::json(
+        CloudResponse::json(
             200,
-            &match asked.action().as_str() {
+            &match request.action().as_str() {
                 "subscriptions" => {
                     json!({"value": [{"subscriptionId": SUBSCRIPTION, "state": "Enabled"}]})
                 }
@@ -69,17 +70,21 @@ impl Azure {
                         .map(|id| json!({"resourceid": id, "value": all}));
                     json!({"values": each.collect::<Vec<_>>()})
                 }
-                _ if parameter("comp") == "list" => return Answer::new(200, listed(bill.len())),
-                _ if url.path().ends_with(BILL) => {
-                    return Answer::new(200, bill).with("last-modified", WRITTEN).with("etag", "1");
+                _ if parameter("comp") == "list" => {
+                    return CloudResponse::new(200, blob_listing(bill.len()));
                 }
-                _ => return asked.error([(404, "NotFound"); 3], "No such resource"),
+                _ if url.path().ends_with(BILL) => {
+                    return CloudResponse::new(200, bill)
+                        .with("last-modified", LAST_MODIFIED)
+                        .with("etag", "1");
+                }
+                _ => return request.error([(404, "NotFound"); 3], "No such resource"),
             },
         )
     }
 
-    fn query(&self, asked: &Value) -> Value {
-        let (query, all) = (asked["query"].as_str().unwrap_or_default(), self.rows.lock());
+    fn query(&self, request: &Value) -> Value {
+        let (query, all) = (request["query"].as_str().unwrap_or_default(), self.rows.lock());
         let found: Vec<&Value> = all
             .iter()
             .filter(|row| {
@@ -89,21 +94,21 @@ impl Azure {
                 ))
             })
             .collect();
-        let from = asked["options"]["$skipToken"]
+        let from = request["options"]["$skipToken"]
             .as_str()
             .and_then(|token| token.parse().ok())
             .unwrap_or(0);
-        let rows: Vec<_> = found.iter().skip(from).take(PAGE).collect();
-        let next = (from + PAGE < found.len()).then(|| (from + PAGE).to_string());
+        let rows: Vec<_> = found.iter().skip(from).take(PAGE_SIZE).collect();
+        let next = (from + PAGE_SIZE < found.len()).then(|| (from + PAGE_SIZE).to_string());
         json!({"totalRecords": found.len(), "count": rows.len(), "resultTruncated": "false", "data": rows, "$skipToken": next})
     }
 
     /// Adds the resources from Microsoft's published example responses (azure-rest-api-specs), in directories named
     /// after their providers. Resource Manager lists omit the data that Resource Graph joins in, so each VM gets the
     /// example's instance view and availability status.
-    pub(super) fn add_examples(&self, folder: &Path) -> Result<()> {
+    pub(super) fn add_examples(&self, directory: &Path) -> Result<()> {
         let read = |name: &str| -> Result<Value> {
-            let path = folder.join(format!("Microsoft.{name}.json"));
+            let path = directory.join(format!("Microsoft.{name}.json"));
             let text = fs::read_to_string(&path)
                 .with_context(|| format!("cannot read {}", path.display()))?;
             Ok(serde_json::from_str::<Value>(&text)?["responses"]["200"]["body"].take())
@@ -114,8 +119,11 @@ impl Azure {
             .take();
         for list in LISTS {
             for mut row in read(list)?["value"].as_array().cloned().unwrap_or_default() {
-                row["id"] = within_ours(row["id"].as_str().unwrap_or_default()).into();
-                if row["type"].as_str().is_some_and(|sort| sort.ends_with("/virtualMachines")) {
+                row["id"] = in_test_subscription(row["id"].as_str().unwrap_or_default()).into();
+                if row["type"]
+                    .as_str()
+                    .is_some_and(|resource_type| resource_type.ends_with("/virtualMachines"))
+                {
                     row["properties"]["instanceView"] = view.clone();
                     self.rows.lock().push(health(&row, &available));
                 }
@@ -137,7 +145,7 @@ const LISTS: [&str; 7] = [
 ];
 
 /// Moves an example's resource id into the test subscription and strips the braces of its placeholders.
-fn within_ours(id: &str) -> String {
+fn in_test_subscription(id: &str) -> String {
     let rest = id.splitn(4, '/').nth(3).unwrap_or_default();
     format!("/subscriptions/{SUBSCRIPTION}/{}", rest.replace(['{', '}'], ""))
 }
@@ -147,9 +155,9 @@ fn metric(name: &str, value: f64) -> Value {
         "timeseries": [{"metadatavalues": [{"name": {"value": "backendipaddress"}, "value": "10.0.0.4"}, {"name": {"value": "backendport"}, "value": "443"}], "data": [{"average": value, "total": value}]}]})
 }
 
-fn listed(length: usize) -> String {
+fn blob_listing(length: usize) -> String {
     format!(
-        "<EnumerationResults><Blobs><Blob><Name>{BILL}</Name><Properties><Last-Modified>{WRITTEN}</Last-Modified><Etag>1</Etag>\
+        "<EnumerationResults><Blobs><Blob><Name>{BILL}</Name><Properties><Last-Modified>{LAST_MODIFIED}</Last-Modified><Etag>1</Etag>\
          <Content-Length>{length}</Content-Length><Content-Type>text/csv</Content-Type></Properties></Blob></Blobs></EnumerationResults>"
     )
 }

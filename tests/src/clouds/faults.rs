@@ -6,11 +6,11 @@ use serde_json::{Value, json};
 
 use super::{
     Cloud,
-    answers::{Answer, Asked},
+    messages::{CloudRequest, CloudResponse},
 };
 
 /// How far the cloud's clock is ahead under [`Fault::ClockOff`].
-const AHEAD: SignedDuration = SignedDuration::from_mins(20);
+const CLOCK_SKEW: SignedDuration = SignedDuration::from_mins(20);
 
 /// A fault and the calls that it applies to.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -80,10 +80,10 @@ impl Rule {
 
 impl Fault {
     /// Returns the response to send instead of forwarding the request, if any.
-    pub(super) fn instead(&self, asked: &Asked) -> Option<Answer> {
+    pub(super) fn intercept(&self, request: &CloudRequest) -> Option<CloudResponse> {
         Some(match self {
             Self::Throttled => {
-                let answer = asked.error(
+                let response = request.error(
                     [
                         (503, "RequestLimitExceeded"),
                         (403, "rateLimitExceeded"),
@@ -91,17 +91,21 @@ impl Fault {
                     ],
                     "Rate exceeded",
                 );
-                if asked.cloud == Cloud::Azure { answer.with("retry-after", "1") } else { answer }
+                if request.cloud == Cloud::Azure {
+                    response.with("retry-after", "1")
+                } else {
+                    response
+                }
             }
-            Self::Broken => asked.error(
+            Self::Broken => request.error(
                 [(500, "InternalError"), (503, "backendError"), (500, "InternalServerError")],
                 "Please try again",
             ),
-            Self::ErrorInside => asked.error(
+            Self::ErrorInside => request.error(
                 [(200, "InternalError"), (200, "backendError"), (200, "InternalServerError")],
                 "Please try again",
             ),
-            Self::Revoked => asked.error(
+            Self::Revoked => request.error(
                 [
                     (403, "InvalidClientTokenId"),
                     (401, "authError"),
@@ -109,7 +113,7 @@ impl Fault {
                 ],
                 "The credentials are not valid",
             ),
-            Self::Disabled => asked.error(
+            Self::Disabled => request.error(
                 [
                     (403, "RegionDisabledException"),
                     (403, "accessNotConfigured"),
@@ -117,28 +121,34 @@ impl Fault {
                 ],
                 "It is not enabled",
             ),
-            Self::ClockOff if asked.cloud == Cloud::Aws && !is_timely(asked) => {
-                asked.error([(400, "RequestExpired"); 3], "Request has expired")
+            Self::ClockOff if request.cloud == Cloud::Aws && !is_signed_within_skew(request) => {
+                request.error([(400, "RequestExpired"); 3], "Request has expired")
             }
             _ => return None,
         })
     }
 
     /// Applies the fault to a response.
-    pub(super) fn after(&self, asked: &Asked, answer: Answer) -> Answer {
+    pub(super) fn alter_response(
+        &self,
+        request: &CloudRequest,
+        response: CloudResponse,
+    ) -> CloudResponse {
         match self {
-            Self::ClockOff => answer.with(
+            Self::ClockOff => response.with(
                 "date",
                 &DateTimePrinter::new()
-                    .timestamp_to_rfc9110_string(&(Timestamp::now() + AHEAD))
+                    .timestamp_to_rfc9110_string(&(Timestamp::now() + CLOCK_SKEW))
                     .unwrap_or_default(),
             ),
-            _ if asked.signs_in() || answer.status != 200 => answer,
-            Self::CutOff => Answer { body: answer.body.slice(..answer.body.len() / 2), ..answer },
-            _ if asked.cloud == Cloud::Aws => {
-                answer.edited(|xml| self.in_xml(&asked.action(), xml))
+            _ if request.is_auth_request() || response.status != 200 => response,
+            Self::CutOff => {
+                CloudResponse { body: response.body.slice(..response.body.len() / 2), ..response }
             }
-            _ => answer.edited(|text| {
+            _ if request.cloud == Cloud::Aws => {
+                response.edited(|xml| self.in_xml(&request.action(), xml))
+            }
+            _ => response.edited(|text| {
                 let Ok(mut page) = serde_json::from_str::<Value>(text) else {
                     return text.to_owned();
                 };
@@ -216,17 +226,17 @@ impl Fault {
 }
 
 /// Returns the error response for expired credentials.
-pub(super) fn expired(asked: &Asked) -> Answer {
-    asked.error(
+pub(super) fn expired(request: &CloudRequest) -> CloudResponse {
+    request.error(
         [(400, "ExpiredToken"), (401, "authError"), (401, "ExpiredAuthenticationToken")],
         "The token has expired",
     )
 }
 
-fn is_timely(asked: &Asked) -> bool {
+fn is_signed_within_skew(request: &CloudRequest) -> bool {
     let signed =
-        Timestamp::strptime("%Y%m%dT%H%M%SZ%z", format!("{}+0000", asked.header("x-amz-date")));
+        Timestamp::strptime("%Y%m%dT%H%M%SZ%z", format!("{}+0000", request.header("x-amz-date")));
     signed.is_ok_and(|signed| {
-        signed.duration_since(Timestamp::now() + AHEAD).abs() < SignedDuration::from_mins(5)
+        signed.duration_since(Timestamp::now() + CLOCK_SKEW).abs() < SignedDuration::from_mins(5)
     })
 }

@@ -2,17 +2,17 @@
 
 use serde_json::json;
 
-use super::answers::{Answer, Asked, elements};
+use super::messages::{CloudRequest, CloudResponse, elements};
 
 /// Turns a `DescribeVolumeStatus` request into `DescribeVolumes`, from whose response the status is built.
-pub(super) fn volumes(asked: &Asked) -> Asked {
-    Asked {
-        body: asked.text().replace("DescribeVolumeStatus", "DescribeVolumes").into(),
-        ..asked.clone()
+pub(super) fn volumes(request: &CloudRequest) -> CloudRequest {
+    CloudRequest {
+        body: request.text().replace("DescribeVolumeStatus", "DescribeVolumes").into(),
+        ..request.clone()
     }
 }
 
-pub(super) fn volume_status(volumes: Answer) -> Answer {
+pub(super) fn volume_status(volumes: CloudResponse) -> CloudResponse {
     volumes.edited(|xml| {
         let item = |id| format!("<item><volumeId>{id}</volumeId><volumeStatus><status>ok</status></volumeStatus></item>");
         let items: String = elements(xml, "volumeId").into_iter().map(item).collect();
@@ -21,8 +21,8 @@ pub(super) fn volume_status(volumes: Answer) -> Answer {
 }
 
 /// Returns an empty list for collections that gcplocal does not implement.
-pub(super) fn of_google(asked: &Asked) -> Option<Answer> {
-    let is_lacking = ["operations", "backendServices", "instanceGroupManagers", "timeSeries"]
-        .contains(&asked.action().as_str());
-    is_lacking.then(|| Answer::json(200, &json!({"kind": "compute#list"})))
+pub(super) fn google_stub(request: &CloudRequest) -> Option<CloudResponse> {
+    let is_unimplemented = ["operations", "backendServices", "instanceGroupManagers", "timeSeries"]
+        .contains(&request.action().as_str());
+    is_unimplemented.then(|| CloudResponse::json(200, &json!({"kind": "compute#list"})))
 }

@@ -21,23 +21,23 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::{
     Cloud, Fault, Rule, SECRETS,
-    answers::{Answer, Asked, between},
     azure::Azure,
     faults, gaps,
+    messages::{CloudRequest, CloudResponse, between},
 };
 
 /// The node's own AWS access key.
 pub(super) const OWN_KEY: &str = "AKIAOFTHENODE";
 
 /// The backend that serves a cloud's requests.
-pub(super) enum Behind {
+pub(super) enum Backend {
     Server(String),
     Azure(Arc<Azure>),
 }
 
 /// Call counters since the last reset.
 #[derive(Debug, Clone, Default)]
-pub struct Count {
+pub struct CallCounts {
     /// Calls by action.
     pub calls: BTreeMap<String, u64>,
     /// Series requested from CloudWatch, which AWS would charge for.
@@ -45,7 +45,7 @@ pub struct Count {
     /// Calls that had no recorded response.
     pub fresh: u64,
     /// Calls affected by a fault.
-    pub struck: u64,
+    pub faulted: u64,
 }
 
 /// The running proxy. It stops on drop.
@@ -56,7 +56,7 @@ pub struct Proxy {
 }
 
 struct Shared {
-    behind: [Behind; 3],
+    behind: [Backend; 3],
     client: reqwest::Client,
     state: Mutex<State>,
     /// Incremented whenever the rules change.
@@ -66,18 +66,18 @@ struct Shared {
 #[derive(Default)]
 struct State {
     rules: Vec<Rule>,
-    count: Count,
+    count: CallCounts,
     /// Issued keys and tokens, each with its cloud and account.
     issued: HashMap<String, (Cloud, String)>,
     expired: HashSet<String>,
-    recorded: Option<HashMap<String, Answer>>,
+    recorded: Option<HashMap<String, CloudResponse>>,
 }
 
 impl Proxy {
-    pub(super) async fn start(behind: [Behind; 3]) -> Result<Self> {
+    pub(super) async fn start(backend: [Backend; 3]) -> Result<Self> {
         let client = reqwest::Client::builder().no_proxy().build()?;
         let shared = Arc::new(Shared {
-            behind,
+            behind: backend,
             client,
             state: Mutex::default(),
             changed: watch::Sender::new(0),
@@ -88,7 +88,10 @@ impl Proxy {
             urls.push(format!("http://{}", listener.local_addr()?));
             let router = Router::new().fallback(
                 async move |method: Method, uri: Uri, headers: HeaderMap, body: Bytes| {
-                    shared.answer(Asked { cloud, method, uri, headers, body }).await.into_response()
+                    shared
+                        .respond(CloudRequest { cloud, method, uri, headers, body })
+                        .await
+                        .into_response()
                 },
             );
             let serve = async {
@@ -112,13 +115,13 @@ impl Proxy {
 
     /// Returns the counters.
     #[must_use]
-    pub fn count(&self) -> Count {
+    pub fn count(&self) -> CallCounts {
         self.shared.state.lock().count.clone()
     }
 
     /// Returns the counters and resets them.
     #[must_use]
-    pub fn take_count(&self) -> Count {
+    pub fn take_count(&self) -> CallCounts {
         std::mem::take(&mut self.shared.state.lock().count)
     }
 
@@ -145,127 +148,129 @@ impl Shared {
         self.changed.send_modify(|changes| *changes += 1);
     }
 
-    async fn answer(&self, asked: Asked) -> Answer {
-        if asked.uri.path() == "/_faults" {
-            let read = serde_json::from_slice(&asked.body).map(|rules| self.set(rules));
+    async fn respond(&self, request: CloudRequest) -> CloudResponse {
+        if request.uri.path() == "/_faults" {
+            let read = serde_json::from_slice(&request.body).map(|rules| self.set(rules));
             return read.map_or_else(
-                |error| Answer::new(400, format!("{error}\n")),
-                |()| Answer::new(204, ""),
+                |error| CloudResponse::new(400, format!("{error}\n")),
+                |()| CloudResponse::new(204, ""),
             );
         }
         let mut changed = self.changed.subscribe();
-        let (faults, is_expired) = self.state.lock().strike(&asked);
+        let (faults, is_expired) = self.state.lock().match_faults(&request);
         if faults.contains(&Fault::Dark) {
             let _ = changed.changed().await;
-            return Answer::new(504, "");
+            return CloudResponse::new(504, "");
         }
         let instead = faults
             .iter()
-            .find_map(|fault| fault.instead(&asked))
-            .or_else(|| is_expired.then(|| faults::expired(&asked)));
-        let answer = match instead {
-            Some(answer) => answer,
-            None => self.recorded(&asked).await,
+            .find_map(|fault| fault.intercept(&request))
+            .or_else(|| is_expired.then(|| faults::expired(&request)));
+        let response = match instead {
+            Some(response) => response,
+            None => self.recorded(&request).await,
         };
-        faults.iter().fold(answer, |answer, fault| fault.after(&asked, answer))
+        faults.iter().fold(response, |response, fault| fault.alter_response(&request, response))
     }
 
-    async fn recorded(&self, asked: &Asked) -> Answer {
-        let key = self.state.lock().same_as(asked);
-        if let Some(answer) =
+    async fn recorded(&self, request: &CloudRequest) -> CloudResponse {
+        let key = self.state.lock().replay_key(request);
+        if let Some(response) =
             self.state.lock().recorded.as_ref().and_then(|recorded| recorded.get(&key))
         {
-            return answer.clone();
+            return response.clone();
         }
-        let answer =
-            self.fresh(asked).await.unwrap_or_else(|error| Answer::new(502, error.to_string()));
+        let response = self
+            .fresh(request)
+            .await
+            .unwrap_or_else(|error| CloudResponse::new(502, error.to_string()));
         let mut state = self.state.lock();
-        state.note_key(asked, &answer);
+        state.note_key(request, &response);
         state.count.fresh += 1;
         state
             .recorded
             .iter_mut()
-            .filter(|_| answer.status == 200)
-            .for_each(|recorded| drop(recorded.insert(key.clone(), answer.clone())));
-        answer
+            .filter(|_| response.status == 200)
+            .for_each(|recorded| drop(recorded.insert(key.clone(), response.clone())));
+        response
     }
 
-    async fn fresh(&self, asked: &Asked) -> Result<Answer> {
-        if asked.cloud != Cloud::Aws
-            && let Some(answer) = self.state.lock().at_the_door(asked)
+    async fn fresh(&self, request: &CloudRequest) -> Result<CloudResponse> {
+        if request.cloud != Cloud::Aws
+            && let Some(response) = self.state.lock().authenticate(request)
         {
-            return Ok(answer);
+            return Ok(response);
         }
-        match &self.behind[asked.cloud as usize] {
-            Behind::Azure(azure) => Ok(azure.answer(asked)),
-            Behind::Server(url) if asked.action() == "DescribeVolumeStatus" => {
-                Ok(gaps::volume_status(self.forward(url, &gaps::volumes(asked)).await?))
+        match &self.behind[request.cloud as usize] {
+            Backend::Azure(azure) => Ok(azure.respond(request)),
+            Backend::Server(url) if request.action() == "DescribeVolumeStatus" => {
+                Ok(gaps::volume_status(self.forward(url, &gaps::volumes(request)).await?))
             }
-            Behind::Server(url) => match gaps::of_google(asked) {
-                Some(answer) => Ok(answer),
-                None => self.forward(url, asked).await,
+            Backend::Server(url) => match gaps::google_stub(request) {
+                Some(response) => Ok(response),
+                None => self.forward(url, request).await,
             },
         }
     }
 
-    async fn forward(&self, url: &str, asked: &Asked) -> Result<Answer> {
+    async fn forward(&self, url: &str, asked: &CloudRequest) -> Result<CloudResponse> {
         let mut headers = asked.headers.clone();
         headers.remove("content-length");
         let request = self
             .client
             .request(asked.method.clone(), format!("{url}{}", asked.uri))
             .headers(headers);
-        let answer = request.body(asked.body.clone()).send().await?;
-        let (status, mut headers) = (answer.status().as_u16(), answer.headers().clone());
+        let response = request.body(asked.body.clone()).send().await?;
+        let (status, mut headers) = (response.status().as_u16(), response.headers().clone());
         headers.remove("date");
-        Ok(Answer { status, headers, body: answer.bytes().await? })
+        Ok(CloudResponse { status, headers, body: response.bytes().await? })
     }
 }
 
 impl State {
     /// Counts a call. Returns the faults that apply, and true if its credentials have expired.
-    fn strike(&mut self, asked: &Asked) -> (Vec<Fault>, bool) {
-        let (action, body) = (asked.action(), asked.text());
-        let account = self.issued.get(asked.credential()).map_or("", |(_, account)| account);
-        let places = [account, asked.header("authorization"), asked.uri.path(), &body];
-        let strikes = |rule: &&mut Rule| {
-            rule.cloud == asked.cloud
+    fn match_faults(&mut self, request: &CloudRequest) -> (Vec<Fault>, bool) {
+        let (action, body) = (request.action(), request.text());
+        let account = self.issued.get(request.credential()).map_or("", |(_, account)| account);
+        let places = [account, request.header("authorization"), request.uri.path(), &body];
+        let applies = |rule: &&mut Rule| {
+            rule.cloud == request.cloud
                 && rule.times != Some(0)
                 && places.iter().any(|place| place.contains(&rule.only))
         };
         let faults: Vec<Fault> = self
             .rules
             .iter_mut()
-            .filter(strikes)
+            .filter(applies)
             .map(|rule| {
                 rule.times = rule.times.map(|times| times - 1);
                 rule.fault.clone()
             })
             .collect();
-        self.count.struck += u64::from(!faults.is_empty());
+        self.count.faulted += u64::from(!faults.is_empty());
         self.count.series +=
             if action == "GetMetricData" { body.matches("MetricName").count() as u64 } else { 0 };
         *self.count.calls.entry(action).or_default() += 1;
-        (faults, self.expired.contains(asked.credential()))
+        (faults, self.expired.contains(request.credential()))
     }
 
     /// Returns the key under which a call's response is recorded. It omits access keys, session names and times, which
     /// vary between runs.
-    fn same_as(&self, asked: &Asked) -> String {
-        let (action, body) = (asked.action(), asked.text());
+    fn replay_key(&self, request: &CloudRequest) -> String {
+        let (action, body) = (request.action(), request.text());
         let what = match action.as_str() {
             "AssumeRole" => between(&body, "RoleArn=", "&").unwrap_or_default().to_owned(),
             "GetMetricData" => body.matches("MetricName").count().to_string(),
             _ => body,
         };
-        let account = self.issued.get(asked.credential()).map_or("", |(_, account)| account);
-        let program = asked.header("user-agent").split('/').next().unwrap_or_default();
-        format!("{program} {account} {} {action} {what}", asked.uri)
+        let account = self.issued.get(request.credential()).map_or("", |(_, account)| account);
+        let program = request.header("user-agent").split('/').next().unwrap_or_default();
+        format!("{program} {account} {} {action} {what}", request.uri)
     }
 
-    fn note_key(&mut self, asked: &Asked, answer: &Answer) {
-        if asked.action() == "AssumeRole" {
-            let xml = String::from_utf8_lossy(&answer.body);
+    fn note_key(&mut self, request: &CloudRequest, response: &CloudResponse) {
+        if request.action() == "AssumeRole" {
+            let xml = String::from_utf8_lossy(&response.body);
             let found =
                 between(&xml, "<AccessKeyId>", "<").zip(between(&xml, "arn:aws:sts::", ":"));
             self.issued.extend(
@@ -275,19 +280,19 @@ impl State {
     }
 
     /// Issues a token, or rejects a call that has no valid one.
-    fn at_the_door(&mut self, asked: &Asked) -> Option<Answer> {
-        let is_known = if asked.signs_in() {
-            asked.cloud == Cloud::Google || asked.text().contains(SECRETS[1])
+    fn authenticate(&mut self, request: &CloudRequest) -> Option<CloudResponse> {
+        let is_known = if request.is_auth_request() {
+            request.cloud == Cloud::Google || request.text().contains(SECRETS[1])
         } else {
-            self.issued.contains_key(asked.credential())
+            self.issued.contains_key(request.credential())
         };
         if !is_known {
-            return Fault::Revoked.instead(asked);
+            return Fault::Revoked.intercept(request);
         }
-        asked.signs_in().then(|| {
+        request.is_auth_request().then(|| {
             let token = format!("token-{}", self.issued.len());
-            self.issued.insert(token.clone(), (asked.cloud, String::new()));
-            Answer::json(
+            self.issued.insert(token.clone(), (request.cloud, String::new()));
+            CloudResponse::json(
                 200,
                 &json!({"access_token": token, "token_type": "Bearer", "expires_in": 3_600}),
             )

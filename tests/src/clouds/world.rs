@@ -79,7 +79,7 @@ impl Clouds {
             )
             .await?,
         );
-        balancer(&home, [&aws["web-1"], &aws["web-2"]]).await?;
+        create_load_balancer(&home, [&aws["web-1"], &aws["web-2"]]).await?;
         let database = [
             ("DBInstanceIdentifier", "orders"),
             ("Engine", "postgres"),
@@ -102,7 +102,7 @@ impl Clouds {
         ];
         home.call(("autoscaling", "CreateAutoScalingGroup"), &group, "").await?;
         let world = World { aws };
-        measure(&home, &world).await?;
+        write_cpu_metrics(&home, &world).await?;
         self.deliver_bill(&world, "first", 1.0).await?;
         Ok(world)
     }
@@ -143,8 +143,8 @@ impl Clouds {
     /// # Errors
     ///
     /// Fails if an example is missing from the directory.
-    pub fn add_azure_examples(&self, folder: &Path) -> Result<()> {
-        self.azure.add_examples(folder)
+    pub fn add_azure_examples(&self, directory: &Path) -> Result<()> {
+        self.azure.add_examples(directory)
     }
 
     async fn fill_google(&self) -> Result<()> {
@@ -213,7 +213,7 @@ impl Clouds {
     }
 }
 
-async fn balancer(home: &Moto, targets: [&str; 2]) -> Result<()> {
+async fn create_load_balancer(home: &Moto, targets: [&str; 2]) -> Result<()> {
     const ELB: &str = "elasticloadbalancing";
     let subnets = home.call(("ec2", "DescribeSubnets"), &[], "subnetId").await?;
     let network = home.make(("ec2", "DescribeVpcs"), &[], "vpcId").await?;
@@ -253,7 +253,7 @@ async fn balancer(home: &Moto, targets: [&str; 2]) -> Result<()> {
 }
 
 /// Writes CPU metrics for the last four days and the next hour: `web-1` is busy and `batch-1` idle.
-async fn measure(home: &Moto, world: &World) -> Result<()> {
+async fn write_cpu_metrics(home: &Moto, world: &World) -> Result<()> {
     let (minutes, soon) = (Millis::from_secs(300), now().plus(Millis::from_secs(3_600)));
     let times = (0..24)
         .map(|n| soon.minus(minutes.times(n)))

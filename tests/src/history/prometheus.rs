@@ -52,7 +52,7 @@ impl Prometheus {
         let is_ready = async || {
             reqwest::get(format!("http://{address}/-/ready"))
                 .await
-                .is_ok_and(|answer| answer.status().is_success())
+                .is_ok_and(|response| response.status().is_success())
         };
         process.until_ready(Duration::from_secs(60), is_ready).await?;
         Ok(Self { api: Api::at(&address), process, directory })

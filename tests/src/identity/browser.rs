@@ -9,7 +9,7 @@ use reqwest::{
 };
 
 /// Maximum number of pages and redirects in one sign-in.
-const STEPS: usize = 20;
+const MAX_STEPS: usize = 20;
 
 /// An HTTP client with a cookie store.
 #[derive(Debug)]
@@ -47,10 +47,10 @@ impl Browser {
     /// Fails if the provider returns neither a form nor a redirect.
     pub async fn sign_in(&mut self, at: &Url, account: &str, back: &Url) -> Result<Url> {
         let mut request = self.http.get(at.clone()).build()?;
-        for _ in 0..STEPS {
+        for _ in 0..MAX_STEPS {
             let here = request.url().clone();
-            let answer = self.send(request).await?;
-            if let Some(location) = answer.headers().get(LOCATION) {
+            let response = self.send(request).await?;
+            if let Some(location) = response.headers().get(LOCATION) {
                 let next = here.join(location.to_str()?)?;
                 if next.as_str().starts_with(back.as_str()) {
                     return Ok(next);
@@ -58,8 +58,8 @@ impl Browser {
                 request = self.http.get(next).build()?;
                 continue;
             }
-            let status = answer.status();
-            let page = answer.text().await?;
+            let status = response.status();
+            let page = response.text().await?;
             let form = form(&page).with_context(|| format!("{here} returned {status}: {page}"))?;
             let (action, prompt) = form;
             let body = format!("prompt={prompt}&login={account}&password=any");
@@ -79,11 +79,11 @@ impl Browser {
         if !cookies.is_empty() {
             request.headers_mut().insert(COOKIE, cookies.join("; ").parse()?);
         }
-        let answer = self.http.execute(request).await?;
-        for cookie in answer.headers().get_all(SET_COOKIE) {
+        let response = self.http.execute(request).await?;
+        for cookie in response.headers().get_all(SET_COOKIE) {
             self.cookies.parse(cookie.to_str()?, &url)?;
         }
-        Ok(answer)
+        Ok(response)
     }
 }
 

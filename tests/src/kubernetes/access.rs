@@ -114,8 +114,8 @@ impl Access {
     }
 
     /// Writes a kubeconfig for `user`, optionally through another address.
-    pub(super) fn kubeconfig_by(&self, user: User, way: Option<SocketAddr>) -> Result<PathBuf> {
-        let server = way.unwrap_or(self.server);
+    pub(super) fn kubeconfig_via(&self, user: User, proxy: Option<SocketAddr>) -> Result<PathBuf> {
+        let server = proxy.unwrap_or(self.server);
         let name = format!("{}-{}.kubeconfig", user.name(), server.port());
         self.write(&name, &self.config_of(user, server))?;
         Ok(self.directory.join(name))
@@ -142,7 +142,7 @@ impl Access {
     }
 
     /// The API server's flags. The TLS key also signs service account tokens.
-    pub(super) fn of_server(&self) -> Vec<String> {
+    pub(super) fn server_flags(&self) -> Vec<String> {
         let mut settings = self.certificate().to_vec();
         settings.extend([
             self.file("token-auth-file", "tokens.csv"),

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::objects::condition;
 
 /// Request timeout.
-const ANSWER: Duration = Duration::from_secs(20);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// An API server client for one user.
 #[derive(Debug, Clone)]
@@ -23,14 +23,15 @@ pub struct Api {
 impl Api {
     pub(super) fn new(url: String, token: &str, certificate: &str) -> Result<Self> {
         let certificate = Certificate::from_pem(certificate.as_bytes())?;
-        let http = Client::builder().tls_certs_only([certificate]).timeout(ANSWER).build()?;
+        let http =
+            Client::builder().tls_certs_only([certificate]).timeout(REQUEST_TIMEOUT).build()?;
         Ok(Self { url, token: token.to_owned(), http })
     }
 
     /// Returns true if an unauthenticated request to a component's health URL succeeds.
-    pub(super) async fn is_well(&self, health: &str) -> bool {
-        let answer = self.http.get(health).send().await;
-        answer.is_ok_and(|answer| answer.status().is_success())
+    pub(super) async fn is_healthy(&self, health: &str) -> bool {
+        let response = self.http.get(health).send().await;
+        response.is_ok_and(|response| response.status().is_success())
     }
 
     /// Reads an object or a list.
@@ -81,9 +82,9 @@ impl Api {
         Ok(())
     }
 
-    async fn change(&self, path: &str, way: &str, change: &Value) -> Result<Value> {
+    async fn change(&self, path: &str, patch_type: &str, change: &Value) -> Result<Value> {
         let request = self.request(Method::PATCH, path);
-        let request = request.header("content-type", format!("application/{way}+json"));
+        let request = request.header("content-type", format!("application/{patch_type}+json"));
         send(request.body(change.to_string())).await
     }
 
@@ -102,11 +103,11 @@ impl Api {
 }
 
 async fn send(request: RequestBuilder) -> Result<Value> {
-    let answer = request.send().await?;
-    let status = answer.status();
-    let answer: Value = answer.json().await?;
-    ensure!(status.is_success(), "{status}: {}", answer["message"]);
-    Ok(answer)
+    let response = request.send().await?;
+    let status = response.status();
+    let response: Value = response.json().await?;
+    ensure!(status.is_success(), "{status}: {}", response["message"]);
+    Ok(response)
 }
 
 /// Returns an object's API path, or `None` if `apiVersion`, `kind` or the name is missing.
@@ -135,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_object_lies_where_its_kind_says() {
+    fn object_paths_are_derived_from_version_and_kind() {
         let object = |version: &str, kind: &str, namespace: Option<&str>| {
             let metadata = json!({"name": "x", "namespace": namespace});
             path(&json!({"apiVersion": version, "kind": kind, "metadata": metadata}))

@@ -12,12 +12,12 @@ use crate::ports::free_port;
 
 /// kwok stages that define the behaviour of simulated nodes and pods.
 const STAGES: &str = include_str!("stages.yaml");
-/// Lease duration of simulated nodes, in seconds. A node renews four times per lease, and is marked dead after `SILENT`
+/// Lease duration of simulated nodes, in seconds. A node renews four times per lease, and is marked dead after `GRACE_PERIOD_SECONDS`
 /// seconds without a renewal.
-const LEASE: u32 = 8;
-const SILENT: u32 = 12;
+const LEASE_SECONDS: u32 = 8;
+const GRACE_PERIOD_SECONDS: u32 = 12;
 /// Raises the client-side rate limits of the controllers and the scheduler, which would slow tests down.
-const UNHINDERED: [&str; 2] = ["--kube-api-qps=1000", "--kube-api-burst=1000"];
+const HIGH_RATE_LIMITS: [&str; 2] = ["--kube-api-qps=1000", "--kube-api-burst=1000"];
 
 /// A control plane component. Variants are in shutdown order: clients, API server, etcd.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -84,7 +84,7 @@ impl Settings<'_> {
             Part::Server => self.server(command, port),
             Part::Controllers => {
                 self.client(command, port).arg("--node-monitor-period=1s");
-                command.arg(format!("--node-monitor-grace-period={SILENT}s"));
+                command.arg(format!("--node-monitor-grace-period={GRACE_PERIOD_SECONDS}s"));
             }
             Part::Scheduler => {
                 self.client(command, port);
@@ -104,7 +104,7 @@ impl Settings<'_> {
     }
 
     fn server(&self, command: &mut Command, port: u16) {
-        command.args(self.access.of_server()).arg(format!("--secure-port={port}"));
+        command.args(self.access.server_flags()).arg(format!("--secure-port={port}"));
         command.arg(format!("--etcd-servers={}", self.store)).args([
             "--bind-address=127.0.0.1",
             // Documentation addresses (RFC 5737), so that connections to them reach nothing.
@@ -117,7 +117,7 @@ impl Settings<'_> {
     }
 
     fn client<'a>(&self, command: &'a mut Command, port: u16) -> &'a mut Command {
-        command.args(["--leader-elect=false", "--bind-address=127.0.0.1"]).args(UNHINDERED);
+        command.args(["--leader-elect=false", "--bind-address=127.0.0.1"]).args(HIGH_RATE_LIMITS);
         command.arg(format!("--secure-port={port}")).args(self.access.certificate());
         command.arg("--kubeconfig").arg(self.access.kubeconfig())
     }
@@ -129,7 +129,7 @@ impl Settings<'_> {
         command.arg("--kubeconfig").arg(self.access.kubeconfig()).arg("--config").arg(stages);
         command.arg(format!("--server-address=127.0.0.1:{port}"));
         command.arg(format!("--manage-nodes-with-label-selector={key}={value}"));
-        command.arg(format!("--node-lease-duration-seconds={LEASE}"));
+        command.arg(format!("--node-lease-duration-seconds={LEASE_SECONDS}"));
         // Reserved benchmarking addresses (RFC 2544), likewise unused.
         command.args(["--node-ip=198.18.0.1", "--cidr=198.19.0.1/16"]);
         Ok(())

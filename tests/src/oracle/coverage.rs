@@ -27,17 +27,20 @@ impl Ledger {
     /// # Errors
     ///
     /// Names the field that violates the contract.
-    pub fn parse(answer: &Value) -> Result<Self> {
+    pub fn parse(response: &Value) -> Result<Self> {
         let count = |name: &str| {
-            answer[name].as_u64().with_context(|| format!("no count `{name}` in {answer}"))
+            response[name].as_u64().with_context(|| format!("no count `{name}` in {response}"))
         };
         let missed =
-            answer["missed"].as_object().with_context(|| format!("no `missed` in {answer}"))?;
+            response["missed"].as_object().with_context(|| format!("no `missed` in {response}"))?;
         let missed = missed.iter().map(|(reason, n)| {
             Ok((reason.clone(), n.as_u64().with_context(|| format!("{reason} is {n}"))?))
         });
         Ok(Self {
-            to: answer["to"].as_str().with_context(|| format!("no `to` in {answer}"))?.to_owned(),
+            to: response["to"]
+                .as_str()
+                .with_context(|| format!("no `to` in {response}"))?
+                .to_owned(),
             expected: count("expected")?,
             ok: count("ok")?,
             failed: count("failed")?,
@@ -63,11 +66,11 @@ impl Ledger {
 /// # Errors
 ///
 /// Fails, showing the response, if the counts are inconsistent.
-pub fn adds_up(answer: &Value) -> Result<Ledger> {
-    let ledger = Ledger::parse(answer)?;
+pub fn adds_up(response: &Value) -> Result<Ledger> {
+    let ledger = Ledger::parse(response)?;
     let recorded = ledger.ok + ledger.failed + ledger.missed_total();
-    ensure!(ledger.expected == recorded, "the ledger has {recorded} slots: {answer}");
-    let ratio = answer["uptime_ratio"].as_f64().context("no uptime_ratio")?;
+    ensure!(ledger.expected == recorded, "the ledger has {recorded} slots: {response}");
+    let ratio = response["uptime_ratio"].as_f64().context("no uptime_ratio")?;
     #[expect(clippy::cast_precision_loss, reason = "counts of slots are far below 2^53")]
     let share = if ledger.expected == 0 {
         1.0
@@ -85,11 +88,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn semantics_7_a_sum_that_is_off_by_one_is_found() {
-        let mut answer = json!({"from": "a", "to": "b", "expected": 10, "ok": 7, "failed": 2,
+    fn semantics_7_an_off_by_one_sum_is_detected() {
+        let mut response = json!({"from": "a", "to": "b", "expected": 10, "ok": 7, "failed": 2,
             "missed": {"restart": 1}, "uptime_ratio": 0.9});
-        assert_eq!(adds_up(&answer).unwrap().missed_for("restart"), 1);
-        answer["ok"] = json!(6);
-        assert!(adds_up(&answer).is_err());
+        assert_eq!(adds_up(&response).unwrap().missed_for("restart"), 1);
+        response["ok"] = json!(6);
+        assert!(adds_up(&response).is_err());
     }
 }

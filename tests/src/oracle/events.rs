@@ -12,11 +12,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 /// One incarnation of a resource: its subject and incarnation id.
-type Life = (String, String);
+type IncarnationKey = (String, String);
 
 /// The fields of an event that the checks need.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Told {
+pub struct ParsedEvent {
     /// The CloudEvents id.
     pub id: String,
     /// The last part of the type: `declared`, `updated` or `removed`.
@@ -47,7 +47,7 @@ pub struct Told {
 #[derive(Debug, Clone, Default)]
 pub struct EventFile {
     /// The events, in file order.
-    pub events: Vec<Told>,
+    pub events: Vec<ParsedEvent>,
 }
 
 impl EventFile {
@@ -73,7 +73,7 @@ impl EventFile {
         ensure!(text.is_empty() || text.ends_with('\n'), "the last line is torn");
         let events = text.lines().enumerate().map(|(n, line)| {
             let value = serde_json::from_str(line).with_context(|| format!("line {}", n + 1))?;
-            Told::parse(&value).with_context(|| format!("line {}: {line}", n + 1))
+            ParsedEvent::parse(&value).with_context(|| format!("line {}: {line}", n + 1))
         });
         Ok(Self { events: events.collect::<Result<_>>()? })
     }
@@ -84,57 +84,61 @@ impl EventFile {
     ///
     /// Fails if two files have different events at the same shard and offset.
     pub fn merge(files: &[Self]) -> Result<(Self, usize)> {
-        let mut places: BTreeMap<(u64, u64), &Told> = BTreeMap::new();
-        let mut repeats = 0;
+        let mut by_position: BTreeMap<(u64, u64), &ParsedEvent> = BTreeMap::new();
+        let mut duplicates = 0;
         for event in files.iter().flat_map(|file| &file.events) {
-            if let Some(known) = places.insert((event.shard, event.offset), event) {
+            if let Some(known) = by_position.insert((event.shard, event.offset), event) {
                 ensure!(known == event, "two different events at one offset: {known} and {event}");
-                repeats += 1;
+                duplicates += 1;
             }
         }
-        let events = places.into_values().cloned().collect();
-        Ok((Self { events }, repeats))
+        let events = by_position.into_values().cloned().collect();
+        Ok((Self { events }, duplicates))
     }
 
     /// The events of one resource, in order.
     #[must_use]
-    pub fn of(&self, id: &str) -> Vec<&Told> {
+    pub fn of(&self, id: &str) -> Vec<&ParsedEvent> {
         self.events.iter().filter(|event| event.subject == id).collect()
     }
 
     /// The highest sequence number of each resource incarnation.
     #[must_use]
-    pub fn last_sequences(&self) -> BTreeMap<Life, u64> {
-        self.events.iter().map(|event| (event.life(), event.sequence)).collect()
+    pub fn last_sequences(&self) -> BTreeMap<IncarnationKey, u64> {
+        self.events.iter().map(|event| (event.incarnation_key(), event.sequence)).collect()
     }
 
     /// Returns all violations of SEMANTICS 8 to 11. Applies to the file of a single node whose sink has existed since
     /// bootstrap.
     #[must_use]
     pub fn violations(&self) -> Vec<String> {
-        let mut wrong = Vec::new();
+        let mut violations = Vec::new();
         let mut ids = BTreeSet::new();
         let mut offsets: BTreeMap<u64, u64> = BTreeMap::new();
-        let mut lives: BTreeMap<Life, &Told> = BTreeMap::new();
+        let mut incarnations: BTreeMap<IncarnationKey, &ParsedEvent> = BTreeMap::new();
         for event in &self.events {
             if !ids.insert(event.id.as_str()) {
-                wrong.push(format!("duplicate: {event}"));
+                violations.push(format!("duplicate: {event}"));
             }
             let next = offsets.get(&event.shard).map_or(1, |last| last + 1);
             if event.offset != next {
-                wrong.push(format!("shard {}: expected offset {next}: {event}", event.shard));
+                violations.push(format!("shard {}: expected offset {next}: {event}", event.shard));
             }
             offsets.insert(event.shard, event.offset);
-            wrong.extend(event.follows(lives.insert(event.life(), event)));
+            violations
+                .extend(event.check_follows(incarnations.insert(event.incarnation_key(), event)));
         }
-        wrong
+        violations
     }
 }
 
-impl Told {
+impl ParsedEvent {
     fn parse(value: &Value) -> Result<Self> {
         let text = |name: &str| {
-            value[name].as_str().map(str::to_owned).with_context(|| format!("no string field {name}"))
+            value[name]
+                .as_str()
+                .map(str::to_owned)
+                .with_context(|| format!("no string field {name}"))
         };
         let number = |name: &str| {
             let found = &value[name];
@@ -147,7 +151,9 @@ impl Told {
         ensure!(status["resource_id"] == value["subject"], "the subject differs from resource_id");
         ensure!(status["metrics"]["pod_count"].is_u64(), "pod_count is not a number");
         let kind = text("type")?;
-        let kind = kind.strip_prefix("io.bellwether.infrastructure.").context("unknown event type prefix")?;
+        let kind = kind
+            .strip_prefix("io.bellwether.infrastructure.")
+            .context("unknown event type prefix")?;
         let kind = kind.split('.').nth(1).context("the event type is too short")?;
         Ok(Self {
             id: text("id")?,
@@ -167,15 +173,16 @@ impl Told {
 
     /// The resource incarnation that the event belongs to.
     #[must_use]
-    pub fn life(&self) -> Life {
+    pub fn incarnation_key(&self) -> IncarnationKey {
         (self.subject.clone(), self.incarnation.clone())
     }
 
     /// Checks this event against its predecessor in the same incarnation, and returns any violation.
-    fn follows(&self, before: Option<&Self>) -> Option<String> {
+    fn check_follows(&self, before: Option<&Self>) -> Option<String> {
         let Some(before) = before else {
             let begins = self.sequence == 1 && self.kind == "declared";
-            return (!begins).then(|| format!("an incarnation does not start with its declaration: {self}"));
+            return (!begins)
+                .then(|| format!("an incarnation does not start with its declaration: {self}"));
         };
         if self.sequence != before.sequence + 1 {
             return Some(format!("does not follow sequence {}: {self}", before.sequence));
@@ -199,7 +206,7 @@ impl Told {
     }
 }
 
-impl std::fmt::Display for Told {
+impl std::fmt::Display for ParsedEvent {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(
             f,
@@ -222,8 +229,8 @@ impl std::fmt::Display for Told {
 mod tests {
     use super::*;
 
-    fn told(offset: u64, sequence: u64, status: &str, previous: Option<&str>) -> Told {
-        Told {
+    fn event(offset: u64, sequence: u64, status: &str, previous: Option<&str>) -> ParsedEvent {
+        ParsedEvent {
             id: format!("{offset}"),
             kind: if sequence == 1 { "declared" } else { "updated" }.to_owned(),
             subject: "a".to_owned(),
@@ -239,16 +246,16 @@ mod tests {
         }
     }
 
-    fn file() -> Vec<Told> {
+    fn file() -> Vec<ParsedEvent> {
         vec![
-            told(1, 1, "UNKNOWN", None),
-            told(2, 2, "HEALTHY", Some("UNKNOWN")),
-            told(3, 3, "CRITICAL", Some("HEALTHY")),
+            event(1, 1, "UNKNOWN", None),
+            event(2, 2, "HEALTHY", Some("UNKNOWN")),
+            event(3, 3, "CRITICAL", Some("HEALTHY")),
         ]
     }
 
     #[test]
-    fn semantics_8_to_11_gaps_inversions_and_repeats_are_found() {
+    fn semantics_8_to_11_gaps_reordering_and_duplicates_are_detected() {
         assert!(EventFile { events: file() }.violations().is_empty());
         let mut gap = file();
         gap.remove(1);
@@ -272,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn a_torn_line_is_named() {
+    fn a_torn_line_is_reported() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("events.jsonl");
         std::fs::write(&path, "{\"specversion\":\"1.0\"").unwrap();

@@ -9,10 +9,10 @@ use std::time::{Duration, Instant};
 use crate::{oracle::Ledger, targets::Probe};
 
 /// Reasons for which a slot can be missed even though its probe was sent.
-const AFTER_SENDING: [&str; 3] = ["changed", "crashed", "takeover"];
+const MISSED_AFTER_SENDING: [&str; 3] = ["changed", "crashed", "takeover"];
 
 /// How long after a kill a target may still read a request from its socket buffer.
-const IN_THE_SOCKET: Duration = Duration::from_millis(200);
+const SOCKET_DELAY: Duration = Duration::from_millis(200);
 
 /// The timing needed to bound the probe counts.
 #[derive(Debug, Clone)]
@@ -28,7 +28,7 @@ pub struct Bounds {
 /// Returns the violations in one resource's counts. `probes` is the target's log, read *after* the ledger.
 #[must_use]
 pub fn within_bounds(id: &str, ledger: &Ledger, probes: &[Probe], bounds: &Bounds) -> Vec<String> {
-    let mut wrong = Vec::new();
+    let mut violations = Vec::new();
     let received = count(probes, |_| true);
     let (up, down) = (count(probes, |p| p.up), count(probes, |p| !p.up));
     for (what, counted, seen) in [
@@ -37,25 +37,25 @@ pub fn within_bounds(id: &str, ledger: &Ledger, probes: &[Probe], bounds: &Bound
         ("failed results", ledger.failed, down),
     ] {
         if counted > seen {
-            wrong.push(format!("{id}: {counted} {what}, but the target served {seen}"));
+            violations.push(format!("{id}: {counted} {what}, but the target served {seen}"));
         }
     }
     let settled = count(probes, |p| p.at <= bounds.settled);
     let at_kills = count(probes, |p| bounds.was_in_flight(p.at));
-    let sent: u64 = AFTER_SENDING.iter().map(|reason| ledger.missed_for(reason)).sum();
-    let most = ledger.ok + ledger.failed + sent + at_kills;
-    if settled > most {
-        wrong.push(format!(
-            "{id}: the target received {settled} probes, the ledger accounts for {most} ({ledger:?}, {at_kills} \
+    let sent: u64 = MISSED_AFTER_SENDING.iter().map(|reason| ledger.missed_for(reason)).sum();
+    let accounted = ledger.ok + ledger.failed + sent + at_kills;
+    if settled > accounted {
+        violations.push(format!(
+            "{id}: the target received {settled} probes, the ledger accounts for {accounted} ({ledger:?}, {at_kills} \
              in flight at kills)"
         ));
     }
-    wrong
+    violations
 }
 
 impl Bounds {
     fn was_in_flight(&self, at: Instant) -> bool {
-        let near = |kill: &Instant| at <= *kill + IN_THE_SOCKET && at + self.in_flight >= *kill;
+        let near = |kill: &Instant| at <= *kill + SOCKET_DELAY && at + self.in_flight >= *kill;
         self.kills.iter().any(near)
     }
 }
@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn semantics_7_counts_that_no_target_can_confirm_are_found() {
+    fn semantics_7_counts_that_disagree_with_the_target_are_detected() {
         let start = Instant::now();
         let at = |ms| start + Duration::from_millis(ms);
         let probes =

@@ -26,7 +26,7 @@ pub(super) async fn http(listener: TcpListener, targets: Vec<Arc<Target>>) {
 pub(super) async fn tcp(listener: TcpListener, target: Arc<Target>) {
     let mut connections = JoinSet::new();
     while let Some(mut stream) = accept(&listener, &mut connections).await {
-        let banner: &[u8] = if target.probed() { b"ok\n" } else { b"down\n" };
+        let banner: &[u8] = if target.record_probe() { b"ok\n" } else { b"down\n" };
         connections.spawn(async move {
             let _ = stream.write_all(banner).await;
             let _ = stream.shutdown().await;
@@ -42,17 +42,18 @@ async fn accept(listener: &TcpListener, connections: &mut JoinSet<()>) -> Option
 async fn http_connection(mut stream: TcpStream, targets: Arc<[Arc<Target>]>) {
     let mut unread = Vec::new();
     while let Some(head) = read_head(&mut stream, &mut unread).await {
-        let up = path_number(&head).and_then(|n| targets.get(n)).map(|target| target.probed());
+        let up =
+            path_number(&head).and_then(|n| targets.get(n)).map(|target| target.record_probe());
         let (status, body) = match up {
             Some(true) => ("200 OK", "ok"),
             Some(false) => ("503 Service Unavailable", "down"),
             None => ("404 Not Found", "no such target"),
         };
-        let answer = format!(
+        let response = format!(
             "HTTP/1.1 {status}\r\ncontent-type: text/plain\r\ncontent-length: {}\r\n\r\n{body}",
             body.len()
         );
-        if stream.write_all(answer.as_bytes()).await.is_err() {
+        if stream.write_all(response.as_bytes()).await.is_err() {
             return;
         }
     }
@@ -82,7 +83,7 @@ mod tests {
     use crate::targets::{Protocol, Targets};
 
     #[tokio::test]
-    async fn every_probe_is_logged_with_the_answer_that_it_got() {
+    async fn every_probe_is_logged_with_its_response() {
         let targets = Targets::start(Protocol::Http, 2).await.unwrap();
         targets.target(1).set_up(false);
         let http = reqwest::Client::builder().no_proxy().build().unwrap();
@@ -94,7 +95,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_stopped_target_refuses_and_comes_back_on_its_port() {
+    async fn a_stopped_target_closes_its_port_and_restarts_on_it() {
         let mut targets = Targets::start(Protocol::Tcp, 1).await.unwrap();
         let address = targets.address(0);
         targets.stop().await;

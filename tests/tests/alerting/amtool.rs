@@ -42,8 +42,7 @@ fn route(random: &mut StdRng, depth: u32) -> Value {
 }
 
 #[tokio::test]
-async fn integration_alertmanager_two_hundred_trees_route_as_they_do_in_alertmanager() -> Result<()>
-{
+async fn integration_alertmanager_two_hundred_random_routing_trees_match_amtool() -> Result<()> {
     let Some(amtool) = program("amtool").await else { return Ok(()) };
     let (ours, (seed, mut random), mut several) = (binary::path()?, control::seeded("trees"), 0);
     for _ in 0..200 {
@@ -57,12 +56,12 @@ async fn integration_alertmanager_two_hundred_trees_route_as_they_do_in_alertman
             labels.retain(|label| !label.ends_with("=\"\""));
             let labels: Vec<&str> =
                 labels.iter().map(String::as_str).chain(["alertname=Test"]).collect();
-            let theirs = printed(run(
+            let theirs = stdout_of(run(
                 &amtool,
                 &[&["config", "routes", "test", "--config.file=routes.yml"], &labels[..]].concat(),
                 files.0.path(),
             )?)?;
-            let found = printed(run(
+            let found = stdout_of(run(
                 &ours,
                 &[&["route", "test", "-f", "routes.yml"], &labels[..]].concat(),
                 files.0.path(),
@@ -83,8 +82,8 @@ async fn integration_alertmanager_two_hundred_trees_route_as_they_do_in_alertman
 }
 
 #[tokio::test]
-async fn integration_alertmanager_a_file_that_amtool_refuses_is_refused_with_its_line() -> Result<()>
-{
+async fn integration_alertmanager_a_file_that_amtool_rejects_is_rejected_with_a_line_number()
+-> Result<()> {
     let Some(amtool) = program("amtool").await else { return Ok(()) };
     let (ours, files) = (binary::path()?, Files(tempfile::tempdir()?));
     files.write("broken.tmpl", "{{ define \"a\" }}{{ nope }}{{ end }}")?;
@@ -150,38 +149,38 @@ async fn integration_alertmanager_a_file_that_amtool_refuses_is_refused_with_its
         .chain(routes.map(routed))
         .chain(receivers.map(received))
         .chain(intervals.map(timed));
-    let sound = timed(
+    let valid = timed(
         "weekdays: ['friday:monday'], days_of_month: ['1:-1'], times: [{start_time: 09:00, end_time: '24:00'}]",
     );
-    for (text, is_sound) in all.map(|text| (text, false)).chain([(sound, true)]) {
+    for (text, is_valid) in all.map(|text| (text, false)).chain([(valid, true)]) {
         files.write("routes.yml", &text)?;
         ensure!(
             run(&amtool, &["check-config", "routes.yml"], files.0.path())?.status.success()
-                == is_sound,
+                == is_valid,
             "amtool disagrees: {text}"
         );
         let found = run(&ours, &["check", "routes", "routes.yml"], files.0.path())?;
-        let told = String::from_utf8(found.stderr)?;
+        let stderr = String::from_utf8(found.stderr)?;
         ensure!(
-            found.status.success() == is_sound && (is_sound || told.starts_with("routes.yml:")),
-            "{text}: {told}"
+            found.status.success() == is_valid && (is_valid || stderr.starts_with("routes.yml:")),
+            "{text}: {stderr}"
         );
     }
     Ok(())
 }
 
 #[tokio::test]
-async fn integration_alertmanager_amtool_adds_and_lists_alerts_and_sets_changes_and_ends_a_silence()
+async fn integration_alertmanager_amtool_adds_and_lists_alerts_and_creates_updates_and_expires_a_silence()
 -> Result<()> {
     let Some(amtool) = program("amtool").await else { return Ok(()) };
-    let to = willing()?;
+    let to = ok_receiver()?;
     let files = Files::new(
         json!({"route": {"group_by": ["alertname"]}, "receivers": [webhook("team", &to)]}),
     )?;
     let mut node = Node::start(&files.config(json!({}))).await?;
     let url = format!("--alertmanager.url=http://{}", node.address());
     let ask = |arguments: &[&str]| {
-        printed(run(&amtool, &[&[&*url], arguments].concat(), files.0.path())?)
+        stdout_of(run(&amtool, &[&[&*url], arguments].concat(), files.0.path())?)
             .map(|text| text.trim().to_owned())
     };
     let id = ask(&[
@@ -194,10 +193,10 @@ async fn integration_alertmanager_amtool_adds_and_lists_alerts_and_sets_changes_
     ])?;
     ask(&["alert", "add", "Quiet", "team=shop"])?;
     ask(&["alert", "add", "Loud"])?;
-    says(&node, &["why-not", "Loud"], "was notified").await?;
+    wait_for_output(&node, &["why-not", "Loud"], "was notified").await?;
     node.kill()?;
     node.launch().await?;
-    says(&node, &["why-not", "Quiet"], "silenced by ann").await?;
+    wait_for_output(&node, &["why-not", "Quiet"], "silenced by ann").await?;
     let (loud, quiet) =
         (ask(&["alert", "query"])?, ask(&["alert", "query", "--silenced", "team=shop"])?);
     ensure!(
@@ -209,7 +208,10 @@ async fn integration_alertmanager_amtool_adds_and_lists_alerts_and_sets_changes_
         (ask(&["silence", "query", "-q"])?, ask(&["config", "routes", "test", "a=b"])?),
         (id.clone(), "team".to_owned())
     );
-    ensure!(!ask(&["config", "show"])?.contains(&to.url), "receiver URLs may be secret and must be redacted");
+    ensure!(
+        !ask(&["config", "show"])?.contains(&to.url),
+        "receiver URLs may be secret and must be redacted"
+    );
     assert_eq!(to.calls("/team").len(), 1);
     ask(&["silence", "expire", &id])?;
     assert_eq!(calls(&to, "/team", 2).await?[1].body["groupLabels"], json!({"alertname": "Quiet"}));

@@ -8,7 +8,7 @@ use crate::support::*;
 
 #[tokio::test]
 async fn the_counters_that_the_manual_alerts_on_start_at_zero() -> Result<()> {
-    let to = willing()?;
+    let to = ok_receiver()?;
     let files = Files::new(json!({"receivers": [webhook("night", &to)]}))?;
     let node = Node::start(&files.config(json!({}))).await?;
     let metrics = node.client().get("/metrics").await?.success()?.text;

@@ -15,7 +15,7 @@ use serde_json::json;
 use crate::support::*;
 
 #[tokio::test]
-async fn a_fallback_stands_in_and_the_receiver_gets_one_summary_after_a_restart() -> Result<()> {
+async fn a_fallback_is_notified_and_the_receiver_gets_one_summary_after_a_restart() -> Result<()> {
     let is_up = Arc::new(AtomicBool::new(false));
     let seen = Arc::clone(&is_up);
     let to = receiver(move |call| {
@@ -37,12 +37,12 @@ async fn a_fallback_stands_in_and_the_receiver_gets_one_summary_after_a_restart(
             if fires { "firing" } else { "resolved" }
         );
     }
-    says(&node, &["why-not", "A"], "HTTP 410 gone").await?;
-    ensure!(node.terminate(PATIENCE).await?.success());
-    let refused = to.calls("/team").len();
+    wait_for_output(&node, &["why-not", "A"], "HTTP 410 gone").await?;
+    ensure!(node.terminate(WAIT_TIMEOUT).await?.success());
+    let rejected = to.calls("/team").len();
     is_up.store(true, Relaxed);
     node.launch().await?;
-    let summary = &calls(&to, "/team", refused + 1).await?[refused].body;
+    let summary = &calls(&to, "/team", rejected + 1).await?[rejected].body;
     assert_eq!(
         (&summary["late"], &summary["status"], summary["alerts"].as_array().map(Vec::len)),
         (&json!(true), &json!("resolved"), Some(2))
@@ -52,7 +52,7 @@ async fn a_fallback_stands_in_and_the_receiver_gets_one_summary_after_a_restart(
 }
 
 #[tokio::test]
-async fn a_flood_for_a_receiver_that_hangs_delays_no_other_and_is_told_whole() -> Result<()> {
+async fn a_flood_for_a_hanging_receiver_delays_no_other_and_is_delivered_in_full() -> Result<()> {
     let to = receiver(|call| Reply {
         delay: Duration::from_secs(if call.path == "/hangs" { 60 } else { 0 }),
         ..Reply::of(200, "")
@@ -79,7 +79,7 @@ async fn a_flood_for_a_receiver_that_hangs_delays_no_other_and_is_told_whole() -
     ));
     // Queued behind those groups, the notification would have waited for hours.
     ensure!(to.calls("/hangs").len() < 500);
-    bellwether_tests::eventually("all alerts are notified", PATIENCE, async || {
+    bellwether_tests::eventually("all alerts are notified", WAIT_TIMEOUT, async || {
         ensure!(
             to.calls("/counts")
                 .iter()
@@ -91,9 +91,9 @@ async fn a_flood_for_a_receiver_that_hangs_delays_no_other_and_is_told_whole() -
 }
 
 #[tokio::test]
-async fn bad_alerts_and_silences_are_refused_with_the_reason_and_a_bad_reload_keeps_the_routes()
+async fn invalid_alerts_and_silences_are_rejected_with_a_reason_and_a_failed_reload_preserves_the_routes()
 -> Result<()> {
-    let to = willing()?;
+    let to = ok_receiver()?;
     let files = Files::new(json!({"receivers": [webhook("team", &to)]}))?;
     let node = Node::start(&files.config(json!({}))).await?;
     let client = node.client();
@@ -128,12 +128,12 @@ async fn bad_alerts_and_silences_are_refused_with_the_reason_and_a_bad_reload_ke
             "in the future",
         ),
     ] {
-        let answer = client.send(Method::POST, path, &[], Some(body.to_string())).await?;
+        let response = client.send(Method::POST, path, &[], Some(body.to_string())).await?;
         ensure!(
-            !answer.status.is_success() && answer.text.contains(words),
+            !response.status.is_success() && response.text.contains(words),
             "{path}: {} {}",
-            answer.status,
-            answer.text
+            response.status,
+            response.text
         );
     }
     assert_eq!(calls(&to, "/team", 1).await?[0].body["commonLabels"]["alertname"], "Good");
@@ -144,32 +144,32 @@ async fn bad_alerts_and_silences_are_refused_with_the_reason_and_a_bad_reload_ke
 }
 
 #[tokio::test]
-async fn roles_hold_for_alertmanagers_api_and_a_link_needs_none() -> Result<()> {
-    let to = willing()?;
+async fn the_alertmanager_api_enforces_roles_and_an_acknowledge_link_needs_none() -> Result<()> {
+    let to = ok_receiver()?;
     let files = Files::new(json!({"receivers": [webhook("team", &to)]}))?;
     let alerts = json!({"alertmanager_config_file": files.0.path().join("routes.yml")});
     let node =
         Node::start(&Config::new().shards(2).extra(&format!("auth: {{}}\nalerts: {alerts}")))
             .await?;
     let with = |wanted: &[&str]| {
-        let made: serde_json::Value = serde_json::from_str(
-            &node.locally(&[&["token", "create", "-o", "json", "t", "--role"], wanted].concat())?,
-        )?;
+        let made: serde_json::Value = serde_json::from_str(&node.cli_via_socket(
+            &[&["token", "create", "-o", "json", "t", "--role"], wanted].concat(),
+        )?)?;
         node.client().with_token(made["token"].as_str().unwrap_or_default())
     };
-    let (stranger, viewer, part) =
+    let (anonymous, viewer, scoped) =
         (node.client(), with(&["viewer"])?, with(&["operator", "-l", "team=shop"])?);
     post(&with(&["reporter"])?, &[json!({"alertname": "Test"})], true).await?;
     let link = calls(&to, "/team", 1).await?[0].body["acknowledgeURL"].to_string().replace('"', "");
     for (client, method, path, status) in [
-        (&stranger, Method::GET, "/api/v2/alerts", 401),
+        (&anonymous, Method::GET, "/api/v2/alerts", 401),
         (&viewer, Method::GET, "/api/v2/alerts", 200),
         (&viewer, Method::POST, "/api/v2/alerts", 403),
         (&viewer, Method::POST, "/api/v2/silences", 403),
         (&viewer, Method::DELETE, "/api/v2/silence/a", 403),
-        (&part, Method::GET, "/api/v2/silences", 403),
+        (&scoped, Method::GET, "/api/v2/silences", 403),
         (
-            &stranger,
+            &anonymous,
             Method::POST,
             link.trim_start_matches(&format!("http://{}", node.address())),
             200,
@@ -180,7 +180,7 @@ async fn roles_hold_for_alertmanagers_api_and_a_link_needs_none() -> Result<()> 
     let count = async |client: &bellwether_tests::Client| {
         anyhow::Ok(client.get("/api/v1/dashboard/overview").await?.json()["active_alerts"].take())
     };
-    assert_eq!([count(&viewer).await?, count(&part).await?], [1, 0]);
-    ensure!(node.locally(&["audit", "list", "-o", "json"])?.contains("FollowLink"));
+    assert_eq!([count(&viewer).await?, count(&scoped).await?], [1, 0]);
+    ensure!(node.cli_via_socket(&["audit", "list", "-o", "json"])?.contains("FollowLink"));
     Ok(())
 }

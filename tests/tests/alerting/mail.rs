@@ -9,7 +9,8 @@ use serde_json::{Value, json};
 use crate::support::*;
 
 #[tokio::test]
-async fn integration_mail_arrives_as_one_thread_and_each_refusal_has_its_outcome() -> Result<()> {
+async fn integration_mail_arrives_as_one_thread_and_each_rejection_has_the_right_outcome()
+-> Result<()> {
     let Some(server) = program("aiosmtpd").await else { return Ok(()) };
     let mail = |name: &str, own: Value| json!({"name": name, "email_configs": [own]});
     let mut routes = to_all(&[
@@ -40,14 +41,14 @@ async fn integration_mail_arrives_as_one_thread_and_each_refusal_has_its_outcome
     ]);
     let mut server = Process::start("aiosmtpd", &mut command, &files.0.path().join("log"))?;
     server
-        .until_ready(PATIENCE, async || {
+        .until_ready(WAIT_TIMEOUT, async || {
             tokio::net::TcpStream::connect(("127.0.0.1", port)).await.is_ok()
         })
         .await?;
     let node = Node::start(&files.config(json!({}))).await?;
     let alert = [json!({"alertname": "Test", "evil": "x\r\nBcc: eve@example.net"})];
     post(&node.client(), &alert, true).await?;
-    eventually("every receiver has the expected outcome", PATIENCE, async || {
+    eventually("every receiver has the expected outcome", WAIT_TIMEOUT, async || {
         let found = outcomes(&node).await?;
         let expected = [
             ("good", "sent"),
@@ -67,7 +68,7 @@ async fn integration_mail_arrives_as_one_thread_and_each_refusal_has_its_outcome
     })
     .await?;
     post(&node.client(), &alert, false).await?;
-    says(&node, &["incidents", "show", "1"], "good/email[0]: resolved").await?;
+    wait_for_output(&node, &["incidents", "show", "1"], "good/email[0]: resolved").await?;
     let log = node.log(10_000);
     let names_it =
         |line: &str| line.contains("rejected a recipient") && line.contains("553@example.net");

@@ -9,11 +9,11 @@ use crate::support::*;
 async fn declare(client: &Client, id: &str, check: Value) -> Result<()> {
     let declaration = json!({"resource_type": "SERVICE", "name": "a", "labels": {"team": "shop"}, "check": check, "failures": 1, "successes": 1});
     let key = format!("{id}-{}", declaration.to_string().len());
-    client.put_until_acknowledged(id, &declaration, &key, PATIENCE).await.map(drop)
+    client.put_until_acknowledged(id, &declaration, &key, WAIT_TIMEOUT).await.map(drop)
 }
 
 #[tokio::test]
-async fn a_chat_is_told_what_is_down_for_how_long_it_was_and_that_a_removal_is_no_recovery()
+async fn chat_messages_name_the_resource_and_the_downtime_and_distinguish_removal_from_recovery()
 -> Result<()> {
     let to = receiver(|call| Reply::of(if call.path == "/down" { 503 } else { 200 }, "ok"))?;
     let slack = json!([{"api_url": format!("{}/chat", to.url), "send_resolved": true}]);
@@ -72,7 +72,7 @@ async fn a_chat_is_told_what_is_down_for_how_long_it_was_and_that_a_removal_is_n
 }
 
 #[tokio::test]
-async fn pagerduty_gets_a_key_for_each_outage_and_its_resolve_after_the_receiver_is_removed()
+async fn pagerduty_gets_one_dedup_key_per_outage_and_resolves_after_the_receiver_is_removed()
 -> Result<()> {
     let to = receiver(|_| Reply::of(202, r#"{"status": "success"}"#))?;
     let pagerduty = json!([{"url": format!("{}/events", to.url), "routing_key": "k".repeat(32)}]);

@@ -10,7 +10,7 @@ use crate::support::*;
 
 async fn declare(client: &Client, id: &str, parents: &[&str]) -> Result<()> {
     let declaration = json!({"resource_type": "HOST", "name": "host", "labels": {"team": "shop"}, "depends_on": parents, "check": {"push": {"ttl": "1h"}}, "failures": 1, "successes": 1});
-    client.put_until_acknowledged(id, &declaration, id, PATIENCE).await?;
+    client.put_until_acknowledged(id, &declaration, id, WAIT_TIMEOUT).await?;
     report(client, id, "ok").await
 }
 
@@ -20,9 +20,8 @@ async fn report(client: &Client, id: &str, outcome: &str) -> Result<()> {
 
 /// Three racks: one changes state before its hosts, one after them, and one at a random point among them.
 #[tokio::test]
-async fn a_rack_and_its_hosts_fail_in_any_order_and_that_is_one_page_and_one_resolve() -> Result<()>
-{
-    let to = willing()?;
+async fn a_rack_and_its_hosts_failing_in_any_order_cause_one_page_and_one_resolve() -> Result<()> {
+    let to = ok_receiver()?;
     let files =
         Files::new(json!({"route": {"group_by": ["..."]}, "receivers": [webhook("team", &to)]}))?;
     let (mut node, (_, mut random)) =
@@ -46,17 +45,22 @@ async fn a_rack_and_its_hosts_fail_in_any_order_and_that_is_one_page_and_one_res
         }
         calls(&to, "/team", count).await?;
         if outcome == "critical" {
-            says(&node, &["why-not", "host:rack1-7"], "not notified: it is caused by host:rack1")
-                .await?;
+            wait_for_output(
+                &node,
+                &["why-not", "host:rack1-7"],
+                "not notified: it is caused by host:rack1",
+            )
+            .await?;
             for incident in ["1", "2", "3"] {
-                says(&node, &["incidents", "show", incident], "and 90 more").await?;
+                wait_for_output(&node, &["incidents", "show", incident], "and 90 more").await?;
             }
             // This host has the same delay as the racks' hosts: once it is paged, any page for them would have been
             // sent too.
             declare(&client, "host:well", &[]).await?;
             declare(&client, "host:alone", &["host:well"]).await?;
             report(&client, "host:alone", "critical").await?;
-            says(&node, &["why-not", "host:alone"], "team/webhook[0] was notified").await?;
+            wait_for_output(&node, &["why-not", "host:alone"], "team/webhook[0] was notified")
+                .await?;
             node.kill()?;
             node.launch().await?;
         }
@@ -82,14 +86,14 @@ async fn a_rack_and_its_hosts_fail_in_any_order_and_that_is_one_page_and_one_res
 }
 
 #[tokio::test]
-async fn what_nobody_takes_is_escalated_and_a_link_takes_it_only_by_its_button() -> Result<()> {
-    let to = willing()?;
+async fn an_unacknowledged_incident_escalates_and_a_link_acknowledges_only_on_post() -> Result<()> {
+    let to = ok_receiver()?;
     let files = Files::new(json!({"receivers": [webhook("team", &to), webhook("ann", &to)]}))?;
-    let people = json!({
+    let escalation = json!({
         "schedules": [{"name": "duty", "starts": "2026-01-05 09:00", "rotation": ["ann"]}],
         "escalations": [{"receiver": "team", "steps": [{"after": "1s", "notify": "duty"}]}],
     });
-    let node = Node::start(&files.config(people)).await?;
+    let node = Node::start(&files.config(escalation)).await?;
     let client = node.client();
     post(&client, &[json!({"alertname": "Test"})], true).await?;
     let link = calls(&to, "/ann", 1).await?[0].body["acknowledgeURL"]
@@ -107,33 +111,38 @@ async fn what_nobody_takes_is_escalated_and_a_link_takes_it_only_by_its_button()
     assert_eq!(press(&format!("{link}0")).await?.status, 404);
     assert_eq!(client.get("/api/v1/incidents/1").await?.json()["state"], "open");
     press(&link).await?.success()?;
-    says(&node, &["alerts"], "taken by Ann (by link)").await?;
-    says(&node, &["incidents", "release", "1"], "unacknowledged by").await?;
+    wait_for_output(&node, &["alerts"], "taken by Ann (by link)").await?;
+    wait_for_output(&node, &["incidents", "release", "1"], "unacknowledged by").await?;
     calls(&to, "/team", 2).await?;
-    says(
+    wait_for_output(
         &node,
         &["incidents", "ack", "1", "--by", "Bob", "--for", "1h"],
         "acknowledged by Bob for 1h",
     )
     .await?;
-    says(&node, &["on-call"], "ann").await?;
+    wait_for_output(&node, &["on-call"], "ann").await?;
     post(&client, &[json!({"alertname": "Test"})], false).await?;
     let report =
-        says(&node, &["incidents", "report", "1"], r"sent to ann/webhook[0]: resolved").await?;
+        wait_for_output(&node, &["incidents", "report", "1"], r"sent to ann/webhook[0]: resolved")
+            .await?;
     ensure!(
         report.contains("escalated to ann after 1s") && report.contains(r"\<!channel>"),
         "{report}"
     );
     let routes = files.0.path().join("routes.yml");
-    says(&node, &["route", "test", "-f", &routes.to_string_lossy(), "--past", "1h"], "ann,team")
-        .await?;
+    wait_for_output(
+        &node,
+        &["route", "test", "-f", &routes.to_string_lossy(), "--past", "1h"],
+        "ann,team",
+    )
+    .await?;
     Ok(())
 }
 
 #[tokio::test]
 async fn neither_maintenance_nor_silence_resolves_an_alert_and_a_missed_job_goes_to_its_owner()
 -> Result<()> {
-    let to = willing()?;
+    let to = ok_receiver()?;
     let routes = json!({"group_by": ["..."], "routes": [{"matchers": ["team=monitoring"], "receiver": "monitoring"}]});
     let files = Files::new(
         json!({"route": routes, "receivers": [webhook("team", &to), webhook("monitoring", &to)]}),
@@ -146,11 +155,12 @@ async fn neither_maintenance_nor_silence_resolves_an_alert_and_a_missed_job_goes
     }
     calls(&to, "/team", 2).await?;
     let brief = json!({"resource_type": "HOST", "name": "host", "labels": {"team": "shop"}, "check": {"push": {"ttl": "1s"}}, "failures": 1, "successes": 1});
-    client.put_until_acknowledged("host:lost", &brief, "brief", PATIENCE).await?;
-    printed(node.cli(&["maintenance", "add", "work", "host:worked-on", "--for", "1h"])?)?;
-    says(&node, &["why-not", "host:worked-on"], "the resource is in maintenance").await?;
-    says(&node, &["alerts"], "host:lost is UNKNOWN: no report for 1s").await?;
-    client.put_until_acknowledged("host:never", &brief, "never", PATIENCE).await?;
+    client.put_until_acknowledged("host:lost", &brief, "brief", WAIT_TIMEOUT).await?;
+    stdout_of(node.cli(&["maintenance", "add", "work", "host:worked-on", "--for", "1h"])?)?;
+    wait_for_output(&node, &["why-not", "host:worked-on"], "the resource is in maintenance")
+        .await?;
+    wait_for_output(&node, &["alerts"], "host:lost is UNKNOWN: no report for 1s").await?;
+    client.put_until_acknowledged("host:never", &brief, "never", WAIT_TIMEOUT).await?;
     let missed = &calls(&to, "/team", 3).await?[2].body["commonLabels"];
     assert_eq!(["resource_id", "severity"].map(|name| &missed[name]), ["host:never", "critical"]);
     report(&client, "host:worked-on", "ok").await?;
@@ -160,8 +170,9 @@ async fn neither_maintenance_nor_silence_resolves_an_alert_and_a_missed_job_goes
 }
 
 #[tokio::test]
-async fn alertmanagers_are_sent_alerts_and_the_heartbeat_ends_with_the_majority() -> Result<()> {
-    let to = willing()?;
+async fn alerts_are_forwarded_to_alertmanagers_and_the_heartbeat_stops_without_a_quorum()
+-> Result<()> {
+    let to = ok_receiver()?;
     let files = Files::new(json!({"receivers": [{"name": "nobody"}]}))?;
     let peers = ["one", "two"].map(|name| format!("{}/{name}", to.url));
     let alerts = json!({"alertmanagers": peers, "external_labels": {"site": "a"}, "heartbeat": {"url": format!("{}/beat", to.url), "interval": "1s"}});
@@ -180,7 +191,7 @@ async fn alertmanagers_are_sent_alerts_and_the_heartbeat_ends_with_the_majority(
         );
     }
     report(&client, "host:a", "ok").await?;
-    eventually("the resolved alert is sent", PATIENCE, async || {
+    eventually("the resolved alert is sent", WAIT_TIMEOUT, async || {
         ensure!(
             ends(&to.calls("/two").pop().context("none")?.body[0])?.0
                 <= bellwether_tests::history::now()
@@ -193,13 +204,18 @@ async fn alertmanagers_are_sent_alerts_and_the_heartbeat_ends_with_the_majority(
     for other in (0..3).filter(|node| *node != leader) {
         cluster.nodes[other].kill()?;
     }
-    eventually("five heartbeats are missed", PATIENCE, async || {
+    eventually("five heartbeats are missed", WAIT_TIMEOUT, async || {
         ensure!(to.calls("/beat").pop().context("none")?.at.elapsed().as_secs() >= 5);
         Ok(())
     })
     .await?;
     cluster.nodes[(leader + 1) % 3].launch().await?;
     calls(&to, "/beat", to.calls("/beat").len() + 1).await?;
-    says(&cluster.nodes[leader], &["why-not", "BellwetherNodeDown"], "team=\"monitoring\"").await?;
+    wait_for_output(
+        &cluster.nodes[leader],
+        &["why-not", "BellwetherNodeDown"],
+        "team=\"monitoring\"",
+    )
+    .await?;
     Ok(())
 }

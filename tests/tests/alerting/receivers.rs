@@ -42,7 +42,7 @@ fn is_alias_lookup(call: &Call) -> bool {
 }
 
 /// Returns each service's success response. ServiceNow finds an incident once one has been created.
-fn usual(call: &Call, has_incident: bool) -> Reply {
+fn success_reply(call: &Call, has_incident: bool) -> Reply {
     match call.path.split('/').nth(1).unwrap_or_default() {
         "slack" => Reply::of(200, "ok"),
         "pagerduty" => Reply::of(202, r#"{"status":"success","message":"Event processed"}"#),
@@ -62,10 +62,10 @@ fn usual(call: &Call, has_incident: bool) -> Reply {
 }
 
 #[tokio::test]
-async fn each_kind_opens_and_closes_in_its_own_form_and_text_stays_text() -> Result<()> {
+async fn each_kind_fires_and_resolves_in_its_own_format_and_escapes_markup() -> Result<()> {
     let has_incident = std::sync::atomic::AtomicBool::new(false);
     let to = receiver(move |call| {
-        usual(
+        success_reply(
             call,
             has_incident.fetch_or(
                 call.path.starts_with("/servicenow") && call.method == Method::POST,
@@ -83,8 +83,12 @@ async fn each_kind_opens_and_closes_in_its_own_form_and_text_stays_text() -> Res
     for (fires, status) in [(true, "firing"), (false, "resolved")] {
         post(&node.client(), &alert, fires).await?;
         for kind in KINDS {
-            says(&node, &["incidents", "show", "1"], &format!("{kind}/{kind}[0]: {status}"))
-                .await?;
+            wait_for_output(
+                &node,
+                &["incidents", "show", "1"],
+                &format!("{kind}/{kind}[0]: {status}"),
+            )
+            .await?;
         }
     }
     let [webhook, slack, teams, pagerduty, mut opsgenie, telegram, ntfy, servicenow] =
@@ -144,7 +148,7 @@ async fn each_kind_opens_and_closes_in_its_own_form_and_text_stays_text() -> Res
 /// Receiver kind, response status, response body, expected outcome, and minimum seconds until the retry.
 type Row = (&'static str, u16, &'static str, &'static str, u64);
 
-const PARTICULAR: [Row; 14] = [
+const KIND_SPECIFIC_ROWS: [Row; 14] = [
     ("webhook", 410, "", "refused", 0),
     ("webhook", 302, "", "refused", 0),
     ("slack", 200, r#"{"ok":false,"error":"channel_not_found"}"#, "refused", 0),
@@ -186,7 +190,7 @@ const PARTICULAR: [Row; 14] = [
 ];
 
 #[tokio::test]
-async fn each_answer_of_each_kind_has_its_outcome_and_its_pause() -> Result<()> {
+async fn each_response_of_each_kind_has_the_right_outcome_and_backoff() -> Result<()> {
     let common = KINDS.into_iter().flat_map(|kind| {
         [
             (kind, 429, "", "not_sent", 3),
@@ -194,27 +198,27 @@ async fn each_answer_of_each_kind_has_its_outcome_and_its_pause() -> Result<()> 
             (kind, 400, "", "refused", 0),
         ]
     });
-    let rows: Vec<Row> = common.chain(PARTICULAR).collect();
-    let answers = rows.clone();
+    let rows: Vec<Row> = common.chain(KIND_SPECIFIC_ROWS).collect();
+    let responses = rows.clone();
     let to = receiver(move |call| {
         match call.path.split('/').nth(1).and_then(|name| name.parse::<usize>().ok()) {
             Some(row) => Reply {
-                retry_after: (answers[row].1 == 429).then_some(3),
-                ..Reply::of(answers[row].1, answers[row].2)
+                retry_after: (responses[row].1 == 429).then_some(3),
+                ..Reply::of(responses[row].1, responses[row].2)
             },
-            None => Reply { delay: PATIENCE, ..Reply::default() },
+            None => Reply { delay: WAIT_TIMEOUT, ..Reply::default() },
         }
     })?;
-    let nowhere = format!("http://127.0.0.1:{}", free_port()?);
+    let closed_port = format!("http://127.0.0.1:{}", free_port()?);
     let mut all: Vec<_> = rows
         .iter()
         .enumerate()
-        .map(|(place, row)| (place.to_string(), row.0, &to.url, row.3))
+        .map(|(index, row)| (index.to_string(), row.0, &to.url, row.3))
         .collect();
     all.extend(KINDS.into_iter().flat_map(|kind| {
         [
             (format!("silent-{kind}"), kind, &to.url, "unknown"),
-            (format!("gone-{kind}"), kind, &nowhere, "not_sent"),
+            (format!("gone-{kind}"), kind, &closed_port, "not_sent"),
         ]
     }));
     let files = Files::new(to_all(
@@ -222,7 +226,7 @@ async fn each_answer_of_each_kind_has_its_outcome_and_its_pause() -> Result<()> 
     ))?;
     let node = Node::start(&files.config(json!({}))).await?;
     post(&node.client(), &[json!({"alertname": "Test"})], true).await?;
-    eventually("every receiver has the expected outcome", PATIENCE, async || {
+    eventually("every receiver has the expected outcome", WAIT_TIMEOUT, async || {
         let found = outcomes(&node).await?;
         let missing = all
             .iter()
@@ -232,24 +236,24 @@ async fn each_answer_of_each_kind_has_its_outcome_and_its_pause() -> Result<()> 
         Ok(())
     })
     .await?;
-    for (place, row) in rows.iter().enumerate().filter(|(_, row)| row.4 > 0) {
+    for (index, row) in rows.iter().enumerate().filter(|(_, row)| row.4 > 0) {
         let mut made =
-            calls(&to, &format!("/{place}/"), if row.0 == "opsgenie" { 4 } else { 2 }).await?;
+            calls(&to, &format!("/{index}/"), if row.0 == "opsgenie" { 4 } else { 2 }).await?;
         made.retain(|call| !is_alias_lookup(call));
         ensure!(made[1].at - made[0].at >= Duration::from_millis(row.4 * 1_000 - 20), "{row:?}");
     }
-    for (place, row) in rows.iter().enumerate().filter(|(_, row)| row.4 == 0) {
+    for (index, row) in rows.iter().enumerate().filter(|(_, row)| row.4 == 0) {
         // Opsgenie also polls the status of its request, and Telegram retries once without markup.
         assert_eq!(
-            to.calls(&format!("/{place}/")).iter().filter(|call| !is_alias_lookup(call)).count(),
+            to.calls(&format!("/{index}/")).iter().filter(|call| !is_alias_lookup(call)).count(),
             if row.2.contains("requestId") || row.2.contains("entities") { 2 } else { 1 },
             "{row:?}"
         );
     }
-    let unanswered = calls(&to, "/silent-webhook/", 2).await?;
+    let timed_out = calls(&to, "/silent-webhook/", 2).await?;
     assert_eq!(
-        (&unanswered[0].headers["webhook-id"], &json!(true)),
-        (&unanswered[1].headers["webhook-id"], &unanswered[1].body["mayBeRepeat"])
+        (&timed_out[0].headers["webhook-id"], &json!(true)),
+        (&timed_out[1].headers["webhook-id"], &timed_out[1].body["mayBeRepeat"])
     );
     ensure!(
         calls(&to, "/silent-slack/", 2).await?[1]
@@ -261,8 +265,7 @@ async fn each_answer_of_each_kind_has_its_outcome_and_its_pause() -> Result<()> 
 }
 
 #[tokio::test]
-async fn settings_that_cannot_work_are_warnings_of_each_check_and_of_start_and_reload() -> Result<()>
-{
+async fn unusable_settings_cause_warnings_in_checks_at_startup_and_on_reload() -> Result<()> {
     let files = Files::new(json!({
         "templates": ["absent/*.tmpl"],
         "receivers": [{"name": "chat", "msteamsv2_configs": [{"webhook_url_file": "teams.url"}]}],
@@ -295,7 +298,7 @@ async fn settings_that_cannot_work_are_warnings_of_each_check_and_of_start_and_r
     }
     files.write("teams.url", &format!("http://127.0.0.1:{}", free_port()?))?;
     node.client().send(Method::POST, "/-/reload", &[], None).await?.success()?;
-    eventually("the warnings are logged at startup and on reload", PATIENCE, async || {
+    eventually("the warnings are logged at startup and on reload", WAIT_TIMEOUT, async || {
         let log = node.log(1_000_000);
         ensure!(counts(&log) == [2, 1, 2, 2, 2], "{log}");
         Ok(())
@@ -304,9 +307,8 @@ async fn settings_that_cannot_work_are_warnings_of_each_check_and_of_start_and_r
 }
 
 #[tokio::test]
-async fn the_link_of_a_notification_works_at_the_external_url_that_a_reload_has_set() -> Result<()>
-{
-    let to = willing()?;
+async fn a_notification_link_works_at_the_external_url_set_by_a_reload() -> Result<()> {
+    let to = ok_receiver()?;
     let files = Files::new(json!({"receivers": [webhook("team", &to)]}))?;
     let node =
         Node::start(&files.config(json!({"external_url": "https://old.example.org"}))).await?;

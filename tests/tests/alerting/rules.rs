@@ -7,8 +7,9 @@ use serde_json::json;
 use crate::support::*;
 
 #[tokio::test]
-async fn a_rule_reads_what_the_one_before_records_and_its_timer_outlasts_a_kill() -> Result<()> {
-    let to = willing()?;
+async fn a_rule_reads_what_the_previous_one_records_and_its_pending_time_survives_a_kill()
+-> Result<()> {
+    let to = ok_receiver()?;
     let files = Files::new(json!({"receivers": [webhook("team", &to)]}))?;
     let rules = |above: u32| {
         let alert = json!({"name": "Big", "query": format!("job:answer > {above}"), "duration": "8s", "severity": "warning", "annotations": {"summary": "{{ $labels.by }}: {{ $value }}"}});
@@ -25,7 +26,7 @@ async fn a_rule_reads_what_the_one_before_records_and_its_timer_outlasts_a_kill(
         ensure!(rule["alerts"][0]["activeAt"].is_string(), "{rule}");
         Ok(rule["alerts"][0]["activeAt"].clone())
     };
-    let since = eventually("the alert is pending", PATIENCE, &active_at).await?;
+    let since = eventually("the alert is pending", WAIT_TIMEOUT, &active_at).await?;
     node.kill()?;
     node.launch().await?;
     let page = calls(&to, "/team", 1).await?.remove(0).body;
@@ -34,11 +35,14 @@ async fn a_rule_reads_what_the_one_before_records_and_its_timer_outlasts_a_kill(
         (&json!({"alertname": "Big", "by": "rule", "severity": "warning"}), &json!("rule: 42"))
     );
     assert_eq!(active_at().await?, since);
-    eventually("the ALERTS series exists", PATIENCE, || api.value("ALERTS{alertstate='firing'}")).await?;
+    eventually("the ALERTS series exists", WAIT_TIMEOUT, || {
+        api.value("ALERTS{alertstate='firing'}")
+    })
+    .await?;
     files.write("a.rules", &rules(100))?;
     node.signal(rustix::process::Signal::HUP)?;
     assert_eq!(calls(&to, "/team", 2).await?[1].body["status"], "resolved");
-    says(&node, &["why-not", "Big"], "the rule's query returns no results").await?;
+    wait_for_output(&node, &["why-not", "Big"], "the rule's query returns no results").await?;
     Ok(())
 }
 
@@ -51,12 +55,12 @@ async fn integration_prometheus_rule_files_and_their_unit_tests_pass_and_fail_as
     let agree = |arguments: &[&str], passes: bool, what: &str| {
         for program in [&promtool, &ours] {
             let found = run(program, arguments, files.0.path())?;
-            let told = [found.stdout, found.stderr].concat();
+            let output = [found.stdout, found.stderr].concat();
             ensure!(
                 found.status.code() == Some(i32::from(!passes)),
                 "{}: {what}: {}",
                 program.display(),
-                String::from_utf8_lossy(&told)
+                String::from_utf8_lossy(&output)
             );
         }
         Ok(())

@@ -15,7 +15,7 @@ use bellwether_tests::{
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
+pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A temporary directory with `routes.yml`.
 pub(crate) struct Files(pub(crate) TempDir);
@@ -48,12 +48,12 @@ impl Files {
 }
 
 pub(crate) fn receiver(
-    answer: impl Fn(&Call) -> Reply + Send + Sync + 'static,
+    response: impl Fn(&Call) -> Reply + Send + Sync + 'static,
 ) -> Result<Receiver> {
-    Receiver::listen(Ipv4Addr::LOCALHOST.into(), answer)
+    Receiver::listen(Ipv4Addr::LOCALHOST.into(), response)
 }
 
-pub(crate) fn willing() -> Result<Receiver> {
+pub(crate) fn ok_receiver() -> Result<Receiver> {
     receiver(|_| Reply::of(200, ""))
 }
 
@@ -90,7 +90,7 @@ pub(crate) const SUMMARY: &str = "Tür <!channel> & <b>";
 
 /// Waits until `count` requests for `path` have arrived, and returns them.
 pub(crate) async fn calls(to: &Receiver, path: &str, count: usize) -> Result<Vec<Call>> {
-    eventually(&format!("{path} is called {count} times"), PATIENCE, async || {
+    eventually(&format!("{path} is called {count} times"), WAIT_TIMEOUT, async || {
         let found = to.calls(path);
         ensure!(found.len() >= count, "it was called {} times", found.len());
         Ok(found)
@@ -107,16 +107,20 @@ pub(crate) async fn outcomes(node: &Node) -> Result<Vec<String>> {
     Ok(lines.map(|line| line.split('"').skip(1).step_by(2).collect::<Vec<_>>().join(" ")).collect())
 }
 
-pub(crate) fn printed(output: Output) -> Result<String> {
+pub(crate) fn stdout_of(output: Output) -> Result<String> {
     let text = String::from_utf8(output.stdout)?;
     ensure!(output.status.success(), "{text}{}", String::from_utf8_lossy(&output.stderr));
     Ok(text)
 }
 
 /// Waits until a CLI command prints `words`, and returns its output.
-pub(crate) async fn says(node: &Node, arguments: &[&str], words: &str) -> Result<String> {
-    eventually(&format!("{arguments:?} prints {words:?}"), PATIENCE, async || {
-        let text = printed(node.cli(arguments)?)?;
+pub(crate) async fn wait_for_output(
+    node: &Node,
+    arguments: &[&str],
+    words: &str,
+) -> Result<String> {
+    eventually(&format!("{arguments:?} prints {words:?}"), WAIT_TIMEOUT, async || {
+        let text = stdout_of(node.cli(arguments)?)?;
         ensure!(text.contains(words), "{text}");
         Ok(text)
     })

@@ -16,15 +16,15 @@ use raft::{Clock, Options, Shards, SystemClock};
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
-use crate::support::{PATIENCE, says, willing};
+use crate::support::{WAIT_TIMEOUT, ok_receiver, wait_for_output};
 
 const KINDS: model::Kinds =
     model::Kinds::new(&[model::kind::Kind::of::<checks::push::PushCheck>()]);
 
 /// A manually set wall clock, and the node's total simulated downtime.
-struct Moved(AtomicI64, AtomicU64, SystemClock);
+struct ManualClock(AtomicI64, AtomicU64, SystemClock);
 
-impl Clock for Moved {
+impl Clock for ManualClock {
     fn wall(&self) -> WallTime {
         WallTime(self.0.load(Relaxed))
     }
@@ -44,23 +44,27 @@ struct Monitor {
 }
 
 impl Monitor {
-    async fn start(directory: &Path, clock: &Arc<Moved>) -> Result<Self> {
+    async fn start(directory: &Path, clock: &Arc<ManualClock>) -> Result<Self> {
         let options =
             Options::on_disk("test", 2, directory.join("data"), Arc::new(|why| panic!("{why}")));
         let shards = Shards::open(Options { clock: clock.clone(), ..options }).await?;
         let (problems, place) = (Problems::default(), |_: &str, path: &str| path.into());
-        let kept = history::Settings::decode(
+        let history_settings = history::Settings::decode(
             &Table::defaults(history::KEYS, &problems),
-            &history::Reading { place: &place, parse_yaml: |_| Ok(Value::Null) },
+            &history::SettingsContext { resolve_path: &place, parse_yaml: |_| Ok(Value::Null) },
         );
-        let history =
-            history::History::start(shards.clone(), kept, directory.join("history"), 1 << 30)?;
+        let history = history::History::start(
+            shards.clone(),
+            history_settings,
+            directory.join("history"),
+            1 << 30,
+        )?;
         let section = json!({"objectives": [{"name": "shop", "selector": "team=shop", "target_percent": 99.9}]});
-        let reading = pager::Reading {
+        let reading = pager::SettingsContext {
             problems: &problems,
-            place: &place,
+            resolve_path: &place,
             document: &|_, _| Vec::new(),
-            own_url: String::new(),
+            default_url: String::new(),
         };
         let pager = pager::Pager::start(
             shards.clone(),
@@ -114,11 +118,13 @@ const SCRIPT: [(&str, &str, &str); 17] = [
 ];
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_uptime_of_a_scripted_month_equals_the_sum_by_hand() -> Result<()> {
-    let at = |time: &str| WallTime::parse_rfc3339(&format!("2027-{time}:00Z")).context("invalid timestamp");
+async fn the_uptime_of_a_scripted_month_matches_the_expected_sums() -> Result<()> {
+    let at = |time: &str| {
+        WallTime::parse_rfc3339(&format!("2027-{time}:00Z")).context("invalid timestamp")
+    };
     let (directory, clock) = (
         tempfile::tempdir()?,
-        Arc::new(Moved(at(SCRIPT[0].0)?.0.into(), 0.into(), SystemClock::default())),
+        Arc::new(ManualClock(at(SCRIPT[0].0)?.0.into(), 0.into(), SystemClock::default())),
     );
     let mut monitor = Monitor::start(directory.path(), &clock).await?;
     for (time, id, step) in SCRIPT {
@@ -203,7 +209,7 @@ async fn the_uptime_of_a_scripted_month_equals_the_sum_by_hand() -> Result<()> {
     );
     // A ten-minute outage burns the error budget. Reapplying the settings triggers an immediate evaluation.
     monitor.parts.1.configure((*monitor.parts.1.settings()).clone());
-    eventually("the error budget alert fires", PATIENCE, async || {
+    eventually("the error budget alert fires", WAIT_TIMEOUT, async || {
         ensure!(
             client
                 .get("/api/v2/alerts?filter=objective=shop&filter=severity=critical")
@@ -219,16 +225,16 @@ async fn the_uptime_of_a_scripted_month_equals_the_sum_by_hand() -> Result<()> {
 }
 
 #[tokio::test]
-async fn checks_that_were_missed_are_unknown_although_the_health_never_changed() -> Result<()> {
-    let target = willing()?;
+async fn missed_checks_count_as_unknown_although_the_health_never_changed() -> Result<()> {
+    let target = ok_receiver()?;
     let resource = json!({"type": "ENDPOINT", "name": "a", "check": {"http": {"url": target.url}}, "interval": "200ms", "timeout": "200ms", "failures": 100, "stale_after": "1h"});
     let mut node = Node::start(&Config::new().shards(1).resource(resource)).await?;
-    says(&node, &["uptime", "endpoint:a"], "HEALTHY").await?;
+    wait_for_output(&node, &["uptime", "endpoint:a"], "HEALTHY").await?;
     node.kill()?;
     // Bellwether itself is down for this time.
     tokio::time::sleep(std::time::Duration::from_secs(3)).await;
     node.launch().await?;
-    eventually("the timeline shows the outage", PATIENCE, async || {
+    eventually("the timeline shows the outage", WAIT_TIMEOUT, async || {
         let found = node
             .client()
             .get("/api/v1/uptime/endpoint:a/timeline?since=1h")

@@ -5,11 +5,12 @@ use std::fs;
 use anyhow::{Result, ensure};
 use bellwether_tests::clouds::{ACCOUNTS, Cloud, Fault, Rule, SECRETS, World};
 
-use crate::scene::Scene;
+use crate::fixture::CloudFixture;
 
 /// Checks that no cloud resource was ever reported CRITICAL or removed, and that no secret leaked into events or logs.
-fn nothing_false(scene: &Scene) -> Result<()> {
-    let (events, log) = (fs::read_to_string(scene.node.events_file())?, scene.node.log(usize::MAX));
+fn ensure_no_false_alarms_or_leaks(fixture: &CloudFixture) -> Result<()> {
+    let (events, log) =
+        (fs::read_to_string(fixture.node.events_file())?, fixture.node.log(usize::MAX));
     let is_false = |line: &&str| {
         line.contains("resource.removed") || line.contains("\"health_status\":\"CRITICAL\"")
     };
@@ -24,38 +25,39 @@ fn nothing_false(scene: &Scene) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_region_a_zone_or_an_account_that_fails_harms_no_other() -> Result<()> {
-    let Some(scene) = Scene::open().await? else { return Ok(()) };
-    scene.clouds.proxy.set([
+async fn a_failing_region_zone_or_account_does_not_affect_the_others() -> Result<()> {
+    let Some(fixture) = CloudFixture::open().await? else { return Ok(()) };
+    fixture.clouds.proxy.set([
         Rule::new(Cloud::Aws, Fault::Dark).only("us-east-1"),
         Rule::new(Cloud::Aws, Fault::Revoked).only(ACCOUNTS[1]),
         Rule::new(Cloud::Google, Fault::Broken).only("us-east1-c"),
         Rule::new(Cloud::Azure, Fault::Throttled),
     ]);
-    scene.until(&scene.world.instance("api-1"), "UNKNOWN", "before that HEALTHY").await?;
-    scene.until(&scene.world.instance("test-1"), "UNKNOWN", "authentication failed").await?;
-    scene
+    fixture.until(&fixture.world.instance("api-1"), "UNKNOWN", "before that HEALTHY").await?;
+    fixture.until(&fixture.world.instance("test-1"), "UNKNOWN", "authentication failed").await?;
+    fixture
         .until("instance:shop-prod:us-east1-c:cache-1", "UNKNOWN", "us-east1-c: compute: failed")
         .await?;
-    scene.until("source:azure", "CRITICAL", "throttled").await?;
-    scene.until("source:aws", "WARNING", "listings are failing").await?;
+    fixture.until("source:azure", "CRITICAL", "throttled").await?;
+    fixture.until("source:aws", "WARNING", "listings are failing").await?;
     // Two AWS instances with their volumes, one Google instance, and all Azure resources.
-    scene.until_listed("health_status=UNKNOWN", 4 + 1 + World::SIZES[2]).await?;
-    scene.clouds.proxy.set([]);
-    scene.until_all_is_well().await?;
-    nothing_false(&scene)
+    fixture.until_listed("health_status=UNKNOWN", 4 + 1 + World::SIZES[2]).await?;
+    fixture.clouds.proxy.set([]);
+    fixture.until_all_healthy().await?;
+    ensure_no_false_alarms_or_leaks(&fixture)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_can_be_mended_by_the_source_is_and_the_rest_is_unknown() -> Result<()> {
-    let Some(scene) = Scene::open().await? else { return Ok(()) };
+async fn the_source_recovers_from_the_faults_it_can_and_reports_the_rest_as_unknown() -> Result<()>
+{
+    let Some(fixture) = CloudFixture::open().await? else { return Ok(()) };
     let everywhere = |faults: &[Fault]| {
-        scene.clouds.proxy.set(
+        fixture.clouds.proxy.set(
             faults.iter().flat_map(|fault| Cloud::ALL.map(|cloud| Rule::new(cloud, fault.clone()))),
         );
     };
     let instances = [
-        &*scene.world.instance("api-1"),
+        &*fixture.world.instance("api-1"),
         "instance:shop-prod:us-east1-c:cache-1",
         "instance:5ab5c0de:shop:erp-1",
     ];
@@ -63,21 +65,23 @@ async fn what_can_be_mended_by_the_source_is_and_the_rest_is_unknown() -> Result
     // The unknown states are only visible after credentials are renewed and, on AWS, after correcting for clock skew.
     everywhere(&[Fault::Expired, Fault::ClockOff, Fault::Strange]);
     for (id, cloud) in instances.into_iter().zip(Cloud::ALL) {
-        scene.until(id, "UNKNOWN", "unrecognised ").await?;
-        scene.until(&format!("source:{}", cloud.kind()), "WARNING", "clock is 20m behind").await?;
+        fixture.until(id, "UNKNOWN", "unrecognised ").await?;
+        fixture
+            .until(&format!("source:{}", cloud.kind()), "WARNING", "clock is 20m behind")
+            .await?;
     }
     everywhere(&[]);
-    scene.until_all_is_well().await?;
+    fixture.until_all_healthy().await?;
 
     let only = ["us-east-1", "us-east1-c", ""];
-    scene.clouds.proxy.set(
+    fixture.clouds.proxy.set(
         Cloud::ALL
             .into_iter()
             .zip(only)
             .map(|(cloud, only)| Rule::new(cloud, Fault::ManyTags).only(only)),
     );
     for id in instances {
-        scene
+        fixture
             .row(id, |row| {
                 row["labels"]
                     .as_object()
@@ -85,5 +89,5 @@ async fn what_can_be_mended_by_the_source_is_and_the_rest_is_unknown() -> Result
             })
             .await?;
     }
-    nothing_false(&scene)
+    ensure_no_false_alarms_or_leaks(&fixture)
 }

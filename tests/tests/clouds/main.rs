@@ -1,7 +1,7 @@
 //! End-to-end tests of cloud discovery, against moto, gcplocal and our own Azure mock.
 
 mod bad_input;
+mod cost;
+mod fixture;
 mod manual;
-mod money;
-mod scene;
 mod states;

@@ -4,13 +4,13 @@ use anyhow::{Result, ensure};
 use bellwether_tests::clouds::{ACCOUNTS, Cloud, Fault, Rule, World};
 use serde_json::json;
 
-use crate::scene::{Scene, config, source};
+use crate::fixture::{CloudFixture, config, source};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn instances_are_found_stopped_broken_and_terminated_in_one_vocabulary() -> Result<()> {
-    let Some(scene) = Scene::open().await? else { return Ok(()) };
-    let (world, moto) = (&scene.world, scene.clouds.moto.within(ACCOUNTS[0], "eu-west-1"));
-    let web = scene
+async fn stopped_failing_and_terminated_instances_are_reported_alike_in_all_clouds() -> Result<()> {
+    let Some(fixture) = CloudFixture::open().await? else { return Ok(()) };
+    let (world, moto) = (&fixture.world, fixture.clouds.moto.within(ACCOUNTS[0], "eu-west-1"));
+    let web = fixture
         .row(&world.instance("web-1"), |row| row["metrics"]["cpu_usage_percent"] == 62.0)
         .await?;
     let labels =
@@ -22,59 +22,61 @@ async fn instances_are_found_stopped_broken_and_terminated_in_one_vocabulary() -
             && web["metrics"]["memory_usage_percent"].is_null(),
         "{web}"
     );
-    scene.until(web["depends_on"][0].as_str().unwrap_or_default(), "HEALTHY", "in use").await?;
-    scene
+    fixture.until(web["depends_on"][0].as_str().unwrap_or_default(), "HEALTHY", "in use").await?;
+    fixture
         .row("instance:5ab5c0de:shop:erp-1", |row| row["metrics"]["memory_usage_percent"] == 70.0)
         .await?;
 
     moto.change("StopInstances", &world.aws["batch-1"]).await?;
-    scene.until(&world.instance("batch-1"), "HEALTHY", "stopped by a user").await?;
+    fixture.until(&world.instance("batch-1"), "HEALTHY", "stopped by a user").await?;
 
     let failing = [world.aws["web-1"].as_str(), "search-1", "erp-1"];
-    scene.clouds.proxy.set(
+    fixture.clouds.proxy.set(
         Cloud::ALL
             .into_iter()
             .zip(failing)
             .map(|(cloud, name)| Rule::new(cloud, Fault::Failing(name.to_owned()))),
     );
-    scene.until(&world.instance("web-1"), "CRITICAL", "status check failed").await?;
-    scene
+    fixture.until(&world.instance("web-1"), "CRITICAL", "status check failed").await?;
+    fixture
         .until("instance:shop-prod:europe-west1-b:search-1", "CRITICAL", "host has failed")
         .await?;
-    scene.until("instance:5ab5c0de:shop:erp-1", "CRITICAL", "unavailable").await?;
-    scene.until_listed("health_status=CRITICAL", 3).await?;
+    fixture.until("instance:5ab5c0de:shop:erp-1", "CRITICAL", "unavailable").await?;
+    fixture.until_listed("health_status=CRITICAL", 3).await?;
 
     moto.change("TerminateInstances", &world.aws["batch-1"]).await?;
-    scene.until_listed("name=batch-1", 0).await
+    fixture.until_listed("name=batch-1", 0).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_source_is_no_longer_asked_for_goes_and_its_limits_hold_for_the_rest() -> Result<()>
-{
-    let Some(mut scene) = Scene::prepare(&[source(Cloud::Aws, &json!({}))]).await? else {
+async fn narrowing_a_source_removes_resources_and_its_limits_apply_to_the_rest() -> Result<()> {
+    let Some(mut fixture) = CloudFixture::prepare(&[source(Cloud::Aws, &json!({}))]).await? else {
         return Ok(());
     };
-    scene.node.launch().await?;
-    scene.until_listed("managed_by=source:aws", World::SIZES[0]).await?;
+    fixture.node.launch().await?;
+    fixture.until_listed("managed_by=source:aws", World::SIZES[0]).await?;
     let fewer = json!({"regions": ["eu-west-1"], "kinds": ["instances"], "tags": "env=prod", "limits": {"cpu_usage_percent": {"warning": 50}}});
-    scene.node.kill()?;
-    scene.node.configure(&config(&[source(Cloud::Aws, &fewer)]))?;
-    scene.node.launch().await?;
-    scene.until_listed("managed_by=source:aws", 3).await?;
-    scene.until(&scene.world.instance("web-1"), "WARNING", "cpu_usage_percent 62").await.map(drop)
+    fixture.node.kill()?;
+    fixture.node.configure(&config(&[source(Cloud::Aws, &fewer)]))?;
+    fixture.node.launch().await?;
+    fixture.until_listed("managed_by=source:aws", 3).await?;
+    fixture
+        .until(&fixture.world.instance("web-1"), "WARNING", "cpu_usage_percent 62")
+        .await
+        .map(drop)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_dry_run_says_what_would_be_spent_and_spends_nothing() -> Result<()> {
+async fn a_dry_run_estimates_the_cost_and_makes_no_paid_calls() -> Result<()> {
     let all_regions = json!({"aws": {"kinds": ["databases"], "name": "own"}});
     let sources = [
         source(Cloud::Aws, &json!({"cost": {"export": World::AWS_BILL}})),
         source(Cloud::Azure, &json!({})),
         all_regions,
     ];
-    let Some(scene) = Scene::prepare(&sources).await? else { return Ok(()) };
-    let file = scene.node.config_file().display().to_string();
-    let told: serde_json::Value = serde_json::from_str(&scene.says(&[
+    let Some(fixture) = CloudFixture::prepare(&sources).await? else { return Ok(()) };
+    let file = fixture.node.config_file().display().to_string();
+    let report: serde_json::Value = serde_json::from_str(&fixture.cli_output(&[
         "sources",
         "--dry-run",
         "--config",
@@ -83,18 +85,19 @@ async fn a_dry_run_says_what_would_be_spent_and_spends_nothing() -> Result<()> {
         "json",
     ])?)?;
     ensure!(
-        told[0]["resources"]["HEALTHY"] == World::SIZES[0] && told[2]["health_status"] == "HEALTHY",
-        "{told}"
+        report[0]["resources"]["HEALTHY"] == World::SIZES[0]
+            && report[2]["health_status"] == "HEALTHY",
+        "{report}"
     );
     // Five instances with four series each, their volumes with two each, a database with three, and five peak queries.
     let dollars = (f64::from(5 * 4 + 5 * 2 + 3) * 288.0 + 5.0) * 0.01 / 1_000.0;
     ensure!(
-        told[0]["metrics"]["extra"]["usd_per_day"]
+        report[0]["metrics"]["extra"]["usd_per_day"]
             .as_f64()
-            .is_some_and(|told| (told - dollars).abs() < 1e-6),
-        "{told}"
+            .is_some_and(|report| (report - dollars).abs() < 1e-6),
+        "{report}"
     );
-    let calls = scene.clouds.proxy.take_count().calls;
+    let calls = fixture.clouds.proxy.take_count().calls;
     ensure!(
         ["GetMetricData", "metrics", "metrics:getBatch"]
             .iter()

@@ -5,7 +5,7 @@ use std::{path::Path, process::Command};
 use anyhow::{Context, Result, ensure};
 use bellwether_tests::{
     control,
-    history::{Api, Fleet, INTERVAL, Prometheus, now, same, seconds},
+    history::{Api, INTERVAL, Prometheus, SyntheticHosts, now, same, seconds},
     ports::free_port,
 };
 use serde_json::json;
@@ -30,12 +30,12 @@ fn expanded(line: &str) -> Vec<String> {
 }
 
 /// Generates edge cases: gaps, stale markers, NaN, infinities, and native histograms with a reset.
-fn oddities(from: i64, rounds: std::ops::Range<i64>) -> Vec<u8> {
+fn edge_case_samples(from: i64, rounds: std::ops::Range<i64>) -> Vec<u8> {
     let mut message = Message::default();
     for round in rounds {
         let mut put = |name, kind, datum| {
             let labels = Labels::of([(NAME, name), ("kind", kind)]);
-            message.push(labels.lend(), from + round * INTERVAL, &datum);
+            message.push(labels.view(), from + round * INTERVAL, &datum);
         };
         let wave = (round as f64 / 9.0).sin();
         put("odd", "wave", Datum::Float(wave));
@@ -73,7 +73,8 @@ fn oddities(from: i64, rounds: std::ops::Range<i64>) -> Vec<u8> {
 }
 
 async fn agree(both: [&Api; 2], path: &str, form: &[(&str, &str)]) -> Result<bool> {
-    let (ours, theirs) = (both[0].ask(path, form).await?, both[1].ask(path, form).await?);
+    let (ours, theirs) =
+        (both[0].post_form(path, form).await?, both[1].post_form(path, form).await?);
     ensure!(ours.status == theirs.status, "{:.300} versus {:.300}", ours.text, theirs.text);
     let (ours, theirs) = (ours.json(), theirs.json());
     ensure!(
@@ -149,14 +150,14 @@ async fn grafana_is_served(both: [&Api; 2], from: i64) -> Result<()> {
         ensure!(ours == theirs, "{path}: {ours} is not {theirs}");
     }
     let sorted = async |api: &Api| {
-        let all = api.ask("series", &matched).await?.json()["data"]
+        let all = api.post_form("series", &matched).await?.json()["data"]
             .as_array()
             .cloned()
             .context("no series")?;
         anyhow::Ok(all.iter().map(ToString::to_string).collect::<std::collections::BTreeSet<_>>())
     };
     ensure!(sorted(both[0]).await? == sorted(both[1]).await?);
-    let text = both[0].ask("query", &[("query", "odd"), ("time", &end)]).await?.text;
+    let text = both[0].post_form("query", &[("query", "odd"), ("time", &end)]).await?.text;
     ensure!(text.find("resultType") < text.find("\"result\""), "{text}");
     Ok(())
 }
@@ -191,22 +192,24 @@ fn promtool_agrees(programs: &Path, both: [&Api; 2], from: i64) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn integration_prometheus_queries_promtool_and_grafanas_calls_get_what_prometheus_answers()
+async fn integration_prometheus_queries_promtool_and_grafana_requests_match_prometheus()
 -> Result<()> {
     let Some(programs) = Prometheus::available().await else { return Ok(()) };
     let ((_node, ours), prometheus) =
         (start(&json!({})).await?, Prometheus::start(&programs, free_port()?, &json!({})).await?);
     let (both, from) = ([&ours, &prometheus.api], now() - 2 * HOUR);
-    let mut fleet = Fleet::new(6, from);
+    let mut hosts = SyntheticHosts::new(6, from);
     for third in 0..3 {
-        for body in
-            fleet.next(80, 20_000).into_iter().chain([oddities(from, 80 * third..80 * (third + 1))])
+        for body in hosts
+            .next(80, 20_000)
+            .into_iter()
+            .chain([edge_case_samples(from, 80 * third..80 * (third + 1))])
         {
             tokio::try_join!(both[0].write(&body), both[1].write(&body))?;
         }
         // Two thirds of the samples are read from disk, and one third from the head.
         if third < 2 {
-            ours.ask("admin/tsdb/compact", &[]).await?.success()?;
+            ours.post_form("admin/tsdb/compact", &[]).await?.success()?;
         }
     }
     queries_agree(both, from).await?;

@@ -1,8 +1,8 @@
 //! End-to-end tests of the metrics history, compared with a real Prometheus.
 
 mod agreement;
-mod door;
-mod onward;
+mod forwarding;
+mod ingestion;
 mod replicas;
 mod resources;
 mod scraping;

@@ -18,12 +18,12 @@ use serde_json::json;
 use tokio::net::TcpListener;
 use wire::remote_write::{Version, decode};
 
-use crate::support::{PATIENCE, api, body, config, until};
+use crate::support::{WAIT_TIMEOUT, api, body, config, until};
 
 const ALL: &str = "sum(sum_over_time(m[1h]))";
 
-async fn said(node: &Node, words: &str) -> Result<()> {
-    eventually(words, PATIENCE, async || {
+async fn wait_for_log(node: &Node, words: &str) -> Result<()> {
+    eventually(words, WAIT_TIMEOUT, async || {
         node.log(1 << 20).contains(words).then_some(()).context("it is not in the log")
     })
     .await
@@ -31,13 +31,13 @@ async fn said(node: &Node, words: &str) -> Result<()> {
 
 /// Stops a follower until the entries that it needs are purged from the Raft log, then restarts it. Returns its index
 /// and the number of samples written, each with value 1.
-async fn miss_much(cluster: &mut Cluster) -> Result<(usize, f64)> {
-    let away = (leader_of_meta(&cluster.nodes[0].client()).await? + 1) % 3;
-    let (writer, reader) = (api(&cluster.nodes[(away + 1) % 3]), api(&cluster.nodes[away]));
+async fn make_follower_fall_behind(cluster: &mut Cluster) -> Result<(usize, f64)> {
+    let lagging = (leader_of_meta(&cluster.nodes[0].client()).await? + 1) % 3;
+    let (writer, reader) = (api(&cluster.nodes[(lagging + 1) % 3]), api(&cluster.nodes[lagging]));
     writer.write(&body("m", &[("a", now() - 9_000, 1.0)])).await?;
     assert_eq!(reader.value(ALL).await?, 1.0, "an acknowledged write is visible on every node");
 
-    cluster.nodes[away].kill()?;
+    cluster.nodes[lagging].kill()?;
     let mut random = StdRng::seed_from_u64(1);
     let ids: Vec<String> = (0..150)
         .map(|_| (0..3_000).map(|_| char::from(random.sample(Alphanumeric))).collect())
@@ -51,22 +51,22 @@ async fn miss_much(cluster: &mut Cluster) -> Result<(usize, f64)> {
         expected += ids.len() as f64;
         tokio::time::sleep(std::time::Duration::from_millis(400)).await;
     }
-    let node = &mut cluster.nodes[away];
+    let node = &mut cluster.nodes[lagging];
     node.launch().await?;
-    said(node, "copied the samples that this node had missed").await?;
-    Ok((away, expected))
+    wait_for_log(node, "copied the samples that this node had missed").await?;
+    Ok((lagging, expected))
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_copies_what_it_has_missed_what_is_damaged_and_what_was_deleted() -> Result<()> {
+async fn a_node_copies_missed_damaged_and_deleted_samples_from_its_peers() -> Result<()> {
     // With this little memory, the log retains 1 MiB of samples.
     let mut cluster = Cluster::start(3, &config(&json!({"memory": "16MiB"}))).await?;
-    let (away, expected) = miss_much(&mut cluster).await?;
-    let node = &mut cluster.nodes[away];
+    let (lagging, expected) = make_follower_fall_behind(&mut cluster).await?;
+    let node = &mut cluster.nodes[lagging];
     let reader = api(node);
     until(&reader, ALL, expected).await?;
 
-    reader.ask("admin/tsdb/compact", &[]).await?.success()?;
+    reader.post_form("admin/tsdb/compact", &[]).await?.success()?;
     node.kill()?;
     let directory = node.data_dir().join("history");
     for path in fs::read_dir(&directory)?
@@ -79,8 +79,8 @@ async fn a_node_copies_what_it_has_missed_what_is_damaged_and_what_was_deleted()
         fs::write(&path, bytes)?;
     }
     node.launch().await?;
-    let first = eventually("the query succeeds", PATIENCE, async || {
-        reader.ask("query", &[("query", ALL)]).await?.success()
+    let first = eventually("the query succeeds", WAIT_TIMEOUT, async || {
+        reader.post_form("query", &[("query", ALL)]).await?.success()
     })
     .await?;
     ensure!(first.text.contains("damaged"), "{}", first.text);
@@ -108,7 +108,7 @@ struct Receiver {
 
 async fn receive(State(receiver): State<Arc<Mutex<Receiver>>>, body: Bytes) -> StatusCode {
     let mut receiver = receiver.lock();
-    let Some(decoded) = decode(Version::One, &body).ok().filter(|_| receiver.is_open) else {
+    let Some(decoded) = decode(Version::V1, &body).ok().filter(|_| receiver.is_open) else {
         return StatusCode::SERVICE_UNAVAILABLE;
     };
     receiver
@@ -118,7 +118,7 @@ async fn receive(State(receiver): State<Arc<Mutex<Receiver>>>, body: Bytes) -> S
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_has_missed_samples_sends_them_on_from_the_journal_of_a_peer() -> Result<()> {
+async fn a_leader_that_missed_samples_forwards_them_from_the_journal_of_a_peer() -> Result<()> {
     let (listener, receiver) =
         (TcpListener::bind("127.0.0.1:0").await?, Arc::new(Mutex::new(Receiver::default())));
     let history = json!({"memory": "16MiB", "remote_write": [{"url": format!("http://{}/", listener.local_addr()?)}]});
@@ -128,25 +128,25 @@ async fn a_leader_that_has_missed_samples_sends_them_on_from_the_journal_of_a_pe
         .with_state(Arc::clone(&receiver));
     tokio::spawn(async { axum::serve(listener, routes).await });
     let mut cluster = Cluster::start(3, &config(&history)).await?;
-    let (away, expected) = miss_much(&mut cluster).await?;
+    let (lagging, expected) = make_follower_fall_behind(&mut cluster).await?;
     // Pause any other leader until the lagging node wins an election.
-    let client = cluster.nodes[away].client();
-    eventually("the restarted node is the leader", 2 * PATIENCE, async || {
+    let client = cluster.nodes[lagging].client();
+    eventually("the restarted node is the leader", 2 * WAIT_TIMEOUT, async || {
         let leader = leader_of_meta(&client).await?;
-        if leader != away {
+        if leader != lagging {
             cluster.nodes[leader].signal(Signal::STOP)?;
-            let next = eventually("another node is the leader", PATIENCE, async || {
+            let next = eventually("another node is the leader", WAIT_TIMEOUT, async || {
                 leader_of_meta(&client).await.ok().filter(|next| *next != leader).context("not yet")
             })
             .await;
             cluster.nodes[leader].signal(Signal::CONT)?;
-            ensure!(next? == away, "the third node became the leader");
+            ensure!(next? == lagging, "the third node became the leader");
         }
         Ok(())
     })
     .await?;
     receiver.lock().is_open = true;
-    eventually("all samples are sent", PATIENCE, async || {
+    eventually("all samples are sent", WAIT_TIMEOUT, async || {
         let count = receiver.lock().samples.len();
         ensure!(count as f64 == expected, "{count} of {expected}");
         Ok(())

@@ -5,10 +5,11 @@ use bellwether_tests::{eventually, history::now};
 use model::WallTime;
 use serde_json::json;
 
-use crate::support::{PATIENCE, start, until};
+use crate::support::{WAIT_TIMEOUT, start, until};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_observation_is_a_sample_through_a_kill_and_ends_with_its_resource() -> Result<()> {
+async fn each_observation_is_a_sample_that_survives_a_kill_and_series_end_with_their_resource()
+-> Result<()> {
     let (mut node, api) = start(&json!({})).await?;
     let (client, first) = (node.client(), now() / 1_000 - 60);
     let host = json!({"type": "HOST", "name": "db", "labels": {"team": "shop"}, "check": {"push": {"ttl": "1h"}}});
@@ -45,5 +46,5 @@ async fn each_observation_is_a_sample_through_a_kill_and_ends_with_its_resource(
     assert!(!wrong.status.success() && String::from_utf8(wrong.stderr)?.contains("parse error"));
     client.delete("db", "removed").await?.success()?;
     let gone = async || api.value("absent({resource_id='db'})").await;
-    eventually("its series have ended", PATIENCE, gone).await.map(drop)
+    eventually("its series have ended", WAIT_TIMEOUT, gone).await.map(drop)
 }

@@ -30,7 +30,8 @@ async fn exporter(page: &str) -> Result<(String, Arc<Mutex<String>>)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn targets_are_found_relabelled_and_scraped_and_what_is_gone_ends_at_once() -> Result<()> {
+async fn targets_are_discovered_relabelled_and_scraped_and_removed_series_go_stale_at_once()
+-> Result<()> {
     let (address, page) =
         exporter("# TYPE took histogram\ntook_bucket{le=\"1\"} 4\nqueue{job=\"own\"} 3\nnoise 1\n")
             .await?;
@@ -67,7 +68,10 @@ async fn targets_are_found_relabelled_and_scraped_and_what_is_gone_ends_at_once(
     fs::write(&file, "[]")?;
     let changed = now();
     until(&api, "absent(queue or probed or up{job='box'} or up > 0)", 1.0).await?;
-    assert!(now() - changed < 200_000, "the series go stale before the five-minute lookback expires");
+    assert!(
+        now() - changed < 200_000,
+        "the series go stale before the five-minute lookback expires"
+    );
     Ok(())
 }
 

@@ -8,7 +8,7 @@ use serde_json::Value;
 use series::{Datum, Labels, NAME};
 use wire::remote_write::Message;
 
-pub(crate) const PATIENCE: Duration = Duration::from_secs(90);
+pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(90);
 pub(crate) const HOUR: i64 = 3_600_000;
 
 pub(crate) fn config(history: &Value) -> Config {
@@ -23,7 +23,7 @@ pub(crate) fn api(node: &Node) -> Api {
 pub(crate) async fn start(history: &Value) -> Result<(Node, Api)> {
     let node = Node::start(&config(history)).await?;
     let api = api(&node);
-    eventually("the history serves queries", PATIENCE, || api.value("vector(1)")).await?;
+    eventually("the history serves queries", WAIT_TIMEOUT, || api.value("vector(1)")).await?;
     Ok((node, api))
 }
 
@@ -32,7 +32,7 @@ pub(crate) fn body(metric: &str, samples: &[(&str, i64, f64)]) -> Vec<u8> {
     let mut message = Message::default();
     for (id, time, value) in samples {
         message.push(
-            Labels::of([(NAME, metric), ("id", *id)]).lend(),
+            Labels::of([(NAME, metric), ("id", *id)]).view(),
             *time,
             &Datum::Float(*value),
         );
@@ -42,7 +42,7 @@ pub(crate) fn body(metric: &str, samples: &[(&str, i64, f64)]) -> Vec<u8> {
 
 /// Waits until a query returns one series with this value.
 pub(crate) async fn until(api: &Api, query: &str, expected: f64) -> Result<()> {
-    eventually(query, PATIENCE, async || {
+    eventually(query, WAIT_TIMEOUT, async || {
         let value = api.value(query).await?;
         ensure!(value == expected, "got {value}, expected {expected}");
         Ok(())

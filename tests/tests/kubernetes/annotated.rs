@@ -4,14 +4,14 @@ use anyhow::Result;
 use bellwether_tests::targets::{Protocol, Targets};
 use serde_json::json;
 
-use crate::scene::Scene;
+use crate::fixture::KubernetesFixture;
 
 const INGRESS: &str = "/apis/networking.k8s.io/v1/namespaces/shop/ingresses/front";
 const CHECK: &str = "ingress-check:test:shop:front";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_annotation_makes_a_check_that_goes_with_it() -> Result<()> {
-    let Some(scene) = Scene::open(&["n1"]).await? else { return Ok(()) };
+async fn an_annotation_creates_a_check_that_is_removed_with_it() -> Result<()> {
+    let Some(fixture) = KubernetesFixture::open(&["n1"]).await? else { return Ok(()) };
     let targets = Targets::start(Protocol::Http, 1).await?;
     let check = targets.url(0).replace("//127.0.0.1:", "");
     let annotations = json!({"bellwether.dev/check": check, "bellwether.dev/interval": "1s"});
@@ -21,18 +21,18 @@ async fn an_annotation_makes_a_check_that_goes_with_it() -> Result<()> {
         "metadata": {"name": "front", "namespace": "shop", "annotations": annotations},
         "spec": {"rules": [{"host": "localhost"}]},
     });
-    scene.run(&ingress, CHECK).await?;
+    fixture.run(&ingress, CHECK).await?;
     targets.target(0).set_up(false);
-    scene.until(CHECK, "CRITICAL").await?;
+    fixture.until(CHECK, "CRITICAL").await?;
 
     let annotated =
         |check: &str| json!({"metadata": {"annotations": {"bellwether.dev/check": check}}});
     let connects = format!("tcp:{}", targets.address(0).port());
-    scene.plane.api().patch(INGRESS, &annotated(&connects)).await?;
-    scene.until(CHECK, "HEALTHY").await?;
-    scene.plane.api().patch(INGRESS, &annotated("yes")).await?;
-    scene.until_said("ingress:test:shop:front", "http:8080/healthz").await?;
-    scene.until_gone(CHECK).await?;
-    scene.plane.api().delete(INGRESS).await?;
-    scene.until_gone("ingress:test:shop:front").await
+    fixture.plane.api().patch(INGRESS, &annotated(&connects)).await?;
+    fixture.until(CHECK, "HEALTHY").await?;
+    fixture.plane.api().patch(INGRESS, &annotated("yes")).await?;
+    fixture.until_reason("ingress:test:shop:front", "http:8080/healthz").await?;
+    fixture.until_gone(CHECK).await?;
+    fixture.plane.api().delete(INGRESS).await?;
+    fixture.until_gone("ingress:test:shop:front").await
 }

@@ -1,12 +1,12 @@
 //! End-to-end tests of Kubernetes discovery, on a real control plane with simulated nodes.
 
 mod annotated;
-mod machines;
-mod plane;
+mod cloud_instances;
+mod control_plane;
+mod failures;
+mod fixture;
+mod rbac;
 mod reports;
-mod rights;
-mod scene;
 mod scraped;
 mod support;
 mod table;
-mod troubles;

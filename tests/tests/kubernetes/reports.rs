@@ -12,9 +12,9 @@ use tokio::task::JoinHandle;
 
 /// How long a page is delayed for a root cause to be identified. Causes may be in other shards, which exchange state
 /// twice per second.
-const PATIENT: Duration = Duration::from_secs(2);
+const PAGE_DELAY: Duration = Duration::from_secs(2);
 /// Idle timeout for the watch, which sends bookmarks more often than this.
-const ALIVE: Duration = Duration::from_secs(60);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A change of a resource's health.
 #[derive(Debug, Clone)]
@@ -42,8 +42,8 @@ impl Report {
 
     /// Returns true if this state would page on its own: unhealthy and not suppressed.
     fn pages(&self) -> bool {
-        let is_calm = matches!(self.status.as_str(), "HEALTHY" | "MAINTENANCE" | "gone");
-        !is_calm && self.cause.is_none()
+        let is_ok = matches!(self.status.as_str(), "HEALTHY" | "MAINTENANCE" | "gone");
+        !is_ok && self.cause.is_none()
     }
 }
 
@@ -76,7 +76,7 @@ impl Reports {
         let mut since: BTreeMap<String, Instant> = BTreeMap::new();
         let mut pages = Vec::new();
         let mut page = |id: &String, from: Instant, to: Instant| {
-            if to - from >= PATIENT && !pages.contains(id) {
+            if to - from >= PAGE_DELAY && !pages.contains(id) {
                 pages.push(id.clone());
             }
         };
@@ -111,11 +111,11 @@ impl Drop for Reports {
 
 async fn read(mut watch: Watch, all: Arc<Mutex<Vec<Report>>>) {
     let mut last: BTreeMap<String, (String, Option<String>)> = BTreeMap::new();
-    while let Ok(change) = watch.next(ALIVE).await {
+    while let Ok(change) = watch.next(IDLE_TIMEOUT).await {
         let Some(report) = Report::of(&change) else { continue };
         let now = (report.status.clone(), report.cause.clone());
-        let is_news = last.insert(report.id.clone(), now.clone()) != Some(now);
-        if is_news && change.kind != "snapshot" {
+        let has_changed = last.insert(report.id.clone(), now.clone()) != Some(now);
+        if has_changed && change.kind != "snapshot" {
             all.lock().unwrap_or_else(PoisonError::into_inner).push(report);
         }
     }

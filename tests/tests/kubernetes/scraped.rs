@@ -15,7 +15,7 @@ use tokio::net::TcpListener;
 use crate::support::plane;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_pod_is_scraped_where_its_annotations_say_and_another_is_not() -> Result<()> {
+async fn only_annotated_pods_are_scraped_at_their_annotated_port_and_path() -> Result<()> {
     let Some(plane) = plane().await? else { return Ok(()) };
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let port = listener.local_addr()?.port().to_string();
@@ -33,10 +33,10 @@ async fn a_pod_is_scraped_where_its_annotations_say_and_another_is_not() -> Resu
         plane.api().patch(&format!("/api/v1/namespaces/shop/pods/{name}/status"), &running).await?;
     }
     let ((token, certificate), directory) = (plane.credentials(), tempfile::tempdir()?);
-    let authority = directory.path().join("ca.pem");
-    fs::write(&authority, certificate)?;
+    let ca_file = directory.path().join("ca.pem");
+    fs::write(&ca_file, certificate)?;
     let cluster = json!({"role": "pod", "annotated": true, "api_server": format!("https://{}", plane.address()),
-        "bearer_token_file": token, "tls_config": {"ca_file": authority}});
+        "bearer_token_file": token, "tls_config": {"ca_file": ca_file}});
     let job = json!({"job_name": "pods", "scrape_interval": "1s", "kubernetes_sd_configs": [cluster],
         "relabel_configs": [{"action": "labelmap", "regex": "__meta_kubernetes_pod_label_(.+)"}]});
     let node = Node::start(

@@ -12,7 +12,7 @@ use serde_json::Value;
 use tokio::sync::{MappedMutexGuard, Mutex, MutexGuard};
 
 /// Wait timeout, with headroom for a busy machine.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(90);
+pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Exclusive access to the shared control plane. Each test must leave all components running.
 pub(crate) type Plane = MappedMutexGuard<'static, ControlPlane>;
@@ -66,11 +66,11 @@ pub(crate) fn is(object: &Value, name: &str, status: &str) -> bool {
 pub(crate) async fn until(
     plane: &ControlPlane,
     path: &str,
-    is_so: impl Fn(&Value) -> bool,
+    predicate: impl Fn(&Value) -> bool,
 ) -> Result<()> {
-    eventually(path, PATIENCE, async || {
+    eventually(path, WAIT_TIMEOUT, async || {
         let object = plane.api().get(path).await?;
-        ensure!(is_so(&object), "{}", object["status"]);
+        ensure!(predicate(&object), "{}", object["status"]);
         Ok::<_, anyhow::Error>(())
     })
     .await

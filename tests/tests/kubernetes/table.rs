@@ -19,9 +19,9 @@ use bellwether_tests::{
 use model::WallTime;
 use serde_json::{Value, json};
 
-use crate::support::PATIENCE;
+use crate::support::WAIT_TIMEOUT;
 
-const SPACE: &str = "default";
+const NAMESPACE: &str = "default";
 
 /// An object and its expected health.
 struct Row {
@@ -81,26 +81,27 @@ impl Row {
         let is_its = |id: &str| id.ends_with(&format!(":{name}"));
         let found = resources.iter().find(|one| one["resource_id"].as_str().is_some_and(is_its));
         let found = found.unwrap_or(&Value::Null);
-        let says = |one: &Value| {
+        let is_expected = |one: &Value| {
             one["health_status"] == *health && one["reason"].to_string().contains(words)
         };
         let pending = found["pending"].as_array().map_or(&[][..], Vec::as_slice);
-        let is_so = if *is_pending {
-            pending.iter().any(says)
+        let is_match = if *is_pending {
+            pending.iter().any(is_expected)
         } else {
-            says(found) && (*health != "HEALTHY" || pending.is_empty())
+            is_expected(found) && (*health != "HEALTHY" || pending.is_empty())
         };
         let seen = json!([found["health_status"], found["reason"], pending]);
-        (!is_so).then(|| format!("{name}: {seen}, expected {health} with {words:?}"))
+        (!is_match).then(|| format!("{name}: {seen}, expected {health} with {words:?}"))
     }
 }
 
 fn object(version: &str, kind: &str, name: &str) -> Value {
-    json!({"apiVersion": version, "kind": kind, "metadata": {"name": name, "namespace": SPACE}})
+    json!({"apiVersion": version, "kind": kind, "metadata": {"name": name, "namespace": NAMESPACE}})
 }
 
 fn ago(minutes: i64) -> Value {
-    let now = SystemTime::UNIX_EPOCH.elapsed().expect("the clock is after 1970").as_secs().cast_signed();
+    let now =
+        SystemTime::UNIX_EPOCH.elapsed().expect("the clock is after 1970").as_secs().cast_signed();
     json!(WallTime((now - minutes * 60) * 1_000))
 }
 
@@ -123,15 +124,15 @@ async fn every_row_holds_for_an_object_of_a_real_api_server() -> Result<()> {
     };
     let plane = ControlPlane::start(programs, &[Part::Store, Part::Server]).await?;
     let rows: Vec<Row> = machines::rows().chain(workloads::rows()).collect();
-    let mut refused = Vec::new();
+    let mut rejected = Vec::new();
     for row in &rows {
-        refused.extend(row.make(&plane).await.err().map(|why| why.to_string()));
+        rejected.extend(row.make(&plane).await.err().map(|why| why.to_string()));
     }
-    ensure!(refused.is_empty(), "{}", refused.join("\n"));
+    ensure!(rejected.is_empty(), "{}", rejected.join("\n"));
     let kubeconfig = plane.kubeconfig(User::Admin, None)?;
     let source = json!({"kubernetes": {"name": "test", "kubeconfig_file": kubeconfig}});
     let node = Node::start(&Config::new().extra(&format!("sources: [{source}]"))).await?;
-    eventually("all resources match the table", PATIENCE, async || {
+    eventually("all resources match the table", WAIT_TIMEOUT, async || {
         let resources = node.client().list("limit=500").await?;
         let wrong: Vec<String> = rows.iter().filter_map(|row| row.difference(&resources)).collect();
         ensure!(wrong.is_empty(), "{}", wrong.join("\n"));

@@ -11,7 +11,7 @@ use bellwether_tests::{
     broker::Broker, component::root, consumer::Consumer, control::skip, eventually,
 };
 
-use super::support::PATIENCE;
+use super::support::WAIT_TIMEOUT;
 
 /// Checks that the example prints each event once, from a topic with `wanted` events for distinct resources.
 pub(crate) async fn prints_each_event_once(
@@ -26,13 +26,13 @@ pub(crate) async fn prints_each_event_once(
             return Ok(());
         }
     };
-    let folder = tempfile::tempdir()?;
-    let printed = folder.path().join("events");
+    let directory = tempfile::tempdir()?;
+    let printed = directory.path().join("events");
     let mut command = Command::new(python);
     command.arg(root().join("deploy/examples/consumer.py")).arg(broker.url());
-    command.arg(format!("persistent://public/default/{topic}")).current_dir(folder.path());
+    command.arg(format!("persistent://public/default/{topic}")).current_dir(directory.path());
     let mut consumer = command.stdin(Stdio::null()).stdout(File::create(&printed)?).spawn()?;
-    let all = eventually("the example prints every event", PATIENCE, async || {
+    let all = eventually("the example prints every event", WAIT_TIMEOUT, async || {
         let text = fs::read_to_string(&printed)?;
         let count = text.lines().count();
         ensure!(count >= wanted, "{count} of {wanted}");

@@ -1,8 +1,8 @@
 //! Tests of the Pulsar sink on a real broker, based on what a consumer reads from the topic.
 
+mod broker_settings;
 mod example;
 mod prefix;
-mod refused;
 mod reset;
 mod support;
 
@@ -17,12 +17,12 @@ use serde_json::{Value, json};
 use sink_pulsar::{PulsarSink, TopicReader};
 
 use support::{
-    PATIENCE, Publishing, SHARDS, caught_up, declare, first_seen, head, hurt, offsets, settings,
-    shared,
+    Publishing, SHARDS, WAIT_TIMEOUT, caught_up, declare, exclusive, first_seen, head, offsets,
+    settings, shared,
 };
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_event_is_in_the_topic_in_order_and_a_stop_in_order_repeats_none() -> Result<()> {
+async fn each_event_is_in_the_topic_in_order_and_a_graceful_stop_duplicates_none() -> Result<()> {
     let Some(broker) = shared().await? else { return Ok(()) };
     let shards = Shards::open(Options::in_memory("home", SHARDS)).await?;
     for round in 0..3 {
@@ -49,7 +49,7 @@ async fn each_event_is_in_the_topic_in_order_and_a_stop_in_order_repeats_none() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn semantics_10_nothing_is_lost_whatever_is_killed() -> Result<()> {
-    let Some(mut broker) = hurt().await? else { return Ok(()) };
+    let Some(mut broker) = exclusive().await? else { return Ok(()) };
     let shards = Shards::open(Options::in_memory("home", SHARDS)).await?;
     for round in 0..4_u64 {
         let publishing = Publishing::start(&shards, settings(&broker, "killed"))?;
@@ -70,7 +70,7 @@ async fn semantics_10_nothing_is_lost_whatever_is_killed() -> Result<()> {
     for shard in 0..SHARDS {
         let all: Vec<u64> = (1..=head(&shards, shard).await?).collect();
         // Read as a consumer: after a kill, the broker's admin API may return its last message for several positions.
-        let (raw, _) = apart(&broker, &shards, "killed", usize::try_from(shard)?).await?;
+        let (raw, _) = read_partition(&broker, &shards, "killed", usize::try_from(shard)?).await?;
         assert_eq!(first_seen(&raw), all, "shard {shard}: {raw:?}");
     }
     example::prints_each_event_once(&broker, "killed", 4 * 200).await
@@ -78,7 +78,7 @@ async fn semantics_10_nothing_is_lost_whatever_is_killed() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn semantics_10_a_broker_that_comes_back_empty_is_sent_everything_again() -> Result<()> {
-    let Some(mut broker) = hurt().await? else { return Ok(()) };
+    let Some(mut broker) = exclusive().await? else { return Ok(()) };
     let shards = Shards::open(Options::in_memory("home", SHARDS)).await?;
     let publishing = Publishing::start(&shards, settings(&broker, "emptied"))?;
     declare(&shards, 0..60).await?;
@@ -97,7 +97,7 @@ async fn semantics_10_a_broker_that_comes_back_empty_is_sent_everything_again() 
 }
 
 /// Returns the offsets of this cluster's events in a partition, and the number of other messages.
-async fn apart(
+async fn read_partition(
     broker: &Broker,
     shards: &Shards,
     topic: &str,
@@ -121,7 +121,7 @@ async fn apart(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_others_send_into_the_topic_is_passed_over() -> Result<()> {
+async fn foreign_messages_in_the_topic_are_skipped() -> Result<()> {
     let Some(broker) = shared().await? else { return Ok(()) };
     let python = match Consumer::available() {
         Ok(python) => python,
@@ -150,7 +150,8 @@ async fn what_others_send_into_the_topic_is_passed_over() -> Result<()> {
     ensure!(publishing.monitor.health().state == SinkState::Ok, "the sink is unhealthy");
     publishing.stop().await?;
     for shard in 0..SHARDS {
-        let (ours, foreign) = apart(broker, &shards, "shared", usize::try_from(shard)?).await?;
+        let (ours, foreign) =
+            read_partition(broker, &shards, "shared", usize::try_from(shard)?).await?;
         let all: Vec<u64> = (1..=head(&shards, shard).await?).collect();
         assert_eq!(first_seen(&ours), all, "shard {shard}: {ours:?}");
         ensure!(foreign >= 3 * 10, "only {foreign} foreign messages");
@@ -159,7 +160,7 @@ async fn what_others_send_into_the_topic_is_passed_over() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn subscriptions_are_made_moved_and_ended() -> Result<()> {
+async fn subscriptions_are_created_reset_and_deleted() -> Result<()> {
     let Some(broker) = shared().await? else { return Ok(()) };
     let shards = Shards::open(Options::in_memory("home", SHARDS)).await?;
     let publishing = Publishing::start(&shards, settings(broker, "subscribed"))?;
@@ -172,11 +173,11 @@ async fn subscriptions_are_made_moved_and_ended() -> Result<()> {
     let (name, oldest) = ("report a/b", SubscribeFrom::Oldest);
     subscriptions.change(name, SubscriptionChange::Create(oldest)).await?;
     let backlog = async |wanted: u64| {
-        eventually("the backlog is reported", PATIENCE, async || {
+        eventually("the backlog is reported", WAIT_TIMEOUT, async || {
             let found = subscriptions.list().await?;
             let [only] = &found[..] else { bail!("{found:?}") };
-            let is_so = only.name == name && only.consumers == 0 && only.backlog == wanted;
-            if is_so { Ok(()) } else { bail!("{only:?}, expected a backlog of {wanted}") }
+            let is_match = only.name == name && only.consumers == 0 && only.backlog == wanted;
+            if is_match { Ok(()) } else { bail!("{only:?}, expected a backlog of {wanted}") }
         })
         .await
     };
@@ -191,14 +192,14 @@ async fn subscriptions_are_made_moved_and_ended() -> Result<()> {
     ensure!(subscriptions.list().await?.is_empty());
     for change in [SubscriptionChange::Delete, SubscriptionChange::Reset(oldest)] {
         let gone = subscriptions.change(name, change).await;
-        ensure!(matches!(gone, Err(SubscriptionError::NoSuch(_))), "{gone:?}");
+        ensure!(matches!(gone, Err(SubscriptionError::NotFound(_))), "{gone:?}");
     }
     // A subscription that exists on only one partition.
     let part = broker.admin("persistent/public/default/subscribed-partition-1/subscription/part");
     reqwest::Client::new().put(part).send().await?.error_for_status()?;
-    let refused = subscriptions.change("part", SubscriptionChange::Reset(oldest)).await;
-    let refused = refused.err().context("a partial subscription was reset")?.to_string();
-    ensure!(refused.contains("1 of the topic's partitions"), "{refused}");
+    let rejection = subscriptions.change("part", SubscriptionChange::Reset(oldest)).await;
+    let rejection = rejection.err().context("a partial subscription was reset")?.to_string();
+    ensure!(rejection.contains("1 of the topic's partitions"), "{rejection}");
     subscriptions.change("part", SubscriptionChange::Delete).await?;
     ensure!(subscriptions.list().await?.is_empty());
     Ok(())

@@ -13,7 +13,7 @@ const PREFIX: &str = "monitor-";
 const TOPIC: &str = "public/default/prefixed";
 
 /// Checks that there are more subscriptions than `before` and that all have the prefix. Returns their number.
-fn all_begin_with_it(broker: &Broker, before: usize, when: &str) -> Result<usize> {
+fn ensure_all_prefixed(broker: &Broker, before: usize, when: &str) -> Result<usize> {
     let names = broker.subscribed(TOPIC)?;
     ensure!(names.len() > before, "{when}: no subscription was created after {names:?}");
     for name in &names {
@@ -33,19 +33,19 @@ async fn every_subscription_of_a_sink_begins_with_the_prefix_also_after_a_reset_
     let publishing = Publishing::start(&shards, settings.clone())?;
     declare(&shards, 0..20).await?;
     caught_up(&shards).await?;
-    let made = all_begin_with_it(broker, 0, "at the start")?;
+    let made = ensure_all_prefixed(broker, 0, "at the start")?;
 
     reset(&shards, "oldest").await?;
     caught_up(&shards).await?;
     publishing.stop().await?;
-    let made = all_begin_with_it(broker, made, "after a reset")?;
+    let made = ensure_all_prefixed(broker, made, "after a reset")?;
 
     broker.delete(TOPIC).await?;
     let publishing = Publishing::start(&shards, settings.clone())?;
     declare(&shards, 20..30).await?;
     caught_up(&shards).await?;
     publishing.stop().await?;
-    let made = all_begin_with_it(broker, made, "after the topic was deleted")?;
+    let made = ensure_all_prefixed(broker, made, "after the topic was deleted")?;
 
     let reader = TopicReader::new(&settings.target)?;
     let mut events = 0;
@@ -58,6 +58,6 @@ async fn every_subscription_of_a_sink_begins_with_the_prefix_also_after_a_reset_
             .await?;
     }
     ensure!(events == 30, "{events} of 30 events are in the new topic");
-    all_begin_with_it(broker, made, "after reading the events")?;
+    ensure_all_prefixed(broker, made, "after reading the events")?;
     Ok(())
 }

@@ -8,13 +8,14 @@ use raft::{Options, Shards, SinkState};
 use serde_json::json;
 
 use crate::support::{
-    PATIENCE, Publishing, SHARDS, caught_up, declare, head, hurt, offsets, reset, settings, shared,
+    Publishing, SHARDS, WAIT_TIMEOUT, caught_up, declare, exclusive, head, offsets, reset,
+    settings, shared,
 };
 
 const TOPIC: &str = "persistent://public/default/infrastructure-status";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reset_sends_what_is_asked_for_again_and_passes_over_the_rest() -> Result<()> {
+async fn a_reset_to_oldest_resends_events_and_a_reset_to_latest_skips_them() -> Result<()> {
     let Some(broker) = shared().await? else { return Ok(()) };
     let shards = Shards::open(Options::in_memory("home", SHARDS)).await?;
     let publishing = Publishing::start(&shards, settings(broker, "reset"))?;
@@ -25,7 +26,7 @@ async fn a_reset_sends_what_is_asked_for_again_and_passes_over_the_rest() -> Res
     reset(&shards, "oldest").await?;
     caught_up(&shards).await?;
     let twice: Vec<u64> = (1..=head).chain(1..=head).collect();
-    eventually("every event is in the topic twice", PATIENCE, async || {
+    eventually("every event is in the topic twice", WAIT_TIMEOUT, async || {
         let found = offsets(broker, "reset", 0).await?;
         if found == twice { Ok(()) } else { bail!("{found:?}") }
     })
@@ -47,7 +48,7 @@ async fn a_reset_sends_what_is_asked_for_again_and_passes_over_the_rest() -> Res
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reset_does_not_let_a_shard_that_went_back_publish_other_events() -> Result<()> {
+async fn a_reset_does_not_let_a_rolled_back_shard_publish_conflicting_events() -> Result<()> {
     let Some(broker) = shared().await? else { return Ok(()) };
     let home = tempfile::tempdir()?;
     let (data, older) = (home.path().join("data"), home.path().join("older"));
@@ -55,7 +56,7 @@ async fn a_reset_does_not_let_a_shard_that_went_back_publish_other_events() -> R
         let fatal = Arc::new(|why: &str| panic!("{why}"));
         Shards::open(Options::on_disk("home", SHARDS, data.clone(), fatal))
     };
-    for (numbers, place) in [(0..20, Some(&older)), (20..60, None)] {
+    for (numbers, copy_to) in [(0..20, Some(&older)), (20..60, None)] {
         let shards = open().await?;
         let publishing = Publishing::start(&shards, settings(broker, "went-back"))?;
         declare(&shards, numbers).await?;
@@ -63,22 +64,27 @@ async fn a_reset_does_not_let_a_shard_that_went_back_publish_other_events() -> R
         publishing.stop().await?;
         shards.close().await;
         drop(shards);
-        place.map_or(Ok(()), |older| copy(&data, older))?;
+        copy_to.map_or(Ok(()), |older| copy(&data, older))?;
     }
     fs::remove_dir_all(&data)?;
     fs::rename(&older, &data)?;
     let before = offsets(broker, "went-back", 0).await?;
     let shards = open().await?;
     // First the shards are behind the topic; then they have passed it with different events.
-    for (numbers, trouble) in [(100..101, "ends at"), (101..300, "a different event at offset")] {
+    for (numbers, expected_error) in
+        [(100..101, "ends at"), (101..300, "a different event at offset")]
+    {
         declare(&shards, numbers).await?;
         for to in ["oldest", "latest"] {
             reset(&shards, to).await?;
             let publishing = Publishing::start(&shards, settings(broker, "went-back"))?;
-            eventually("the sink reports the problem", PATIENCE, async || {
+            eventually("the sink reports the problem", WAIT_TIMEOUT, async || {
                 let health = publishing.monitor.health();
                 let error = health.last_error.unwrap_or_default();
-                ensure!(health.state == SinkState::Broken && error.contains(trouble), "{error}");
+                ensure!(
+                    health.state == SinkState::Broken && error.contains(expected_error),
+                    "{error}"
+                );
                 Ok(())
             })
             .await?;
@@ -96,8 +102,8 @@ fn copy(from: &Path, to: &Path) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn events_verify_finds_that_a_topic_lacks_the_last_events() -> Result<()> {
-    let Some(mut broker) = hurt().await? else { return Ok(()) };
+async fn events_verify_detects_that_the_last_events_are_missing_from_a_topic() -> Result<()> {
+    let Some(mut broker) = exclusive().await? else { return Ok(()) };
     let url = broker.url();
     let admin = broker.admin_url();
     let sink = format!("pulsar: {{ url: \"{url}\", admin_url: \"{admin}\", topic: \"{TOPIC}\" }}");
@@ -112,11 +118,11 @@ async fn events_verify_finds_that_a_topic_lacks_the_last_events() -> Result<()> 
     };
     let verify = || {
         let run = node.cli(&["events", "verify", "--pulsar", &url, "--admin-url", &admin])?;
-        let (told, noted) = (String::from_utf8(run.stdout)?, String::from_utf8(run.stderr)?);
-        anyhow::Ok((run.status.code(), told, noted))
+        let (stdout, stderr) = (String::from_utf8(run.stdout)?, String::from_utf8(run.stderr)?);
+        anyhow::Ok((run.status.code(), stdout, stderr))
     };
     declare(0..50).await?;
-    eventually("the topic has all events", PATIENCE, async || {
+    eventually("the topic has all events", WAIT_TIMEOUT, async || {
         let found = verify()?;
         ensure!(found.0 == Some(0) && found.1.contains("50 events of 50"), "{found:?}");
         Ok(())
@@ -128,7 +134,7 @@ async fn events_verify_finds_that_a_topic_lacks_the_last_events() -> Result<()> 
     ensure!(reset.status.success(), "{reset:?}");
     broker.launch().await?;
     // Retry, because the broker's storage may not be ready yet.
-    eventually("the gap is found", PATIENCE, async || {
+    eventually("the gap is found", WAIT_TIMEOUT, async || {
         let found = verify()?;
         ensure!(found.0 == Some(1) && found.1.contains("is missing after this"), "{found:?}");
         Ok(())

@@ -27,7 +27,7 @@ use tokio_util::sync::CancellationToken;
 
 pub(crate) const SHARDS: u32 = 2;
 /// Wait timeout, long enough for a broker restart on a busy machine.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
+pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Locates Pulsar. Reports a skip and returns `None` if it is not available.
 async fn program() -> Result<Option<PathBuf>> {
@@ -51,7 +51,7 @@ pub(crate) async fn shared() -> Result<Option<&'static Broker>> {
 }
 
 /// Exclusive access to the broker for tests that kill or wipe it. Each test must leave it running.
-pub(crate) async fn hurt() -> Result<Option<MappedMutexGuard<'static, Broker>>> {
+pub(crate) async fn exclusive() -> Result<Option<MappedMutexGuard<'static, Broker>>> {
     static EXCLUSIVE: Mutex<Option<Broker>> = Mutex::const_new(None);
     let mut broker = EXCLUSIVE.lock().await;
     if broker.as_ref().is_none_or(|broker| broker.pid().is_none()) {
@@ -154,7 +154,7 @@ impl Publishing {
 
 /// Waits until every shard's cursor has reached the head of its outbox.
 pub(crate) async fn caught_up(shards: &Shards) -> Result<()> {
-    let is_level = async || {
+    let is_caught_up = async || {
         for shard in 0..SHARDS {
             let cursor = shards.sink_cursor(ShardId(shard), "pulsar").context("no cursor")?;
             let head = head(shards, shard).await?;
@@ -162,7 +162,7 @@ pub(crate) async fn caught_up(shards: &Shards) -> Result<()> {
         }
         anyhow::Ok(())
     };
-    eventually("the sink has caught up", PATIENCE, is_level).await
+    eventually("the sink has caught up", WAIT_TIMEOUT, is_caught_up).await
 }
 
 pub(crate) async fn offsets(broker: &Broker, topic: &str, shard: u32) -> Result<Vec<u64>> {
@@ -191,8 +191,8 @@ pub(crate) async fn reset(shards: &Shards, to: &str) -> Result<()> {
     for shard in shards.shard_ids() {
         let change = to.change(shard).context("the reset applies to every shard")?;
         let change = SinkChange { sink: "pulsar".to_owned(), from: Offset(0), change };
-        let answer = shards.propose(shard, Command::ChangeSink(change)).await?;
-        ensure!(matches!(answer.reply, Reply::Sink(_)), "{:?}", answer.reply);
+        let response = shards.propose(shard, Command::ChangeSink(change)).await?;
+        ensure!(matches!(response.reply, Reply::Sink(_)), "{:?}", response.reply);
     }
     Ok(())
 }

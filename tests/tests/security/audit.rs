@@ -5,22 +5,26 @@ use std::fs;
 use anyhow::{Result, ensure};
 use bellwether_tests::Config;
 
-use crate::Guarded;
+use crate::SecuredNode;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_flipped_byte_is_named() -> Result<()> {
-    let guarded = Guarded::start(&Config::new().extra("auth: {}")).await?;
-    let node = &guarded.node;
+async fn a_changed_byte_is_detected_with_its_entry() -> Result<()> {
+    let secured_node = SecuredNode::start(&Config::new().extra("auth: {}")).await?;
+    let node = &secured_node.node;
     for name in ["b", "c", "d"] {
         node.token(&["--role", "viewer", name])?;
     }
-    let (whole, path) = (node.locally(&["audit", "export"])?, node.dir().join("audit.jsonl"));
+    let (exported, path) =
+        (node.cli_via_socket(&["audit", "export"])?, node.dir().join("audit.jsonl"));
     let verify = || node.cli(&["audit", "verify", "audit.jsonl"]);
-    fs::write(&path, &whole)?;
-    ensure!(verify()?.status.success(), "{whole}");
-    fs::write(&path, whole.replace("\"name\":\"c\"", "\"name\":\"e\""))?;
+    fs::write(&path, &exported)?;
+    ensure!(verify()?.status.success(), "{exported}");
+    fs::write(&path, exported.replace("\"name\":\"c\"", "\"name\":\"e\""))?;
     let found = verify()?;
-    let told = String::from_utf8_lossy(&found.stderr);
-    ensure!(found.status.code() == Some(1) && told.contains("meta: entry 3 was changed"), "{told}");
+    let stderr = String::from_utf8_lossy(&found.stderr);
+    ensure!(
+        found.status.code() == Some(1) && stderr.contains("meta: entry 3 was changed"),
+        "{stderr}"
+    );
     Ok(())
 }

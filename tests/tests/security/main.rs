@@ -16,13 +16,13 @@ use anyhow::Result;
 use bellwether_tests::{Client, Config, Node};
 
 /// A node that requires authentication.
-struct Guarded {
+struct SecuredNode {
     node: Node,
     /// An admin token.
     admin: String,
 }
 
-impl Guarded {
+impl SecuredNode {
     async fn start(config: &Config) -> Result<Self> {
         let node = Node::start(config).await?;
         let admin = node.token(&["--role", "admin", "ann"])?;

@@ -10,24 +10,28 @@ use tokio::{
     time::timeout,
 };
 
-use crate::Guarded;
+use crate::SecuredNode;
 
-const PATIENCE: Duration = Duration::from_secs(10);
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
 const RESOURCES: &str = "/api/v1/infrastructure/resources";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn requests_that_are_made_to_mislead_are_refused() -> Result<()> {
-    let guarded = Guarded::start(&Config::new().extra("auth: {}")).await?;
-    let (node, host) = (&guarded.node, guarded.node.address());
-    let admin = format!("Authorization: Bearer {}", guarded.admin);
+async fn malformed_and_hostile_requests_are_rejected() -> Result<()> {
+    let secured_node = SecuredNode::start(&Config::new().extra("auth: {}")).await?;
+    let (node, host) = (&secured_node.node, secured_node.node.address());
+    let admin = format!("Authorization: Bearer {}", secured_node.admin);
     let get = |path: &str| format!("GET {path} HTTP/1.1\r\nHost: {host}\r\n{admin}");
     let post = |lines: &str| {
         format!("POST {RESOURCES} HTTP/1.1\r\nHost: {host}\r\n{admin}\r\n{lines}\r\n\r\n[]")
     };
-    for (tried, request, answered) in [
+    for (tried, request, expected) in [
         ("path traversal", get("/../../../../etc/passwd"), "404"),
         ("encoded path traversal", get("/%2e%2e/%2e%2e/%2e%2e/etc/passwd"), "404"),
-        ("path traversal in an id", get(&format!("{RESOURCES}/..%2F..%2F..%2Fetc%2Fpasswd")), "400"),
+        (
+            "path traversal in an id",
+            get(&format!("{RESOURCES}/..%2F..%2F..%2Fetc%2Fpasswd")),
+            "400",
+        ),
         ("path traversal under /docs", get("/docs/..%2f..%2fetc/passwd"), "404"),
         (
             "a cross-origin request",
@@ -39,11 +43,14 @@ async fn requests_that_are_made_to_mislead_are_refused() -> Result<()> {
         ("a folded header line", get("/docs\r\n Folded: a"), "400"),
         ("100 KiB of headers", get("/docs") + "\r\nA: " + &"a".repeat(100 * 1024), "431"),
     ] {
-        let answer = raw(node, &request).await?;
-        ensure!(answer.starts_with(&format!("HTTP/1.1 {answered}")), "{tried}: {answer}");
-        ensure!(!answer.contains("root:"), "{tried}: {answer}");
+        let response = raw(node, &request).await?;
+        ensure!(response.starts_with(&format!("HTTP/1.1 {expected}")), "{tried}: {response}");
+        ensure!(!response.contains("root:"), "{tried}: {response}");
     }
-    ensure!(guarded.admin()?.get(RESOURCES).await?.status == 200, "valid requests are no longer served");
+    ensure!(
+        secured_node.admin()?.get(RESOURCES).await?.status == 200,
+        "valid requests are no longer served"
+    );
     Ok(())
 }
 
@@ -53,13 +60,13 @@ async fn raw(node: &Node, request: &str) -> Result<String> {
     let end = if request.contains("\r\n\r\n") { "" } else { "\r\nConnection: close\r\n\r\n" };
     // Ignore errors: the node may reject the request and close before reading all of it.
     let _ = stream.write_all(format!("{request}{end}").as_bytes()).await;
-    let mut answer = Vec::new();
+    let mut response = Vec::new();
     let mut piece = [0; 4096];
-    while !answer.windows(4).any(|end| end == b"\r\n\r\n") {
-        match timeout(PATIENCE, stream.read(&mut piece)).await? {
+    while !response.windows(4).any(|end| end == b"\r\n\r\n") {
+        match timeout(READ_TIMEOUT, stream.read(&mut piece)).await? {
             Ok(0) | Err(_) => break,
-            Ok(count) => answer.extend_from_slice(&piece[..count]),
+            Ok(count) => response.extend_from_slice(&piece[..count]),
         }
     }
-    Ok(String::from_utf8_lossy(&answer).into_owned())
+    Ok(String::from_utf8_lossy(&response).into_owned())
 }

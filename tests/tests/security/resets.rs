@@ -10,10 +10,10 @@ use tokio::{
     time::timeout,
 };
 
-use crate::Guarded;
+use crate::SecuredNode;
 
 const REQUESTS: u32 = 100_000;
-const PATIENCE: Duration = Duration::from_secs(20);
+const GOAWAY_TIMEOUT: Duration = Duration::from_secs(20);
 /// Frame types, and the error code for excessive load (RFC 9113, sections 6 and 7).
 const HEADERS: u8 = 1;
 const RST_STREAM: u8 = 3;
@@ -22,10 +22,10 @@ const GOAWAY: u8 = 7;
 const ENHANCE_YOUR_CALM: u32 = 11;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_takes_back_what_they_ask_for_is_sent_away() -> Result<()> {
-    let guarded = Guarded::start(&Config::new().extra("auth: {}")).await?;
-    let stream = TcpStream::connect(guarded.node.address()).await?;
-    let (mut answers, mut requests) = stream.into_split();
+async fn a_rapid_reset_flood_gets_goaway() -> Result<()> {
+    let secured_node = SecuredNode::start(&Config::new().extra("auth: {}")).await?;
+    let stream = TcpStream::connect(secured_node.node.address()).await?;
+    let (mut responses, mut requests) = stream.into_split();
     let flood = tokio::spawn(async move {
         let mut bytes = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".to_vec();
         frame(&mut bytes, SETTINGS, 0, &[]);
@@ -38,10 +38,10 @@ async fn who_takes_back_what_they_ask_for_is_sent_away() -> Result<()> {
         let _ = requests.write_all(&bytes).await;
         requests
     });
-    let reason = timeout(PATIENCE, reason(&mut answers)).await??;
+    let reason = timeout(GOAWAY_TIMEOUT, goaway_code(&mut responses)).await??;
     ensure!(reason == ENHANCE_YOUR_CALM, "the node sent GOAWAY with error code {reason}");
     drop(flood.await?);
-    guarded.admin()?.get("/api/v1/infrastructure/resources").await?.success()?;
+    secured_node.admin()?.get("/api/v1/infrastructure/resources").await?.success()?;
     Ok(())
 }
 
@@ -55,13 +55,13 @@ fn frame(bytes: &mut Vec<u8>, kind: u8, stream: u32, payload: &[u8]) {
 }
 
 /// Reads frames until GOAWAY, and returns its error code.
-async fn reason(answers: &mut (impl AsyncReadExt + Unpin)) -> Result<u32> {
+async fn goaway_code(responses: &mut (impl AsyncReadExt + Unpin)) -> Result<u32> {
     loop {
         let mut head = [0; 9];
-        answers.read_exact(&mut head).await.context("the connection closed without GOAWAY")?;
+        responses.read_exact(&mut head).await.context("the connection closed without GOAWAY")?;
         let length = u32::from_be_bytes([0, head[0], head[1], head[2]]);
         let mut payload = vec![0; usize::try_from(length)?];
-        answers.read_exact(&mut payload).await?;
+        responses.read_exact(&mut payload).await?;
         if head[3] == GOAWAY {
             return Ok(u32::from_be_bytes(payload[4..8].try_into()?));
         }

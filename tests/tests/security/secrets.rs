@@ -12,7 +12,7 @@ use tokio::{
 };
 
 const RESOURCES: &str = "/api/v1/infrastructure/resources";
-const SOON: Duration = Duration::from_secs(30);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 /// The secrets, as (file name, content).
 const PLANTED: [(&str, &str); 5] = [
     ("key", "planted-1-api-key"),
@@ -23,7 +23,7 @@ const PLANTED: [(&str, &str); 5] = [
 ];
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nothing_that_leaves_a_node_has_a_secret_in_it() -> Result<()> {
+async fn no_output_of_a_node_contains_a_secret() -> Result<()> {
     let echo = echo().await?;
     let mut node = Node::prepare(&config(&echo, free_port()?))?;
     for (name, secret) in PLANTED {
@@ -33,7 +33,7 @@ async fn nothing_that_leaves_a_node_has_a_secret_in_it() -> Result<()> {
     node.launch().await?;
     let admin = node.token(&["--role", "admin", "ann"])?;
     let client = node.client().with_token(&admin)?;
-    eventually("all checks have a result", SOON, async || {
+    eventually("all checks have a result", WAIT_TIMEOUT, async || {
         let rows = client.list("").await?;
         ensure!(
             rows.len() == 4 && rows.iter().all(|row| row["health_status"] != "UNKNOWN"),
@@ -42,24 +42,24 @@ async fn nothing_that_leaves_a_node_has_a_secret_in_it() -> Result<()> {
         anyhow::Ok(())
     })
     .await?;
-    let mut let_out = mistakes(&client, &admin).await?;
-    let_out.extend(answers(&client).await?);
-    let_out.push(("the log".to_owned(), node.log(usize::MAX)));
-    let_out.push(("the events".to_owned(), fs::read_to_string(node.events_file())?));
+    let mut outputs = misplaced_secret_responses(&client, &admin).await?;
+    outputs.extend(all_responses(&client).await?);
+    outputs.push(("the log".to_owned(), node.log(usize::MAX)));
+    outputs.push(("the events".to_owned(), fs::read_to_string(node.events_file())?));
     for command in [&["audit", "export"][..], &["token", "list"], &["describe", "endpoint:json"]] {
-        let_out.push((command.join(" "), node.locally(command)?));
+        outputs.push((command.join(" "), node.cli_via_socket(command)?));
     }
-    let echoed = let_out.iter().any(|(_, text)| text.contains("endpoint:json"));
-    ensure!(let_out.len() > 30 && echoed, "too little output was searched");
+    let echoed = outputs.iter().any(|(_, text)| text.contains("endpoint:json"));
+    ensure!(outputs.len() > 30 && echoed, "too little output was searched");
     let secrets = PLANTED.map(|(_, secret)| secret).into_iter().chain([admin.as_str()]);
     let forms = secrets.flat_map(|secret| [secret.to_owned(), BASE64_STANDARD.encode(secret)]);
     let forms: Vec<String> =
         forms.chain([BASE64_STANDARD.encode(format!("ann:{}", PLANTED[1].1))]).collect();
-    let found: Vec<String> = let_out
+    let found: Vec<String> = outputs
         .iter()
-        .flat_map(|(place, text)| {
+        .flat_map(|(origin, text)| {
             let found = forms.iter().filter(|form| text.contains(*form));
-            found.map(move |form| format!("{form} in {place}: {}", around(text, form)))
+            found.map(move |form| format!("{form} in {origin}: {}", around(text, form)))
         })
         .collect();
     ensure!(found.is_empty(), "{}", found.join("\n"));
@@ -105,22 +105,22 @@ async fn echo() -> Result<String> {
             let body = json!({"sent": sent}).to_string();
             let length = body.len();
             let line = sent.lines().find(|line| line.contains("planted")).unwrap_or_default();
-            let answer = format!(
+            let response = format!(
                 "HTTP/1.1 200 {line}\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{body}"
             );
             // Ignore errors: the client may stop reading early.
-            let _ = stream.write_all(answer.as_bytes()).await;
+            let _ = stream.write_all(response.as_bytes()).await;
         }
     });
     Ok(address)
 }
 
 /// Returns the node's responses to requests with a misplaced secret.
-async fn mistakes(client: &Client, admin: &str) -> Result<Vec<(String, String)>> {
+async fn misplaced_secret_responses(client: &Client, admin: &str) -> Result<Vec<(String, String)>> {
     let secret = PLANTED[0].1;
     let declared =
         |url: String| json!({"type": "ENDPOINT", "name": "x", "check": {"http": {"url": url}}});
-    let mut answers = Vec::new();
+    let mut responses = Vec::new();
     for (tried, method, path, body) in [
         (
             "a password in a URL",
@@ -137,29 +137,29 @@ async fn mistakes(client: &Client, admin: &str) -> Result<Vec<(String, String)>>
         ("a token in a path", Method::GET, format!("/{admin}"), Value::Null),
     ] {
         let body = (!body.is_null()).then(|| body.to_string());
-        let answer = client.send(method, &path, &[], body).await?;
-        ensure!(answer.status.is_client_error(), "{tried}: {}", answer.status);
-        answers.push((tried.to_owned(), answer.text));
+        let response = client.send(method, &path, &[], body).await?;
+        ensure!(response.status.is_client_error(), "{tried}: {}", response.status);
+        responses.push((tried.to_owned(), response.text));
     }
-    Ok(answers)
+    Ok(responses)
 }
 
 /// Fetches every GET route without path parameters, and one resource.
-async fn answers(client: &Client) -> Result<Vec<(String, String)>> {
+async fn all_responses(client: &Client) -> Result<Vec<(String, String)>> {
     let described = client.get("/openapi.json").await?.success()?.json();
     let paths = described["paths"].as_object().context("no paths")?;
     let plain = paths.iter().filter(|(path, at)| !path.contains('{') && !at["get"].is_null());
     let plain = plain.map(|(path, _)| path.clone());
     let one = ["", "/events"].map(|part| format!("{RESOURCES}/endpoint:json{part}"));
-    let mut answers = Vec::new();
-    let quick = client.patient(Duration::from_secs(2));
+    let mut responses = Vec::new();
+    let quick = client.with_timeout(Duration::from_secs(2));
     for path in plain.chain(one) {
         // Streams never end and time out here; their content is also in the lists.
-        if let Ok(answer) = quick.get(&path).await {
-            answers.push((path, answer.text));
+        if let Ok(response) = quick.get(&path).await {
+            responses.push((path, response.text));
         }
     }
-    Ok(answers)
+    Ok(responses)
 }
 
 fn around(text: &str, found: &str) -> String {

@@ -12,7 +12,7 @@ use anyhow::{Context, Result, ensure};
 use bellwether_tests::{Client, binary, cluster, component::root, eventually, process::Process};
 use reqwest::Certificate;
 
-const FORMED: Duration = Duration::from_secs(90);
+const FORMATION_TIMEOUT: Duration = Duration::from_secs(90);
 const CERTS: &str = "bellwether certs --out certs n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3";
 const RUN: &str = "bellwether run --config n1.yaml";
 const INIT: &str = "bellwether --server unix:/var/lib/bellwether cluster init --admin ann";
@@ -27,13 +27,16 @@ fn address(n: usize) -> Ipv4Addr {
 async fn three_nodes_are_secured_by_five_commands_of_the_manual() -> Result<()> {
     let page = fs::read_to_string(root().join("docs/operations.md"))?;
     for command in [CERTS, RUN, INIT] {
-        ensure!(page.lines().any(|line| line.trim().starts_with(command)), "the manual does not contain {command}");
+        ensure!(
+            page.lines().any(|line| line.trim().starts_with(command)),
+            "the manual does not contain {command}"
+        );
     }
     let written = page.split("```yaml\n").nth(1).and_then(|rest| rest.split("```").next());
     let written = written.context("the manual has no configuration example")?;
     let directory = tempfile::tempdir()?;
     let at = |n: usize| directory.path().join(format!("n{n}"));
-    run(directory.path(), &at_home(CERTS))?;
+    run(directory.path(), &localize(CERTS))?;
     let mut nodes = Vec::new();
     for n in 1..=3 {
         fs::create_dir(at(n))?;
@@ -44,23 +47,32 @@ async fn three_nodes_are_secured_by_five_commands_of_the_manual() -> Result<()> 
         let mut node = command(&at(n), &RUN.replace("n1", &format!("n{n}")))?;
         nodes.push(Process::start("a node", &mut node, &at(n).join("log"))?);
     }
-    let told =
-        eventually("the cluster is bootstrapped", FORMED, async || run(&at(1), &at_home(INIT))).await?;
-    let token = told.lines().find(|line| line.starts_with("bw_")).context("`cluster init` printed no token")?;
+    let output = eventually("the cluster is bootstrapped", FORMATION_TIMEOUT, async || {
+        run(&at(1), &localize(INIT))
+    })
+    .await?;
+    let token = output
+        .lines()
+        .find(|line| line.starts_with("bw_"))
+        .context("`cluster init` printed no token")?;
 
-    let authority = Certificate::from_pem(&fs::read(at(1).join("ca.pem"))?)?;
-    let http = reqwest::Client::builder().no_proxy().tls_certs_only([authority]).build()?;
+    let ca = Certificate::from_pem(&fs::read(at(1).join("ca.pem"))?)?;
+    let http = reqwest::Client::builder().no_proxy().tls_certs_only([ca]).build()?;
     for n in 1..=3 {
-        let client = Client::by(http.clone(), &format!("https://{}:7420", address(n)));
-        let bearer = format!("Bearer {token}");
-        eventually("the cluster is formed", FORMED, async || {
-            let headers = [("authorization", bearer.as_str())];
-            let shown =
+        let client =
+            Client::with_http_client(http.clone(), &format!("https://{}:7420", address(n)));
+        let authorization = format!("Bearer {token}");
+        eventually("the cluster is formed", FORMATION_TIMEOUT, async || {
+            let headers = [("authorization", authorization.as_str())];
+            let cluster_status =
                 client.send(reqwest::Method::GET, "/api/v1/cluster", &headers, None).await?;
-            cluster::is_formed(&shown.success()?.json(), 3)
+            cluster::is_formed(&cluster_status.success()?.json(), 3)
         })
         .await?;
-        ensure!(client.get("/api/v1/cluster").await?.status == 401, "n{n} does not require credentials");
+        ensure!(
+            client.get("/api/v1/cluster").await?.status == 401,
+            "n{n} does not require credentials"
+        );
     }
     Ok(())
 }
@@ -69,11 +81,11 @@ async fn three_nodes_are_secured_by_five_commands_of_the_manual() -> Result<()> 
 fn adapted(written: &str, n: usize) -> String {
     let mut text = written.replace("n1", &format!("n{n}"));
     text = text.replace("peer: \"10.0.0.1", &format!("peer: \"{}", address(n)));
-    at_home(&text).replace("0.0.0.0", &address(n).to_string())
+    localize(&text).replace("0.0.0.0", &address(n).to_string())
 }
 
 /// Replaces the manual's addresses with local ones, and its data directory with the node's own.
-fn at_home(text: &str) -> String {
+fn localize(text: &str) -> String {
     (1..=3).fold(text.replace("/var/lib/bellwether", "data"), |text, n| {
         text.replace(&format!("10.0.0.{n}"), &address(n).to_string())
     })

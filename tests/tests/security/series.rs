@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use bellwether_tests::{Client, Config, Method, eventually};
 use serde_json::{Value, json};
 
-use crate::Guarded;
+use crate::SecuredNode;
 
 /// The names of the metrics that each route returns for the host `mail`.
 async fn charts(client: &Client) -> Result<Vec<Vec<String>>> {
@@ -25,10 +25,10 @@ async fn charts(client: &Client) -> Result<Vec<Vec<String>>> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_selector_hides_samples_from_before_a_removal_or_a_change_of_labels() -> Result<()> {
-    let guarded = Guarded::start(&Config::new().extra("auth: {}")).await?;
-    let admin = guarded.admin()?;
-    let limited = guarded.node.token(&["--role", "viewer", "-l", "org/unit=c", "cy"])?;
-    let limited = guarded.node.client().with_token(&limited)?;
+    let secured_node = SecuredNode::start(&Config::new().extra("auth: {}")).await?;
+    let admin = secured_node.admin()?;
+    let limited = secured_node.node.token(&["--role", "viewer", "-l", "org/unit=c", "cy"])?;
+    let limited = secured_node.node.client().with_token(&limited)?;
     for unit in ["a", "b", "c"] {
         let host = json!({"type": "HOST", "name": "mail", "labels": {"org/unit": unit}, "check": {"push": {"ttl": "1h"}}});
         admin.put("mail", &host, unit).await?.success()?;

@@ -24,7 +24,7 @@ fn config(issuer: &str) -> Config {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn integration_oidc_people_sign_in_and_see_what_their_groups_may() -> Result<()> {
+async fn integration_oidc_users_sign_in_and_get_the_permissions_of_their_groups() -> Result<()> {
     let program = match IdentityProvider::available().await {
         Ok(program) => program,
         Err(why) => {
@@ -57,13 +57,13 @@ async fn integration_oidc_people_sign_in_and_see_what_their_groups_may() -> Resu
         ensure!(ids == sees, "{account} sees {ids:?}");
         signed_in.push(browser);
     }
-    let (status, told) = sign_in(&node, &mut Browser::new()?, "guest").await?;
-    ensure!(status == 403 && told.contains("lists no groups for you"), "{status} {told}");
+    let (status, body) = sign_in(&node, &mut Browser::new()?, "guest").await?;
+    ensure!(status == 403 && body.contains("lists no groups for you"), "{status} {body}");
 
     provider.kill()?;
     // The node still redirects to the provider, so it is the browser that reports the provider as unreachable.
-    let answer = Browser::new()?.open(&url(&node, "/auth/sign-in")?).await?;
-    ensure!(answer.status() == 303, "{}", answer.status());
+    let response = Browser::new()?.open(&url(&node, "/auth/sign-in")?).await?;
+    ensure!(response.status() == 303, "{}", response.status());
     for browser in &mut signed_in {
         ensure!(
             read(&node, browser, RESOURCES).await?.is_array(),
@@ -83,10 +83,10 @@ fn url(node: &Node, path: &str) -> Result<Url> {
 async fn sign_in(node: &Node, browser: &mut Browser, account: &str) -> Result<(u16, String)> {
     let (begin, back) = (url(node, "/auth/sign-in?to=/docs")?, url(node, "/auth/callback")?);
     let back = browser.sign_in(&begin, account, &back).await?;
-    let answer = browser.open(&back).await?;
-    let to = answer.headers().get("location").and_then(|to| to.to_str().ok()).map(str::to_owned);
-    let status = answer.status().as_u16();
-    Ok((status, if let Some(to) = to { to } else { answer.text().await? }))
+    let response = browser.open(&back).await?;
+    let to = response.headers().get("location").and_then(|to| to.to_str().ok()).map(str::to_owned);
+    let status = response.status().as_u16();
+    Ok((status, if let Some(to) = to { to } else { response.text().await? }))
 }
 
 async fn read(node: &Node, browser: &mut Browser, path: &str) -> Result<Value> {

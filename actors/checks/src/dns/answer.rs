@@ -10,11 +10,11 @@ use hickory_proto::{
 
 /// Returns the values of the records of type `kind` for `name` or its CNAME target.
 pub(super) fn values(answer: &Message, name: &Name, kind: RecordType) -> Vec<String> {
-    records(answer, name, kind).map(|record| text(&record.data)).collect()
+    records(answer, name, kind).map(|record| format_record(&record.data)).collect()
 }
 
 /// Normalizes a value for comparison: names become lower-case ASCII without the trailing dot. TXT values are unchanged.
-pub(super) fn normal(value: &str, kind: RecordType) -> String {
+pub(super) fn normalize(value: &str, kind: RecordType) -> String {
     match kind {
         RecordType::TXT => value.to_owned(),
         RecordType::A | RecordType::AAAA => match value.trim().parse::<std::net::IpAddr>() {
@@ -32,7 +32,7 @@ pub(super) fn normal(value: &str, kind: RecordType) -> String {
     }
 }
 
-fn text(data: &RData) -> String {
+fn format_record(data: &RData) -> String {
     match data {
         RData::TXT(text) => {
             let joined = text.txt_data.concat();

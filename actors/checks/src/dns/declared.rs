@@ -2,11 +2,11 @@
 
 use client::timings;
 use kit::host_names;
-use model::kind::{Absent, Check, Findings, Key, Metric, Takes};
+use model::kind::{Absent, Check, Key, KeyProblems, Metric, ValueType};
 use serde::Deserialize;
 
 /// Supported record types (RFC 1035 and later).
-const RECORDS: &[&str] = &["A", "AAAA", "CNAME", "MX", "NS", "PTR", "SOA", "SRV", "TXT"];
+const RECORD_TYPES: &[&str] = &["A", "AAAA", "CNAME", "MX", "NS", "PTR", "SOA", "SRV", "TXT"];
 
 /// See [`Check::ABOUT`].
 #[derive(Deserialize)]
@@ -25,27 +25,29 @@ impl Check for DnsCheck {
     const KEYS: &'static [Key] = &[
         Key::new(
             "name",
-            Takes::Text(255),
+            ValueType::Text(255),
             "The name to look up. Without `server`, short names use the host's search list.",
         )
         .required(),
-        Key::new("type", Takes::OneOf("record type", RECORDS), "The record type.")
+        Key::new("type", ValueType::OneOf("record type", RECORD_TYPES), "The record type.")
             .or(Absent::Filled("\"A\"")),
         Key::new(
             "server",
-            Takes::Text(300),
+            ValueType::Text(300),
             "The name server to query, with an optional port; defaults to this host's name servers.",
         ),
         Key::new(
             "expect",
-            Takes::List(64, &Takes::Text(1_000)),
+            ValueType::List(64, &ValueType::Text(1_000)),
             "Values that must all be in the answer.",
         ),
     ];
-    const METRICS: Option<&'static [Metric]> =
-        Some(&[timings::DURATION, Metric::new("answers", "", "Number of records of the queried type.")]);
+    const METRICS: Option<&'static [Metric]> = Some(&[
+        timings::DURATION,
+        Metric::new("answers", "", "Number of records of the queried type."),
+    ]);
 
-    fn concerns(&self, found: &mut Findings) {
+    fn warnings(&self, found: &mut KeyProblems) {
         host_names::host("name", &self.name, found);
     }
 }

@@ -6,13 +6,13 @@ use std::{net::IpAddr, sync::Arc};
 
 use client::Client;
 use hickory_proto::rr::RecordType;
-use kit::{Finding, Shared};
-use model::{Metrics, Outcome, outcome::clean, spec::Origin};
+use kit::{ProbeResult, Shared};
+use model::{Metrics, Outcome, outcome::sanitize, spec::Origin};
 
-use super::{DnsCheck, DnsProbe, ProbeError, Question, answer::normal, conclude};
+use super::{DnsCheck, DnsProbe, ProbeError, Question, answer::normalize, conclude};
 
 /// Record types, indexed by the first byte of the input.
-const KINDS: [&str; 9] = ["A", "AAAA", "CNAME", "MX", "NS", "PTR", "SOA", "SRV", "TXT"];
+const RECORD_TYPES: [&str; 9] = ["A", "AAAA", "CNAME", "MX", "NS", "PTR", "SOA", "SRV", "TXT"];
 
 thread_local! {
     static PROBES: Vec<DnsProbe> = probes();
@@ -26,7 +26,7 @@ thread_local! {
 /// If the property is violated.
 pub fn answer(bytes: &[u8]) {
     let Some((kind, sent)) = bytes.split_first() else { return };
-    PROBES.with(|probes| judge(&probes[usize::from(*kind) % probes.len()], sent));
+    PROBES.with(|probes| check_response(&probes[usize::from(*kind) % probes.len()], sent));
 }
 
 fn probes() -> Vec<DnsProbe> {
@@ -44,45 +44,47 @@ fn probes() -> Vec<DnsProbe> {
         let probe = DnsProbe::new(Arc::clone(&shared), check, Origin::Config);
         probe.unwrap_or_else(|why| panic!("{why}"))
     };
-    KINDS.into_iter().map(probe).collect()
+    RECORD_TYPES.into_iter().map(probe).collect()
 }
 
-fn judge(probe: &DnsProbe, sent: &[u8]) {
-    let result = examined(probe, sent);
+fn check_response(probe: &DnsProbe, sent: &[u8]) {
+    let result = evaluate_response(probe, sent);
     match conclude(result, Metrics::default()) {
-        Finding::Concluded { outcome: Outcome::Failed { reason, .. }, .. } => {
-            assert!(!reason.is_empty() && reason == clean(&reason), "{reason:?}");
+        ProbeResult::Concluded { outcome: Outcome::Failed { reason, .. }, .. } => {
+            assert!(!reason.is_empty() && reason == sanitize(&reason), "{reason:?}");
         }
-        Finding::Concluded { .. } => {}
-        Finding::Missed { .. } => panic!("a response from the configured server was classified as a miss"),
+        ProbeResult::Concluded { .. } => {}
+        ProbeResult::Missed { .. } => {
+            panic!("a response from the configured server was classified as a miss")
+        }
     }
 }
 
-fn examined(probe: &DnsProbe, sent: &[u8]) -> Result<Outcome, ProbeError> {
+fn evaluate_response(probe: &DnsProbe, sent: &[u8]) -> Result<Outcome, ProbeError> {
     let server = ([127, 0, 0, 1], 53).into();
-    let name = probe.absolute();
+    let name = probe.fqdn();
     let question = Question::new(&name, probe.kind)?;
     let datagram = [&question.id().to_be_bytes()[..], sent].concat();
     let Some(message) = question.read(&datagram, server)? else {
         return Ok(Outcome::passed());
     };
     let records = message.answers.len();
-    let known = probe.known(&probe.usable(server, message)?, &name);
+    let known = probe.lookup_result(&probe.check_response_code(server, message)?, &name);
     assert!(known.values.len() <= records, "{} values of {records} records", known.values.len());
     for value in &known.values {
-        let written = normal(value, probe.kind);
-        assert_eq!(normal(&written, probe.kind), written, "{value:?}");
+        let written = normalize(value, probe.kind);
+        assert_eq!(normalize(&written, probe.kind), written, "{value:?}");
         if matches!(probe.kind, RecordType::A | RecordType::AAAA) {
             assert!(value.parse::<IpAddr>().is_ok(), "{value:?}");
         }
     }
-    probe.judge(&known)
+    probe.evaluate(&known)
 }
 
 #[cfg(test)]
 mod tests {
     #[test]
-    fn any_answer_of_a_name_server_is_judged_cleanly() {
+    fn any_response_is_evaluated_with_a_sanitized_reason() {
         mutate::short("dns_answer", 20_000, super::answer);
     }
 }

@@ -15,7 +15,7 @@ use std::{net::SocketAddr, sync::Arc};
 use client::{
     Budget, ProbeError,
     dial::{Endpoint, Host},
-    dns::{Question, REPEAT, code_name, names},
+    dns::{Question, RETRANSMIT_INTERVAL, code_name, names},
     timings::{Timings, millis, put},
 };
 use futures_util::future::BoxFuture;
@@ -23,7 +23,7 @@ use hickory_proto::{
     op::{Message, ResponseCode},
     rr::{Name, RecordType},
 };
-use kit::{CheckKind, Declared, Finding, Probe, Prober, Shared, conclude};
+use kit::{CheckContext, CheckKind, Probe, ProbeResult, Prober, Shared, conclude};
 use model::{Metrics, Outcome, spec::Origin};
 use tokio::time::Instant;
 
@@ -46,24 +46,28 @@ impl Prober for Dns {
         Self(shared)
     }
 
-    fn probe(&self, check: DnsCheck, declared: Declared<'_>) -> Result<Arc<dyn Probe>, String> {
-        Ok(Arc::new(DnsProbe::new(Arc::clone(&self.0), check, declared.origin)?))
+    fn probe(
+        &self,
+        check: DnsCheck,
+        check_context: CheckContext<'_>,
+    ) -> Result<Arc<dyn Probe>, String> {
+        Ok(Arc::new(DnsProbe::new(Arc::clone(&self.0), check, check_context.origin)?))
     }
 }
 
 /// The probe of one DNS check.
 struct DnsProbe {
     shared: Arc<Shared>,
-    declared: Origin,
+    origin: Origin,
     name: Name,
-    shown: String,
+    display_name: String,
     kind: RecordType,
     server: Option<Endpoint>,
     expect: Vec<String>,
 }
 
 /// The result of looking up a name.
-struct Known {
+struct LookupResult {
     exists: bool,
     /// Values of the queried record type.
     values: Vec<String>,
@@ -71,111 +75,127 @@ struct Known {
 
 impl DnsProbe {
     /// Builds the probe, or returns why the check is invalid.
-    fn new(shared: Arc<Shared>, check: DnsCheck, declared: Origin) -> Result<Self, String> {
+    fn new(shared: Arc<Shared>, check: DnsCheck, check_context: Origin) -> Result<Self, String> {
         let kind: RecordType = check.record_type.parse().map_err(|error| format!("{error}"))?;
         let name = question_name(&check.name, kind)
             .ok_or_else(|| format!("{:?} is not a DNS name", check.name))?;
         Ok(Self {
             shared,
-            declared,
+            origin: check_context,
             name,
-            shown: check.name,
+            display_name: check.name,
             kind,
-            server: check.server.as_deref().map(server),
+            server: check.server.as_deref().map(parse_server),
             expect: check.expect,
         })
     }
 
-    async fn examine(&self, budget: Budget, metrics: &mut Metrics) -> Result<Outcome, ProbeError> {
-        let known = match &self.server {
-            Some(server) => self.ask_given(server, budget).await?,
-            None => self.ask_system(budget).await?,
+    async fn execute(&self, budget: Budget, metrics: &mut Metrics) -> Result<Outcome, ProbeError> {
+        let result = match &self.server {
+            Some(server) => self.query_configured_server(server, budget).await?,
+            None => self.query_system_resolver(budget).await?,
         };
-        put(metrics, "duration_ms", millis(budget.used()));
-        put(metrics, "answers", f64::from(u32::try_from(known.values.len()).unwrap_or(u32::MAX)));
-        self.judge(&known)
+        put(metrics, "duration_ms", millis(budget.elapsed()));
+        put(metrics, "answers", f64::from(u32::try_from(result.values.len()).unwrap_or(u32::MAX)));
+        self.evaluate(&result)
     }
 
-    fn absolute(&self) -> Name {
+    fn fqdn(&self) -> Name {
         let mut name = self.name.clone();
         name.set_fqdn(true);
         name
     }
 
-    fn known(&self, answer: &Message, name: &Name) -> Known {
+    fn lookup_result(&self, answer: &Message, name: &Name) -> LookupResult {
         let exists = answer.metadata.response_code != ResponseCode::NXDomain;
-        Known { exists, values: values(answer, name, self.kind) }
+        LookupResult { exists, values: values(answer, name, self.kind) }
     }
 
     /// Queries the server named in the check.
-    async fn ask_given(&self, server: &Endpoint, budget: Budget) -> Result<Known, ProbeError> {
+    async fn query_configured_server(
+        &self,
+        server: &Endpoint,
+        budget: Budget,
+    ) -> Result<LookupResult, ProbeError> {
         let mut unused = Timings::default();
-        let dialer = self.shared.client.dialer(self.declared);
+        let dialer = self.shared.client.dialer(self.origin);
         let mut found = dialer.peers(server, budget, &mut unused).await?;
-        let name = self.absolute();
+        let name = self.fqdn();
         let question = Question::new(&name, self.kind)?;
-        let mut fault = None;
+        let mut error = None;
         while let Some(peer) = found.next().await {
-            match question.ask(peer, REPEAT, budget.share(found.left() + 1)).await {
+            match question
+                .send(peer, RETRANSMIT_INTERVAL, budget.share(found.remaining() + 1))
+                .await
+            {
                 Ok(answer) => {
-                    return self.usable(peer, answer).map(|said| self.known(&said, &name));
+                    return self
+                        .check_response_code(peer, answer)
+                        .map(|response| self.lookup_result(&response, &name));
                 }
-                Err(later) => fault = Some(ProbeError::last_of(fault, later)),
+                Err(later) => error = Some(ProbeError::last_of(error, later)),
             }
         }
-        Err(found.exhausted(fault))
+        Err(found.exhausted(error))
     }
 
     /// Resolves the name as the system does: hosts file first, then the system's name servers.
-    async fn ask_system(&self, budget: Budget) -> Result<Known, ProbeError> {
+    async fn query_system_resolver(&self, budget: Budget) -> Result<LookupResult, ProbeError> {
         let resolver = &self.shared.client.resolver;
-        if let Some(found) = resolver.without_servers(&self.name, self.kind)? {
-            return Ok(Known {
+        if let Some(found) = resolver.lookup_local(&self.name, self.kind)? {
+            return Ok(LookupResult {
                 exists: true,
                 values: found.iter().map(ToString::to_string).collect(),
             });
         }
-        let mut known = Known { exists: false, values: Vec::new() };
-        let mut fault = None;
-        for name in resolver.written_out(&self.name) {
-            match resolver.ask(&name, self.kind, budget).await {
-                Ok(said) => {
-                    let said = self.known(&said.message, &name);
-                    if !said.values.is_empty() {
-                        return Ok(said);
+        let mut result = LookupResult { exists: false, values: Vec::new() };
+        let mut error = None;
+        for name in resolver.search_candidates(&self.name) {
+            match resolver.query(&name, self.kind, budget).await {
+                Ok(response) => {
+                    let response = self.lookup_result(&response.message, &name);
+                    if !response.values.is_empty() {
+                        return Ok(response);
                     }
-                    known.exists |= said.exists;
+                    result.exists |= response.exists;
                 }
-                Err(later) => fault = Some(later),
+                Err(later) => error = Some(later),
             }
         }
-        fault.map_or(Ok(known), Err)
+        error.map_or(Ok(result), Err)
     }
 
     /// Accepts NOERROR and NXDOMAIN responses; any other response code is a failure.
-    fn usable(&self, server: SocketAddr, answer: Message) -> Result<Message, ProbeError> {
+    fn check_response_code(
+        &self,
+        server: SocketAddr,
+        answer: Message,
+    ) -> Result<Message, ProbeError> {
         match answer.metadata.response_code {
             ResponseCode::NoError | ResponseCode::NXDomain => Ok(answer),
             code => {
                 let code = code_name(code);
-                Err(ProbeError::failed(format!("{server} returned {code} for {}", self.shown)))
+                Err(ProbeError::failed(format!(
+                    "{server} returned {code} for {}",
+                    self.display_name
+                )))
             }
         }
     }
 
-    fn judge(&self, known: &Known) -> Result<Outcome, ProbeError> {
-        let name = &self.shown;
-        if !known.exists {
-            let hint = self.hint();
+    fn evaluate(&self, result: &LookupResult) -> Result<Outcome, ProbeError> {
+        let name = &self.display_name;
+        if !result.exists {
+            let hint = self.search_list_hint();
             return Err(ProbeError::failed(format!("NXDOMAIN: {name} does not exist{hint}")));
         }
-        let found = &known.values;
+        let found = &result.values;
         if found.is_empty() {
             return Err(ProbeError::failed(format!("{name} has no {} record", self.kind)));
         }
         let missing = self.expect.iter().find(|value| {
-            let value = answer::normal(value, self.kind);
-            !found.iter().any(|found| answer::normal(found, self.kind) == value)
+            let value = answer::normalize(value, self.kind);
+            !found.iter().any(|found| answer::normalize(found, self.kind) == value)
         });
         match missing {
             None => Ok(Outcome::passed()),
@@ -188,13 +208,13 @@ impl DnsProbe {
 
     /// Returns a note on the search list for an NXDOMAIN reason. Other processes on this host may still resolve the
     /// name through the search list, but a check that must detect a deleted name must not match a different one.
-    fn hint(&self) -> &'static str {
+    fn search_list_hint(&self) -> &'static str {
         let resolver = &self.shared.client.resolver;
         let is_looked_up_as_it_is = self.server.is_none() && !self.name.is_fqdn();
         if !is_looked_up_as_it_is || !resolver.has_search_list() {
             return "";
         }
-        match resolver.written_out(&self.name).len() {
+        match resolver.search_candidates(&self.name).len() {
             1 => "; the search list applies only to names with fewer dots",
             _ => "; the search list was also tried",
         }
@@ -202,13 +222,13 @@ impl DnsProbe {
 }
 
 impl Probe for DnsProbe {
-    fn run(&self, deadline: Instant) -> BoxFuture<'_, Finding> {
+    fn run(&self, deadline: Instant) -> BoxFuture<'_, ProbeResult> {
         Box::pin(async move {
             let budget = Budget::until(deadline);
             let mut metrics = Metrics::default();
-            let result = self.examine(budget, &mut metrics).await;
+            let result = self.execute(budget, &mut metrics).await;
             if !metrics.extra.contains_key("duration_ms") {
-                put(&mut metrics, "duration_ms", millis(budget.used()));
+                put(&mut metrics, "duration_ms", millis(budget.elapsed()));
             }
             conclude(result, metrics)
         })
@@ -216,7 +236,7 @@ impl Probe for DnsProbe {
 }
 
 /// Parses `address`, `address:port`, or a name with an optional port.
-fn server(text: &str) -> Endpoint {
+fn parse_server(text: &str) -> Endpoint {
     let whole = Host::parse(text);
     let has_port = matches!(whole, Host::Name(_));
     let with_port = has_port.then(|| Endpoint::parse(text)).flatten();

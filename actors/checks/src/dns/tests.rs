@@ -18,8 +18,8 @@ use tokio::{
 };
 
 use crate::testing::{
-    BRIEF, KINDS, PATIENCE, assert_passed, find, find_declared, find_within, guarded, metric, miss,
-    probes, reason,
+    BRIEF, KINDS, TEST_TIMEOUT, assert_passed, metric, miss, probes, reason, run_check,
+    run_check_from, run_check_within, shared_with_policy,
 };
 
 /// Starts a UDP name server that replies to each datagram with the datagrams that `answer` returns.
@@ -69,7 +69,7 @@ fn check(server: SocketAddr, kind: &str, expect: &[&str]) -> Value {
 }
 
 #[tokio::test]
-async fn an_answer_with_what_is_expected_passes() {
+async fn answer_with_the_expected_values_passes() {
     let server = server_of(
         ResponseCode::NoError,
         vec![
@@ -80,19 +80,19 @@ async fn an_answer_with_what_is_expected_passes() {
         ],
     )
     .await;
-    let finding = find(check(server, "A", &["192.0.2.2"])).await;
-    assert_passed(&finding);
-    assert_eq!(metric(&finding, "answers"), Some(2.0), "records of unrelated names are ignored");
-    assert!(metric(&finding, "duration_ms").is_some_and(|ms| ms > 0.0));
-    assert_passed(&find(check(server, "CNAME", &["web.example"])).await);
+    let result = run_check(check(server, "A", &["192.0.2.2"])).await;
+    assert_passed(&result);
+    assert_eq!(metric(&result, "answers"), Some(2.0), "records of unrelated names are ignored");
+    assert!(metric(&result, "duration_ms").is_some_and(|ms| ms > 0.0));
+    assert_passed(&run_check(check(server, "CNAME", &["web.example"])).await);
     assert_eq!(
-        reason(find(check(server, "A", &["192.0.2.66"])).await),
+        reason(run_check(check(server, "A", &["192.0.2.66"])).await),
         r#"the answer for shop.example does not contain "192.0.2.66"; got 192.0.2.1, 192.0.2.2"#
     );
 }
 
 #[tokio::test]
-async fn values_are_compared_as_people_write_them() {
+async fn values_are_normalized_before_comparison() {
     let texts = vec!["v=spf1 ".to_owned(), "-all".to_owned()];
     let server = server_of(
         ResponseCode::NoError,
@@ -103,20 +103,23 @@ async fn values_are_compared_as_people_write_them() {
     )
     .await;
     for value in ["10 mail.example", "10 MAIL.example."] {
-        assert_passed(&find(check(server, "MX", &[value])).await);
+        assert_passed(&run_check(check(server, "MX", &[value])).await);
     }
-    assert_passed(&find(check(server, "TXT", &["v=spf1 -all"])).await);
-    assert!(reason(find(check(server, "TXT", &["V=SPF1 -all"])).await).contains("does not contain"));
+    assert_passed(&run_check(check(server, "TXT", &["v=spf1 -all"])).await);
+    assert!(
+        reason(run_check(check(server, "TXT", &["V=SPF1 -all"])).await)
+            .contains("does not contain")
+    );
 }
 
 #[tokio::test]
-async fn what_a_given_server_says_is_the_targets_failure() {
+async fn error_response_from_the_configured_server_is_a_failure() {
     for (code, expected) in [
         (ResponseCode::NXDomain, "NXDOMAIN: shop.example does not exist"),
         (ResponseCode::NoError, "shop.example has no A record"),
     ] {
         let server = server_of(code, Vec::new()).await;
-        assert_eq!(reason(find(check(server, "A", &[])).await), expected);
+        assert_eq!(reason(run_check(check(server, "A", &[])).await), expected);
     }
     for (code, word) in [
         (ResponseCode::ServFail, "SERVFAIL"),
@@ -124,7 +127,7 @@ async fn what_a_given_server_says_is_the_targets_failure() {
         (ResponseCode::FormErr, "FORMERR"),
     ] {
         let server = server_of(code, Vec::new()).await;
-        let reason = reason(find(check(server, "A", &[])).await);
+        let reason = reason(run_check(check(server, "A", &[])).await);
         assert_eq!(reason, format!("{server} returned {word} for shop.example"));
     }
 }
@@ -132,7 +135,7 @@ async fn what_a_given_server_says_is_the_targets_failure() {
 #[tokio::test]
 async fn garbage_with_the_right_id_is_malformed() {
     let server = server(|question| vec![[&question[..2], &[0xff; 40]].concat()]).await;
-    let reason = reason(find(check(server, "A", &[])).await);
+    let reason = reason(run_check(check(server, "A", &[])).await);
     assert!(reason.starts_with(&format!("malformed answer from {server}: ")), "{reason}");
 }
 
@@ -148,7 +151,7 @@ async fn answers_to_other_questions_are_ignored_and_counted() {
     };
     let lying = server(liar).await;
     assert_eq!(
-        reason(find_within(&probes(), check(lying, "A", &[]), BRIEF).await),
+        reason(run_check_within(&probes(), check(lying, "A", &[]), BRIEF).await),
         format!(
             "timed out while waiting for the response ({lying}); 4 datagrams that did not answer \
              the question were ignored"
@@ -160,11 +163,11 @@ async fn answers_to_other_questions_are_ignored_and_counted() {
         datagrams
     })
     .await;
-    assert_passed(&find(check(honest, "A", &["192.0.2.1"])).await);
+    assert_passed(&run_check(check(honest, "A", &["192.0.2.1"])).await);
 }
 
 #[tokio::test]
-async fn a_truncated_answer_is_asked_for_again_over_tcp() {
+async fn truncated_answer_is_retried_over_tcp() {
     let truncated = |question: &[u8]| {
         let mut message = answer(question, ResponseCode::NoError, Vec::new());
         message.metadata.truncation = true;
@@ -172,15 +175,17 @@ async fn a_truncated_answer_is_asked_for_again_over_tcp() {
     };
     let alone = server(truncated).await;
     assert_eq!(
-        reason(find(check(alone, "A", &[])).await),
-        format!("the answer was truncated and the retry over TCP failed: connection refused by {alone}")
+        reason(run_check(check(alone, "A", &[])).await),
+        format!(
+            "the answer was truncated and the retry over TCP failed: connection refused by {alone}"
+        )
     );
     let full = Arc::new(|question: &[u8]| {
         let records = vec![record("shop.example.", RData::A(A::new(192, 0, 2, 1)))];
         encoded(&answer(question, ResponseCode::NoError, records))
     });
     let both = server_of_both(truncated, move |question| full(question)).await;
-    assert_passed(&find(check(both, "A", &["192.0.2.1"])).await);
+    assert_passed(&run_check(check(both, "A", &["192.0.2.1"])).await);
 }
 
 /// Starts a server that listens on the same port over UDP and TCP.
@@ -211,22 +216,22 @@ async fn server_of_both(
 }
 
 #[tokio::test]
-async fn a_given_server_that_is_silent_or_absent_has_failed() {
+async fn silent_or_unreachable_configured_server_is_a_failure() {
     let silent = server(|_| Vec::new()).await;
     assert_eq!(
-        reason(find_within(&probes(), check(silent, "A", &[]), BRIEF).await),
+        reason(run_check_within(&probes(), check(silent, "A", &[]), BRIEF).await),
         format!("timed out while waiting for the response ({silent})")
     );
     let absent = UdpSocket::bind("127.0.0.1:0").await.and_then(|s| s.local_addr());
     let absent = absent.expect("a free port");
     assert_eq!(
-        reason(find(check(absent, "A", &[])).await),
+        reason(run_check(check(absent, "A", &[])).await),
         format!("connection refused by {absent}")
     );
 }
 
 #[tokio::test]
-async fn a_lost_question_is_asked_again() {
+async fn lost_query_is_retried() {
     let asked = std::sync::atomic::AtomicU32::new(0);
     let server = server(move |question| {
         if asked.fetch_add(1, std::sync::atomic::Ordering::Relaxed) == 0 {
@@ -236,18 +241,18 @@ async fn a_lost_question_is_asked_again() {
         vec![encoded(&answer(question, ResponseCode::NoError, records))]
     })
     .await;
-    assert_passed(&find(check(server, "A", &[])).await);
+    assert_passed(&run_check(check(server, "A", &[])).await);
 }
 
 #[tokio::test]
-async fn this_systems_own_servers_are_no_target() {
+async fn system_resolver_error_is_a_miss() {
     let broken = server_of(ResponseCode::ServFail, Vec::new()).await;
     let silent = server(|_| Vec::new()).await;
     for (servers, word) in [(&[broken][..], "SERVFAIL"), (&[silent], "timed out"), (&[], "no name")]
     {
         let probes = crate::testing::probes_with(servers);
         let asked = json!({"dns": {"name": "shop.example"}});
-        let (why, detail) = miss(find_within(&probes, asked, BRIEF).await);
+        let (why, detail) = miss(run_check_within(&probes, asked, BRIEF).await);
         assert_eq!(why, Miss::Resolver);
         assert!(detail.contains(word), "{detail}");
     }
@@ -258,7 +263,7 @@ async fn this_systems_own_servers_are_no_target() {
     .await;
     let probes = crate::testing::probes_with(&[broken, good]);
     let asked = json!({"dns": {"name": "shop.example"}});
-    assert_passed(&find_within(&probes, asked, PATIENCE).await);
+    assert_passed(&run_check_within(&probes, asked, TEST_TIMEOUT).await);
 }
 
 #[tokio::test]
@@ -270,11 +275,11 @@ async fn an_address_is_looked_up_in_the_reverse_zones() {
     })
     .await;
     let dns = json!({"name": "192.0.2.1", "type": "PTR", "server": server.to_string()});
-    assert_eq!(reason(find(json!({"dns": dns})).await), "NXDOMAIN: 192.0.2.1 does not exist");
+    assert_eq!(reason(run_check(json!({"dns": dns})).await), "NXDOMAIN: 192.0.2.1 does not exist");
 }
 
 #[tokio::test]
-async fn a_server_of_a_clients_choice_is_asked_only_if_it_is_open_to_checks_of_the_api() {
+async fn server_of_an_api_check_is_subject_to_the_address_policy() {
     let (heard, mut hears) = tokio::sync::mpsc::unbounded_channel();
     let server = server(move |question| {
         heard.send(()).expect("the test listens");
@@ -283,8 +288,8 @@ async fn a_server_of_a_clients_choice_is_asked_only_if_it_is_open_to_checks_of_t
     })
     .await;
     let asked = async |allow: &[&str], check: Value| {
-        let node = Probes::new(guarded(allow, &[server]), &KINDS);
-        find_declared(&node, Origin::Api, check, PATIENCE).await
+        let node = Probes::new(shared_with_policy(allow, &[server]), &KINDS);
+        run_check_from(&node, Origin::Api, check, TEST_TIMEOUT).await
     };
     let (why, detail) = miss(asked(&[], check(server, "A", &[])).await);
     assert_eq!(why, Miss::Permission);

@@ -2,17 +2,17 @@
 
 use model::{
     decode::text,
-    kind::{Check, Form, Key, Metric, Section, Takes},
+    kind::{Check, CustomType, Key, Metric, Section, ValueType},
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 /// Maximum number of arguments.
-const MOST_ARGS: usize = 64;
+const MAX_ARGS: usize = 64;
 /// Maximum length of an argument, in bytes.
-const LONGEST_ARG: usize = 4_000;
+const MAX_ARG_BYTES: usize = 4_000;
 /// Maximum length of a path, in bytes.
-const LONGEST_PATH: usize = 1_000;
+const MAX_PATH_BYTES: usize = 1_000;
 
 /// See [`Check::ABOUT`].
 #[derive(Deserialize)]
@@ -28,13 +28,13 @@ impl Check for ExecCheck {
     const KEYS: &'static [Key] = &[
         Key::new(
             "command",
-            Takes::Entry,
+            ValueType::Entry,
             "The program: the name of an entry in `commands:` on the node that runs the check.",
         )
         .required(),
         Key::new(
             "args",
-            Takes::List(MOST_ARGS, &Takes::Own(&ARGUMENT)),
+            ValueType::List(MAX_ARGS, &ValueType::Custom(&ARGUMENT)),
             "Arguments, passed verbatim without a shell.",
         ),
     ];
@@ -45,13 +45,13 @@ impl Check for ExecCheck {
         keys: &[
             Key::new(
                 "path",
-                Takes::Own(&PROGRAM),
+                ValueType::Custom(&PROGRAM),
                 "An absolute path, or a name to search for in the standard plugin directories and in PATH.",
             )
             .required(),
             Key::new(
                 "user",
-                Takes::Text(100),
+                ValueType::Text(100),
                 "The user to run the program as, if the node runs as root; defaults to the node's user.",
             ),
         ],
@@ -59,28 +59,28 @@ impl Check for ExecCheck {
 }
 
 /// Accepts numbers too, because thresholds are usually unquoted, as in `[-w, 20]`.
-const ARGUMENT: Form = Form {
+const ARGUMENT: CustomType = CustomType {
     read: |value| match value {
         Value::Number(number) => Ok(number.to_string().into()),
         Value::String(text) if text.contains('\0') => {
             Err("an argument cannot contain a NUL byte".to_owned())
         }
-        Value::String(text) if text.len() <= LONGEST_ARG => Ok(value.clone()),
-        Value::String(_) => Err(format!("an argument must be at most {LONGEST_ARG} bytes")),
+        Value::String(text) if text.len() <= MAX_ARG_BYTES => Ok(value.clone()),
+        Value::String(_) => Err(format!("an argument must be at most {MAX_ARG_BYTES} bytes")),
         _ => Err("expected a string or a number; put quotes around it".to_owned()),
     },
-    schema: || json!({"type": ["string", "number"], "maxLength": LONGEST_ARG}),
+    schema: || json!({"type": ["string", "number"], "maxLength": MAX_ARG_BYTES}),
 };
 
-const PROGRAM: Form = Form {
+const PROGRAM: CustomType = CustomType {
     read: |value| {
-        let path = text(LONGEST_PATH)(value)?;
+        let path = text(MAX_PATH_BYTES)(value)?;
         if path.starts_with('/') || !path.contains('/') {
             return Ok(path.into());
         }
         Err("expected an absolute path, or a program name without a directory".to_owned())
     },
-    schema: || json!({"type": "string", "pattern": "^(/.*|[^/]+)$", "maxLength": LONGEST_PATH}),
+    schema: || json!({"type": "string", "pattern": "^(/.*|[^/]+)$", "maxLength": MAX_PATH_BYTES}),
 };
 
 #[cfg(test)]
@@ -90,14 +90,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn arguments_are_texts_or_numbers() {
+    fn arguments_are_strings_or_numbers() {
         for (value, expected) in [
             (json!("a\n$b"), Some("a\n$b")),
             (json!(""), Some("")),
             (json!(20), Some("20")),
             (json!(0.5), Some("0.5")),
             (json!("a\0b"), None),
-            (json!("x".repeat(LONGEST_ARG + 1)), None),
+            (json!("x".repeat(MAX_ARG_BYTES + 1)), None),
             (json!(true), None),
         ] {
             assert_eq!((ARGUMENT.read)(&value).ok(), expected.map(Value::from), "{value}");

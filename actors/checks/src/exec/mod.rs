@@ -2,10 +2,10 @@
 //!
 //! Invariant: only programs in the node's `commands:` map are run, and none of their processes outlives the check.
 
-mod data;
 mod declared;
 mod names;
 mod output;
+mod perfdata;
 mod process;
 mod program;
 #[cfg(test)]
@@ -16,11 +16,11 @@ use std::sync::Arc;
 
 use client::{
     Budget, ProbeError,
-    file_threads::OF_CHECKS,
+    file_threads::CHECK_FILE_THREADS,
     timings::{millis, put},
 };
 use futures_util::future::BoxFuture;
-use kit::{CheckKind, Declared, Finding, Probe, Prober, Shared, conclude};
+use kit::{CheckContext, CheckKind, Probe, ProbeResult, Prober, Shared, conclude};
 use model::{Metrics, Miss, Outcome};
 use serde::Deserialize;
 use serde_json::Value;
@@ -31,8 +31,8 @@ use tokio::{
 
 use self::{
     declared::ExecCheck,
-    output::Said,
-    process::{Held, Running},
+    output::PluginOutput,
+    process::{Permits, RunningProcess},
     program::Program,
 };
 
@@ -40,29 +40,33 @@ use self::{
 pub const KIND: CheckKind = CheckKind::of::<Exec>();
 
 /// Maximum number of concurrent programs. Each uses far more memory than a probe of another kind.
-const MOST_PROGRAMS: usize = 256;
+const MAX_CONCURRENT_PROGRAMS: usize = 256;
 
 /// Builds exec probes.
 struct Exec {
     shared: Arc<Shared>,
-    places: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
 }
 
 impl Prober for Exec {
     type Check = ExecCheck;
 
     fn new(shared: Arc<Shared>) -> Self {
-        Self { shared, places: Arc::new(Semaphore::new(MOST_PROGRAMS)) }
+        Self { shared, permits: Arc::new(Semaphore::new(MAX_CONCURRENT_PROGRAMS)) }
     }
 
-    fn probe(&self, check: ExecCheck, _declared: Declared<'_>) -> Result<Arc<dyn Probe>, String> {
+    fn probe(
+        &self,
+        check: ExecCheck,
+        _declared: CheckContext<'_>,
+    ) -> Result<Arc<dyn Probe>, String> {
         let ExecCheck { command, args } = check;
         let entry = self.shared.sections.get("commands").and_then(|map| map.get(&command));
         let entry = entry.unwrap_or(&Value::Null);
         let program = Program::deserialize(entry)
             .map_err(|_| format!("the `commands:` map of this node has no `{command}`"))?;
-        let places = Arc::clone(&self.places);
-        Ok(Arc::new(ExecProbe { program, args, places, turn: Arc::default() }))
+        let permits = Arc::clone(&self.permits);
+        Ok(Arc::new(ExecProbe { program, args, permits, run_lock: Arc::default() }))
     }
 }
 
@@ -70,41 +74,44 @@ impl Prober for Exec {
 struct ExecProbe {
     program: Program,
     args: Vec<String>,
-    places: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
     /// Held until the previous process is gone, so that processes stuck in the kernel do not pile up.
-    turn: Arc<Mutex<()>>,
+    run_lock: Arc<Mutex<()>>,
 }
 
 impl ExecProbe {
-    async fn examine(&self, budget: Budget, metrics: &mut Metrics) -> Result<Outcome, ProbeError> {
-        let turn = async { Ok(Arc::clone(&self.turn).lock_owned().await) };
-        let turn = budget.run(turn, || {
+    async fn execute(&self, budget: Budget, metrics: &mut Metrics) -> Result<Outcome, ProbeError> {
+        let guard = async { Ok(Arc::clone(&self.run_lock).lock_owned().await) };
+        let guard = budget.run(guard, || {
             self.crashed("is still hanging from the previous check; look for a stuck disk or mount")
         });
-        let turn = turn.await?;
-        let place = async { Ok(Arc::clone(&self.places).acquire_owned().await) };
+        let guard = guard.await?;
+        let permit = async { Ok(Arc::clone(&self.permits).acquire_owned().await) };
         let full = || {
             ProbeError::missed(
                 Miss::Overload,
-                format!("the limit of {MOST_PROGRAMS} concurrent check programs is reached"),
+                format!(
+                    "the limit of {MAX_CONCURRENT_PROGRAMS} concurrent check programs is reached"
+                ),
             )
         };
-        let place = budget.run(place, full).await?.expect("the semaphore is never closed");
-        let starting = self.start((turn, place));
-        let running = budget.run(starting, || self.crashed("could not be read in time")).await?;
+        let permit = budget.run(permit, full).await?.expect("the semaphore is never closed");
+        let starting = self.start((guard, permit));
+        let running_process =
+            budget.run(starting, || self.crashed("could not be read in time")).await?;
         let late = "did not finish in time and was killed; give it a shorter timeout of its own, usually with `-t`";
-        let ended = budget.run(running.end(), || self.crashed(late)).await?;
-        put(metrics, "duration_ms", millis(budget.used()));
-        let said = Said::of(&ended);
-        names::record(&said.data, metrics);
-        verdict::of(self.program.name(), ended.status, &said.text)
+        let ended = budget.run(running_process.wait(), || self.crashed(late)).await?;
+        put(metrics, "duration_ms", millis(budget.elapsed()));
+        let output = PluginOutput::of(&ended);
+        names::record(&output.data, metrics);
+        verdict::of(self.program.name(), ended.status, &output.text)
     }
 
     /// Starts the program on a file I/O thread, because the plugin directory may be a network mount that hangs.
-    async fn start(&self, held: Held) -> Result<Running, ProbeError> {
+    async fn start(&self, held: Permits) -> Result<RunningProcess, ProbeError> {
         let (program, args) = (self.program.clone(), self.args.clone());
-        let started = OF_CHECKS
-            .run(&self.program.path, move || Running::start(program.command(&args)?, held));
+        let started = CHECK_FILE_THREADS
+            .run(&self.program.path, move || RunningProcess::start(program.command(&args)?, held));
         started.await.unwrap_or_else(|panic| Err(self.crashed(&panic.to_string())))
     }
 
@@ -114,10 +121,10 @@ impl ExecProbe {
 }
 
 impl Probe for ExecProbe {
-    fn run(&self, deadline: Instant) -> BoxFuture<'_, Finding> {
+    fn run(&self, deadline: Instant) -> BoxFuture<'_, ProbeResult> {
         Box::pin(async move {
             let mut metrics = Metrics::default();
-            let result = self.examine(Budget::until(deadline), &mut metrics).await;
+            let result = self.execute(Budget::until(deadline), &mut metrics).await;
             conclude(result, metrics)
         })
     }

@@ -9,14 +9,14 @@ use model::{
     metrics::{MAX_EXTRA, MAX_NAME},
 };
 
-use super::data::{self, Measured};
+use super::perfdata::{self, PerfValue};
 
 /// Length reserved for the suffix that distinguishes colliding names.
-const NUMBER: usize = ":64".len();
+const SUFFIX_LEN: usize = ":64".len();
 
 /// Records the items in the plugin's order, up to the metric limit.
 pub(super) fn record(lines: &[String], metrics: &mut Metrics) {
-    for Measured { label, value, unit } in lines.iter().flat_map(|line| data::read(line)) {
+    for PerfValue { label, value, unit } in lines.iter().flat_map(|line| perfdata::parse(line)) {
         if metrics.extra.len() >= MAX_EXTRA {
             return;
         }
@@ -38,7 +38,7 @@ fn name(label: &str, unit: &str) -> String {
     if unit.is_empty() || name == end[1..] || name.ends_with(&end) {
         end.clear();
     }
-    name.truncate(MAX_NAME - NUMBER - end.len());
+    name.truncate(MAX_NAME - SUFFIX_LEN - end.len());
     name + &end
 }
 
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn labels_that_fall_together_are_told_apart() {
+    fn colliding_labels_get_a_numeric_suffix() {
         let names = |data: &str| recorded(data).into_iter().collect::<Vec<_>>();
         let expected = [("_a_b_bytes", 1.0), ("_a_b_bytes:2", 2.0), ("_a_b_bytes:3", 3.0)];
         assert_eq!(
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn only_so_many_are_kept() {
+    fn number_of_metrics_is_limited() {
         let many: String = (0..100).rev().map(|n| format!("m{n}={n} ")).collect();
         let kept = recorded(&many);
         assert_eq!(kept.len(), MAX_EXTRA);
@@ -144,7 +144,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_label_breaks_the_rules_for_names(label in "[^=]{0,300}", unit in "[^=;0-9]{0,300}") {
+        fn any_label_yields_a_valid_metric_name(label in "[^=]{0,300}", unit in "[^=;0-9]{0,300}") {
             for (name, _) in recorded(&format!("'{label}'=1{unit} {label}=2{unit}")) {
                 prop_assert!(name.len() <= MAX_NAME, "{name}");
                 prop_assert!(name.chars().all(|c| c.is_ascii_alphanumeric() || "_.:-".contains(c)), "{name}");

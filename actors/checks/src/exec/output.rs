@@ -1,27 +1,30 @@
 //! Parses plugin output: human-readable text, and performance data after a `|`.
 
-use super::process::Ended;
+use super::process::ProcessOutput;
 
 /// Parsed plugin output.
 #[derive(Debug, PartialEq)]
-pub(super) struct Said {
+pub(super) struct PluginOutput {
     /// The first line, followed by the lines of the long output.
     pub(super) text: String,
     /// Performance data, line by line.
     pub(super) data: Vec<String>,
 }
 
-impl Said {
+impl PluginOutput {
     /// Parses stdout, or stderr if stdout is empty, as when a program fails at startup.
-    pub(super) fn of(ended: &Ended) -> Self {
-        let output =
-            if ended.output.trim_ascii().is_empty() { &ended.errors } else { &ended.output };
-        Self::read(&String::from_utf8_lossy(output))
+    pub(super) fn of(process_output: &ProcessOutput) -> Self {
+        let output = if process_output.stdout.trim_ascii().is_empty() {
+            &process_output.stderr
+        } else {
+            &process_output.stdout
+        };
+        Self::parse(&String::from_utf8_lossy(output))
     }
 
     /// Splits text from performance data. The first line may have data, and so may one later line, after which only
     /// data follows (Nagios Plugin API). Some plugins put data on every line, which Icinga accepts.
-    fn read(output: &str) -> Self {
+    fn parse(output: &str) -> Self {
         let (mut text, mut data, mut is_text_over) = (Vec::new(), Vec::new(), false);
         for (n, line) in output.trim_start().lines().enumerate() {
             if let Some((before, behind)) =
@@ -55,7 +58,7 @@ mod tests {
     use crate::exec::names::record;
 
     #[test]
-    fn text_and_data_are_told_apart() {
+    fn text_and_performance_data_are_separated() {
         for (output, text, data) in [
             ("OK\n", "OK", &[][..]),
             ("\nDISK OK - 9 GB| /=1B;2\n", "DISK OK - 9 GB", &[" /=1B;2"]),
@@ -74,15 +77,19 @@ mod tests {
             ("", "", &[]),
         ] {
             let data = data.iter().map(|&line| line.to_owned()).collect();
-            assert_eq!(Said::read(output), Said { text: text.to_owned(), data }, "{output:?}");
+            assert_eq!(
+                PluginOutput::parse(output),
+                PluginOutput { text: text.to_owned(), data },
+                "{output:?}"
+            );
         }
     }
 
     proptest! {
         #[test]
-        fn any_output_is_read(lines in prop::collection::vec("[ -~é\\x00-\\x1f]{0,80}|('?[a-z ]{0,9}'?=[-0-9.,eE]{0,9}[a-zA-Z%]{0,3}[ ;|]?){0,9}", 0..20)) {
+        fn any_output_is_parsed(lines in prop::collection::vec("[ -~é\\x00-\\x1f]{0,80}|('?[a-z ]{0,9}'?=[-0-9.,eE]{0,9}[a-zA-Z%]{0,3}[ ;|]?){0,9}", 0..20)) {
             let mut metrics = Metrics::default();
-            record(&Said::read(&lines.join("\n")).data, &mut metrics);
+            record(&PluginOutput::parse(&lines.join("\n")).data, &mut metrics);
             prop_assert!(metrics.extra.len() <= model::metrics::MAX_EXTRA);
             prop_assert!(metrics.iter().all(|(_, value)| value.is_finite()));
         }

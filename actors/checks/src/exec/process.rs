@@ -25,48 +25,48 @@ use tokio::{
 };
 
 /// Maximum bytes read from each of stdout and stderr. Nagios reads 8 KiB.
-const MOST_OUTPUT: u64 = 256 * 1024;
+const MAX_OUTPUT_BYTES: u64 = 256 * 1024;
 /// Time for which leftover child processes may still write output.
-const GRACE: Duration = Duration::from_millis(300);
+const OUTPUT_GRACE_PERIOD: Duration = Duration::from_millis(300);
 /// Maximum number of descendants of one program that are searched for to be killed.
-const MOST_PROCESSES: usize = 4_096;
+const MAX_DESCENDANTS: usize = 4_096;
 /// Poll interval when reaping leftover processes.
-const PAUSE: Duration = Duration::from_millis(50);
+const REAP_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The check's run lock and a permit of the node-wide concurrency limit.
-pub(super) type Held = (OwnedMutexGuard<()>, OwnedSemaphorePermit);
+pub(super) type Permits = (OwnedMutexGuard<()>, OwnedSemaphorePermit);
 
 /// A running program. Dropping this kills it.
-pub(super) struct Running {
-    group: Group,
-    output: ChildStdout,
-    errors: ChildStderr,
+pub(super) struct RunningProcess {
+    group: ProcessGroup,
+    stdout: ChildStdout,
+    stderr: ChildStderr,
     status: oneshot::Receiver<io::Result<ExitStatus>>,
 }
 
 /// The exit status and output of a finished program.
-pub(super) struct Ended {
+pub(super) struct ProcessOutput {
     pub(super) status: ExitStatus,
-    pub(super) output: Vec<u8>,
-    pub(super) errors: Vec<u8>,
+    pub(super) stdout: Vec<u8>,
+    pub(super) stderr: Vec<u8>,
 }
 
 /// A process group, identified by its leader's PID. That PID is not reused while the group has members, nor soon
 /// afterwards, because the kernel allocates PIDs cyclically.
-struct Group {
+struct ProcessGroup {
     id: Pid,
     /// True if the group leader exited on its own.
-    is_over: bool,
+    has_exited: bool,
     killed: Killed,
 }
 
 /// Processes that had left the group and were killed individually.
 type Killed = Arc<Mutex<Vec<Pid>>>;
 
-impl Drop for Group {
+impl Drop for ProcessGroup {
     /// Errors are ignored: the processes may be gone or may have changed to another user.
     fn drop(&mut self) {
-        if !self.is_over {
+        if !self.has_exited {
             // Stop the group so that it cannot fork. Some programs, such as `timeout`, leave the group.
             let _ = kill_process_group(self.id, Signal::STOP);
             let started = descendants(self.id);
@@ -83,7 +83,7 @@ impl Drop for Group {
 fn descendants(first: Pid) -> Vec<Pid> {
     let mut all = vec![first];
     let mut n = 0;
-    while n < all.len() && all.len() < MOST_PROCESSES {
+    while n < all.len() && all.len() < MAX_DESCENDANTS {
         all.extend(children(all[n]));
         n += 1;
     }
@@ -99,34 +99,39 @@ fn children(of: Pid) -> Vec<Pid> {
     listed.flat_map(|ids| ids.split_whitespace().filter_map(id).collect::<Vec<_>>()).collect()
 }
 
-impl Running {
+impl RunningProcess {
     /// Spawns the program. `held` is released when its whole process group is gone. Requires a Tokio runtime.
-    pub(super) fn start(mut command: Command, held: Held) -> Result<Self, ProbeError> {
+    pub(super) fn start(mut command: Command, held: Permits) -> Result<Self, ProbeError> {
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let program = command.get_program().to_string_lossy().into_owned();
         let mut command = tokio::process::Command::from(command);
         let mut child =
-            command.process_group(0).spawn().map_err(|error| not_ours(&error, &program))?;
+            command.process_group(0).spawn().map_err(|error| spawn_error(&error, &program))?;
         let id = child
             .id()
             .and_then(|id| Pid::from_raw(id.cast_signed()))
             .expect("the child has not been reaped");
         let pipes = child.stdout.take().zip(child.stderr.take());
-        let (output, errors) = pipes.expect("both are piped");
-        let (told, status) = oneshot::channel();
+        let (stdout, stderr) = pipes.expect("both are piped");
+        let (status_tx, status) = oneshot::channel();
         let killed = Killed::default();
-        tokio::spawn(bury(child, (id, Arc::clone(&killed)), told, held));
-        let group = Group { id, is_over: false, killed };
-        Ok(Self { group, output, errors, status })
+        tokio::spawn(reap(child, (id, Arc::clone(&killed)), status_tx, held));
+        let process_group = ProcessGroup { id, has_exited: false, killed };
+        Ok(Self { group: process_group, stdout, stderr, status })
     }
 
     /// Reads the program's output and waits for it to exit.
-    pub(super) async fn end(self) -> Result<Ended, ProbeError> {
-        let Self { mut group, output: mut from, errors: mut errors_from, mut status } = self;
-        let (mut output, mut errors) = (Vec::new(), Vec::new());
+    pub(super) async fn wait(self) -> Result<ProcessOutput, ProbeError> {
+        let Self {
+            group: mut process_group,
+            stdout: mut from,
+            stderr: mut errors_from,
+            mut status,
+        } = self;
+        let (mut stdout, mut stderr) = (Vec::new(), Vec::new());
         let status = {
             let mut read =
-                pin!(try_join(read(&mut from, &mut output), read(&mut errors_from, &mut errors)));
+                pin!(try_join(read(&mut from, &mut stdout), read(&mut errors_from, &mut stderr)));
             tokio::select! {
                 done = &mut read => {
                     done?;
@@ -134,26 +139,26 @@ impl Running {
                 }
                 status = &mut status => {
                     // Leftover children may keep the pipes open forever.
-                    timeout(GRACE, read).await.unwrap_or(Ok(((), ())))?;
+                    timeout(OUTPUT_GRACE_PERIOD, read).await.unwrap_or(Ok(((), ())))?;
                     status
                 }
             }
         };
-        group.is_over = true;
+        process_group.has_exited = true;
         let status = status.unwrap_or_else(|_| Err(io::Error::other("the node is shutting down")));
         let status =
             status.map_err(|error| ProbeError::missed(Miss::Crashed, error.to_string()))?;
-        Ok(Ended { status, output, errors })
+        Ok(ProcessOutput { status, stdout, stderr })
     }
 }
 
-async fn read(pipe: impl AsyncRead + Unpin, kept: &mut Vec<u8>) -> Result<(), ProbeError> {
-    let read = pipe.take(MOST_OUTPUT).read_to_end(kept).await;
+async fn read(pipe: impl AsyncRead + Unpin, buffer: &mut Vec<u8>) -> Result<(), ProbeError> {
+    let read = pipe.take(MAX_OUTPUT_BYTES).read_to_end(buffer).await;
     read.map_err(|error| ProbeError::missed(Miss::Crashed, error.to_string()))?;
-    if kept.len() as u64 == MOST_OUTPUT {
+    if buffer.len() as u64 == MAX_OUTPUT_BYTES {
         let detail = format!(
             "the program wrote {} KiB and was killed: too much output for a plugin",
-            MOST_OUTPUT / 1024
+            MAX_OUTPUT_BYTES / 1024
         );
         return Err(ProbeError::missed(Miss::Crashed, detail));
     }
@@ -161,29 +166,29 @@ async fn read(pipe: impl AsyncRead + Unpin, kept: &mut Vec<u8>) -> Result<(), Pr
 }
 
 /// Reaps a whole process group. A node that is PID 1 in a container inherits the orphans of programs.
-async fn bury(
+async fn reap(
     mut child: Child,
-    (group, killed): (Pid, Killed),
-    told: oneshot::Sender<io::Result<ExitStatus>>,
-    _held: Held,
+    (process_group, killed): (Pid, Killed),
+    status_tx: oneshot::Sender<io::Result<ExitStatus>>,
+    _held: Permits,
 ) {
     // The receiver may have been dropped.
-    let _ = told.send(child.wait().await);
-    while let Ok(gone) = waitpgid(group, WaitOptions::NOHANG) {
+    let _ = status_tx.send(child.wait().await);
+    while let Ok(gone) = waitpgid(process_group, WaitOptions::NOHANG) {
         if gone.is_none() {
-            sleep(PAUSE).await;
+            sleep(REAP_INTERVAL).await;
         }
     }
     let killed = std::mem::take(&mut *killed.lock());
     for process in killed {
         while let Ok(None) = waitpid(Some(process), WaitOptions::NOHANG) {
-            sleep(PAUSE).await;
+            sleep(REAP_INTERVAL).await;
         }
     }
 }
 
 /// Converts a spawn error to a miss: it is never the target's fault.
-fn not_ours(error: &io::Error, program: &str) -> ProbeError {
+fn spawn_error(error: &io::Error, program: &str) -> ProbeError {
     match ProbeError::io(error, Phase::Connecting, program) {
         missed @ ProbeError::Missed { .. } => missed,
         ProbeError::Failed { .. } => {

@@ -15,15 +15,15 @@ use rustix::process::getuid;
 use serde::Deserialize;
 
 /// Plugin directories of Debian, Red Hat, Arch Linux and source builds.
-const FOLDERS: [&str; 4] = [
+const PLUGIN_DIRS: [&str; 4] = [
     "/usr/lib/nagios/plugins",
     "/usr/lib64/nagios/plugins",
     "/usr/lib/monitoring-plugins",
     "/usr/local/nagios/libexec",
 ];
 /// Search path for the node and its plugins if the node was started without PATH.
-const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-const USERS: &str = "/etc/passwd";
+const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+const PASSWD_FILE: &str = "/etc/passwd";
 
 /// An entry of `commands:`.
 #[derive(Debug, Clone, Deserialize)]
@@ -46,7 +46,7 @@ impl Program {
 
     /// Builds the command. The node's environment may contain secrets, so only PATH and HOME are inherited.
     pub(super) fn command(&self, args: &[String]) -> Result<Command, ProbeError> {
-        let path = env::var_os("PATH").unwrap_or_else(|| PATH.into());
+        let path = env::var_os("PATH").unwrap_or_else(|| DEFAULT_PATH.into());
         let mut command = Command::new(self.find(&path)?);
         command.args(args).current_dir("/").env_clear().env("PATH", path).env("LC_ALL", "C");
         let Some(name) = &self.user else {
@@ -74,8 +74,8 @@ impl Program {
         if absolute.is_absolute() {
             return if absolute.exists() { Ok(absolute.into()) } else { Err(self.missing("")) };
         }
-        let folders = FOLDERS.iter().map(PathBuf::from).chain(env::split_paths(path));
-        let mut places = folders.map(|folder| folder.join(&self.path));
+        let dirs = PLUGIN_DIRS.iter().map(PathBuf::from).chain(env::split_paths(path));
+        let mut places = dirs.map(|dir| dir.join(&self.path));
         places
             .find(|place| place.is_file())
             .ok_or_else(|| self.missing(" in the plugin directories or in PATH"))
@@ -91,15 +91,15 @@ impl Program {
 impl User {
     /// Parses `/etc/passwd` directly, because `getpwnam` requires unsafe code.
     fn find(name: &str) -> Result<Self, ProbeError> {
-        let users = fs::read_to_string(USERS).unwrap_or_default();
-        let mut users = users.lines().filter_map(|line| Self::read(name, line));
+        let users = fs::read_to_string(PASSWD_FILE).unwrap_or_default();
+        let mut users = users.lines().filter_map(|line| Self::parse(name, line));
         users.next().ok_or_else(|| {
-            ProbeError::missed(Miss::NoProber, format!("{USERS} has no user {name}"))
+            ProbeError::missed(Miss::NoProber, format!("{PASSWD_FILE} has no user {name}"))
         })
     }
 
     /// See passwd(5).
-    fn read(name: &str, line: &str) -> Option<Self> {
+    fn parse(name: &str, line: &str) -> Option<Self> {
         let mut fields = line.strip_prefix(name)?.strip_prefix(':')?.split(':').skip(1);
         let (id, group) = (fields.next()?.parse().ok()?, fields.next()?.parse().ok()?);
         Some(Self { id, group, home: fields.nth(1)?.to_owned() })

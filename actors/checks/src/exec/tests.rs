@@ -5,7 +5,7 @@ mod plugins;
 use std::{path::Path, time::Duration};
 
 use kit::{Probes, Shared};
-use model::{CheckSpec, Severity, check::Runs, spec::Origin};
+use model::{CheckSpec, Severity, check::RunsOn, spec::Origin};
 use rustix::process::{Pid, getpid, getuid, set_child_subreaper, test_kill_process};
 use serde_json::{Map, json};
 use tempfile::TempDir;
@@ -14,7 +14,7 @@ use tokio::time::{sleep, timeout};
 use super::*;
 use crate::testing::{miss, shared, spec};
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Builds a probe on a node whose only command, `program`, is `entry`.
 fn probe_of(command: &str, entry: Value, args: &[&str]) -> Arc<dyn Probe> {
@@ -22,7 +22,7 @@ fn probe_of(command: &str, entry: Value, args: &[&str]) -> Arc<dyn Probe> {
     let shared = Shared { sections: [("commands", commands)].into(), ..shared() };
     let document = json!({"command": command, "args": args});
     let mut spec = spec(&json!({"push": {"ttl": "1m"}}));
-    spec.check = CheckSpec::new("exec", &document, Runs::Anywhere);
+    spec.check = CheckSpec::new("exec", &document, RunsOn::Anywhere);
     Probes::new(shared, &[KIND]).build(&spec, Origin::Api)
 }
 
@@ -30,12 +30,12 @@ fn probe(entry: Value, args: &[&str]) -> Arc<dyn Probe> {
     probe_of("program", entry, args)
 }
 
-async fn run(entry: Value, args: &[&str], time: Duration) -> Finding {
+async fn run(entry: Value, args: &[&str], time: Duration) -> ProbeResult {
     probe(entry, args).run(Instant::now() + time).await
 }
 
 /// Runs a shell script as the plugin and returns the probe result.
-async fn sh(script: &str, time: Duration) -> Finding {
+async fn sh(script: &str, time: Duration) -> ProbeResult {
     run(json!({"path": "/bin/sh"}), &["-c", script], time).await
 }
 
@@ -50,7 +50,7 @@ async fn process(file: &Path) -> Pid {
             sleep(Duration::from_millis(10)).await;
         }
     };
-    timeout(PATIENCE, written).await.expect("the program starts")
+    timeout(TEST_TIMEOUT, written).await.expect("the program starts")
 }
 
 /// Waits until a process has exited and been reaped.
@@ -60,11 +60,11 @@ async fn gone(process: Pid) {
             sleep(Duration::from_millis(10)).await;
         }
     };
-    timeout(PATIENCE, gone).await.expect("the process is reaped");
+    timeout(TEST_TIMEOUT, gone).await.expect("the process is reaped");
 }
 
 /// Makes this process a subreaper, like PID 1 in a container.
-fn inherit() -> TempDir {
+fn become_subreaper() -> TempDir {
     set_child_subreaper(Some(getpid())).unwrap();
     tempfile::tempdir().unwrap()
 }
@@ -80,7 +80,7 @@ async fn semantics_4_only_warning_and_critical_are_the_targets_failures() {
         ("echo 'no route' >&2; exit 2", failed(Severity::Critical, "no route")),
         ("exit 2", failed(Severity::Critical, "the plugin printed no output")),
     ] {
-        let Finding::Concluded { outcome, metrics } = sh(script, PATIENCE).await else {
+        let ProbeResult::Concluded { outcome, metrics } = sh(script, TEST_TIMEOUT).await else {
             panic!("{script}")
         };
         assert_eq!(outcome, expected);
@@ -92,14 +92,14 @@ async fn semantics_4_only_warning_and_critical_are_the_targets_failures() {
         ("echo lost; exit 127", "sh terminated (exit status: 127): lost"),
         ("echo half; kill -9 $$", "sh terminated (signal: 9 (SIGKILL)): half"),
     ] {
-        assert_eq!(miss(sh(script, PATIENCE).await), (Miss::Crashed, expected.to_owned()));
+        assert_eq!(miss(sh(script, TEST_TIMEOUT).await), (Miss::Crashed, expected.to_owned()));
     }
 }
 
 #[tokio::test]
-async fn at_the_deadline_the_program_and_its_children_are_ended() {
-    let folder = inherit();
-    let [parent, child, apart] = ["parent", "child", "apart"].map(|name| folder.path().join(name));
+async fn program_and_its_children_are_killed_at_the_deadline() {
+    let dir = become_subreaper();
+    let [parent, child, apart] = ["parent", "child", "apart"].map(|name| dir.path().join(name));
     // The last one leaves the group.
     let script = format!(
         "sleep 60 & echo $! >{}; setsid sleep 60 & echo $! >{}; echo $$ >{}; wait",
@@ -115,13 +115,13 @@ async fn at_the_deadline_the_program_and_its_children_are_ended() {
 }
 
 #[tokio::test]
-async fn a_check_that_nobody_awaits_any_more_leaves_nothing_behind() {
-    let folder = inherit();
-    let file = folder.path().join("child");
+async fn cancelled_check_leaves_no_processes() {
+    let dir = become_subreaper();
+    let file = dir.path().join("child");
     let script = format!("sleep 60 & echo $! >{}; wait", file.display());
     let probe = probe(json!({"path": "/bin/sh"}), &["-c", &script]);
     let child = tokio::select! {
-        found = probe.run(Instant::now() + PATIENCE) => panic!("{found:?}"),
+        found = probe.run(Instant::now() + TEST_TIMEOUT) => panic!("{found:?}"),
         child = process(&file) => child,
     };
     gone(child).await;
@@ -130,21 +130,21 @@ async fn a_check_that_nobody_awaits_any_more_leaves_nothing_behind() {
 }
 
 #[tokio::test]
-async fn a_child_that_holds_the_output_open_delays_nobody() {
-    let folder = inherit();
-    let file = folder.path().join("child");
+async fn child_that_keeps_stdout_open_does_not_delay_the_check() {
+    let dir = become_subreaper();
+    let file = dir.path().join("child");
     let script = format!("sleep 60 & echo $! >{}; echo well", file.display());
-    let found = timeout(PATIENCE, sh(&script, PATIENCE * 2)).await.expect("it ends");
+    let found = timeout(TEST_TIMEOUT, sh(&script, TEST_TIMEOUT * 2)).await.expect("it ends");
     assert!(
-        matches!(found, Finding::Concluded { outcome: Outcome::Passed { message }, .. } if message == "well")
+        matches!(found, ProbeResult::Concluded { outcome: Outcome::Passed { message }, .. } if message == "well")
     );
     gone(process(&file).await).await;
 }
 
 #[tokio::test]
-async fn endless_output_ends_a_program() {
+async fn program_with_endless_output_is_killed() {
     for script in ["yes", "yes >&2"] {
-        let found = timeout(PATIENCE, sh(script, PATIENCE * 2))
+        let found = timeout(TEST_TIMEOUT, sh(script, TEST_TIMEOUT * 2))
             .await
             .expect("it is killed before the deadline");
         let (reason, detail) = miss(found);
@@ -153,14 +153,16 @@ async fn endless_output_ends_a_program() {
 }
 
 #[tokio::test]
-async fn a_program_gets_its_arguments_as_they_are_and_plain_surroundings() {
+async fn program_gets_verbatim_arguments_and_a_minimal_environment() {
     let words = ["-c", "cat; printf '%s\n' \"$0\"", "$(id) 'a  b' ; *"];
-    let Finding::Concluded { outcome, .. } = run(json!({"path": "sh"}), &words, PATIENCE).await
+    let ProbeResult::Concluded { outcome, .. } =
+        run(json!({"path": "sh"}), &words, TEST_TIMEOUT).await
     else {
         panic!()
     };
     assert_eq!(outcome, Outcome::Passed { message: "$(id) 'a  b' ; *".to_owned() });
-    let Finding::Concluded { outcome, .. } = run(json!({"path": "env"}), &[], PATIENCE).await
+    let ProbeResult::Concluded { outcome, .. } =
+        run(json!({"path": "env"}), &[], TEST_TIMEOUT).await
     else {
         panic!()
     };
@@ -172,11 +174,11 @@ async fn a_program_gets_its_arguments_as_they_are_and_plain_surroundings() {
 }
 
 #[tokio::test]
-async fn another_user_is_for_nodes_of_root() {
+async fn running_as_another_user_requires_root() {
     let user = if getuid().is_root() { "nobody" } else { "root" };
     let entry = json!({"path": "/bin/sh", "user": user});
-    let found = run(entry, &["-c", "id -un; id -G | wc -w; echo $HOME"], PATIENCE).await;
-    if let Finding::Concluded { outcome: Outcome::Passed { message }, .. } = &found {
+    let found = run(entry, &["-c", "id -un; id -G | wc -w; echo $HOME"], TEST_TIMEOUT).await;
+    if let ProbeResult::Concluded { outcome: Outcome::Passed { message }, .. } = &found {
         assert!(message.starts_with("nobody; 1; /"), "{message}");
     } else {
         assert!(!getuid().is_root());
@@ -185,18 +187,18 @@ async fn another_user_is_for_nodes_of_root() {
 }
 
 #[tokio::test]
-async fn what_cannot_be_run_here_says_so() {
+async fn program_that_cannot_be_run_is_a_miss_with_a_reason() {
     for (entry, reason, word) in [
         (json!({"path": "check_nothing"}), Miss::NoProber, "there is no check_nothing"),
         (json!({"path": "/no/such/check"}), Miss::NoProber, "there is no /no/such/check"),
         (json!({"path": "/bin/sh", "user": "no such user"}), Miss::NoProber, "has no user"),
         (json!({"path": "/etc/passwd"}), Miss::Permission, "/etc/passwd"),
     ] {
-        let (found, detail) = miss(run(entry, &[], PATIENCE).await);
+        let (found, detail) = miss(run(entry, &[], TEST_TIMEOUT).await);
         assert!(found == reason && detail.contains(word), "{found}: {detail}");
     }
     let probe = probe_of("another", json!({"path": "/bin/sh"}), &[]);
-    let (found, detail) = miss(probe.run(Instant::now() + PATIENCE).await);
+    let (found, detail) = miss(probe.run(Instant::now() + TEST_TIMEOUT).await);
     assert_eq!(found, Miss::NoProber);
     assert_eq!(detail, "the `commands:` map of this node has no `another`");
 }

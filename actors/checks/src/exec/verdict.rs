@@ -8,7 +8,7 @@ use model::{Miss, Outcome, Severity};
 /// Only WARNING and CRITICAL are failures of the target. In the plugin guidelines, status 3 (UNKNOWN) means that the
 /// plugin itself failed; Icinga treats every other status and every signal the same way.
 pub(super) fn of(program: &str, status: ExitStatus, text: &str) -> Result<Outcome, ProbeError> {
-    let said = if text.is_empty() { "the plugin printed no output" } else { text };
+    let output = if text.is_empty() { "the plugin printed no output" } else { text };
     let (severity, state) = match status.code() {
         Some(0) => return Ok(Outcome::Passed { message: without_state(text, "OK").to_owned() }),
         Some(1) => (Severity::Warning, "WARNING"),
@@ -16,12 +16,12 @@ pub(super) fn of(program: &str, status: ExitStatus, text: &str) -> Result<Outcom
         Some(3) => {
             return Err(unknown(format!(
                 "{program} returned UNKNOWN: {}",
-                without_state(said, "UNKNOWN")
+                without_state(output, "UNKNOWN")
             )));
         }
-        _ => return Err(unknown(format!("{program} terminated ({status}): {said}"))),
+        _ => return Err(unknown(format!("{program} terminated ({status}): {output}"))),
     };
-    Ok(Outcome::Failed { severity, reason: without_state(said, state).to_owned() })
+    Ok(Outcome::Failed { severity, reason: without_state(output, state).to_owned() })
 }
 
 fn unknown(detail: String) -> ProbeError {

@@ -1,8 +1,8 @@
 //! Configuration keys and metrics of `host` checks.
 
 use model::{
-    check::Runs,
-    kind::{Absent, Check, Key, Metric, Takes},
+    check::RunsOn,
+    kind::{Absent, Check, Key, Metric, ValueType},
 };
 use serde::Deserialize;
 
@@ -20,7 +20,7 @@ impl Check for HostCheck {
     const NAME: &'static str = "host";
     const ABOUT: &'static str = "CPU, memory, disks, network and load of a node's host.";
     const KEYS: &'static [Key] =
-        &[Key::new("node", Takes::Text(100), "The node whose host is monitored.")
+        &[Key::new("node", ValueType::Text(100), "The node whose host is monitored.")
             .or(Absent::ThisNode)];
     const METRICS: Option<&'static [Metric]> = Some(&[
         percent("cpu_usage_percent", "CPU time spent working."),
@@ -66,7 +66,7 @@ impl Check for HostCheck {
         Metric::new("uptime_seconds", "s", "Time since the host booted."),
     ]);
 
-    fn runs(&self) -> Runs {
-        self.node.clone().map_or(Runs::Anywhere, Runs::On)
+    fn runs(&self) -> RunsOn {
+        self.node.clone().map_or(RunsOn::Anywhere, RunsOn::On)
     }
 }

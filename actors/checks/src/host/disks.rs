@@ -10,7 +10,7 @@ use super::mounts::{Mount, disks};
 
 pub(super) const MOUNTS: &str = "/proc/self/mountinfo";
 /// Maximum number of per-disk metrics. The fullest disks come first.
-const MOST_NAMED: usize = 40;
+const MAX_PER_DISK_METRICS: usize = 40;
 pub(super) const SPACE: &str = "disk_usage_percent";
 const INODES: &str = "inodes_usage_percent";
 
@@ -35,7 +35,7 @@ impl Disks {
     /// Returns the mount points of disks that the kernel made read-only, or that were writable before.
     fn broken(&mut self, disks: &[Mount]) -> Vec<String> {
         let is_broken = |disk: &&Mount| {
-            disk.was_given_up || (disk.is_read_only && self.writable.contains(&disk.source))
+            disk.is_forced_read_only || (disk.is_read_only && self.writable.contains(&disk.source))
         };
         let broken: Vec<&Mount> = disks.iter().filter(is_broken).collect();
         let points = broken.iter().map(|disk| disk.point.display().to_string()).collect();
@@ -49,14 +49,14 @@ fn usages(disks: &[Mount], metrics: &mut Metrics) {
     let (mut spaces, mut inodes) = (Vec::new(), Vec::new());
     for disk in disks {
         let Ok(state) = statvfs(&disk.point) else { continue };
-        spaces.extend(space(&state).map(|usage| (metric_name(SPACE, &disk.point), usage)));
-        inodes.extend(files(&state).map(|usage| (metric_name(INODES, &disk.point), usage)));
+        spaces.extend(space_usage(&state).map(|usage| (metric_name(SPACE, &disk.point), usage)));
+        inodes.extend(inode_usage(&state).map(|usage| (metric_name(INODES, &disk.point), usage)));
     }
     metrics.disk_usage_percent = fullest(&mut spaces);
     if let Some(usage) = fullest(&mut inodes) {
         put(metrics, INODES, usage);
     }
-    for (name, usage) in spaces.into_iter().chain(inodes).take(MOST_NAMED) {
+    for (name, usage) in spaces.into_iter().chain(inodes).take(MAX_PER_DISK_METRICS) {
         // If two mount points map to the same name, the fuller disk wins.
         if metrics.get(&name).is_none() {
             put(metrics, &name, usage);
@@ -71,12 +71,12 @@ fn fullest(usages: &mut [(String, f64)]) -> Option<f64> {
 }
 
 /// Returns space usage as `df` does: used / (used + available to unprivileged users).
-pub(super) fn space(state: &StatVfs) -> Option<f64> {
+pub(super) fn space_usage(state: &StatVfs) -> Option<f64> {
     percent(state.f_blocks, state.f_bfree, state.f_bavail)
 }
 
 /// Returns inode usage as `df -i` does, or `None` for file systems that allocate inodes dynamically.
-fn files(state: &StatVfs) -> Option<f64> {
+fn inode_usage(state: &StatVfs) -> Option<f64> {
     percent(state.f_files, state.f_ffree, state.f_ffree)
 }
 
@@ -113,12 +113,12 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_that_went_read_only_is_broken_until_it_is_written_to_again() {
+    fn read_only_disk_is_broken_until_it_is_writable_again() {
         let disk = |source: &str, is_read_only| Mount {
             source: source.to_owned(),
             point: Path::new("/").join(source),
             is_read_only,
-            was_given_up: false,
+            is_forced_read_only: false,
         };
         let mut known = Disks::default();
         for (data, broken) in
@@ -128,12 +128,12 @@ mod tests {
         }
         assert!(known.broken(&[]).is_empty());
         assert!(known.broken(&[disk("data", true)]).is_empty(), "it was newly mounted read-only");
-        let given_up = Mount { was_given_up: true, ..disk("var", true) };
+        let given_up = Mount { is_forced_read_only: true, ..disk("var", true) };
         assert_eq!(Disks::default().broken(&[given_up]), ["/var"]);
     }
 
     #[test]
-    fn inodes_that_are_not_counted_have_no_share_in_use() {
+    fn file_system_without_inode_count_has_no_inode_usage() {
         assert_eq!(percent(0, 0, 0), None);
         assert_eq!(percent(1_000, 250, 250), Some(75.0));
         assert_eq!(percent(1_000, 500, 300), Some(62.5));
@@ -141,7 +141,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_mount_point_breaks_the_rules_for_names(mount in ".{0,300}") {
+        fn any_mount_point_yields_a_valid_metric_name(mount in ".{0,300}") {
             let name = metric_name(INODES, Path::new(&mount));
             prop_assert!(name.len() <= MAX_NAME && name.is_ascii());
         }

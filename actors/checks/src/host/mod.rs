@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use client::{Budget, ProbeError};
 use futures_util::future::BoxFuture;
-use kit::{CheckKind, Declared, Finding, Probe, Prober, Shared, conclude};
+use kit::{CheckContext, CheckKind, Probe, ProbeResult, Prober, Shared, conclude};
 use model::{Metrics, Miss, Outcome};
 use tokio::time::Instant;
 
@@ -42,7 +42,7 @@ impl Prober for Host {
         Self { node: shared.node.clone(), sampler: Sampler::default() }
     }
 
-    fn probe(&self, check: HostCheck, _: Declared<'_>) -> Result<Arc<dyn Probe>, String> {
+    fn probe(&self, check: HostCheck, _: CheckContext<'_>) -> Result<Arc<dyn Probe>, String> {
         Ok(Arc::new(HostProbe::new(self.sampler.clone(), &self.node, check)))
     }
 }
@@ -50,18 +50,18 @@ impl Prober for Host {
 /// The probe of one host check.
 struct HostProbe {
     sampler: Sampler,
-    elsewhere: Option<String>,
+    other_node: Option<String>,
 }
 
 impl HostProbe {
     /// Builds the probe. `node` is the name of this node.
     fn new(sampler: Sampler, node: &str, check: HostCheck) -> Self {
-        let elsewhere = check.node.filter(|named| named != node);
-        Self { sampler, elsewhere }
+        let other_node = check.node.filter(|named| named != node);
+        Self { sampler, other_node }
     }
 
-    async fn examine(&self, budget: Budget) -> Result<Sample, ProbeError> {
-        if let Some(node) = &self.elsewhere {
+    async fn execute(&self, budget: Budget) -> Result<Sample, ProbeError> {
+        if let Some(node) = &self.other_node {
             let detail = format!("only the node {node} can check its host");
             return Err(ProbeError::missed(Miss::NoProber, detail));
         }
@@ -74,17 +74,17 @@ impl HostProbe {
 }
 
 impl Probe for HostProbe {
-    fn run(&self, deadline: Instant) -> BoxFuture<'_, Finding> {
+    fn run(&self, deadline: Instant) -> BoxFuture<'_, ProbeResult> {
         Box::pin(async move {
-            match self.examine(Budget::until(deadline)).await {
-                Ok(sample) => conclude(judge(&sample), sample.metrics),
-                Err(fault) => conclude(Err(fault), Metrics::default()),
+            match self.execute(Budget::until(deadline)).await {
+                Ok(sample) => conclude(evaluate(&sample), sample.metrics),
+                Err(error) => conclude(Err(error), Metrics::default()),
             }
         })
     }
 }
 
-fn judge(sample: &Sample) -> Result<Outcome, ProbeError> {
+fn evaluate(sample: &Sample) -> Result<Outcome, ProbeError> {
     if sample.read_only.is_empty() {
         return Ok(Outcome::passed());
     }

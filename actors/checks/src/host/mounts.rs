@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 /// File system types that store data without a device under `/dev`.
 const WITHOUT_DEVICE: [&str; 2] = ["zfs", "btrfs"];
 /// Ignored file system types: always full, in memory, or remote (which may hang).
-const NO_DISKS: [&str; 10] =
+const IGNORED_TYPES: [&str; 10] =
     ["squashfs", "erofs", "iso9660", "udf", "tmpfs", "devtmpfs", "cifs", "nfs", "nfs4", "autofs"];
 /// Mount options by which Linux marks a file system that it stopped writing to after errors.
-const GIVEN_UP: [&str; 2] = ["emergency_ro", "shutdown"];
+const ERROR_OPTIONS: [&str; 2] = ["emergency_ro", "shutdown"];
 
 /// A mounted file system.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,14 +18,14 @@ pub(super) struct Mount {
     pub(super) point: PathBuf,
     pub(super) is_read_only: bool,
     /// True if it was mounted read-write and the kernel made it read-only because of errors.
-    pub(super) was_given_up: bool,
+    pub(super) is_forced_read_only: bool,
 }
 
 /// Returns the host's local disks, each once, with the shortest of its mount points. Containers also have single files
-/// bind-mounted; `is_folder` filters those out.
-pub(super) fn disks(mountinfo: &str, is_folder: impl Fn(&Path) -> bool) -> Vec<Mount> {
+/// bind-mounted; `is_dir` filters those out.
+pub(super) fn disks(mountinfo: &str, is_dir: impl Fn(&Path) -> bool) -> Vec<Mount> {
     let disks = mountinfo.lines().filter_map(disk);
-    let mut disks: Vec<Mount> = disks.filter(|disk| is_folder(&disk.point)).collect();
+    let mut disks: Vec<Mount> = disks.filter(|disk| is_dir(&disk.point)).collect();
     disks.sort_by_key(|disk| (disk.point.as_os_str().len(), disk.point.clone()));
     let mut seen = std::collections::BTreeSet::new();
     disks.retain(|disk| seen.insert(disk.source.clone()));
@@ -43,11 +43,11 @@ fn disk(line: &str) -> Option<Mount> {
         return None;
     }
     let has = |options: &str, wanted: &str| options.split(',').any(|option| option == wanted);
-    let was_given_up = GIVEN_UP.iter().any(|option| has(state, option))
+    let is_forced_read_only = ERROR_OPTIONS.iter().any(|option| has(state, option))
         // A deliberate read-only mount has `ro` in both the mount and the superblock options.
         || (has(options, "rw") && has(state, "ro"));
-    let is_read_only = was_given_up || has(options, "ro") || has(state, "ro");
-    Some(Mount { source, point, is_read_only, was_given_up })
+    let is_read_only = is_forced_read_only || has(options, "ro") || has(state, "ro");
+    Some(Mount { source, point, is_read_only, is_forced_read_only })
 }
 
 fn is_disk(kind: &str, source: &str, point: &Path) -> bool {
@@ -55,7 +55,7 @@ fn is_disk(kind: &str, source: &str, point: &Path) -> bool {
     let is_root = point == Path::new("/");
     let is_the_systems_own = ["/sys", "/proc", "/run"].iter().any(|own| point.starts_with(own))
         && !point.starts_with("/run/media");
-    (by_name || is_root) && !NO_DISKS.contains(&kind) && !is_the_systems_own
+    (by_name || is_root) && !IGNORED_TYPES.contains(&kind) && !is_the_systems_own
 }
 
 /// Decodes octal escapes, such as `\040` for a space.
@@ -85,13 +85,13 @@ mod tests {
 
     fn found(mountinfo: &str) -> Vec<(String, bool, bool)> {
         let shown = |mount: Mount| {
-            (mount.point.display().to_string(), mount.is_read_only, mount.was_given_up)
+            (mount.point.display().to_string(), mount.is_read_only, mount.is_forced_read_only)
         };
         disks(mountinfo, |point| !point.ends_with("hosts")).into_iter().map(shown).collect()
     }
 
     #[test]
-    fn disks_are_told_from_all_else_that_is_mounted() {
+    fn disks_are_distinguished_from_other_mounts() {
         let text = "\
 22 28 0:21 / /proc rw,relatime - proc proc rw
 26 24 0:24 / /dev/shm rw - tmpfs tmpfs rw,size=24683724k
@@ -123,7 +123,7 @@ broken line
     }
 
     #[test]
-    fn a_disk_that_the_system_gave_up_is_told_from_one_that_is_mounted_read_only() {
+    fn forced_read_only_is_distinguished_from_a_read_only_mount() {
         let text = "\
 28 1 8:1 / / rw,relatime - ext4 /dev/sda1 ro,errors=remount-ro
 29 1 8:2 / /usr ro,relatime - ext4 /dev/sda2 ro

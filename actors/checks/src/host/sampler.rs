@@ -1,6 +1,6 @@
 //! Samples the host's metrics once for all concurrent checks.
 //!
-//! Invariant: rates cover the time since the previous sample, and at least [`SHORTEST`]. A thread that hangs in the
+//! Invariant: rates cover the time since the previous sample, and at least [`MIN_WINDOW`]. A thread that hangs in the
 //! kernel blocks only this sampler, and no second thread is started.
 
 use std::{path::Path, sync::Arc, time::Duration};
@@ -15,11 +15,11 @@ use tokio::{
 
 use super::{
     disks::Disks,
-    stalls::{Times, pressures},
+    stalls::{CpuTimes, pressures},
 };
 
 /// The window of the first sample, and the minimum window of later ones.
-const SHORTEST: Duration = Duration::from_millis(200);
+const MIN_WINDOW: Duration = Duration::from_millis(200);
 const STAT: &str = "/proc/stat";
 
 /// Samples the host.
@@ -30,7 +30,7 @@ pub(crate) struct Sampler {
 
 #[derive(Default)]
 struct State {
-    instruments: Option<Instruments>,
+    collector: Option<Collector>,
     last: Option<(Instant, Sample)>,
 }
 
@@ -43,28 +43,28 @@ pub(super) struct Sample {
 }
 
 /// Holds the counters of the previous sample.
-struct Instruments {
+struct Collector {
     system: System,
     networks: Networks,
     disks: Disks,
-    times: Option<Times>,
-    read: Instant,
+    times: Option<CpuTimes>,
+    collect: Instant,
 }
 
 impl Sampler {
-    /// Returns the host's current metrics, or the cached sample if it is younger than [`SHORTEST`].
+    /// Returns the host's current metrics, or the cached sample if it is younger than [`MIN_WINDOW`].
     pub(super) async fn sample(&self) -> Result<Sample, ProbeError> {
         let mut state = Arc::clone(&self.state).lock_owned().await;
         if let Some((read, sample)) = &state.last
-            && read.elapsed() < SHORTEST
+            && read.elapsed() < MIN_WINDOW
         {
             return Ok(sample.clone());
         }
-        if state.instruments.is_none() {
+        if state.collector.is_none() {
             state = blocking(state, State::prepare).await?;
         }
-        if let Some(instruments) = &state.instruments {
-            sleep_until(instruments.read + SHORTEST).await;
+        if let Some(collector) = &state.collector {
+            sleep_until(collector.collect + MIN_WINDOW).await;
         }
         state = blocking(state, State::read).await?;
         let last = state.last.as_ref().map(|(_, sample)| sample.clone());
@@ -80,25 +80,25 @@ impl State {
         let mut system = System::new().map_err(unusable)?;
         system.refresh_cpu_usage();
         let networks = Networks::new_with_refreshed_list().map_err(unusable)?;
-        let times = Times::parse(&processor_times()?);
-        let (disks, read) = (Disks::default(), Instant::now());
-        self.instruments = Some(Instruments { system, networks, disks, times, read });
+        let cpu_times = CpuTimes::parse(&read_proc_stat()?);
+        let (disks, collect) = (Disks::default(), Instant::now());
+        self.collector = Some(Collector { system, networks, disks, times: cpu_times, collect });
         Ok(())
     }
 
     fn read(&mut self) -> Result<(), ProbeError> {
-        let Some(instruments) = &mut self.instruments else {
+        let Some(collector) = &mut self.collector else {
             return self.prepare();
         };
-        let times = Times::parse(&processor_times()?);
-        let sample = instruments.read(times);
-        self.last = Some((instruments.read, sample));
+        let cpu_times = CpuTimes::parse(&read_proc_stat()?);
+        let sample = collector.collect(cpu_times);
+        self.last = Some((collector.collect, sample));
         Ok(())
     }
 }
 
 /// Reads `/proc/stat`. Running out of file descriptors is a miss, because the other metrics would be stale.
-fn processor_times() -> Result<String, ProbeError> {
+fn read_proc_stat() -> Result<String, ProbeError> {
     std::fs::read_to_string(STAT).or_else(|error| {
         match ProbeError::io(&error, Phase::Waiting, STAT) {
             missed @ ProbeError::Missed { .. } => Err(missed),
@@ -107,15 +107,15 @@ fn processor_times() -> Result<String, ProbeError> {
     })
 }
 
-impl Instruments {
-    fn read(&mut self, times: Option<Times>) -> Sample {
+impl Collector {
+    fn collect(&mut self, cpu_times: Option<CpuTimes>) -> Sample {
         let mut metrics = Metrics::default();
-        if let (Some(now), Some(before)) = (&times, &self.times) {
+        if let (Some(now), Some(before)) = (&cpu_times, &self.times) {
             now.record_since(before, &mut metrics);
         }
-        self.times = times;
+        self.times = cpu_times;
         pressures(&mut metrics);
-        self.processors(&mut metrics);
+        self.cpus(&mut metrics);
         self.memory(&mut metrics);
         self.network(&mut metrics);
         let read_only = self.disks.read(&mut metrics);
@@ -125,7 +125,7 @@ impl Instruments {
         Sample { metrics, read_only }
     }
 
-    fn processors(&mut self, metrics: &mut Metrics) {
+    fn cpus(&mut self, metrics: &mut Metrics) {
         self.system.refresh_cpu_usage();
         metrics.cpu_usage_percent =
             Some(f64::from(self.system.global_cpu_usage()).clamp(0.0, 100.0));
@@ -152,10 +152,10 @@ impl Instruments {
     fn network(&mut self, metrics: &mut Metrics) {
         self.networks.refresh(true);
         let now = Instant::now();
-        let seconds = now.duration_since(self.read).as_secs_f64();
+        let seconds = now.duration_since(self.collect).as_secs_f64();
         let moved = (seconds > 0.0).then(|| number(network_bytes(&self.networks)) / seconds);
         metrics.network_io_bytes_per_sec = moved;
-        self.read = now;
+        self.collect = now;
     }
 }
 
@@ -185,8 +185,8 @@ fn network_bytes(networks: &Networks) -> u64 {
 /// Returns true if the interface is backed by physical or virtual hardware. An interface that is a member of another
 /// device is counted there.
 fn is_device(interface: &str) -> bool {
-    let place = Path::new("/sys/class/net").join(interface);
-    place.join("device").exists() && !place.join("master/device").exists()
+    let path = Path::new("/sys/class/net").join(interface);
+    path.join("device").exists() && !path.join("master/device").exists()
 }
 
 fn is_loopback(name: &str) -> bool {

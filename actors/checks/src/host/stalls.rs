@@ -17,30 +17,30 @@ const PRESSURES: [(&str, &str, &str); 5] = [
 
 /// Cumulative CPU time since boot, in ticks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Times {
+pub(super) struct CpuTimes {
     all: u64,
-    waiting_for_disks: Option<u64>,
+    iowait: Option<u64>,
     /// Time taken by other virtual machines.
-    stolen: Option<u64>,
+    steal: Option<u64>,
 }
 
-impl Times {
+impl CpuTimes {
     /// Parses the first line of `/proc/stat`.
     pub(super) fn parse(stat: &str) -> Option<Self> {
         let counts = stat.lines().find_map(|line| line.strip_prefix("cpu "))?;
         let counts: Vec<u64> = counts.split_whitespace().map_while(|n| n.parse().ok()).collect();
         // Guest time, which follows these fields, is already included in the first two.
         let all = counts.iter().take(8).sum();
-        let (waiting_for_disks, stolen) = (counts.get(4).copied(), counts.get(7).copied());
-        Some(Self { all, waiting_for_disks, stolen })
+        let (iowait, steal) = (counts.get(4).copied(), counts.get(7).copied());
+        Some(Self { all, iowait, steal })
     }
 
     /// Records the percentages for the interval since `before`.
     pub(super) fn record_since(&self, before: &Self, metrics: &mut Metrics) {
         let all = self.all.saturating_sub(before.all);
         for (name, now, then) in [
-            ("cpu_iowait_percent", self.waiting_for_disks, before.waiting_for_disks),
-            ("cpu_steal_percent", self.stolen, before.stolen),
+            ("cpu_iowait_percent", self.iowait, before.iowait),
+            ("cpu_steal_percent", self.steal, before.steal),
         ] {
             if let (Some(now), Some(then), true) = (now, then, all > 0) {
                 put(metrics, name, share(now.saturating_sub(then), all));
@@ -75,9 +75,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shares_are_those_of_the_time_between_two_looks() {
-        let before = Times::parse("cpu  100 0 100 700 50 0 0 50 900 0\ncpu0 1 2 3\n").unwrap();
-        let after = Times::parse("cpu  150 0 110 710 70 0 0 60 999 0\n").unwrap();
+    fn percentages_cover_the_interval_between_samples() {
+        let before = CpuTimes::parse("cpu  100 0 100 700 50 0 0 50 900 0\ncpu0 1 2 3\n").unwrap();
+        let after = CpuTimes::parse("cpu  150 0 110 710 70 0 0 60 999 0\n").unwrap();
         let mut metrics = Metrics::default();
         after.record_since(&before, &mut metrics);
         let found: Vec<_> = metrics.iter().collect();
@@ -85,16 +85,16 @@ mod tests {
     }
 
     #[test]
-    fn what_a_kernel_does_not_count_is_absent() {
-        let old = Times::parse("cpu  100 0 100 700\n").unwrap();
+    fn counters_missing_from_the_kernel_are_absent() {
+        let old = CpuTimes::parse("cpu  100 0 100 700\n").unwrap();
         let mut metrics = Metrics::default();
-        Times { all: old.all + 1, ..old }.record_since(&old, &mut metrics);
+        CpuTimes { all: old.all + 1, ..old }.record_since(&old, &mut metrics);
         assert_eq!(metrics, Metrics::default());
-        assert_eq!(Times::parse("intr 1\n"), None);
+        assert_eq!(CpuTimes::parse("intr 1\n"), None);
     }
 
     #[test]
-    fn pressure_is_that_of_the_last_minute() {
+    fn pressure_is_the_one_minute_average() {
         let text = "some avg10=27.54 avg60=40.09 avg300=38.63 total=193768033\n\
                     full avg10=1.00 avg60=2.50 avg300=0.00 total=0\n";
         assert_eq!(pressure(text, "some"), Some(40.09));

@@ -6,7 +6,9 @@ use futures_util::future::join_all;
 use model::Miss;
 use serde_json::json;
 
-use crate::testing::{PATIENCE, assert_passed, find, find_within, metric, miss, probes};
+use crate::testing::{
+    TEST_TIMEOUT, assert_passed, metric, miss, probes, run_check, run_check_within,
+};
 
 fn meminfo(key: &str) -> f64 {
     let text = fs::read_to_string("/proc/meminfo").expect("this is Linux");
@@ -17,12 +19,12 @@ fn meminfo(key: &str) -> f64 {
 
 #[tokio::test]
 async fn memory_agrees_with_proc_meminfo_within_two_points() {
-    let finding = find(json!({"host": {}})).await;
-    assert_passed(&finding);
+    let result = run_check(json!({"host": {}})).await;
+    assert_passed(&result);
     let expected = 100.0 * (1.0 - meminfo("MemAvailable") / meminfo("MemTotal"));
-    let measured = metric(&finding, "memory_usage_percent").expect("it is measured");
+    let measured = metric(&result, "memory_usage_percent").expect("it is measured");
     assert!((measured - expected).abs() < 2.0, "{measured} is not {expected}");
-    assert_eq!(metric(&finding, "memory_total_bytes"), Some(1024.0 * meminfo("MemTotal")));
+    assert_eq!(metric(&result, "memory_total_bytes"), Some(1024.0 * meminfo("MemTotal")));
 }
 
 #[tokio::test]
@@ -31,19 +33,19 @@ async fn disks_agree_with_df_within_two_points() {
     let text = String::from_utf8(output.stdout).expect("it is text");
     let percent = text.lines().nth(1).expect("a line").trim().trim_end_matches('%');
     let expected: f64 = percent.parse().expect("a number");
-    let finding = find(json!({"host": {}})).await;
-    let root = metric(&finding, "disk_usage_percent:_").expect("the root is measured");
+    let result = run_check(json!({"host": {}})).await;
+    let root = metric(&result, "disk_usage_percent:_").expect("the root is measured");
     assert!((root - expected).abs() < 2.0, "{root} is not {expected}");
-    assert!(metric(&finding, "disk_usage_percent").is_some_and(|fullest| fullest >= root));
+    assert!(metric(&result, "disk_usage_percent").is_some_and(|fullest| fullest >= root));
 }
 
 #[tokio::test]
 async fn volumes_are_named_as_their_metrics() {
-    let finding = find(json!({"host": {}})).await;
+    let result = run_check(json!({"host": {}})).await;
     let volumes = super::volumes();
     assert!(volumes.iter().any(|volume| volume.metric == "disk_usage_percent:_"), "{volumes:?}");
     for volume in volumes.iter().take(20) {
-        let measured = metric(&finding, &volume.metric).expect("it is measured");
+        let measured = metric(&result, &volume.metric).expect("it is measured");
         assert!((measured - volume.usage).abs() < 2.0 && volume.size > 0, "{volume:?}");
     }
 }
@@ -53,35 +55,35 @@ async fn inodes_agree_with_df_within_two_points() {
     let output = Command::new("df").args(["--output=ipcent", "/"]).output().expect("df is there");
     let text = String::from_utf8(output.stdout).expect("it is text");
     let percent = text.lines().nth(1).expect("a line").trim().trim_end_matches('%').to_owned();
-    let finding = find(json!({"host": {}})).await;
-    let root = metric(&finding, "inodes_usage_percent:_");
+    let result = run_check(json!({"host": {}})).await;
+    let root = metric(&result, "inodes_usage_percent:_");
     match percent.parse::<f64>() {
         Ok(expected) => assert!(root.is_some_and(|root| (root - expected).abs() < 2.0), "{root:?}"),
         // `df` prints a dash if the file system has no fixed inode count.
         Err(_) => assert_eq!(root, None),
     }
-    assert!(metric(&finding, "inodes_usage_percent") >= root);
+    assert!(metric(&result, "inodes_usage_percent") >= root);
 }
 
 #[tokio::test]
-async fn what_the_host_waits_for_is_there_where_the_kernel_counts_it() {
-    let finding = find(json!({"host": {}})).await;
+async fn stall_metrics_are_present_if_the_kernel_tracks_them() {
+    let result = run_check(json!({"host": {}})).await;
     for name in ["cpu_iowait_percent", "cpu_steal_percent"] {
         assert!(
-            metric(&finding, name).is_some_and(|share| (0.0..=100.0).contains(&share)),
+            metric(&result, name).is_some_and(|share| (0.0..=100.0).contains(&share)),
             "{name}"
         );
     }
     let counted = fs::read_to_string("/proc/pressure/io").is_ok();
-    assert_eq!(metric(&finding, "pressure_io_full_percent").is_some(), counted);
-    assert_eq!(metric(&finding, "disks_read_only"), Some(0.0));
+    assert_eq!(metric(&result, "pressure_io_full_percent").is_some(), counted);
+    assert_eq!(metric(&result, "disks_read_only"), Some(0.0));
 }
 
 #[tokio::test]
-async fn every_figure_is_there_and_within_its_range() {
-    let finding = find(json!({"host": {"node": "n1"}})).await;
+async fn every_metric_is_present_and_in_range() {
+    let result = run_check(json!({"host": {"node": "n1"}})).await;
     for name in ["cpu_usage_percent", "memory_usage_percent", "disk_usage_percent"] {
-        let value = metric(&finding, name).unwrap_or(-1.0);
+        let value = metric(&result, name).unwrap_or(-1.0);
         assert!((0.0..=100.0).contains(&value), "{name} is {value}");
     }
     for name in [
@@ -92,16 +94,16 @@ async fn every_figure_is_there_and_within_its_range() {
         "memory_used_bytes",
         "uptime_seconds",
     ] {
-        assert!(metric(&finding, name).is_some_and(|value| value >= 0.0), "{name}");
+        assert!(metric(&result, name).is_some_and(|value| value >= 0.0), "{name}");
     }
-    let processors = std::thread::available_parallelism().expect("this is Linux").get();
-    assert!(metric(&finding, "cpu_count").is_some_and(|count| count >= processors as f64));
+    let cpus = std::thread::available_parallelism().expect("this is Linux").get();
+    assert!(metric(&result, "cpu_count").is_some_and(|count| count >= cpus as f64));
     let swap = meminfo("SwapTotal") > 0.0;
-    assert_eq!(metric(&finding, "swap_usage_percent").is_some(), swap);
+    assert_eq!(metric(&result, "swap_usage_percent").is_some(), swap);
 }
 
 #[tokio::test]
-async fn a_busy_processor_is_seen() {
+async fn busy_cpu_is_detected() {
     let spinning = std::sync::Arc::new(std::sync::atomic::AtomicBool::new(true));
     let spinners: Vec<_> = (0..std::thread::available_parallelism().expect("this is Linux").get())
         .map(|_| {
@@ -113,12 +115,12 @@ async fn a_busy_processor_is_seen() {
             })
         })
         .collect();
-    let finding = find(json!({"host": {}})).await;
+    let result = run_check(json!({"host": {}})).await;
     spinning.store(false, std::sync::atomic::Ordering::Relaxed);
     for spinner in spinners {
         spinner.join().expect("it only spins");
     }
-    let usage = metric(&finding, "cpu_usage_percent").expect("it is measured");
+    let usage = metric(&result, "cpu_usage_percent").expect("it is measured");
     assert!(usage > 50.0, "{usage}");
 }
 
@@ -126,32 +128,33 @@ async fn a_busy_processor_is_seen() {
 async fn checks_at_the_same_time_share_one_sample() {
     let probes = probes();
     let findings =
-        join_all((0..5).map(|_| find_within(&probes, json!({"host": {}}), PATIENCE))).await;
-    for finding in &findings {
-        assert_eq!(finding, &findings[0]);
+        join_all((0..5).map(|_| run_check_within(&probes, json!({"host": {}}), TEST_TIMEOUT)))
+            .await;
+    for result in &findings {
+        assert_eq!(result, &findings[0]);
     }
 }
 
 #[test]
-fn a_disk_that_went_read_only_is_told_without_a_threshold() {
+fn read_only_disk_fails_without_a_threshold() {
     let sample = |read_only: &[&str]| super::Sample {
         read_only: read_only.iter().map(ToString::to_string).collect(),
         ..super::Sample::default()
     };
-    assert!(super::judge(&sample(&[])).is_ok());
+    assert!(super::evaluate(&sample(&[])).is_ok());
     let reason =
         "file system became read-only: /var, /srv; look for disk errors in the kernel log (dmesg)";
     let expected = client::ProbeError::failed(reason);
-    assert_eq!(super::judge(&sample(&["/var", "/srv"])), Err(expected));
+    assert_eq!(super::evaluate(&sample(&["/var", "/srv"])), Err(expected));
 }
 
 #[tokio::test]
-async fn another_nodes_host_is_not_examined_here() {
-    let (why, detail) = miss(find(json!({"host": {"node": "n2"}})).await);
+async fn host_of_another_node_is_a_miss() {
+    let (why, detail) = miss(run_check(json!({"host": {"node": "n2"}})).await);
     assert_eq!((why, detail.as_str()), (Miss::NoProber, "only the node n2 can check its host"));
 }
 
 #[tokio::test]
 async fn a_push_check_has_no_probe() {
-    assert_eq!(miss(find(json!({"push": {"ttl": "30s"}})).await).0, Miss::NoReport);
+    assert_eq!(miss(run_check(json!({"push": {"ttl": "30s"}})).await).0, Miss::NoReport);
 }

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, fs, path::Path, path::PathBuf};
 use rustix::fs::statvfs;
 
 use super::{
-    disks::{MOUNTS, SPACE, metric_name, space},
+    disks::{MOUNTS, SPACE, metric_name, space_usage},
     mounts::disks,
 };
 
@@ -34,7 +34,7 @@ pub fn volumes() -> Vec<Volume> {
         Some(Volume {
             metric: metric_name(SPACE, &disk.point),
             size: state.f_blocks.saturating_mul(state.f_frsize),
-            usage: space(&state)?,
+            usage: space_usage(&state)?,
             is_read_only: disk.is_read_only,
             point: disk.point,
         })

@@ -19,35 +19,34 @@ use tokio::{
 };
 
 use super::{
-    HttpCheck,
-    answer::Answer,
-    charset,
+    HttpCheck, charset,
     declared::path,
+    decompress,
     json_path::query,
-    pattern::{Pattern, TooLong},
-    unpack,
+    pattern::{DeadlineExceeded, Pattern},
+    response::HttpResponse,
 };
 
 pub(super) const MAX_BODY: usize = 1024 * 1024;
 /// Maximum compiled size of a pattern, the same as in validation.
 const MAX_PATTERN: usize = 1 << 20;
 /// Maximum characters of a value in a failure reason.
-const SHOWN: usize = 60;
+const MAX_VALUE_CHARS: usize = 60;
 /// A body without assertions and of unknown length may be an endless stream. It counts as complete after this idle
 /// time, or after the total time below.
-const SILENCE: Duration = Duration::from_millis(200);
-const LONG_ENOUGH: Duration = Duration::from_secs(1);
+const STREAM_IDLE_TIMEOUT: Duration = Duration::from_millis(200);
+const STREAM_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Kept low, because an evaluation that does not end also occupies a CPU.
-const READERS: usize = 4;
+const MAX_EVALUATION_THREADS: usize = 4;
 
 /// Limits the threads that evaluate bodies, across all checks.
 #[derive(Clone)]
-pub(crate) struct Readers(Arc<Semaphore>);
+pub(crate) struct BodyThreads(Arc<Semaphore>);
 
-impl Default for Readers {
+impl Default for BodyThreads {
     fn default() -> Self {
-        Self(Arc::new(Semaphore::new(READERS)))
+        Self(Arc::new(Semaphore::new(MAX_EVALUATION_THREADS)))
     }
 }
 
@@ -72,84 +71,85 @@ impl BodyCheck {
         Ok(contains.into_iter().chain(matches).chain(finds).collect())
     }
 
-    fn contains(text: &str) -> Result<Self, String> {
-        let built = RegexBuilder::new(&regex::escape(text)).size_limit(MAX_PATTERN).build();
-        let finder = built.map_err(|error| format!("cannot search for {text:?}: {error}"))?;
-        Ok(Self::Contains { text: text.to_owned(), finder })
+    fn contains(body_text: &str) -> Result<Self, String> {
+        let built = RegexBuilder::new(&regex::escape(body_text)).size_limit(MAX_PATTERN).build();
+        let finder = built.map_err(|error| format!("cannot search for {body_text:?}: {error}"))?;
+        Ok(Self::Contains { text: body_text.to_owned(), finder })
     }
 
-    fn matches(text: &str) -> Result<Self, String> {
-        let pattern = Pattern::new(text, MAX_PATTERN, true)?;
-        Ok(Self::Matches { text: text.to_owned(), pattern })
+    fn matches(body_text: &str) -> Result<Self, String> {
+        let pattern = Pattern::new(body_text, MAX_PATTERN, true)?;
+        Ok(Self::Matches { text: body_text.to_owned(), pattern })
     }
 
-    fn finds(text: &str, equals: Option<&str>) -> Result<Self, String> {
-        let path = path::parse(text)?;
+    fn finds(body_text: &str, equals: Option<&str>) -> Result<Self, String> {
+        let path = path::parse(body_text)?;
         let equals = equals.map(serde_json::from_str).transpose();
         let equals = equals.map_err(|error| format!("`equals` is not JSON: {error}"))?;
-        Ok(Self::Finds { path, text: text.to_owned(), equals })
+        Ok(Self::Finds { path, text: body_text.to_owned(), equals })
     }
 
-    fn judge(&self, body: &Text<'_>, until: Clock) -> Result<(), ProbeError> {
-        let unfit = match self {
-            Self::Contains { text, finder } => {
-                let is_there = body.texts().any(|text| finder.is_match(text));
-                (!is_there).then(|| format!("body does not contain {text:?}"))
+    fn evaluate(&self, body: &BodyText<'_>, until: Clock) -> Result<(), ProbeError> {
+        let mismatch = match self {
+            Self::Contains { text: body_text, finder } => {
+                let is_there = body.texts().any(|body_text| finder.is_match(body_text));
+                (!is_there).then(|| format!("body does not contain {body_text:?}"))
             }
-            Self::Matches { text, pattern } => {
+            Self::Matches { text: body_text, pattern } => {
                 let mut found = false;
                 for body in body.texts() {
-                    found = found || pattern.is_in(body, until)?;
+                    found = found || pattern.is_match(body, until)?;
                 }
-                (!found).then(|| format!("body does not match {text:?}"))
+                (!found).then(|| format!("body does not match {body_text:?}"))
             }
-            Self::Finds { path, text, equals } => {
+            Self::Finds { path, text: body_text, equals } => {
                 // JSON is UTF-8 by specification, regardless of the headers.
                 let json: Value = serde_json::from_slice(body.raw)
-                    .or_else(|_| serde_json::from_slice(&body.read))
+                    .or_else(|_| serde_json::from_slice(&body.decoded))
                     .map_err(|error| ProbeError::failed(format!("body is not JSON: {error}")))?;
-                let found = query(path, text, &json, until)?;
-                find(&found, text, equals.as_ref()).err()
+                let found = query(path, body_text, &json, until)?;
+                find(&found, body_text, equals.as_ref()).err()
             }
         };
-        unfit.map_or(Ok(()), |reason| Err(ProbeError::failed(reason)))
+        mismatch.map_or(Ok(()), |reason| Err(ProbeError::failed(reason)))
     }
 }
 
-impl From<TooLong> for ProbeError {
+impl From<DeadlineExceeded> for ProbeError {
     /// The message is constant, so that it is reported only once.
-    fn from(_: TooLong) -> Self {
+    fn from(_: DeadlineExceeded) -> Self {
         let detail = "evaluating the body takes too long; simplify `json_path` or `body_regex`, or raise `timeout`";
         Self::missed(Miss::NoProber, detail)
     }
 }
 
 /// A raw body with its content encodings and content type.
-pub(super) struct Content {
+pub(super) struct RawBody {
     bytes: Vec<u8>,
-    layers: Vec<String>,
-    kind: Option<String>,
+    encodings: Vec<String>,
+    content_type: Option<String>,
 }
 
 /// A body both decoded to UTF-8 and raw, because servers often declare the wrong charset.
-struct Text<'a> {
-    read: Cow<'a, [u8]>,
+struct BodyText<'a> {
+    decoded: Cow<'a, [u8]>,
     raw: &'a [u8],
 }
 
-impl Text<'_> {
+impl BodyText<'_> {
     /// Returns the decoded body, and the raw body if it differs.
     fn texts(&self) -> impl Iterator<Item = &[u8]> {
-        let other = Some(self.raw).filter(|raw| **raw != *self.read);
-        std::iter::once(&*self.read).chain(other)
+        let other = Some(self.raw).filter(|raw| **raw != *self.decoded);
+        std::iter::once(&*self.decoded).chain(other)
     }
 }
 
-impl Content {
+impl RawBody {
     pub(super) fn new(bytes: Vec<u8>, headers: &HeaderMap) -> Self {
-        let kind = headers.get(CONTENT_TYPE);
-        let kind = kind.map(|kind| String::from_utf8_lossy(kind.as_bytes()).into_owned());
-        Self { bytes, layers: unpack::layers(headers), kind }
+        let content_type = headers.get(CONTENT_TYPE);
+        let content_type = content_type
+            .map(|content_type| String::from_utf8_lossy(content_type.as_bytes()).into_owned());
+        Self { bytes, encodings: decompress::content_encodings(headers), content_type }
     }
 
     /// Returns the number of bytes received.
@@ -159,50 +159,52 @@ impl Content {
 }
 
 /// Reads the complete body, up to 1 MiB.
-pub(super) async fn read(answer: &mut Answer, budget: Budget) -> Result<Content, ProbeError> {
+pub(super) async fn read(
+    response: &mut HttpResponse,
+    budget: Budget,
+) -> Result<RawBody, ProbeError> {
     let too_large = || ProbeError::failed("body exceeds 1 MiB");
-    if answer.announced().is_some_and(|length| length > MAX_BODY as u64) {
+    if response.content_length().is_some_and(|length| length > MAX_BODY as u64) {
         return Err(too_large());
     }
     let mut body = Vec::new();
-    while let Some(piece) = next_piece(answer, budget).await? {
-        if body.len() + piece.len() > MAX_BODY {
+    while let Some(chunk) = next_chunk(response, budget).await? {
+        if body.len() + chunk.len() > MAX_BODY {
             return Err(too_large());
         }
-        body.extend_from_slice(&piece);
+        body.extend_from_slice(&chunk);
     }
-    Ok(Content::new(body, answer.headers()))
+    Ok(RawBody::new(body, response.headers()))
 }
 
 /// Drains a body without assertions, up to 1 MiB or the time limit, to verify that it is not truncated. A body that is
-/// still arriving at the limit passes; one that stalls before its `Content-Length` fails.
-pub(super) async fn comes_to_its_end(
-    answer: &mut Answer,
-    budget: Budget,
-) -> Result<(), ProbeError> {
-    let announced = answer.announced().is_some();
-    let until = if announced { budget.end() } else { budget.at_most(LONG_ENOUGH).end() };
-    let (mut taken, mut heard) = (0, Instant::now());
-    while taken < MAX_BODY {
-        let patience = if announced { until } else { until.min(heard + SILENCE) };
-        match timeout_at(patience, answer.piece()).await {
-            Ok(Ok(Some(piece))) => taken += piece.len(),
+/// still arriving at the limit passes; one that stalls before its `RawBody-Length` fails.
+pub(super) async fn drain(response: &mut HttpResponse, budget: Budget) -> Result<(), ProbeError> {
+    let announced = response.content_length().is_some();
+    let until = if announced { budget.end() } else { budget.at_most(STREAM_TIMEOUT).end() };
+    let (mut received, mut last_read) = (0, Instant::now());
+    while received < MAX_BODY {
+        let deadline = if announced { until } else { until.min(last_read + STREAM_IDLE_TIMEOUT) };
+        match timeout_at(deadline, response.next_chunk()).await {
+            Ok(Ok(Some(chunk))) => received += chunk.len(),
             Ok(Ok(None)) => return Ok(()),
-            Ok(Err(fault)) => return if answer.is_framed() { Err(fault) } else { Ok(()) },
-            Err(_) if announced && heard.elapsed() > SILENCE => return Err(late(answer)),
+            Ok(Err(fault)) => return if response.is_framed() { Err(fault) } else { Ok(()) },
+            Err(_) if announced && last_read.elapsed() > STREAM_IDLE_TIMEOUT => {
+                return Err(timeout_error(response));
+            }
             Err(_) => return Ok(()),
         }
-        heard = Instant::now();
+        last_read = Instant::now();
     }
     Ok(())
 }
 
 /// Evaluates all assertions on a limited pool of threads. Threads cannot be cancelled, so an evaluation stops itself
 /// shortly after its deadline.
-pub(super) async fn judge(
+pub(super) async fn evaluate(
     checks: &Arc<[BodyCheck]>,
-    body: Content,
-    readers: &Readers,
+    body: RawBody,
+    threads: &BodyThreads,
     budget: Budget,
 ) -> Result<(), ProbeError> {
     // An evaluation of a previous body that is still running also holds a reference.
@@ -214,45 +216,49 @@ pub(super) async fn judge(
     }
     let checks = Arc::clone(checks);
     // The semaphore is never closed.
-    let thread = timeout_at(budget.end(), Arc::clone(&readers.0).acquire_owned()).await;
-    let thread = thread
-        .map_err(|_| ProbeError::missed(Miss::Overload, "no thread was free to evaluate the body"))?;
-    let looking = spawn_blocking(move || {
+    let thread = timeout_at(budget.end(), Arc::clone(&threads.0).acquire_owned()).await;
+    let thread = thread.map_err(|_| {
+        ProbeError::missed(Miss::Overload, "no thread was free to evaluate the body")
+    })?;
+    let evaluation = spawn_blocking(move || {
         let _held = thread;
-        judge_all(&checks, body, Clock::now() + budget.left())
+        evaluate_all(&checks, body, Clock::now() + budget.remaining())
     });
     let crashed = |error: JoinError| Err(ProbeError::missed(Miss::Crashed, error.to_string()));
-    let judged = async { looking.await.unwrap_or_else(crashed) };
-    budget.run(judged, || TooLong.into()).await
+    let judged = async { evaluation.await.unwrap_or_else(crashed) };
+    budget.run(judged, || DeadlineExceeded.into()).await
 }
 
-async fn next_piece(answer: &mut Answer, budget: Budget) -> Result<Option<Bytes>, ProbeError> {
-    match timeout_at(budget.end(), answer.piece()).await {
-        Ok(piece) => piece,
-        Err(_) => Err(late(answer)),
+async fn next_chunk(
+    response: &mut HttpResponse,
+    budget: Budget,
+) -> Result<Option<Bytes>, ProbeError> {
+    match timeout_at(budget.end(), response.next_chunk()).await {
+        Ok(chunk) => chunk,
+        Err(_) => Err(timeout_error(response)),
     }
 }
 
-fn late(answer: &Answer) -> ProbeError {
-    let (peer, progress) = (answer.peer().address(), answer.progress());
+fn timeout_error(response: &HttpResponse) -> ProbeError {
+    let (peer, progress) = (response.peer().address(), response.progress());
     ProbeError::failed(format!("timed out {} {progress} ({peer})", Phase::Body))
 }
 
-fn judge_all(checks: &[BodyCheck], body: Content, until: Clock) -> Result<(), ProbeError> {
-    let bytes = unpack::unpacked(&body.layers, body.bytes).map_err(ProbeError::failed)?;
-    let body = Content { bytes, ..body };
-    let read = charset::text(&body.bytes, body.kind.as_deref());
-    let text = Text { read, raw: &body.bytes };
-    checks.iter().try_for_each(|check| check.judge(&text, until))
+fn evaluate_all(checks: &[BodyCheck], body: RawBody, until: Clock) -> Result<(), ProbeError> {
+    let bytes = decompress::decompress(&body.encodings, body.bytes).map_err(ProbeError::failed)?;
+    let body = RawBody { bytes, ..body };
+    let decoded = charset::to_utf8(&body.bytes, body.content_type.as_deref());
+    let body_text = BodyText { decoded, raw: &body.bytes };
+    checks.iter().try_for_each(|check| check.evaluate(&body_text, until))
 }
 
-fn find(found: &NodeList<'_>, text: &str, equals: Option<&Value>) -> Result<(), String> {
+fn find(found: &NodeList<'_>, body_text: &str, equals: Option<&Value>) -> Result<(), String> {
     let Some(first) = found.first() else {
-        return Err(format!("{text} matches nothing"));
+        return Err(format!("{body_text} matches nothing"));
     };
     match equals {
         Some(expected) if !found.iter().any(|value| same(value, expected)) => {
-            Err(format!("{text} is {}, not {}", shown(first), shown(expected)))
+            Err(format!("{body_text} is {}, not {}", abbreviate(first), abbreviate(expected)))
         }
         _ => Ok(()),
     }
@@ -266,11 +272,11 @@ fn same(left: &Value, right: &Value) -> bool {
     }
 }
 
-fn shown(value: &Value) -> String {
-    let text = value.to_string();
-    match text.char_indices().nth(SHOWN) {
-        Some((end, _)) => format!("{}…", &text[..end]),
-        None => text,
+fn abbreviate(value: &Value) -> String {
+    let body_text = value.to_string();
+    match body_text.char_indices().nth(MAX_VALUE_CHARS) {
+        Some((end, _)) => format!("{}…", &body_text[..end]),
+        None => body_text,
     }
 }
 
@@ -282,9 +288,9 @@ mod tests {
 
     use super::*;
 
-    async fn judged(checks: &Arc<[BodyCheck]>, readers: &Readers) -> Result<(), ProbeError> {
+    async fn judged(checks: &Arc<[BodyCheck]>, threads: &BodyThreads) -> Result<(), ProbeError> {
         let budget = Budget::until(Instant::now() + Duration::from_secs(1));
-        judge(checks, Content::new(b"ok".to_vec(), &HeaderMap::new()), readers, budget).await
+        evaluate(checks, RawBody::new(b"ok".to_vec(), &HeaderMap::new()), threads, budget).await
     }
 
     fn is_overload(judged: &Result<(), ProbeError>) -> bool {
@@ -292,25 +298,25 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn every_body_waits_for_a_thread_and_no_longer_than_its_probe_lasts() {
+    async fn evaluation_waits_for_a_thread_until_the_deadline() {
         let checks: Arc<[BodyCheck]> = vec![BodyCheck::contains("ok").unwrap()].into();
-        let readers = Readers(Arc::new(Semaphore::new(1)));
-        assert_eq!(judged(&checks, &readers).await, Ok(()));
-        let busy = readers.0.acquire().await.unwrap();
-        let late = judged(&checks, &readers).await;
+        let threads = BodyThreads(Arc::new(Semaphore::new(1)));
+        assert_eq!(judged(&checks, &threads).await, Ok(()));
+        let busy = threads.0.acquire().await.unwrap();
+        let late = judged(&checks, &threads).await;
         assert!(is_overload(&late), "{late:?}");
         drop(busy);
-        assert_eq!(judged(&checks, &readers).await, Ok(()));
+        assert_eq!(judged(&checks, &threads).await, Ok(()));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_check_whose_last_look_has_not_ended_takes_no_second_thread() {
+    async fn check_with_a_running_evaluation_gets_no_second_thread() {
         let checks: Arc<[BodyCheck]> = vec![BodyCheck::contains("ok").unwrap()].into();
-        let readers = Readers(Arc::new(Semaphore::new(2)));
-        let looking = Arc::clone(&checks);
-        let second = judged(&checks, &readers).await;
+        let threads = BodyThreads(Arc::new(Semaphore::new(2)));
+        let evaluation = Arc::clone(&checks);
+        let second = judged(&checks, &threads).await;
         assert!(is_overload(&second), "{second:?}");
-        drop(looking);
-        assert_eq!(judged(&checks, &readers).await, Ok(()));
+        drop(evaluation);
+        assert_eq!(judged(&checks, &threads).await, Ok(()));
     }
 }

@@ -5,17 +5,17 @@ use std::borrow::Cow;
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
 
 /// Bytes at the start of a page that browsers scan for a charset declaration.
-const LOOKED_THROUGH: usize = 1_024;
+const PRESCAN_BYTES: usize = 1_024;
 
 /// Decodes a body to UTF-8 without a byte order mark. As in browsers, the byte order mark takes precedence, then the
 /// charset in `Content-Type`, then the page's own declaration.
-pub(super) fn text<'a>(body: &'a [u8], content_type: Option<&str>) -> Cow<'a, [u8]> {
+pub(super) fn to_utf8<'a>(body: &'a [u8], content_type: Option<&str>) -> Cow<'a, [u8]> {
     let encoding = match Encoding::for_bom(body) {
         Some((encoding, _)) => encoding,
         None => content_type
             .and_then(charset)
-            .or_else(|| sixteen_bits(body))
-            .or_else(|| charset(&String::from_utf8_lossy(&body[..body.len().min(LOOKED_THROUGH)])))
+            .or_else(|| detect_utf16(body))
+            .or_else(|| charset(&String::from_utf8_lossy(&body[..body.len().min(PRESCAN_BYTES)])))
             .unwrap_or_else(
                 || if std::str::from_utf8(body).is_ok() { UTF_8 } else { WINDOWS_1252 },
             ),
@@ -43,7 +43,7 @@ fn charset(text: &str) -> Option<&'static Encoding> {
 }
 
 /// Detects undeclared UTF-16, given that markup and JSON start with ASCII.
-fn sixteen_bits(body: &[u8]) -> Option<&'static Encoding> {
+fn detect_utf16(body: &[u8]) -> Option<&'static Encoding> {
     match body {
         [a, 0, b, 0, ..] if *a > 0 && *b > 0 => Some(UTF_16LE),
         [0, a, 0, b, ..] if *a > 0 && *b > 0 => Some(UTF_16BE),
@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_page_is_read_in_the_character_set_that_it_is_in() {
+    fn page_is_decoded_from_its_charset() {
         let sixteen = |text: &str| text.encode_utf16().flat_map(u16::to_be_bytes).collect();
         let cases: [(Vec<u8>, Option<&str>); 9] = [
             ("Größe".into(), None),
@@ -70,22 +70,22 @@ mod tests {
             (sixteen("Größe"), None),
         ];
         for (body, content_type) in cases {
-            let found = text(&body, content_type);
+            let found = to_utf8(&body, content_type);
             assert_eq!(String::from_utf8_lossy(&found), "Größe", "{body:?} {content_type:?}");
         }
     }
 
     #[test]
-    fn a_page_that_names_its_character_set_itself_is_believed() {
+    fn charset_declared_in_the_page_is_used() {
         for head in ["<meta charset=\"koi8-r\">", "<?xml version=\"1.0\" encoding='KOI8-R'?>"] {
             let body = [head.as_bytes(), b"\xcd\xc9\xd2"].concat();
-            assert!(text(&body, Some("text/html")).ends_with("мир".as_bytes()), "{head}");
+            assert!(to_utf8(&body, Some("text/html")).ends_with("мир".as_bytes()), "{head}");
         }
     }
 
     #[test]
-    fn bytes_that_are_no_text_stay_as_they_are() {
+    fn invalid_utf8_is_left_unchanged() {
         let body = b"\x00\xff\x10ok";
-        assert_eq!(&*text(body, Some("text/html; charset=utf-8")), body);
+        assert_eq!(&*to_utf8(body, Some("text/html; charset=utf-8")), body);
     }
 }

@@ -49,7 +49,7 @@ pub(super) async fn basic(
 }
 
 /// Reads a secret as the complete value of a header.
-pub(super) async fn whole(
+pub(super) async fn secret_header(
     secrets: &Secrets,
     secret: &SecretRef,
     budget: Budget,

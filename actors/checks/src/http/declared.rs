@@ -1,10 +1,10 @@
 //! Configuration and metrics of `http` checks.
 
-mod concerns;
 mod keys;
 pub(super) mod path;
 #[cfg(test)]
 mod tests;
+mod warnings;
 
 use std::{collections::BTreeMap, fmt};
 
@@ -13,10 +13,10 @@ use client::{
     timings,
     tls::ClientCertificate,
 };
-use kit::keys::{refuse_lone_key, simplify_key};
+use kit::keys::{normalize_client_key, validate_client_key};
 use model::{
-    kind::{Check, Findings, Key, Metric},
-    origins::{Place, Reach},
+    kind::{Check, Key, KeyProblems, Metric},
+    origins::{RequestRouting, SecretDestination},
 };
 use serde::Deserialize;
 use serde_json::{Map, Value};
@@ -24,7 +24,7 @@ use url::Url;
 
 /// See [`Check::ABOUT`].
 #[derive(Clone, Deserialize)]
-#[serde(from = "Written")]
+#[serde(from = "RawHttpCheck")]
 pub struct HttpCheck {
     pub(super) url: String,
     pub(super) method: String,
@@ -52,7 +52,7 @@ pub struct HttpCheck {
 
 /// The check as written in the configuration.
 #[derive(Deserialize)]
-struct Written {
+struct RawHttpCheck {
     url: String,
     method: Option<String>,
     #[serde(default)]
@@ -119,51 +119,48 @@ impl fmt::Display for StatusRange {
     }
 }
 
-impl From<Written> for HttpCheck {
-    fn from(written: Written) -> Self {
+impl From<RawHttpCheck> for HttpCheck {
+    fn from(raw: RawHttpCheck) -> Self {
         let (mut headers, mut secret_headers) = (BTreeMap::new(), BTreeMap::new());
-        for (name, value) in written.headers {
+        for (name, value) in raw.headers {
             match value {
                 Header::Plain(value) => headers.insert(name, value),
                 Header::Secret { secret } => secret_headers.insert(name, secret),
             };
         }
         Self {
-            url: written.url,
-            method: written.method.unwrap_or_else(|| "GET".to_owned()),
+            url: raw.url,
+            method: raw.method.unwrap_or_else(|| "GET".to_owned()),
             headers,
             secret_headers,
-            body: written.body,
-            bearer_token: SecretRef::of(written.bearer_token_file, written.bearer_token_secret),
-            basic_auth: written.basic_auth,
-            status: written.status.unwrap_or_else(|| vec![StatusRange::SUCCESS]),
-            body_contains: written.body_contains,
-            body_regex: written.body_regex,
-            json_path: written.json_path,
-            equals: written.equals.map(|value| value.to_string()),
-            follow_redirects: written.follow_redirects,
-            verify: written.verify.unwrap_or(true),
-            ca_file: written.ca_file,
-            min_days: written.min_days,
-            server_name: written.server_name,
-            proxy_url: written.proxy_url,
-            proxy_auth: written.proxy_auth,
-            client_certificate: ClientCertificate::of(
-                written.client_cert_file,
-                written.client_key_file,
-            ),
+            body: raw.body,
+            bearer_token: SecretRef::of(raw.bearer_token_file, raw.bearer_token_secret),
+            basic_auth: raw.basic_auth,
+            status: raw.status.unwrap_or_else(|| vec![StatusRange::SUCCESS]),
+            body_contains: raw.body_contains,
+            body_regex: raw.body_regex,
+            json_path: raw.json_path,
+            equals: raw.equals.map(|value| value.to_string()),
+            follow_redirects: raw.follow_redirects,
+            verify: raw.verify.unwrap_or(true),
+            ca_file: raw.ca_file,
+            min_days: raw.min_days,
+            server_name: raw.server_name,
+            proxy_url: raw.proxy_url,
+            proxy_auth: raw.proxy_auth,
+            client_certificate: ClientCertificate::of(raw.client_cert_file, raw.client_key_file),
         }
     }
 }
 
 impl HttpCheck {
     /// Returns the settings that determine which servers and proxies can read the requests.
-    pub(super) fn reach(&self) -> Reach {
+    pub(super) fn routing(&self) -> RequestRouting {
         // Both `Host` and `host` may be configured; either one may be sent.
         let by_header = self.headers.iter().filter(|(name, _)| name.eq_ignore_ascii_case("host"));
         let names = by_header.map(|(_, host)| host).chain(&self.server_name).cloned().collect();
         let proxy = self.proxy_url.as_deref().and_then(|url| Url::parse(url).ok());
-        Reach::new(names, proxy, self.verify)
+        RequestRouting::new(names, proxy, self.verify)
     }
 }
 
@@ -182,33 +179,34 @@ impl Check for HttpCheck {
         timings::CERTIFICATE,
     ]);
 
-    fn refuse(document: &Map<String, Value>, found: &mut Findings) {
-        refuse_lone_key(document, found);
-        keys::refuse(document, found);
+    fn validate(document: &Map<String, Value>, found: &mut KeyProblems) {
+        validate_client_key(document, found);
+        keys::validate(document, found);
     }
 
-    fn simplify(document: &mut Map<String, Value>) {
-        simplify_key(document);
+    fn normalize(document: &mut Map<String, Value>) {
+        normalize_client_key(document);
     }
 
-    fn concerns(&self, found: &mut Findings) {
-        concerns::all(self, found);
+    fn warnings(&self, found: &mut KeyProblems) {
+        warnings::all(self, found);
     }
 
-    fn sends(&self) -> Vec<(String, Place)> {
-        let reach = self.reach();
-        let places = Url::parse(&self.url).map(|url| reach.places(&url)).unwrap_or_default();
+    fn secrets_used(&self) -> Vec<(String, SecretDestination)> {
+        let request_routing = self.routing();
+        let places =
+            Url::parse(&self.url).map(|url| request_routing.destinations(&url)).unwrap_or_default();
         let password = self.basic_auth.as_ref().map(|auth| &auth.password);
         let named = self.bearer_token.iter().chain(password).filter_map(SecretRef::name);
         let named = named.chain(self.secret_headers.values().map(String::as_str));
         let own =
             named.flat_map(|name| places.iter().map(|place| (name.to_owned(), place.clone())));
         let of_proxy = self.proxy_auth.as_ref().and_then(|auth| auth.password.name());
-        own.chain(of_proxy.map(str::to_owned).zip(reach.proxy())).collect()
+        own.chain(of_proxy.map(str::to_owned).zip(request_routing.proxy())).collect()
     }
 
-    fn reaches_as(&self, former: &Self) -> bool {
+    fn has_same_destinations(&self, previous: &Self) -> bool {
         let origin = |check: &Self| Url::parse(&check.url).ok().map(|url| url.origin());
-        self.reach() == former.reach() && origin(self) == origin(former)
+        self.routing() == previous.routing() && origin(self) == origin(previous)
     }
 }

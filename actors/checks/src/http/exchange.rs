@@ -13,7 +13,7 @@ use client::{
 };
 use hyper::{Request, body::Bytes, header::PROXY_AUTHORIZATION};
 use kit::Shared;
-use model::hidden;
+use model::redact;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::TcpStream,
@@ -22,18 +22,18 @@ use tokio::{
 use url::Url;
 
 use super::{
-    answer::Answer,
-    overheard::{Overheard, Version},
-    plain::Plain,
+    http1, http2,
+    plain::PlainStream,
     proxy::{self, Proxy},
-    version1, version2,
+    response::HttpResponse,
+    sniff::{SniffingStream, Version},
 };
 
 trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 
 /// A connection that is ready for a request.
-struct Line {
+struct HttpConnection {
     stream: Box<dyn Stream>,
     peer: Peer,
     version: Version,
@@ -41,7 +41,7 @@ struct Line {
 
 /// The connection settings for one request.
 #[derive(Clone, Copy)]
-pub(super) struct Caller<'a> {
+pub(super) struct Requester<'a> {
     pub(super) shared: &'a Shared,
     pub(super) dialer: Dialer<'a>,
     pub(super) trust: &'a Trust,
@@ -56,92 +56,97 @@ pub(super) struct Caller<'a> {
 
 /// Measurements of one request, also filled in if it fails.
 #[derive(Default)]
-pub(super) struct Seen {
+pub(super) struct RequestStats {
     pub(super) timings: Timings,
     pub(super) expiry: Option<Expiry>,
 }
 
 /// The reason that an attempt got no response.
-enum Unanswered {
+enum AttemptError {
     ProbeError(ProbeError),
     /// The request must be retried with this HTTP version.
-    Speaks(Version),
+    WrongVersion(Version),
 }
 
-impl From<ProbeError> for Unanswered {
-    fn from(fault: ProbeError) -> Self {
-        Self::ProbeError(fault)
+impl From<ProbeError> for AttemptError {
+    fn from(error: ProbeError) -> Self {
+        Self::ProbeError(error)
     }
 }
 
-impl Caller<'_> {
+impl Requester<'_> {
     /// Sends one request and reads the response head. Retries once if the server uses another HTTP version.
-    pub(super) async fn ask(
+    pub(super) async fn send(
         self,
         url: &Url,
         request: Request<Bytes>,
-        seen: &mut Seen,
-    ) -> Result<Answer, ProbeError> {
-        let known = if self.http2.load(Ordering::Relaxed) { Version::Two } else { Version::One };
-        let first = Box::pin(self.ask_in(known, url, request.clone(), seen)).await;
+        stats: &mut RequestStats,
+    ) -> Result<HttpResponse, ProbeError> {
+        let known =
+            if self.http2.load(Ordering::Relaxed) { Version::Http2 } else { Version::Http1 };
+        let first = Box::pin(self.send_with_version(known, url, request.clone(), stats)).await;
         let version = match first {
             Ok(answer) => return Ok(answer),
-            Err(Unanswered::ProbeError(fault)) => {
+            Err(AttemptError::ProbeError(error)) => {
                 self.http2.store(false, Ordering::Relaxed);
-                return Err(fault);
+                return Err(error);
             }
-            Err(Unanswered::Speaks(version)) => version,
+            Err(AttemptError::WrongVersion(version)) => version,
         };
-        self.http2.store(version == Version::Two, Ordering::Relaxed);
-        let second = Box::pin(self.ask_in(version, url, request, seen)).await;
-        second.map_err(|unanswered| match unanswered {
-            Unanswered::ProbeError(fault) => fault,
-            Unanswered::Speaks(_) => {
+        self.http2.store(version == Version::Http2, Ordering::Relaxed);
+        let second = Box::pin(self.send_with_version(version, url, request, stats)).await;
+        second.map_err(|attempt| match attempt {
+            AttemptError::ProbeError(error) => error,
+            AttemptError::WrongVersion(_) => {
                 ProbeError::failed("the server keeps switching between HTTP/1.1 and HTTP/2")
             }
         })
     }
 
-    async fn ask_in(
+    async fn send_with_version(
         self,
         version: Version,
         url: &Url,
         request: Request<Bytes>,
-        seen: &mut Seen,
-    ) -> Result<Answer, Unanswered> {
-        let request = self.addressed(url, request).await?;
-        let Line { stream, peer, version } = self.open(version, url, seen).await?;
-        let (stream, beginning) = Overheard::new(stream);
-        let (asked, address) = (Instant::now(), peer.address());
-        let asking = async {
+        stats: &mut RequestStats,
+    ) -> Result<HttpResponse, AttemptError> {
+        let request = self.prepare_for_proxy(url, request).await?;
+        let HttpConnection { stream, peer, version } = self.open(version, url, stats).await?;
+        let (stream, prefix) = SniffingStream::new(stream);
+        let (sent_at, address) = (Instant::now(), peer.address());
+        let sending = async {
             match version {
-                Version::One => version1::send(stream, request, peer).await,
-                Version::Two => version2::send(stream, url.scheme(), request, peer).await,
+                Version::Http1 => http1::send(stream, request, peer).await,
+                Version::Http2 => http2::send(stream, url.scheme(), request, peer).await,
             }
         };
-        let answer =
-            self.budget.run(asking, || ProbeError::timed_out(Phase::Waiting, address)).await;
-        seen.timings.first_byte = Some(asked.elapsed());
-        match (answer, beginning.version()) {
-            (Ok(answer), _) if answer.status() == 407 && self.proxy.is_some() => {
-                Err(proxy::wants_password().into())
+        let response =
+            self.budget.run(sending, || ProbeError::timed_out(Phase::Waiting, address)).await;
+        stats.timings.first_byte = Some(sent_at.elapsed());
+        match (response, prefix.version()) {
+            (Ok(response), _) if response.status() == 407 && self.proxy.is_some() => {
+                Err(proxy::auth_required().into())
             }
-            (Ok(answer), _) => Ok(answer),
-            (Err(_), Some(other)) if other != version => Err(Unanswered::Speaks(other)),
-            (Err(fault), _) => Err(fault.into()),
+            (Ok(response), _) => Ok(response),
+            (Err(_), Some(other)) if other != version => Err(AttemptError::WrongVersion(other)),
+            (Err(error), _) => Err(error.into()),
         }
     }
 
     /// Rewrites a plain HTTP request for a proxy: absolute URL and proxy credentials.
-    async fn addressed(
+    async fn prepare_for_proxy(
         self,
         url: &Url,
         mut request: Request<Bytes>,
     ) -> Result<Request<Bytes>, ProbeError> {
         if let Some(proxy) = self.proxy.filter(|_| url.scheme() == "http") {
             let target = &url[..url::Position::AfterQuery];
-            let unusable =
-                |_| ProbeError::failed(format!("cannot build a request for {}", hidden::url(url.as_str())));
+            let unusable = |_| {
+                ProbeError::failed(format!(
+                    "cannot build a request for {}",
+                    redact::url(url.as_str())
+                ))
+            };
             *request.uri_mut() = target.parse().map_err(unusable)?;
             if let Some(value) = proxy.authorization(self.shared, self.budget).await? {
                 request.headers_mut().insert(PROXY_AUTHORIZATION, value);
@@ -151,36 +156,47 @@ impl Caller<'_> {
     }
 
     /// Connects to the URL's host and verifies its certificate.
-    async fn open(self, version: Version, url: &Url, seen: &mut Seen) -> Result<Line, Unanswered> {
+    async fn open(
+        self,
+        version: Version,
+        url: &Url,
+        stats: &mut RequestStats,
+    ) -> Result<HttpConnection, AttemptError> {
         if url.scheme() != "https" {
-            let (stream, address) = self.dial(url, &mut seen.timings).await?;
-            let stream = Box::new(Plain(stream));
-            return Ok(Line { stream, peer: Peer::plain(address), version });
+            let (stream, address) = self.dial(url, &mut stats.timings).await?;
+            let stream = Box::new(PlainStream(stream));
+            return Ok(HttpConnection { stream, peer: Peer::plain(address), version });
         }
         let (tls, budget) = (&self.shared.client.tls, self.budget);
         let identity = Identity::new(self.name).map_err(ProbeError::failed)?;
         // Load credentials first, so that an unreadable file causes no connection to the target.
         let credentials = tls.credentials(self.trust, self.client, budget).await?;
-        let connection = self.dial(url, &mut seen.timings).await?;
+        let connection = self.dial(url, &mut stats.timings).await?;
         let protocols: &[&[u8]] = match version {
-            Version::One => &[b"http/1.1"],
-            Version::Two => &[b"h2", b"http/1.1"],
+            Version::Http1 => &[b"http/1.1"],
+            Version::Http2 => &[b"h2", b"http/1.1"],
         };
-        let (who, timings) = ((&identity, &credentials), &mut seen.timings);
-        let session = match tls.handshake(connection, who, protocols, budget, timings).await {
-            Err(fault) if version == Version::One && fault == no_protocol() => {
-                return Err(Unanswered::Speaks(Version::Two));
-            }
-            other => other?,
-        };
+        let (tls_settings, timings) = ((&identity, &credentials), &mut stats.timings);
+        let session =
+            match tls.handshake(connection, tls_settings, protocols, budget, timings).await {
+                Err(error) if version == Version::Http1 && error == no_protocol() => {
+                    return Err(AttemptError::WrongVersion(Version::Http2));
+                }
+                other => other?,
+            };
         let (expiry, verdict) = session.verify(&credentials, &identity);
-        seen.expiry = expiry;
-        if let Err(fault) = verdict {
+        stats.expiry = expiry;
+        if let Err(error) = verdict {
             session.close(budget).await;
-            return Err(fault.into());
+            return Err(error.into());
         }
-        let version = if session.protocol() == Some(b"http/1.1") { Version::One } else { version };
-        Ok(Line { peer: session.peer(), stream: Box::new(session.into_stream()), version })
+        let version =
+            if session.protocol() == Some(b"http/1.1") { Version::Http1 } else { version };
+        Ok(HttpConnection {
+            peer: session.peer(),
+            stream: Box::new(session.into_stream()),
+            version,
+        })
     }
 
     /// Connects to the server, directly or through the proxy.

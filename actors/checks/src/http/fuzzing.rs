@@ -6,8 +6,8 @@
 use std::{cell::OnceCell, net::SocketAddr, sync::Arc, time::Duration};
 
 use client::{Budget, Client, Phase, ProbeError, tls::Peer};
-use kit::{Finding, Shared, conclude};
-use model::{Miss, Outcome, outcome::clean, spec::Origin};
+use kit::{ProbeResult, Shared, conclude};
+use model::{Miss, Outcome, outcome::sanitize, spec::Origin};
 use serde_json::{Value, json};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex},
@@ -15,20 +15,23 @@ use tokio::{
     time::Instant,
 };
 
-use super::{HttpCheck, HttpProbe, Measured, Readers, cookies::Jar, redirect::Route, version1};
+use super::{
+    BodyThreads, HttpCheck, HttpProbe, Measurements, cookies::CookieJar, http1,
+    redirect::RedirectChain,
+};
 
 /// The check's timeout. Time passes only while the target is idle.
 const TIME: Duration = Duration::from_secs(10);
 /// Flag in the first byte: keep the connection open after the response.
-const STAYS: u8 = 0x80;
+const KEEP_OPEN: u8 = 0x80;
 const MAX_BODY: f64 = 1_048_576.0;
 
 thread_local! {
-    static BENCH: OnceCell<Bench> = const { OnceCell::new() };
+    static BENCH: OnceCell<Harness> = const { OnceCell::new() };
 }
 
 /// One probe per type of check, and their runtime.
-struct Bench {
+struct Harness {
     runtime: Runtime,
     probes: Vec<HttpProbe>,
 }
@@ -43,10 +46,10 @@ struct Bench {
 /// If the property is violated.
 pub fn answer(bytes: &[u8], pause: fn(&mut Builder) -> &mut Builder) {
     let Some((choice, sent)) = bytes.split_first() else { return };
-    BENCH.with(|bench| bench.get_or_init(|| Bench::new(pause)).judge(*choice, sent));
+    BENCH.with(|harness| harness.get_or_init(|| Harness::new(pause)).check_response(*choice, sent));
 }
 
-impl Bench {
+impl Harness {
     fn new(pause: fn(&mut Builder) -> &mut Builder) -> Self {
         let built = pause(Builder::new_current_thread().enable_all()).build();
         let runtime = built.expect("a runtime can be built");
@@ -54,30 +57,32 @@ impl Bench {
         let shared = Arc::new(Shared::new(Client::unrestricted().expect("TLS can be set up")));
         let probe = |check| {
             let probe =
-                HttpProbe::new(Arc::clone(&shared), Readers::default(), &check, Origin::Config);
+                HttpProbe::new(Arc::clone(&shared), BodyThreads::default(), &check, Origin::Config);
             probe.unwrap_or_else(|why| panic!("{why}"))
         };
         let probes = checks().into_iter().map(probe).collect();
         Self { runtime, probes }
     }
 
-    fn judge(&self, choice: u8, sent: &[u8]) {
-        let probe = &self.probes[usize::from(choice & !STAYS) % self.probes.len()];
-        let (finding, took) = self.runtime.block_on(async {
+    fn check_response(&self, choice: u8, sent: &[u8]) {
+        let probe = &self.probes[usize::from(choice & !KEEP_OPEN) % self.probes.len()];
+        let (result, took) = self.runtime.block_on(async {
             let started = Instant::now();
-            (examined(probe, sent, choice & STAYS != 0).await, started.elapsed())
+            (run_probe(probe, sent, choice & KEEP_OPEN != 0).await, started.elapsed())
         });
         assert!(took <= TIME, "took {took:?}");
-        let (outcome, metrics) = match finding {
-            Finding::Concluded { outcome, metrics } => (outcome, metrics),
+        let (outcome, metrics) = match result {
+            ProbeResult::Concluded { outcome, metrics } => (outcome, metrics),
             // The probe does not forward a request body to a redirect target on another server.
-            Finding::Missed { reason: Miss::Permission, .. } if sent.starts_with(b"HTTP/1.") => {
+            ProbeResult::Missed { reason: Miss::Permission, .. }
+                if sent.starts_with(b"HTTP/1.") =>
+            {
                 return;
             }
             missed => panic!("the target's response was classified as a miss: {missed:?}"),
         };
         if let Outcome::Failed { reason, .. } = &outcome {
-            assert!(!reason.is_empty() && *reason == clean(reason), "{reason:?}");
+            assert!(!reason.is_empty() && *reason == sanitize(reason), "{reason:?}");
         }
         if let Some(status) = metrics.get("status_code") {
             assert!((100.0..1_000.0).contains(&status), "status {status}");
@@ -88,7 +93,7 @@ impl Bench {
 
 /// Returns one check for each way to evaluate a response.
 fn checks() -> [HttpCheck; 6] {
-    let looks = [
+    let variants = [
         json!({"body_contains": "ok"}),
         json!({"body_regex": "^(a+)+$|o.?k"}),
         json!({"json_path": "$..status", "equals": "up"}),
@@ -96,67 +101,70 @@ fn checks() -> [HttpCheck; 6] {
         json!({"method": "HEAD"}),
         json!({"method": "POST", "body": "x", "follow_redirects": 1}),
     ];
-    looks.map(|mut check: Value| {
+    variants.map(|mut check: Value| {
         check["url"] = json!("http://shop.example/a?b=c");
         check["headers"] = json!({"authorization": "secret"});
         serde_json::from_value(check).expect("it is a check")
     })
 }
 
-async fn examined(probe: &HttpProbe, sent: &[u8], stays: bool) -> Finding {
+async fn run_probe(probe: &HttpProbe, sent: &[u8], keep_open: bool) -> ProbeResult {
     let budget = Budget::until(Instant::now() + TIME);
     let (near, far) = duplex(64 * 1024);
     let asking = async {
-        let mut measured = Measured::default();
-        let result = asked(probe, near, budget, &mut measured).await;
-        conclude(result, measured.metrics(budget))
+        let mut measurements = Measurements::default();
+        let result = exchange(probe, near, budget, &mut measurements).await;
+        conclude(result, measurements.metrics(budget))
     };
-    let (finding, ()) = tokio::join!(asking, target(far, sent, stays));
+    let (finding, ()) = tokio::join!(asking, target(far, sent, keep_open));
     finding
 }
 
-async fn asked(
+async fn exchange(
     probe: &HttpProbe,
     near: DuplexStream,
     budget: Budget,
-    measured: &mut Measured,
+    measurements: &mut Measurements,
 ) -> Result<Outcome, ProbeError> {
     let (plan, step) = (&probe.plan, probe.plan.first_step());
     let request = plan.request(&step, &plan.headers, None)?;
     let address: SocketAddr = ([127, 0, 0, 1], 80).into();
     let late = || ProbeError::timed_out(Phase::Waiting, address);
-    let answer = version1::send(near, request, Peer::plain(address));
+    let answer = http1::send(near, request, Peer::plain(address));
     let answer = budget.run(answer, late).await?;
-    measured.status = Some(answer.status());
-    let mut jar = Jar::default();
-    jar.take(answer.headers(), &step);
-    let mut route = Route::new(step, None, plan.redirects);
-    match route.follow(&answer, |next| jar.header(&plan.headers, next)) {
-        Ok(false) => probe.judge(answer, budget, measured).await,
+    measurements.status = Some(answer.status());
+    let mut cookie_jar = CookieJar::default();
+    cookie_jar.store(answer.headers(), &step);
+    let mut redirect_chain = RedirectChain::new(step, None, plan.redirects);
+    match redirect_chain.follow(&answer, |next| cookie_jar.header(&plan.headers, next)) {
+        Ok(false) => probe.evaluate(answer, budget, measurements).await,
         Ok(true) => {
             answer.finish(budget).await;
-            leads_somewhere(probe, &route)
+            check_next_request(probe, &redirect_chain)
         }
-        Err(fault) => {
+        Err(error) => {
             answer.finish(budget).await;
-            Err(fault)
+            Err(error)
         }
     }
 }
 
 /// Asserts that the next request is valid and leaks nothing meant for the configured origin.
-fn leads_somewhere(probe: &HttpProbe, route: &Route) -> Result<Outcome, ProbeError> {
-    let step = route.step();
+fn check_next_request(
+    probe: &HttpProbe,
+    redirect_chain: &RedirectChain,
+) -> Result<Outcome, ProbeError> {
+    let step = redirect_chain.step();
     assert!(matches!(step.url.scheme(), "http" | "https") && step.url.has_host());
     assert!(step.url.username().is_empty() && step.url.password().is_none());
     let request = probe.plan.request(step, &probe.plan.headers, None)?;
-    let at_home = step.url.host() == probe.plan.first_step().url.host() && step.at_home;
+    let at_home = step.url.host() == probe.plan.first_step().url.host() && step.on_configured_host;
     assert_eq!(request.headers().contains_key("authorization"), at_home, "{}", step.url);
     Ok(Outcome::passed())
 }
 
 /// Reads a request and sends the bytes, then closes the connection or keeps it open.
-async fn target(mut far: DuplexStream, sent: &[u8], stays: bool) {
+async fn target(mut far: DuplexStream, sent: &[u8], keep_open: bool) {
     let mut head = Vec::new();
     while !head.ends_with(b"\r\n\r\n") {
         match far.read_u8().await {
@@ -165,7 +173,7 @@ async fn target(mut far: DuplexStream, sent: &[u8], stays: bool) {
         }
     }
     far.write_all(sent).await.ok();
-    if stays {
+    if keep_open {
         tokio::io::copy(&mut far, &mut tokio::io::sink()).await.ok();
     }
 }
@@ -173,7 +181,7 @@ async fn target(mut far: DuplexStream, sent: &[u8], stays: bool) {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn any_answer_is_judged_in_time_and_cleanly() {
+    fn any_response_is_evaluated_in_time_with_a_sanitized_reason() {
         mutate::short("http_answer", 10_000, |bytes| {
             super::answer(bytes, |runtime| runtime.start_paused(true));
         });

@@ -15,13 +15,13 @@ use serde_json_path::{
 
 use super::{
     declared::path::is_costly,
-    pattern::{Pattern, TooLong},
+    pattern::{DeadlineExceeded, Pattern},
 };
 
 /// The library's limit on the compiled size of a pattern.
 const MAX_PATTERN: usize = 10 << 20;
 /// Number of cached patterns: enough for the literals in a path.
-const KEPT: usize = 8;
+const MAX_CACHED_PATTERNS: usize = 8;
 
 thread_local! {
     static SEARCH: RefCell<Option<Search>> = const { RefCell::new(None) };
@@ -41,14 +41,14 @@ pub(super) fn query<'a>(
     text: &str,
     document: &'a Value,
     until: Instant,
-) -> Result<NodeList<'a>, TooLong> {
+) -> Result<NodeList<'a>, DeadlineExceeded> {
     if is_costly(text, document) {
-        return Err(TooLong);
+        return Err(DeadlineExceeded);
     }
     SEARCH.set(Some(Search { until, is_late: false, patterns: HashMap::new() }));
     let found = path.query(document);
     let is_late = SEARCH.take().is_none_or(|search| search.is_late);
-    if is_late { Err(TooLong) } else { Ok(found) }
+    if is_late { Err(DeadlineExceeded) } else { Ok(found) }
 }
 
 #[serde_json_path::function(name = "match")]
@@ -79,12 +79,12 @@ impl Search {
         if self.is_late {
             return false;
         }
-        if self.patterns.len() == KEPT && !self.patterns.contains_key(&pattern) {
+        if self.patterns.len() == MAX_CACHED_PATTERNS && !self.patterns.contains_key(&pattern) {
             self.patterns.clear();
         }
         let compile = |pattern: &String| Pattern::new(pattern, MAX_PATTERN, false).ok();
         let pattern = self.patterns.entry(pattern).or_insert_with_key(compile);
-        let found = pattern.as_ref().map_or(Ok(false), |p| p.is_in(text.as_bytes(), self.until));
+        let found = pattern.as_ref().map_or(Ok(false), |p| p.is_match(text.as_bytes(), self.until));
         self.is_late = found.is_err();
         found.unwrap_or(false)
     }
@@ -98,14 +98,14 @@ mod tests {
 
     use super::{super::declared::path::parse, *};
 
-    fn ask(path: &str, document: &Value, millis: u64) -> Result<usize, TooLong> {
+    fn count_matches(path: &str, document: &Value, millis: u64) -> Result<usize, DeadlineExceeded> {
         let parsed = parse(path).unwrap_or_else(|e| panic!("{e}"));
         let until = Instant::now() + Duration::from_millis(millis);
         query(&parsed, path, document, until).map(|found| found.len())
     }
 
     #[test]
-    fn patterns_match_as_the_specification_has_it() {
+    fn patterns_match_as_specified() {
         let document = json!([{"v": "ab", "p": "a."}, {"v": "xab", "p": "["}, {"v": "a\r", "p": 1}, {"v": 1, "p": "1"}]);
         for (path, expected) in [
             ("$[?match(@.v, 'a.')]", 1),
@@ -114,7 +114,7 @@ mod tests {
             ("$[?!match(@.v, 'a.')]", 3),
             ("$[?search(@.v, 'ä|b$')]", 2),
         ] {
-            assert_eq!(ask(path, &document, 10_000), Ok(expected), "{path}");
+            assert_eq!(count_matches(path, &document, 10_000), Ok(expected), "{path}");
         }
     }
 
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn no_body_keeps_a_processor_busy_for_long() {
+    fn no_body_occupies_a_cpu_for_long() {
         let deep = format!("{}{}{}", "[".repeat(120), "0,".repeat(500_000) + "0", "]".repeat(120));
         let deep: Value = serde_json::from_str(&deep).unwrap();
         let compare = format!("$..[?{}]", vec!["@==@"; 60].join("&&"));
@@ -140,14 +140,15 @@ mod tests {
             (&compare, &deep),
         ] {
             let began = Instant::now();
-            assert_eq!(ask(path, document, 10), Err(TooLong), "{path}");
+            assert_eq!(count_matches(path, document, 10), Err(DeadlineExceeded), "{path}");
             // Compiling one pattern may overrun the deadline.
             assert!(began.elapsed() < Duration::from_secs(5), "{path}: {:?}", began.elapsed());
         }
         // Typical queries on a large body succeed.
         let status = large("{\"name\":\"shop-12\",\"up\":true}");
-        let wanted = ask("$[?match(@.name, 'shop-[0-9]+') && @.up==true]", &status, 120_000);
+        let wanted =
+            count_matches("$[?match(@.name, 'shop-[0-9]+') && @.up==true]", &status, 120_000);
         assert_eq!(wanted, Ok(status.as_array().unwrap().len()));
-        assert!(ask("$..[?@.name=='shop-12']", &status, 120_000).is_ok());
+        assert!(count_matches("$..[?@.name=='shop-12']", &status, 120_000).is_ok());
     }
 }

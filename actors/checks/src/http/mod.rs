@@ -2,27 +2,27 @@
 //!
 //! Invariant: a response never uses more than 64 KiB for its head and 1 MiB for its body, even after decompression.
 
-mod answer;
 mod body;
 mod charset;
 mod cookies;
 mod credentials;
 mod declared;
+mod decompress;
 mod exchange;
 pub(super) mod fuzzing;
+mod http1;
+mod http2;
 mod json_path;
-mod overheard;
 mod pattern;
 mod permit;
 mod plain;
 mod plan;
 mod proxy;
 mod redirect;
+mod response;
+mod sniff;
 #[cfg(test)]
 mod tests;
-mod unpack;
-mod version1;
-mod version2;
 
 use std::{
     sync::{Arc, atomic::AtomicBool},
@@ -36,20 +36,20 @@ use client::{
 };
 use futures_util::future::BoxFuture;
 use hyper::{HeaderMap, Request, body::Bytes};
-use kit::{CheckKind, Declared, Finding, Probe, Prober, Shared, conclude};
+use kit::{CheckContext, CheckKind, Probe, ProbeResult, Prober, Shared, conclude};
 use model::{Metrics, Outcome, spec::Origin};
 use tokio::time::Instant;
 
 use self::{
-    answer::Answer,
-    cookies::Jar,
-    credentials::{basic, bearer, whole},
-    exchange::{Caller, Seen},
+    cookies::CookieJar,
+    credentials::{basic, bearer, secret_header},
+    exchange::{RequestStats, Requester},
     plan::Plan,
-    redirect::{Route, Step},
+    redirect::{Hop, RedirectChain},
+    response::HttpResponse,
 };
 
-use body::Readers;
+use body::BodyThreads;
 
 pub use self::declared::HttpCheck;
 
@@ -59,27 +59,31 @@ pub const KIND: CheckKind = CheckKind::of::<Http>();
 /// Builds HTTP probes, which share the threads that evaluate bodies.
 struct Http {
     shared: Arc<Shared>,
-    readers: Readers,
+    body_threads: BodyThreads,
 }
 
 impl Prober for Http {
     type Check = HttpCheck;
 
     fn new(shared: Arc<Shared>) -> Self {
-        Self { shared, readers: Readers::default() }
+        Self { shared, body_threads: BodyThreads::default() }
     }
 
-    fn probe(&self, check: HttpCheck, declared: Declared<'_>) -> Result<Arc<dyn Probe>, String> {
-        let (shared, readers) = (Arc::clone(&self.shared), self.readers.clone());
-        Ok(Arc::new(HttpProbe::new(shared, readers, &check, declared.origin)?))
+    fn probe(
+        &self,
+        check: HttpCheck,
+        check_context: CheckContext<'_>,
+    ) -> Result<Arc<dyn Probe>, String> {
+        let (shared, body_threads) = (Arc::clone(&self.shared), self.body_threads.clone());
+        Ok(Arc::new(HttpProbe::new(shared, body_threads, &check, check_context.origin)?))
     }
 }
 
 /// The probe of one HTTP check.
 struct HttpProbe {
     shared: Arc<Shared>,
-    readers: Readers,
-    declared: Origin,
+    body_threads: BodyThreads,
+    origin: Origin,
     plan: Plan,
     /// True if earlier runs found that the configured server supports only HTTP/2.
     http2: AtomicBool,
@@ -87,7 +91,7 @@ struct HttpProbe {
 
 /// Measurements of one probe run.
 #[derive(Default)]
-struct Measured {
+struct Measurements {
     timings: Timings,
     duration: Option<Duration>,
     status: Option<u16>,
@@ -100,47 +104,55 @@ impl HttpProbe {
     /// Builds the probe, or returns why the check is invalid.
     fn new(
         shared: Arc<Shared>,
-        readers: Readers,
+        body_threads: BodyThreads,
         check: &HttpCheck,
-        declared: Origin,
+        check_context: Origin,
     ) -> Result<Self, String> {
-        let plan = Plan::new(check, declared, &shared.client.tls)?;
-        Ok(Self { shared, readers, declared, plan, http2: AtomicBool::new(false) })
+        let plan = Plan::new(check, check_context, &shared.client.tls)?;
+        Ok(Self {
+            shared,
+            body_threads,
+            origin: check_context,
+            plan,
+            http2: AtomicBool::new(false),
+        })
     }
 
-    async fn examine(
+    async fn execute(
         &self,
         budget: Budget,
-        measured: &mut Measured,
+        measurements: &mut Measurements,
     ) -> Result<Outcome, ProbeError> {
         let first = self.plan.first_step();
-        self.plan.permit.ask(&self.shared.client.secrets, &first)?;
-        let own_headers = self.own_headers(budget).await?;
-        let mut jar = Jar::default();
-        let cookies = jar.header(&own_headers, &first);
-        let mut route = Route::new(first, cookies, self.plan.redirects);
+        self.plan.secret_guard.authorize(&self.shared.client.secrets, &first)?;
+        let own_headers = self.configured_headers(budget).await?;
+        let mut cookie_jar = CookieJar::default();
+        let cookies = cookie_jar.header(&own_headers, &first);
+        let mut redirect_chain = RedirectChain::new(first, cookies, self.plan.redirects);
         loop {
-            let step = route.step().clone();
+            let hop = redirect_chain.step().clone();
             let request =
-                self.plan.request(&step, &own_headers, jar.header(&own_headers, &step))?;
-            let answer = self.ask(&step, request, budget, measured).await?;
-            jar.take(answer.headers(), &step);
-            match route.follow(&answer, |next| jar.header(&own_headers, next)) {
-                Ok(false) => return self.judge(answer, budget, measured).await,
+                self.plan.request(&hop, &own_headers, cookie_jar.header(&own_headers, &hop))?;
+            let response = self.send(&hop, request, budget, measurements).await?;
+            cookie_jar.store(response.headers(), &hop);
+            match redirect_chain.follow(&response, |next| cookie_jar.header(&own_headers, next)) {
+                Ok(false) => return self.evaluate(response, budget, measurements).await,
                 Ok(true) => {
-                    answer.finish(budget).await;
-                    self.plan.permit.ask(&self.shared.client.secrets, route.step())?;
+                    response.finish(budget).await;
+                    self.plan
+                        .secret_guard
+                        .authorize(&self.shared.client.secrets, redirect_chain.step())?;
                 }
-                Err(fault) => {
-                    answer.finish(budget).await;
-                    return Err(fault);
+                Err(error) => {
+                    response.finish(budget).await;
+                    return Err(error);
                 }
             }
         }
     }
 
     /// Returns the configured headers, with credentials added.
-    async fn own_headers(&self, budget: Budget) -> Result<HeaderMap, ProbeError> {
+    async fn configured_headers(&self, budget: Budget) -> Result<HeaderMap, ProbeError> {
         let mut headers = self.plan.headers.clone();
         if let Some(secret) = &self.plan.bearer {
             let token = bearer(&self.shared.client.secrets, secret, budget).await?;
@@ -151,99 +163,100 @@ impl HttpProbe {
             headers.insert(hyper::header::AUTHORIZATION, both);
         }
         for (name, secret) in &self.plan.secret_headers {
-            headers.insert(name, whole(&self.shared.client.secrets, secret, budget).await?);
+            headers.insert(name, secret_header(&self.shared.client.secrets, secret, budget).await?);
         }
         Ok(headers)
     }
 
-    async fn ask(
+    async fn send(
         &self,
-        step: &Step,
+        hop: &Hop,
         request: Request<Bytes>,
         budget: Budget,
-        measured: &mut Measured,
-    ) -> Result<Answer, ProbeError> {
+        measurements: &mut Measurements,
+    ) -> Result<HttpResponse, ProbeError> {
         let elsewhere = AtomicBool::new(false);
-        let caller = Caller {
+        let requester = Requester {
             shared: &self.shared,
-            dialer: self.shared.client.dialer(self.declared),
+            dialer: self.shared.client.dialer(self.origin),
             trust: &self.plan.trust,
-            client: self.plan.client.as_ref().filter(|_| step.at_home),
+            client: self.plan.client.as_ref().filter(|_| hop.on_configured_host),
             proxy: self.plan.proxy.as_ref(),
-            name: self.plan.name_at(step),
-            http2: if step.at_home { &self.http2 } else { &elsewhere },
+            name: self.plan.tls_name(hop),
+            http2: if hop.on_configured_host { &self.http2 } else { &elsewhere },
             budget,
         };
-        let mut seen = Seen::default();
-        let answer = caller.ask(&step.url, request, &mut seen).await;
-        measured.timings = seen.timings;
-        measured.expiry = measured.expiry.take().into_iter().chain(seen.expiry).min();
-        let answer = answer?;
-        measured.status = Some(answer.status());
-        measured.duration = Some(budget.used());
-        Ok(answer)
+        let mut stats = RequestStats::default();
+        let response = requester.send(&hop.url, request, &mut stats).await;
+        measurements.timings = stats.timings;
+        measurements.expiry = measurements.expiry.take().into_iter().chain(stats.expiry).min();
+        let response = response?;
+        measurements.status = Some(response.status());
+        measurements.duration = Some(budget.elapsed());
+        Ok(response)
     }
 
-    async fn judge(
+    async fn evaluate(
         &self,
-        mut answer: Answer,
+        mut response: HttpResponse,
         budget: Budget,
-        measured: &mut Measured,
+        measurements: &mut Measurements,
     ) -> Result<Outcome, ProbeError> {
-        let verdict = self.verdict(&mut answer, budget, measured).await;
-        answer.finish(budget).await;
+        let verdict = self.check_response(&mut response, budget, measurements).await;
+        response.finish(budget).await;
         verdict?;
         let min_days = self.plan.min_days.unwrap_or(0);
-        let judged = measured.expiry.as_ref().filter(|_| self.plan.min_days.is_some());
+        let judged = measurements.expiry.as_ref().filter(|_| self.plan.min_days.is_some());
         Ok(judged.map_or_else(Outcome::passed, |expiry| expiry.verdict(min_days)))
     }
 
-    async fn verdict(
+    async fn check_response(
         &self,
-        answer: &mut Answer,
+        response: &mut HttpResponse,
         budget: Budget,
-        measured: &mut Measured,
+        measurements: &mut Measurements,
     ) -> Result<(), ProbeError> {
-        let status = answer.status();
+        let status = response.status();
         if !self.plan.status.iter().any(|range| (range.from..=range.to).contains(&status)) {
-            return Err(refused(status, answer));
+            return Err(status_error(status, response));
         }
         if self.plan.checks.is_empty() {
             // Without body assertions, reading the body does not count towards the duration.
-            return body::comes_to_its_end(answer, budget).await;
+            return body::drain(response, budget).await;
         }
-        let content = body::read(answer, budget).await;
-        measured.duration = Some(budget.used());
+        let content = body::read(response, budget).await;
+        measurements.duration = Some(budget.elapsed());
         let content = content?;
-        measured.body_bytes = Some(content.len());
-        let judged = body::judge(&self.plan.checks, content, &self.readers, budget).await;
-        measured.duration = Some(budget.used());
+        measurements.body_bytes = Some(content.len());
+        let judged = body::evaluate(&self.plan.checks, content, &self.body_threads, budget).await;
+        measurements.duration = Some(budget.elapsed());
         judged
     }
 }
 
 /// Builds the error for an unexpected status. Some servers signal a missing client certificate only by the status.
-fn refused(status: u16, answer: &Answer) -> ProbeError {
-    let asked = matches!(status, 400 | 401 | 403 | 495 | 496) && answer.peer().wants_certificate();
+fn status_error(status: u16, response: &HttpResponse) -> ProbeError {
+    let needs_certificate =
+        matches!(status, 400 | 401 | 403 | 495 | 496) && response.peer().wants_certificate();
     let hint = "; the server requested a client certificate; set client_cert_file";
-    ProbeError::failed(format!("status {status}{}", if asked { hint } else { "" }))
+    ProbeError::failed(format!("status {status}{}", if needs_certificate { hint } else { "" }))
 }
 
 impl Probe for HttpProbe {
-    fn run(&self, deadline: Instant) -> BoxFuture<'_, Finding> {
+    fn run(&self, deadline: Instant) -> BoxFuture<'_, ProbeResult> {
         Box::pin(async move {
             let budget = Budget::until(deadline);
-            let mut measured = Measured::default();
-            let result = self.examine(budget, &mut measured).await;
-            conclude(result, measured.metrics(budget))
+            let mut measurements = Measurements::default();
+            let result = self.execute(budget, &mut measurements).await;
+            conclude(result, measurements.metrics(budget))
         })
     }
 }
 
-impl Measured {
+impl Measurements {
     fn metrics(&self, budget: Budget) -> Metrics {
         let mut metrics = Metrics::default();
-        let duration = self.duration.unwrap_or_else(|| budget.used());
+        let duration = self.duration.unwrap_or_else(|| budget.elapsed());
         put(&mut metrics, "duration_ms", millis(duration));
         self.timings.record(&mut metrics);
         if let Some(status) = self.status {

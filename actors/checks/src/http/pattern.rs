@@ -3,7 +3,7 @@
 //! The worst case of a search is pattern states times text bytes, which can take hours, and a search by `regex` cannot
 //! be interrupted. This module steps through the same automata and checks the clock.
 //!
-//! Invariant: the clock is checked at least once per [`BYTES`] bytes of text.
+//! Invariant: the clock is checked at least once per [`CLOCK_CHECK_BYTES`] bytes of text.
 
 use std::time::Instant;
 
@@ -15,10 +15,10 @@ use regex_automata::{
 };
 
 /// Bytes between clock checks. A byte costs at most one step per state.
-const BYTES: usize = 32;
+const CLOCK_CHECK_BYTES: usize = 32;
 /// The lazy DFA gives up after this many cache clears, if it also processes too few bytes per state.
-const FRESH_STARTS: usize = 3;
-const BYTES_A_STATE: usize = 10;
+const MIN_CACHE_CLEARS: usize = 3;
+const MIN_BYTES_PER_STATE: usize = 10;
 
 /// A compiled pattern whose search can time out.
 #[derive(Debug)]
@@ -26,20 +26,20 @@ pub(super) struct Pattern(Box<DFA>);
 
 /// The deadline passed before the search finished.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct TooLong;
+pub(super) struct DeadlineExceeded;
 
 impl Pattern {
-    /// Compiles a pattern of at most `most` bytes. If `bytes` is true, it may match invalid UTF-8.
-    pub(super) fn new(text: &str, most: usize, bytes: bool) -> Result<Self, String> {
+    /// Compiles a pattern of at most `max` bytes. If `bytes` is true, it may match invalid UTF-8.
+    pub(super) fn new(text: &str, max: usize, bytes: bool) -> Result<Self, String> {
         let config = DFA::config()
             .unicode_word_boundary(true)
             .skip_cache_capacity_check(true)
-            .minimum_cache_clear_count(Some(FRESH_STARTS))
-            .minimum_bytes_per_state(Some(BYTES_A_STATE));
+            .minimum_cache_clear_count(Some(MIN_CACHE_CLEARS))
+            .minimum_bytes_per_state(Some(MIN_BYTES_PER_STATE));
         let built = DFA::builder()
             .configure(config)
             .syntax(syntax::Config::new().utf8(!bytes))
-            .thompson(thompson::Config::new().nfa_size_limit(Some(most)))
+            .thompson(thompson::Config::new().nfa_size_limit(Some(max)))
             .build(text);
         built
             .map(|dfa| Self(Box::new(dfa)))
@@ -47,21 +47,21 @@ impl Pattern {
     }
 
     /// Returns true if the pattern matches anywhere in the text.
-    pub(super) fn is_in(&self, text: &[u8], until: Instant) -> Result<bool, TooLong> {
-        match self.run(text, until)? {
+    pub(super) fn is_match(&self, text: &[u8], until: Instant) -> Result<bool, DeadlineExceeded> {
+        match self.search_dfa(text, until)? {
             Some(found) => Ok(found),
-            None => walk(self.0.get_nfa(), text, until),
+            None => search_nfa(self.0.get_nfa(), text, until),
         }
     }
 
     /// Fast path using the lazy DFA. Returns `None` if that gives up: on some word boundaries, or with too many states.
-    fn run(&self, text: &[u8], until: Instant) -> Result<Option<bool>, TooLong> {
+    fn search_dfa(&self, text: &[u8], until: Instant) -> Result<Option<bool>, DeadlineExceeded> {
         let (dfa, mut cache) = (&self.0, self.0.create_cache());
         let Ok(mut state) = dfa.start_state_forward(&mut cache, &Input::new(text)) else {
             return Ok(None);
         };
         for (at, byte) in text.iter().enumerate() {
-            look(at, until)?;
+            check_deadline(at, until)?;
             let Ok(next) = dfa.next_state(&mut cache, state, *byte) else { return Ok(None) };
             state = next;
             if state.is_tagged() {
@@ -78,17 +78,21 @@ impl Pattern {
     }
 }
 
-fn look(at: usize, until: Instant) -> Result<(), TooLong> {
-    if at.is_multiple_of(BYTES) && Instant::now() >= until { Err(TooLong) } else { Ok(()) }
+fn check_deadline(at: usize, until: Instant) -> Result<(), DeadlineExceeded> {
+    if at.is_multiple_of(CLOCK_CHECK_BYTES) && Instant::now() >= until {
+        Err(DeadlineExceeded)
+    } else {
+        Ok(())
+    }
 }
 
 /// Fallback that simulates the NFA (K. Thompson, Regular Expression Search Algorithm, 1968).
-fn walk(nfa: &NFA, text: &[u8], until: Instant) -> Result<bool, TooLong> {
+fn search_nfa(nfa: &NFA, text: &[u8], until: Instant) -> Result<bool, DeadlineExceeded> {
     let (mut now, mut next) = (States::of(nfa), States::of(nfa));
     for at in 0..=text.len() {
-        look(at, until)?;
+        check_deadline(at, until)?;
         // A match may start anywhere.
-        if now.reach(nfa, nfa.start_anchored(), text, at) {
+        if now.add(nfa, nfa.start_anchored(), text, at) {
             return Ok(true);
         }
         for state in now.reading.drain(..) {
@@ -98,11 +102,11 @@ fn walk(nfa: &NFA, text: &[u8], until: Instant) -> Result<bool, TooLong> {
                 State::Dense(transitions) => transitions.matches(text, at),
                 _ => None,
             };
-            if to.is_some_and(|to| next.reach(nfa, to, text, at + 1)) {
+            if to.is_some_and(|to| next.add(nfa, to, text, at + 1)) {
                 return Ok(true);
             }
         }
-        now.forget();
+        now.clear();
         std::mem::swap(&mut now, &mut next);
     }
     Ok(false)
@@ -124,7 +128,7 @@ impl States {
     }
 
     /// Adds a state and its epsilon closure. Returns true if that includes a match state.
-    fn reach(&mut self, nfa: &NFA, state: StateID, text: &[u8], at: usize) -> bool {
+    fn add(&mut self, nfa: &NFA, state: StateID, text: &[u8], at: usize) -> bool {
         self.open.push(state);
         while let Some(state) = self.open.pop() {
             if std::mem::replace(&mut self.is_known[state], true) {
@@ -149,7 +153,7 @@ impl States {
         false
     }
 
-    fn forget(&mut self) {
+    fn clear(&mut self) {
         for state in self.known.drain(..) {
             self.is_known[state] = false;
         }
@@ -164,7 +168,7 @@ mod tests {
 
     use super::*;
 
-    const MOST: usize = 1 << 20;
+    const MAX_PATTERN_BYTES: usize = 1 << 20;
 
     fn soon(millis: u64) -> Instant {
         Instant::now() + Duration::from_millis(millis)
@@ -172,18 +176,18 @@ mod tests {
 
     /// Searches with both the DFA and the NFA, which must agree.
     fn found(pattern: &str, text: &str) -> bool {
-        let pattern = Pattern::new(pattern, MOST, true).unwrap();
-        let sure = walk(pattern.0.get_nfa(), text.as_bytes(), soon(10_000)).unwrap();
-        if let Some(quick) = pattern.run(text.as_bytes(), soon(10_000)).unwrap() {
+        let pattern = Pattern::new(pattern, MAX_PATTERN_BYTES, true).unwrap();
+        let sure = search_nfa(pattern.0.get_nfa(), text.as_bytes(), soon(10_000)).unwrap();
+        if let Some(quick) = pattern.search_dfa(text.as_bytes(), soon(10_000)).unwrap() {
             assert_eq!(quick, sure);
         }
-        assert_eq!(pattern.is_in(text.as_bytes(), soon(10_000)), Ok(sure));
+        assert_eq!(pattern.is_match(text.as_bytes(), soon(10_000)), Ok(sure));
         sure
     }
 
     proptest! {
         #[test]
-        fn it_finds_what_the_library_finds(
+        fn matches_agree_with_the_regex_crate(
             pattern in r"(\^|\\b|\\B)?(a|é|\.|\\w|\\s|\[\^a\]|\(a\|bé\)|\(\?i:É\)){1,4}[*+?]?(\$|\\b|\(\?m:\$\))?",
             text in r"[aébÉ \n]{0,12}",
         ) {
@@ -193,22 +197,23 @@ mod tests {
     }
 
     #[test]
-    fn what_a_declaration_may_hold_is_compiled() {
+    fn every_pattern_that_passes_validation_compiles() {
         for count in [10, 20, 30, 40, 50, 60, 70, 80, 90, 100, 120, 140, 160] {
             let pattern = format!(r"\w{{{count}}}é");
-            let allowed = regex::RegexBuilder::new(&pattern).size_limit(MOST).build().is_ok();
-            let compiled = Pattern::new(&pattern, MOST, true);
+            let allowed =
+                regex::RegexBuilder::new(&pattern).size_limit(MAX_PATTERN_BYTES).build().is_ok();
+            let compiled = Pattern::new(&pattern, MAX_PATTERN_BYTES, true);
             assert!(compiled.is_ok() || !allowed, "{pattern}: {compiled:?}");
         }
     }
 
     #[test]
-    fn a_costly_search_ends_with_its_time() {
+    fn expensive_search_stops_at_the_deadline() {
         for (pattern, letter) in [(r"(a|b)*a(a|b){9000}c", "ab"), (r"\b(\w{9}){3}é\b!", "aé")] {
             let (pattern, text) =
-                (Pattern::new(pattern, MOST, true).unwrap(), letter.repeat(1 << 18));
+                (Pattern::new(pattern, MAX_PATTERN_BYTES, true).unwrap(), letter.repeat(1 << 18));
             let began = Instant::now();
-            assert_eq!(pattern.is_in(text.as_bytes(), soon(50)), Err(TooLong));
+            assert_eq!(pattern.is_match(text.as_bytes(), soon(50)), Err(DeadlineExceeded));
             assert!(began.elapsed() < Duration::from_secs(2), "{:?}", began.elapsed());
         }
     }

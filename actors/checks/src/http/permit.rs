@@ -6,44 +6,47 @@ use client::{
     ProbeError,
     secrets::{BasicAuth, SecretRef, Secrets},
 };
-use model::{origins::Reach, spec::Origin};
+use model::{origins::RequestRouting, spec::Origin};
 
-use super::{HttpCheck, redirect::Step};
+use super::{HttpCheck, redirect::Hop};
 
 /// The secrets of a check, and the settings that determine their destinations.
-pub(super) struct Permit {
-    declared: Origin,
-    reach: Reach,
+pub(super) struct SecretGuard {
+    origin: Origin,
+    routing: RequestRouting,
     /// Secrets sent to the server.
     secrets: Vec<SecretRef>,
     /// The secret sent to the proxy.
-    of_proxy: Option<SecretRef>,
+    proxy_secret: Option<SecretRef>,
 }
 
-impl Permit {
-    pub(super) fn new(check: &HttpCheck, declared: Origin) -> Self {
+impl SecretGuard {
+    pub(super) fn new(check: &HttpCheck, origin: Origin) -> Self {
         let password = |auth: &BasicAuth| auth.password.clone();
         let headers = check.secret_headers.values().cloned().map(SecretRef::Named);
         let secrets = check.bearer_token.iter().cloned();
         Self {
-            declared,
-            reach: check.reach(),
+            origin,
+            routing: check.routing(),
             secrets: secrets
                 .chain(check.basic_auth.as_ref().map(password))
                 .chain(headers)
                 .collect(),
-            of_proxy: check.proxy_auth.as_ref().map(password),
+            proxy_secret: check.proxy_auth.as_ref().map(password),
         }
     }
 
     /// Authorizes all secrets of a request. A request that has left the configured host carries none of the server's
     /// secrets.
-    pub(super) fn ask(&self, secrets: &Secrets, step: &Step) -> Result<(), ProbeError> {
-        let places = if step.at_home { self.reach.places(&step.url) } else { Vec::new() };
-        let own = self.secrets.iter().flat_map(|secret| places.iter().map(move |at| (secret, at)));
-        let proxy = self.reach.proxy();
-        let others = self.of_proxy.iter().zip(&proxy);
-        own.chain(others)
-            .try_for_each(|(secret, place)| secrets.authorize(secret, self.declared, place))
+    pub(super) fn authorize(&self, secrets: &Secrets, hop: &Hop) -> Result<(), ProbeError> {
+        let destinations =
+            if hop.on_configured_host { self.routing.destinations(&hop.url) } else { Vec::new() };
+        let own =
+            self.secrets.iter().flat_map(|secret| destinations.iter().map(move |at| (secret, at)));
+        let proxy = self.routing.proxy();
+        let others = self.proxy_secret.iter().zip(&proxy);
+        own.chain(others).try_for_each(|(secret, destination)| {
+            secrets.authorize(secret, self.origin, destination)
+        })
     }
 }

@@ -13,9 +13,9 @@ use tokio::{
 
 /// A TCP stream whose shutdown is a no-op. The probe closes the socket right away, which has the same effect on the
 /// peer.
-pub(super) struct Plain(pub(super) TcpStream);
+pub(super) struct PlainStream(pub(super) TcpStream);
 
-impl AsyncRead for Plain {
+impl AsyncRead for PlainStream {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -25,7 +25,7 @@ impl AsyncRead for Plain {
     }
 }
 
-impl AsyncWrite for Plain {
+impl AsyncWrite for PlainStream {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,

@@ -16,24 +16,24 @@ use hyper::{
         TRAILER, TRANSFER_ENCODING, UPGRADE, USER_AGENT,
     },
 };
-use model::{hidden, spec::Origin};
+use model::{redact, spec::Origin};
 use url::{Position, Url};
 
 use super::{
     HttpCheck,
     body::BodyCheck,
     declared::StatusRange,
-    permit::Permit,
+    permit::SecretGuard,
     proxy::Proxy,
-    redirect::{Site, Step},
+    redirect::{Hop, VirtualHost},
 };
 
-const AGENT: &str = concat!("Bellwether/", env!("CARGO_PKG_VERSION"));
+const DEFAULT_USER_AGENT: &str = concat!("Bellwether/", env!("CARGO_PKG_VERSION"));
 /// Framing headers, which the probe sets itself.
 const FRAMING: [HeaderName; 6] =
     [CONNECTION, CONTENT_LENGTH, TE, TRAILER, TRANSFER_ENCODING, UPGRADE];
 /// Configured headers that never contain secrets, and so may follow redirects to any host.
-const HARMLESS: [HeaderName; 9] = [
+const NON_SECRET_HEADERS: [HeaderName; 9] = [
     ACCEPT,
     ACCEPT_CHARSET,
     ACCEPT_ENCODING,
@@ -53,7 +53,7 @@ pub(super) struct Plan {
     pub(super) headers: HeaderMap,
     /// Headers whose values are secrets.
     pub(super) secret_headers: Vec<(HeaderName, SecretRef)>,
-    pub(super) permit: Permit,
+    pub(super) secret_guard: SecretGuard,
     pub(super) bearer: Option<SecretRef>,
     pub(super) basic: Option<BasicAuth>,
     pub(super) client: Option<ClientFiles>,
@@ -64,7 +64,7 @@ pub(super) struct Plan {
     pub(super) trust: Trust,
     pub(super) min_days: Option<u32>,
     /// The virtual host from the `Host` header, if one is configured.
-    site: Option<Arc<Site>>,
+    virtual_host: Option<Arc<VirtualHost>>,
     server_name: Option<String>,
 }
 
@@ -79,12 +79,13 @@ impl Plan {
         let secret = |(name, secret): (&String, &String)| {
             header_name(name).map(|name| (name, SecretRef::Named(secret.clone())))
         };
-        let site = headers.get(HOST).and_then(|host| Site::parse(url.scheme(), host.as_bytes()));
+        let virtual_host =
+            headers.get(HOST).and_then(|host| VirtualHost::parse(url.scheme(), host.as_bytes()));
         Ok(Self {
             method: method(&check.method)?,
             headers,
             secret_headers: check.secret_headers.iter().map(secret).collect::<Result<_, _>>()?,
-            permit: Permit::new(check, declared),
+            secret_guard: SecretGuard::new(check, declared),
             body: check.body.clone().unwrap_or_default().into(),
             bearer: check.bearer_token.clone(),
             basic: check.basic_auth.clone(),
@@ -95,55 +96,62 @@ impl Plan {
             redirects: check.follow_redirects,
             trust: tls.trust(check.verify, check.ca_file.as_deref()),
             min_days: check.min_days,
-            site: site.map(Arc::new),
+            virtual_host: virtual_host.map(Arc::new),
             server_name: check.server_name.clone(),
             url,
         })
     }
 
     /// Returns the configured request.
-    pub(super) fn first_step(&self) -> Step {
-        Step {
+    pub(super) fn first_step(&self) -> Hop {
+        Hop {
             url: self.url.clone(),
             method: self.method.clone(),
             with_body: !self.body.is_empty(),
-            at_home: true,
-            site: self.site.clone(),
+            on_configured_host: true,
+            virtual_host: self.virtual_host.clone(),
         }
     }
 
     /// Returns the name for SNI and certificate verification. On the configured host, `server_name` and then the `Host`
     /// header take precedence over the URL.
-    pub(super) fn name_at<'a>(&'a self, step: &'a Step) -> &'a str {
-        let site = self.site.as_ref().map(|site| site.host.as_str());
-        let declared = self.server_name.as_deref().or(site).filter(|_| step.at_home);
-        declared.or(step.url.host_str()).unwrap_or_default()
+    pub(super) fn tls_name<'a>(&'a self, hop: &'a Hop) -> &'a str {
+        let virtual_host =
+            self.virtual_host.as_ref().map(|virtual_host| virtual_host.host.as_str());
+        let declared =
+            self.server_name.as_deref().or(virtual_host).filter(|_| hop.on_configured_host);
+        declared.or(hop.url.host_str()).unwrap_or_default()
     }
 
     /// Builds one request. Headers that may be secret are sent only to the configured host.
     pub(super) fn request(
         &self,
-        step: &Step,
+        hop: &Hop,
         own_headers: &HeaderMap,
         cookies: Option<HeaderValue>,
     ) -> Result<Request<Bytes>, ProbeError> {
-        let body = if step.with_body { self.body.clone() } else { Bytes::new() };
-        let target = &step.url[Position::BeforePath..Position::AfterQuery];
-        let host = HeaderValue::from_str(&step.url[Position::BeforeHost..Position::AfterPort]);
+        let body = if hop.with_body { self.body.clone() } else { Bytes::new() };
+        let target = &hop.url[Position::BeforePath..Position::AfterQuery];
+        let host = HeaderValue::from_str(&hop.url[Position::BeforeHost..Position::AfterPort]);
         let mut request = Request::new(body);
-        let unusable =
-            || ProbeError::failed(format!("cannot build a request for {}", hidden::url(step.url.as_str())));
-        *request.method_mut() = step.method.clone();
+        let unusable = || {
+            ProbeError::failed(format!(
+                "cannot build a request for {}",
+                redact::url(hop.url.as_str())
+            ))
+        };
+        *request.method_mut() = hop.method.clone();
         *request.uri_mut() = target.parse().map_err(|_| unusable())?;
         let headers = request.headers_mut();
         headers.insert(HOST, host.map_err(|_| unusable())?);
-        headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
+        headers.insert(USER_AGENT, HeaderValue::from_static(DEFAULT_USER_AGENT));
         headers.insert(ACCEPT, HeaderValue::from_static("*/*"));
         headers.insert(ACCEPT_ENCODING, HeaderValue::from_static("identity"));
         for (name, value) in own_headers {
-            let speaks_of_body = *name == CONTENT_TYPE && !step.with_body && !self.body.is_empty();
-            let is_harmless = HARMLESS.contains(name) && !value.is_sensitive();
-            if (step.at_home || is_harmless) && !speaks_of_body {
+            let describes_dropped_body =
+                *name == CONTENT_TYPE && !hop.with_body && !self.body.is_empty();
+            let is_harmless = NON_SECRET_HEADERS.contains(name) && !value.is_sensitive();
+            if (hop.on_configured_host || is_harmless) && !describes_dropped_body {
                 headers.insert(name, value.clone());
             }
         }

@@ -59,7 +59,7 @@ impl Proxy {
         timings: &mut Timings,
     ) -> Result<(TcpStream, SocketAddr), ProbeError> {
         let dialled = dialer.dial(&self.endpoint, budget, timings).await;
-        dialled.map_err(|fault| match fault {
+        dialled.map_err(|error| match error {
             ProbeError::Failed { reason, .. } => {
                 ProbeError::missed(Miss::NoRoute, format!("the proxy cannot be reached: {reason}"))
             }
@@ -79,25 +79,25 @@ impl Proxy {
         let (mut stream, address) = self.dial(dialer, budget, timings).await?;
         let late =
             || ProbeError::failed(format!("timed out connecting to {target} through the proxy"));
-        let asking = ask(&mut stream, target, authorization.as_ref(), address);
-        let status = budget.run(asking, late).await?;
-        judge(status, target).map(|()| (stream, address))
+        let connecting = send_connect(&mut stream, target, authorization.as_ref(), address);
+        let status = budget.run(connecting, late).await?;
+        check_connect_status(status, target).map(|()| (stream, address))
     }
 }
 
-pub(super) fn wants_password() -> ProbeError {
+pub(super) fn auth_required() -> ProbeError {
     let detail = "the proxy requires authentication (status 407); set proxy_auth";
     ProbeError::missed(Miss::Permission, detail)
 }
 
 /// Classifies the status of the proxy's response to CONNECT.
-fn judge(status: u16, target: &str) -> Result<(), ProbeError> {
+fn check_connect_status(status: u16, target: &str) -> Result<(), ProbeError> {
     match status {
         200..=299 => Ok(()),
         502..=504 => {
             Err(ProbeError::failed(format!("the proxy cannot reach {target}: status {status}")))
         }
-        407 => Err(wants_password()),
+        407 => Err(auth_required()),
         _ => Err(ProbeError::missed(
             Miss::Permission,
             format!("the proxy rejected the connection to {target}: status {status}"),
@@ -105,7 +105,7 @@ fn judge(status: u16, target: &str) -> Result<(), ProbeError> {
     }
 }
 
-async fn ask(
+async fn send_connect(
     stream: &mut TcpStream,
     target: &str,
     authorization: Option<&HeaderValue>,

@@ -10,47 +10,47 @@ use hyper::{
     Method,
     header::{HeaderValue, LOCATION},
 };
-use model::{Miss, hidden};
+use model::{Miss, redact};
 use url::Url;
 
-use super::answer::Answer;
+use super::response::HttpResponse;
 
 /// One request of a redirect chain.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Step {
+pub(super) struct Hop {
     pub(super) url: Url,
     pub(super) method: Method,
     pub(super) with_body: bool,
     /// True if the chain has not left the configured host.
-    pub(super) at_home: bool,
+    pub(super) on_configured_host: bool,
     /// The virtual host from the `Host` header, if one is configured.
-    pub(super) site: Option<Arc<Site>>,
+    pub(super) virtual_host: Option<Arc<VirtualHost>>,
 }
 
 /// A virtual host: the URL has the server's address, and the `Host` header has the name.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Site {
+pub(super) struct VirtualHost {
     pub(super) host: String,
     port: Option<u16>,
 }
 
 /// The requests of a redirect chain so far.
-pub(super) struct Route {
-    step: Step,
+pub(super) struct RedirectChain {
+    step: Hop,
     /// Includes the cookies, because a site may set one and redirect to itself.
-    asked: Vec<(Method, Url, Option<HeaderValue>)>,
+    visited: Vec<(Method, Url, Option<HeaderValue>)>,
     limit: u8,
 }
 
-impl Route {
+impl RedirectChain {
     /// Starts a chain with a request that carries these cookies.
-    pub(super) fn new(step: Step, cookies: Option<HeaderValue>, limit: u8) -> Self {
-        let asked = vec![(step.method.clone(), without_fragment(&step.url), cookies)];
-        Self { step, asked, limit }
+    pub(super) fn new(hop: Hop, cookies: Option<HeaderValue>, limit: u8) -> Self {
+        let visited = vec![(hop.method.clone(), without_fragment(&hop.url), cookies)];
+        Self { step: hop, visited, limit }
     }
 
     /// Returns the current request.
-    pub(super) fn step(&self) -> &Step {
+    pub(super) fn step(&self) -> &Hop {
         &self.step
     }
 
@@ -58,47 +58,47 @@ impl Route {
     /// for a request.
     pub(super) fn follow(
         &mut self,
-        answer: &Answer,
-        cookies: impl Fn(&Step) -> Option<HeaderValue>,
+        response: &HttpResponse,
+        cookies: impl Fn(&Hop) -> Option<HeaderValue>,
     ) -> Result<bool, ProbeError> {
         if self.limit == 0 {
             return Ok(false);
         }
-        let Some(location) = answer.headers().get(LOCATION) else {
+        let Some(location) = response.headers().get(LOCATION) else {
             return Ok(false);
         };
-        match self.step.next(answer.status(), location.as_bytes()) {
-            Some(next) => self.take(next?, cookies).map(|()| true),
+        match self.step.next(response.status(), location.as_bytes()) {
+            Some(next) => self.advance(next?, cookies).map(|()| true),
             None => Ok(false),
         }
     }
 
-    fn take(
+    fn advance(
         &mut self,
-        next: Step,
-        cookies: impl Fn(&Step) -> Option<HeaderValue>,
+        next: Hop,
+        cookies: impl Fn(&Hop) -> Option<HeaderValue>,
     ) -> Result<(), ProbeError> {
-        if next.with_body && !next.at_home {
-            return Err(next.keeps_body());
+        if next.with_body && !next.on_configured_host {
+            return Err(next.body_redirect_error());
         }
         let target = (next.method.clone(), without_fragment(&next.url), cookies(&next));
-        if self.asked.contains(&target) {
-            return Err(ProbeError::failed(format!("redirect loop at {}", shown(&target.1))));
+        if self.visited.contains(&target) {
+            return Err(ProbeError::failed(format!("redirect loop at {}", redacted(&target.1))));
         }
-        if self.asked.len() > usize::from(self.limit) {
+        if self.visited.len() > usize::from(self.limit) {
             let limit = self.limit;
             return Err(ProbeError::failed(format!(
                 "more than {limit} redirects, at {}",
-                shown(&self.step.url)
+                redacted(&self.step.url)
             )));
         }
-        self.asked.push(target);
+        self.visited.push(target);
         self.step = next;
         Ok(())
     }
 }
 
-impl Site {
+impl VirtualHost {
     /// Parses a `Host` header.
     pub(super) fn parse(scheme: &str, host: &[u8]) -> Option<Self> {
         let host = std::str::from_utf8(host).ok()?;
@@ -107,12 +107,12 @@ impl Site {
     }
 }
 
-impl Step {
+impl Hop {
     /// Returns the URL with the virtual host's name, which determines the scope of cookies.
-    pub(super) fn known_as(&self) -> Url {
+    pub(super) fn cookie_url(&self) -> Url {
         let mut url = self.url.clone();
-        if let Some(site) = self.site.as_ref().filter(|_| self.at_home) {
-            url.set_host(Some(&site.host)).ok();
+        if let Some(virtual_host) = self.virtual_host.as_ref().filter(|_| self.on_configured_host) {
+            url.set_host(Some(&virtual_host.host)).ok();
         }
         url
     }
@@ -128,19 +128,28 @@ impl Step {
         let (method, with_body) =
             if keeps_method { (self.method.clone(), self.with_body) } else { (Method::GET, false) };
         Some(self.target(location).map(|url| {
-            let url = self.where_the_site_is(url);
-            let at_home = self.at_home && self.stays_home(&url);
-            Self { url, method, with_body, at_home, site: self.site.clone() }
+            let url = self.map_virtual_host(url);
+            let on_configured_host = self.on_configured_host && self.is_same_server(&url);
+            Self {
+                url,
+                method,
+                with_body,
+                on_configured_host,
+                virtual_host: self.virtual_host.clone(),
+            }
         }))
     }
 
     /// Rewrites a redirect to the virtual host's name back to the configured address.
-    fn where_the_site_is(&self, mut url: Url) -> Url {
-        let Some(site) = self.site.as_ref().filter(|_| self.at_home) else { return url };
-        if url.host_str() != Some(&site.host) {
+    fn map_virtual_host(&self, mut url: Url) -> Url {
+        let Some(virtual_host) = self.virtual_host.as_ref().filter(|_| self.on_configured_host)
+        else {
+            return url;
+        };
+        if url.host_str() != Some(&virtual_host.host) {
             return url;
         }
-        if url.scheme() == self.url.scheme() && url.port() == site.port {
+        if url.scheme() == self.url.scheme() && url.port() == virtual_host.port {
             url.set_port(self.url.port()).ok();
         }
         url.set_host(self.url.host_str()).ok();
@@ -149,7 +158,7 @@ impl Step {
 
     /// Builds the error for a body redirected to another server. The body is meant for one server, and dropping it
     /// would change the request.
-    fn keeps_body(&self) -> ProbeError {
+    fn body_redirect_error(&self) -> ProbeError {
         let (method, server) = (&self.method, self.url.origin().ascii_serialization());
         let detail = format!(
             "the response redirects the {method} to {server}, but a request body is sent only to the configured \
@@ -159,7 +168,7 @@ impl Step {
     }
 
     /// Returns true for the same origin, or for an upgrade to HTTPS on the same host.
-    fn stays_home(&self, url: &Url) -> bool {
+    fn is_same_server(&self, url: &Url) -> bool {
         let secured = self.url.scheme() == "http" && url.scheme() == "https";
         url.origin() == self.url.origin() || (secured && url.host() == self.url.host())
     }
@@ -167,7 +176,7 @@ impl Step {
     fn target(&self, location: &[u8]) -> Result<Url, ProbeError> {
         let text = String::from_utf8_lossy(location);
         let Ok(mut url) = self.url.join(&text) else {
-            let text = hidden::url(&text);
+            let text = redact::url(&text);
             return Err(ProbeError::failed(format!("redirect to an invalid URL: {text}")));
         };
         if !matches!(url.scheme(), "http" | "https") {
@@ -181,8 +190,8 @@ impl Step {
     }
 }
 
-fn shown(url: &Url) -> String {
-    hidden::url(url.as_str())
+fn redacted(url: &Url) -> String {
+    redact::url(url.as_str())
 }
 
 fn without_fragment(url: &Url) -> Url {
@@ -197,12 +206,18 @@ mod tests {
 
     use super::*;
 
-    fn post(url: &str) -> Step {
+    fn post(url: &str) -> Hop {
         let url = url.parse().expect("a URL");
-        Step { url, method: Method::POST, with_body: true, at_home: true, site: None }
+        Hop {
+            url,
+            method: Method::POST,
+            with_body: true,
+            on_configured_host: true,
+            virtual_host: None,
+        }
     }
 
-    fn next(status: u16, location: &str) -> Step {
+    fn next(status: u16, location: &str) -> Hop {
         post("http://shop.example/a/b?c")
             .next(status, location.as_bytes())
             .expect("a redirect")
@@ -222,43 +237,50 @@ mod tests {
     }
 
     #[test]
-    fn another_server_is_not_home_and_nothing_leads_back() {
+    fn chain_that_left_the_configured_host_never_returns_to_it() {
         for home in ["/d", "http://SHOP.example:80/", "https://shop.example/"] {
-            assert!(next(307, home).at_home, "{home}");
+            assert!(next(307, home).on_configured_host, "{home}");
         }
         let secured = next(307, "https://shop.example/");
         let clear = secured.next(307, b"http://shop.example/").expect("a redirect");
-        assert!(!clear.expect("a usable one").at_home, "a password does not leave TLS again");
+        assert!(
+            !clear.expect("a usable one").on_configured_host,
+            "a password does not leave TLS again"
+        );
         for location in ["http://shop.example:81/", "http://other.example/"] {
             let away = next(307, location);
-            assert!(!away.at_home, "{location}");
+            assert!(!away.on_configured_host, "{location}");
             let back = away.next(307, b"http://shop.example/").expect("a redirect");
-            assert!(!back.expect("a usable one").at_home);
+            assert!(!back.expect("a usable one").on_configured_host);
         }
     }
 
     #[test]
-    fn a_site_that_is_asked_at_an_address_of_its_own_is_found_there_again() {
-        let step = |host: &str| {
-            let site = Site::parse("http", host.as_bytes()).expect("a host");
-            Step { site: Some(Arc::new(site)), ..post("http://10.0.0.1:8080/") }
+    fn redirect_to_the_virtual_host_goes_to_the_configured_address() {
+        let hop = |host: &str| {
+            let virtual_host = VirtualHost::parse("http", host.as_bytes()).expect("a host");
+            Hop { virtual_host: Some(Arc::new(virtual_host)), ..post("http://10.0.0.1:8080/") }
         };
-        for (host, location, url, at_home) in [
+        for (host, location, url, on_configured_host) in [
             ("shop.example", "http://shop.example/a", "http://10.0.0.1:8080/a", true),
             ("shop.example", "https://shop.example/a", "https://10.0.0.1/a", true),
             ("shop.example", "http://shop.example:81/", "http://10.0.0.1:81/", false),
             ("shop.example", "http://other.example/", "http://other.example/", false),
         ] {
-            let next = step(host).next(307, location.as_bytes()).expect("a redirect");
+            let next = hop(host).next(307, location.as_bytes()).expect("a redirect");
             let next = next.expect("a usable one");
-            assert_eq!((next.url.as_str(), next.at_home), (url, at_home), "{location}");
-            let known = next.known_as();
-            assert_eq!(known.host_str() == Some("shop.example"), at_home, "{known}");
+            assert_eq!(
+                (next.url.as_str(), next.on_configured_host),
+                (url, on_configured_host),
+                "{location}"
+            );
+            let known = next.cookie_url();
+            assert_eq!(known.host_str() == Some("shop.example"), on_configured_host, "{known}");
         }
     }
 
     #[test]
-    fn a_post_becomes_a_get_where_the_status_says_so() {
+    fn post_becomes_get_after_301_302_and_303() {
         for (status, method, with_body) in [
             (301, Method::GET, false),
             (302, Method::GET, false),
@@ -266,17 +288,17 @@ mod tests {
             (307, Method::POST, true),
             (308, Method::POST, true),
         ] {
-            let step = next(status, "/");
-            assert_eq!((step.method, step.with_body), (method, with_body), "{status}");
+            let hop = next(status, "/");
+            assert_eq!((hop.method, hop.with_body), (method, with_body), "{status}");
         }
         assert_eq!(post("http://shop.example/").next(304, b"/"), None);
     }
 
     #[test]
     fn redirects_lead_to_http_only_and_carry_no_password() {
-        let step = post("http://shop.example/");
-        let refused = step.next(301, b"ftp://shop.example/").expect("a redirect");
-        assert_eq!(refused, Err(ProbeError::failed("redirect to ftp:, which is not http")));
+        let hop = post("http://shop.example/");
+        let result = hop.next(301, b"ftp://shop.example/").expect("a redirect");
+        assert_eq!(result, Err(ProbeError::failed("redirect to ftp:, which is not http")));
         assert_eq!(
             next(301, "http://me:secret@shop.example/").url.as_str(),
             "http://shop.example/"
@@ -285,11 +307,11 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_location_breaks_a_route(location: Vec<u8>, status in 300u16..310) {
-            if let Some(Ok(step)) = post("http://shop.example/").next(status, &location) {
-                prop_assert!(matches!(step.url.scheme(), "http" | "https"));
-                prop_assert!(step.url.has_host());
-                prop_assert_eq!(step.url.username(), "");
+        fn any_location_yields_a_valid_request_or_an_error(location: Vec<u8>, status in 300u16..310) {
+            if let Some(Ok(hop)) = post("http://shop.example/").next(status, &location) {
+                prop_assert!(matches!(hop.url.scheme(), "http" | "https"));
+                prop_assert!(hop.url.has_host());
+                prop_assert_eq!(hop.url.username(), "");
             }
         }
     }

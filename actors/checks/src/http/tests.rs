@@ -14,8 +14,8 @@ use model::{Miss, spec::Origin};
 use serde_json::{Value, json};
 
 use crate::testing::{
-    answering, assert_passed, find, metric, miss, probes, read_head, reason, refusing, serve, spec,
-    with_body,
+    assert_passed, closed_port, metric, miss, probes, read_head, reason, run_check, serve,
+    serve_response, spec, with_body,
 };
 
 /// Builds a check of the server at `address`, with additional keys.
@@ -27,22 +27,22 @@ fn check(address: SocketAddr, more: Value) -> Value {
 }
 
 #[tokio::test]
-async fn a_healthy_answer_passes_and_is_measured() {
-    let address = answering(with_body("200 OK", "", "all ok")).await;
-    let finding = find(check(address, json!({"body_contains": "ok"}))).await;
-    assert_passed(&finding);
-    assert_eq!(metric(&finding, "status_code"), Some(200.0));
-    assert_eq!(metric(&finding, "body_bytes"), Some(6.0));
+async fn healthy_response_passes_and_is_measured() {
+    let address = serve_response(with_body("200 OK", "", "all ok")).await;
+    let result = run_check(check(address, json!({"body_contains": "ok"}))).await;
+    assert_passed(&result);
+    assert_eq!(metric(&result, "status_code"), Some(200.0));
+    assert_eq!(metric(&result, "body_bytes"), Some(6.0));
     for name in ["duration_ms", "connect_ms", "first_byte_ms"] {
-        assert!(metric(&finding, name).is_some_and(|ms| ms > 0.0), "{name}");
+        assert!(metric(&result, name).is_some_and(|ms| ms > 0.0), "{name}");
     }
     for name in ["resolve_ms", "tls_ms", "certificate_expiry_days"] {
-        assert_eq!(metric(&finding, name), None, "{name} was not measured");
+        assert_eq!(metric(&result, name), None, "{name} was not measured");
     }
 }
 
 #[tokio::test]
-async fn the_request_says_who_asks_and_asks_for_no_encoding() {
+async fn request_has_a_user_agent_and_requests_identity_encoding() {
     let (heard, mut hears) = tokio::sync::mpsc::unbounded_channel();
     let address = serve(move |mut stream| {
         let heard = heard.clone();
@@ -54,7 +54,7 @@ async fn the_request_says_who_asks_and_asks_for_no_encoding() {
     let url = format!("http://{address}/a%20b?c=d#e");
     let http =
         json!({"url": url, "method": "POST", "body": "hello", "headers": {"X-Team": "shop"}});
-    let finding = find(json!({ "http": http })).await;
+    let result = run_check(json!({ "http": http })).await;
     let head = hears.recv().await.expect("the server got a request").to_lowercase();
     let agent = concat!("user-agent: bellwether/", env!("CARGO_PKG_VERSION"), "\r\n");
     for line in [
@@ -70,23 +70,23 @@ async fn the_request_says_who_asks_and_asks_for_no_encoding() {
     }
     let expected = format!("connection closed by {address} while waiting for the response");
     let was_reset = format!("connection reset by {address} while waiting for the response");
-    let reason = reason(finding);
+    let reason = reason(result);
     assert!([expected, was_reset].contains(&reason), "{reason}");
 }
 
 #[tokio::test]
 async fn a_status_outside_the_ranges_fails() {
-    let address = answering(with_body("503 Service Unavailable", "", "")).await;
-    let finding = find(check(address, json!({}))).await;
-    assert_eq!(metric(&finding, "status_code"), Some(503.0));
-    assert_eq!(reason(finding), "status 503");
-    assert_passed(&find(check(address, json!({"status": ["200-299", 503]}))).await);
+    let address = serve_response(with_body("503 Service Unavailable", "", "")).await;
+    let result = run_check(check(address, json!({}))).await;
+    assert_eq!(metric(&result, "status_code"), Some(503.0));
+    assert_eq!(reason(result), "status 503");
+    assert_passed(&run_check(check(address, json!({"status": ["200-299", 503]}))).await);
 }
 
 #[tokio::test]
 async fn a_closed_port_is_refused() {
-    let address = refusing().await;
-    let reason = reason(find(check(address, json!({}))).await);
+    let address = closed_port().await;
+    let reason = reason(run_check(check(address, json!({}))).await);
     assert_eq!(reason, format!("connection refused by {address}"));
 }
 
@@ -96,15 +96,15 @@ async fn a_token_comes_from_a_file_that_may_appear_later() {
         let head = read_head(&mut stream).await.to_lowercase();
         let known = head.contains("authorization: bearer s3cret\r\n");
         let status = if known { "204 No Content" } else { "401 Unauthorized" };
-        let answer = format!("HTTP/1.1 {status}\r\n\r\n");
-        tokio::io::AsyncWriteExt::write_all(&mut stream, answer.as_bytes()).await.ok();
+        let response = format!("HTTP/1.1 {status}\r\n\r\n");
+        tokio::io::AsyncWriteExt::write_all(&mut stream, response.as_bytes()).await.ok();
     })
     .await;
     let directory = tempfile::tempdir().expect("a temporary directory");
     let path = directory.path().join("token");
     let check = check(address, json!({"bearer_token_file": path}));
     let probe = probes().build(&spec(&check), Origin::Config);
-    let deadline = || tokio::time::Instant::now() + crate::testing::PATIENCE;
+    let deadline = || tokio::time::Instant::now() + crate::testing::TEST_TIMEOUT;
     let (why, detail) = miss(probe.run(deadline()).await);
     assert_eq!(why, Miss::Secret);
     assert!(detail.contains("token"), "{detail}");
@@ -117,10 +117,10 @@ async fn a_token_comes_from_a_file_that_may_appear_later() {
 }
 
 #[tokio::test]
-async fn what_cannot_be_prepared_says_so_each_time() {
-    let address = refusing().await;
+async fn check_that_cannot_be_built_is_a_miss_with_a_reason() {
+    let address = closed_port().await;
     let check = check(address, json!({"headers": {"Connection": "keep-alive"}}));
-    let (why, detail) = miss(find(check).await);
+    let (why, detail) = miss(run_check(check).await);
     assert_eq!(why, Miss::NoProber);
     assert!(detail.contains("connection"), "{detail}");
 }

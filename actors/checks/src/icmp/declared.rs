@@ -2,7 +2,7 @@
 
 use client::timings;
 use kit::host_names;
-use model::kind::{Absent, Check, Findings, Key, Metric, Takes};
+use model::kind::{Absent, Check, Key, KeyProblems, Metric, ValueType};
 use serde::Deserialize;
 
 /// See [`Check::ABOUT`].
@@ -17,11 +17,11 @@ impl Check for IcmpCheck {
     const NAME: &'static str = "icmp";
     const ABOUT: &'static str = "Ping: ICMP echo requests.";
     const KEYS: &'static [Key] = &[
-        Key::new("host", Takes::Text(255), "A name or an address.").required().target(),
-        Key::new("count", Takes::Whole(1, 20), "Requests per check.").or(Absent::Filled("3")),
+        Key::new("host", ValueType::Text(255), "A name or an address.").required().target(),
+        Key::new("count", ValueType::Integer(1, 20), "Requests per check.").or(Absent::Filled("3")),
         Key::new(
             "max_loss_percent",
-            Takes::Number(0.0, 100.0),
+            ValueType::Number(0.0, 100.0),
             "CRITICAL above this packet loss. By default, CRITICAL at 100, and WARNING above 50 unless \
              `loss_percent` has a threshold.",
         ),
@@ -34,7 +34,7 @@ impl Check for IcmpCheck {
         timings::RESOLVE,
     ]);
 
-    fn concerns(&self, found: &mut Findings) {
+    fn warnings(&self, found: &mut KeyProblems) {
         host_names::host("host", &self.host, found);
     }
 }

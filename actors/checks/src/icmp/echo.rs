@@ -13,15 +13,15 @@ use parking_lot::Mutex;
 use surge_ping::{Client, Config, ICMP, IcmpPacket, PingIdentifier, PingSequence, SurgeError};
 use tokio::time::{Instant, sleep_until};
 
-use super::series::{Reply, Series};
+use super::series::{PingStats, Reply};
 
 /// Minimum interval between requests across all checks. Replies must not overflow the socket buffer (about 270 of
 /// them), because local drops look like packet loss at the target. This allows 4,000 requests per second and tolerates
 /// a 60 ms stall.
-const PACE: Duration = Duration::from_micros(250);
+const SEND_INTERVAL: Duration = Duration::from_micros(250);
 const PAYLOAD: [u8; 16] = *b"bellwether echo.";
 /// Maximum sequence numbers to try if they collide with requests in flight to the same host.
-const SEQUENCES_TRIED: usize = 8;
+const MAX_SEQUENCE_ATTEMPTS: usize = 8;
 
 const ECHO_REPLY: [u8; 2] = [0, 129];
 const UNREACHABLE: [u8; 2] = [3, 1];
@@ -29,22 +29,22 @@ const TIME_EXCEEDED: [u8; 2] = [11, 3];
 const REDIRECT: [u8; 2] = [5, 137];
 
 /// The sockets and the sequence numbers that all ICMP checks share.
-pub(crate) struct Echoes {
+pub(crate) struct EchoSockets {
     v4: Mutex<Option<Client>>,
     v6: Mutex<Option<Client>>,
     identifier: PingIdentifier,
     sequence: AtomicU16,
-    next_departure: Mutex<Instant>,
+    next_send: Mutex<Instant>,
 }
 
-impl Echoes {
+impl EchoSockets {
     pub(crate) fn new() -> Self {
         Self {
             v4: Mutex::default(),
             v6: Mutex::default(),
             identifier: PingIdentifier(rand::random()),
             sequence: AtomicU16::new(rand::random()),
-            next_departure: Mutex::new(Instant::now()),
+            next_send: Mutex::new(Instant::now()),
         }
     }
 
@@ -65,20 +65,21 @@ impl Echoes {
     }
 
     /// Sends `count` echo requests to a host.
-    pub(super) async fn ask(
+    pub(super) async fn ping(
         &self,
         client: &Client,
         address: SocketAddr,
         count: u16,
         budget: Budget,
-    ) -> Result<Series, ProbeError> {
+    ) -> Result<PingStats, ProbeError> {
         // A request sent later would look lost, because no time is left for a normal round trip.
-        let latest = Instant::now() + budget.left() / 4 * 3;
-        let requests = (0..count).map(|_| self.one(client, address, budget, latest)).collect();
-        Series::run(requests, budget).await
+        let latest = Instant::now() + budget.remaining() / 4 * 3;
+        let requests =
+            (0..count).map(|_| self.ping_once(client, address, budget, latest)).collect();
+        PingStats::run(requests, budget).await
     }
 
-    async fn one(
+    async fn ping_once(
         &self,
         client: &Client,
         peer: SocketAddr,
@@ -87,22 +88,22 @@ impl Echoes {
     ) -> Result<Reply, ProbeError> {
         let address = peer.ip();
         let too_many = || ProbeError::missed(Miss::Overload, "too many echo requests are waiting");
-        sleep_until(self.departure(latest).ok_or_else(too_many)?).await;
+        sleep_until(self.reserve_send_time(latest).ok_or_else(too_many)?).await;
         let mut pinger = client.pinger(address, self.identifier).await;
-        pinger.timeout(budget.left());
+        pinger.timeout(budget.remaining());
         if let SocketAddr::V6(on_link) = peer {
             pinger.scope_id(on_link.scope_id());
         }
-        for _ in 0..SEQUENCES_TRIED {
+        for _ in 0..MAX_SEQUENCE_ATTEMPTS {
             let sequence = PingSequence(self.sequence.fetch_add(1, Ordering::Relaxed));
             match pinger.ping(sequence, &PAYLOAD).await {
                 Err(SurgeError::IdenticalRequests { .. }) => {}
                 // A router forwarded the request and sent an ICMP redirect. That was taken as the reply, so the real
                 // reply is no longer awaited: retry.
-                Ok((packet, _)) if REDIRECT.contains(&said_by(&packet).0) => {}
+                Ok((packet, _)) if REDIRECT.contains(&type_and_source(&packet).0) => {}
                 Ok((packet, time)) => return Ok(reply(&packet, time, address)),
                 Err(SurgeError::Timeout { .. }) => return Ok(Reply::Lost),
-                Err(error) => return broken(&error, address),
+                Err(error) => return classify_error(&error, address),
             }
         }
         Err(ProbeError::missed(
@@ -112,19 +113,19 @@ impl Echoes {
     }
 
     /// Reserves the next send time. Returns `None`, and reserves nothing, if that is after `latest`.
-    fn departure(&self, latest: Instant) -> Option<Instant> {
-        let mut next = self.next_departure.lock();
+    fn reserve_send_time(&self, latest: Instant) -> Option<Instant> {
+        let mut next = self.next_send.lock();
         let departure = (*next).max(Instant::now());
         if departure > latest {
             return None;
         }
-        *next = departure + PACE;
+        *next = departure + SEND_INTERVAL;
         Some(departure)
     }
 }
 
 /// Returns the ICMP type and the source of a packet.
-fn said_by(packet: &IcmpPacket) -> (u8, IpAddr) {
+fn type_and_source(packet: &IcmpPacket) -> (u8, IpAddr) {
     match packet {
         IcmpPacket::V4(packet) => (packet.get_icmp_type().0, IpAddr::V4(packet.get_source())),
         IcmpPacket::V6(packet) => (packet.get_icmpv6_type().0, IpAddr::V6(packet.get_source())),
@@ -132,8 +133,8 @@ fn said_by(packet: &IcmpPacket) -> (u8, IpAddr) {
 }
 
 fn reply(packet: &IcmpPacket, time: Duration, address: IpAddr) -> Reply {
-    let (kind, from) = said_by(packet);
-    let said = |what| Reply::Refused(format!("{what}: {address} (reported by {from})"));
+    let (kind, from) = type_and_source(packet);
+    let said = |what| Reply::Unreachable(format!("{what}: {address} (reported by {from})"));
     match kind {
         kind if ECHO_REPLY.contains(&kind) => Reply::After(time),
         kind if UNREACHABLE.contains(&kind) && address.is_ipv4() == (kind == UNREACHABLE[0]) => {
@@ -144,12 +145,12 @@ fn reply(packet: &IcmpPacket, time: Duration, address: IpAddr) -> Reply {
     }
 }
 
-fn broken(error: &SurgeError, address: IpAddr) -> Result<Reply, ProbeError> {
+fn classify_error(error: &SurgeError, address: IpAddr) -> Result<Reply, ProbeError> {
     let SurgeError::IOError(error) = error else {
         return Err(ProbeError::missed(Miss::Resources, format!("{error} ({address})")));
     };
     match ProbeError::io(error, Phase::Connecting, address) {
-        ProbeError::Failed { reason, .. } => Ok(Reply::Refused(reason)),
+        ProbeError::Failed { reason, .. } => Ok(Reply::Unreachable(reason)),
         missed @ ProbeError::Missed { .. } => Err(missed),
     }
 }

@@ -11,33 +11,33 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
-use super::series::{Reply, Series};
+use super::series::{PingStats, Reply};
 
 /// Ports on which a host accepts or refuses connections, unless a firewall drops them.
 const PORTS: [u16; 3] = [443, 80, 7];
 
 /// Makes `count` attempts. If no port ever responds, the result is a miss, because the host may be behind a firewall.
-pub(super) async fn ask(
+pub(super) async fn tcp_ping(
     dialer: Dialer<'_>,
     address: SocketAddr,
     count: u16,
     budget: Budget,
-) -> Result<Series, ProbeError> {
+) -> Result<PingStats, ProbeError> {
     let mut ports = PORTS.to_vec();
     // The node itself may listen on one of these ports.
-    ports.retain(|port| dialer.permit(at(address, *port)).is_ok());
-    ask_ports(address, count, budget, &ports).await
+    ports.retain(|port| dialer.permit(with_port(address, *port)).is_ok());
+    tcp_ping_ports(address, count, budget, &ports).await
 }
 
-pub(super) async fn ask_ports(
+pub(super) async fn tcp_ping_ports(
     address: SocketAddr,
     count: u16,
     budget: Budget,
     ports: &[u16],
-) -> Result<Series, ProbeError> {
-    let requests = (0..count).map(|_| one(address, ports, budget)).collect();
-    let series = Series::run(requests, budget).await?;
-    if series.answered() == 0 && series.refusal.is_none() {
+) -> Result<PingStats, ProbeError> {
+    let requests = (0..count).map(|_| attempt_once(address, ports, budget)).collect();
+    let ping_stats = PingStats::run(requests, budget).await?;
+    if ping_stats.received() == 0 && ping_stats.unreachable_reason.is_none() {
         return Err(ProbeError::missed(
             Miss::Permission,
             format!(
@@ -47,13 +47,17 @@ pub(super) async fn ask_ports(
             ),
         ));
     }
-    Ok(series)
+    Ok(ping_stats)
 }
 
-async fn one(address: SocketAddr, ports: &[u16], budget: Budget) -> Result<Reply, ProbeError> {
+async fn attempt_once(
+    address: SocketAddr,
+    ports: &[u16],
+    budget: Budget,
+) -> Result<Reply, ProbeError> {
     let started = Instant::now();
     let mut attempts: FuturesUnordered<_> =
-        ports.iter().map(|port| TcpStream::connect(at(address, *port))).collect();
+        ports.iter().map(|port| TcpStream::connect(with_port(address, *port))).collect();
     let mut reply = Ok(Reply::Lost);
     while let Ok(Some(attempt)) = timeout_at(budget.end(), attempts.next()).await {
         match attempt {
@@ -62,25 +66,25 @@ async fn one(address: SocketAddr, ports: &[u16], budget: Budget) -> Result<Reply
                 return Ok(Reply::After(started.elapsed()));
             }
             // A firewall in front of a live host returns the same errors as a router for a host that is down.
-            Err(error) if is_silence(&error) => {}
-            Err(error) => reply = refused(&error, address),
+            Err(error) if is_inconclusive(&error) => {}
+            Err(error) => reply = classify_error(&error, address),
         }
     }
     reply
 }
 
-fn at(mut address: SocketAddr, port: u16) -> SocketAddr {
+fn with_port(mut address: SocketAddr, port: u16) -> SocketAddr {
     address.set_port(port);
     address
 }
 
-fn is_silence(error: &io::Error) -> bool {
+fn is_inconclusive(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::TimedOut | io::ErrorKind::HostUnreachable)
 }
 
-fn refused(error: &io::Error, address: SocketAddr) -> Result<Reply, ProbeError> {
+fn classify_error(error: &io::Error, address: SocketAddr) -> Result<Reply, ProbeError> {
     match ProbeError::io(error, Phase::Connecting, address.ip()) {
-        ProbeError::Failed { reason, .. } => Ok(Reply::Refused(reason)),
+        ProbeError::Failed { reason, .. } => Ok(Reply::Unreachable(reason)),
         missed @ ProbeError::Missed { .. } => Err(missed),
     }
 }

@@ -18,13 +18,13 @@ use client::{
     timings::{Timings, millis, put},
 };
 use futures_util::future::BoxFuture;
-use kit::{CheckKind, Declared, Finding, Probe, Prober, Shared, conclude};
+use kit::{CheckContext, CheckKind, Probe, ProbeResult, Prober, Shared, conclude};
 use model::{Metrics, Outcome, Severity, spec::Origin};
 use tokio::time::Instant;
 
-use self::series::Series;
+use self::series::PingStats;
 
-use echo::Echoes;
+use echo::EchoSockets;
 
 pub use self::declared::IcmpCheck;
 
@@ -32,81 +32,92 @@ pub use self::declared::IcmpCheck;
 pub const KIND: CheckKind = CheckKind::of::<Icmp>();
 
 /// Default WARNING threshold for packet loss. One lost packet of three is not worth reporting.
-const USUAL_LOSS_PERCENT: f64 = 50.0;
+const DEFAULT_WARNING_LOSS_PERCENT: f64 = 50.0;
 
 /// Builds ICMP probes, which share their sockets.
 struct Icmp {
     shared: Arc<Shared>,
-    echoes: Arc<Echoes>,
+    sockets: Arc<EchoSockets>,
 }
 
 impl Prober for Icmp {
     type Check = IcmpCheck;
 
     fn new(shared: Arc<Shared>) -> Self {
-        Self { shared, echoes: Arc::new(Echoes::new()) }
+        Self { shared, sockets: Arc::new(EchoSockets::new()) }
     }
 
-    fn probe(&self, check: IcmpCheck, declared: Declared<'_>) -> Result<Arc<dyn Probe>, String> {
-        let has_limits = declared.spec.policy.thresholds.contains_key("loss_percent");
-        let both = (Arc::clone(&self.shared), Arc::clone(&self.echoes));
-        Ok(Arc::new(IcmpProbe::new(both, &check, declared.origin, has_limits)))
+    fn probe(
+        &self,
+        check: IcmpCheck,
+        check_context: CheckContext<'_>,
+    ) -> Result<Arc<dyn Probe>, String> {
+        let has_thresholds = check_context.spec.policy.thresholds.contains_key("loss_percent");
+        let both = (Arc::clone(&self.shared), Arc::clone(&self.sockets));
+        Ok(Arc::new(IcmpProbe::new(both, &check, check_context.origin, has_thresholds)))
     }
 }
 
 /// The probe of one ICMP check.
 struct IcmpProbe {
     shared: Arc<Shared>,
-    echoes: Arc<Echoes>,
-    declared: Origin,
+    sockets: Arc<EchoSockets>,
+    origin: Origin,
     /// The port is 0, since ICMP has none.
     endpoint: Endpoint,
     count: u16,
-    tolerance: Tolerance,
+    loss_limit: LossLimit,
 }
 
 /// The packet loss that counts as a failure, in percent.
 #[derive(Debug, Clone, Copy, PartialEq)]
-enum Tolerance {
+enum LossLimit {
     /// CRITICAL above the check's `max_loss_percent`.
-    Declared(f64),
+    Configured(f64),
     /// CRITICAL at total loss, WARNING above this value. Networks lose packets, and a host that replies is not down.
-    Usual(f64),
+    Default(f64),
     /// CRITICAL at total loss. The resource's thresholds handle partial loss.
     ByThresholds,
 }
 
 impl IcmpProbe {
-    /// Builds the probe. `has_limits` is true if the resource has thresholds on packet loss.
+    /// Builds the probe. `has_thresholds` is true if the resource has thresholds on packet loss.
     fn new(
-        (shared, echoes): (Arc<Shared>, Arc<Echoes>),
+        (shared, sockets): (Arc<Shared>, Arc<EchoSockets>),
         check: &IcmpCheck,
-        declared: Origin,
-        has_limits: bool,
+        check_context: Origin,
+        has_thresholds: bool,
     ) -> Self {
-        let tolerance = match (check.max_loss_percent, has_limits) {
-            (Some(most), _) => Tolerance::Declared(most),
-            (None, false) => Tolerance::Usual(USUAL_LOSS_PERCENT),
-            (None, true) => Tolerance::ByThresholds,
+        let loss_limit = match (check.max_loss_percent, has_thresholds) {
+            (Some(max), _) => LossLimit::Configured(max),
+            (None, false) => LossLimit::Default(DEFAULT_WARNING_LOSS_PERCENT),
+            (None, true) => LossLimit::ByThresholds,
         };
         let endpoint = Endpoint { host: Host::parse(&check.host), port: 0 };
-        Self { shared, echoes, declared, endpoint, count: check.count.max(1), tolerance }
+        Self {
+            shared,
+            sockets,
+            origin: check_context,
+            endpoint,
+            count: check.count.max(1),
+            loss_limit,
+        }
     }
 
-    async fn examine(&self, budget: Budget, metrics: &mut Metrics) -> Result<Outcome, ProbeError> {
+    async fn execute(&self, budget: Budget, metrics: &mut Metrics) -> Result<Outcome, ProbeError> {
         let mut timings = Timings::default();
-        let dialer = self.shared.client.dialer(self.declared);
+        let dialer = self.shared.client.dialer(self.origin);
         let found = dialer.peers(&self.endpoint, budget, &mut timings).await;
         timings.record(metrics);
         let mut found = found?;
-        let mut fault = None;
+        let mut error = None;
         while let Some(address) = found.next().await {
-            match self.try_address(address, budget.share(found.left() + 1), metrics).await {
+            match self.try_address(address, budget.share(found.remaining() + 1), metrics).await {
                 Ok(verdict) => return verdict,
-                Err(later) => fault = Some(ProbeError::last_of(fault, later)),
+                Err(later) => error = Some(ProbeError::last_of(error, later)),
             }
         }
-        Err(found.exhausted(fault))
+        Err(found.exhausted(error))
     }
 
     /// Returns the outcome for an address that replied at least once. An outer error means that the next address should
@@ -117,52 +128,52 @@ impl IcmpProbe {
         budget: Budget,
         metrics: &mut Metrics,
     ) -> Result<Result<Outcome, ProbeError>, ProbeError> {
-        let client = match self.echoes.client(address.ip()) {
+        let client = match self.sockets.client(address.ip()) {
             Ok(client) => client,
             Err(error) if error.kind() == std::io::ErrorKind::PermissionDenied => {
-                let series = fallback::ask(
-                    self.shared.client.dialer(self.declared),
+                let ping_stats = fallback::tcp_ping(
+                    self.shared.client.dialer(self.origin),
                     address,
                     self.count,
                     budget,
                 )
                 .await?;
-                record(&series, metrics);
+                record(&ping_stats, metrics);
                 let message = "responded over tcp, icmp is not permitted".to_owned();
-                return self.verdict(&series, address, Outcome::Passed { message });
+                return self.verdict(&ping_stats, address, Outcome::Passed { message });
             }
             Err(error) => {
                 return Err(ProbeError::io(&error, Phase::Connecting, address.ip()));
             }
         };
-        let series = self.echoes.ask(&client, address, self.count, budget).await?;
-        record(&series, metrics);
-        self.verdict(&series, address, Outcome::passed())
+        let ping_stats = self.sockets.ping(&client, address, self.count, budget).await?;
+        record(&ping_stats, metrics);
+        self.verdict(&ping_stats, address, Outcome::passed())
     }
 
     /// Moves on to the next address only after total loss; otherwise that address would hide partial loss.
     fn verdict(
         &self,
-        series: &Series,
+        ping_stats: &PingStats,
         address: SocketAddr,
         passed: Outcome,
     ) -> Result<Result<Outcome, ProbeError>, ProbeError> {
-        let verdict = self.judge(series, address).map(|()| passed);
-        if series.answered() > 0 { Ok(verdict) } else { verdict.map(Ok) }
+        let verdict = self.check_loss(ping_stats, address).map(|()| passed);
+        if ping_stats.received() > 0 { Ok(verdict) } else { verdict.map(Ok) }
     }
 
-    fn judge(&self, series: &Series, address: SocketAddr) -> Result<(), ProbeError> {
-        let Some(severity) = self.tolerance.exceeded_by(series.loss_percent()) else {
+    fn check_loss(&self, ping_stats: &PingStats, address: SocketAddr) -> Result<(), ProbeError> {
+        let Some(severity) = self.loss_limit.exceeded_by(ping_stats.loss_percent()) else {
             return Ok(());
         };
-        if let Some(fault) = &series.own_fault {
+        if let Some(error) = &ping_stats.local_error {
             // The lost packets may have been dropped on this host too.
-            return Err(fault.clone());
+            return Err(error.clone());
         }
         let count = self.count;
         let plural = if count == 1 { "" } else { "s" };
         let address = address.ip();
-        let reason = match (&series.refusal, series.answered()) {
+        let reason = match (&ping_stats.unreachable_reason, ping_stats.received()) {
             (Some(refusal), 0) => refusal.clone(),
             (None, 0) => format!("no reply to {count} echo request{plural} ({address})"),
             (_, answered) => {
@@ -174,34 +185,34 @@ impl IcmpProbe {
     }
 }
 
-impl Tolerance {
+impl LossLimit {
     fn exceeded_by(self, loss: f64) -> Option<Severity> {
         match self {
-            Self::Declared(most) => (loss > most).then_some(Severity::Critical),
-            Self::Usual(_) | Self::ByThresholds if loss >= 100.0 => Some(Severity::Critical),
-            Self::Usual(most) => (loss > most).then_some(Severity::Warning),
+            Self::Configured(max) => (loss > max).then_some(Severity::Critical),
+            Self::Default(_) | Self::ByThresholds if loss >= 100.0 => Some(Severity::Critical),
+            Self::Default(max) => (loss > max).then_some(Severity::Warning),
             Self::ByThresholds => None,
         }
     }
 }
 
 impl Probe for IcmpProbe {
-    fn run(&self, deadline: Instant) -> BoxFuture<'_, Finding> {
+    fn run(&self, deadline: Instant) -> BoxFuture<'_, ProbeResult> {
         Box::pin(async move {
             let mut metrics = Metrics::default();
-            let result = self.examine(Budget::until(deadline), &mut metrics).await;
+            let result = self.execute(Budget::until(deadline), &mut metrics).await;
             conclude(result, metrics)
         })
     }
 }
 
-fn record(series: &Series, metrics: &mut Metrics) {
-    put(metrics, "loss_percent", series.loss_percent());
-    if let Some((average, longest)) = series.round_trips() {
+fn record(ping_stats: &PingStats, metrics: &mut Metrics) {
+    put(metrics, "loss_percent", ping_stats.loss_percent());
+    if let Some((average, longest)) = ping_stats.round_trips() {
         put(metrics, "rtt_avg_ms", millis(average));
         put(metrics, "rtt_max_ms", millis(longest));
     }
-    if let Some(jitter) = series.jitter() {
+    if let Some(jitter) = ping_stats.jitter() {
         put(metrics, "jitter_ms", millis(jitter));
     }
 }

@@ -16,20 +16,20 @@ pub(super) enum Reply {
     /// No reply arrived.
     Lost,
     /// The request failed with this error, such as "host unreachable".
-    Refused(String),
+    Unreachable(String),
 }
 
 /// The results of all requests.
-pub(super) struct Series {
+pub(super) struct PingStats {
     pub(super) sent: u16,
     /// Round-trip times, in request order.
     pub(super) times: Vec<Duration>,
-    pub(super) refusal: Option<String>,
+    pub(super) unreachable_reason: Option<String>,
     /// A local error because of which a request was not sent, or may not have been.
-    pub(super) own_fault: Option<ProbeError>,
+    pub(super) local_error: Option<ProbeError>,
 }
 
-impl Series {
+impl PingStats {
     /// Sends the requests evenly spaced over at most half of the budget; each times out with the budget. Requests that
     /// fail with a local error are not counted.
     pub(super) async fn run<R>(requests: Vec<R>, budget: Budget) -> Result<Self, ProbeError>
@@ -37,7 +37,7 @@ impl Series {
         R: Future<Output = Result<Reply, ProbeError>>,
     {
         let sent = u16::try_from(requests.len()).unwrap_or(u16::MAX);
-        let spacing = SPACING.min(budget.left() / (2 * u32::from(sent.max(1))));
+        let spacing = SPACING.min(budget.remaining() / (2 * u32::from(sent.max(1))));
         let start = Instant::now();
         let mut waiting: FuturesUnordered<_> = (0_u32..)
             .zip(requests)
@@ -46,7 +46,8 @@ impl Series {
                 (number, request.await)
             })
             .collect();
-        let mut series = Self { sent, times: Vec::new(), refusal: None, own_fault: None };
+        let mut ping_stats =
+            Self { sent, times: Vec::new(), unreachable_reason: None, local_error: None };
         let mut times = BTreeMap::new();
         while let Some((number, reply)) = waiting.next().await {
             match reply {
@@ -54,28 +55,28 @@ impl Series {
                     times.insert(number, time);
                 }
                 Ok(Reply::Lost) => {}
-                Ok(Reply::Refused(reason)) => series.refusal = Some(reason),
-                Err(fault) => {
-                    series.sent -= 1;
-                    series.own_fault = Some(fault);
+                Ok(Reply::Unreachable(reason)) => ping_stats.unreachable_reason = Some(reason),
+                Err(error) => {
+                    ping_stats.sent -= 1;
+                    ping_stats.local_error = Some(error);
                 }
             }
         }
-        series.times = times.into_values().collect();
-        match &series.own_fault {
-            Some(fault) if series.times.is_empty() => Err(fault.clone()),
-            _ => Ok(series),
+        ping_stats.times = times.into_values().collect();
+        match &ping_stats.local_error {
+            Some(error) if ping_stats.times.is_empty() => Err(error.clone()),
+            _ => Ok(ping_stats),
         }
     }
 
     /// Returns the number of replies.
-    pub(super) fn answered(&self) -> usize {
+    pub(super) fn received(&self) -> usize {
         self.times.len()
     }
 
     /// Returns the packet loss, from 0 to 100.
     pub(super) fn loss_percent(&self) -> f64 {
-        let answered = u16::try_from(self.answered()).unwrap_or(self.sent);
+        let answered = u16::try_from(self.received()).unwrap_or(self.sent);
         let lost = self.sent.saturating_sub(answered);
         100.0 * f64::from(lost) / f64::from(self.sent.max(1))
     }
@@ -84,7 +85,7 @@ impl Series {
     pub(super) fn round_trips(&self) -> Option<(Duration, Duration)> {
         let longest = *self.times.iter().max()?;
         let total: Duration = self.times.iter().sum();
-        Some((total / u32::try_from(self.answered()).unwrap_or(u32::MAX), longest))
+        Some((total / u32::try_from(self.received()).unwrap_or(u32::MAX), longest))
     }
 
     /// Returns the mean difference between consecutive round-trip times, or `None` with fewer than two replies.

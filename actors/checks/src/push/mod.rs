@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use kit::{CheckKind, Declared, Idle, Probe, Prober, Shared};
+use kit::{CheckContext, CheckKind, Idle, Probe, Prober, Shared};
 use model::{
     Millis, Miss,
-    check::Runs,
-    kind::{Check, Key, Metric, Takes},
+    check::RunsOn,
+    kind::{Check, Key, Metric, ValueType},
     spec::MAX_TTL,
 };
 use serde::Deserialize;
@@ -22,14 +22,14 @@ impl Check for PushCheck {
     const ABOUT: &'static str = "Nothing is probed: results are reported over the API.";
     const KEYS: &'static [Key] = &[Key::new(
         "ttl",
-        Takes::Span(Millis::from_secs(1), MAX_TTL),
+        ValueType::Duration(Millis::from_secs(1), MAX_TTL),
         "UNKNOWN if no report arrives for this long; 1s to 366d.",
     )
     .required()];
     const METRICS: Option<&'static [Metric]> = None;
 
-    fn runs(&self) -> Runs {
-        Runs::Reported(self.ttl)
+    fn runs(&self) -> RunsOn {
+        RunsOn::Reported(self.ttl)
     }
 }
 
@@ -46,7 +46,11 @@ impl Prober for Push {
         Self
     }
 
-    fn probe(&self, _check: PushCheck, _declared: Declared<'_>) -> Result<Arc<dyn Probe>, String> {
+    fn probe(
+        &self,
+        _check: PushCheck,
+        _declared: CheckContext<'_>,
+    ) -> Result<Arc<dyn Probe>, String> {
         let detail = "results of this resource are pushed through the API".to_owned();
         Ok(Arc::new(Idle { reason: Miss::NoReport, detail }))
     }

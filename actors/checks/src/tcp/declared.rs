@@ -2,11 +2,11 @@
 
 use client::timings;
 use kit::{host_names, keys};
-use model::kind::{Check, Findings, Key, Metric, Takes};
+use model::kind::{Check, Key, KeyProblems, Metric, ValueType};
 use serde::Deserialize;
 
 /// Maximum size of `send`, in bytes.
-const MOST_SENT: usize = 64 * 1024;
+const MAX_SEND_BYTES: usize = 64 * 1024;
 
 /// See [`Check::ABOUT`].
 #[derive(Deserialize)]
@@ -21,17 +21,17 @@ impl Check for TcpCheck {
     const ABOUT: &'static str = "A TCP connection, optionally with text to send and to expect.";
     const KEYS: &'static [Key] = &[
         keys::ADDRESS,
-        Key::new("send", Takes::Body(MOST_SENT), "Text to send."),
+        Key::new("send", ValueType::Body(MAX_SEND_BYTES), "Text to send."),
         Key::new(
             "expect",
-            Takes::Body(1_000),
+            ValueType::Body(1_000),
             "Text that the response must contain; without `send`, the server's greeting.",
         ),
     ];
     const METRICS: Option<&'static [Metric]> =
         Some(&[timings::DURATION, timings::RESOLVE, timings::CONNECT, timings::FIRST_BYTE]);
 
-    fn concerns(&self, found: &mut Findings) {
+    fn warnings(&self, found: &mut KeyProblems) {
         host_names::address(&self.address, found);
     }
 }

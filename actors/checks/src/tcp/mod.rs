@@ -12,7 +12,7 @@ use client::{
     timings::{Timings, millis, put},
 };
 use futures_util::future::BoxFuture;
-use kit::{CheckKind, Declared, Finding, Probe, Prober, Shared, conclude};
+use kit::{CheckContext, CheckKind, Probe, ProbeResult, Prober, Shared, conclude};
 use model::{Metrics, Outcome, spec::Origin};
 use regex::bytes::Regex;
 use tokio::{
@@ -36,20 +36,24 @@ impl Prober for Tcp {
         Self(shared)
     }
 
-    fn probe(&self, check: TcpCheck, declared: Declared<'_>) -> Result<Arc<dyn Probe>, String> {
-        Ok(Arc::new(TcpProbe::new(Arc::clone(&self.0), check, declared.origin)?))
+    fn probe(
+        &self,
+        check: TcpCheck,
+        check_context: CheckContext<'_>,
+    ) -> Result<Arc<dyn Probe>, String> {
+        Ok(Arc::new(TcpProbe::new(Arc::clone(&self.0), check, check_context.origin)?))
     }
 }
 
 /// The expected text must occur within this many bytes.
-const MAX_ANSWER: usize = 64 * 1024;
+const MAX_RESPONSE_BYTES: usize = 64 * 1024;
 /// Maximum bytes of an unexpected response in a failure reason.
-const SHOWN: usize = 60;
+const MAX_QUOTED_BYTES: usize = 60;
 
 /// The probe of one TCP check.
 struct TcpProbe {
     shared: Arc<Shared>,
-    declared: Origin,
+    origin: Origin,
     endpoint: Endpoint,
     send: Option<String>,
     expect: Option<Expected>,
@@ -62,35 +66,35 @@ struct Expected {
 
 impl TcpProbe {
     /// Builds the probe, or returns why the check is invalid.
-    fn new(shared: Arc<Shared>, check: TcpCheck, declared: Origin) -> Result<Self, String> {
+    fn new(shared: Arc<Shared>, check: TcpCheck, check_context: Origin) -> Result<Self, String> {
         let endpoint = Endpoint::parse(&check.address)
             .ok_or_else(|| format!("{:?} is not host:port", check.address))?;
         let expect = check.expect.as_deref().filter(|text| !text.is_empty());
         let expect = expect.map(Expected::new).transpose()?;
-        Ok(Self { shared, declared, endpoint, send: check.send, expect })
+        Ok(Self { shared, origin: check_context, endpoint, send: check.send, expect })
     }
 
-    async fn examine(&self, budget: Budget, timings: &mut Timings) -> Result<Outcome, ProbeError> {
-        let dialer = self.shared.client.dialer(self.declared);
+    async fn execute(&self, budget: Budget, timings: &mut Timings) -> Result<Outcome, ProbeError> {
+        let dialer = self.shared.client.dialer(self.origin);
         let (mut stream, peer) = dialer.dial(&self.endpoint, budget, timings).await?;
-        let mut answer = Vec::new();
-        let talk = self.talk(&mut stream, peer, &mut answer, timings);
-        let result = budget.run(talk, || ProbeError::timed_out(Phase::Waiting, peer)).await;
+        let mut response = Vec::new();
+        let exchange = self.exchange(&mut stream, peer, &mut response, timings);
+        let result = budget.run(exchange, || ProbeError::timed_out(Phase::Waiting, peer)).await;
         self.shared.client.close_gracefully(stream);
         match (result, &self.expect) {
-            (Err(fault), Some(expected)) if fault.is_failure() && !answer.is_empty() => {
-                Err(expected.lacking(&answer))
+            (Err(error), Some(expected)) if error.is_failure() && !response.is_empty() => {
+                Err(expected.mismatch(&response))
             }
             (result, _) => result.map(|()| Outcome::passed()),
         }
     }
 
-    /// Sends and matches the configured text. `answer` holds the bytes received, even on error.
-    async fn talk(
+    /// Sends and matches the configured text. `response` holds the bytes received, even on error.
+    async fn exchange(
         &self,
         stream: &mut TcpStream,
         peer: SocketAddr,
-        answer: &mut Vec<u8>,
+        response: &mut Vec<u8>,
         timings: &mut Timings,
     ) -> Result<(), ProbeError> {
         let broken = |error| ProbeError::io(&error, Phase::Waiting, peer);
@@ -100,26 +104,28 @@ impl TcpProbe {
         let Some(expected) = &self.expect else {
             return Ok(());
         };
-        let asked = Instant::now();
-        while !expected.finder.is_match(answer) {
-            answer.reserve(4_096);
-            if answer.len() >= MAX_ANSWER || stream.read_buf(answer).await.map_err(broken)? == 0 {
-                return Err(expected.lacking(answer));
+        let sent_at = Instant::now();
+        while !expected.finder.is_match(response) {
+            response.reserve(4_096);
+            if response.len() >= MAX_RESPONSE_BYTES
+                || stream.read_buf(response).await.map_err(broken)? == 0
+            {
+                return Err(expected.mismatch(response));
             }
-            timings.first_byte.get_or_insert_with(|| asked.elapsed());
+            timings.first_byte.get_or_insert_with(|| sent_at.elapsed());
         }
         Ok(())
     }
 }
 
 impl Probe for TcpProbe {
-    fn run(&self, deadline: Instant) -> BoxFuture<'_, Finding> {
+    fn run(&self, deadline: Instant) -> BoxFuture<'_, ProbeResult> {
         Box::pin(async move {
             let budget = Budget::until(deadline);
             let mut timings = Timings::default();
-            let result = self.examine(budget, &mut timings).await;
+            let result = self.execute(budget, &mut timings).await;
             let mut metrics = Metrics::default();
-            put(&mut metrics, "duration_ms", millis(budget.used()));
+            put(&mut metrics, "duration_ms", millis(budget.elapsed()));
             timings.record(&mut metrics);
             conclude(result, metrics)
         })
@@ -132,23 +138,29 @@ impl Expected {
         Ok(Self { text: text.to_owned(), finder })
     }
 
-    fn lacking(&self, answer: &[u8]) -> ProbeError {
-        if answer.is_empty() {
-            return ProbeError::failed(format!("the response does not contain {:?}: it is empty", self.text));
+    fn mismatch(&self, response: &[u8]) -> ProbeError {
+        if response.is_empty() {
+            return ProbeError::failed(format!(
+                "the response does not contain {:?}: it is empty",
+                self.text
+            ));
         }
-        let shown = shown(&answer[..answer.len().min(SHOWN)]);
-        ProbeError::failed(format!("the response does not contain {:?}: it begins with {shown}", self.text))
+        let quoted = quote(&response[..response.len().min(MAX_QUOTED_BYTES)]);
+        ProbeError::failed(format!(
+            "the response does not contain {:?}: it begins with {quoted}",
+            self.text
+        ))
     }
 }
 
 /// Quotes a response, escaping control characters and invalid UTF-8.
-fn shown(answer: &[u8]) -> String {
-    match std::str::from_utf8(answer) {
+fn quote(response: &[u8]) -> String {
+    match std::str::from_utf8(response) {
         Ok(text) => format!("{text:?}"),
         // The response was cut in the middle of a character.
         Err(error) if error.error_len().is_none() && error.valid_up_to() > 0 => {
-            shown(&answer[..error.valid_up_to()])
+            quote(&response[..error.valid_up_to()])
         }
-        Err(_) => format!("\"{}\"", answer.escape_ascii()),
+        Err(_) => format!("\"{}\"", response.escape_ascii()),
     }
 }

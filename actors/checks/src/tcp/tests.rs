@@ -4,37 +4,38 @@ use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::testing::{
-    BRIEF, answering, assert_passed, find, find_within, metric, probes, reason, refusing, serve,
+    BRIEF, assert_passed, closed_port, metric, probes, reason, run_check, run_check_within, serve,
+    serve_response,
 };
 
 #[tokio::test]
 async fn an_open_port_passes_and_its_times_are_measured() {
     let address = serve(|stream| async { drop(stream) }).await;
-    let finding = find(json!({"tcp": {"address": address.to_string()}})).await;
-    assert_passed(&finding);
-    assert!(metric(&finding, "connect_ms").is_some_and(|ms| ms > 0.0));
-    assert!(metric(&finding, "duration_ms") >= metric(&finding, "connect_ms"));
-    assert_eq!(metric(&finding, "resolve_ms"), None, "an address is not resolved");
+    let result = run_check(json!({"tcp": {"address": address.to_string()}})).await;
+    assert_passed(&result);
+    assert!(metric(&result, "connect_ms").is_some_and(|ms| ms > 0.0));
+    assert!(metric(&result, "duration_ms") >= metric(&result, "connect_ms"));
+    assert_eq!(metric(&result, "resolve_ms"), None, "an address is not resolved");
 }
 
 #[tokio::test]
 async fn a_closed_port_is_refused() {
-    let address = refusing().await;
-    let finding = find(json!({"tcp": {"address": address.to_string()}})).await;
-    assert_eq!(reason(finding), format!("connection refused by {address}"));
+    let address = closed_port().await;
+    let result = run_check(json!({"tcp": {"address": address.to_string()}})).await;
+    assert_eq!(reason(result), format!("connection refused by {address}"));
 }
 
 #[tokio::test]
 async fn a_name_is_resolved_and_all_of_its_addresses_are_tried() {
     let address = serve(|stream| async { drop(stream) }).await;
     let port = address.port();
-    let finding = find(json!({"tcp": {"address": format!("localhost:{port}")}})).await;
-    assert_passed(&finding);
-    assert!(metric(&finding, "resolve_ms").is_some());
+    let result = run_check(json!({"tcp": {"address": format!("localhost:{port}")}})).await;
+    assert_passed(&result);
+    assert!(metric(&result, "resolve_ms").is_some());
 }
 
 #[tokio::test]
-async fn what_is_expected_may_come_in_pieces_and_after_something_was_sent() {
+async fn expected_text_may_arrive_in_chunks_after_send() {
     let address = serve(|mut stream| async move {
         let mut asked = [0; 4];
         stream.read_exact(&mut asked).await.expect("the probe sends four bytes");
@@ -48,19 +49,22 @@ async fn what_is_expected_may_come_in_pieces_and_after_something_was_sent() {
     })
     .await;
     let tcp = json!({"address": address.to_string(), "send": "PING", "expect": "PONG"});
-    assert_passed(&find(json!({"tcp": tcp})).await);
+    assert_passed(&run_check(json!({"tcp": tcp})).await);
 }
 
 #[tokio::test]
-async fn another_answer_than_expected_is_shown() {
-    let address = answering("-ERR\r\nunknown\r\n").await;
+async fn unexpected_response_is_quoted() {
+    let address = serve_response("-ERR\r\nunknown\r\n").await;
     let tcp = json!({"address": address.to_string(), "send": "x\r\n\r\n", "expect": "PONG"});
-    let reason = reason(find(json!({"tcp": tcp})).await);
-    assert_eq!(reason, r#"the response does not contain "PONG": it begins with "-ERR\r\nunknown\r\n""#);
+    let reason = reason(run_check(json!({"tcp": tcp})).await);
+    assert_eq!(
+        reason,
+        r#"the response does not contain "PONG": it begins with "-ERR\r\nunknown\r\n""#
+    );
 }
 
 #[tokio::test]
-async fn an_unexpected_greeting_is_shown_although_the_server_stays_and_waits() {
+async fn unexpected_greeting_is_quoted_while_the_connection_stays_open() {
     for (greeting, shown) in [
         (&b"554 5.3.2 no service here\r\n"[..], r#""554 5.3.2 no service here\r\n""#),
         (b"\x1b[2Jcaf\xc3\xa9", r#""\u{1b}[2Jcafé""#),
@@ -75,36 +79,45 @@ async fn an_unexpected_greeting_is_shown_although_the_server_stays_and_waits() {
         })
         .await;
         let tcp = json!({"address": address.to_string(), "expect": "220 "});
-        let reason = reason(find_within(&probes(), json!({"tcp": tcp}), BRIEF).await);
-        assert_eq!(reason, format!(r#"the response does not contain "220 ": it begins with {shown}"#));
+        let reason = reason(run_check_within(&probes(), json!({"tcp": tcp}), BRIEF).await);
+        assert_eq!(
+            reason,
+            format!(r#"the response does not contain "220 ": it begins with {shown}"#)
+        );
     }
 }
 
 #[tokio::test]
-async fn a_server_that_greets_sees_the_connection_end_in_order() {
+async fn connection_to_a_greeting_server_closes_without_a_reset() {
     for expect in [None, Some("220 ")] {
         let (ends, mut seen) = tokio::sync::mpsc::unbounded_channel();
         let address = serve(move |mut stream| {
             let ends = ends.clone();
             async move {
                 tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-                stream.write_all(b"220-hello\r\n220 go on\r\n").await.expect("the connection is open");
+                stream
+                    .write_all(b"220-hello\r\n220 go on\r\n")
+                    .await
+                    .expect("the connection is open");
                 stream.write_all(b"250 more\r\n").await.expect("the connection is open");
                 ends.send(stream.read(&mut [0]).await.map_err(|error| error.kind())).ok();
             }
         })
         .await;
         let tcp = json!({"address": address.to_string(), "expect": expect});
-        assert_passed(&find(json!({"tcp": tcp})).await);
+        assert_passed(&run_check(json!({"tcp": tcp})).await);
         assert_eq!(seen.recv().await, Some(Ok(0)), "it ends without a reset");
     }
 }
 
 #[tokio::test]
-async fn a_server_that_closes_without_a_word_lacks_what_is_expected() {
-    let address = answering("").await;
+async fn empty_response_is_a_mismatch() {
+    let address = serve_response("").await;
     let tcp = json!({"address": address.to_string(), "send": "x\r\n\r\n", "expect": "PONG"});
-    assert_eq!(reason(find(json!({"tcp": tcp})).await), r#"the response does not contain "PONG": it is empty"#);
+    assert_eq!(
+        reason(run_check(json!({"tcp": tcp})).await),
+        r#"the response does not contain "PONG": it is empty"#
+    );
 }
 
 #[tokio::test]
@@ -116,7 +129,7 @@ async fn a_server_that_resets_is_reported_as_such() {
     .await;
     let tcp = json!({"address": address.to_string(), "send": "PING", "expect": "PONG"});
     assert_eq!(
-        reason(find(json!({"tcp": tcp})).await),
+        reason(run_check(json!({"tcp": tcp})).await),
         format!("connection reset by {address} while waiting for the response")
     );
 }
@@ -130,19 +143,22 @@ async fn a_silent_server_ends_at_the_deadline() {
     .await;
     let tcp = json!({"address": address.to_string(), "expect": "PONG"});
     assert_eq!(
-        reason(find_within(&probes(), json!({"tcp": tcp}), BRIEF).await),
+        reason(run_check_within(&probes(), json!({"tcp": tcp}), BRIEF).await),
         format!("timed out while waiting for the response ({address})")
     );
 }
 
 #[tokio::test]
-async fn a_server_that_never_stops_talking_is_cut_off() {
+async fn endless_response_is_cut_off() {
     let address =
         serve(|mut stream| async move { while stream.write_all(&[b'x'; 8_192]).await.is_ok() {} })
             .await;
     let tcp = json!({"address": address.to_string(), "expect": "PONG"});
-    let reason = reason(find(json!({"tcp": tcp})).await);
-    assert!(reason.starts_with(r#"the response does not contain "PONG": it begins with "xxxx"#), "{reason}");
+    let reason = reason(run_check(json!({"tcp": tcp})).await);
+    assert!(
+        reason.starts_with(r#"the response does not contain "PONG": it begins with "xxxx"#),
+        "{reason}"
+    );
 }
 
 #[tokio::test]
@@ -158,7 +174,7 @@ async fn a_dropped_probe_closes_its_connection() {
     })
     .await;
     let check = json!({"tcp": {"address": address.to_string(), "expect": "PONG"}});
-    let running = tokio::spawn(find(check));
+    let running = tokio::spawn(run_check(check));
     assert_eq!(seen.recv().await, Some("open"));
     running.abort();
     assert_eq!(seen.recv().await, Some("closed"));

@@ -11,49 +11,52 @@ use hickory_proto::rr::RecordType::A;
 use model::Miss;
 use serde_json::json;
 
-use self::servers::{NO_NAME, Says, server};
+use self::servers::{MockAnswer, NO_NAME, server};
 use crate::testing::{
-    BRIEF, PATIENCE, assert_passed, find_within, miss, probes_by, probes_with, reason, serve,
+    BRIEF, TEST_TIMEOUT, assert_passed, miss, probes_by, probes_with, reason, run_check_within,
+    serve,
 };
 
 #[tokio::test]
 async fn a_host_is_reached_by_the_family_that_works_although_its_answer_comes_later() {
     let target = serve(|stream| async { drop(stream) }).await;
     let server = server(|_, kind| match kind {
-        A => Says::Later(Duration::from_millis(200), Box::new(Says::V4(1))),
-        _ => Says::V6(1),
+        A => MockAnswer::Later(Duration::from_millis(200), Box::new(MockAnswer::V4(1))),
+        _ => MockAnswer::V6(1),
     })
     .await;
     let check = json!({"tcp": {"address": format!("shop.example:{}", target.port())}});
     for _ in 0..2 {
-        assert_passed(&find_within(&probes_with(&[server]), check.clone(), PATIENCE).await);
+        assert_passed(
+            &run_check_within(&probes_with(&[server]), check.clone(), TEST_TIMEOUT).await,
+        );
     }
 }
 
 #[tokio::test]
-async fn a_dns_check_looks_a_short_name_up_as_other_checks_do_or_says_that_it_does_not() {
+async fn dns_check_applies_the_search_list_or_explains_why_not() {
     let server = server(|name, kind| match (name, kind) {
-        ("db.corp.example." | "db.sub.corp.example.", A) => Says::V4(9),
+        ("db.corp.example." | "db.sub.corp.example.", A) => MockAnswer::V4(9),
         _ => NO_NAME,
     })
     .await;
     let probes = probes_by(Resolver::fixed(&[server], "", "search corp.example"));
     let check = |name: &str| json!({"dns": {"name": name, "expect": ["127.0.0.9"]}});
-    assert_passed(&find_within(&probes, check("db"), PATIENCE).await);
+    assert_passed(&run_check_within(&probes, check("db"), TEST_TIMEOUT).await);
     for (name, hint) in [
         ("gone", "; the search list was also tried"),
         // Otherwise a wildcard in a search domain would make a deleted name resolve forever.
         ("db.sub", "; the search list applies only to names with fewer dots"),
         ("db.", ""),
     ] {
-        let reason = reason(find_within(&probes, check(name), PATIENCE).await);
+        let reason = reason(run_check_within(&probes, check(name), TEST_TIMEOUT).await);
         assert_eq!(reason, format!("NXDOMAIN: {name} does not exist{hint}"));
     }
 }
 
 #[tokio::test]
 async fn a_resolver_that_is_silent_or_absent_is_a_miss_of_every_check() {
-    let silent = server(|_, _| Says::Nothing).await;
+    let silent = server(|_, _| MockAnswer::Nothing).await;
     for servers in [&[silent][..], &[]] {
         let probes = probes_with(servers);
         for check in [
@@ -61,7 +64,7 @@ async fn a_resolver_that_is_silent_or_absent_is_a_miss_of_every_check() {
             json!({"http": {"url": "http://shop.example/"}}),
             json!({"icmp": {"host": "shop.example"}}),
         ] {
-            let (why, detail) = miss(find_within(&probes, check, BRIEF).await);
+            let (why, detail) = miss(run_check_within(&probes, check, BRIEF).await);
             assert_eq!(why, Miss::Resolver);
             assert!(detail.contains("shop.example"), "{detail}");
         }
@@ -77,7 +80,7 @@ async fn a_name_that_does_not_exist_fails_every_check() {
         json!({"http": {"url": "http://gone.example/"}}),
         json!({"icmp": {"host": "gone.example"}}),
     ] {
-        let reason = reason(find_within(&probes, check, PATIENCE).await);
+        let reason = reason(run_check_within(&probes, check, TEST_TIMEOUT).await);
         assert_eq!(reason, "NXDOMAIN: gone.example does not exist");
     }
 }

@@ -2,7 +2,7 @@
 
 use client::{timings, tls::ClientCertificate};
 use kit::{host_names, keys};
-use model::kind::{Absent, Check, Findings, Key, Metric, Takes};
+use model::kind::{Absent, Check, Key, KeyProblems, Metric, ValueType};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
@@ -42,16 +42,16 @@ impl Check for TlsCheck {
         keys::ADDRESS,
         Key::new(
             "server_name",
-            Takes::Text(255),
+            ValueType::Text(255),
             "The name to send (SNI) and to verify; the host if absent.",
         ),
         keys::VERIFY,
-        Key::new("min_days", Takes::Whole(0, keys::MAX_DAYS), keys::MIN_DAYS)
+        Key::new("min_days", ValueType::Integer(0, keys::MAX_DAYS), keys::MIN_DAYS)
             .or(Absent::Filled("14")),
         keys::CA_FILE,
         Key::new(
             "starttls",
-            Takes::OneOf("protocol", PROTOCOLS),
+            ValueType::OneOf("protocol", PROTOCOLS),
             "The protocol to upgrade to TLS (STARTTLS). If absent, the connection starts with TLS.",
         ),
         keys::CLIENT_CERT_FILE,
@@ -65,17 +65,17 @@ impl Check for TlsCheck {
         timings::CERTIFICATE,
     ]);
 
-    fn refuse(document: &Map<String, Value>, found: &mut Findings) {
-        keys::refuse_lone_key(document, found);
+    fn validate(document: &Map<String, Value>, found: &mut KeyProblems) {
+        keys::validate_client_key(document, found);
     }
 
-    fn simplify(document: &mut Map<String, Value>) {
-        keys::simplify_key(document);
+    fn normalize(document: &mut Map<String, Value>) {
+        keys::normalize_client_key(document);
     }
 
-    fn concerns(&self, found: &mut Findings) {
+    fn warnings(&self, found: &mut KeyProblems) {
         host_names::address(&self.address, found);
-        keys::idle_authorities(self.verify, self.ca_file.as_deref(), found);
+        keys::warn_unused_ca_file(self.verify, self.ca_file.as_deref(), found);
         keys::server_name(self.server_name.as_deref(), found);
     }
 }

@@ -14,7 +14,7 @@ use client::{
     tls::{ClientFiles, Identity, NOT_TLS, Trust},
 };
 use futures_util::future::BoxFuture;
-use kit::{CheckKind, Declared, Finding, Probe, Prober, Shared, conclude};
+use kit::{CheckContext, CheckKind, Probe, ProbeResult, Prober, Shared, conclude};
 use model::{Metrics, Outcome, spec::Origin};
 use tokio::time::Instant;
 
@@ -35,15 +35,19 @@ impl Prober for Tls {
         Self(shared)
     }
 
-    fn probe(&self, check: TlsCheck, declared: Declared<'_>) -> Result<Arc<dyn Probe>, String> {
-        Ok(Arc::new(TlsProbe::new(Arc::clone(&self.0), &check, declared.origin)?))
+    fn probe(
+        &self,
+        check: TlsCheck,
+        check_context: CheckContext<'_>,
+    ) -> Result<Arc<dyn Probe>, String> {
+        Ok(Arc::new(TlsProbe::new(Arc::clone(&self.0), &check, check_context.origin)?))
     }
 }
 
 /// The probe of one TLS check.
 struct TlsProbe {
     shared: Arc<Shared>,
-    declared: Origin,
+    origin: Origin,
     endpoint: Endpoint,
     identity: Identity,
     trust: Trust,
@@ -54,7 +58,7 @@ struct TlsProbe {
 
 impl TlsProbe {
     /// Builds the probe, or returns why the check is invalid.
-    fn new(shared: Arc<Shared>, check: &TlsCheck, declared: Origin) -> Result<Self, String> {
+    fn new(shared: Arc<Shared>, check: &TlsCheck, check_context: Origin) -> Result<Self, String> {
         let endpoint = Endpoint::parse(&check.address)
             .ok_or_else(|| format!("{:?} is not host:port", check.address))?;
         let name = check.server_name.clone().unwrap_or_else(|| endpoint.host.to_string());
@@ -62,10 +66,19 @@ impl TlsProbe {
         let trust = shared.client.tls.trust(check.verify, check.ca_file.as_deref());
         let client = check.client_certificate().as_ref().map(ClientFiles::new);
         let (starttls, min_days) = (check.starttls, check.min_days);
-        Ok(Self { shared, declared, endpoint, identity, trust, client, starttls, min_days })
+        Ok(Self {
+            shared,
+            origin: check_context,
+            endpoint,
+            identity,
+            trust,
+            client,
+            starttls,
+            min_days,
+        })
     }
 
-    async fn examine(
+    async fn execute(
         &self,
         budget: Budget,
         timings: &mut Timings,
@@ -74,27 +87,27 @@ impl TlsProbe {
         let tls = &self.shared.client.tls;
         // Load credentials first, so that an unreadable file causes no connection to the target.
         let credentials = tls.credentials(&self.trust, self.client.as_ref(), budget).await?;
-        let dialer = self.shared.client.dialer(self.declared);
+        let dialer = self.shared.client.dialer(self.origin);
         let (mut stream, peer) = dialer.dial(&self.endpoint, budget, timings).await?;
         if let Some(protocol) = self.starttls {
-            starttls::ask(protocol, &mut stream, peer, budget).await?;
+            starttls::negotiate(protocol, &mut stream, peer, budget).await?;
         }
-        let who = (&self.identity, &credentials);
-        let handshake = tls.handshake((stream, peer), who, &[], budget, timings).await;
-        let session = handshake.map_err(|fault| self.hinted(fault))?;
-        put(metrics, "duration_ms", millis(budget.used()));
+        let tls_settings = (&self.identity, &credentials);
+        let handshake = tls.handshake((stream, peer), tls_settings, &[], budget, timings).await;
+        let session = handshake.map_err(|error| self.with_starttls_hint(error))?;
+        put(metrics, "duration_ms", millis(budget.elapsed()));
         let (expiry, verdict) = session.verify(&credentials, &self.identity);
         if let Some(expiry) = &expiry {
             put(metrics, "certificate_expiry_days", expiry.days_left());
         }
-        let closed = session.close_if_let_in(budget).await;
+        let closed = session.close_checking_client_auth(budget).await;
         verdict.and(closed)?;
         Ok(expiry.map_or_else(Outcome::passed, |expiry| expiry.verdict(self.min_days)))
     }
 
     /// Suggests `starttls`: a server that starts in plain text responds to a handshake with its greeting.
-    fn hinted(&self, fault: ProbeError) -> ProbeError {
-        match fault {
+    fn with_starttls_hint(&self, error: ProbeError) -> ProbeError {
+        match error {
             ProbeError::Failed { severity, reason }
                 if self.starttls.is_none() && reason == NOT_TLS =>
             {
@@ -107,14 +120,14 @@ impl TlsProbe {
 }
 
 impl Probe for TlsProbe {
-    fn run(&self, deadline: Instant) -> BoxFuture<'_, Finding> {
+    fn run(&self, deadline: Instant) -> BoxFuture<'_, ProbeResult> {
         Box::pin(async move {
             let budget = Budget::until(deadline);
             let mut timings = Timings::default();
             let mut metrics = Metrics::default();
-            let result = self.examine(budget, &mut timings, &mut metrics).await;
+            let result = self.execute(budget, &mut timings, &mut metrics).await;
             if !metrics.extra.contains_key("duration_ms") {
-                put(&mut metrics, "duration_ms", millis(budget.used()));
+                put(&mut metrics, "duration_ms", millis(budget.elapsed()));
             }
             timings.record(&mut metrics);
             conclude(result, metrics)

@@ -33,29 +33,29 @@ pub(super) enum StartTls {
 }
 
 /// The reason that the upgrade failed.
-enum Refusal {
+enum UpgradeError {
     /// The connection broke.
-    Broken(io::Error),
+    Io(io::Error),
     /// The server rejected the upgrade or violated the protocol.
-    Said(String),
+    Protocol(String),
 }
 
-impl From<io::Error> for Refusal {
+impl From<io::Error> for UpgradeError {
     fn from(error: io::Error) -> Self {
-        Self::Broken(error)
+        Self::Io(error)
     }
 }
 
 /// Runs the protocol up to the start of the TLS handshake.
-pub(super) async fn ask(
+pub(super) async fn negotiate(
     protocol: StartTls,
     stream: &mut TcpStream,
     peer: SocketAddr,
     budget: Budget,
 ) -> Result<(), ProbeError> {
     let name = name(protocol);
-    let asking = async {
-        let asked = match protocol {
+    let negotiation = async {
+        let result = match protocol {
             StartTls::Smtp => lines::smtp(stream).await,
             StartTls::Imap => lines::imap(stream).await,
             StartTls::Pop3 => lines::pop3(stream).await,
@@ -63,9 +63,9 @@ pub(super) async fn ask(
             StartTls::Postgresql => binary::postgresql(stream).await,
             StartTls::Mysql => binary::mysql(stream).await,
         };
-        asked.map_err(|refusal| match refusal {
-            Refusal::Broken(error) => ProbeError::io(&error, Phase::Waiting, peer),
-            Refusal::Said(why) => ProbeError::failed(format!("STARTTLS: {why}")),
+        result.map_err(|failure| match failure {
+            UpgradeError::Io(error) => ProbeError::io(&error, Phase::Waiting, peer),
+            UpgradeError::Protocol(why) => ProbeError::failed(format!("STARTTLS: {why}")),
         })
     };
     let late = || {
@@ -73,7 +73,7 @@ pub(super) async fn ask(
             "timed out before TLS: no response in {name}; if the port starts with TLS, leave out starttls ({peer})"
         ))
     };
-    budget.run(asking, late).await
+    budget.run(negotiation, late).await
 }
 
 fn name(protocol: StartTls) -> &'static str {

@@ -2,7 +2,7 @@
 
 use std::{net::SocketAddr, path::Path};
 
-use kit::Finding;
+use kit::ProbeResult;
 use model::{Miss, Outcome, Severity, spec::Origin};
 use serde_json::{Value, json};
 use tokio::{
@@ -11,9 +11,9 @@ use tokio::{
 };
 
 use crate::testing::{
-    BRIEF, PATIENCE, assert_passed,
-    certificates::{Authority, Issued, acceptor, self_signed, serve_tls, serve_tls_as},
-    find, find_within, metric, miss, probes, reason, serve, spec,
+    BRIEF, TEST_TIMEOUT, assert_passed,
+    certificates::{Issued, TestCa, acceptor, self_signed, serve_tls, serve_tls_as},
+    metric, miss, probes, reason, run_check, run_check_within, serve, spec,
 };
 
 const GOOD: [(i32, u8, u8); 2] = [(2020, 1, 1), (2100, 1, 1)];
@@ -31,58 +31,59 @@ fn check(address: SocketAddr, ca_file: &Path) -> Value {
         "address": address.to_string(), "server_name": "shop.example", "ca_file": ca_file}})
 }
 
-async fn find_for(name: &str, days: [(i32, u8, u8); 2]) -> Finding {
-    let authority = Authority::new();
-    let file = authority.file();
-    let address = server(authority.issue(name, days)).await;
-    find(check(address, file.path())).await
+async fn find_for(name: &str, days: [(i32, u8, u8); 2]) -> ProbeResult {
+    let test_ca = TestCa::new();
+    let file = test_ca.file();
+    let address = server(test_ca.issue(name, days)).await;
+    run_check(check(address, file.path())).await
 }
 
 #[tokio::test]
 async fn a_good_certificate_passes_and_its_days_are_counted() {
-    let finding = find_for("shop.example", GOOD).await;
-    assert_passed(&finding);
-    assert!(metric(&finding, "certificate_expiry_days").is_some_and(|days| days > 20_000.0));
-    assert!(metric(&finding, "tls_ms").is_some_and(|ms| ms > 0.0));
+    let result = find_for("shop.example", GOOD).await;
+    assert_passed(&result);
+    assert!(metric(&result, "certificate_expiry_days").is_some_and(|days| days > 20_000.0));
+    assert!(metric(&result, "tls_ms").is_some_and(|ms| ms > 0.0));
 }
 
 #[tokio::test]
 async fn a_certificate_of_another_name_is_named() {
-    let finding = find_for("other.example", GOOD).await;
+    let result = find_for("other.example", GOOD).await;
     let expected = "TLS: certificate is for other.example, not for shop.example";
-    assert_eq!(reason(finding), expected);
+    assert_eq!(reason(result), expected);
 }
 
 #[tokio::test]
-async fn unverified_a_certificate_may_be_anybodys_and_its_days_still_count() {
+async fn without_verify_any_certificate_passes_but_expiry_still_counts() {
     for (days, soon) in [(300, false), (7, true)] {
-        let address = server(Authority::new().issue_for_days("other.example", days)).await;
-        let finding = find(json!({"tls": {"address": address.to_string(), "verify": false}})).await;
-        assert!(metric(&finding, "certificate_expiry_days").is_some_and(|left| left > 5.0));
+        let address = server(TestCa::new().issue_for_days("other.example", days)).await;
+        let result =
+            run_check(json!({"tls": {"address": address.to_string(), "verify": false}})).await;
+        assert!(metric(&result, "certificate_expiry_days").is_some_and(|left| left > 5.0));
         if soon {
-            assert!(reason(finding).starts_with("certificate expires in 6 days"));
+            assert!(reason(result).starts_with("certificate expires in 6 days"));
         } else {
-            assert_passed(&finding);
+            assert_passed(&result);
         }
     }
 }
 
 #[tokio::test]
 async fn an_expired_certificate_is_dated_and_its_days_are_still_counted() {
-    let finding = find_for("shop.example", [(2020, 1, 1), (2026, 1, 1)]).await;
-    assert!(metric(&finding, "certificate_expiry_days").is_some_and(|days| days < 0.0));
-    assert_eq!(reason(finding), "TLS: certificate expired on 2026-01-01");
+    let result = find_for("shop.example", [(2020, 1, 1), (2026, 1, 1)]).await;
+    assert!(metric(&result, "certificate_expiry_days").is_some_and(|days| days < 0.0));
+    assert_eq!(reason(result), "TLS: certificate expired on 2026-01-01");
 }
 
 #[tokio::test]
 async fn a_certificate_of_the_future_is_dated() {
-    let finding = find_for("shop.example", [(2099, 2, 3), (2100, 1, 1)]).await;
-    assert_eq!(reason(finding), "TLS: certificate is not valid before 2099-02-03");
+    let result = find_for("shop.example", [(2099, 2, 3), (2100, 1, 1)]).await;
+    assert_eq!(reason(result), "TLS: certificate is not valid before 2099-02-03");
 }
 
 #[tokio::test]
-async fn an_authority_that_nobody_trusts_is_unknown() {
-    let file = Authority::new().file();
+async fn untrusted_issuer_is_reported() {
+    let file = TestCa::new().file();
     for (stranger, expected) in [
         (
             "a stranger",
@@ -90,35 +91,35 @@ async fn an_authority_that_nobody_trusts_is_unknown() {
         ),
         ("a test's authority", "TLS: certificate is not signed by the issuer that it names"),
     ] {
-        let address = server(Authority::named(stranger).issue("shop.example", GOOD)).await;
-        let found = reason(find(check(address, file.path())).await);
+        let address = server(TestCa::named(stranger).issue("shop.example", GOOD)).await;
+        let found = reason(run_check(check(address, file.path())).await);
         assert!(found.starts_with(expected), "{found}");
     }
 }
 
 #[tokio::test]
-async fn a_certificate_that_has_signed_itself_is_trusted_where_the_file_names_it() {
+async fn self_signed_certificate_is_trusted_if_in_ca_file() {
     for (name, wrong) in [("shop.example", None), ("other.example", Some("is for other.example"))] {
         let (issued, file) = self_signed(name);
-        let finding = find(check(server(issued).await, file.path())).await;
+        let result = run_check(check(server(issued).await, file.path())).await;
         match wrong {
-            None => assert_passed(&finding),
-            Some(wrong) => assert!(reason(finding).contains(wrong)),
+            None => assert_passed(&result),
+            Some(wrong) => assert!(reason(result).contains(wrong)),
         }
     }
     let (stranger, _) = self_signed("shop.example");
     let (_, file) = self_signed("shop.example");
-    let found = reason(find(check(server(stranger).await, file.path())).await);
+    let found = reason(run_check(check(server(stranger).await, file.path())).await);
     assert!(found.starts_with("TLS: certificate is self-signed"), "{found}");
 }
 
 #[tokio::test]
 async fn a_certificate_that_ends_soon_is_a_warning() {
-    let authority = Authority::new();
-    let file = authority.file();
-    let address = server(authority.issue_for_days("shop.example", 7)).await;
-    let Finding::Concluded { outcome: Outcome::Failed { severity, reason }, .. } =
-        find(check(address, file.path())).await
+    let test_ca = TestCa::new();
+    let file = test_ca.file();
+    let address = server(test_ca.issue_for_days("shop.example", 7)).await;
+    let ProbeResult::Concluded { outcome: Outcome::Failed { severity, reason }, .. } =
+        run_check(check(address, file.path())).await
     else {
         panic!("7 days are fewer than 14");
     };
@@ -128,19 +129,19 @@ async fn a_certificate_that_ends_soon_is_a_warning() {
 
 #[tokio::test]
 async fn a_certificate_file_that_appears_later_counts_from_then_on() {
-    let authority = Authority::new();
-    let address = server(authority.issue("shop.example", GOOD)).await;
+    let test_ca = TestCa::new();
+    let address = server(test_ca.issue("shop.example", GOOD)).await;
     let directory = tempfile::tempdir().expect("a temporary directory");
     let path = directory.path().join("ca.pem");
     let probes = probes();
     let probe = probes.build(&spec(&check(address, &path)), Origin::Config);
-    let deadline = || Instant::now() + PATIENCE;
+    let deadline = || Instant::now() + TEST_TIMEOUT;
     let (why, detail) = miss(probe.run(deadline()).await);
     assert_eq!(why, Miss::Secret);
     assert!(detail.starts_with("cannot read ") && detail.contains("ca.pem"), "{detail}");
     std::fs::write(&path, "no certificate").expect("it can be written");
     assert_eq!(miss(probe.run(deadline()).await).0, Miss::Secret);
-    std::fs::copy(authority.file().path(), &path).expect("it can be written");
+    std::fs::copy(test_ca.file().path(), &path).expect("it can be written");
     assert_passed(&probe.run(deadline()).await);
 }
 
@@ -152,9 +153,9 @@ async fn a_server_that_does_not_speak_tls_is_named_as_such() {
         std::future::pending::<()>().await;
     })
     .await;
-    let authority = Authority::new();
-    let file = authority.file();
-    let found = reason(find(check(address, file.path())).await);
+    let test_ca = TestCa::new();
+    let file = test_ca.file();
+    let found = reason(run_check(check(address, file.path())).await);
     assert!(
         found.starts_with("TLS: the response is not TLS; ") && found.contains("starttls"),
         "{found}"
@@ -162,16 +163,16 @@ async fn a_server_that_does_not_speak_tls_is_named_as_such() {
 }
 
 #[tokio::test]
-async fn a_handshake_that_is_never_answered_ends_at_the_deadline() {
+async fn handshake_without_a_response_times_out() {
     let address = serve(|stream| async move {
         std::future::pending::<()>().await;
         drop(stream);
     })
     .await;
-    let authority = Authority::new();
-    let file = authority.file();
-    let finding = find_within(&probes(), check(address, file.path()), BRIEF).await;
-    assert_eq!(reason(finding), format!("timed out in the TLS handshake ({address})"));
+    let test_ca = TestCa::new();
+    let file = test_ca.file();
+    let result = run_check_within(&probes(), check(address, file.path()), BRIEF).await;
+    assert_eq!(reason(result), format!("timed out in the TLS handshake ({address})"));
 }
 
 #[tokio::test]
@@ -182,20 +183,20 @@ async fn a_server_that_hangs_up_in_the_handshake_is_named_as_such() {
         tokio::io::copy(&mut stream, &mut tokio::io::sink()).await.ok();
     })
     .await;
-    let authority = Authority::new();
-    let file = authority.file();
-    let reason = reason(find(check(address, file.path())).await);
+    let test_ca = TestCa::new();
+    let file = test_ca.file();
+    let reason = reason(run_check(check(address, file.path())).await);
     assert_eq!(reason, format!("connection closed by {address} in the TLS handshake"));
 }
 
 /// Returns the failure reason, or an empty string, for a chain whose leaf is valid for 300 days.
-async fn verdict_on(root: &Authority, middle: &[&Authority]) -> String {
+async fn verdict_on(root: &TestCa, middle: &[&TestCa]) -> String {
     let issuer = middle.first().unwrap_or(&root);
     let leaf = issuer.issue_for_days("shop.example", 300);
-    let chain = middle.iter().fold(leaf, |chain, authority| chain.with(authority));
+    let chain = middle.iter().fold(leaf, |chain, test_ca| chain.with(test_ca));
     let (address, file) = (server(chain).await, root.file());
-    match find(check(address, file.path())).await {
-        Finding::Concluded { outcome: Outcome::Failed { reason, .. }, .. } => reason,
+    match run_check(check(address, file.path())).await {
+        ProbeResult::Concluded { outcome: Outcome::Failed { reason, .. }, .. } => reason,
         passed => {
             assert_passed(&passed);
             String::new()
@@ -204,32 +205,32 @@ async fn verdict_on(root: &Authority, middle: &[&Authority]) -> String {
 }
 
 #[tokio::test]
-async fn the_first_certificate_of_the_chain_that_ends_counts_and_is_named() {
-    let root = Authority::new();
+async fn earliest_expiry_in_the_chain_is_reported() {
+    let root = TestCa::new();
     let brief = verdict_on(&root, &[&root.intermediate("middle", 3)]).await;
     assert!(brief.starts_with("certificate of the issuer \"middle\" expires in 2 days"), "{brief}");
-    let root = Authority::root_for_days("old root", 3);
+    let root = TestCa::root_for_days("old root", 3);
     let brief = verdict_on(&root, &[&root.intermediate("middle", 900)]).await;
     assert!(brief.starts_with("certificate of the issuer \"old root\" expires in 2 d"), "{brief}");
-    let root = Authority::new();
+    let root = TestCa::new();
     let ended = verdict_on(&root, &[&root.intermediate("middle", 0)]).await;
     assert!(ended.contains("certificate of the issuer \"middle\" expired on "), "{ended}");
 }
 
 #[tokio::test]
-async fn a_certificate_that_nobody_needs_any_more_does_not_count() {
-    let (root, former) = (Authority::named("new root"), Authority::named("former root"));
+async fn expiry_of_an_unneeded_cross_certificate_is_ignored() {
+    let (root, former) = (TestCa::named("new root"), TestCa::named("former root"));
     let middle = root.intermediate("middle", 900);
     // A new root cross-signed by an older one that browsers no longer need.
-    let crossed = root.vouched_for_by("new root", &former, 3);
+    let crossed = root.cross_signed_by("new root", &former, 3);
     assert_eq!(verdict_on(&root, &[&middle, &crossed]).await, "");
 }
 
 #[tokio::test]
 async fn a_chain_without_its_intermediate_is_called_incomplete() {
-    let root = Authority::new();
+    let root = TestCa::new();
     let leaf = root.intermediate("middle", 900).issue("shop.example", GOOD);
-    let found = reason(find(check(server(leaf).await, root.file().path())).await);
+    let found = reason(run_check(check(server(leaf).await, root.file().path())).await);
     assert!(found.contains("\"middle\"") && found.contains("chain is incomplete"), "{found}");
 }
 
@@ -237,32 +238,32 @@ async fn a_chain_without_its_intermediate_is_called_incomplete() {
 const ODD: [&str; 3] = ["of an old version", "critical extension", "signed with SHA-1"];
 
 #[tokio::test]
-async fn a_certificate_of_a_form_that_clients_refuse_is_taken_where_the_file_names_it() {
+async fn nonstandard_certificate_is_accepted_if_in_ca_file() {
     let pem = include_str!("tests/odd.pem");
-    let (named, others) =
-        (tempfile::NamedTempFile::new().expect("a file"), Authority::new().file());
+    let (named, others) = (tempfile::NamedTempFile::new().expect("a file"), TestCa::new().file());
     std::fs::write(named.path(), pem).expect("it can be written");
     for (which, wrong) in ODD.into_iter().enumerate() {
         let address = server(Issued::of_file(pem, which)).await;
-        let finding = find(check(address, named.path())).await;
-        assert_passed(&finding);
-        assert!(metric(&finding, "certificate_expiry_days").is_some_and(|days| days > 30_000.0));
-        let finding = find(check(address, others.path())).await;
-        assert!(metric(&finding, "certificate_expiry_days").is_some_and(|days| days > 30_000.0));
-        let found = reason(finding);
+        let result = run_check(check(address, named.path())).await;
+        assert_passed(&result);
+        assert!(metric(&result, "certificate_expiry_days").is_some_and(|days| days > 30_000.0));
+        let result = run_check(check(address, others.path())).await;
+        assert!(metric(&result, "certificate_expiry_days").is_some_and(|days| days > 30_000.0));
+        let found = reason(result);
         assert!(found.contains(wrong) || found.contains("self-signed"), "{found}");
         let url = format!("https://{address}/");
-        let unjudged = find(json!({"http": {"url": url, "verify": false, "status": [500]}})).await;
-        assert!(metric(&unjudged, "tls_ms").is_some(), "the handshake succeeds: {unjudged:?}");
-        assert!(metric(&unjudged, "certificate_expiry_days").is_some_and(|days| days > 30_000.0));
+        let unverified =
+            run_check(json!({"http": {"url": url, "verify": false, "status": [500]}})).await;
+        assert!(metric(&unverified, "tls_ms").is_some(), "the handshake succeeds: {unverified:?}");
+        assert!(metric(&unverified, "certificate_expiry_days").is_some_and(|days| days > 30_000.0));
     }
 }
 
 #[tokio::test]
-async fn a_server_that_lets_in_only_who_it_knows_is_shown_a_certificate() {
-    let authority = Authority::new();
-    let file = authority.file();
-    let rules = acceptor(authority.issue("shop.example", GOOD), Some(&authority), &[]);
+async fn client_certificate_is_presented_to_a_server_that_requires_one() {
+    let test_ca = TestCa::new();
+    let file = test_ca.file();
+    let rules = acceptor(test_ca.issue("shop.example", GOOD), Some(&test_ca), &[]);
     let address = serve_tls_as(rules, |mut session| async move {
         session.read_u8().await.ok();
         session.shutdown().await.ok();
@@ -273,13 +274,13 @@ async fn a_server_that_lets_in_only_who_it_knows_is_shown_a_certificate() {
         check["tls"]["client_cert_file"] = json!(client.path());
         check
     };
-    let known = authority.issue("a monitor", GOOD).file();
-    assert_passed(&find(with(&known)).await);
-    let unknown = Authority::named("a stranger").issue("a monitor", GOOD).file();
-    let found = reason(find(with(&unknown)).await);
+    let known = test_ca.issue("a monitor", GOOD).file();
+    assert_passed(&run_check(with(&known)).await);
+    let unknown = TestCa::named("a stranger").issue("a monitor", GOOD).file();
+    let found = reason(run_check(with(&unknown)).await);
     assert!(found.starts_with("TLS: the server rejected the client certificate"), "{found}");
     std::fs::write(known.path(), "nothing").expect("it can be written");
-    let (why, detail) = miss(find(with(&known)).await);
+    let (why, detail) = miss(run_check(with(&known)).await);
     assert_eq!(why, Miss::Secret);
     assert!(detail.ends_with("contains no PEM certificate"), "{detail}");
 }

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use uuid::Uuid;
 
 use super::{
-    Told,
+    EventStamp,
     gap::{GAP_TYPE, gap_id},
 };
 
@@ -47,7 +47,7 @@ impl Attributes<'_> {
     /// checks the event id, which derives from the cluster id: `source` has only the cluster's name, which a newly
     /// bootstrapped cluster may share.
     #[must_use]
-    pub fn place(&self, cluster: &ClusterIdentity) -> Option<(ShardId, Offset)> {
+    pub fn position(&self, cluster: &ClusterIdentity) -> Option<(ShardId, Offset)> {
         if self.clusterincarnation != cluster.incarnation.to_string() {
             return None;
         }
@@ -58,9 +58,9 @@ impl Attributes<'_> {
 
     /// Returns the event's identity, or `None` for a gap.
     #[must_use]
-    pub fn told(&self) -> Option<Told> {
+    pub fn stamp(&self) -> Option<EventStamp> {
         let (id, time) = (self.id.parse().ok()?, WallTime::parse_rfc3339(&self.time)?);
-        (!self.is_gap()).then_some(Told { id, time })
+        (!self.is_gap()).then_some(EventStamp { id, time })
     }
 
     /// Returns true if this is a gap, which stands for deleted events.

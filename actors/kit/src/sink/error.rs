@@ -20,7 +20,7 @@ pub enum SinkError {
     },
     /// The sink is misconfigured; retrying alone does not help.
     #[error("{place} cannot be a sink: {problem}; {remedy}")]
-    Unfit {
+    Misconfigured {
         /// The address or topic.
         place: String,
         /// The problem.
@@ -38,13 +38,13 @@ pub enum SinkError {
     NotEvents(PathBuf),
     /// An auxiliary file of the sink belongs to another program and is left untouched.
     #[error("{0} was not created by a sink; choose another path for the sink, or move it away")]
-    NotOurs(PathBuf),
+    ForeignFile(PathBuf),
     /// The path is an untrusted symlink, whose creator would control which file is written.
     #[error(
         "{0} is a symlink created by another user in a directory that others can write to; set the sink's path \
          to the file itself"
     )]
-    PlantedLink(PathBuf),
+    UntrustedSymlink(PathBuf),
     /// The sink is closed permanently.
     #[error("sink {0} is closed")]
     Closed(String),
@@ -52,7 +52,7 @@ pub enum SinkError {
 
 impl From<client::tls::TlsFilesError> for SinkError {
     fn from(error: client::tls::TlsFilesError) -> Self {
-        Self::Unfit { place: error.place, problem: error.problem, remedy: error.remedy }
+        Self::Misconfigured { place: error.place, problem: error.problem, remedy: error.remedy }
     }
 }
 

@@ -7,7 +7,7 @@ use futures_util::future::{BoxFuture, FutureExt, ready};
 use model::{
     decode::Problems,
     event::ClusterIdentity,
-    kind::{Context, Findings, Key, Refuse, document, schema::of_keys},
+    kind::{Context, Key, KeyProblems, ValidateFn, document, schema::of_keys},
 };
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
@@ -24,20 +24,23 @@ pub trait DeclaredSink: DeserializeOwned + Send + 'static {
     const KEYS: &'static [Key];
 
     /// Rejects combinations of keys that conflict. A key whose own value was rejected is `null`.
-    fn refuse(document: &Map<String, Value>, found: &mut Findings) {
+    fn validate(document: &Map<String, Value>, found: &mut KeyProblems) {
         let _ = (document, found);
     }
 
     /// Returns the key and the reason if this sink conflicts with another one.
-    fn clash(&self, other: &Self) -> Option<(&'static str, &'static str)>;
+    fn conflict(&self, other: &Self) -> Option<(&'static str, &'static str)>;
 
     /// Opens the sink.
-    fn open(self, opening: Opening) -> BoxFuture<'static, Result<Arc<dyn EventSink>, SinkError>>;
+    fn open(
+        self,
+        context: SinkContext,
+    ) -> BoxFuture<'static, Result<Arc<dyn EventSink>, SinkError>>;
 }
 
 /// The context in which a sink is opened.
 #[derive(Clone)]
-pub struct Opening {
+pub struct SinkContext {
     /// The sink's name.
     pub name: String,
     /// The cluster whose events the sink receives.
@@ -48,7 +51,7 @@ pub struct Opening {
     pub client: Arc<Client>,
 }
 
-type Opened = BoxFuture<'static, Result<Arc<dyn EventSink>, SinkError>>;
+type OpenFuture = BoxFuture<'static, Result<Arc<dyn EventSink>, SinkError>>;
 
 /// An entry in the list of sink kinds in a build.
 #[derive(Clone, Copy)]
@@ -59,9 +62,9 @@ pub struct SinkKind {
     pub about: &'static str,
     /// The configuration keys.
     pub keys: &'static [Key],
-    refuse: Refuse,
-    clash: fn(&Value, &Value) -> Option<(&'static str, &'static str)>,
-    open: fn(&Value, Opening) -> Opened,
+    validate: ValidateFn,
+    conflict: fn(&Value, &Value) -> Option<(&'static str, &'static str)>,
+    open: fn(&Value, SinkContext) -> OpenFuture,
 }
 
 impl SinkKind {
@@ -72,14 +75,14 @@ impl SinkKind {
             name: S::NAME,
             about: S::ABOUT,
             keys: S::KEYS,
-            refuse: S::refuse,
-            clash: |one, other| typed::<S>(one).ok()?.clash(&typed(other).ok()?),
-            open: |document, opening| match typed::<S>(document) {
-                Ok(declared) => declared.open(opening),
+            validate: S::validate,
+            conflict: |one, other| typed::<S>(one).ok()?.conflict(&typed(other).ok()?),
+            open: |document, context| match typed::<S>(document) {
+                Ok(declared) => declared.open(context),
                 Err(error) => {
-                    let (place, problem) = (opening.name, error.to_string());
+                    let (place, problem) = (context.name, error.to_string());
                     let remedy = "run the version that wrote the configuration";
-                    ready(Err(SinkError::Unfit { place, problem, remedy })).boxed()
+                    ready(Err(SinkError::Misconfigured { place, problem, remedy })).boxed()
                 }
             },
         }
@@ -93,7 +96,7 @@ impl SinkKind {
         at: (&Value, &str),
         problems: &Problems,
     ) -> Option<Value> {
-        document(self.keys, self.refuse, context, at, problems)
+        document(self.keys, self.validate, context, at, problems)
     }
 
     /// Returns the JSON Schema of the configuration.
@@ -104,8 +107,8 @@ impl SinkKind {
 
     /// Returns the key and the reason if two sinks of this kind conflict.
     #[must_use]
-    pub fn clash(&self, one: &Value, other: &Value) -> Option<(&'static str, &'static str)> {
-        (self.clash)(one, other)
+    pub fn conflict(&self, one: &Value, other: &Value) -> Option<(&'static str, &'static str)> {
+        (self.conflict)(one, other)
     }
 
     /// Opens a sink from its decoded configuration.
@@ -116,9 +119,9 @@ impl SinkKind {
     pub async fn open(
         &self,
         document: &Value,
-        opening: Opening,
+        context: SinkContext,
     ) -> Result<Arc<dyn EventSink>, SinkError> {
-        (self.open)(document, opening).await
+        (self.open)(document, context).await
     }
 }
 

@@ -36,7 +36,7 @@ pub enum SubscriptionChange {
 pub enum SubscriptionError {
     /// No subscription has this name.
     #[error("there is no subscription {0}; see `bellwether subscriptions list`")]
-    NoSuch(String),
+    NotFound(String),
     /// The operation conflicts with the subscription's current state.
     #[error("{name}: {problem}; {remedy}")]
     Conflict {

@@ -11,9 +11,9 @@ use model::{ShardId, event::ClusterIdentity};
 use tracing::warn;
 
 use super::{
+    foreign_files::{is_event_file, rename_no_replace},
     journal::sync_directory,
-    neighbours::{is_events, move_to_free},
-    rotated::Rotated,
+    rotated::RotatedFile,
     scan::{Scan, Tails},
 };
 
@@ -28,12 +28,12 @@ pub(super) struct Archive {
 
 impl Archive {
     pub(super) fn open(path: &Path) -> io::Result<Self> {
-        let unread = Rotated::beside(path)?.iter().map(Rotated::path).collect();
+        let unread = RotatedFile::list(path)?.iter().map(RotatedFile::path).collect();
         Ok(Self { path: path.to_owned(), unread, tails: Tails::new() })
     }
 
     /// Returns a shard's tail if it is known without scanning.
-    pub(super) fn known(&self, shard: ShardId) -> Option<Tail> {
+    pub(super) fn cached_tail(&self, shard: ShardId) -> Option<Tail> {
         self.tails.get(&shard).copied()
     }
 
@@ -43,7 +43,7 @@ impl Archive {
     }
 
     /// Records the tails found in a scanned file.
-    pub(super) fn learn(&mut self, path: &Path, tails: Tails) {
+    pub(super) fn record_scan(&mut self, path: &Path, tails: Tails) {
         if self.unread.pop_if(|unread| unread == path).is_some() {
             for (shard, tail) in tails {
                 self.tails.entry(shard).or_insert(tail);
@@ -52,25 +52,25 @@ impl Archive {
     }
 
     /// Rotates the current file and deletes the oldest rotated files beyond `keep`.
-    pub(super) fn take(&mut self, tails: &Tails, keep: usize) -> io::Result<()> {
-        let files = Rotated::beside(&self.path)?;
+    pub(super) fn rotate(&mut self, tails: &Tails, keep: usize) -> io::Result<()> {
+        let files = RotatedFile::list(&self.path)?;
         let number = files.last().map_or(1, |last| last.number.saturating_add(1));
-        let next = Rotated { number, of: self.path.clone() };
+        let next = RotatedFile { number, active_file: self.path.clone() };
         // Record the tails first: the rename may take effect even if it reports an error.
         self.tails.extend(tails);
-        move_to_free(&self.path, &next.path())?;
+        rename_no_replace(&self.path, &next.path())?;
         sync_directory(&self.path)?;
         // A matching name alone does not prove that a sink wrote the file.
         let ours: Vec<PathBuf> =
-            files.iter().map(Rotated::path).filter(|path| is_events(path)).collect();
+            files.iter().map(RotatedFile::path).filter(|path| is_event_file(path)).collect();
         let excess = (ours.len() + 1).saturating_sub(keep.max(1));
         for oldest in ours.iter().take(excess) {
-            self.forget(oldest);
+            self.delete(oldest);
         }
         Ok(())
     }
 
-    fn forget(&mut self, path: &Path) {
+    fn delete(&mut self, path: &Path) {
         self.unread.retain(|unread| unread != path);
         if let Err(error) = fs::remove_file(path) {
             warn!(path = %path.display(), %error, "could not remove an old event file");

@@ -3,14 +3,14 @@
 use std::{path::PathBuf, sync::Arc};
 
 use futures_util::future::{BoxFuture, FutureExt};
-use kit::sink::{DeclaredSink, EventSink, Opening, SinkError};
-use model::kind::{Absent, Holds, Key, Takes};
+use kit::sink::{DeclaredSink, EventSink, SinkContext, SinkError};
+use model::kind::{Absent, FileContent, Key, ValueType};
 use serde::Deserialize;
 
 use crate::{FileSettings, FileSink};
 
 /// Minimum of `rotate_bytes`.
-const LEAST: u64 = 64 * 1024;
+const MIN_ROTATE_BYTES: u64 = 64 * 1024;
 
 /// See [`DeclaredSink::ABOUT`].
 #[derive(Deserialize)]
@@ -26,29 +26,32 @@ impl DeclaredSink for DeclaredFile {
     const KEYS: &'static [Key] = &[
         Key::new(
             "path",
-            Takes::File(Holds::Output),
+            ValueType::File(FileContent::Output),
             "The file; a relative path is relative to the configuration file.",
         )
         .required(),
         Key::new(
             "rotate_bytes",
-            Takes::Size(LEAST, 1 << 40),
+            ValueType::Size(MIN_ROTATE_BYTES, 1 << 40),
             "The size in bytes at which the file is rotated.",
         )
         .or(Absent::Filled("134217728")),
-        Key::new("keep", Takes::Whole(1, 10_000), "Number of rotated files to keep.")
+        Key::new("keep", ValueType::Integer(1, 10_000), "Number of rotated files to keep.")
             .or(Absent::Filled("8")),
     ];
 
-    fn clash(&self, other: &Self) -> Option<(&'static str, &'static str)> {
+    fn conflict(&self, other: &Self) -> Option<(&'static str, &'static str)> {
         (self.path == other.path).then_some(("path", "another sink writes to this file"))
     }
 
-    fn open(self, opening: Opening) -> BoxFuture<'static, Result<Arc<dyn EventSink>, SinkError>> {
+    fn open(
+        self,
+        context: SinkContext,
+    ) -> BoxFuture<'static, Result<Arc<dyn EventSink>, SinkError>> {
         let Self { path, rotate_bytes, keep } = self;
-        let settings = FileSettings { name: opening.name, path, rotate_bytes, keep };
+        let settings = FileSettings { name: context.name, path, rotate_bytes, keep };
         async {
-            Ok(Arc::new(FileSink::open(settings, opening.cluster).await?) as Arc<dyn EventSink>)
+            Ok(Arc::new(FileSink::open(settings, context.cluster).await?) as Arc<dyn EventSink>)
         }
         .boxed()
     }
@@ -61,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_not_said_is_as_usual() {
+    fn key_defaults_match_the_settings_defaults() {
         let usual = FileSettings::new("file", "events.jsonl");
         let default = |name: &str| {
             DeclaredFile::KEYS.iter().find(|key| key.name == name).and_then(Key::default)

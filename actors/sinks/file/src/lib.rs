@@ -7,12 +7,12 @@ mod archive;
 mod boot;
 mod connection;
 mod declared;
+mod disk;
+mod foreign_files;
 mod journal;
 mod line;
 mod lock;
-mod medium;
-mod neighbours;
-mod opening;
+mod open_timeout;
 mod rotated;
 mod scan;
 mod store;
@@ -23,7 +23,7 @@ mod tests;
 
 use std::{io, path::PathBuf, sync::Arc};
 
-use client::file_threads::OF_SINKS;
+use client::file_threads::SINK_FILE_THREADS;
 use futures_util::future::{BoxFuture, FutureExt, ready};
 use kit::sink::{Batch, Connection, EventSink, SinkError, SinkKind, Tail};
 use model::{Offset, ShardId, event::ClusterIdentity};
@@ -36,13 +36,13 @@ use tokio::{
 use self::{
     archive::tails_of,
     connection::FileConnection,
+    disk::{Disk, SystemDisk},
     line::encode,
-    medium::{Medium, System},
-    opening::in_time,
-    store::{Found, Store},
+    open_timeout::with_timeout,
+    store::{Store, TailLookup},
     writer::{Append, Request},
 };
-pub use self::{declared::DeclaredFile, rotated::Rotated};
+pub use self::{declared::DeclaredFile, rotated::RotatedFile};
 
 /// The `file` sink kind.
 pub const KIND: SinkKind = SinkKind::of::<DeclaredFile>();
@@ -75,7 +75,7 @@ pub struct FileSink {
     cluster: ClusterIdentity,
     queue: Mutex<Option<mpsc::Sender<Request>>>,
     /// Held while scanning rotated files.
-    looking: tokio::sync::Mutex<()>,
+    scan_lock: tokio::sync::Mutex<()>,
     ended: watch::Receiver<()>,
 }
 
@@ -87,72 +87,74 @@ impl FileSink {
     /// Another sink uses the file, it contains something else, it is not writable, or opening timed out.
     pub async fn open(settings: FileSettings, cluster: ClusterIdentity) -> Result<Self, SinkError> {
         let file = settings.clone();
-        in_time(&file, Self::open_on(settings, cluster, Arc::new(System))).await
+        with_timeout(&file, Self::open_on(settings, cluster, Arc::new(SystemDisk))).await
     }
 
     async fn open_on(
         settings: FileSettings,
         cluster: ClusterIdentity,
-        medium: Arc<dyn Medium>,
+        disk: Arc<dyn Disk>,
     ) -> Result<Self, SinkError> {
         let (name, path) = (settings.name.clone(), settings.path.clone());
-        let (place, identity) = (path.display().to_string(), cluster.clone());
-        let opened = spawn_blocking(move || Store::open(settings, identity, medium)).await;
+        let (sink_dir, identity) = (path.display().to_string(), cluster.clone());
+        let opened = spawn_blocking(move || Store::open(settings, identity, disk)).await;
         let store = opened.unwrap_or_else(|_| Err(SinkError::Closed(name.clone())))?;
         let started = writer::start(store);
         let (queue, ended) = started.map_err(|error| SinkError::io(&path, &error))?;
-        let (queue, looking) = (Mutex::new(Some(queue)), tokio::sync::Mutex::default());
-        Ok(Self { name, place, cluster, queue, looking, ended })
+        let (queue, scan_lock) = (Mutex::new(Some(queue)), tokio::sync::Mutex::default());
+        Ok(Self { name, place: sink_dir, cluster, queue, scan_lock, ended })
     }
 
     /// Returns the last event of a shard in the file or its rotated files.
     async fn tail(&self, shard: ShardId) -> Result<Option<Tail>, SinkError> {
-        let mut turn = None;
+        let mut guard = None;
         loop {
-            let asked = self.ask(|answer| Request::Tail { shard, answer }).await?;
-            match self.answered(asked.await)? {
-                Found::Tail(tail) => return Ok(tail),
+            let receiver = self.call(|reply| Request::Tail { shard, answer: reply }).await?;
+            match self.unwrap_reply(receiver.await)? {
+                TailLookup::Tail(tail) => return Ok(tail),
                 // Check again: the previous holder of the lock may have found the tail.
-                Found::PerhapsIn(_) if turn.is_none() => turn = Some(self.looking.lock().await),
-                Found::PerhapsIn(path) => self.look_into(path).await?,
+                TailLookup::NeedsScan(_) if guard.is_none() => {
+                    guard = Some(self.scan_lock.lock().await);
+                }
+                TailLookup::NeedsScan(path) => self.scan_rotated(path).await?,
             }
         }
     }
 
-    async fn look_into(&self, path: PathBuf) -> Result<(), SinkError> {
+    async fn scan_rotated(&self, path: PathBuf) -> Result<(), SinkError> {
         let (cluster, file, name) =
             (self.cluster.clone(), path.clone(), path.display().to_string());
-        let read = OF_SINKS.run(&name, move || tails_of(&file, &cluster)).await;
+        let read = SINK_FILE_THREADS.run(&name, move || tails_of(&file, &cluster)).await;
         let tails = read.map_err(io::Error::other).flatten();
         let tails = tails.map_err(|error| SinkError::io(&path, &error))?;
-        self.tell(Request::Learn { path, tails }).await
+        self.enqueue(Request::RecordScan { path, tails }).await
     }
 
     /// Queues a batch for the writer.
-    async fn hand_over(&self, batch: &Batch) -> Result<Answered<Offset>, SinkError> {
+    async fn enqueue_batch(&self, batch: &Batch) -> Result<ReplyReceiver<Offset>, SinkError> {
         let (shard, lines) = (batch.shard, encode(batch, &self.cluster));
-        self.ask(|answer| Request::Append(Append { shard, lines, answer })).await
+        self.call(|reply| Request::Append(Append { shard, lines, reply })).await
     }
 
-    async fn ask<T>(
+    async fn call<T>(
         &self,
-        request: impl FnOnce(Answer<T>) -> Request,
-    ) -> Result<Answered<T>, SinkError> {
-        let (answer, answered) = oneshot::channel();
-        self.tell(request(answer)).await?;
-        Ok(answered)
+        request: impl FnOnce(ReplySender<T>) -> Request,
+    ) -> Result<ReplyReceiver<T>, SinkError> {
+        let (reply, received) = oneshot::channel();
+        self.enqueue(request(reply)).await?;
+        Ok(received)
     }
 
-    async fn tell(&self, request: Request) -> Result<(), SinkError> {
+    async fn enqueue(&self, request: Request) -> Result<(), SinkError> {
         let queue = self.queue.lock().clone().ok_or_else(|| self.closed())?;
         queue.send(request).await.map_err(|_| self.closed())
     }
 
-    fn answered<T>(
+    fn unwrap_reply<T>(
         &self,
-        answered: Result<Result<T, SinkError>, RecvError>,
+        received: Result<Result<T, SinkError>, RecvError>,
     ) -> Result<T, SinkError> {
-        answered.unwrap_or_else(|_| Err(self.closed()))
+        received.unwrap_or_else(|_| Err(self.closed()))
     }
 
     fn closed(&self) -> SinkError {
@@ -161,8 +163,8 @@ impl FileSink {
 }
 
 /// The two ends of a reply channel from the writer thread.
-type Answer<T> = oneshot::Sender<Result<T, SinkError>>;
-type Answered<T> = oneshot::Receiver<Result<T, SinkError>>;
+type ReplySender<T> = oneshot::Sender<Result<T, SinkError>>;
+type ReplyReceiver<T> = oneshot::Receiver<Result<T, SinkError>>;
 
 impl EventSink for FileSink {
     fn name(&self) -> &str {
@@ -173,7 +175,7 @@ impl EventSink for FileSink {
         "file"
     }
 
-    fn place(&self) -> String {
+    fn destination(&self) -> String {
         self.place.clone()
     }
 

@@ -1,6 +1,6 @@
 //! Encodes events as lines and parses them back.
 
-use kit::sink::{Attributes, Batch, Tail, Told};
+use kit::sink::{Attributes, Batch, EventStamp, Tail};
 use model::{
     ShardId,
     event::{ClusterIdentity, Event},
@@ -17,11 +17,11 @@ pub(super) struct Line {
 }
 
 /// The prefix of every line that a sink writes, since keys are sorted alphabetically.
-pub(super) const BEGIN: &[u8] = b"{\"clusterid\":\"";
+pub(super) const LINE_PREFIX: &[u8] = b"{\"clusterid\":\"";
 
 /// The classification of a parsed line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Reading {
+pub(super) enum ParsedLine {
     /// An event or a gap of this incarnation of this cluster.
     Ours(ShardId, Tail),
     /// Other JSON, such as an event of another cluster or of an earlier incarnation (SEMANTICS 12).
@@ -33,12 +33,12 @@ pub(super) enum Reading {
 /// Encodes a batch, its gap first.
 pub(super) fn encode(batch: &Batch, cluster: &ClusterIdentity) -> Vec<Line> {
     let gap = batch.gap.map(|gap| {
-        let tail = Tail { offset: gap.to, told: None };
+        let tail = Tail { offset: gap.to, stamp: None };
         line(tail, &gap.to_cloudevent(batch.shard, cluster))
     });
     let event = |event: &Event| {
-        let told = Told { id: event.id(cluster), time: event.time };
-        let tail = Tail { offset: event.offset, told: Some(told) };
+        let stamp = EventStamp { id: event.id(cluster), time: event.time };
+        let tail = Tail { offset: event.offset, stamp: Some(stamp) };
         line(tail, &event.to_cloudevent(cluster))
     };
     gap.into_iter().chain(batch.events.iter().map(event)).collect()
@@ -52,13 +52,15 @@ fn line(tail: Tail, json: &Value) -> Line {
 }
 
 /// Parses a line without its newline.
-pub(super) fn read(bytes: &[u8], cluster: &ClusterIdentity) -> Reading {
+pub(super) fn read(bytes: &[u8], cluster: &ClusterIdentity) -> ParsedLine {
     if let Ok(attributes) = serde_json::from_slice::<Attributes<'_>>(bytes) {
-        let Some((shard, offset)) = attributes.place(cluster) else { return Reading::Foreign };
-        return Reading::Ours(shard, Tail { offset, told: attributes.told() });
+        let Some((shard, offset)) = attributes.position(cluster) else {
+            return ParsedLine::Foreign;
+        };
+        return ParsedLine::Ours(shard, Tail { offset, stamp: attributes.stamp() });
     }
     match serde_json::from_slice::<IgnoredAny>(bytes) {
-        Ok(_) => Reading::Foreign,
-        Err(_) => Reading::Damaged,
+        Ok(_) => ParsedLine::Foreign,
+        Err(_) => ParsedLine::Damaged,
     }
 }

@@ -11,10 +11,10 @@ use std::{
 use kit::sink::SinkError;
 use tracing::warn;
 
-use super::neighbours::no_link;
+use super::foreign_files::nofollow_flags;
 
 /// Size of a lock file. It contains a boot id, or zeros until one is recorded.
-const BYTES: usize = 8;
+const LOCK_FILE_BYTES: usize = 8;
 
 /// A lock on a separate file, held for as long as the event file may be written. A lock on the event file itself would
 /// move with it on rotation.
@@ -27,8 +27,8 @@ pub(super) struct PathLock {
 }
 
 impl PathLock {
-    pub(super) fn take(path: &Path) -> Result<Self, SinkError> {
-        let side = side_file(path);
+    pub(super) fn acquire(path: &Path) -> Result<Self, SinkError> {
+        let side = lock_path(path);
         let lock = Self::open(&side)?;
         match lock.file.try_lock() {
             Ok(()) => Ok(lock),
@@ -39,34 +39,34 @@ impl PathLock {
 
     fn open(side: &Path) -> Result<Self, SinkError> {
         if side.is_symlink() {
-            return Err(SinkError::NotOurs(side.to_owned()));
+            return Err(SinkError::ForeignFile(side.to_owned()));
         }
         let mut options = OpenOptions::new();
         // Owner only: any user who can read the file can lock it and block the sink.
-        options.read(true).write(true).mode(0o600).custom_flags(no_link());
+        options.read(true).write(true).mode(0o600).custom_flags(nofollow_flags());
         let file = match options.clone().create_new(true).open(side) {
             Ok(file) => {
                 // Mark the file as ours. A full disk is reported later, when events are written.
-                let _ = file.write_all_at(&[0; BYTES], 0);
+                let _ = file.write_all_at(&[0; LOCK_FILE_BYTES], 0);
                 return Ok(Self { file, is_ours: true });
             }
             Err(error) if error.kind() == ErrorKind::AlreadyExists => options.open(side),
             failed => failed,
         };
         let file = file.map_err(|error| SinkError::io(side, &error))?;
-        let is_ours = is_ours(&file).ok_or_else(|| SinkError::NotOurs(side.to_owned()))?;
+        let is_ours = is_ours(&file).ok_or_else(|| SinkError::ForeignFile(side.to_owned()))?;
         Ok(Self { file, is_ours })
     }
 
     /// Returns true if the machine may have lost power since the sink was last opened, or is a different machine.
     pub(super) fn is_of_another_boot(&self, boot: u64) -> bool {
-        let mut bytes = [0; BYTES];
+        let mut bytes = [0; LOCK_FILE_BYTES];
         let read = self.file.read_exact_at(&mut bytes, 0);
         read.is_err() || u64::from_be_bytes(bytes) != boot
     }
 
     /// Records the boot id. Call this after recovery from a power loss is complete.
-    pub(super) fn note(&self, boot: u64) {
+    pub(super) fn record_boot(&self, boot: u64) {
         if !self.is_ours {
             return;
         }
@@ -82,7 +82,7 @@ impl PathLock {
 /// versions overwrote the start of any existing file.
 fn is_ours(file: &File) -> Option<bool> {
     let found = file.metadata().ok().filter(std::fs::Metadata::is_file)?;
-    let mut bytes = [0; BYTES];
+    let mut bytes = [0; LOCK_FILE_BYTES];
     let has_boot = file.read_exact_at(&mut bytes, 0).is_ok() && !bytes.iter().all(is_text);
     match found.len() {
         0 => Some(false),
@@ -95,7 +95,7 @@ fn is_text(byte: &u8) -> bool {
     byte.is_ascii_graphic() || byte.is_ascii_whitespace()
 }
 
-fn side_file(path: &Path) -> PathBuf {
+fn lock_path(path: &Path) -> PathBuf {
     let mut name = OsString::from(path);
     name.push(".lock");
     name.into()

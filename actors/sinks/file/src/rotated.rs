@@ -9,14 +9,14 @@ use super::journal::directory;
 
 /// A rotated event file.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Rotated {
+pub struct RotatedFile {
     /// Its number, starting at 1.
     pub number: u64,
     /// The active file that it was rotated from.
-    pub of: PathBuf,
+    pub active_file: PathBuf,
 }
 
-impl Rotated {
+impl RotatedFile {
     /// Parses a file name. Returns `None` unless rotation would produce exactly this name.
     #[must_use]
     pub fn parse(path: &Path) -> Option<Self> {
@@ -30,7 +30,8 @@ impl Rotated {
             }
             None => (last, stem.as_os_str().to_owned()),
         };
-        let found = Self { number: number.to_str()?.parse().ok()?, of: path.with_file_name(name) };
+        let found =
+            Self { number: number.to_str()?.parse().ok()?, active_file: path.with_file_name(name) };
         (found.path() == path).then_some(found)
     }
 
@@ -39,11 +40,11 @@ impl Rotated {
     /// # Errors
     ///
     /// The directory cannot be read.
-    pub fn beside(path: &Path) -> io::Result<Vec<Self>> {
+    pub fn list(path: &Path) -> io::Result<Vec<Self>> {
         let mut found = Vec::new();
         for entry in fs::read_dir(directory(path))? {
-            let rotated = Self::parse(&path.with_file_name(entry?.file_name()));
-            found.extend(rotated.filter(|rotated| rotated.of == path));
+            let rotated_file = Self::parse(&path.with_file_name(entry?.file_name()));
+            found.extend(rotated_file.filter(|rotated_file| rotated_file.active_file == path));
         }
         found.sort();
         Ok(found)
@@ -52,13 +53,13 @@ impl Rotated {
     /// Returns the file's path.
     #[must_use]
     pub fn path(&self) -> PathBuf {
-        let mut name = self.of.file_stem().unwrap_or_default().to_owned();
+        let mut name = self.active_file.file_stem().unwrap_or_default().to_owned();
         name.push(format!(".{:06}", self.number));
-        if let Some(extension) = self.of.extension() {
+        if let Some(extension) = self.active_file.extension() {
             name.push(".");
             name.push(extension);
         }
-        self.of.with_file_name(name)
+        self.active_file.with_file_name(name)
     }
 }
 
@@ -67,9 +68,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rotated_files_are_told_by_their_number() {
+    fn rotated_files_are_recognized_by_their_number() {
         let of = |path: &str| {
-            Rotated::parse(Path::new(path)).map(|one| (one.of.display().to_string(), one.number))
+            RotatedFile::parse(Path::new(path))
+                .map(|one| (one.active_file.display().to_string(), one.number))
         };
         assert_eq!(of("n1/events.000012.jsonl"), Some(("n1/events.jsonl".to_owned(), 12)));
         assert_eq!(of("events.v2.1000012.jsonl"), Some(("events.v2.jsonl".to_owned(), 1_000_012)));

@@ -8,13 +8,13 @@ use std::{
 use kit::sink::Tail;
 use model::{ShardId, event::ClusterIdentity};
 
-use super::line::{self, BEGIN, Reading};
+use super::line::{self, LINE_PREFIX, ParsedLine};
 
 /// Maximum bytes of a line that are parsed. Event lines have a few thousand.
 const MAX_LINE: u64 = 1 << 20;
 const BUFFER: usize = 1 << 18;
 /// Unsynced data can only be this close to the end of a file, because no single write is larger; see `writer`.
-const UNSYNCED: u64 = 8 << 20;
+const MAX_UNSYNCED_BYTES: u64 = 8 << 20;
 
 /// The last event of each shard.
 pub(super) type Tails = BTreeMap<ShardId, Tail>;
@@ -24,10 +24,10 @@ pub(super) type Tails = BTreeMap<ShardId, Tail>;
 pub(super) struct Scan {
     pub(super) tails: Tails,
     /// The end of the last complete line.
-    pub(super) good: u64,
+    pub(super) valid_len: u64,
     /// The length of the file.
     pub(super) len: u64,
-    /// Number of damaged lines before `good`. They are not removed.
+    /// Number of damaged lines before `valid_len`. They are not removed.
     pub(super) damaged: u64,
     /// True if a file without any valid line looks like a torn write of a sink.
     torn_by_us: bool,
@@ -39,28 +39,33 @@ impl Scan {
     /// Scans the whole file.
     pub(super) fn of(file: impl Read, cluster: &ClusterIdentity) -> io::Result<Self> {
         let mut lines = Lines { reader: BufReader::with_capacity(BUFFER, file), inside: false };
-        let (mut scan, mut piece) = (Self::default(), Vec::new());
+        let (mut scan, mut chunk) = (Self::default(), Vec::new());
         let mut pending = 0;
-        while let Some(whole) = lines.next(&mut piece)? {
+        while let Some(whole) = lines.next(&mut chunk)? {
             if scan.len == 0 {
-                scan.torn_by_us = could_be_torn(&piece);
+                scan.torn_by_us = could_be_torn(&chunk);
             }
-            if piece.contains(&0) && scan.before_hole.is_none() {
+            if chunk.contains(&0) && scan.before_hole.is_none() {
                 scan.before_hole = Some(Box::new(scan.clone()));
             }
-            scan.len += piece.len() as u64;
-            if scan.before_hole.as_ref().is_some_and(|before| scan.len - before.len > UNSYNCED) {
+            scan.len += chunk.len() as u64;
+            if scan
+                .before_hole
+                .as_ref()
+                .is_some_and(|before| scan.len - before.len > MAX_UNSYNCED_BYTES)
+            {
                 scan.before_hole = None;
             }
-            match whole.map_or(Reading::Damaged, |length| line::read(&piece[..length], cluster)) {
-                Reading::Damaged => {
+            match whole.map_or(ParsedLine::Damaged, |length| line::read(&chunk[..length], cluster))
+            {
+                ParsedLine::Damaged => {
                     pending += 1;
                     continue;
                 }
-                Reading::Foreign => {}
-                Reading::Ours(shard, tail) => raise(&mut scan.tails, shard, tail),
+                ParsedLine::Foreign => {}
+                ParsedLine::Ours(shard, tail) => advance_tail(&mut scan.tails, shard, tail),
             }
-            scan.good = scan.len;
+            scan.valid_len = scan.len;
             scan.damaged += std::mem::take(&mut pending);
         }
         Ok(scan)
@@ -75,12 +80,12 @@ impl Scan {
 
     /// Returns true if the file belongs to another program and must not be truncated.
     pub(super) fn is_not_events(&self) -> bool {
-        self.good == 0 && self.len > 0 && !self.torn_by_us
+        self.valid_len == 0 && self.len > 0 && !self.torn_by_us
     }
 }
 
 /// Advances a shard's tail.
-pub(super) fn raise(tails: &mut Tails, shard: ShardId, tail: Tail) {
+pub(super) fn advance_tail(tails: &mut Tails, shard: ShardId, tail: Tail) {
     let last = tails.entry(shard).or_default();
     if tail.offset > last.offset {
         *last = tail;
@@ -89,12 +94,12 @@ pub(super) fn raise(tails: &mut Tails, shard: ShardId, tail: Tail) {
 
 /// Returns true if a file's first chunk could result from a crash during the first write: the start of a line, or
 /// blocks that were allocated but never written.
-fn could_be_torn(piece: &[u8]) -> bool {
-    let written = piece.iter().position(|byte| *byte == 0).unwrap_or(piece.len());
-    let (written, hole) = piece.split_at(written);
+fn could_be_torn(chunk: &[u8]) -> bool {
+    let written = chunk.iter().position(|byte| *byte == 0).unwrap_or(chunk.len());
+    let (written, hole) = chunk.split_at(written);
     // UTF-16 text has a zero in every other byte, and is not from a sink.
     let is_hole = hole.iter().take(2).all(|byte| *byte == 0);
-    let is_ours = written.starts_with(BEGIN) || BEGIN.starts_with(written);
+    let is_ours = written.starts_with(LINE_PREFIX) || LINE_PREFIX.starts_with(written);
     is_hole && is_ours && !written.ends_with(b"\n")
 }
 
@@ -108,14 +113,14 @@ struct Lines<R> {
 impl<R: Read> Lines<R> {
     /// Reads the next chunk. Returns the length of the line without its newline, or `Some(None)` if the chunk is not a
     /// complete line.
-    fn next(&mut self, piece: &mut Vec<u8>) -> io::Result<Option<Option<usize>>> {
-        piece.clear();
-        self.reader.by_ref().take(MAX_LINE).read_until(b'\n', piece)?;
-        if piece.is_empty() {
+    fn next(&mut self, chunk: &mut Vec<u8>) -> io::Result<Option<Option<usize>>> {
+        chunk.clear();
+        self.reader.by_ref().take(MAX_LINE).read_until(b'\n', chunk)?;
+        if chunk.is_empty() {
             return Ok(None);
         }
-        let ends = piece.ends_with(b"\n");
-        let whole = (ends && !self.inside).then(|| piece.len() - 1);
+        let ends = chunk.ends_with(b"\n");
+        let whole = (ends && !self.inside).then(|| chunk.len() - 1);
         self.inside = !ends;
         Ok(Some(whole))
     }

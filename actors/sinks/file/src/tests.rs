@@ -2,7 +2,7 @@
 
 mod crashes;
 mod faults;
-mod neighbours;
+mod foreign_files;
 mod restart;
 mod rotation;
 mod torn;
@@ -16,7 +16,7 @@ use std::{
 };
 
 use kit::{
-    sink::{Batch, EventSink, Held, SinkError, Tail, Told},
+    sink::{Batch, EventSink, EventStamp, SinkError, SinkPosition, Tail},
     testing::{self, cluster},
 };
 use model::{Offset, ShardId, event::Event};
@@ -24,14 +24,14 @@ use parking_lot::Mutex;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use super::{FileSettings, FileSink, medium::Medium, medium::System};
+use super::{FileSettings, FileSink, disk::Disk, disk::SystemDisk};
 
 /// A temporary directory for a sink's file.
-struct Place {
+struct SinkDir {
     directory: TempDir,
 }
 
-impl Place {
+impl SinkDir {
     fn new() -> Self {
         Self { directory: tempfile::tempdir().unwrap() }
     }
@@ -52,8 +52,8 @@ impl Place {
         FileSink::open(self.settings(), cluster(1, 1)).await
     }
 
-    async fn open_on(&self, medium: Arc<dyn Medium>) -> FileSink {
-        FileSink::open_on(self.settings(), cluster(1, 1), medium).await.unwrap()
+    async fn open_on(&self, disk: Arc<dyn Disk>) -> FileSink {
+        FileSink::open_on(self.settings(), cluster(1, 1), disk).await.unwrap()
     }
 
     fn bytes(&self) -> Vec<u8> {
@@ -62,15 +62,15 @@ impl Place {
 }
 
 /// Returns the (shard, offset) of each line. Every line must be complete.
-fn places(path: &Path) -> Vec<(u64, u64)> {
+fn positions(path: &Path) -> Vec<(u64, u64)> {
     let text = fs::read_to_string(path).unwrap();
     assert!(text.is_empty() || text.ends_with('\n'), "the file ends within a line");
-    let place = |line: &str| {
+    let position = |line: &str| {
         let json: Value = serde_json::from_str(line).unwrap();
         let offset = json["offset"].as_str().unwrap().parse().unwrap();
         (json["shard"].as_u64().unwrap(), offset)
     };
-    text.lines().map(place).collect()
+    text.lines().map(position).collect()
 }
 
 fn of_shard(shard: u64, offsets: impl IntoIterator<Item = u64>) -> Vec<(u64, u64)> {
@@ -82,22 +82,22 @@ async fn tail(sink: &FileSink, shard: u32) -> Option<u64> {
 }
 
 impl FileSink {
-    async fn append(&self, batch: &Batch) -> Result<Held, SinkError> {
+    async fn append(&self, batch: &Batch) -> Result<SinkPosition, SinkError> {
         testing::append(self, batch).await
     }
 }
 
-fn told(event: &Event) -> Told {
-    Told { id: event.id(&cluster(1, 1)), time: event.time }
+fn stamp_of(event: &Event) -> EventStamp {
+    EventStamp { id: event.id(&cluster(1, 1)), time: event.time }
 }
 
-fn held(offset: u64) -> Held {
-    Held { offset: Offset(offset), position: None }
+fn held(offset: u64) -> SinkPosition {
+    SinkPosition { offset: Offset(offset), position: None }
 }
 
 /// An injected disk failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Wrong {
+enum DiskFault {
     Nothing,
     /// Writes half of the data, then runs out of space.
     Full,
@@ -107,35 +107,35 @@ enum Wrong {
 
 /// A disk that follows a script of failures, one entry per write, and then works.
 #[derive(Default)]
-struct Faulty {
-    script: Mutex<VecDeque<Wrong>>,
-    now: Mutex<Option<Wrong>>,
+struct FaultyDisk {
+    script: Mutex<VecDeque<DiskFault>>,
+    now: Mutex<Option<DiskFault>>,
     syncs: Mutex<u64>,
 }
 
-impl Faulty {
-    fn new(script: impl IntoIterator<Item = Wrong>) -> Arc<Self> {
+impl FaultyDisk {
+    fn new(script: impl IntoIterator<Item = DiskFault>) -> Arc<Self> {
         let script = Mutex::new(script.into_iter().collect());
         Arc::new(Self { script, ..Self::default() })
     }
 }
 
-impl Medium for Faulty {
+impl Disk for FaultyDisk {
     fn write(&self, file: &mut File, bytes: &[u8]) -> io::Result<()> {
-        let wrong = self.script.lock().pop_front();
-        *self.now.lock() = wrong;
-        if wrong == Some(Wrong::Full) {
-            System.write(file, &bytes[..bytes.len() / 2])?;
+        let disk_fault = self.script.lock().pop_front();
+        *self.now.lock() = disk_fault;
+        if disk_fault == Some(DiskFault::Full) {
+            SystemDisk.write(file, &bytes[..bytes.len() / 2])?;
             return OpenOptions::new().write(true).open("/dev/full")?.write_all(bytes);
         }
-        System.write(file, bytes)
+        SystemDisk.write(file, bytes)
     }
 
     fn sync(&self, file: &File) -> io::Result<()> {
         *self.syncs.lock() += 1;
-        if self.now.lock().take() == Some(Wrong::Sync) {
+        if self.now.lock().take() == Some(DiskFault::Sync) {
             return Err(io::Error::from_raw_os_error(5));
         }
-        System.sync(file)
+        SystemDisk.sync(file)
     }
 }

@@ -7,24 +7,24 @@ use model::{Offset, ShardId};
 use tokio::sync::{mpsc, watch};
 
 use super::{
-    Answer,
+    ReplySender,
     line::Line,
     scan::Tails,
-    store::{Found, Store},
+    store::{Store, TailLookup},
 };
 
 /// Capacity of the request queue. Senders wait while it is full.
-const QUEUE: usize = 64;
+const QUEUE_CAPACITY: usize = 64;
 /// Maximum requests and bytes that share one sync. This bounds what a power loss can leave partly written.
-const GROUP: usize = 64;
-const GROUP_BYTES: usize = 4 << 20;
+const MAX_GROUP_REQUESTS: usize = 64;
+const MAX_GROUP_BYTES: usize = 4 << 20;
 
 /// A request to the writer thread.
 pub(super) enum Request {
     /// Looks up a shard's tail, including all batches queued earlier.
-    Tail { shard: ShardId, answer: Answer<Found> },
+    Tail { shard: ShardId, answer: ReplySender<TailLookup> },
     /// Records the tails of a rotated file. The scan takes seconds, so it runs on another thread.
-    Learn { path: PathBuf, tails: Tails },
+    RecordScan { path: PathBuf, tails: Tails },
     /// Appends lines.
     Append(Append),
 }
@@ -34,13 +34,13 @@ pub(super) struct Append {
     pub(super) shard: ShardId,
     pub(super) lines: Vec<Line>,
     /// Receives the shard's last stored offset after the append.
-    pub(super) answer: Answer<Offset>,
+    pub(super) reply: ReplySender<Offset>,
 }
 
 impl Request {
     fn bytes(&self) -> usize {
         match self {
-            Self::Tail { .. } | Self::Learn { .. } => 0,
+            Self::Tail { .. } | Self::RecordScan { .. } => 0,
             Self::Append(append) => append.lines.iter().map(|line| line.bytes.len()).sum(),
         }
     }
@@ -48,7 +48,7 @@ impl Request {
 
 /// Starts the thread. Once the request channel is closed and empty, the thread exits and the watch channel closes.
 pub(super) fn start(mut store: Store) -> io::Result<(mpsc::Sender<Request>, watch::Receiver<()>)> {
-    let (queue, mut requests) = mpsc::channel(QUEUE);
+    let (queue, mut requests) = mpsc::channel(QUEUE_CAPACITY);
     let (running, ended) = watch::channel(());
     thread::Builder::new().name("event-file".to_owned()).spawn(move || {
         while let Some(first) = requests.blocking_recv() {
@@ -63,7 +63,7 @@ pub(super) fn start(mut store: Store) -> io::Result<(mpsc::Sender<Request>, watc
 fn group(first: Request, requests: &mut mpsc::Receiver<Request>) -> Vec<Request> {
     let mut bytes = first.bytes();
     let mut group = vec![first];
-    while group.len() < GROUP && bytes < GROUP_BYTES {
+    while group.len() < MAX_GROUP_REQUESTS && bytes < MAX_GROUP_BYTES {
         let Ok(next) = requests.try_recv() else { break };
         bytes += next.bytes();
         group.push(next);
@@ -77,22 +77,22 @@ fn serve(store: &mut Store, group: Vec<Request>) {
     for request in group {
         match request {
             Request::Append(append) => appends.push(append),
-            Request::Tail { shard, answer } => tails.push((shard, answer)),
-            Request::Learn { path, tails } => store.learn(&path, tails),
+            Request::Tail { shard, answer: reply } => tails.push((shard, reply)),
+            Request::RecordScan { path, tails } => store.record_scan(&path, tails),
         }
     }
     if !appends.is_empty() {
         let done = store.commit(appends.iter().map(|append| (append.shard, &append.lines[..])));
-        answer(store, appends, &done);
+        reply_to_appends(store, appends, &done);
     }
-    for (shard, answer) in tails {
+    for (shard, reply) in tails {
         // The caller may have stopped waiting.
-        let _ = answer.send(store.tail(shard));
+        let _ = reply.send(store.tail(shard));
     }
 }
 
-fn answer(store: &Store, appends: Vec<Append>, done: &Result<(), SinkError>) {
+fn reply_to_appends(store: &Store, appends: Vec<Append>, done: &Result<(), SinkError>) {
     for append in appends {
-        let _ = append.answer.send(done.clone().map(|()| store.known(append.shard)));
+        let _ = append.reply.send(done.clone().map(|()| store.last_offset(append.shard)));
     }
 }

@@ -8,7 +8,7 @@ use std::{
     sync::Arc,
 };
 
-use client::file_threads::OF_SINKS;
+use client::file_threads::SINK_FILE_THREADS;
 use kit::sink::SinkError;
 
 use rustls::ClientConfig;
@@ -19,7 +19,7 @@ use super::{
 };
 
 /// Maximum size of a token, in bytes.
-const MOST_TOKEN: u64 = 64 << 10;
+const MAX_TOKEN_BYTES: u64 = 64 << 10;
 
 /// The sink's authentication method.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -36,19 +36,19 @@ pub enum PulsarAuth {
 /// Provides the TLS configuration and credentials for connections.
 pub(super) struct Access {
     tls: PulsarTls,
-    who: Who,
-    subscribes_as: String,
+    method: AuthMethod,
+    subscription_prefix: String,
 }
 
-enum Who {
-    Nobody,
+enum AuthMethod {
+    Anonymous,
     Certificate,
     File(PathBuf),
-    Issued(TokenSource),
+    OAuth2(TokenSource),
 }
 
 /// The credentials to present to a broker.
-pub(super) enum Shown {
+pub(super) enum Credentials {
     Nothing,
     /// The client certificate, already presented in the TLS handshake.
     Certificate,
@@ -57,22 +57,22 @@ pub(super) enum Shown {
 
 impl Access {
     pub(super) fn new(tls: PulsarTls, auth: PulsarAuth) -> Self {
-        let who = match auth {
-            PulsarAuth::None if tls.cert_file.is_some() => Who::Certificate,
-            PulsarAuth::None => Who::Nobody,
-            PulsarAuth::TokenFile(path) => Who::File(path),
-            PulsarAuth::OAuth2(settings) => Who::Issued(TokenSource::new(settings)),
+        let method = match auth {
+            PulsarAuth::None if tls.cert_file.is_some() => AuthMethod::Certificate,
+            PulsarAuth::None => AuthMethod::Anonymous,
+            PulsarAuth::TokenFile(path) => AuthMethod::File(path),
+            PulsarAuth::OAuth2(settings) => AuthMethod::OAuth2(TokenSource::new(settings)),
         };
-        Self { tls, who, subscribes_as: String::new() }
+        Self { tls, method, subscription_prefix: String::new() }
     }
 
     /// Sets the prefix of subscription names.
-    pub(super) fn subscribing_as(self, prefix: &str) -> Self {
-        Self { subscribes_as: prefix.to_owned(), ..self }
+    pub(super) fn with_subscription_prefix(self, prefix: &str) -> Self {
+        Self { subscription_prefix: prefix.to_owned(), ..self }
     }
 
-    pub(super) fn subscribes_as(&self) -> &str {
-        &self.subscribes_as
+    pub(super) fn subscription_prefix(&self) -> &str {
+        &self.subscription_prefix
     }
 
     pub(super) async fn tls(&self) -> Result<Arc<ClientConfig>, SinkError> {
@@ -80,24 +80,24 @@ impl Access {
     }
 
     /// Returns the current credentials. A token may be rotated while the node runs.
-    pub(super) async fn shown(&self) -> Result<Shown, SinkError> {
-        Ok(match &self.who {
-            Who::Nobody => Shown::Nothing,
-            Who::Certificate => Shown::Certificate,
-            Who::File(path) => Shown::Token(token_in(path).await?),
-            Who::Issued(source) => Shown::Token(source.token().await?),
+    pub(super) async fn credentials(&self) -> Result<Credentials, SinkError> {
+        Ok(match &self.method {
+            AuthMethod::Anonymous => Credentials::Nothing,
+            AuthMethod::Certificate => Credentials::Certificate,
+            AuthMethod::File(path) => Credentials::Token(load_token(path).await?),
+            AuthMethod::OAuth2(source) => Credentials::Token(source.token().await?),
         })
     }
 
     /// Reports that the broker rejected the credentials, so that a cached token may be dropped.
-    pub(super) fn refused(&self) {
-        if let Who::Issued(source) = &self.who {
-            source.forget();
+    pub(super) fn invalidate_token(&self) {
+        if let AuthMethod::OAuth2(source) = &self.method {
+            source.invalidate();
         }
     }
 }
 
-impl Shown {
+impl Credentials {
     /// Returns the name of the authentication method in the Pulsar protocol.
     pub(super) fn method(&self) -> Option<&'static str> {
         match self {
@@ -115,14 +115,14 @@ impl Shown {
     }
 }
 
-async fn token_in(path: &Path) -> Result<String, SinkError> {
+async fn load_token(path: &Path) -> Result<String, SinkError> {
     let (name, file) = (path.display().to_string(), path.to_owned());
-    let read = OF_SINKS.run(&name, move || token(&file)).await;
+    let read = SINK_FILE_THREADS.run(&name, move || token(&file)).await;
     read.unwrap_or_else(|panic| Err(unreadable(path, &panic)))
 }
 
 fn unreadable(path: &Path, error: &dyn Display) -> SinkError {
-    SinkError::Unfit {
+    SinkError::Misconfigured {
         place: path.display().to_string(),
         problem: format!("cannot read the token: {error}"),
         remedy: "make token_file readable by the node's user",
@@ -131,7 +131,8 @@ fn unreadable(path: &Path, error: &dyn Display) -> SinkError {
 
 fn token(path: &Path) -> Result<String, SinkError> {
     let mut text = String::new();
-    let read = File::open(path).and_then(|file| file.take(MOST_TOKEN).read_to_string(&mut text));
+    let read =
+        File::open(path).and_then(|file| file.take(MAX_TOKEN_BYTES).read_to_string(&mut text));
     read.map_err(|error| unreadable(path, &error))?;
     Ok(text.trim().to_owned())
 }

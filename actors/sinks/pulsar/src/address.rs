@@ -21,30 +21,30 @@ impl Address {
     ///
     /// The URL is not a valid broker address.
     pub(super) fn parse(url: &str) -> Result<Self, SinkError> {
-        let unfit = |problem: String| SinkError::Unfit {
-            place: shown(url),
+        let invalid = |problem: String| SinkError::Misconfigured {
+            place: redact(url),
             problem,
             remedy: "write the broker's address as pulsar://HOST:PORT or pulsar+ssl://HOST:PORT",
         };
-        let parsed = Url::parse(url).map_err(|error| unfit(error.to_string()))?;
+        let parsed = Url::parse(url).map_err(|error| invalid(error.to_string()))?;
         if !parsed.username().is_empty() || parsed.password().is_some() {
-            return Err(SinkError::Unfit {
+            return Err(SinkError::Misconfigured {
                 place: "the broker's address".to_owned(),
                 problem: "it contains a user or password".to_owned(),
                 remedy: "put a token in a file and set token_file",
             });
         }
         if !matches!(parsed.path(), "" | "/") || parsed.query().is_some() {
-            return Err(unfit("it has more than a host and a port".to_owned()));
+            return Err(invalid("it has more than a host and a port".to_owned()));
         }
-        let (is_secure, usual_port) = match parsed.scheme() {
+        let (is_secure, default_port) = match parsed.scheme() {
             "pulsar" => (false, PLAIN_PORT),
             "pulsar+ssl" => (true, TLS_PORT),
-            other => return Err(unfit(format!("the scheme {other}:// is not supported"))),
+            other => return Err(invalid(format!("the scheme {other}:// is not supported"))),
         };
         let host = parsed.host_str().filter(|host| !host.is_empty());
-        let host = host.ok_or_else(|| unfit("it has no host".to_owned()))?.to_owned();
-        Ok(Self { host, port: parsed.port().unwrap_or(usual_port), is_secure })
+        let host = host.ok_or_else(|| invalid("it has no host".to_owned()))?.to_owned();
+        Ok(Self { host, port: parsed.port().unwrap_or(default_port), is_secure })
     }
 
     /// The host as a name or an IP address, without the brackets of IPv6.
@@ -54,7 +54,7 @@ impl Address {
 }
 
 /// Redacts any user and password in a URL.
-pub(super) fn shown(url: &str) -> String {
+pub(super) fn redact(url: &str) -> String {
     match url.rsplit_once('@') {
         Some((_, rest)) => format!("…@{rest}"),
         None => url.to_owned(),
@@ -66,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_are_a_host_and_a_port_and_show_no_secret() {
+    fn addresses_are_parsed_and_errors_hide_passwords() {
         let of = |url| {
             let Address { host, port, is_secure } = Address::parse(url).unwrap();
             format!("{host} {port} {is_secure}")
@@ -79,12 +79,12 @@ mod tests {
         for url in
             ["b.example:6650", "http://b.example", "pulsar://", "pulsar://b/c", "pulsar://b?c"]
         {
-            let refused = Address::parse(url).unwrap_err().to_string();
-            assert!(refused.contains("pulsar://HOST:PORT"), "{url}: {refused}");
+            let message = Address::parse(url).unwrap_err().to_string();
+            assert!(message.contains("pulsar://HOST:PORT"), "{url}: {message}");
         }
-        let refused = Address::parse("pulsar://me:hush@b").unwrap_err().to_string();
-        assert!(refused.contains("token_file") && !refused.contains("hush"), "{refused}");
-        let refused = Address::parse("pulsar://me:hush@b:99999").unwrap_err().to_string();
-        assert!(!refused.contains("hush"), "{refused}");
+        let message = Address::parse("pulsar://me:hush@b").unwrap_err().to_string();
+        assert!(message.contains("token_file") && !message.contains("hush"), "{message}");
+        let message = Address::parse("pulsar://me:hush@b:99999").unwrap_err().to_string();
+        assert!(!message.contains("hush"), "{message}");
     }
 }

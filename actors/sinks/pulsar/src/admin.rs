@@ -15,49 +15,49 @@ use uuid::Uuid;
 use super::{
     PulsarTarget,
     access::Access,
-    address::{Address, shown},
+    address::{Address, redact},
     http,
-    place::{Place, TopicName},
-    wire::short,
+    topic::{MessageId, TopicName},
+    wire::first_line,
 };
 
 /// Default ports of the admin API, without and with TLS.
 const PORT: u16 = 8080;
 const TLS_PORT: u16 = 8443;
 /// The topic property that identifies its incarnation. A deleted and recreated topic has a new one.
-const LIFE: &str = "bellwether-life";
+const INCARNATION_PROPERTY: &str = "bellwether-life";
 /// Maximum number of redirects.
-const HOPS: usize = 5;
+const MAX_REDIRECTS: usize = 5;
 /// Maximum size of a topic's statistics, in bytes.
-const MOST_STATS: usize = 8 << 20;
+const MAX_STATS_BYTES: usize = 8 << 20;
 /// Longer than the time between the writes of two nodes that set a topic's incarnation concurrently.
-const SETTLED: Duration = Duration::from_secs(2);
+const SETTLE_TIME: Duration = Duration::from_secs(2);
 
 /// The admin API endpoint of a sink.
 pub(super) struct Admin {
     base: Url,
     /// Serializes this node's shards when they set a topic's incarnation.
-    naming: Mutex<()>,
+    incarnation_lock: Mutex<()>,
 }
 
 /// An admin API client with the current credentials.
-pub(super) struct Asked<'a> {
+pub(super) struct AdminClient<'a> {
     base: &'a Url,
     http: Client,
-    naming: &'a Mutex<()>,
+    incarnation_lock: &'a Mutex<()>,
     access: &'a Access,
     token: Option<String>,
 }
 
 /// A request to the admin API.
-pub(super) struct Request<'a> {
+pub(super) struct AdminRequest<'a> {
     pub(super) method: Method,
     pub(super) path: &'a str,
     /// The content type and the body.
     body: Option<(&'static str, String)>,
 }
 
-impl<'a> Request<'a> {
+impl<'a> AdminRequest<'a> {
     pub(super) fn new(method: Method, path: &'a str) -> Self {
         Self { method, path, body: None }
     }
@@ -79,54 +79,61 @@ pub(super) fn of(target: &PulsarTarget) -> Result<Admin, SinkError> {
 
 impl Admin {
     pub(super) fn new(url: &str) -> Result<Self, SinkError> {
-        let unfit = |problem: String| SinkError::Unfit {
-            place: shown(url),
+        let invalid = |problem: String| SinkError::Misconfigured {
+            place: redact(url),
             problem,
             remedy: "write the admin URL as http://HOST:PORT or https://HOST:PORT",
         };
-        let base = Url::parse(url).map_err(|error| unfit(error.to_string()))?;
+        let base = Url::parse(url).map_err(|error| invalid(error.to_string()))?;
         if !matches!(base.scheme(), "http" | "https") || base.host_str().is_none() {
-            return Err(unfit("it is not an HTTP URL".to_owned()));
+            return Err(invalid("it is not an HTTP URL".to_owned()));
         }
         if !base.username().is_empty() || base.password().is_some() {
-            return Err(SinkError::Unfit {
+            return Err(SinkError::Misconfigured {
                 place: "the admin URL".to_owned(),
                 problem: "it contains a user or password".to_owned(),
                 remedy: "put a token in a file and set token_file",
             });
         }
-        Ok(Self { base, naming: Mutex::default() })
+        Ok(Self { base, incarnation_lock: Mutex::default() })
     }
 
-    pub(super) async fn with<'a>(&'a self, access: &'a Access) -> Result<Asked<'a>, SinkError> {
-        let Self { base, naming } = self;
+    pub(super) async fn client<'a>(
+        &'a self,
+        access: &'a Access,
+    ) -> Result<AdminClient<'a>, SinkError> {
+        let Self { base, incarnation_lock } = self;
         let tls = if base.scheme() == "https" { Some(access.tls().await?) } else { None };
         let http = http::client(tls.as_ref()).map_err(|problem| SinkError::Unavailable {
             place: base.to_string(),
             problem,
             remedy: "check the node's log; retrying automatically",
         })?;
-        let token = access.shown().await?.token().map(str::to_owned);
-        Ok(Asked { base, http, naming, access, token })
+        let token = access.credentials().await?.token().map(str::to_owned);
+        Ok(AdminClient { base, http, incarnation_lock, access, token })
     }
 }
 
-impl Asked<'_> {
+impl AdminClient<'_> {
     /// Ensures that the topic exists and has one partition per shard.
-    pub(super) async fn topic(&self, topic: &TopicName, shards: u32) -> Result<(), SinkError> {
+    pub(super) async fn ensure_topic(
+        &self,
+        topic: &TopicName,
+        shards: u32,
+    ) -> Result<(), SinkError> {
         let present = match self.partitions(topic).await? {
             0 => self.create(topic, shards).await?,
             present => present,
         };
         if present == 0 {
-            return Err(SinkError::Unfit {
+            return Err(SinkError::Misconfigured {
                 place: topic.to_string(),
                 problem: "there is a topic of this name without partitions".to_owned(),
                 remedy: "delete it (a consumer that connected first may have created it), or give the sink another topic",
             });
         }
         if present != shards {
-            return Err(SinkError::Unfit {
+            return Err(SinkError::Misconfigured {
                 place: topic.to_string(),
                 problem: format!("it has {present} partitions, the cluster has {shards} shards"),
                 remedy: "give the sink another topic",
@@ -138,60 +145,66 @@ impl Asked<'_> {
     /// Returns the number of partitions of a topic, or 0 if it does not exist.
     pub(super) async fn partitions(&self, topic: &TopicName) -> Result<u32, SinkError> {
         let path = format!("persistent/{}/partitions", topic.path());
-        let Some(answer) = self.get(&path).await? else { return Ok(0) };
-        let count = answer["partitions"].as_u64().and_then(|count| u32::try_from(count).ok());
-        count.ok_or_else(|| self.odd(&path))
+        let Some(response) = self.get(&path).await? else { return Ok(0) };
+        let count = response["partitions"].as_u64().and_then(|count| u32::try_from(count).ok());
+        count.ok_or_else(|| self.unexpected_response(&path))
     }
 
     /// Creates the topic. Another node may do so at the same time.
     async fn create(&self, topic: &TopicName, shards: u32) -> Result<u32, SinkError> {
         let path = format!("persistent/{}/partitions", topic.path());
-        let body = json!({ "partitions": shards, "properties": { LIFE: new_life() } });
+        let body = json!({ "partitions": shards, "properties": { INCARNATION_PROPERTY: new_incarnation() } });
         let body = Some(("application/vnd.partitioned-topic-metadata+json", body.to_string()));
-        let answer = self.send(Request { method: Method::PUT, path: &path, body }).await?;
-        if answer.status() == StatusCode::CONFLICT {
+        let response = self.send(AdminRequest { method: Method::PUT, path: &path, body }).await?;
+        if response.status() == StatusCode::CONFLICT {
             return self.partitions(topic).await;
         }
-        self.well(&path, answer).await?;
+        self.success_body(&path, response).await?;
         info!(%topic, partitions = shards, "created the topic");
         self.partitions(topic).await
     }
 
     /// Returns the topic's incarnation, and sets one if the topic was created externally. The result is valid for a
     /// connection that was opened earlier, because deleting the topic would close that connection.
-    pub(super) async fn life(&self, topic: &TopicName) -> Result<String, SinkError> {
-        let _one_at_a_time = self.naming.lock().await;
+    pub(super) async fn incarnation(&self, topic: &TopicName) -> Result<String, SinkError> {
+        let _one_at_a_time = self.incarnation_lock.lock().await;
         let path = format!("persistent/{}/properties", topic.path());
-        if let Some(life) = self.named_life(&path).await? {
-            return Ok(life);
+        if let Some(incarnation) = self.read_incarnation(&path).await? {
+            return Ok(incarnation);
         }
-        let request = Request::new(Method::PUT, &path).with_json(&json!({ LIFE: new_life() }));
-        let answer = self.send(request).await?;
-        self.well(&path, answer).await?;
+        let admin_request = AdminRequest::new(Method::PUT, &path)
+            .with_json(&json!({ INCARNATION_PROPERTY: new_incarnation() }));
+        let response = self.send(admin_request).await?;
+        self.success_body(&path, response).await?;
         // Another node may be setting it concurrently; the last write wins.
-        sleep(SETTLED).await;
-        self.named_life(&path).await?.ok_or_else(|| self.odd(&path))
+        sleep(SETTLE_TIME).await;
+        self.read_incarnation(&path).await?.ok_or_else(|| self.unexpected_response(&path))
     }
 
     /// Returns the last position that a partition assigned, if its messages have been trimmed. If the position's ledger
     /// is still listed, the messages were lost, not trimmed.
-    pub(super) async fn last_position(&self, partition: &str) -> Result<Option<Place>, SinkError> {
+    pub(super) async fn last_position(
+        &self,
+        partition: &str,
+    ) -> Result<Option<MessageId>, SinkError> {
         let path = partition.trim_start_matches("persistent://");
         let stats = self.get_large(&format!("persistent/{path}/internalStats")).await?;
-        Ok(taken_away(&stats.unwrap_or_default()))
+        Ok(trimmed_position(&stats.unwrap_or_default()))
     }
 
-    async fn named_life(&self, path: &str) -> Result<Option<String>, SinkError> {
+    async fn read_incarnation(&self, path: &str) -> Result<Option<String>, SinkError> {
         let properties = self.get(path).await?.unwrap_or_default();
         let properties: BTreeMap<String, Value> =
             serde_json::from_value(properties).unwrap_or_default();
-        let life = properties.get(LIFE).and_then(Value::as_str);
-        Ok(life.filter(|life| Uuid::try_parse(life).is_ok()).map(str::to_owned))
+        let incarnation = properties.get(INCARNATION_PROPERTY).and_then(Value::as_str);
+        Ok(incarnation
+            .filter(|incarnation| Uuid::try_parse(incarnation).is_ok())
+            .map(str::to_owned))
     }
 
     /// Gets a JSON document, or `None` if it does not exist.
     async fn get(&self, path: &str) -> Result<Option<Value>, SinkError> {
-        self.read(path, http::MOST).await
+        self.read(path, http::MAX_RESPONSE_BYTES).await
     }
 
     /// Like `get`, with a higher limit for documents that grow with partitions and consumers.
@@ -199,49 +212,51 @@ impl Asked<'_> {
         &self,
         path: &str,
     ) -> Result<Option<T>, SinkError> {
-        self.read(path, MOST_STATS).await
+        self.read(path, MAX_STATS_BYTES).await
     }
 
     async fn read<T: DeserializeOwned>(
         &self,
         path: &str,
-        most: usize,
+        max_bytes: usize,
     ) -> Result<Option<T>, SinkError> {
-        let answer = self.send(Request::new(Method::GET, path)).await?;
-        if matches!(answer.status(), StatusCode::NOT_FOUND | StatusCode::NO_CONTENT) {
+        let response = self.send(AdminRequest::new(Method::GET, path)).await?;
+        if matches!(response.status(), StatusCode::NOT_FOUND | StatusCode::NO_CONTENT) {
             return Ok(None);
         }
-        let text = self.text(path, answer, most).await?;
+        let text = self.text(path, response, max_bytes).await?;
         if text.trim().is_empty() {
             return Ok(None);
         }
-        serde_json::from_str(&text).map(Some).map_err(|_| self.odd(path))
+        serde_json::from_str(&text).map(Some).map_err(|_| self.unexpected_response(path))
     }
 
     /// Sends a request and follows redirects, with the token: each broker serves its own topics and redirects to the
     /// others.
-    pub(super) async fn send(&self, asked: Request<'_>) -> Result<Response, SinkError> {
-        let mut url = self.url(asked.path)?;
-        for _ in 0..HOPS {
-            let answer = self.once(&url, &asked).await?;
-            let is_sent_on = matches!(
-                answer.status(),
+    pub(super) async fn send(&self, requested: AdminRequest<'_>) -> Result<Response, SinkError> {
+        let mut url = self.url(requested.path)?;
+        for _ in 0..MAX_REDIRECTS {
+            let response = self.send_once(&url, &requested).await?;
+            let is_redirect = matches!(
+                response.status(),
                 StatusCode::TEMPORARY_REDIRECT | StatusCode::PERMANENT_REDIRECT
             );
-            let to = answer.headers().get(LOCATION).and_then(|to| to.to_str().ok());
-            url = match to.filter(|_| is_sent_on).map(|to| url.join(to)) {
-                None => return Ok(answer),
+            let to = response.headers().get(LOCATION).and_then(|to| to.to_str().ok());
+            url = match to.filter(|_| is_redirect).map(|to| url.join(to)) {
+                None => return Ok(response),
                 // A token meant for TLS must not be sent without it.
-                Some(Ok(next)) if next.scheme() == self.base.scheme() && is_same(&url, &next) => {
+                Some(Ok(next))
+                    if next.scheme() == self.base.scheme() && is_same_call(&url, &next) =>
+                {
                     next
                 }
                 Some(_) => {
                     let problem = "it redirects to an address without TLS, or to something other than the same call at another broker";
-                    return Err(self.failed(asked.path, problem.to_owned()));
+                    return Err(self.failed(requested.path, problem.to_owned()));
                 }
             };
         }
-        Err(self.failed(asked.path, "its brokers redirect in a loop".to_owned()))
+        Err(self.failed(requested.path, "its brokers redirect in a loop".to_owned()))
     }
 
     fn url(&self, path: &str) -> Result<Url, SinkError> {
@@ -249,37 +264,51 @@ impl Asked<'_> {
         Url::parse(&text).map_err(|error| self.failed(path, error.to_string()))
     }
 
-    async fn once(&self, url: &Url, asked: &Request<'_>) -> Result<Response, SinkError> {
-        let mut request = self.http.request(asked.method.clone(), url.clone());
+    async fn send_once(
+        &self,
+        url: &Url,
+        requested: &AdminRequest<'_>,
+    ) -> Result<Response, SinkError> {
+        let mut admin_request = self.http.request(requested.method.clone(), url.clone());
         if let Some(token) = &self.token {
-            request = request.bearer_auth(token);
+            admin_request = admin_request.bearer_auth(token);
         }
-        if let Some((kind, body)) = &asked.body {
-            request = request.header("content-type", *kind).body(body.clone());
+        if let Some((kind, body)) = &requested.body {
+            admin_request = admin_request.header("content-type", *kind).body(body.clone());
         }
-        let sent = request.send().await;
-        sent.map_err(|error| self.failed(asked.path, root_cause(&error)))
+        let sent = admin_request.send().await;
+        sent.map_err(|error| self.failed(requested.path, root_cause(&error)))
     }
 
     /// Returns the body of a successful response, or an error for any other status.
-    pub(super) async fn well(&self, path: &str, answer: Response) -> Result<String, SinkError> {
-        self.text(path, answer, http::MOST).await
+    pub(super) async fn success_body(
+        &self,
+        path: &str,
+        response: Response,
+    ) -> Result<String, SinkError> {
+        self.text(path, response, http::MAX_RESPONSE_BYTES).await
     }
 
-    async fn text(&self, path: &str, answer: Response, most: usize) -> Result<String, SinkError> {
-        let status = answer.status();
-        let text = http::text(answer, most).await.map_err(|problem| self.failed(path, problem))?;
-        let text = text.ok_or_else(|| self.odd(path))?;
+    async fn text(
+        &self,
+        path: &str,
+        response: Response,
+        max_bytes: usize,
+    ) -> Result<String, SinkError> {
+        let status = response.status();
+        let text =
+            http::text(response, max_bytes).await.map_err(|problem| self.failed(path, problem))?;
+        let text = text.ok_or_else(|| self.unexpected_response(path))?;
         if status.is_success() {
             return Ok(text);
         }
         let problem = format!("{status}: {}", reason_in(&text));
         Err(match status {
             StatusCode::UNAUTHORIZED => {
-                self.access.refused();
-                self.unfit(path, problem, "give the sink a valid token")
+                self.access.invalidate_token();
+                self.misconfigured(path, problem, "give the sink a valid token")
             }
-            StatusCode::FORBIDDEN => self.unfit(
+            StatusCode::FORBIDDEN => self.misconfigured(
                 path,
                 problem,
                 "let the sink's role administer the tenant, or create the topic as described in docs/events.md",
@@ -289,13 +318,13 @@ impl Asked<'_> {
     }
 
     /// Returns the reason in an error response.
-    pub(super) async fn reason(&self, answer: Response) -> String {
-        let text = http::text(answer, http::MOST).await.ok().flatten();
+    pub(super) async fn reason(&self, response: Response) -> String {
+        let text = http::text(response, http::MAX_RESPONSE_BYTES).await.ok().flatten();
         reason_in(&text.unwrap_or_default())
     }
 
-    fn unfit(&self, path: &str, problem: String, remedy: &'static str) -> SinkError {
-        SinkError::Unfit { place: self.place(path), problem, remedy }
+    fn misconfigured(&self, path: &str, problem: String, remedy: &'static str) -> SinkError {
+        SinkError::Misconfigured { place: self.place(path), problem, remedy }
     }
 
     fn place(&self, path: &str) -> String {
@@ -310,33 +339,33 @@ impl Asked<'_> {
         }
     }
 
-    fn odd(&self, path: &str) -> SinkError {
+    fn unexpected_response(&self, path: &str) -> SinkError {
         self.failed(path, "it returned an unexpected response".to_owned())
     }
 }
 
 /// Returns true if a redirect leads to the same call at another broker. Brokers may choose the host but not the
 /// operation, because the target might not be a broker at all.
-fn is_same(asked: &Url, next: &Url) -> bool {
-    let (asked, next) = (asked.path(), next.path());
+fn is_same_call(requested: &Url, next: &Url) -> bool {
+    let (requested, next) = (requested.path(), next.path());
     // A gateway may expose the brokers under a path prefix.
-    let call = asked.find("/admin/v2/").map_or(asked, |start| &asked[start..]);
-    next.eq_ignore_ascii_case(asked) || next.eq_ignore_ascii_case(call)
+    let call = requested.find("/admin/v2/").map_or(requested, |start| &requested[start..]);
+    next.eq_ignore_ascii_case(requested) || next.eq_ignore_ascii_case(call)
 }
 
 fn reason_in(text: &str) -> String {
-    let told: Value = serde_json::from_str(text).unwrap_or_default();
-    short(told["reason"].as_str().unwrap_or_else(|| text.lines().next().unwrap_or_default()))
+    let body: Value = serde_json::from_str(text).unwrap_or_default();
+    first_line(body["reason"].as_str().unwrap_or_else(|| text.lines().next().unwrap_or_default()))
 }
 
-fn new_life() -> String {
+fn new_incarnation() -> String {
     Uuid::new_v4().simple().to_string()
 }
 
 /// Returns the last confirmed position in a partition's statistics, if its ledger has since been deleted.
-fn taken_away(stats: &Value) -> Option<Place> {
+fn trimmed_position(stats: &Value) -> Option<MessageId> {
     let written = stats["lastConfirmedEntry"].as_str()?;
-    let (_, place) = Place::read(&format!(":{written}"))?;
+    let (_, place) = MessageId::decode(&format!(":{written}"))?;
     let ledgers = stats["ledgers"].as_array().into_iter().flatten();
     let mut of_place = ledgers.filter(|one| one["ledgerId"].as_u64() == Some(place.ledger));
     let is_listed = of_place.any(|one| one["entries"].as_u64() > Some(0));
@@ -355,27 +384,27 @@ mod tests {
     use crate::{PulsarAuth, PulsarTls};
 
     /// Starts a server that always sends the same response and reports each request line. It stops with the test.
-    async fn serve(answer: String) -> (String, mpsc::UnboundedReceiver<String>) {
+    async fn serve(response: String) -> (String, mpsc::UnboundedReceiver<String>) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
-        let (tell, asked) = mpsc::unbounded_channel();
+        let (sender, requested) = mpsc::unbounded_channel();
         tokio::spawn(async move {
             while let Ok((mut stream, _)) = listener.accept().await {
-                let mut request = vec![0; 4_096];
-                let length = stream.read(&mut request).await.unwrap();
-                let first = String::from_utf8_lossy(&request[..length]);
+                let mut admin_request = vec![0; 4_096];
+                let length = stream.read(&mut admin_request).await.unwrap();
+                let first = String::from_utf8_lossy(&admin_request[..length]);
                 // Some tests drop the receiver.
-                let _ = tell.send(first.lines().next().unwrap_or_default().to_owned());
-                let answer = format!("HTTP/1.1 {answer}\r\nconnection: close\r\n\r\n");
-                stream.write_all(answer.as_bytes()).await.unwrap();
+                let _ = sender.send(first.lines().next().unwrap_or_default().to_owned());
+                let response = format!("HTTP/1.1 {response}\r\nconnection: close\r\n\r\n");
+                stream.write_all(response.as_bytes()).await.unwrap();
             }
         });
-        (url, asked)
+        (url, requested)
     }
 
     #[tokio::test]
-    async fn a_broker_sends_on_to_others_and_to_no_other_call() {
-        let (other, mut asked) = serve("404 Not Found\r\ncontent-length: 0".to_owned()).await;
+    async fn only_redirects_to_the_same_call_are_followed() {
+        let (other, mut requested) = serve("404 Not Found\r\ncontent-length: 0".to_owned()).await;
         let access = Access::new(PulsarTls::default(), PulsarAuth::None);
         let topic = TopicName::parse("persistent://a/b/c").unwrap();
         let call = "/admin/v2/persistent/a/b/c/partitions";
@@ -384,23 +413,26 @@ mod tests {
             ("/api/v1/infrastructure/resources/host:n1".to_owned(), false),
             (format!("/elsewhere{call}"), false),
         ] {
-            let sent_on = format!("307 X\r\ncontent-length: 0\r\nlocation: {other}{to}");
-            let (broker, _) = serve(sent_on).await;
+            let redirect = format!("307 X\r\ncontent-length: 0\r\nlocation: {other}{to}");
+            let (broker, _) = serve(redirect).await;
             let admin = Admin::new(&format!("{broker}/gateway/")).unwrap();
-            let partitions = admin.with(&access).await.unwrap().partitions(&topic).await;
+            let partitions = admin.client(&access).await.unwrap().partitions(&topic).await;
             assert_eq!(partitions.is_ok(), is_followed, "{to}: {partitions:?}");
-            assert_eq!(asked.try_recv().ok(), is_followed.then(|| format!("GET {to} HTTP/1.1")));
+            assert_eq!(
+                requested.try_recv().ok(),
+                is_followed.then(|| format!("GET {to} HTTP/1.1"))
+            );
         }
     }
 
     #[test]
-    fn a_ledger_that_is_listed_and_gives_nothing_is_lost_and_not_taken_away() {
+    fn listed_ledger_without_messages_is_lost_not_trimmed() {
         let stats = |ledgers: Value| json!({"lastConfirmedEntry": "12:57", "ledgers": ledgers});
         let open = json!({"ledgerId": 13, "entries": 0});
-        let gone = taken_away(&stats(json!([open])));
-        assert_eq!(gone, Some(Place { ledger: 12, entry: 57 }));
+        let gone = trimmed_position(&stats(json!([open])));
+        assert_eq!(gone, Some(MessageId { ledger: 12, entry: 57 }));
         let closed = json!({"ledgerId": 12, "entries": 58});
-        assert_eq!(taken_away(&stats(json!([closed, open]))), None);
-        assert_eq!(taken_away(&Value::Null), None);
+        assert_eq!(trimmed_position(&stats(json!([closed, open]))), None);
+        assert_eq!(trimmed_position(&Value::Null), None);
     }
 }

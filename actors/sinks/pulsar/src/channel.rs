@@ -18,8 +18,8 @@ use super::address::Address;
 
 /// Timeouts for connecting to a host, and to one of its addresses when more remain, since an address may drop all
 /// packets.
-const CONNECT: Duration = Duration::from_secs(10);
-const ADDRESS: Duration = Duration::from_secs(3);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+const ADDRESS_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The byte stream that carries frames.
 pub(super) trait Channel: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -38,7 +38,7 @@ pub(super) async fn dial(
             Some(config) => secure(address, stream, config).await,
         }
     };
-    timeout(CONNECT, open).await.unwrap_or_else(|_| Err("timed out connecting".to_owned()))
+    timeout(CONNECT_TIMEOUT, open).await.unwrap_or_else(|_| Err("timed out connecting".to_owned()))
 }
 
 /// Tries the host's addresses in order.
@@ -46,10 +46,10 @@ async fn connect(address: &Address) -> io::Result<TcpStream> {
     let mut failed = io::Error::new(ErrorKind::NotFound, "the host has no address");
     let mut all = lookup_host((address.bare_host(), address.port)).await?.peekable();
     while let Some(found) = all.next() {
-        let patience = if all.peek().is_some() { ADDRESS } else { CONNECT };
+        let limit = if all.peek().is_some() { ADDRESS_TIMEOUT } else { CONNECT_TIMEOUT };
         let silent =
             || Err(io::Error::new(ErrorKind::TimedOut, format!("timed out connecting to {found}")));
-        match timeout(patience, TcpStream::connect(found)).await.unwrap_or_else(|_| silent()) {
+        match timeout(limit, TcpStream::connect(found)).await.unwrap_or_else(|_| silent()) {
             Ok(stream) => return Ok(stream),
             Err(error) => failed = error,
         }

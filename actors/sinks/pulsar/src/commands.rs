@@ -10,7 +10,7 @@ use pulsar::message::{
     },
 };
 
-use super::{access::Shown, place::Place};
+use super::{access::Credentials, topic::MessageId};
 
 /// The protocol version to announce; all brokers since 2.6 support it.
 const PROTOCOL: i32 = 19;
@@ -25,16 +25,16 @@ fn command(of: Type) -> BaseCommand {
 }
 
 /// Wraps a command in a message without a payload.
-pub(super) fn alone(command: BaseCommand) -> Message {
+pub(super) fn without_payload(command: BaseCommand) -> Message {
     Message { command, payload: None }
 }
 
 /// Builds `CONNECT`. `through` is the broker that a proxy should connect to.
-pub(super) fn connect(shown: &Shown, through: Option<String>) -> BaseCommand {
+pub(super) fn connect(credentials: &Credentials, through: Option<String>) -> BaseCommand {
     let connect = CommandConnect {
         client_version: CLIENT.to_owned(),
-        auth_method_name: shown.method().map(str::to_owned),
-        auth_data: shown.token().map(|token| token.as_bytes().to_vec()),
+        auth_method_name: credentials.method().map(str::to_owned),
+        auth_data: credentials.token().map(|token| token.as_bytes().to_vec()),
         protocol_version: Some(PROTOCOL),
         proxy_to_broker_url: through,
         feature_flags: Some(FeatureFlags {
@@ -46,10 +46,10 @@ pub(super) fn connect(shown: &Shown, through: Option<String>) -> BaseCommand {
     BaseCommand { connect: Some(connect), ..command(Type::Connect) }
 }
 
-pub(super) fn auth_response(shown: &Shown) -> BaseCommand {
-    let token = shown.token().unwrap_or_default();
+pub(super) fn auth_response(credentials: &Credentials) -> BaseCommand {
+    let token = credentials.token().unwrap_or_default();
     let response = AuthData {
-        auth_method_name: shown.method().map(str::to_owned),
+        auth_method_name: credentials.method().map(str::to_owned),
         auth_data: Some(token.as_bytes().to_vec()),
     };
     let auth_response = CommandAuthResponse {
@@ -100,7 +100,7 @@ pub(super) fn produce(topic: &str, definition: &str, request_id: u64) -> BaseCom
 /// Builds a non-durable `SUBSCRIBE` from a position, which leaves no state at the broker.
 pub(super) fn read_from(
     topic: &str,
-    place: Place,
+    position: MessageId,
     consumer_id: u64,
     request_id: u64,
     subscription: String,
@@ -113,8 +113,8 @@ pub(super) fn read_from(
         request_id,
         durable: Some(false),
         start_message_id: Some(MessageIdData {
-            ledger_id: place.ledger,
-            entry_id: place.entry,
+            ledger_id: position.ledger,
+            entry_id: position.entry,
             ..MessageIdData::default()
         }),
         force_topic_creation: Some(false),
@@ -124,8 +124,8 @@ pub(super) fn read_from(
 }
 
 pub(super) fn last_message(consumer_id: u64, request_id: u64) -> BaseCommand {
-    let asked = CommandGetLastMessageId { consumer_id, request_id };
-    BaseCommand { get_last_message_id: Some(asked), ..command(Type::GetLastMessageId) }
+    let request = CommandGetLastMessageId { consumer_id, request_id };
+    BaseCommand { get_last_message_id: Some(request), ..command(Type::GetLastMessageId) }
 }
 
 pub(super) fn close_consumer(consumer_id: u64, request_id: u64) -> BaseCommand {
@@ -140,11 +140,11 @@ pub(super) fn flow(consumer_id: u64, messages: u32) -> BaseCommand {
 }
 
 /// Returns the request id of a response, or `None` if the command is not a response.
-pub(super) fn answers(command: &BaseCommand) -> Option<u64> {
-    let success = command.success.as_ref().map(|answer| answer.request_id);
-    let error = command.error.as_ref().map(|answer| answer.request_id);
-    let lookup = command.lookup_topic_response.as_ref().map(|answer| answer.request_id);
-    let producer = command.producer_success.as_ref().map(|answer| answer.request_id);
-    let last = command.get_last_message_id_response.as_ref().map(|answer| answer.request_id);
+pub(super) fn response_request_id(command: &BaseCommand) -> Option<u64> {
+    let success = command.success.as_ref().map(|response| response.request_id);
+    let error = command.error.as_ref().map(|response| response.request_id);
+    let lookup = command.lookup_topic_response.as_ref().map(|response| response.request_id);
+    let producer = command.producer_success.as_ref().map(|response| response.request_id);
+    let last = command.get_last_message_id_response.as_ref().map(|response| response.request_id);
     success.or(error).or(lookup).or(producer).or(last)
 }

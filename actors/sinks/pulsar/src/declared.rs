@@ -3,10 +3,10 @@
 use std::{path::PathBuf, sync::Arc};
 
 use futures_util::future::{BoxFuture, FutureExt, ready};
-use kit::sink::{DeclaredSink, EventSink, Opening, SinkError};
+use kit::sink::{DeclaredSink, EventSink, SinkContext, SinkError};
 use model::{
     decode::text,
-    kind::{Absent, Findings, Form, Holds, Key, Takes},
+    kind::{Absent, CustomType, FileContent, Key, KeyProblems, ValueType},
 };
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -17,11 +17,11 @@ use crate::{
 };
 
 /// Maximum length of an address or name, in bytes.
-const LONGEST: usize = 1_000;
+const MAX_TEXT_BYTES: usize = 1_000;
 
 /// The sink as written in the configuration.
 #[derive(Deserialize)]
-pub(super) struct Written {
+pub(super) struct RawPulsarTarget {
     url: String,
     admin_url: Option<String>,
     topic: String,
@@ -35,63 +35,77 @@ pub(super) struct Written {
     subscription_prefix: String,
 }
 
-impl From<Written> for PulsarTarget {
-    fn from(written: Written) -> Self {
-        let token = written.token_file.map(PulsarAuth::TokenFile);
-        let issued = written.oauth2.map(PulsarAuth::OAuth2);
+impl From<RawPulsarTarget> for PulsarTarget {
+    fn from(raw: RawPulsarTarget) -> Self {
+        let token = raw.token_file.map(PulsarAuth::TokenFile);
+        let issued = raw.oauth2.map(PulsarAuth::OAuth2);
         Self {
-            url: written.url,
-            admin_url: written.admin_url,
-            topic: written.topic,
-            tls: written.tls,
+            url: raw.url,
+            admin_url: raw.admin_url,
+            topic: raw.topic,
+            tls: raw.tls,
             auth: token.or(issued).unwrap_or_default(),
-            compression: written.compression,
-            subscription_prefix: written.subscription_prefix,
+            compression: raw.compression,
+            subscription_prefix: raw.subscription_prefix,
         }
     }
 }
 
 const CA_FILE: Key = Key::new(
     "ca_file",
-    Takes::File(Holds::Certificates),
+    ValueType::File(FileContent::Certificates),
     "CA certificates to trust instead of the system's, as PEM.",
 );
 const TLS: &[Key] = &[
     CA_FILE,
-    Key::new("cert_file", Takes::File(Holds::Certificates), "The node's certificate, as PEM."),
-    Key::new("key_file", Takes::File(Holds::PrivateKey), "Its private key, as PEM."),
+    Key::new(
+        "cert_file",
+        ValueType::File(FileContent::Certificates),
+        "The node's certificate, as PEM.",
+    ),
+    Key::new("key_file", ValueType::File(FileContent::PrivateKey), "Its private key, as PEM."),
 ];
 const OAUTH2: &[Key] = &[
-    Key::new("issuer_url", Takes::Own(&ISSUER), "The issuer, https://HOST.").required(),
-    Key::new("key_file", Takes::File(Holds::Anything), "JSON with client_id and client_secret.")
-        .required(),
+    Key::new("issuer_url", ValueType::Custom(&ISSUER), "The issuer, https://HOST.").required(),
+    Key::new(
+        "key_file",
+        ValueType::File(FileContent::Anything),
+        "JSON with client_id and client_secret.",
+    )
+    .required(),
     CA_FILE,
     Key::new(
         "audience",
-        Takes::Text(LONGEST),
+        ValueType::Text(MAX_TEXT_BYTES),
         "The audience of the token, if the issuer needs one.",
     ),
-    Key::new("scope", Takes::Text(LONGEST), "The scope of the token, if the issuer needs one."),
+    Key::new(
+        "scope",
+        ValueType::Text(MAX_TEXT_BYTES),
+        "The scope of the token, if the issuer needs one.",
+    ),
 ];
 
 /// Decodes a string and validates it with `check`.
 fn checked(value: &Value, check: fn(&str) -> Result<(), SinkError>) -> Result<Value, String> {
-    let text = text(LONGEST)(value)?;
-    check(&text).map(|()| text.into()).map_err(|unfit| unfit.to_string())
+    let text = text(MAX_TEXT_BYTES)(value)?;
+    check(&text).map(|()| text.into()).map_err(|invalid| invalid.to_string())
 }
 
 fn some_text() -> Value {
-    json!({"type": "string", "minLength": 1, "maxLength": LONGEST})
+    json!({"type": "string", "minLength": 1, "maxLength": MAX_TEXT_BYTES})
 }
 
-const URL: Form =
-    Form { read: |value| checked(value, PulsarSettings::check_url), schema: some_text };
-const ADMIN_URL: Form =
-    Form { read: |value| checked(value, PulsarSettings::check_admin_url), schema: some_text };
-const TOPIC: Form =
-    Form { read: |value| checked(value, PulsarSettings::check_topic), schema: some_text };
-const ISSUER: Form =
-    Form { read: |value| checked(value, PulsarSettings::check_issuer_url), schema: some_text };
+const URL: CustomType =
+    CustomType { read: |value| checked(value, PulsarSettings::check_url), schema: some_text };
+const ADMIN_URL: CustomType =
+    CustomType { read: |value| checked(value, PulsarSettings::check_admin_url), schema: some_text };
+const TOPIC: CustomType =
+    CustomType { read: |value| checked(value, PulsarSettings::check_topic), schema: some_text };
+const ISSUER: CustomType = CustomType {
+    read: |value| checked(value, PulsarSettings::check_issuer_url),
+    schema: some_text,
+};
 
 impl DeclaredSink for PulsarTarget {
     const NAME: &'static str = "pulsar";
@@ -99,47 +113,47 @@ impl DeclaredSink for PulsarTarget {
     const KEYS: &'static [Key] = &[
         Key::new(
             "url",
-            Takes::Own(&URL),
+            ValueType::Custom(&URL),
             "The broker or proxy: pulsar://HOST:PORT, or pulsar+ssl://HOST:PORT with TLS.",
         )
         .required(),
         Key::new(
             "admin_url",
-            Takes::Own(&ADMIN_URL),
+            ValueType::Custom(&ADMIN_URL),
             "Its admin API; if absent, http://HOST:8080 of the same host, or https://HOST:8443 with TLS.",
         ),
         Key::new(
             "topic",
-            Takes::Own(&TOPIC),
+            ValueType::Custom(&TOPIC),
             "persistent://TENANT/NAMESPACE/NAME; created with a partition for each shard if it does not exist.",
         )
         .required(),
-        Key::new("tls", Takes::Object(TLS), "CA certificates, and a certificate for the node."),
+        Key::new("tls", ValueType::Object(TLS), "CA certificates, and a certificate for the node."),
         Key::new(
             "token_file",
-            Takes::File(Holds::Anything),
+            ValueType::File(FileContent::Anything),
             "The file that holds the node's token; read for each connection.",
         ),
         Key::new(
             "oauth2",
-            Takes::Object(OAUTH2),
+            ValueType::Object(OAUTH2),
             "An OAuth 2.0 issuer of tokens, by client credentials.",
         ),
         Key::new(
             "subscription_prefix",
-            Takes::Text(200),
+            ValueType::Text(200),
             "Prefix for the names of the sink's temporary subscriptions. Set it to the node's role if the \
              namespace's subscription authorization mode is `Prefix`.",
         ),
         Key::new(
             "compression",
-            Takes::OneOf("compression", &["none", "zstd"]),
+            ValueType::OneOf("compression", &["none", "zstd"]),
             "How messages are compressed.",
         )
-        .or(Absent::Usual("\"none\"")),
+        .or(Absent::Implied("\"none\"")),
     ];
 
-    fn refuse(document: &Map<String, Value>, found: &mut Findings) {
+    fn validate(document: &Map<String, Value>, found: &mut KeyProblems) {
         let has = |key: &str| document.contains_key(key);
         if has("token_file") && has("oauth2") {
             found.add("oauth2", "set `token_file` or `oauth2`");
@@ -150,19 +164,22 @@ impl DeclaredSink for PulsarTarget {
         transport(document, found);
     }
 
-    fn clash(&self, other: &Self) -> Option<(&'static str, &'static str)> {
+    fn conflict(&self, other: &Self) -> Option<(&'static str, &'static str)> {
         let is_same = self.topic == other.topic && self.url == other.url;
         is_same.then_some(("topic", "another sink publishes to this topic"))
     }
 
-    fn open(self, opening: Opening) -> BoxFuture<'static, Result<Arc<dyn EventSink>, SinkError>> {
-        let Opening { name, cluster, shards, .. } = opening;
+    fn open(
+        self,
+        context: SinkContext,
+    ) -> BoxFuture<'static, Result<Arc<dyn EventSink>, SinkError>> {
+        let SinkContext { name, cluster, shards, .. } = context;
         let sink = PulsarSink::new(PulsarSettings { name, target: self, shards }, cluster);
         ready(sink.map(|sink| Arc::new(sink) as Arc<dyn EventSink>)).boxed()
     }
 }
 
-fn certificate(tls: &Map<String, Value>, has_token: bool, found: &mut Findings) {
+fn certificate(tls: &Map<String, Value>, has_token: bool, found: &mut KeyProblems) {
     match (tls.contains_key("cert_file"), tls.contains_key("key_file")) {
         (true, false) => found.add("tls/cert_file", "set `key_file`, too"),
         (false, true) => found.add("tls/key_file", "set `cert_file`, too"),
@@ -175,12 +192,12 @@ fn certificate(tls: &Map<String, Value>, has_token: bool, found: &mut Findings) 
 }
 
 /// Rejects unused TLS settings, and a token that would be sent in clear text.
-fn transport(document: &Map<String, Value>, found: &mut Findings) {
+fn transport(document: &Map<String, Value>, found: &mut KeyProblems) {
     let Ok(target) = PulsarTarget::deserialize(document) else { return };
     if target.leaves_tls_unused() {
         found.add("tls", "no connection uses TLS; write `url` as pulsar+ssl://HOST:PORT");
     }
-    if target.shows_token_in_the_clear() {
+    if target.sends_token_in_clear_text() {
         let clear = "the token would be sent in the clear; write it as https://HOST:PORT";
         found.add("admin_url", clear);
     }

@@ -13,44 +13,50 @@ use tokio_util::{
 
 /// The default maximum message size of brokers, the highest maximum that a broker may announce, and the allowance for a
 /// message's header.
-const USUAL: u32 = 5 << 20;
-const MOST: u32 = 64 << 20;
-const HEAD: u32 = 64 << 10;
+const DEFAULT_MAX_MESSAGE_BYTES: u32 = 5 << 20;
+const MAX_MESSAGE_BYTES: u32 = 64 << 20;
+const HEADER_BYTES: u32 = 64 << 10;
 
 /// A codec that rejects oversized frames.
-pub(super) struct Bounded {
+pub(super) struct BoundedCodec {
     codec: Codec,
-    most: u32,
+    max_frame_bytes: u32,
 }
 
-impl Default for Bounded {
+impl Default for BoundedCodec {
     fn default() -> Self {
-        Self { codec: Codec, most: USUAL + HEAD }
+        Self { codec: Codec, max_frame_bytes: DEFAULT_MAX_MESSAGE_BYTES + HEADER_BYTES }
     }
 }
 
-impl Bounded {
+impl BoundedCodec {
     /// Sets the limit from the maximum message size that the broker announced.
-    pub(super) fn expect(&mut self, largest: Option<i32>) {
-        let largest = largest.and_then(|largest| u32::try_from(largest).ok()).unwrap_or(USUAL);
-        self.most = largest.clamp(USUAL, MOST) + HEAD;
+    pub(super) fn set_max_message_size(&mut self, largest: Option<i32>) {
+        let largest = largest
+            .and_then(|largest| u32::try_from(largest).ok())
+            .unwrap_or(DEFAULT_MAX_MESSAGE_BYTES);
+        self.max_frame_bytes =
+            largest.clamp(DEFAULT_MAX_MESSAGE_BYTES, MAX_MESSAGE_BYTES) + HEADER_BYTES;
     }
 }
 
-impl Decoder for Bounded {
+impl Decoder for BoundedCodec {
     type Item = Message;
     type Error = ConnectionError;
 
     fn decode(&mut self, bytes: &mut BytesMut) -> Result<Option<Message>, ConnectionError> {
         if let Some(announced) = bytes.first_chunk::<4>().copied().map(u32::from_be_bytes)
-            && announced > self.most
+            && announced > self.max_frame_bytes
         {
-            let text = format!("a frame of {announced} bytes exceeds the limit of {}", self.most);
+            let text = format!(
+                "a frame of {announced} bytes exceeds the limit of {}",
+                self.max_frame_bytes
+            );
             return Err(ConnectionError::Decoding(text));
         }
-        match unsealed(bytes) {
+        match frame_without_checksum(bytes) {
             Some((before, length)) => {
-                let mut frame = sealed(&bytes.split_to(length), before);
+                let mut frame = with_checksum(&bytes.split_to(length), before);
                 self.codec.decode(&mut frame)
             }
             None => self.codec.decode(bytes),
@@ -63,7 +69,7 @@ const MAGIC: [u8; 2] = [0x0e, 0x01];
 
 /// Detects a complete first frame whose message has no checksum, which old clients send and the crate cannot decode.
 /// Returns the offset of the message and the length of the frame.
-fn unsealed(bytes: &[u8]) -> Option<(usize, usize)> {
+fn frame_without_checksum(bytes: &[u8]) -> Option<(usize, usize)> {
     let number = |at: usize| {
         let four = bytes.get(at..)?.first_chunk::<4>()?;
         usize::try_from(u32::from_be_bytes(*four)).ok()
@@ -75,7 +81,7 @@ fn unsealed(bytes: &[u8]) -> Option<(usize, usize)> {
 }
 
 /// Returns the frame with a checksum added.
-fn sealed(frame: &[u8], before: usize) -> BytesMut {
+fn with_checksum(frame: &[u8], before: usize) -> BytesMut {
     let (head, message) = frame.split_at(before);
     let added = MAGIC.len() + 4;
     let total = u32::try_from(frame.len() - 4 + added).unwrap_or(u32::MAX);
@@ -88,7 +94,7 @@ fn sealed(frame: &[u8], before: usize) -> BytesMut {
     sealed
 }
 
-impl Encoder<Message> for Bounded {
+impl Encoder<Message> for BoundedCodec {
     type Error = ConnectionError;
 
     fn encode(&mut self, message: Message, bytes: &mut BytesMut) -> Result<(), ConnectionError> {
@@ -114,20 +120,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_frame_that_is_announced_too_large_is_refused_at_once() {
+    fn oversized_frame_is_rejected_immediately() {
         let mut bytes = BytesMut::from(&(2_000_000_000_u32).to_be_bytes()[..]);
-        let refused = Bounded::default().decode(&mut bytes).unwrap_err().to_string();
-        assert!(refused.contains("2000000000"), "{refused}");
+        let message = BoundedCodec::default().decode(&mut bytes).unwrap_err().to_string();
+        assert!(message.contains("2000000000"), "{message}");
     }
 
     #[test]
-    fn what_the_broker_allows_is_taken_within_bounds() {
+    fn brokers_message_size_limit_is_used_within_bounds() {
         let frame = |length: u32| BytesMut::from(&length.to_be_bytes()[..]);
-        let mut codec = Bounded::default();
+        let mut codec = BoundedCodec::default();
         assert!(codec.decode(&mut frame(10 << 20)).is_err());
-        codec.expect(Some(10 << 20));
+        codec.set_max_message_size(Some(10 << 20));
         assert!(codec.decode(&mut frame(10 << 20)).unwrap().is_none());
-        codec.expect(Some(i32::MAX));
+        codec.set_max_message_size(Some(i32::MAX));
         assert!(codec.decode(&mut frame(100 << 20)).is_err());
     }
 
@@ -139,7 +145,7 @@ mod tests {
             message: Some(CommandMessage::default()),
             ..BaseCommand::default()
         };
-        let (mut codec, mut bytes) = (Bounded::default(), BytesMut::new());
+        let (mut codec, mut bytes) = (BoundedCodec::default(), BytesMut::new());
         codec.encode(Message { command, payload: Some(payload) }, &mut bytes).unwrap();
         let before = 8 + u32::from_be_bytes(bytes[4..8].try_into().unwrap()) as usize;
         let length = u32::try_from(bytes.len()).unwrap() - 4 - 6;
@@ -156,6 +162,6 @@ mod tests {
     #[test]
     fn half_a_frame_is_waited_for() {
         let mut bytes = BytesMut::from(&[0, 0, 0, 9, 0][..]);
-        assert!(Bounded::default().decode(&mut bytes).unwrap().is_none());
+        assert!(BoundedCodec::default().decode(&mut bytes).unwrap().is_none());
     }
 }

@@ -7,17 +7,17 @@ use reqwest::{Client, Response};
 use rustls::ClientConfig;
 
 /// Timeout for a whole request.
-const ANSWER: Duration = Duration::from_secs(20);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// Timeout for connecting to a host, across all its addresses.
-const CONNECT: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum size of an ordinary response body, in bytes.
-pub(super) const MOST: usize = 64 << 10;
+pub(super) const MAX_RESPONSE_BYTES: usize = 64 << 10;
 
 /// Builds a client with the sink's TLS configuration, or with the system's CAs if there is none.
 pub(super) fn client(tls: Option<&Arc<ClientConfig>>) -> Result<Client, String> {
     let builder = Builder {
-        timeout: Some(ANSWER),
-        connect_timeout: Some(CONNECT),
+        timeout: Some(REQUEST_TIMEOUT),
+        connect_timeout: Some(CONNECT_TIMEOUT),
         user_agent: None,
         tls: tls.cloned(),
         ..Builder::default()
@@ -25,8 +25,11 @@ pub(super) fn client(tls: Option<&Arc<ClientConfig>>) -> Result<Client, String> 
     builder.build().map_err(|error| root_cause(&error))
 }
 
-/// Reads a response body as text. Returns `None` if it is longer than `most` bytes.
-pub(super) async fn text(mut answer: Response, most: usize) -> Result<Option<String>, String> {
-    let body = read_body(&mut answer, most).await.map_err(|error| root_cause(&error))?;
+/// Reads a response body as text. Returns `None` if it is longer than `max_bytes` bytes.
+pub(super) async fn text(
+    mut response: Response,
+    max_bytes: usize,
+) -> Result<Option<String>, String> {
+    let body = read_body(&mut response, max_bytes).await.map_err(|error| root_cause(&error))?;
     Ok(body.map(|body| String::from_utf8_lossy(&body).into_owned()))
 }

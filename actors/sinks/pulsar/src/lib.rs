@@ -16,10 +16,10 @@ mod frame;
 mod http;
 mod message;
 mod oauth2;
-mod place;
 mod reader;
 mod subscriptions;
 mod tail;
+mod topic;
 mod wire;
 
 use futures_util::future::{BoxFuture, FutureExt};
@@ -29,21 +29,21 @@ use serde::Deserialize;
 
 use self::{
     access::Access, address::Address, admin::Admin, connection::PulsarConnection,
-    oauth2::TokenSource, place::TopicName, wire::Wire,
+    oauth2::TokenSource, topic::TopicName, wire::BrokerConnection,
 };
 
 pub use access::PulsarAuth;
 pub use client::tls::TlsFiles as PulsarTls;
 pub use message::PulsarCompression;
 pub use oauth2::PulsarOAuth2;
-pub use reader::{ReadPlace, Take, TopicReader};
+pub use reader::{OnMessage, ReadPosition, TopicReader};
 
 /// The `pulsar` sink kind.
 pub const KIND: SinkKind = SinkKind::of::<PulsarTarget>();
 
 /// A topic and the settings for connecting to it.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-#[serde(from = "declared::Written")]
+#[serde(from = "declared::RawPulsarTarget")]
 pub struct PulsarTarget {
     /// The broker or proxy: `pulsar://HOST:PORT`, or `pulsar+ssl://HOST:PORT` for TLS.
     pub url: String,
@@ -73,7 +73,7 @@ impl PulsarTarget {
 
     /// Returns true if the token would be sent to the admin API in clear text although the broker connection uses TLS.
     #[must_use]
-    pub fn shows_token_in_the_clear(&self) -> bool {
+    pub fn sends_token_in_clear_text(&self) -> bool {
         self.auth != PulsarAuth::None
             && !self.url.starts_with("pulsar://")
             && self.admin_url.iter().any(|url| url.starts_with("http:"))
@@ -149,17 +149,18 @@ impl PulsarSink {
         let topic = TopicName::parse(&target.topic)?;
         let admin = admin::of(target)?;
         let access = Access::new(target.tls.clone(), target.auth.clone())
-            .subscribing_as(&target.subscription_prefix);
+            .with_subscription_prefix(&target.subscription_prefix);
         Ok(Self { settings, topic, admin, access, cluster })
     }
 
     async fn open(&self, shard: ShardId) -> Result<PulsarConnection<'_>, SinkError> {
         let Self { settings, topic, admin, access, .. } = self;
-        let admin = admin.with(access).await?;
-        admin.topic(topic, settings.shards).await?;
-        let wire =
-            Wire::to_broker_of(&topic.partition(shard), &settings.target.url, access).await?;
-        PulsarConnection::produce(self, wire, admin, shard).await
+        let admin = admin.client(access).await?;
+        admin.ensure_topic(topic, settings.shards).await?;
+        let broker_connection =
+            BrokerConnection::to_broker_of(&topic.partition(shard), &settings.target.url, access)
+                .await?;
+        PulsarConnection::produce(self, broker_connection, admin, shard).await
     }
 }
 
@@ -172,7 +173,7 @@ impl EventSink for PulsarSink {
         "pulsar"
     }
 
-    fn place(&self) -> String {
+    fn destination(&self) -> String {
         self.topic.to_string()
     }
 

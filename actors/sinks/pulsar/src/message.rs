@@ -4,7 +4,7 @@
 
 use std::{borrow::Cow, collections::BTreeMap, time::SystemTime};
 
-use kit::sink::{Attributes, Batch, Gap, Tail, Told};
+use kit::sink::{Attributes, Batch, EventStamp, Gap, Tail};
 use model::{
     Offset, ShardId,
     delivery::Span,
@@ -24,16 +24,16 @@ use super::commands::PRODUCER;
 /// The property with the cursor epoch in which a message was sent. Messages sent before a reset are ignored.
 const EPOCH: &str = "sinkepoch";
 /// Properties that are not event attributes.
-const BESIDE: [&str; 3] = ["content-type", EPOCH, FROM];
+const NON_ATTRIBUTE_PROPERTIES: [&str; 3] = ["content-type", EPOCH, FROM];
 /// Maximum size of a body: the broker's default limit.
-const MOST_BODY: usize = 5 << 20;
+const MAX_BODY_BYTES: usize = 5 << 20;
 /// Zstandard's default level.
 const ZSTD_LEVEL: i32 = 3;
 /// The property with the first offset of a gap.
 const FROM: &str = "from";
 
 /// The schema of an event's data in Avro notation, which Pulsar also uses for JSON schemas.
-pub(super) const DEFINITION: &str = r#"{"type":"record","name":"StatusUpdated","namespace":"io.bellwether","fields":[{"name":"event_id","type":"string"},{"name":"timestamp","type":"string"},{"name":"infrastructure_status","type":{"type":"record","name":"InfrastructureStatus","fields":[{"name":"resource_id","type":"string"},{"name":"resource_type","type":"string"},{"name":"health_status","type":"string"},{"name":"previous_status","type":["null","string"],"default":null},{"name":"reason","type":"string"},{"name":"metrics","type":{"type":"record","name":"Metrics","fields":[{"name":"cpu_usage_percent","type":["null","double"],"default":null},{"name":"memory_usage_percent","type":["null","double"],"default":null},{"name":"pod_count","type":"long"}]}}]}}]}"#;
+pub(super) const SCHEMA: &str = r#"{"type":"record","name":"StatusUpdated","namespace":"io.bellwether","fields":[{"name":"event_id","type":"string"},{"name":"timestamp","type":"string"},{"name":"infrastructure_status","type":{"type":"record","name":"InfrastructureStatus","fields":[{"name":"resource_id","type":"string"},{"name":"resource_type","type":"string"},{"name":"health_status","type":"string"},{"name":"previous_status","type":["null","string"],"default":null},{"name":"reason","type":"string"},{"name":"metrics","type":{"type":"record","name":"Metrics","fields":[{"name":"cpu_usage_percent","type":["null","double"],"default":null},{"name":"memory_usage_percent","type":["null","double"],"default":null},{"name":"pod_count","type":"long"}]}}]}}]}"#;
 
 /// An event or gap to send, with the last offset that it covers.
 pub(super) struct Outgoing {
@@ -44,7 +44,7 @@ pub(super) struct Outgoing {
 }
 
 /// The metadata common to all messages of a producer.
-pub(super) struct Sender {
+pub(super) struct ProducerInfo {
     pub(super) name: String,
     pub(super) schema_version: Option<Vec<u8>>,
     pub(super) epoch: u64,
@@ -81,22 +81,22 @@ pub(super) fn outgoing(batch: &Batch, cluster: &ClusterIdentity) -> Vec<Outgoing
 
 impl Outgoing {
     /// Builds the message with this sequence id.
-    pub(super) fn message(self, sender: &Sender, sequence: u64) -> Message {
+    pub(super) fn message(self, producer_info: &ProducerInfo, sequence: u64) -> Message {
         let is_event = self.from.is_none();
-        let (properties, data) = self.parts(sender.epoch);
+        let (properties, data) = self.parts(producer_info.epoch);
         let length = u32::try_from(data.len()).ok();
-        let (compression, data) = sender.compression.of(data);
+        let (compression, data) = producer_info.compression.compress(data);
         let send =
             CommandSend { producer_id: PRODUCER, sequence_id: sequence, ..CommandSend::default() };
         let command =
             BaseCommand { r#type: Type::Send as i32, send: Some(send), ..BaseCommand::default() };
         let metadata = MessageMetadata {
-            producer_name: sender.name.clone(),
+            producer_name: producer_info.name.clone(),
             sequence_id: sequence,
             publish_time: now(),
             properties: properties.0,
             partition_key: properties.1,
-            schema_version: sender.schema_version.clone().filter(|_| is_event),
+            schema_version: producer_info.schema_version.clone().filter(|_| is_event),
             compression: compression.map(|kind| kind as i32),
             uncompressed_size: length.filter(|_| compression.is_some()),
             ..MessageMetadata::default()
@@ -124,7 +124,7 @@ impl Outgoing {
 
 impl PulsarCompression {
     /// Compresses a body and returns the codec used, or leaves it uncompressed if that is no smaller.
-    fn of(self, data: Vec<u8>) -> (Option<CompressionType>, Vec<u8>) {
+    fn compress(self, data: Vec<u8>) -> (Option<CompressionType>, Vec<u8>) {
         let shorter = match self {
             Self::None => None,
             Self::Zstd => zstd::bulk::compress(&data, ZSTD_LEVEL).ok(),
@@ -142,7 +142,7 @@ pub(super) fn event(payload: &Payload) -> Option<Value> {
     let mut event: Map<String, Value> = metadata
         .properties
         .iter()
-        .filter(|property| !BESIDE.contains(&property.key.as_str()))
+        .filter(|property| !NON_ATTRIBUTE_PROPERTIES.contains(&property.key.as_str()))
         .map(|property| (property.key.clone(), Value::from(property.value.as_str())))
         .collect();
     let shard: u32 = event.get("shard")?.as_str()?.parse().ok()?;
@@ -161,7 +161,7 @@ fn body<'a>(metadata: &MessageMetadata, data: &'a [u8]) -> Option<Cow<'a, [u8]>>
         CompressionType::None => Some(Cow::Borrowed(data)),
         CompressionType::Zstd => {
             let length = usize::try_from(metadata.uncompressed_size?).ok()?;
-            let body = (length <= MOST_BODY).then(|| zstd::bulk::decompress(data, length))?;
+            let body = (length <= MAX_BODY_BYTES).then(|| zstd::bulk::decompress(data, length))?;
             body.ok().map(Cow::Owned)
         }
         _ => None,
@@ -179,18 +179,18 @@ fn now() -> u64 {
 
 /// The delivery metadata of a published message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Sent {
+pub(super) struct PublishedMessage {
     /// The cursor epoch in which it was sent.
     pub(super) epoch: u64,
     /// The offsets that it covers.
     pub(super) span: Span,
     /// The event's identity; `None` for a gap.
-    pub(super) told: Option<Told>,
+    pub(super) stamp: Option<EventStamp>,
 }
 
-impl Sent {
+impl PublishedMessage {
     pub(super) fn tail(&self) -> Tail {
-        Tail { offset: self.span.last, told: self.told }
+        Tail { offset: self.span.last, stamp: self.stamp }
     }
 }
 
@@ -200,7 +200,7 @@ pub(super) fn read(
     metadata: &MessageMetadata,
     shard: ShardId,
     cluster: &ClusterIdentity,
-) -> Option<Sent> {
+) -> Option<PublishedMessage> {
     let properties: BTreeMap<&str, &str> =
         metadata.properties.iter().map(|p| (p.key.as_str(), p.value.as_str())).collect();
     let owned = |key: &str| properties.get(key).copied().unwrap_or_default().to_owned();
@@ -215,7 +215,7 @@ pub(super) fn read(
         shard: properties.get("shard")?.parse().ok()?,
         offset: Cow::Borrowed(properties.get("offset")?),
     };
-    let (of, last) = attributes.place(cluster)?;
+    let (of, last) = attributes.position(cluster)?;
     if of != shard {
         return None;
     }
@@ -224,7 +224,7 @@ pub(super) fn read(
         false => last,
     };
     let epoch = properties.get(EPOCH)?.parse().ok()?;
-    Some(Sent { epoch, span: Span { first, last }, told: attributes.told() })
+    Some(PublishedMessage { epoch, span: Span { first, last }, stamp: attributes.stamp() })
 }
 
 #[cfg(test)]
@@ -234,10 +234,10 @@ mod tests {
 
     use super::*;
 
-    fn sender() -> Sender {
+    fn sender() -> ProducerInfo {
         let name = "standalone-0-1".to_owned();
         let compression = PulsarCompression::None;
-        Sender { name, schema_version: Some(vec![1]), epoch: 3, compression }
+        ProducerInfo { name, schema_version: Some(vec![1]), epoch: 3, compression }
     }
 
     fn messages(batch: &Batch) -> Vec<Payload> {
@@ -246,22 +246,25 @@ mod tests {
     }
 
     #[test]
-    fn what_is_sent_says_of_itself_what_it_stands_for() {
+    fn metadata_identifies_the_offsets_and_the_event() {
         let gap = Some(Gap { from: Offset(3), to: Offset(6), time: WallTime(5) });
-        let sent = messages(&Batch { gap, ..batch(2, 7..=8) });
-        let of = |n: usize| read(&sent[n].metadata, ShardId(2), &cluster(1, 1));
+        let published_message = messages(&Batch { gap, ..batch(2, 7..=8) });
+        let of = |n: usize| read(&published_message[n].metadata, ShardId(2), &cluster(1, 1));
         let gap = Span { first: Offset(3), last: Offset(6) };
-        assert_eq!(of(0), Some(Sent { epoch: 3, span: gap, told: None }));
+        assert_eq!(of(0), Some(PublishedMessage { epoch: 3, span: gap, stamp: None }));
         for (n, event) in [(1, testing::event(2, 7)), (2, testing::event(2, 8))] {
-            let told = Some(Told { id: event.id(&cluster(1, 1)), time: event.time });
-            assert_eq!(of(n), Some(Sent { epoch: 3, span: Span::of(event.offset), told }));
+            let stamp = Some(EventStamp { id: event.id(&cluster(1, 1)), time: event.time });
+            assert_eq!(
+                of(n),
+                Some(PublishedMessage { epoch: 3, span: Span::of(event.offset), stamp })
+            );
         }
     }
 
     #[test]
-    fn what_others_have_sent_stands_for_nothing() {
-        let sent = messages(&batch(2, [7]));
-        let metadata = &sent[0].metadata;
+    fn foreign_messages_have_no_metadata() {
+        let published_message = messages(&batch(2, [7]));
+        let metadata = &published_message[0].metadata;
         assert_eq!(read(metadata, ShardId(1), &cluster(1, 1)), None, "another shard");
         assert_eq!(read(metadata, ShardId(2), &cluster(1, 2)), None, "another incarnation");
         assert_eq!(read(metadata, ShardId(2), &cluster(2, 1)), None, "another cluster");
@@ -270,8 +273,8 @@ mod tests {
 
     #[test]
     fn attributes_are_properties_the_data_is_the_body_and_the_resource_is_the_key() {
-        let sent = messages(&batch(2, [7]));
-        let Payload { metadata, data } = &sent[0];
+        let published_message = messages(&batch(2, [7]));
+        let Payload { metadata, data } = &published_message[0];
         let property = |key: &str| {
             let found = metadata.properties.iter().find(|p| p.key == key);
             found.map(|p| p.value.clone()).unwrap_or_default()
@@ -285,11 +288,11 @@ mod tests {
     }
 
     #[test]
-    fn a_message_is_read_as_the_event_that_it_was() {
+    fn message_decodes_to_the_original_event() {
         let of = |compression| {
-            let sender = Sender { compression, ..sender() };
+            let producer_info = ProducerInfo { compression, ..sender() };
             let one = outgoing(&batch(2, [7]), &cluster(1, 1)).remove(0);
-            event(&one.message(&sender, 0).payload.unwrap())
+            event(&one.message(&producer_info, 0).payload.unwrap())
         };
         let written = batch(2, [7]).events[0].to_cloudevent(&cluster(1, 1));
         // Properties store all attributes as strings.
@@ -309,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn a_body_that_claims_to_be_huge_is_not_believed() {
+    fn body_with_a_huge_declared_size_is_rejected() {
         let metadata = MessageMetadata {
             compression: Some(CompressionType::Zstd as i32),
             uncompressed_size: Some(u32::MAX),
@@ -319,23 +322,27 @@ mod tests {
     }
 
     #[test]
-    fn a_compressed_body_says_how_and_how_long_it_was() {
-        let sender = Sender { compression: PulsarCompression::Zstd, ..sender() };
+    fn compressed_body_records_its_codec_and_original_size() {
+        let producer_info = ProducerInfo { compression: PulsarCompression::Zstd, ..sender() };
         let plain = messages(&batch(2, [7])).remove(0).data;
         let one = outgoing(&batch(2, [7]), &cluster(1, 1)).remove(0);
-        let Payload { metadata, data } = one.message(&sender, 0).payload.unwrap();
+        let Payload { metadata, data } = one.message(&producer_info, 0).payload.unwrap();
         assert_eq!(metadata.compression, Some(CompressionType::Zstd as i32));
         assert_eq!(metadata.uncompressed_size, u32::try_from(plain.len()).ok());
         assert!(data.len() < plain.len(), "{} of {}", data.len(), plain.len());
         assert_eq!(zstd::bulk::decompress(&data, plain.len()).unwrap(), plain);
-        assert_eq!(PulsarCompression::Zstd.of(vec![1, 2, 3]), (None, vec![1, 2, 3]), "no shorter");
+        assert_eq!(
+            PulsarCompression::Zstd.compress(vec![1, 2, 3]),
+            (None, vec![1, 2, 3]),
+            "no shorter"
+        );
     }
 
     #[test]
     fn the_schema_names_every_field_of_the_data_and_no_other() {
-        let definition: Value = serde_json::from_str(DEFINITION).unwrap();
-        let sent = messages(&batch(2, [7]));
-        let body: Value = serde_json::from_slice(&sent[0].data).unwrap();
+        let definition: Value = serde_json::from_str(SCHEMA).unwrap();
+        let published_message = messages(&batch(2, [7]));
+        let body: Value = serde_json::from_slice(&published_message[0].data).unwrap();
         same_fields(&definition, &body);
     }
 

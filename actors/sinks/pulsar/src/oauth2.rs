@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use client::{file_threads::OF_SINKS, http::root_cause};
+use client::{file_threads::SINK_FILE_THREADS, http::root_cause};
 use futures_util::future::{BoxFuture, FutureExt, Shared};
 use kit::sink::SinkError;
 use parking_lot::Mutex;
@@ -17,17 +17,17 @@ use serde::Deserialize;
 use serde_json::Value;
 use url::{Url, form_urlencoded};
 
-use super::{PulsarTls, address::shown, http};
+use super::{PulsarTls, address::redact, http};
 
 /// Maximum size of the key file, in bytes.
-const MOST_KEY: u64 = 64 << 10;
+const MAX_KEY_FILE_BYTES: u64 = 64 << 10;
 /// A token is refreshed when this fraction of its lifetime remains.
-const MARGIN: f64 = 0.1;
+const REFRESH_MARGIN: f64 = 0.1;
 /// A token younger than this stays cached even if a broker rejects it. If the broker's clock is behind the issuer's,
 /// the token becomes valid shortly, and a newer one would become valid even later.
-const YOUNG: Duration = Duration::from_millis(if cfg!(test) { 200 } else { 60_000 });
+const MIN_TOKEN_AGE: Duration = Duration::from_millis(if cfg!(test) { 200 } else { 60_000 });
 /// The assumed lifetime of a token without `expires_in`.
-const USUAL_LIFE: Duration = Duration::from_secs(60);
+const DEFAULT_LIFETIME: Duration = Duration::from_secs(60);
 
 /// The OAuth 2.0 issuer and client credentials.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
@@ -49,14 +49,14 @@ pub(super) struct TokenSource(Arc<Issuer>);
 
 struct Issuer {
     settings: PulsarOAuth2,
-    kept: Mutex<Kept>,
+    cache: Mutex<TokenCache>,
 }
 
 /// The cached token and the request in flight for the next one.
 #[derive(Default)]
-struct Kept {
+struct TokenCache {
     token: Option<Issued>,
-    asking: Option<Asking>,
+    pending: Option<PendingToken>,
 }
 
 struct Issued {
@@ -67,10 +67,10 @@ struct Issued {
 
 /// A token request. It continues without waiters, because a caller that waits for broker messages may be cancelled at
 /// any time.
-type Asking = Shared<BoxFuture<'static, Result<String, SinkError>>>;
+type PendingToken = Shared<BoxFuture<'static, Result<String, SinkError>>>;
 
 #[derive(Deserialize)]
-struct Key {
+struct ClientCredentials {
     client_id: String,
     client_secret: String,
 }
@@ -93,7 +93,7 @@ impl Metadata {
 }
 
 #[derive(Deserialize)]
-struct Granted {
+struct TokenResponse {
     access_token: String,
     expires_in: Option<Seconds>,
 }
@@ -114,7 +114,7 @@ impl TryFrom<Value> for Seconds {
 
 /// RFC 6749, section 5.2.
 #[derive(Deserialize)]
-struct Denied {
+struct TokenErrorResponse {
     error: String,
     #[serde(default)]
     error_description: String,
@@ -122,7 +122,7 @@ struct Denied {
 
 impl TokenSource {
     pub(super) fn new(settings: PulsarOAuth2) -> Self {
-        Self(Arc::new(Issuer { settings, kept: Mutex::default() }))
+        Self(Arc::new(Issuer { settings, cache: Mutex::default() }))
     }
 
     /// Validates an issuer URL.
@@ -137,8 +137,8 @@ impl TokenSource {
             let is_bare = url.username().is_empty() && url.password().is_none();
             (url.scheme() == "https" || is_open) && is_bare
         });
-        parsed.map(drop).ok_or_else(|| SinkError::Unfit {
-            place: shown(issuer),
+        parsed.map(drop).ok_or_else(|| SinkError::Misconfigured {
+            place: redact(issuer),
             problem: "it is not a valid issuer URL".to_owned(),
             remedy: "write the issuer's address as https://HOST",
         })
@@ -146,32 +146,36 @@ impl TokenSource {
 
     /// Returns a token that has not expired. Cancel-safe.
     pub(super) async fn token(&self) -> Result<String, SinkError> {
-        let asking = {
-            let mut kept = self.0.kept.lock();
-            match &kept.token {
+        let pending = {
+            let mut cache = self.0.cache.lock();
+            match &cache.token {
                 Some(issued) if Instant::now() < issued.until => return Ok(issued.token.clone()),
-                _ => kept.asking.get_or_insert_with(|| ask(Arc::clone(&self.0))).clone(),
+                _ => cache
+                    .pending
+                    .get_or_insert_with(|| spawn_token_request(Arc::clone(&self.0)))
+                    .clone(),
             }
         };
-        asking.await
+        pending.await
     }
 
     /// Drops the cached token after a broker has rejected it, unless the token is very recent.
-    pub(super) fn forget(&self) {
-        self.0.kept.lock().token.take_if(|issued| issued.at.elapsed() > YOUNG);
+    pub(super) fn invalidate(&self) {
+        self.0.cache.lock().token.take_if(|issued| issued.at.elapsed() > MIN_TOKEN_AGE);
     }
 }
 
-fn ask(issuer: Arc<Issuer>) -> Asking {
-    let asking = tokio::spawn(async move {
-        let granted = issuer.grant().await;
-        let mut kept = issuer.kept.lock();
-        kept.asking = None;
-        let Granted { access_token, expires_in } = granted?;
-        let lasts = expires_in.map_or(USUAL_LIFE, |Seconds(seconds)| Duration::from_secs(seconds));
+fn spawn_token_request(issuer: Arc<Issuer>) -> PendingToken {
+    let pending = tokio::spawn(async move {
+        let token_response = issuer.grant().await;
+        let mut cache = issuer.cache.lock();
+        cache.pending = None;
+        let TokenResponse { access_token, expires_in } = token_response?;
+        let lasts =
+            expires_in.map_or(DEFAULT_LIFETIME, |Seconds(seconds)| Duration::from_secs(seconds));
         let (at, token) = (Instant::now(), access_token.clone());
-        let until = at.checked_add(lasts.mul_f64(1.0 - MARGIN));
-        kept.token = until.map(|until| Issued { token, at, until });
+        let until = at.checked_add(lasts.mul_f64(1.0 - REFRESH_MARGIN));
+        cache.token = until.map(|until| Issued { token, at, until });
         Ok(access_token)
     });
     let lost = |panic: tokio::task::JoinError| SinkError::Unavailable {
@@ -179,38 +183,39 @@ fn ask(issuer: Arc<Issuer>) -> Asking {
         problem: panic.to_string(),
         remedy: "check the node's log; retrying automatically",
     };
-    async move { asking.await.unwrap_or_else(|panic| Err(lost(panic))) }.boxed().shared()
+    async move { pending.await.unwrap_or_else(|panic| Err(lost(panic))) }.boxed().shared()
 }
 
 impl Issuer {
-    async fn grant(&self) -> Result<Granted, SinkError> {
+    async fn grant(&self) -> Result<TokenResponse, SinkError> {
         let trust = PulsarTls { ca_file: self.settings.ca_file.clone(), ..PulsarTls::default() };
         let client = http::client(Some(&trust.load().await?));
         let client = client.map_err(|problem| self.failed(problem))?;
         let issuer = self.settings.issuer_url.trim_end_matches('/');
         let at = format!("{issuer}/.well-known/openid-configuration");
-        let asked = client.get(&at).send().await;
-        let metadata: Metadata = self.understood(asked).await?;
+        let requests = client.get(&at).send().await;
+        let metadata: Metadata = self.parse_response(requests).await?;
         if TokenSource::check(&metadata.token_endpoint).is_err() {
             return Err(self.failed("its metadata has no token endpoint that uses TLS".to_owned()));
         }
-        let key = self.key().await?;
+        let client_credentials = self.key().await?;
         let ask = async |basic: bool| {
             let request = client
                 .post(&metadata.token_endpoint)
                 .header("content-type", "application/x-www-form-urlencoded")
                 .header("accept", "application/json")
-                .body(self.form((!basic).then_some(&key)));
+                .body(self.form((!basic).then_some(&client_credentials)));
             // Both are form-encoded before they are joined (RFC 6749, section 2.3.1).
             let encoded =
                 |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
             let request = match basic {
-                true => {
-                    request.basic_auth(encoded(&key.client_id), Some(encoded(&key.client_secret)))
-                }
+                true => request.basic_auth(
+                    encoded(&client_credentials.client_id),
+                    Some(encoded(&client_credentials.client_secret)),
+                ),
                 false => request,
             };
-            self.understood(request.send().await).await
+            self.parse_response(request.send().await).await
         };
         match ask(metadata.wants_basic()).await {
             // Some issuers require HTTP Basic without advertising it.
@@ -219,15 +224,15 @@ impl Issuer {
             {
                 ask(true).await.map_err(|_| error)
             }
-            answered => answered,
+            result => result,
         }
     }
 
     /// Builds the form body, with the client credentials unless they are sent by HTTP Basic.
-    fn form(&self, key: Option<&Key>) -> String {
+    fn form(&self, client_credentials: Option<&ClientCredentials>) -> String {
         let mut form = form_urlencoded::Serializer::new(String::new());
         form.append_pair("grant_type", "client_credentials");
-        if let Some(Key { client_id, client_secret }) = key {
+        if let Some(ClientCredentials { client_id, client_secret }) = client_credentials {
             form.append_pair("client_id", client_id).append_pair("client_secret", client_secret);
         }
         let PulsarOAuth2 { audience, scope, .. } = &self.settings;
@@ -239,38 +244,42 @@ impl Issuer {
         form.finish()
     }
 
-    async fn key(&self) -> Result<Key, SinkError> {
+    async fn key(&self) -> Result<ClientCredentials, SinkError> {
         let path = self.settings.key_file.clone();
         let name = path.display().to_string();
-        let unfit = |problem: String| SinkError::Unfit {
+        let invalid = |problem: String| SinkError::Misconfigured {
             place: self.settings.key_file.display().to_string(),
             problem,
             remedy: "key_file must contain JSON with client_id and client_secret",
         };
-        let read = OF_SINKS.run(&name, move || {
+        let read = SINK_FILE_THREADS.run(&name, move || {
             let mut text = String::new();
-            let read =
-                File::open(path).and_then(|file| file.take(MOST_KEY).read_to_string(&mut text));
+            let read = File::open(path)
+                .and_then(|file| file.take(MAX_KEY_FILE_BYTES).read_to_string(&mut text));
             read.map(|_| text)
         });
         let text = read.await.map_err(io::Error::other).flatten();
-        let text = text.map_err(|error| unfit(format!("it cannot be read: {error}")))?;
+        let text = text.map_err(|error| invalid(format!("it cannot be read: {error}")))?;
         // The serde error is dropped, because it could quote the secret.
-        serde_json::from_str(&text).map_err(|_| unfit("it contains no client credentials".to_owned()))
+        serde_json::from_str(&text)
+            .map_err(|_| invalid("it contains no client credentials".to_owned()))
     }
 
-    async fn understood<T: for<'a> Deserialize<'a>>(
+    async fn parse_response<T: for<'a> Deserialize<'a>>(
         &self,
-        answer: Result<reqwest::Response, reqwest::Error>,
+        response: Result<reqwest::Response, reqwest::Error>,
     ) -> Result<T, SinkError> {
-        let answer = answer.map_err(|error| self.failed(root_cause(&error)))?;
-        let status = answer.status();
-        let text = http::text(answer, http::MOST).await.map_err(|problem| self.failed(problem))?;
+        let response = response.map_err(|error| self.failed(root_cause(&error)))?;
+        let status = response.status();
+        let text = http::text(response, http::MAX_RESPONSE_BYTES)
+            .await
+            .map_err(|problem| self.failed(problem))?;
         let text = text.unwrap_or_default();
         if !status.is_success() {
-            let why = serde_json::from_str(&text)
-                .map(|denied: Denied| format!(": {} {}", denied.error, denied.error_description));
-            let why = super::wire::short(&why.unwrap_or_default());
+            let why = serde_json::from_str(&text).map(|denied: TokenErrorResponse| {
+                format!(": {} {}", denied.error, denied.error_description)
+            });
+            let why = super::wire::first_line(&why.unwrap_or_default());
             return Err(self.failed(format!("{status}{why}")));
         }
         serde_json::from_str(&text)
@@ -306,25 +315,25 @@ mod tests {
     /// A mock issuer that sends the same response to every token request and reports the requests.
     struct Server {
         url: String,
-        asked: mpsc::UnboundedReceiver<String>,
+        requests: mpsc::UnboundedReceiver<String>,
         server: JoinHandle<()>,
     }
 
     impl Server {
-        async fn start(status: &'static str, granted: &'static str) -> Self {
-            Self::behind(None, status, granted).await
+        async fn start(status: &'static str, token_response: &'static str) -> Self {
+            Self::behind(None, status, token_response).await
         }
 
         async fn behind(
             tls: Option<TlsAcceptor>,
             status: &'static str,
-            granted: &'static str,
+            token_response: &'static str,
         ) -> Self {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             let scheme = if tls.is_some() { "https" } else { "http" };
             let url = format!("{scheme}://{}", listener.local_addr().unwrap());
             let metadata = format!(r#"{{"issuer": "{url}", "token_endpoint": "{url}/token"}}"#);
-            let (tell, asked) = mpsc::unbounded_channel();
+            let (sender, requests) = mpsc::unbounded_channel();
             let server = tokio::spawn(async move {
                 while let Ok((stream, _)) = listener.accept().await {
                     let mut stream: Box<dyn Stream> = match &tls {
@@ -336,24 +345,27 @@ mod tests {
                     };
                     let request = read(&mut *stream).await;
                     let is_metadata = request.starts_with("GET /.well-known/openid-configuration ");
-                    let (status, body) =
-                        if is_metadata { ("200 OK", &metadata[..]) } else { (status, granted) };
+                    let (status, body) = if is_metadata {
+                        ("200 OK", &metadata[..])
+                    } else {
+                        (status, token_response)
+                    };
                     let length = body.len();
                     let head = format!(
                         "HTTP/1.1 {status}\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n"
                     );
                     stream.write_all((head + body).as_bytes()).await.unwrap();
                     if !is_metadata {
-                        tell.send(request).unwrap();
+                        sender.send(request).unwrap();
                     }
                 }
             });
-            Self { url, asked, server }
+            Self { url, requests, server }
         }
 
-        fn source(&self, directory: &tempfile::TempDir, key: &str) -> TokenSource {
+        fn source(&self, directory: &tempfile::TempDir, client_credentials: &str) -> TokenSource {
             let key_file = directory.path().join("key.json");
-            std::fs::write(&key_file, key).unwrap();
+            std::fs::write(&key_file, client_credentials).unwrap();
             TokenSource::new(PulsarOAuth2 {
                 issuer_url: self.url.clone(),
                 key_file,
@@ -389,13 +401,13 @@ mod tests {
         r#"{"type": "client_credentials", "client_id": "me", "client_secret": "hu&sh"}"#;
 
     #[tokio::test]
-    async fn a_token_is_asked_for_once_and_again_when_the_broker_does_not_want_it() {
+    async fn token_is_cached_until_the_broker_rejects_it() {
         let directory = tempfile::tempdir().unwrap();
         let mut issuer =
             Server::start("200 OK", r#"{"access_token": "abc", "expires_in": 3600}"#).await;
         let source = issuer.source(&directory, KEY);
         assert_eq!(source.token().await.unwrap(), "abc");
-        let form = issuer.asked.recv().await.unwrap();
+        let form = issuer.requests.recv().await.unwrap();
         assert!(form.starts_with("POST /token "), "{form}");
         assert!(
             form.ends_with(
@@ -404,44 +416,44 @@ mod tests {
             "{form}"
         );
         assert_eq!(source.token().await.unwrap(), "abc");
-        assert!(issuer.asked.try_recv().is_err(), "the token is cached");
-        source.forget();
+        assert!(issuer.requests.try_recv().is_err(), "the token is cached");
+        source.invalidate();
         source.token().await.unwrap();
-        assert!(issuer.asked.try_recv().is_err(), "a recent token is not replaced");
-        tokio::time::sleep(2 * YOUNG).await;
-        source.forget();
+        assert!(issuer.requests.try_recv().is_err(), "a recent token is not replaced");
+        tokio::time::sleep(2 * MIN_TOKEN_AGE).await;
+        source.invalidate();
         source.token().await.unwrap();
-        assert!(issuer.asked.try_recv().is_ok(), "a new token was requested");
+        assert!(issuer.requests.try_recv().is_ok(), "a new token was requested");
     }
 
     #[tokio::test]
-    async fn an_issuer_of_a_private_authority_is_asked_where_that_is_named() {
+    async fn issuer_with_a_private_ca_requires_ca_file() {
         let directory = tempfile::tempdir().unwrap();
         let own = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
-        let key = PrivateKeyDer::try_from(own.signing_key.serialize_der()).unwrap();
+        let client_credentials = PrivateKeyDer::try_from(own.signing_key.serialize_der()).unwrap();
         let config = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
             .with_safe_default_protocol_versions()
             .unwrap()
             .with_no_client_auth()
-            .with_single_cert(vec![own.cert.der().clone()], key)
+            .with_single_cert(vec![own.cert.der().clone()], client_credentials)
             .unwrap();
         let tls = Some(TlsAcceptor::from(Arc::new(config)));
         let issuer = Server::behind(tls, "200 OK", r#"{"access_token": "abc"}"#).await;
-        let refused = issuer.source(&directory, KEY).token().await.unwrap_err().to_string();
-        assert!(refused.contains("certificate") && refused.contains("oauth2.ca_file"), "{refused}");
+        let message = issuer.source(&directory, KEY).token().await.unwrap_err().to_string();
+        assert!(message.contains("certificate") && message.contains("oauth2.ca_file"), "{message}");
         std::fs::write(directory.path().join("ca.pem"), own.cert.pem()).unwrap();
         assert_eq!(issuer.source(&directory, KEY).token().await.unwrap(), "abc");
     }
 
     #[tokio::test]
-    async fn a_secret_that_is_not_taken_in_the_form_is_shown_by_http() {
+    async fn rejected_form_credentials_are_retried_with_http_basic() {
         let directory = tempfile::tempdir().unwrap();
         let denied = r#"{"error": "invalid_client"}"#;
         let mut issuer = Server::start("401 Unauthorized", denied).await;
-        let refused = issuer.source(&directory, KEY).token().await.unwrap_err().to_string();
-        assert!(refused.contains("invalid_client"), "{refused}");
+        let message = issuer.source(&directory, KEY).token().await.unwrap_err().to_string();
+        assert!(message.contains("invalid_client"), "{message}");
         let [form, basic] =
-            [issuer.asked.recv().await, issuer.asked.recv().await].map(Option::unwrap);
+            [issuer.requests.recv().await, issuer.requests.recv().await].map(Option::unwrap);
         assert!(form.contains("client_secret=") && !form.contains("authorization: "), "{form}");
         assert!(
             basic.contains("authorization: Basic ") && !basic.contains("client_secret="),
@@ -450,7 +462,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn asking_goes_on_although_nobody_waits() {
+    async fn token_request_survives_cancelled_callers() {
         let directory = tempfile::tempdir().unwrap();
         let mut issuer =
             Server::start("200 OK", r#"{"access_token": "abc", "expires_in": "3600"}"#).await;
@@ -460,22 +472,22 @@ mod tests {
             let _ = tokio::time::timeout(Duration::from_millis(1), source.token()).await;
         }
         assert_eq!(source.token().await.unwrap(), "abc");
-        issuer.asked.recv().await.unwrap();
-        assert!(issuer.asked.try_recv().is_err(), "only one token was requested");
+        issuer.requests.recv().await.unwrap();
+        assert!(issuer.requests.try_recv().is_err(), "only one token was requested");
     }
 
     #[tokio::test]
-    async fn a_refusal_says_what_the_issuer_says_and_no_secret() {
+    async fn rejection_quotes_the_issuer_but_no_secret() {
         let directory = tempfile::tempdir().unwrap();
         let denied = r#"{"error": "invalid_client", "error_description": "who is that"}"#;
         let issuer = Server::start("401 Unauthorized", denied).await;
-        let refused = issuer.source(&directory, KEY).token().await.unwrap_err().to_string();
+        let message = issuer.source(&directory, KEY).token().await.unwrap_err().to_string();
         assert!(
-            refused.contains("401") && refused.contains("invalid_client who is that"),
-            "{refused}"
+            message.contains("401") && message.contains("invalid_client who is that"),
+            "{message}"
         );
-        let refused = issuer.source(&directory, "hush").token().await.unwrap_err().to_string();
-        assert!(refused.contains("key.json") && !refused.contains("hush"), "{refused}");
+        let message = issuer.source(&directory, "hush").token().await.unwrap_err().to_string();
+        assert!(message.contains("key.json") && !message.contains("hush"), "{message}");
     }
 
     #[test]
@@ -484,8 +496,8 @@ mod tests {
         assert!(TokenSource::check("http://127.0.0.1:8080").is_ok());
         for url in ["http://issuer.example", "issuer", "https://me@issuer", "https://:hush@issuer"]
         {
-            let refused = TokenSource::check(url).unwrap_err().to_string();
-            assert!(refused.contains("https://HOST") && !refused.contains("hush"), "{refused}");
+            let message = TokenSource::check(url).unwrap_err().to_string();
+            assert!(message.contains("https://HOST") && !message.contains("hush"), "{message}");
         }
     }
 }

@@ -12,18 +12,18 @@ use super::{
     access::Access,
     admin,
     admin::Admin,
-    commands::{self, alone},
+    commands::{self, without_payload},
     message,
-    place::{Place, TopicName},
-    tail::{self, Consumer, Credit, last_message},
-    wire::Wire,
+    tail::{self, Consumer, FlowPermits, last_message},
+    topic::{MessageId, TopicName},
+    wire::BrokerConnection,
 };
 
 /// The consumer id. A connection has only one consumer.
 const CONSUMER: u64 = 1;
 
 /// A callback for each message: an event in CloudEvents 1.0 JSON format, or `None` for a foreign message.
-pub type Take<'a> = dyn FnMut(Option<Value>) -> ControlFlow<()> + Send + 'a;
+pub type OnMessage<'a> = dyn FnMut(Option<Value>) -> ControlFlow<()> + Send + 'a;
 
 /// Reads or follows the partitions of a topic.
 pub struct TopicReader {
@@ -42,14 +42,14 @@ impl TopicReader {
     pub fn new(target: &PulsarTarget) -> Result<Self, SinkError> {
         let topic = TopicName::parse(&target.topic)?;
         if target.leaves_tls_unused() {
-            return Err(SinkError::Unfit {
+            return Err(SinkError::Misconfigured {
                 place: target.url.clone(),
                 problem: "TLS files are configured, but no connection would use TLS".to_owned(),
                 remedy: "write it as pulsar+ssl://HOST:PORT",
             });
         }
-        if target.shows_token_in_the_clear() {
-            return Err(SinkError::Unfit {
+        if target.sends_token_in_clear_text() {
+            return Err(SinkError::Misconfigured {
                 place: target.admin_url.clone().unwrap_or_default(),
                 problem: "the token would be sent in the clear".to_owned(),
                 remedy: "write it as https://HOST:PORT",
@@ -57,7 +57,7 @@ impl TopicReader {
         }
         let admin = admin::of(target)?;
         let access = Access::new(target.tls.clone(), target.auth.clone())
-            .subscribing_as(&target.subscription_prefix);
+            .with_subscription_prefix(&target.subscription_prefix);
         Ok(Self { url: target.url.clone(), topic, admin, access })
     }
 
@@ -73,9 +73,9 @@ impl TopicReader {
     ///
     /// The topic does not exist, or the admin API is unavailable.
     pub async fn partitions(&self) -> Result<Vec<String>, SinkError> {
-        let count = self.admin.with(&self.access).await?.partitions(&self.topic).await?;
+        let count = self.admin.client(&self.access).await?.partitions(&self.topic).await?;
         if count == 0 {
-            return Err(SinkError::Unfit {
+            return Err(SinkError::Misconfigured {
                 place: self.topic.to_string(),
                 problem: "there is no such topic with partitions".to_owned(),
                 remedy: "check its name; the sink creates it when it starts",
@@ -89,15 +89,21 @@ impl TopicReader {
     /// # Errors
     ///
     /// The broker is unavailable or rejects the request.
-    pub async fn read(&self, partition: &str, take: &mut Take<'_>) -> Result<(), SinkError> {
-        let mut wire = Wire::to_broker_of(partition, &self.url, &self.access).await?;
-        let mut consumer = Consumer::open(&mut wire, partition, None, CONSUMER).await?;
-        while let Some((_, payload)) = consumer.next(&mut wire).await? {
-            if take(message::event(&payload)).is_break() {
+    pub async fn read(
+        &self,
+        partition: &str,
+        on_message: &mut OnMessage<'_>,
+    ) -> Result<(), SinkError> {
+        let mut broker_connection =
+            BrokerConnection::to_broker_of(partition, &self.url, &self.access).await?;
+        let mut consumer =
+            Consumer::open(&mut broker_connection, partition, None, CONSUMER).await?;
+        while let Some((_, payload)) = consumer.next(&mut broker_connection).await? {
+            if on_message(message::event(&payload)).is_break() {
                 break;
             }
         }
-        consumer.close(&mut wire).await
+        consumer.close(&mut broker_connection).await
     }
 
     /// Follows a partition from a position until the callback breaks. The position advances with each message, so a
@@ -109,42 +115,45 @@ impl TopicReader {
     pub async fn follow(
         &self,
         partition: &str,
-        place: &mut ReadPlace,
-        take: &mut Take<'_>,
+        position: &mut ReadPosition,
+        on_message: &mut OnMessage<'_>,
     ) -> Result<(), SinkError> {
-        let mut wire = Wire::to_broker_of(partition, &self.url, &self.access).await?;
-        let (begin, mut after) = place.begin();
-        let name = wire.subscription();
-        wire.ask(|request| commands::read_from(partition, begin, CONSUMER, request, name)).await?;
-        let last = last_message(&mut wire, CONSUMER).await?;
-        match place.0 {
+        let mut broker_connection =
+            BrokerConnection::to_broker_of(partition, &self.url, &self.access).await?;
+        let (begin, mut after) = position.begin();
+        let name = broker_connection.unique_subscription_name();
+        broker_connection
+            .request(|request| commands::read_from(partition, begin, CONSUMER, request, name))
+            .await?;
+        let last = last_message(&mut broker_connection, CONSUMER).await?;
+        match position.0 {
             // Pin the position now, so that a retry skips only the messages that exist at this point.
             At::Latest => {
-                *place = last.map_or(ReadPlace::OLDEST, |last| ReadPlace(At::After(last)));
+                *position = last.map_or(ReadPosition::OLDEST, |last| ReadPosition(At::After(last)));
             }
             // The partition is empty, so every message that arrives is new.
-            At::After(_) if last.is_none() => (*place, after) = (ReadPlace::OLDEST, None),
+            At::After(_) if last.is_none() => (*position, after) = (ReadPosition::OLDEST, None),
             At::After(at) if last.is_some_and(|last| last < at) => {
-                *place = ReadPlace::OLDEST;
+                *position = ReadPosition::OLDEST;
                 let problem = "the topic ends before the last position read: it was recreated and is read from its beginning";
-                return Err(wire.broken(problem));
+                return Err(broker_connection.broken(problem));
             }
             At::After(_) | At::Oldest => {}
         }
-        let mut credit = Credit::default();
+        let mut flow_permits = FlowPermits::default();
         loop {
-            if let Some(more) = credit.due() {
-                wire.send(alone(commands::flow(CONSUMER, more))).await?;
+            if let Some(more) = flow_permits.due() {
+                broker_connection.send(without_payload(commands::flow(CONSUMER, more))).await?;
             }
-            let Message { command, payload } = *wire.next().await?;
+            let Message { command, payload } = *broker_connection.next().await?;
             let (Some(message), Some(payload)) = (command.message, payload) else { continue };
-            credit.spend(&payload.metadata);
-            let at = tail::place(&message.message_id);
+            flow_permits.spend(&payload.metadata);
+            let at = tail::to_message_id(&message.message_id);
             if after.is_some_and(|after| at <= after) {
                 continue;
             }
-            *place = ReadPlace(At::After(at));
-            if take(message::event(&payload)).is_break() {
+            *position = ReadPosition(At::After(at));
+            if on_message(message::event(&payload)).is_break() {
                 return Ok(());
             }
         }
@@ -153,26 +162,26 @@ impl TopicReader {
 
 /// A reader's position in a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ReadPlace(At);
+pub struct ReadPosition(At);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum At {
     Oldest,
     Latest,
-    After(Place),
+    After(MessageId),
 }
 
-impl ReadPlace {
+impl ReadPosition {
     /// Before the oldest retained message.
     pub const OLDEST: Self = Self(At::Oldest);
     /// After the last message at the time reading starts.
     pub const LATEST: Self = Self(At::Latest);
 
     /// Returns the start position for the broker, and the position up to which messages are skipped.
-    fn begin(self) -> (Place, Option<Place>) {
+    fn begin(self) -> (MessageId, Option<MessageId>) {
         match self.0 {
-            At::Oldest => (Place::EARLIEST, None),
-            At::Latest => (Place::LATEST, None),
+            At::Oldest => (MessageId::EARLIEST, None),
+            At::Latest => (MessageId::LATEST, None),
             At::After(place) => (place, Some(place)),
         }
     }

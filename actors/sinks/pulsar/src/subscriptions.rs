@@ -12,7 +12,7 @@ use url::form_urlencoded::byte_serialize;
 
 use super::{
     PulsarSink,
-    admin::{Asked, Request},
+    admin::{AdminClient, AdminRequest},
 };
 
 #[derive(Default, Deserialize)]
@@ -51,8 +51,8 @@ struct Consumer {
 impl Subscriptions for PulsarSink {
     fn list(&self) -> BoxFuture<'_, Result<Vec<Subscription>, SubscriptionError>> {
         async move {
-            let asked = self.admin.with(&self.access).await?;
-            Ok(self.all(&asked).await?.into_iter().map(|(found, _)| found).collect())
+            let admin = self.admin.client(&self.access).await?;
+            Ok(self.all_subscriptions(&admin).await?.into_iter().map(|(found, _)| found).collect())
         }
         .boxed()
     }
@@ -64,9 +64,9 @@ impl Subscriptions for PulsarSink {
     ) -> BoxFuture<'a, Result<(), SubscriptionError>> {
         async move {
             if matches!(name, "." | "..") {
-                return Err(SubscriptionError::NoSuch(name.to_owned()));
+                return Err(SubscriptionError::NotFound(name.to_owned()));
             }
-            let asked = self.admin.with(&self.access).await?;
+            let admin = self.admin.client(&self.access).await?;
             let escaped: String = byte_serialize(name.as_bytes()).collect();
             // Form encoding writes a space as `+`, but a path needs `%20`.
             let escaped = escaped.replace('+', "%20");
@@ -74,33 +74,35 @@ impl Subscriptions for PulsarSink {
             match change {
                 SubscriptionChange::Create(from) => {
                     // Otherwise the broker might auto-create a topic of the wrong type for the subscription.
-                    asked.topic(&self.topic, self.settings.shards).await?;
-                    create(&asked, &path, name, from).await?;
+                    admin.ensure_topic(&self.topic, self.settings.shards).await?;
+                    create(&admin, &path, name, from).await?;
                     match from {
-                        SubscribeFrom::Time(_) => reset(&asked, &path, name, from)
+                        SubscribeFrom::Time(_) => reset(&admin, &path, name, from)
                             .await
-                            .map_err(|why| half_done(name, &why)),
+                            .map_err(|why| created_but_not_reset(name, &why)),
                         SubscribeFrom::Oldest | SubscribeFrom::Latest => Ok(()),
                     }
                 }
                 // Each partition applies a change independently, so first check that none would reject it.
                 SubscriptionChange::Reset(from) => {
-                    let (_, lacking) = self.one(&asked, name).await?;
-                    if lacking > 0 {
-                        let problem = format!("it is missing from {lacking} of the topic's partitions");
+                    let (_, missing) = self.find_subscription(&admin, name).await?;
+                    if missing > 0 {
+                        let problem =
+                            format!("it is missing from {missing} of the topic's partitions");
                         let remedy = "create it, which adds it there, and then reset it";
                         return Err(conflict(name, problem, remedy));
                     }
-                    reset(&asked, &path, name, from).await
+                    reset(&admin, &path, name, from).await
                 }
                 SubscriptionChange::Delete => {
-                    let (found, _) = self.one(&asked, name).await?;
+                    let (found, _) = self.find_subscription(&admin, name).await?;
                     if found.consumers > 0 {
                         return Err(in_use(name));
                     }
-                    match ask(&asked, name, Request::new(Method::DELETE, &path)).await {
+                    match send_change(&admin, name, AdminRequest::new(Method::DELETE, &path)).await
+                    {
                         // The subscription may have been missing from some partitions.
-                        Err(SubscriptionError::NoSuch(_)) => self.is_gone(&asked, name).await,
+                        Err(SubscriptionError::NotFound(_)) => self.is_gone(&admin, name).await,
                         deleted => deleted,
                     }
                 }
@@ -112,13 +114,13 @@ impl Subscriptions for PulsarSink {
 
 impl PulsarSink {
     /// Returns all subscriptions, sorted by name, each with the number of partitions that it is missing from.
-    async fn all(
+    async fn all_subscriptions(
         &self,
-        asked: &Asked<'_>,
+        admin: &AdminClient<'_>,
     ) -> Result<Vec<(Subscription, usize)>, SubscriptionError> {
-        let all = asked.partitions(&self.topic).await? as usize;
+        let all = admin.partitions(&self.topic).await? as usize;
         let path = format!("persistent/{}/partitioned-stats?perPartition=true", self.topic.path());
-        let mut stats: TopicStats = asked.get_large(&path).await?.unwrap_or_default();
+        let mut stats: TopicStats = admin.get_large(&path).await?.unwrap_or_default();
         // If no partition responds, the map contains the topic itself.
         stats.partitions.retain(|name, _| name.contains("-partition-"));
         let silent = all.saturating_sub(stats.partitions.len());
@@ -129,21 +131,22 @@ impl PulsarSink {
                 remedy: "check the brokers",
             });
         }
-        Ok(together(stats))
+        Ok(merge_partitions(stats))
     }
 
-    async fn one(
+    async fn find_subscription(
         &self,
-        asked: &Asked<'_>,
+        admin: &AdminClient<'_>,
         name: &str,
     ) -> Result<(Subscription, usize), SubscriptionError> {
-        let found = self.all(asked).await?.into_iter().find(|(found, _)| found.name == name);
-        found.ok_or_else(|| SubscriptionError::NoSuch(name.to_owned()))
+        let found =
+            self.all_subscriptions(admin).await?.into_iter().find(|(found, _)| found.name == name);
+        found.ok_or_else(|| SubscriptionError::NotFound(name.to_owned()))
     }
 
-    async fn is_gone(&self, asked: &Asked<'_>, name: &str) -> Result<(), SubscriptionError> {
-        match self.one(asked, name).await {
-            Err(SubscriptionError::NoSuch(_)) => Ok(()),
+    async fn is_gone(&self, admin: &AdminClient<'_>, name: &str) -> Result<(), SubscriptionError> {
+        match self.find_subscription(admin, name).await {
+            Err(SubscriptionError::NotFound(_)) => Ok(()),
             Err(why) => Err(why),
             Ok(_) => {
                 Err(conflict(name, "a part of it is still there".to_owned(), "delete it again"))
@@ -153,35 +156,35 @@ impl PulsarSink {
 }
 
 /// Merges the per-partition parts of each subscription.
-fn together(stats: TopicStats) -> Vec<(Subscription, usize)> {
+fn merge_partitions(stats: TopicStats) -> Vec<(Subscription, usize)> {
     let mut found: BTreeMap<String, (Subscription, Vec<String>, usize)> = BTreeMap::new();
     let all = stats.partitions.len();
     let parts = stats.partitions.into_values().flat_map(|part| part.subscriptions);
     for (name, part) in parts.filter(|(_, part)| part.is_durable != Some(false)) {
-        let (whole, consumers, lacking) = found.entry(name.clone()).or_insert_with(|| {
+        let (whole, consumers, missing) = found.entry(name.clone()).or_insert_with(|| {
             let (kind, last_acknowledged) = (None, None);
             let new = Subscription { name, kind, consumers: 0, backlog: 0, last_acknowledged };
             (new, Vec::new(), all)
         });
-        *lacking -= 1;
+        *missing -= 1;
         whole.backlog += u64::try_from(part.msg_backlog).unwrap_or(0);
         whole.kind = whole.kind.take().or(part.r#type);
         let acknowledged = Some(part.last_acked_timestamp).filter(|at| *at > 0).map(WallTime);
         whole.last_acknowledged = whole.last_acknowledged.max(acknowledged);
         consumers.extend(part.consumers.into_iter().map(|consumer| consumer.consumer_name));
     }
-    let count = |(mut whole, mut consumers, lacking): (Subscription, Vec<String>, usize)| {
+    let count = |(mut whole, mut consumers, missing): (Subscription, Vec<String>, usize)| {
         consumers.sort_unstable();
         consumers.dedup();
         whole.consumers = consumers.len() as u64;
-        (whole, lacking)
+        (whole, missing)
     };
     found.into_values().map(count).collect()
 }
 
 /// Creates a subscription on all partitions, before the first message or after the last.
 async fn create(
-    asked: &Asked<'_>,
+    admin: &AdminClient<'_>,
     path: &str,
     name: &str,
     from: SubscribeFrom,
@@ -191,12 +194,12 @@ async fn create(
         SubscribeFrom::Latest => i64::MAX,
     };
     let position = json!({"ledgerId": end, "entryId": end, "partitionIndex": -1});
-    let request = Request::new(Method::PUT, path).with_json(&position);
-    ask(asked, name, request).await
+    let admin_request = AdminRequest::new(Method::PUT, path).with_json(&position);
+    send_change(admin, name, admin_request).await
 }
 
 async fn reset(
-    asked: &Asked<'_>,
+    admin: &AdminClient<'_>,
     path: &str,
     name: &str,
     from: SubscribeFrom,
@@ -206,10 +209,10 @@ async fn reset(
         SubscribeFrom::Oldest => format!("{path}/resetcursor/0"),
         SubscribeFrom::Time(time) => format!("{path}/resetcursor/{}", time.0.max(0)),
     };
-    ask(asked, name, Request::new(Method::POST, &path)).await
+    send_change(admin, name, AdminRequest::new(Method::POST, &path)).await
 }
 
-fn half_done(name: &str, why: &SubscriptionError) -> SubscriptionError {
+fn created_but_not_reset(name: &str, why: &SubscriptionError) -> SubscriptionError {
     let problem = format!("it was created, but starts at the oldest event ({why})");
     let remedy = "reset it to the time at which it should start";
     SubscriptionError::Conflict { name: name.to_owned(), problem, remedy }
@@ -223,21 +226,25 @@ fn in_use(name: &str) -> SubscriptionError {
     conflict(name, "consumers are connected".to_owned(), "stop them, and try again")
 }
 
-async fn ask(asked: &Asked<'_>, name: &str, request: Request<'_>) -> Result<(), SubscriptionError> {
-    let (path, is_deletion) = (request.path, request.method == Method::DELETE);
-    let answer = asked.send(request).await?;
-    let status = answer.status();
+async fn send_change(
+    admin: &AdminClient<'_>,
+    name: &str,
+    admin_request: AdminRequest<'_>,
+) -> Result<(), SubscriptionError> {
+    let (path, is_deletion) = (admin_request.path, admin_request.method == Method::DELETE);
+    let response = admin.send(admin_request).await?;
+    let status = response.status();
     match status {
-        StatusCode::NOT_FOUND => Err(SubscriptionError::NoSuch(name.to_owned())),
+        StatusCode::NOT_FOUND => Err(SubscriptionError::NotFound(name.to_owned())),
         StatusCode::CONFLICT => {
             let remedy = "reset it to change its position";
             Err(conflict(name, "it already exists".to_owned(), remedy))
         }
         StatusCode::PRECONDITION_FAILED if is_deletion => Err(in_use(name)),
         StatusCode::PRECONDITION_FAILED => {
-            Err(conflict(name, asked.reason(answer).await, "try again in a moment"))
+            Err(conflict(name, admin.reason(response).await, "try again in a moment"))
         }
-        _ => Ok(asked.well(path, answer).await.map(drop)?),
+        _ => Ok(admin.success_body(path, response).await.map(drop)?),
     }
 }
 
@@ -246,14 +253,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_parts_of_a_subscription_make_one() {
+    fn partitions_of_a_subscription_are_merged() {
         let part = |backlog: u64, at: i64, consumer: &str| {
             json!({"subscriptions": {"s": {"msgBacklog": backlog, "type": "Failover",
                 "lastAckedTimestamp": at, "consumers": [{"consumerName": consumer}]}}})
         };
         let stats = json!({"partitions": {"p0": part(3, 0, "a"), "p1": part(4, 7, "b"),
             "p2": part(0, 5, "a"), "p3": {"subscriptions": {"new": {"msgBacklog": -1}, "reader": {"isDurable": false}}}}});
-        let found = together(serde_json::from_value(stats).unwrap());
+        let found = merge_partitions(serde_json::from_value(stats).unwrap());
         assert_eq!(
             found[1],
             (
@@ -267,8 +274,8 @@ mod tests {
                 1
             )
         );
-        let (new, lacking) = &found[0];
-        assert_eq!((new.name.as_str(), &new.kind, new.backlog, *lacking), ("new", &None, 0, 3));
+        let (new, missing) = &found[0];
+        assert_eq!((new.name.as_str(), &new.kind, new.backlog, *missing), ("new", &None, 0, 3));
         assert_eq!(found.len(), 2);
     }
 }

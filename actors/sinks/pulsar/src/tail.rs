@@ -12,7 +12,7 @@ use kit::{
 };
 use model::{
     ShardId,
-    delivery::{self, Flight, ReadFrom, Reading},
+    delivery::{self, InFlightMessages, ReadFrom, SinkScan},
     event::ClusterIdentity,
 };
 use pulsar::message::{
@@ -23,31 +23,31 @@ use tokio::time::timeout;
 use tracing::warn;
 
 use super::{
-    admin::Asked,
-    commands::{self, alone},
+    admin::AdminClient,
+    commands::{self, without_payload},
     message,
-    place::Place,
-    wire::Wire,
+    topic::MessageId,
+    wire::BrokerConnection,
 };
 
 /// Timeout for receiving a message that the broker has reported to exist.
-const SILENCE: Duration = Duration::from_secs(30);
+const RECEIVE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Number of messages that the broker may send ahead of the reader.
-const AHEAD: i64 = 1_000;
+const PREFETCH_MESSAGES: i64 = 1_000;
 
 /// The partition to read, and the shard and cluster that it belongs to.
-pub(super) struct Source<'a> {
+pub(super) struct PartitionRef<'a> {
     pub(super) topic: &'a str,
     /// The incarnation of the topic.
-    pub(super) life: &'a str,
+    pub(super) incarnation: &'a str,
     pub(super) shard: ShardId,
     pub(super) cluster: &'a ClusterIdentity,
-    pub(super) admin: &'a Asked<'a>,
+    pub(super) admin: &'a AdminClient<'a>,
 }
 
 /// The state of a partition.
-pub(super) struct Found {
-    pub(super) flight: Flight<Place>,
+pub(super) struct PartitionState {
+    pub(super) flight: InFlightMessages<MessageId>,
     /// True if the partition has lost events that the cursor records as acknowledged.
     pub(super) lost: bool,
     /// The latest event read, including those sent before a reset. It detects a shard that has reverted to an earlier
@@ -57,77 +57,83 @@ pub(super) struct Found {
 
 /// Reads what a partition holds after a cursor.
 pub(super) async fn read(
-    wire: &mut Wire<'_>,
-    source: &Source<'_>,
+    broker_connection: &mut BrokerConnection<'_>,
+    partition_ref: &PartitionRef<'_>,
     cursor: &SinkCursor,
-) -> Result<Found, SinkError> {
-    let (cursor, same) = understood(cursor, source.life);
+) -> Result<PartitionState, SinkError> {
+    let (cursor, same) = decode_cursor(cursor, partition_ref.incarnation);
     if bug!("bug-no-tail-read") {
-        let flight = Flight::after(cursor.offset, cursor.position.filter(|_| same));
-        return Ok(Found { flight, lost: false, tail: None });
+        let flight = InFlightMessages::after(cursor.offset, cursor.position.filter(|_| same));
+        return Ok(PartitionState { flight, lost: false, tail: None });
     }
-    let mut furthest: Option<(Tail, Place)> = None;
+    let mut furthest: Option<(Tail, MessageId)> = None;
     let wanted = cursor.position.filter(|_| same);
-    let mut consumer = Consumer::open(wire, source.topic, wanted, 1).await?;
-    let mut first = consumer.next(wire).await?;
-    let mut place = delivery::Place { same, found: None, oldest: None, end: consumer.last };
+    let mut consumer = Consumer::open(broker_connection, partition_ref.topic, wanted, 1).await?;
+    let mut first = consumer.next(broker_connection).await?;
+    let mut place = delivery::SinkBounds { same, found: None, oldest: None, end: consumer.last };
     if let Some(position) = wanted {
         place.found = first.as_ref().map(|(position, _)| *position);
         if place.found != Some(position) {
-            consumer.close(wire).await?;
-            consumer = Consumer::open(wire, source.topic, None, 2).await?;
-            first = consumer.next(wire).await?;
+            consumer.close(broker_connection).await?;
+            consumer = Consumer::open(broker_connection, partition_ref.topic, None, 2).await?;
+            first = consumer.next(broker_connection).await?;
             if first.is_none() {
-                place.end = source.admin.last_position(source.topic).await?;
+                place.end = partition_ref.admin.last_position(partition_ref.topic).await?;
             }
         }
     }
     place.oldest = first.as_ref().map(|(position, _)| *position);
-    let (mut reading, from) = Reading::begin(cursor, &place);
+    let (mut reading, from) = SinkScan::begin(cursor, &place);
     if matches!(from, ReadFrom::After(_)) {
         if let Some((position, payload)) = &first
-            && let Some(sent) = message::read(&payload.metadata, source.shard, source.cluster)
+            && let Some(sent) =
+                message::read(&payload.metadata, partition_ref.shard, partition_ref.cluster)
         {
             furthest = Some((sent.tail(), *position));
         }
-        first = consumer.next(wire).await?;
+        first = consumer.next(broker_connection).await?;
     }
     let mut foreign = 0_u64;
     while let Some((position, payload)) = first {
-        match message::read(&payload.metadata, source.shard, source.cluster) {
+        match message::read(&payload.metadata, partition_ref.shard, partition_ref.cluster) {
             Some(sent) => {
                 let tail = sent.tail();
                 if furthest.is_none_or(|(last, _)| last.offset <= tail.offset) {
                     furthest = Some((tail, position));
                 }
-                reading.take(sent.epoch, sent.span, position);
+                reading.record(sent.epoch, sent.span, position);
             }
             None => foreign += 1,
         }
-        first = consumer.next(wire).await?;
+        first = consumer.next(broker_connection).await?;
     }
     if foreign > 0 {
         warn!(
-            topic = source.topic,
+            topic = partition_ref.topic,
             foreign, "the topic holds messages that Bellwether did not send"
         );
     }
-    consumer.close(wire).await?;
-    let (mut flight, tell) = reading.end();
+    consumer.close(broker_connection).await?;
+    let (mut flight, correction) = reading.finish();
     if bug!("bug-resume-after-last")
         && let Some((tail, position)) = furthest
     {
-        flight = Flight::after(tail.offset, Some(position));
+        flight = InFlightMessages::after(tail.offset, Some(position));
     }
-    Ok(Found { flight, lost: tell.is_some(), tail: furthest.map(|(tail, _)| tail) })
+    Ok(PartitionState { flight, lost: correction.is_some(), tail: furthest.map(|(tail, _)| tail) })
 }
 
 /// Decodes the cursor's position. The flag is true if it belongs to this incarnation of the topic.
-fn understood(cursor: &SinkCursor, life: &str) -> (delivery::SinkCursor<Place>, bool) {
+fn decode_cursor(
+    cursor: &SinkCursor,
+    incarnation: &str,
+) -> (delivery::SinkCursor<MessageId>, bool) {
     let SinkCursor { epoch, session, offset, position } = cursor;
     let (epoch, session, offset) = (*epoch, *session, *offset);
-    let read = position.as_deref().map(|text| Place::read(text).unwrap_or(("", Place::EARLIEST)));
-    let same = read.is_none_or(|(of, _)| of == life);
+    let read = position
+        .as_deref()
+        .map(|text| MessageId::decode(text).unwrap_or(("", MessageId::EARLIEST)));
+    let same = read.is_none_or(|(of, _)| of == incarnation);
     let position = read.map(|(_, place)| place);
     (delivery::SinkCursor { epoch, session, offset, position }, same)
 }
@@ -136,43 +142,45 @@ fn understood(cursor: &SinkCursor, life: &str) -> (delivery::SinkCursor<Place>, 
 pub(super) struct Consumer {
     id: u64,
     /// Messages before this position are skipped.
-    from: Option<Place>,
+    from: Option<MessageId>,
     /// The last message at the time of opening, if there was one.
-    last: Option<Place>,
+    last: Option<MessageId>,
     /// The last message read.
-    at: Option<Place>,
-    credit: Credit,
+    at: Option<MessageId>,
+    credit: FlowPermits,
 }
 
 impl Consumer {
     pub(super) async fn open(
-        wire: &mut Wire<'_>,
+        broker_connection: &mut BrokerConnection<'_>,
         topic: &str,
-        from: Option<Place>,
+        from: Option<MessageId>,
         id: u64,
     ) -> Result<Self, SinkError> {
-        let begin = from.unwrap_or(Place::EARLIEST);
-        let name = wire.subscription();
-        wire.ask(|request| commands::read_from(topic, begin, id, request, name)).await?;
-        let last = last_message(wire, id).await?;
+        let begin = from.unwrap_or(MessageId::EARLIEST);
+        let name = broker_connection.unique_subscription_name();
+        broker_connection
+            .request(|request| commands::read_from(topic, begin, id, request, name))
+            .await?;
+        let last = last_message(broker_connection, id).await?;
         let last = last.filter(|last| from.is_none_or(|from| *last >= from));
-        Ok(Self { id, from, last, at: None, credit: Credit::default() })
+        Ok(Self { id, from, last, at: None, credit: FlowPermits::default() })
     }
 
     /// Returns the next message, or `None` at the end.
     pub(super) async fn next(
         &mut self,
-        wire: &mut Wire<'_>,
-    ) -> Result<Option<(Place, Payload)>, SinkError> {
+        broker_connection: &mut BrokerConnection<'_>,
+    ) -> Result<Option<(MessageId, Payload)>, SinkError> {
         while self.last.is_some_and(|last| self.at.is_none_or(|at| at < last)) {
             if let Some(more) = self.credit.due() {
-                wire.send(alone(commands::flow(self.id, more))).await?;
+                broker_connection.send(without_payload(commands::flow(self.id, more))).await?;
             }
-            let Ok(next) = timeout(SILENCE, wire.next()).await else {
+            let Ok(next) = timeout(RECEIVE_TIMEOUT, broker_connection.next()).await else {
                 // Messages that are trimmed during the read never arrive.
-                let last = last_message(wire, self.id).await?;
+                let last = last_message(broker_connection, self.id).await?;
                 if last >= self.last {
-                    return Err(wire.failed(
+                    return Err(broker_connection.failed(
                         "it does not deliver messages that it reports to have",
                         "check the bookies; if a ledger is lost, set autoSkipNonRecoverableData on the brokers",
                     ));
@@ -186,7 +194,7 @@ impl Consumer {
                 continue;
             }
             self.credit.spend(&payload.metadata);
-            let position = place(&message.message_id);
+            let position = to_message_id(&message.message_id);
             self.at = Some(position);
             if self.from.is_none_or(|from| position >= from) {
                 return Ok(Some((position, payload)));
@@ -195,8 +203,14 @@ impl Consumer {
         Ok(None)
     }
 
-    pub(super) async fn close(&self, wire: &mut Wire<'_>) -> Result<(), SinkError> {
-        wire.ask(|request| commands::close_consumer(self.id, request)).await.map(drop)
+    pub(super) async fn close(
+        &self,
+        broker_connection: &mut BrokerConnection<'_>,
+    ) -> Result<(), SinkError> {
+        broker_connection
+            .request(|request| commands::close_consumer(self.id, request))
+            .await
+            .map(drop)
     }
 }
 
@@ -204,15 +218,15 @@ impl Consumer {
 /// batch (other producers may batch) and sends a whole batch even for one remaining permit, so the balance can be
 /// negative and must be made up.
 #[derive(Debug, Default)]
-pub(super) struct Credit(i64);
+pub(super) struct FlowPermits(i64);
 
-impl Credit {
+impl FlowPermits {
     /// Returns the permits to grant now, if any.
     pub(super) fn due(&mut self) -> Option<u32> {
-        if self.0 > AHEAD / 2 {
+        if self.0 > PREFETCH_MESSAGES / 2 {
             return None;
         }
-        let more = u32::try_from(AHEAD - self.0).unwrap_or(u32::MAX);
+        let more = u32::try_from(PREFETCH_MESSAGES - self.0).unwrap_or(u32::MAX);
         self.0 += i64::from(more);
         Some(more)
     }
@@ -225,15 +239,19 @@ impl Credit {
 
 /// Returns the position of the last message in a consumer's topic, if there is one.
 pub(super) async fn last_message(
-    wire: &mut Wire<'_>,
+    broker_connection: &mut BrokerConnection<'_>,
     consumer: u64,
-) -> Result<Option<Place>, SinkError> {
-    let answer = wire.ask(|request| commands::last_message(consumer, request)).await?;
-    let last = answer.command.get_last_message_id_response.map(|last| place(&last.last_message_id));
-    Ok(last.filter(Place::is_message))
+) -> Result<Option<MessageId>, SinkError> {
+    let response =
+        broker_connection.request(|request| commands::last_message(consumer, request)).await?;
+    let last = response
+        .command
+        .get_last_message_id_response
+        .map(|last| to_message_id(&last.last_message_id));
+    Ok(last.filter(MessageId::is_message))
 }
 
 /// Converts a protocol message id to a position.
-pub(super) fn place(id: &MessageIdData) -> Place {
-    Place { ledger: id.ledger_id, entry: id.entry_id }
+pub(super) fn to_message_id(id: &MessageIdData) -> MessageId {
+    MessageId { ledger: id.ledger_id, entry: id.entry_id }
 }

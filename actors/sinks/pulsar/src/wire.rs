@@ -20,55 +20,55 @@ use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::codec::Framed;
 
 use super::{
-    access::{Access, Shown},
+    access::{Access, Credentials},
     address::Address,
     channel::{Channel, dial},
-    commands::{self, alone, answers},
-    frame::Bounded,
+    commands::{self, response_request_id, without_payload},
+    frame::BoundedCodec,
 };
 
 /// Maximum number of lookup redirects.
-const HOPS: usize = 8;
+const MAX_LOOKUP_REDIRECTS: usize = 8;
 /// Idle time after which the broker is pinged.
-const SILENCE: Duration = Duration::from_secs(30);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(30);
 /// Timeout for a response. A broker may stay alive and still never respond.
-const ANSWER: Duration = Duration::from_secs(30);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum characters of a broker's message in an error.
-const SHOWN: usize = 300;
+const MAX_MESSAGE_CHARS: usize = 300;
 
 /// A framed connection that handles keepalives and re-authentication.
-pub(super) struct Wire<'a> {
-    framed: Framed<Box<dyn Channel>, Bounded>,
+pub(super) struct BrokerConnection<'a> {
+    framed: Framed<Box<dyn Channel>, BoundedCodec>,
     /// The broker's URL, for error messages.
-    place: String,
+    url: String,
     access: &'a Access,
     tls: Option<Arc<ClientConfig>>,
     requests: u64,
     /// The time of the last received frame, and whether a ping has been sent since.
     last_received: Instant,
-    asked: bool,
+    ping_sent: bool,
     /// The reply that the broker is waiting for. A caller may be cancelled while sending it; the next call resumes it.
-    owed: Owed<'a>,
+    pending_reply: PendingReply<'a>,
 }
 
 /// Work to finish before reading more.
-enum Owed<'a> {
+enum PendingReply<'a> {
     Nothing,
     /// Send the credentials again once they are available.
-    Credentials(BoxFuture<'a, Result<Shown, SinkError>>),
+    Credentials(BoxFuture<'a, Result<Credentials, SinkError>>),
     /// Flush buffered frames.
     Flush,
 }
 
 /// The result of a topic lookup.
-struct Served {
+struct LookupResult {
     url: String,
     through_proxy: bool,
     authoritative: bool,
     found: bool,
 }
 
-impl<'a> Wire<'a> {
+impl<'a> BrokerConnection<'a> {
     /// Connects to the broker that currently serves a topic.
     pub(super) async fn to_broker_of(
         topic: &str,
@@ -77,22 +77,23 @@ impl<'a> Wire<'a> {
     ) -> Result<Self, SinkError> {
         let is_secure = Address::parse(url)?.is_secure;
         let tls = if is_secure { Some(access.tls().await?) } else { None };
-        let mut wire = Self::open(url, access, tls.clone(), None).await?;
+        let mut broker_connection = Self::open(url, access, tls.clone(), None).await?;
         let mut authoritative = false;
-        for _ in 0..HOPS {
-            let served = wire.lookup(topic, authoritative).await?;
-            authoritative = served.authoritative;
-            if served.found && served.through_proxy {
-                return Self::open(url, access, tls, Some(&served.url)).await;
+        for _ in 0..MAX_LOOKUP_REDIRECTS {
+            let lookup_result = broker_connection.lookup(topic, authoritative).await?;
+            authoritative = lookup_result.authoritative;
+            if lookup_result.found && lookup_result.through_proxy {
+                return Self::open(url, access, tls, Some(&lookup_result.url)).await;
             }
-            if served.url != wire.place {
-                wire = Self::open(&served.url, access, tls.clone(), None).await?;
+            if lookup_result.url != broker_connection.url {
+                broker_connection =
+                    Self::open(&lookup_result.url, access, tls.clone(), None).await?;
             }
-            if served.found {
-                return Ok(wire);
+            if lookup_result.found {
+                return Ok(broker_connection);
             }
         }
-        Err(wire.failed("its brokers redirect in a loop", "check the brokers' logs"))
+        Err(broker_connection.failed("its brokers redirect in a loop", "check the brokers' logs"))
     }
 
     async fn open(
@@ -107,94 +108,114 @@ impl<'a> Wire<'a> {
             problem,
             remedy: "check that the broker is running and reachable; retrying automatically",
         })?;
-        let framed = Framed::new(channel, Bounded::default());
-        let (place, last_received, owed) = (url.to_owned(), Instant::now(), Owed::Nothing);
-        let mut wire = Self { framed, place, access, tls, requests: 0, last_received, asked: false, owed };
-        wire.greet(through).await?;
-        Ok(wire)
+        let framed = Framed::new(channel, BoundedCodec::default());
+        let (place, last_received, pending_reply) =
+            (url.to_owned(), Instant::now(), PendingReply::Nothing);
+        let mut broker_connection = Self {
+            framed,
+            url: place,
+            access,
+            tls,
+            requests: 0,
+            last_received,
+            ping_sent: false,
+            pending_reply,
+        };
+        broker_connection.handshake(through).await?;
+        Ok(broker_connection)
     }
 
-    async fn greet(&mut self, through: Option<&str>) -> Result<(), SinkError> {
+    async fn handshake(&mut self, through: Option<&str>) -> Result<(), SinkError> {
         // A proxy expects the address without the scheme.
         let through = through.map(Address::parse).transpose()?;
         let through = through.map(|Address { host, port, .. }| format!("{host}:{port}"));
-        let shown = self.access.shown().await?;
-        self.send(alone(commands::connect(&shown, through))).await?;
-        let answer = timeout(ANSWER, self.next()).await;
-        let answer = answer.unwrap_or_else(|_| Err(self.unanswered()))?;
-        match (&answer.command.connected, &answer.command.error) {
+        let credentials = self.access.credentials().await?;
+        self.send(without_payload(commands::connect(&credentials, through))).await?;
+        let response = timeout(RESPONSE_TIMEOUT, self.next()).await;
+        let response = response.unwrap_or_else(|_| Err(self.timeout_error()))?;
+        match (&response.command.connected, &response.command.error) {
             (Some(connected), _) => {
-                self.framed.codec_mut().expect(connected.max_message_size);
+                self.framed.codec_mut().set_max_message_size(connected.max_message_size);
                 Ok(())
             }
             (None, Some(error)) => {
                 if error.error == ServerError::AuthenticationError as i32 {
-                    self.access.refused();
+                    self.access.invalidate_token();
                 }
-                Err(self.refused(error.error, &error.message))
+                Err(self.server_error(error.error, &error.message))
             }
-            (None, None) => Err(self.failed("it returned an unexpected response", "is this a broker?")),
+            (None, None) => {
+                Err(self.failed("it returned an unexpected response", "is this a broker?"))
+            }
         }
     }
 
-    async fn lookup(&mut self, topic: &str, authoritative: bool) -> Result<Served, SinkError> {
-        let answer = self.ask(|id| commands::lookup(topic, authoritative, id)).await?;
-        let Some(answer) = answer.command.lookup_topic_response else {
+    async fn lookup(
+        &mut self,
+        topic: &str,
+        authoritative: bool,
+    ) -> Result<LookupResult, SinkError> {
+        let response = self.request(|id| commands::lookup(topic, authoritative, id)).await?;
+        let Some(response) = response.command.lookup_topic_response else {
             return Err(self.failed("it returned an unexpected response", "is this a broker?"));
         };
-        let found = match answer.response.and_then(|kind| LookupType::try_from(kind).ok()) {
+        let found = match response.response.and_then(|kind| LookupType::try_from(kind).ok()) {
             Some(LookupType::Connect) => true,
             Some(LookupType::Redirect) => false,
             _ => {
-                let error = answer.error.unwrap_or_default();
-                return Err(self.refused(error, &answer.message.unwrap_or_default()));
+                let error = response.error.unwrap_or_default();
+                return Err(self.server_error(error, &response.message.unwrap_or_default()));
             }
         };
         let is_named = |url: &String| !url.is_empty();
-        let plain = answer.broker_service_url.filter(is_named);
-        let url = match (&self.tls, answer.broker_service_url_tls.filter(is_named)) {
+        let plain = response.broker_service_url.filter(is_named);
+        let url = match (&self.tls, response.broker_service_url_tls.filter(is_named)) {
             (Some(_), Some(secure)) => secure,
             (Some(_), None) if plain.is_some() => {
                 let problem = "the lookup returned a broker that has no TLS listener";
                 return Err(self.failed(problem, "give every broker a TLS listener"));
             }
-            _ => plain.unwrap_or_else(|| self.place.clone()),
+            _ => plain.unwrap_or_else(|| self.url.clone()),
         };
-        let through_proxy = answer.proxy_through_service_url.unwrap_or(false);
-        let authoritative = answer.authoritative.unwrap_or(false);
-        Ok(Served { url, through_proxy, authoritative, found })
+        let through_proxy = response.proxy_through_service_url.unwrap_or(false);
+        let authoritative = response.authoritative.unwrap_or(false);
+        Ok(LookupResult { url, through_proxy, authoritative, found })
     }
 
     /// Returns a unique subscription name.
-    pub(super) fn subscription(&self) -> String {
-        format!("{}bellwether-{:016x}", self.access.subscribes_as(), rand::random::<u64>())
+    pub(super) fn unique_subscription_name(&self) -> String {
+        format!("{}bellwether-{:016x}", self.access.subscription_prefix(), rand::random::<u64>())
     }
 
     /// Sends a request and waits for its response; a timeout ends the connection. Other messages that arrive meanwhile
     /// are dropped.
-    pub(super) fn ask(
+    pub(super) fn request(
         &mut self,
-        question: impl FnOnce(u64) -> BaseCommand,
+        command: impl FnOnce(u64) -> BaseCommand,
     ) -> BoxFuture<'_, Result<Box<Message>, SinkError>> {
         self.requests += 1;
-        let (id, question) = (self.requests, Box::new(alone(question(self.requests))));
+        let (id, command) = (self.requests, Box::new(without_payload(command(self.requests))));
         async move {
-            let answer = timeout(ANSWER, self.answer(id, question)).await;
-            answer.unwrap_or_else(|_| Err(self.unanswered()))
+            let response = timeout(RESPONSE_TIMEOUT, self.await_response(id, command)).await;
+            response.unwrap_or_else(|_| Err(self.timeout_error()))
         }
         .boxed()
     }
 
-    async fn answer(&mut self, id: u64, question: Box<Message>) -> Result<Box<Message>, SinkError> {
-        self.send(*question).await?;
+    async fn await_response(
+        &mut self,
+        id: u64,
+        command: Box<Message>,
+    ) -> Result<Box<Message>, SinkError> {
+        self.send(*command).await?;
         loop {
-            let answer = self.next().await?;
-            if answers(&answer.command) != Some(id) {
+            let response = self.next().await?;
+            if response_request_id(&response.command) != Some(id) {
                 continue;
             }
-            return match &answer.command.error {
-                Some(error) => Err(self.refused(error.error, &error.message)),
-                None => Ok(answer),
+            return match &response.command.error {
+                Some(error) => Err(self.server_error(error.error, &error.message)),
+                None => Ok(response),
             };
         }
     }
@@ -203,17 +224,18 @@ impl<'a> Wire<'a> {
     pub(super) fn next(&mut self) -> BoxFuture<'_, Result<Box<Message>, SinkError>> {
         async move {
             loop {
-                self.pay().await?;
-                let message = Box::new(self.heard().await?);
+                self.send_pending_reply().await?;
+                let message = Box::new(self.receive().await?);
                 match Type::try_from(message.command.r#type) {
                     Ok(Type::Ping) => {
-                        self.feed(alone(commands::pong()))?;
-                        self.owed = Owed::Flush;
+                        self.feed(without_payload(commands::pong()))?;
+                        self.pending_reply = PendingReply::Flush;
                     }
                     Ok(Type::AuthChallenge) => {
                         // By the broker's clock, the credentials have expired.
-                        self.access.refused();
-                        self.owed = Owed::Credentials(self.access.shown().boxed());
+                        self.access.invalidate_token();
+                        self.pending_reply =
+                            PendingReply::Credentials(self.access.credentials().boxed());
                     }
                     Ok(Type::CloseProducer | Type::CloseConsumer) => {
                         return Err(self.broken("the broker no longer serves the topic"));
@@ -227,34 +249,34 @@ impl<'a> Wire<'a> {
     }
 
     /// Sends the pending reply, if any. Cancel-safe.
-    async fn pay(&mut self) -> Result<(), SinkError> {
-        if let Owed::Credentials(shown) = &mut self.owed {
-            let shown = shown.await?;
-            self.feed(alone(commands::auth_response(&shown)))?;
-            self.owed = Owed::Flush;
+    async fn send_pending_reply(&mut self) -> Result<(), SinkError> {
+        if let PendingReply::Credentials(credentials) = &mut self.pending_reply {
+            let credentials = credentials.await?;
+            self.feed(without_payload(commands::auth_response(&credentials)))?;
+            self.pending_reply = PendingReply::Flush;
         }
-        if matches!(self.owed, Owed::Flush) {
+        if matches!(self.pending_reply, PendingReply::Flush) {
             self.flush().await?;
-            self.owed = Owed::Nothing;
+            self.pending_reply = PendingReply::Nothing;
         }
         Ok(())
     }
 
     /// Receives the next frame, pinging the broker when the connection is idle.
-    async fn heard(&mut self) -> Result<Message, SinkError> {
+    async fn receive(&mut self) -> Result<Message, SinkError> {
         loop {
-            let patience = if self.asked { 2 * SILENCE } else { SILENCE };
-            let Ok(next) = timeout_at(self.last_received + patience, self.framed.next()).await else {
-                if self.asked {
+            let limit = if self.ping_sent { 2 * KEEPALIVE_INTERVAL } else { KEEPALIVE_INTERVAL };
+            let Ok(next) = timeout_at(self.last_received + limit, self.framed.next()).await else {
+                if self.ping_sent {
                     return Err(self.broken("the broker stopped responding"));
                 }
-                self.asked = true;
-                self.feed(alone(commands::ping()))?;
-                self.owed = Owed::Flush;
-                self.pay().await?;
+                self.ping_sent = true;
+                self.feed(without_payload(commands::ping()))?;
+                self.pending_reply = PendingReply::Flush;
+                self.send_pending_reply().await?;
                 continue;
             };
-            (self.last_received, self.asked) = (Instant::now(), false);
+            (self.last_received, self.ping_sent) = (Instant::now(), false);
             return match next {
                 Some(Ok(message)) => Ok(message),
                 Some(Err(error)) => Err(self.broken(&error.to_string())),
@@ -283,8 +305,8 @@ impl<'a> Wire<'a> {
         flushed.map_err(|error| self.broken(&error.to_string()))
     }
 
-    fn unanswered(&self) -> SinkError {
-        self.broken(&format!("the broker did not respond within {} s", ANSWER.as_secs()))
+    fn timeout_error(&self) -> SinkError {
+        self.broken(&format!("the broker did not respond within {} s", RESPONSE_TIMEOUT.as_secs()))
     }
 
     /// Builds the error for a connection that has ended.
@@ -293,15 +315,13 @@ impl<'a> Wire<'a> {
     }
 
     pub(super) fn failed(&self, problem: &str, remedy: &'static str) -> SinkError {
-        SinkError::Unavailable { place: self.place.clone(), problem: problem.to_owned(), remedy }
+        SinkError::Unavailable { place: self.url.clone(), problem: problem.to_owned(), remedy }
     }
 
-    pub(super) fn refused(&self, error: i32, text: &str) -> SinkError {
+    pub(super) fn server_error(&self, error: i32, text: &str) -> SinkError {
         let error = ServerError::try_from(error).unwrap_or_default();
         let remedy = match error {
-            ServerError::AuthenticationError => {
-                "give the sink a valid token or certificate"
-            }
+            ServerError::AuthenticationError => "give the sink a valid token or certificate",
             ServerError::AuthorizationError => {
                 "let the sink's role produce to the topic and consume from it"
             }
@@ -318,13 +338,13 @@ impl<'a> Wire<'a> {
             ServerError::TopicTerminatedError => "give the sink another topic",
             _ => "check the broker; retrying automatically",
         };
-        self.failed(&format!("{error:?}: {}", short(text)), remedy)
+        self.failed(&format!("{error:?}: {}", first_line(text)), remedy)
     }
 }
 
 /// Returns the first line of a broker's message, without the stack trace.
-pub(super) fn short(text: &str) -> String {
-    text.lines().next().unwrap_or_default().chars().take(SHOWN).collect()
+pub(super) fn first_line(text: &str) -> String {
+    text.lines().next().unwrap_or_default().chars().take(MAX_MESSAGE_CHARS).collect()
 }
 
 #[cfg(test)]
@@ -338,35 +358,49 @@ mod tests {
     use crate::{PulsarAuth, PulsarTls};
 
     /// Builds a connection without the `CONNECT` handshake.
-    fn wire(access: &Access, near: DuplexStream) -> Wire<'_> {
+    fn wire(access: &Access, near: DuplexStream) -> BrokerConnection<'_> {
         let channel: Box<dyn Channel> = Box::new(near);
-        let (place, last_received, owed) = ("pulsar://b.example".to_owned(), Instant::now(), Owed::Nothing);
-        let framed = Framed::new(channel, Bounded::default());
-        Wire { framed, place, access, tls: None, requests: 0, last_received, asked: false, owed }
+        let (place, last_received, pending_reply) =
+            ("pulsar://b.example".to_owned(), Instant::now(), PendingReply::Nothing);
+        let framed = Framed::new(channel, BoundedCodec::default());
+        BrokerConnection {
+            framed,
+            url: place,
+            access,
+            tls: None,
+            requests: 0,
+            last_received,
+            ping_sent: false,
+            pending_reply,
+        }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_broker_that_is_there_and_does_not_answer_is_given_up() {
+    async fn live_broker_that_does_not_respond_times_out() {
         let (near, far) = duplex(64 << 10);
         let pinging = tokio::spawn(async move {
-            let mut framed = Framed::new(far, Bounded::default());
-            while framed.start_send_unpin(alone(commands::ping())).is_ok()
+            let mut framed = Framed::new(far, BoundedCodec::default());
+            while framed.start_send_unpin(without_payload(commands::ping())).is_ok()
                 && framed.flush().await.is_ok()
             {
-                sleep(SILENCE / 3).await;
+                sleep(KEEPALIVE_INTERVAL / 3).await;
             }
         });
         let access = Access::new(PulsarTls::default(), PulsarAuth::None);
-        let mut wire = wire(&access, near);
-        let answer = timeout(3 * ANSWER, wire.ask(|id| commands::lookup("t", false, id))).await;
-        let refused = answer.expect("the request times out").unwrap_err().to_string();
-        assert!(refused.contains("b.example") && refused.contains("30 s"), "{refused}");
+        let mut broker_connection = wire(&access, near);
+        let response = timeout(
+            3 * RESPONSE_TIMEOUT,
+            broker_connection.request(|id| commands::lookup("t", false, id)),
+        )
+        .await;
+        let message = response.expect("the request times out").unwrap_err().to_string();
+        assert!(message.contains("b.example") && message.contains("30 s"), "{message}");
         pinging.abort();
     }
 
     #[test]
-    fn of_what_a_broker_says_the_first_line_is_shown() {
+    fn broker_message_is_cut_to_its_first_line() {
         let text = format!("{}\n\tat org.apache", "x".repeat(1_000));
-        assert_eq!(short(&text), "x".repeat(SHOWN));
+        assert_eq!(first_line(&text), "x".repeat(MAX_MESSAGE_CHARS));
     }
 }

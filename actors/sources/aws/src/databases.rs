@@ -4,7 +4,7 @@ use aws_sdk_rds::{
     Client,
     types::{DbInstance, DbInstanceStatusInfo},
 };
-use cloud::{Caller, Kind, Listing, Meter, Service, State, Thing, Trouble, Usage};
+use cloud::{CallError, Caller, CloudResource, Kind, Listing, MetricTarget, Service, State, Usage};
 
 use crate::{
     session::Session,
@@ -14,15 +14,20 @@ use crate::{
 const RDS: Service = Service { name: "rds", per_second: 5.0, is_shared: false };
 const GIB: f64 = 1_073_741_824.0;
 
-pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, Trouble> {
+pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, CallError> {
     let all = zones::all(&|page| databases(session, caller, page), None).await?;
-    all.iter().map(|database| thing(caller, database)).collect::<Result<_, _>>().map(Listing::of)
+    all.iter()
+        .map(|database| to_resource(caller, database))
+        .collect::<Result<_, _>>()
+        .map(Listing::of)
 }
 
 /// Maps a DB instance status to health. The status is free text; these are the values in the RDS user guide.
-fn row(status: &str) -> State {
+fn status_health(status: &str) -> State {
     match status {
-        "storage-full" => State::critical("DB instance storage is full; increase the allocated storage"),
+        "storage-full" => {
+            State::critical("DB instance storage is full; increase the allocated storage")
+        }
         "failed" | "restore-error" | "insufficient-capacity" => {
             State::critical(format!("DB instance status is {status}"))
         }
@@ -48,9 +53,9 @@ fn row(status: &str) -> State {
         | "resetting-master-credentials"
         | "storage-config-upgrade"
         | "storage-initialization"
-        | "storage-optimization" => State::well(status),
-        _ if status.starts_with("configuring-") => State::well(status),
-        other => State::strange("status", other),
+        | "storage-optimization" => State::healthy(status),
+        _ if status.starts_with("configuring-") => State::healthy(status),
+        other => State::unrecognized("status", other),
     }
 }
 
@@ -69,66 +74,67 @@ fn replication(info: &DbInstanceStatusInfo) -> State {
         | "replication stop point reached") => {
             State::warning(format!("replica is falling behind ({status}){why}"))
         }
-        other => State::strange("replication", other),
+        other => State::unrecognized("replication", other),
     }
 }
 
-fn thing(caller: &Caller, database: &DbInstance) -> Result<Thing, Trouble> {
+fn to_resource(caller: &Caller, database: &DbInstance) -> Result<CloudResource, CallError> {
     let (name, status) = (
         required(database.db_instance_identifier())?,
         database.db_instance_status().unwrap_or_default(),
     );
-    let state = database.status_infos().iter().map(replication).fold(row(status), State::and);
+    let state =
+        database.status_infos().iter().map(replication).fold(status_health(status), State::and);
     let id = Kind::Database.id(&caller.account, &format!("{}:{name}", caller.region));
-    let mut thing = Thing::new(Kind::Database, id, name, Ok(state));
-    thing.fact("zone", database.availability_zone().unwrap_or_default());
-    thing.fact("size", database.db_instance_class().unwrap_or_default());
-    thing.fact("engine", database.engine().unwrap_or_default());
-    thing.tags = Some(pairs(database.tag_list().iter().map(|tag| (tag.key(), tag.value()))));
-    thing.billed_as = database.db_instance_arn().map(str::to_lowercase);
+    let mut resource = CloudResource::new(Kind::Database, id, name, Ok(state));
+    resource.add_attribute("zone", database.availability_zone().unwrap_or_default());
+    resource.add_attribute("size", database.db_instance_class().unwrap_or_default());
+    resource.add_attribute("engine", database.engine().unwrap_or_default());
+    resource.tags = Some(pairs(database.tag_list().iter().map(|tag| (tag.key(), tag.value()))));
+    resource.billed_as = database.db_instance_arn().map(str::to_lowercase);
     let class = match database.read_replica_source_db_instance_identifier() {
         _ if database.engine().is_some_and(|engine| engine.starts_with("aurora")) => "aurora",
         Some(_) => "replica",
         None => "database",
     };
     let capacity = database.allocated_storage().map(|size| f64::from(size) * GIB);
-    thing.usage = if status == "stopped" { Usage::Stopped } else { Usage::Used };
+    resource.usage = if status == "stopped" { Usage::Stopped } else { Usage::Used };
     // The RDS API lists these engines, but their metrics are in other namespaces.
     let is_foreign = matches!(database.engine(), Some("docdb" | "neptune"));
-    thing.meter = (status != "stopped" && !is_foreign).then(|| Meter {
+    resource.metric_target = (status != "stopped" && !is_foreign).then(|| MetricTarget {
         class,
         handle: name.to_owned(),
         capacity,
-        ..Meter::default()
+        ..MetricTarget::default()
     });
-    Ok(thing)
+    Ok(resource)
 }
 
 async fn databases(
     session: &Session,
     caller: &Caller,
     (token, _): Page,
-) -> Result<(Vec<DbInstance>, Option<String>), Trouble> {
-    let ask = |config: &_| {
+) -> Result<(Vec<DbInstance>, Option<String>), CallError> {
+    let request = |config: &_| {
         Client::new(config)
             .describe_db_instances()
             .max_records(100)
             .set_marker(token.clone())
             .send()
     };
-    let page = session.call(caller, (RDS, "DescribeDBInstances"), ask).await?;
+    let page = session.call(caller, (RDS, "DescribeDBInstances"), request).await?;
     Ok((page.db_instances.unwrap_or_default(), page.marker))
 }
 
 #[cfg(test)]
 mod tests {
-    use cloud::testing::assert_rows;
+    use cloud::testing::assert_states;
     use model::HealthStatus::{Critical, Healthy, Maintenance, Unknown, Warning};
 
     use crate::testing::{listed, query};
 
     #[tokio::test]
-    async fn each_row_of_a_database_has_its_health() {
+    async fn db_instance_statuses_map_to_health() {
         let info = |normal: bool, status: &str| {
             format!(
                 "<StatusInfos><DBInstanceStatusInfo><StatusType>read replication</StatusType><Normal>{normal}</Normal><Status>{status}</Status></DBInstanceStatusInfo></StatusInfos>"
@@ -156,7 +162,7 @@ mod tests {
         let listing = listed("databases", &[query("DescribeDBInstances", "DBInstances", &items)])
             .await
             .unwrap();
-        assert_rows(&listing.things, rows.map(|(.., status, reason)| (status, reason)));
-        assert_eq!(listing.things[0].id.as_str(), "database:123456789012:eu-west-1:db0");
+        assert_states(&listing.resources, rows.map(|(.., status, reason)| (status, reason)));
+        assert_eq!(listing.resources[0].id.as_str(), "database:123456789012:eu-west-1:db0");
     }
 }

@@ -1,10 +1,10 @@
 //! Configuration of an `aws` source.
 
 use cloud::{
-    declared::{self, Common, MOST_ACCOUNTS, any_text},
+    declared::{self, Common, MAX_ACCOUNTS, string_schema},
     json::{items, text},
 };
-use model::kind::{Check, Findings, Form, Key, Metric, Takes};
+use model::kind::{Check, CustomType, Key, KeyProblems, Metric, ValueType};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
@@ -27,15 +27,25 @@ pub(crate) struct Role {
 
 impl Check for Declaration {
     const NAME: &'static str = "aws";
-    const ABOUT: &'static str = "Discovers resources in AWS accounts and reports their health and cost.";
+    const ABOUT: &'static str =
+        "Discovers resources in AWS accounts and reports their health and cost.";
     const KEYS: &'static [Key] = &[
         Key::new(
             "accounts",
-            Takes::List(
-                MOST_ACCOUNTS,
-                &Takes::Object(&[
-                    Key::new("role_arn", Takes::Own(&ROLE), "ARN of the IAM role to assume.").required(),
-                    Key::new("external_id", Takes::Text(1_224), "External id required by the role's trust policy."),
+            ValueType::List(
+                MAX_ACCOUNTS,
+                &ValueType::Object(&[
+                    Key::new(
+                        "role_arn",
+                        ValueType::Custom(&ROLE),
+                        "ARN of the IAM role to assume.",
+                    )
+                    .required(),
+                    Key::new(
+                        "external_id",
+                        ValueType::Text(1_224),
+                        "External id required by the role's trust policy.",
+                    ),
                 ]),
             ),
             "One IAM role per account, with `role_arn` and optionally `external_id`. Default: the account of the \
@@ -43,28 +53,28 @@ impl Check for Declaration {
         ),
         Key::new(
             "profile",
-            Takes::Text(200),
+            ValueType::Text(200),
             "Profile in the node's AWS configuration to take credentials from.",
         ),
         declared::REGIONS,
-        declared::WHAT,
+        declared::RESOURCE_KINDS,
         declared::TAGS,
         declared::REFRESH,
         declared::TTL,
-        declared::PACE,
+        declared::CALLS_PER_SECOND,
         declared::LIMITS,
         declared::METRICS,
         Key::new(
             "cost",
-            Takes::Object(&[
+            ValueType::Object(&[
                 Key::new(
                     "export",
-                    Takes::Own(&BUCKET),
+                    ValueType::Custom(&BUCKET),
                     "Location of the FOCUS files written by Data Exports: `s3://BUCKET/PREFIX`.",
                 ),
                 Key::new(
                     "region",
-                    Takes::Own(&declared::REGION),
+                    ValueType::Custom(&declared::REGION),
                     "Region of the bucket. Default: us-east-1.",
                 ),
                 declared::FOLDER,
@@ -77,10 +87,10 @@ impl Check for Declaration {
     ];
     const METRICS: Option<&'static [Metric]> = Some(cloud::METRICS);
     const IS_SOURCE: bool = true;
-    const KNOWS_COST: bool = true;
+    const SUPPORTS_COST: bool = true;
 
-    fn refuse(document: &Map<String, Value>, found: &mut Findings) {
-        declared::refuse(document, found);
+    fn validate(document: &Map<String, Value>, found: &mut KeyProblems) {
+        declared::validate(document, found);
         let roles = document.get("accounts").map(items).unwrap_or_default();
         let accounts: Vec<&str> =
             roles.iter().filter_map(|role| account_of(text(&role["role_arn"]))).collect();
@@ -111,22 +121,22 @@ pub(crate) fn bucket_of(url: &str) -> Option<(&str, &str)> {
     is_name.then_some((bucket, prefix))
 }
 
-const ROLE: Form = Form {
+const ROLE: CustomType = CustomType {
     read: |value| {
         let arn = model::decode::text(2_000)(value)?;
         account_of(&arn).map(|_| value.clone()).ok_or_else(|| {
             "expected a role ARN such as arn:aws:iam::123456789012:role/monitor".to_owned()
         })
     },
-    schema: any_text,
+    schema: string_schema,
 };
 
-const BUCKET: Form = Form {
+const BUCKET: CustomType = CustomType {
     read: |value| {
         let url = model::decode::text(2_000)(value)?;
         bucket_of(&url)
             .map(|_| value.clone())
             .ok_or_else(|| "expected s3://BUCKET/PREFIX".to_owned())
     },
-    schema: any_text,
+    schema: string_schema,
 };

@@ -4,23 +4,23 @@ use aws_sdk_autoscaling::{
     Client,
     types::{Activity, AutoScalingGroup},
 };
-use cloud::{Caller, Kind, Listing, Service, State, Thing, Trouble};
+use cloud::{CallError, Caller, CloudResource, Kind, Listing, Service, State};
 use model::{HealthStatus, Millis, WallTime};
 
 use crate::{
     session::Session,
-    wire::time,
+    transport::time,
     zones::{self, Page, pairs, required},
 };
 
 const SCALING: Service = Service { name: "autoscaling", per_second: 5.0, is_shared: false };
 /// Time that a new group has to reach its minimum size.
-const YOUTH: Millis = Millis::from_secs(600);
+const STARTUP_GRACE_PERIOD: Millis = Millis::from_secs(600);
 
-pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, Trouble> {
-    let (mut listing, now) = (Listing::default(), session.wire.http.clock.now());
+pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, CallError> {
+    let (mut listing, now) = (Listing::default(), session.transport.http.clock.now());
     let groups = zones::all(&|page| groups(session, caller, page), None).await?;
-    listing.now_for_health();
+    listing.mark_resources_listed();
     for group in groups {
         let (name, size) = (required(group.auto_scaling_group_name())?, size(&group, now));
         // The last activity is retained for weeks. It matters only while the group is not at its desired capacity.
@@ -28,17 +28,17 @@ pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, 
         let last = if is_settled {
             Ok(None)
         } else {
-            listing.part(last_activity(session, caller, name).await)
+            listing.record(last_activity(session, caller, name).await)
         };
         let state = match last {
             Err(why) if size.status() == HealthStatus::Healthy => Err(why),
             last => Ok(size.and(last.ok().flatten().as_ref().map(activity).unwrap_or_default())),
         };
         let id = Kind::Group.id(&caller.account, &format!("{}:{name}", caller.region));
-        let mut thing = Thing::new(Kind::Group, id, name, state);
-        thing.tags = Some(pairs(group.tags().iter().map(|tag| (tag.key(), tag.value()))));
-        thing.metrics.ready_replicas = u64::try_from(in_service(&group)).ok();
-        listing.things.push(thing);
+        let mut resource = CloudResource::new(Kind::Group, id, name, state);
+        resource.tags = Some(pairs(group.tags().iter().map(|tag| (tag.key(), tag.value()))));
+        resource.metrics.ready_replicas = u64::try_from(in_service(&group)).ok();
+        listing.resources.push(resource);
     }
     Ok(listing)
 }
@@ -57,13 +57,19 @@ fn in_service(group: &AutoScalingGroup) -> i32 {
 }
 
 fn size(group: &AutoScalingGroup, now: WallTime) -> State {
-    let (serving, least) = (in_service(group), group.min_size().unwrap_or_default());
-    let is_young = group.created_time().is_some_and(|made| now.since(time(made)) < YOUTH);
+    let (serving, min_size) = (in_service(group), group.min_size().unwrap_or_default());
+    let is_young =
+        group.created_time().is_some_and(|made| now.since(time(made)) < STARTUP_GRACE_PERIOD);
     // Only a group that is being deleted has a status.
-    if serving < least && !is_young && group.status().is_none() {
-        return State::critical(format!("{serving} in service, below the group's minimum size of {least}"));
+    if serving < min_size && !is_young && group.status().is_none() {
+        return State::critical(format!(
+            "{serving} in service, below the group's minimum size of {min_size}"
+        ));
     }
-    State::well(format!("{serving} of {} in service", group.desired_capacity().unwrap_or(least)))
+    State::healthy(format!(
+        "{serving} of {} in service",
+        group.desired_capacity().unwrap_or(min_size)
+    ))
 }
 
 fn activity(activity: &Activity) -> State {
@@ -80,15 +86,15 @@ async fn groups(
     session: &Session,
     caller: &Caller,
     (token, _): Page,
-) -> Result<(Vec<AutoScalingGroup>, Option<String>), Trouble> {
-    let ask = |config: &_| {
+) -> Result<(Vec<AutoScalingGroup>, Option<String>), CallError> {
+    let request = |config: &_| {
         Client::new(config)
             .describe_auto_scaling_groups()
             .max_records(100)
             .set_next_token(token.clone())
             .send()
     };
-    let page = session.call(caller, (SCALING, "DescribeAutoScalingGroups"), ask).await?;
+    let page = session.call(caller, (SCALING, "DescribeAutoScalingGroups"), request).await?;
     Ok((page.auto_scaling_groups.unwrap_or_default(), page.next_token))
 }
 
@@ -96,27 +102,27 @@ async fn last_activity(
     session: &Session,
     caller: &Caller,
     group: &str,
-) -> Result<Option<Activity>, Trouble> {
-    let ask = |config: &_| {
+) -> Result<Option<Activity>, CallError> {
+    let request = |config: &_| {
         Client::new(config)
             .describe_scaling_activities()
             .auto_scaling_group_name(group)
             .max_records(1)
             .send()
     };
-    let page = session.call(caller, (SCALING, "DescribeScalingActivities"), ask).await?;
+    let page = session.call(caller, (SCALING, "DescribeScalingActivities"), request).await?;
     Ok(page.activities.into_iter().flatten().next())
 }
 
 #[cfg(test)]
 mod tests {
-    use cloud::testing::assert_rows;
+    use cloud::testing::assert_states;
     use model::HealthStatus::{Critical, Healthy, Warning};
 
     use crate::testing::{listed, query};
 
     #[tokio::test]
-    async fn each_row_of_a_group_has_its_health() {
+    async fn auto_scaling_group_states_map_to_health() {
         let serving = "<member><InstanceId>i-1</InstanceId><LifecycleState>InService</LifecycleState><HealthStatus>Healthy</HealthStatus></member>";
         let (sick, heavy) = (
             serving.replace(">Healthy", ">Unhealthy"),
@@ -125,23 +131,33 @@ mod tests {
         let rows = [
             (1, 1, serving, "Failed", Healthy, "1 of 1 in service"),
             (4, 4, &heavy, "Successful", Healthy, "4 of 4"),
-            (1, 1, &sick, "Successful", Critical, "0 in service, below the group's minimum size of 1"),
+            (
+                1,
+                1,
+                &sick,
+                "Successful",
+                Critical,
+                "0 in service, below the group's minimum size of 1",
+            ),
             (1, 3, serving, "InProgress", Healthy, "1 of 3"),
             (1, 3, serving, "Failed", Warning, "scaling activity failed: no capacity"),
         ];
-        for (least, wanted, instances, activity, status, reason) in rows {
+        for (min_size, wanted, instances, activity, status, reason) in rows {
             let group = format!(
-                "<member><AutoScalingGroupName>web</AutoScalingGroupName><MinSize>{least}</MinSize><DesiredCapacity>{wanted}</DesiredCapacity>\
+                "<member><AutoScalingGroupName>web</AutoScalingGroupName><MinSize>{min_size}</MinSize><DesiredCapacity>{wanted}</DesiredCapacity>\
                  <CreatedTime>2020-01-01T00:00:00Z</CreatedTime><Instances>{instances}</Instances></member>"
             );
             let activity = format!(
                 "<member><StatusCode>{activity}</StatusCode><StatusMessage>no capacity</StatusMessage></member>"
             );
-            let answers = [
+            let responses = [
                 query("DescribeAutoScalingGroups", "AutoScalingGroups", &group),
                 query("DescribeScalingActivities", "Activities", &activity),
             ];
-            assert_rows(&listed("groups", &answers).await.unwrap().things, [(status, reason)]);
+            assert_states(
+                &listed("groups", &responses).await.unwrap().resources,
+                [(status, reason)],
+            );
         }
     }
 }

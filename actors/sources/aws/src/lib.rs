@@ -11,13 +11,13 @@ mod provider;
 mod session;
 #[cfg(test)]
 mod testing;
+mod transport;
 mod volumes;
-mod wire;
 mod zones;
 
 use std::sync::Arc;
 
-use kit::{CheckKind, Declared, Probe, Prober, Shared};
+use kit::{CheckContext, CheckKind, Probe, Prober, Shared};
 
 use cloud::Http;
 
@@ -36,9 +36,13 @@ impl Prober for Sources {
         Self
     }
 
-    fn probe(&self, check: Declaration, declared: Declared<'_>) -> Result<Arc<dyn Probe>, String> {
-        let settings = check.common.settings("aws", &declared.spec.name)?;
-        let http = Http::new(settings.patience())?;
+    fn probe(
+        &self,
+        check: Declaration,
+        check_context: CheckContext<'_>,
+    ) -> Result<Arc<dyn Probe>, String> {
+        let settings = check.common.settings("aws", &check_context.spec.name)?;
+        let http = Http::new(settings.request_timeout())?;
         let clock = http.clock.clone();
         let session = session::Session::new(http, check.profile, check.accounts, &settings.regions);
         Ok(cloud::probe(Aws { session, settings: settings.clone() }, settings, clock))

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use cloud::{
-    Asked, Caller, Cause, Gauge, Kind, Listing, Points, Provider, Quote, Scope, Trouble,
-    cost::Export, declared::Settings,
+    CallError, Caller, CostEstimate, ErrorClass, Kind, Listing, MetricMapping, MetricQuery, Points,
+    Provider, Scope, cost::Export, declared::Settings,
 };
 use futures_util::future::{BoxFuture, FutureExt};
 use object_store::{ClientOptions, RetryConfig, aws::AmazonS3Builder, path::Path};
@@ -29,25 +29,31 @@ pub(crate) struct Aws {
 
 impl Aws {
     fn parts(&self) -> impl Iterator<Item = &'static str> {
-        PARTS.into_iter().filter(|kind| self.settings.has_kind(*kind)).map(Kind::word)
+        PARTS.into_iter().filter(|kind| self.settings.has_kind(*kind)).map(Kind::config_name)
     }
 
-    async fn own_account(&self, caller: &Caller) -> Result<String, Trouble> {
-        let ask = |config: &_| aws_sdk_sts::Client::new(config).get_caller_identity().send();
-        let answer = self.session.call_anywhere(caller, (STS, "GetCallerIdentity"), ask).await?;
+    async fn own_account(&self, caller: &Caller) -> Result<String, CallError> {
+        let request = |config: &_| aws_sdk_sts::Client::new(config).get_caller_identity().send();
+        let response =
+            self.session.call_global(caller, (STS, "GetCallerIdentity"), request).await?;
         let is_account = |id: &String| !id.is_empty() && id.bytes().all(|c| c.is_ascii_digit());
-        answer.account.filter(is_account).ok_or_else(|| Trouble::garbled("no account id"))
+        response
+            .account
+            .filter(is_account)
+            .ok_or_else(|| CallError::invalid_response("no account id"))
     }
 
     /// Returns the configured regions, or else those enabled in the account.
-    async fn regions(&self, caller: &Caller) -> Result<Vec<String>, Trouble> {
+    async fn regions(&self, caller: &Caller) -> Result<Vec<String>, CallError> {
         if !self.settings.regions.is_empty() {
             return Ok(self.settings.regions.clone());
         }
-        let ask = |config: &_| aws_sdk_ec2::Client::new(config).describe_regions().send();
-        let answer = self.session.call_anywhere(caller, (EC2, "DescribeRegions"), ask).await?;
-        let enabled =
-            answer.regions().iter().filter(|region| region.opt_in_status() != Some("not-opted-in"));
+        let request = |config: &_| aws_sdk_ec2::Client::new(config).describe_regions().send();
+        let response = self.session.call_global(caller, (EC2, "DescribeRegions"), request).await?;
+        let enabled = response
+            .regions()
+            .iter()
+            .filter(|region| region.opt_in_status() != Some("not-opted-in"));
         let is_name = |name: &&str| name.bytes().all(|c| c.is_ascii_alphanumeric() || c == b'-');
         let names: Vec<String> = enabled
             .filter_map(|region| region.region_name())
@@ -55,16 +61,16 @@ impl Aws {
             .take(100)
             .map(str::to_owned)
             .collect();
-        if names.is_empty() { Err(Trouble::garbled("no regions")) } else { Ok(names) }
+        if names.is_empty() { Err(CallError::invalid_response("no regions")) } else { Ok(names) }
     }
 
     /// Opens the export with the node's own credentials: the bucket is in the payer account, which need not be
     /// monitored.
-    async fn bucket(&self) -> Result<Export, Trouble> {
+    async fn bucket(&self) -> Result<Export, CallError> {
         let cost = self.settings.cost.as_ref();
-        let (bucket, prefix) = cost
-            .and_then(|cost| bucket_of(&cost.export))
-            .ok_or_else(|| Trouble::new(Cause::Refused, "`cost.export` does not name a bucket"))?;
+        let (bucket, prefix) = cost.and_then(|cost| bucket_of(&cost.export)).ok_or_else(|| {
+            CallError::new(ErrorClass::Permanent, "`cost.export` does not name a bucket")
+        })?;
         let (config, own) = self.session.own().await?;
         let mut store = AmazonS3Builder::new()
             .with_bucket_name(bucket)
@@ -72,26 +78,28 @@ impl Aws {
             .with_access_key_id(own.access_key_id())
             .with_secret_access_key(own.secret_access_key())
             .with_retry(RetryConfig { max_retries: 3, ..RetryConfig::default() })
-            .with_client_options(ClientOptions::new().with_timeout(cloud::cost::PATIENCE));
+            .with_client_options(ClientOptions::new().with_timeout(cloud::cost::EXPORT_TIMEOUT));
         store = own.session_token().into_iter().fold(store, AmazonS3Builder::with_token);
         store = config
             .endpoint_url()
             .into_iter()
             .fold(store, |store, url| store.with_endpoint(url).with_allow_http(true));
-        let store = store.build().map_err(|error| Trouble::of(Cause::Refused, bucket, &error))?;
+        let store = store
+            .build()
+            .map_err(|error| CallError::from_error(ErrorClass::Permanent, bucket, &error))?;
         Ok(Export::Files(Arc::new(store), Path::from(prefix)))
     }
 }
 
 impl Provider for Aws {
-    fn accounts<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Vec<String>, Trouble>> {
+    fn accounts<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Vec<String>, CallError>> {
         Box::pin(async move {
             let named: Vec<String> = self.session.roles.keys().cloned().collect();
             if named.is_empty() { Ok(vec![self.own_account(caller).await?]) } else { Ok(named) }
         })
     }
 
-    fn scopes<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Vec<Scope>, Trouble>> {
+    fn scopes<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Vec<Scope>, CallError>> {
         Box::pin(async move {
             let regions = self.regions(caller).await?;
             Ok(regions
@@ -103,7 +111,7 @@ impl Provider for Aws {
         })
     }
 
-    fn declares(&self, scope: &Scope) -> bool {
+    fn is_configured(&self, scope: &Scope) -> bool {
         let roles = &self.session.roles;
         (roles.is_empty() || roles.contains_key(&scope.account))
             && self.settings.has_region(&scope.region)
@@ -114,9 +122,9 @@ impl Provider for Aws {
         &'a self,
         caller: &'a Caller,
         scope: &'a Scope,
-    ) -> BoxFuture<'a, Result<Listing, Trouble>> {
+    ) -> BoxFuture<'a, Result<Listing, CallError>> {
         let session = &self.session;
-        let listing = match PARTS.into_iter().find(|kind| kind.word() == scope.part) {
+        let listing = match PARTS.into_iter().find(|kind| kind.config_name() == scope.part) {
             Some(Kind::Volume) => volumes::list(session, caller).boxed(),
             Some(Kind::Balancer) => balancers::list(session, caller).boxed(),
             Some(Kind::Database) => databases::list(session, caller).boxed(),
@@ -125,38 +133,41 @@ impl Provider for Aws {
         };
         Box::pin(async move {
             let mut listing = listing.await?;
-            listing.things.iter_mut().for_each(|thing| thing.region = Some(caller.region.clone()));
+            listing
+                .resources
+                .iter_mut()
+                .for_each(|resource| resource.region = Some(caller.region.clone()));
             Ok(listing)
         })
     }
 
-    fn gauges(&self) -> &'static [Gauge] {
-        metrics::GAUGES
+    fn metric_mappings(&self) -> &'static [MetricMapping] {
+        metrics::METRIC_MAPPINGS
     }
 
-    fn batch(&self, series: usize) -> usize {
-        metrics::MOST_QUERIES / series
+    fn batch_size(&self, series: usize) -> usize {
+        metrics::MAX_QUERIES / series
     }
 
-    fn quote(&self, asked: &Asked) -> Quote {
-        metrics::quote(asked)
+    fn estimate_cost(&self, query: &MetricQuery) -> CostEstimate {
+        metrics::estimate_cost(query)
     }
 
-    fn measure<'a>(
+    fn query_metrics<'a>(
         &'a self,
         caller: &'a Caller,
-        asked: &'a Asked,
-    ) -> BoxFuture<'a, Result<Points, Trouble>> {
-        metrics::measure(&self.session, caller, asked).boxed()
+        query: &'a MetricQuery,
+    ) -> BoxFuture<'a, Result<Points, CallError>> {
+        metrics::measure(&self.session, caller, query).boxed()
     }
 
-    fn export<'a>(&'a self, _: &'a Caller) -> BoxFuture<'a, Result<Export, Trouble>> {
+    fn export<'a>(&'a self, _: &'a Caller) -> BoxFuture<'a, Result<Export, CallError>> {
         self.bucket().boxed()
     }
 
     /// Exports identify instances and volumes by id or ARN, and all other resources by ARN.
     fn billed_as(&self, exported: &str) -> String {
-        let last = cloud::json::last(exported);
+        let last = cloud::json::last_segment(exported);
         let is_ec2 =
             exported.contains(":ec2:") && (last.starts_with("i-") || last.starts_with("vol-"));
         if is_ec2 { last } else { exported }.to_lowercase()

@@ -21,31 +21,31 @@ use aws_credential_types::{
 use aws_sdk_sts::error::{ProvideErrorMetadata, SdkError};
 use aws_smithy_async::time::TimeSource;
 use aws_smithy_runtime_api::client::orchestrator::HttpResponse;
-use cloud::{Caller, Cause, Http, Kept, Service, Trouble};
+use cloud::{CallError, Caller, ErrorClass, Http, Service, TokenCache};
 use parking_lot::Mutex;
 
 use crate::{
     declared::{Role, account_of},
-    wire::{Wire, time, trouble},
+    transport::{SdkTransport, from_sdk_error, time},
 };
 
 pub(crate) const STS: Service = Service { name: "sts", per_second: 5.0, is_shared: false };
 /// Credentials are refreshed this long before they expire.
-const MARGIN: Duration = Duration::from_secs(300);
+const REFRESH_MARGIN: Duration = Duration::from_secs(300);
 /// Credentials without an expiry are reloaded at this interval, in case they were rotated.
-const LASTING: Duration = Duration::from_secs(3_600);
+const STATIC_CREDENTIALS_TTL: Duration = Duration::from_secs(3_600);
 
 /// Credentials and HTTP client of a source.
 pub(crate) struct Session {
-    pub(crate) wire: Wire,
+    pub(crate) transport: SdkTransport,
     /// Roles by account id.
     pub(crate) roles: BTreeMap<String, Role>,
     /// Regions that are tried in order for calls that are not regional.
-    pub(crate) homes: Vec<String>,
+    pub(crate) home_regions: Vec<String>,
     pub(crate) loader: Box<dyn Fn() -> ConfigLoader + Send + Sync>,
-    own: Kept<(SdkConfig, Credentials)>,
+    own: TokenCache<(SdkConfig, Credentials)>,
     /// Assumed-role credentials by account and region.
-    assumed: Mutex<HashMap<String, Arc<Kept<Credentials>>>>,
+    assumed: Mutex<HashMap<String, Arc<TokenCache<Credentials>>>>,
 }
 
 impl Session {
@@ -62,17 +62,17 @@ impl Session {
         let named = ["AWS_REGION", "AWS_DEFAULT_REGION"]
             .into_iter()
             .find_map(|name| std::env::var(name).ok());
-        let homes = homes(regions, named.filter(|region| !region.is_empty()));
+        let homes = home_regions(regions, named.filter(|region| !region.is_empty()));
         let loader = Box::new(move || {
             let loader = aws_config::defaults(BehaviorVersion::latest());
             profile.iter().fold(loader, ConfigLoader::profile_name)
         });
         Self {
-            wire: Wire { http, patience: None },
+            transport: SdkTransport { http, timeout: None },
             roles,
-            homes,
+            home_regions: homes,
             loader,
-            own: Kept::default(),
+            own: TokenCache::default(),
             assumed: Mutex::default(),
         }
     }
@@ -83,39 +83,44 @@ impl Session {
         caller: &Caller,
         (service, action): (Service, &str),
         send: impl Fn(&SdkConfig) -> F,
-    ) -> Result<T, Trouble>
+    ) -> Result<T, CallError>
     where
         E: ProvideErrorMetadata + Error + 'static,
         F: Future<Output = Result<T, SdkError<E, HttpResponse>>>,
     {
         let attempt = async || {
             // The STS call has already been retried.
-            let last = |mut trouble: Trouble| {
-                trouble.cause = Cause::Refused;
-                trouble
+            let last = |mut call_error: CallError| {
+                call_error.cause = ErrorClass::Permanent;
+                call_error
             };
             let config = Box::pin(self.config(caller)).await.map_err(last)?;
-            let answer = Box::pin(send(&config)).await;
-            answer.map_err(|error| self.noted(caller, trouble(&self.wire.http, &error).at(action)))
+            let response = Box::pin(send(&config)).await;
+            response.map_err(|error| {
+                self.invalidate_if_rejected(
+                    caller,
+                    from_sdk_error(&self.transport.http, &error).context(action),
+                )
+            })
         };
         caller.call(service, attempt).await
     }
 
     /// Makes a call in the first home region in which it succeeds.
-    pub(crate) async fn call_anywhere<T, E, F>(
+    pub(crate) async fn call_global<T, E, F>(
         &self,
         caller: &Caller,
         what: (Service, &str),
         send: impl Fn(&SdkConfig) -> F,
-    ) -> Result<T, Trouble>
+    ) -> Result<T, CallError>
     where
         E: ProvideErrorMetadata + Error + 'static,
         F: Future<Output = Result<T, SdkError<E, HttpResponse>>>,
     {
         let mut first = None;
-        for home in &self.homes {
-            match self.call(&caller.within(home), what, &send).await {
-                Ok(answer) => return Ok(answer),
+        for home in &self.home_regions {
+            match self.call(&caller.in_region(home), what, &send).await {
+                Ok(response) => return Ok(response),
                 Err(trouble) => first = first.or(Some(trouble)),
             }
         }
@@ -123,69 +128,77 @@ impl Session {
     }
 
     /// Returns the node's own SDK configuration and credentials.
-    pub(crate) async fn own(&self) -> Result<(SdkConfig, Credentials), Trouble> {
+    pub(crate) async fn own(&self) -> Result<(SdkConfig, Credentials), CallError> {
         self.own.get(Box::pin(self.load())).await
     }
 
-    async fn load(&self) -> Result<((SdkConfig, Credentials), Duration), Trouble> {
-        let loader = (self.loader)().region(Region::new(self.homes[0].clone()));
-        let loader = loader.http_client(self.wire.clone()).time_source(self.wire.clone());
+    async fn load(&self) -> Result<((SdkConfig, Credentials), Duration), CallError> {
+        let loader = (self.loader)().region(Region::new(self.home_regions[0].clone()));
+        let loader = loader.http_client(self.transport.clone()).time_source(self.transport.clone());
         let config = loader.load().await;
-        let provider =
-            config.credentials_provider().ok_or_else(|| Trouble::new(Cause::Denied, NONE))?;
+        let provider = config
+            .credentials_provider()
+            .ok_or_else(|| CallError::new(ErrorClass::Denied, NO_CREDENTIALS))?;
         let credentials = provider.provide_credentials().await.map_err(|error| match error {
-            CredentialsError::CredentialsNotLoaded(_) => Trouble::new(Cause::Denied, NONE),
-            error => Trouble::of(Cause::Denied, "no credentials", &error),
+            CredentialsError::CredentialsNotLoaded(_) => {
+                CallError::new(ErrorClass::Denied, NO_CREDENTIALS)
+            }
+            error => CallError::from_error(ErrorClass::Denied, "no credentials", &error),
         })?;
-        // `Caller` handles retries, and `Kept` caches credentials.
+        // `Caller` handles retries, and `TokenCache` caches credentials.
         let config = config
             .into_builder()
             .retry_config(RetryConfig::disabled())
             .identity_cache(IdentityCache::no_cache());
         let config =
             config.stalled_stream_protection(StalledStreamProtectionConfig::disabled()).build();
-        let good_for = self.good_for(&credentials);
-        Ok(((config, credentials), good_for))
+        let lifetime = self.lifetime(&credentials);
+        Ok(((config, credentials), lifetime))
     }
 
-    async fn config(&self, caller: &Caller) -> Result<SdkConfig, Trouble> {
+    async fn config(&self, caller: &Caller) -> Result<SdkConfig, CallError> {
         let (config, own) = self.own().await?;
         let Some(role) = self.roles.get(&caller.account) else {
             return Ok(signed(&config, &caller.region, own));
         };
         let assume = async {
-            let assumed = match self.assume(&caller.within(&caller.region), role).await {
+            let assumed = match self.assume(&caller.in_region(&caller.region), role).await {
                 // An administrator can deactivate STS in a region that is in use.
                 Err(why) if why.to_string().contains("RegionDisabled") => {
-                    self.assume(&caller.within(&self.homes[0]), role).await
+                    self.assume(&caller.in_region(&self.home_regions[0]), role).await
                 }
                 assumed => assumed,
             };
-            assumed.map(|credentials| (credentials.clone(), self.good_for(&credentials)))
+            assumed.map(|credentials| (credentials.clone(), self.lifetime(&credentials)))
         };
         Ok(signed(&config, &caller.region, self.assumed(caller).get(assume).await?))
     }
 
-    async fn assume(&self, caller: &Caller, role: &Role) -> Result<Credentials, Trouble> {
+    async fn assume(&self, caller: &Caller, role: &Role) -> Result<Credentials, CallError> {
         let attempt = async || {
             let (config, own) = self.own().await?;
-            let ask = aws_sdk_sts::Client::new(&signed(&config, &caller.region, own)).assume_role();
-            let ask = ask
+            let request =
+                aws_sdk_sts::Client::new(&signed(&config, &caller.region, own)).assume_role();
+            let request = request
                 .role_arn(&role.role_arn)
                 .role_session_name("bellwether")
                 .set_external_id(role.external_id.clone());
-            let refused = |error| trouble(&self.wire.http, &error).at("AssumeRole");
-            let answer = Box::pin(ask.send()).await.map_err(refused);
-            if answer.as_ref().is_err_and(|trouble| trouble.cause == Cause::Credentials) {
-                self.own.forget();
+            let refused =
+                |error| from_sdk_error(&self.transport.http, &error).context("AssumeRole");
+            let response = Box::pin(request.send()).await.map_err(refused);
+            if response
+                .as_ref()
+                .is_err_and(|call_error| call_error.cause == ErrorClass::Credentials)
+            {
+                self.own.invalidate();
             }
-            answer
+            response
         };
         let keys = caller
             .call(STS, attempt)
             .await?
             .credentials
-            .ok_or_else(|| Trouble::garbled("AssumeRole returned no credentials"))?;
+            .ok_or_else(|| CallError::invalid_response("AssumeRole returned no credentials"))?;
         let expiry =
             std::time::UNIX_EPOCH + Duration::from_millis(time(&keys.expiration).0.unsigned_abs());
         Ok(Credentials::new(
@@ -197,32 +210,37 @@ impl Session {
         ))
     }
 
-    fn assumed(&self, caller: &Caller) -> Arc<Kept<Credentials>> {
+    fn assumed(&self, caller: &Caller) -> Arc<TokenCache<Credentials>> {
         Arc::clone(
             self.assumed.lock().entry(format!("{}/{}", caller.account, caller.region)).or_default(),
         )
     }
 
     /// Invalidates credentials that were rejected.
-    fn noted(&self, caller: &Caller, trouble: Trouble) -> Trouble {
-        match trouble.cause {
-            Cause::Credentials | Cause::Denied if self.roles.contains_key(&caller.account) => {
-                self.assumed(caller).forget();
+    fn invalidate_if_rejected(&self, caller: &Caller, call_error: CallError) -> CallError {
+        match call_error.cause {
+            ErrorClass::Credentials | ErrorClass::Denied
+                if self.roles.contains_key(&caller.account) =>
+            {
+                self.assumed(caller).invalidate();
             }
-            Cause::Credentials => self.own.forget(),
+            ErrorClass::Credentials => self.own.invalidate(),
             _ => {}
         }
-        trouble
+        call_error
     }
 
-    fn good_for(&self, credentials: &Credentials) -> Duration {
-        let left =
-            credentials.expiry().map(|at| at.duration_since(self.wire.now()).unwrap_or_default());
-        left.map_or(LASTING, |left| left.saturating_sub(MARGIN).max(left / 2))
+    fn lifetime(&self, credentials: &Credentials) -> Duration {
+        let left = credentials
+            .expiry()
+            .map(|at| at.duration_since(self.transport.now()).unwrap_or_default());
+        left.map_or(STATIC_CREDENTIALS_TTL, |left| {
+            left.saturating_sub(REFRESH_MARGIN).max(left / 2)
+        })
     }
 }
 
-const NONE: &str = "no credentials; give the node an IAM role, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or `profile`";
+const NO_CREDENTIALS: &str = "no credentials; give the node an IAM role, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or `profile`";
 
 fn signed(config: &SdkConfig, region: &str, credentials: Credentials) -> SdkConfig {
     let config = config.to_builder().region(Region::new(region.to_owned()));
@@ -231,7 +249,7 @@ fn signed(config: &SdkConfig, region: &str, credentials: Credentials) -> SdkConf
 
 /// Chooses the home regions. The node's region determines the partition: China and GovCloud do not have the default
 /// regions.
-fn homes(regions: &[String], named: Option<String>) -> Vec<String> {
+fn home_regions(regions: &[String], named: Option<String>) -> Vec<String> {
     let mut homes: Vec<String> =
         named.filter(|named| regions.is_empty() || regions.contains(named)).into_iter().collect();
     let is_apart = homes.iter().any(|home| home.starts_with("cn-") || home.starts_with("us-gov-"));

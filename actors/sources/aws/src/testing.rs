@@ -3,8 +3,8 @@
 use aws_config::BehaviorVersion;
 use aws_credential_types::Credentials;
 use cloud::{
-    Listing, Provider, Scope, Trouble,
-    testing::{Answer, Request, Server, caller, http, settings},
+    CallError, Listing, Provider, Scope,
+    testing::{MockResponse, Request, Server, caller, http, settings},
 };
 use serde_json::json;
 
@@ -30,18 +30,18 @@ pub(crate) fn query(action: &str, list: &str, items: &str) -> (String, String) {
 }
 
 /// An EC2 error response.
-pub(crate) fn error(status: u16, code: &str) -> Answer {
+pub(crate) fn error(status: u16, code: &str) -> MockResponse {
     let body = format!(
         "<Response><Errors><Error><Code>{code}</Code><Message>so it is</Message></Error></Errors><RequestID>1</RequestID></Response>"
     );
-    Answer::new(status, body)
+    MockResponse::new(status, body)
 }
 
 /// Selects the response for the request's action.
-pub(crate) fn among(answers: &[(String, String)], request: &Request) -> Answer {
+pub(crate) fn respond(responses: &[(String, String)], request: &Request) -> MockResponse {
     let found =
-        answers.iter().find(|(action, _)| request.body.starts_with(&format!("Action={action}&")));
-    found.map_or_else(|| error(400, "InvalidAction"), |(_, body)| Answer::new(200, body))
+        responses.iter().find(|(action, _)| request.body.starts_with(&format!("Action={action}&")));
+    found.map_or_else(|| error(400, "InvalidAction"), |(_, body)| MockResponse::new(200, body))
 }
 
 /// Creates a provider that sends all calls to `server`.
@@ -57,13 +57,16 @@ pub(crate) fn aws(server: &Server, roles: Vec<Role>) -> Aws {
     Aws { session, settings: settings(&json!({})) }
 }
 
-pub(crate) async fn list(aws: &Aws, part: &str) -> Result<Listing, Trouble> {
+pub(crate) async fn list(aws: &Aws, part: &str) -> Result<Listing, CallError> {
     aws.list(&caller(ACCOUNT, "eu-west-1"), &Scope::new(ACCOUNT, "eu-west-1", part)).await
 }
 
 /// Runs a listing against these responses.
-pub(crate) async fn listed(part: &str, answers: &[(String, String)]) -> Result<Listing, Trouble> {
-    let answers = answers.to_vec();
-    let server = Server::start(move |request| among(&answers, request)).await;
+pub(crate) async fn listed(
+    part: &str,
+    responses: &[(String, String)],
+) -> Result<Listing, CallError> {
+    let responses = responses.to_vec();
+    let server = Server::start(move |request| respond(&responses, request)).await;
     list(&aws(&server, Vec::new()), part).await
 }

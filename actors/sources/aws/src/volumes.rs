@@ -6,36 +6,37 @@ use aws_sdk_ec2::{
     Client,
     types::{Volume, VolumeStatusItem},
 };
-use cloud::{Caller, Cause, Kind, Listing, Meter, State, Thing, Trouble, Usage};
+use cloud::{
+    CallError, Caller, CloudResource, ErrorClass, Kind, Listing, MetricTarget, State, Usage,
+};
 
 use crate::{
     session::Session,
-    zones::{self, EC2, Page, named, required},
+    zones::{self, EC2, Page, required, tags_and_name},
 };
 
-pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, Trouble> {
+pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, CallError> {
     let mut listing = Listing::default();
     let volumes =
         zones::list(session, caller, &mut listing, |page| volumes(session, caller, page)).await?;
     if volumes.is_empty() {
         return Ok(listing);
     }
-    listing.now_for_health();
+    listing.mark_resources_listed();
     let statuses =
         zones::list(session, caller, &mut listing, |page| statuses(session, caller, page)).await;
-    let statuses = listing.part(statuses).unwrap_or_default();
+    let statuses = listing.record(statuses).unwrap_or_default();
     let statuses: HashMap<_, _> =
         statuses.iter().filter_map(|one| Some((one.volume_id()?, one))).collect();
     for volume in volumes.iter().filter(|volume| phase(volume) != "deleted") {
         let id = required(volume.volume_id())?;
         let unchecked = || {
-            listing
-                .gap
-                .clone()
-                .unwrap_or_else(|| Trouble::new(Cause::Passing, "volume status is not reported"))
+            listing.partial_error.clone().unwrap_or_else(|| {
+                CallError::new(ErrorClass::Transient, "volume status is not reported")
+            })
         };
-        let state = row(volume, statuses.get(id).copied()).ok_or_else(unchecked);
-        listing.things.push(thing(&caller.account, id, volume, state));
+        let state = volume_health(volume, statuses.get(id).copied()).ok_or_else(unchecked);
+        listing.resources.push(to_resource(&caller.account, id, volume, state));
     }
     Ok(listing)
 }
@@ -46,13 +47,15 @@ fn phase(volume: &Volume) -> &str {
 
 /// Health of a volume; `None` if it depends on the status check, which is missing. The status check does not cover the
 /// `error` state.
-fn row(volume: &Volume, status: Option<&VolumeStatusItem>) -> Option<State> {
+fn volume_health(volume: &Volume, status: Option<&VolumeStatusItem>) -> Option<State> {
     Some(match phase(volume) {
-        "error" => State::critical("the volume's underlying hardware has failed; restore it from a snapshot"),
-        "in-use" => State::well("in use").and(check(status?)),
-        "available" => State::well("not attached").and(check(status?)),
-        phase @ ("creating" | "deleting") => State::well(phase),
-        other => State::strange("state", other),
+        "error" => State::critical(
+            "the volume's underlying hardware has failed; restore it from a snapshot",
+        ),
+        "in-use" => State::healthy("in use").and(check(status?)),
+        "available" => State::healthy("not attached").and(check(status?)),
+        phase @ ("creating" | "deleting") => State::healthy(phase),
+        other => State::unrecognized("state", other),
     })
 }
 
@@ -74,30 +77,35 @@ fn check(status: &VolumeStatusItem) -> State {
         }
         "warning" => State::warning(format!("volume performance is below expectations{odd}")),
         "insufficient-data" => State::unknown("insufficient data for the volume status check"),
-        other => State::strange("status", other),
+        other => State::unrecognized("status", other),
     }
 }
 
-fn thing(account: &str, id: &str, volume: &Volume, state: Result<State, Trouble>) -> Thing {
-    let (tags, name) = named(volume.tags(), id);
-    let mut thing = Thing::new(Kind::Volume, Kind::Volume.id(account, id), &name, state);
-    thing.fact("zone", volume.availability_zone().unwrap_or_default());
-    thing.meter = (phase(volume) == "in-use").then(|| Meter {
+fn to_resource(
+    account: &str,
+    id: &str,
+    volume: &Volume,
+    state: Result<State, CallError>,
+) -> CloudResource {
+    let (tags, name) = tags_and_name(volume.tags(), id);
+    let mut resource = CloudResource::new(Kind::Volume, Kind::Volume.id(account, id), &name, state);
+    resource.add_attribute("zone", volume.availability_zone().unwrap_or_default());
+    resource.metric_target = (phase(volume) == "in-use").then(|| MetricTarget {
         class: "volume",
         handle: id.to_owned(),
-        ..Meter::default()
+        ..MetricTarget::default()
     });
-    thing.usage = if phase(volume) == "available" { Usage::Unattached } else { Usage::Used };
-    (thing.tags, thing.billed_as) = (Some(tags), Some(id.to_owned()));
-    thing
+    resource.usage = if phase(volume) == "available" { Usage::Unattached } else { Usage::Used };
+    (resource.tags, resource.billed_as) = (Some(tags), Some(id.to_owned()));
+    resource
 }
 
 async fn volumes(
     session: &Session,
     caller: &Caller,
     (token, zone): Page,
-) -> Result<(Vec<Volume>, Option<String>), Trouble> {
-    let ask = |config: &_| {
+) -> Result<(Vec<Volume>, Option<String>), CallError> {
+    let request = |config: &_| {
         Client::new(config)
             .describe_volumes()
             .max_results(1_000)
@@ -105,7 +113,7 @@ async fn volumes(
             .set_filters(zone.clone())
             .send()
     };
-    let page = session.call(caller, (EC2, "DescribeVolumes"), ask).await?;
+    let page = session.call(caller, (EC2, "DescribeVolumes"), request).await?;
     Ok((page.volumes.unwrap_or_default(), page.next_token))
 }
 
@@ -113,8 +121,8 @@ async fn statuses(
     session: &Session,
     caller: &Caller,
     (token, zone): Page,
-) -> Result<(Vec<VolumeStatusItem>, Option<String>), Trouble> {
-    let ask = |config: &_| {
+) -> Result<(Vec<VolumeStatusItem>, Option<String>), CallError> {
+    let request = |config: &_| {
         Client::new(config)
             .describe_volume_status()
             .max_results(1_000)
@@ -122,20 +130,20 @@ async fn statuses(
             .set_filters(zone.clone())
             .send()
     };
-    let page = session.call(caller, (EC2, "DescribeVolumeStatus"), ask).await?;
+    let page = session.call(caller, (EC2, "DescribeVolumeStatus"), request).await?;
     Ok((page.volume_statuses.unwrap_or_default(), page.next_token))
 }
 
 #[cfg(test)]
 mod tests {
-    use cloud::testing::assert_rows;
+    use cloud::testing::assert_states;
     use model::HealthStatus::{Critical, Healthy, Unknown, Warning};
 
     use super::*;
     use crate::testing::{ec2, listed};
 
     #[tokio::test]
-    async fn each_row_of_a_volume_has_its_health() {
+    async fn volume_states_map_to_health() {
         let detail = |name: &str, status: &str| {
             format!("<item><name>{name}</name><status>{status}</status></item>")
         };
@@ -177,14 +185,14 @@ mod tests {
                 );
             }
         }
-        let answers = [
+        let responses = [
             ec2("DescribeVolumes", "volumeSet", &volumes),
             ec2("DescribeVolumeStatus", "volumeStatusSet", &statuses),
         ];
-        let listing = listed("volumes", &answers).await.unwrap();
-        assert_rows(&listing.things, rows.map(|(.., status, reason)| (status, reason)));
+        let listing = listed("volumes", &responses).await.unwrap();
+        assert_states(&listing.resources, rows.map(|(.., status, reason)| (status, reason)));
         assert_eq!(
-            (listing.things[0].usage, listing.things[1].usage),
+            (listing.resources[0].usage, listing.resources[1].usage),
             (Usage::Used, Usage::Unattached)
         );
     }

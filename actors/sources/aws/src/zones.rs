@@ -2,7 +2,7 @@
 //! listed individually.
 
 use aws_sdk_ec2::types::{Filter, Tag};
-use cloud::{Caller, Cause, Listing, Pages, Service, Trouble};
+use cloud::{CallError, Caller, ErrorClass, Listing, Paginator, Service};
 use futures_util::future::join_all;
 
 use crate::session::Session;
@@ -19,55 +19,57 @@ pub(crate) async fn list<T, F>(
     caller: &Caller,
     listing: &mut Listing,
     page: impl Fn(Page) -> F,
-) -> Result<Vec<T>, Trouble>
+) -> Result<Vec<T>, CallError>
 where
-    F: Future<Output = Result<(Vec<T>, Option<String>), Trouble>>,
+    F: Future<Output = Result<(Vec<T>, Option<String>), CallError>>,
 {
     // Once the listing is partial, a region-wide call would only fail again.
-    let whole = match &listing.gap {
+    let whole = match &listing.partial_error {
         Some(gap) => Err(gap.clone()),
         None => all(&page, None).await,
     };
-    let trouble = match whole {
-        Err(trouble) if trouble.cause == Cause::Passing => trouble,
+    let error = match whole {
+        Err(error) if error.cause == ErrorClass::Transient => error,
         whole => return whole,
     };
-    let ask = |config: &_| aws_sdk_ec2::Client::new(config).describe_availability_zones().send();
-    let Ok(zones) = session.call(caller, (EC2, "DescribeAvailabilityZones"), ask).await else {
-        return Err(trouble);
+    let request =
+        |config: &_| aws_sdk_ec2::Client::new(config).describe_availability_zones().send();
+    let Ok(zones) = session.call(caller, (EC2, "DescribeAvailabilityZones"), request).await else {
+        return Err(error);
     };
     let zones: Vec<&str> =
         zones.availability_zones().iter().filter_map(|zone| zone.zone_name()).take(50).collect();
     let lists = join_all(zones.iter().map(|zone| all(&page, Some(zone)))).await;
     if lists.iter().all(Result::is_err) {
-        return Err(trouble);
+        return Err(error);
     }
-    let lists = lists.into_iter().zip(zones).map(|(list, zone)| list.map_err(|why| why.at(zone)));
-    Ok(lists.filter_map(|list| listing.part(list).ok()).flatten().collect())
+    let lists =
+        lists.into_iter().zip(zones).map(|(list, zone)| list.map_err(|why| why.context(zone)));
+    Ok(lists.filter_map(|list| listing.record(list).ok()).flatten().collect())
 }
 
 /// Lists all items in one zone, or in the whole region.
 pub(crate) async fn all<T, F>(
     page: &impl Fn(Page) -> F,
     zone: Option<&str>,
-) -> Result<Vec<T>, Trouble>
+) -> Result<Vec<T>, CallError>
 where
-    F: Future<Output = Result<(Vec<T>, Option<String>), Trouble>>,
+    F: Future<Output = Result<(Vec<T>, Option<String>), CallError>>,
 {
     let filter =
         zone.map(|zone| vec![Filter::builder().name("availability-zone").values(zone).build()]);
-    let (mut pages, mut items) = (Pages::default(), Vec::new());
+    let (mut paginator, mut items) = (Paginator::default(), Vec::new());
     loop {
-        let (found, token) = page((pages.token(), filter.clone())).await?;
+        let (found, token) = page((paginator.token(), filter.clone())).await?;
         items.extend(found);
-        if !pages.go_on(token.as_deref(), items.len())? {
+        if !paginator.advance(token.as_deref(), items.len())? {
             return Ok(items);
         }
     }
 }
 
 /// Returns the tags of a resource and its name: the `Name` tag, or else its id.
-pub(crate) fn named(tags: &[Tag], id: &str) -> (Vec<(String, String)>, String) {
+pub(crate) fn tags_and_name(tags: &[Tag], id: &str) -> (Vec<(String, String)>, String) {
     let name = tags
         .iter()
         .find(|tag| tag.key() == Some("Name"))
@@ -85,6 +87,7 @@ pub(crate) fn pairs<'a>(
 }
 
 /// Unwraps a field that is needed to identify a resource.
-pub(crate) fn required(id: Option<&str>) -> Result<&str, Trouble> {
-    id.filter(|id| !id.is_empty()).ok_or_else(|| Trouble::garbled("a resource has no id"))
+pub(crate) fn required(id: Option<&str>) -> Result<&str, CallError> {
+    id.filter(|id| !id.is_empty())
+        .ok_or_else(|| CallError::invalid_response("a resource has no id"))
 }

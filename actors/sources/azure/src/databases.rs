@@ -1,11 +1,11 @@
 //! Azure SQL databases, and PostgreSQL and MySQL flexible servers.
 
-use cloud::{Kind, State, Thing, Trouble, Usage, json::text};
+use cloud::{CallError, CloudResource, Kind, State, Usage, json::text};
 use serde_json::Value;
 
 use crate::{
     graph::{self, type_of},
-    metrics::meter,
+    metrics::metric_target,
 };
 
 pub(crate) const SQL: &str = "microsoft.sql/servers/databases";
@@ -14,7 +14,7 @@ pub(crate) const MYSQL: &str = "microsoft.dbformysql/flexibleservers";
 pub(crate) const TYPES: [&str; 3] = [SQL, POSTGRES, MYSQL];
 
 /// Converts a database; `None` for the `master` system database of each SQL server.
-pub(crate) fn thing(database: &Value) -> Result<Option<Thing>, Trouble> {
+pub(crate) fn to_resource(database: &Value) -> Result<Option<CloudResource>, CallError> {
     let properties = &database["properties"];
     let (class, engine, state) = match type_of(database).as_str() {
         SQL if database["name"] == "master" => return Ok(None),
@@ -22,32 +22,39 @@ pub(crate) fn thing(database: &Value) -> Result<Option<Thing>, Trouble> {
         POSTGRES => (POSTGRES, "postgres", text(&properties["state"])),
         _ => (MYSQL, "mysql", text(&properties["state"])),
     };
-    let mut thing = graph::thing(Kind::Database, Some(engine), database, Ok(row(state)))?;
-    thing.fact("engine", engine);
-    thing.fact("size", text(&database["sku"]["name"]));
-    thing.fact("zone", text(&properties["availabilityZone"]));
-    thing.usage = if ["Paused", "Stopped"].contains(&state) { Usage::Stopped } else { Usage::Used };
-    thing.meter = (thing.usage == Usage::Used).then(|| meter(class, database, &thing));
-    Ok(Some(thing))
+    let mut resource =
+        graph::to_resource(Kind::Database, Some(engine), database, Ok(state_health(state)))?;
+    resource.add_attribute("engine", engine);
+    resource.add_attribute("size", text(&database["sku"]["name"]));
+    resource.add_attribute("zone", text(&properties["availabilityZone"]));
+    resource.usage =
+        if ["Paused", "Stopped"].contains(&state) { Usage::Stopped } else { Usage::Used };
+    resource.metric_target =
+        (resource.usage == Usage::Used).then(|| metric_target(class, database, &resource));
+    Ok(Some(resource))
 }
 
 /// Maps the states of all three engines to health.
-fn row(state: &str) -> State {
+fn state_health(state: &str) -> State {
     match state {
         "Online" | "Ready" | "Paused" | "Pausing" | "Resuming" | "Stopped" | "Stopping"
         | "Starting" | "Creating" | "Provisioning" | "Copying" | "Restoring" | "Scaling"
-        | "Updating" | "Dropping" | "Standby" | "AutoClosed" => State::well(state.to_lowercase()),
+        | "Updating" | "Dropping" | "Standby" | "AutoClosed" => {
+            State::healthy(state.to_lowercase())
+        }
         "Restarting" => State::maintenance("database is restarting"),
         "Recovering" => State::warning("database is recovering"),
         "Offline" | "OfflineSecondary" | "Suspect" | "EmergencyMode" | "RecoveryPending"
-        | "Inaccessible" | "Disabled" | "Shutdown" => State::critical(format!("database status is {state}")),
-        other => State::strange("state", other),
+        | "Inaccessible" | "Disabled" | "Shutdown" => {
+            State::critical(format!("database status is {state}"))
+        }
+        other => State::unrecognized("state", other),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use cloud::testing::assert_rows;
+    use cloud::testing::assert_states;
     use model::HealthStatus::{Critical, Healthy, Unknown};
     use serde_json::json;
 
@@ -55,7 +62,7 @@ mod tests {
     use crate::testing::{listed, row};
 
     #[tokio::test]
-    async fn each_row_of_a_database_has_its_health() {
+    async fn database_states_map_to_health() {
         let rows = [
             (SQL, "status", "Online", Healthy),
             (SQL, "status", "Paused", Healthy),
@@ -65,11 +72,12 @@ mod tests {
             (MYSQL, "state", "Stopped", Healthy),
             (MYSQL, "state", "Brewing", Unknown),
         ];
-        let mut all =
-            rows.map(|(sort, key, state, _)| row(sort, "db", json!({key: state}))).to_vec();
+        let mut all = rows
+            .map(|(resource_type, key, state, _)| row(resource_type, "db", json!({key: state})))
+            .to_vec();
         all.push(row(SQL, "master", json!({"status": "Online"})));
-        assert_rows(
-            &listed("resources", &all, &[]).await.things,
+        assert_states(
+            &listed("resources", &all, &[]).await.resources,
             rows.map(|(.., status)| (status, "")),
         );
     }

@@ -3,13 +3,13 @@
 use std::path::PathBuf;
 
 use cloud::{
-    declared::{self, Common, MOST_ACCOUNTS, any_text, plain},
+    declared::{self, Common, MAX_ACCOUNTS, string_schema, url_safe_name},
     json::text,
 };
-use kit::{Declared, Shared};
+use kit::{CheckContext, Shared};
 use model::{
-    kind::{Check, Findings, Form, Holds, Key, Metric, Takes},
-    origins::{Place, Reach},
+    kind::{Check, CustomType, FileContent, Key, KeyProblems, Metric, ValueType},
+    origins::{RequestRouting, SecretDestination},
 };
 use reqwest::Url;
 use serde::Deserialize;
@@ -36,16 +36,15 @@ impl Declaration {
     pub(crate) fn identity(
         &self,
         shared: &Shared,
-        declared: Declared<'_>,
+        check_context: CheckContext<'_>,
     ) -> Result<Identity, String> {
-        let entry = self
-            .client_secret
-            .as_deref()
-            .map(|name| shared.client.secrets.file(name, declared.origin, &places()));
+        let entry = self.client_secret.as_deref().map(|name| {
+            shared.client.secrets.file(name, check_context.origin, &secret_destinations())
+        });
         let secret_file =
             entry.transpose()?.map(PathBuf::from).or_else(|| self.client_secret_file.clone());
         Ok(Identity {
-            sort: self.identity.clone(),
+            method: self.identity.clone(),
             tenant: self.tenant_id.clone(),
             client: self.client_id.clone(),
             secret_file,
@@ -54,55 +53,56 @@ impl Declaration {
 }
 
 /// The destinations that a client secret is sent to.
-fn places() -> Vec<Place> {
+fn secret_destinations() -> Vec<SecretDestination> {
     let login = Url::parse("https://login.microsoftonline.com").expect("the URL is valid");
-    Reach::new(Vec::new(), None, true).places(&login)
+    RequestRouting::new(Vec::new(), None, true).destinations(&login)
 }
 
 impl Check for Declaration {
     const NAME: &'static str = "azure";
-    const ABOUT: &'static str = "Discovers resources in Azure subscriptions and reports their health and cost.";
+    const ABOUT: &'static str =
+        "Discovers resources in Azure subscriptions and reports their health and cost.";
     const KEYS: &'static [Key] = &[
         Key::new(
             "subscriptions",
-            Takes::List(MOST_ACCOUNTS, &Takes::Own(&ID)),
+            ValueType::List(MAX_ACCOUNTS, &ValueType::Custom(&ID)),
             "Subscription ids. Default: all that the identity can access.",
         ),
         Key::new(
             "identity",
-            Takes::OneOf("identity", &["secret", "workload", "managed", "cli"]),
+            ValueType::OneOf("identity", &["secret", "workload", "managed", "cli"]),
             "Authentication method. Default: the first that the keys and the environment allow.",
         ),
-        Key::new("tenant_id", Takes::Own(&ID), "Tenant id. Default: AZURE_TENANT_ID."),
+        Key::new("tenant_id", ValueType::Custom(&ID), "Tenant id. Default: AZURE_TENANT_ID."),
         Key::new(
             "client_id",
-            Takes::Own(&ID),
+            ValueType::Custom(&ID),
             "Client id of the application or user-assigned managed identity. Default: AZURE_CLIENT_ID.",
         ),
         Key::new(
             "client_secret",
-            Takes::Secret,
+            ValueType::Secret,
             "Entry in `secrets:` with the client secret. Default: AZURE_CLIENT_SECRET.",
         ),
         Key::new(
             "client_secret_file",
-            Takes::File(Holds::Anything),
+            ValueType::File(FileContent::Anything),
             "File with the client secret, instead of `client_secret`.",
         ),
         declared::REGIONS,
-        declared::WHAT,
+        declared::RESOURCE_KINDS,
         declared::TAGS,
         declared::REFRESH,
         declared::TTL,
-        declared::PACE,
+        declared::CALLS_PER_SECOND,
         declared::LIMITS,
         declared::METRICS,
         Key::new(
             "cost",
-            Takes::Object(&[
+            ValueType::Object(&[
                 Key::new(
                     "export",
-                    Takes::Own(&CONTAINER),
+                    ValueType::Custom(&CONTAINER),
                     "Location of the FOCUS files written by Cost Management: \
                      `https://ACCOUNT.blob.core.windows.net/CONTAINER/FOLDER`.",
                 ),
@@ -116,24 +116,24 @@ impl Check for Declaration {
     ];
     const METRICS: Option<&'static [Metric]> = Some(cloud::METRICS);
     const IS_SOURCE: bool = true;
-    const KNOWS_COST: bool = true;
+    const SUPPORTS_COST: bool = true;
 
-    fn refuse(document: &Map<String, Value>, found: &mut Findings) {
-        declared::refuse(document, found);
+    fn validate(document: &Map<String, Value>, found: &mut KeyProblems) {
+        declared::validate(document, found);
         if document.contains_key("client_secret") && document.contains_key("client_secret_file") {
             found.add("client_secret_file", "set this or `client_secret`, not both");
         }
     }
 
-    fn sends(&self) -> Vec<(String, Place)> {
-        places()
+    fn secrets_used(&self) -> Vec<(String, SecretDestination)> {
+        secret_destinations()
             .into_iter()
             .filter_map(|place| Some((self.client_secret.clone()?, place)))
             .collect()
     }
 
     /// The secret always goes to the same server.
-    fn reaches_as(&self, _: &Self) -> bool {
+    fn has_same_destinations(&self, _: &Self) -> bool {
         true
     }
 }
@@ -150,16 +150,16 @@ pub(crate) fn container_of(url: &str) -> Option<(&str, &str, &str)> {
         .then_some((account, container, folder))
 }
 
-const ID: Form = Form {
+const ID: CustomType = CustomType {
     read: |value| {
-        Ok(text(&plain(value, "-.", "an id such as 291bba3f-e0a5-47bc-a099-3bdcb2a50a05")?)
+        Ok(text(&url_safe_name(value, "-.", "an id such as 291bba3f-e0a5-47bc-a099-3bdcb2a50a05")?)
             .to_lowercase()
             .into())
     },
-    schema: any_text,
+    schema: string_schema,
 };
 
-const CONTAINER: Form = Form {
+const CONTAINER: CustomType = CustomType {
     read: |value| {
         let url = model::decode::text(2_000)(value)?;
         let expected = || {
@@ -168,5 +168,5 @@ const CONTAINER: Form = Form {
         };
         container_of(&url).map(|_| value.clone()).ok_or_else(expected)
     },
-    schema: any_text,
+    schema: string_schema,
 };

@@ -1,34 +1,34 @@
 //! Managed disks. Azure reports no health for them; a VM whose disk fails becomes unavailable.
 
-use cloud::{Kind, State, Thing, Trouble, Usage, json::text};
+use cloud::{CallError, CloudResource, Kind, State, Usage, json::text};
 use serde_json::Value;
 
 use crate::graph;
 
 pub(crate) const DISK: &str = "microsoft.compute/disks";
 
-pub(crate) fn thing(disk: &Value) -> Result<Thing, Trouble> {
+pub(crate) fn to_resource(disk: &Value) -> Result<CloudResource, CallError> {
     let state = text(&disk["properties"]["diskState"]);
-    let mut thing = graph::thing(Kind::Volume, None, disk, Ok(row(state)))?;
-    thing.usage = if state == "Unattached" { Usage::Unattached } else { Usage::Used };
-    Ok(thing)
+    let mut resource = graph::to_resource(Kind::Volume, None, disk, Ok(state_health(state)))?;
+    resource.usage = if state == "Unattached" { Usage::Unattached } else { Usage::Used };
+    Ok(resource)
 }
 
-fn row(state: &str) -> State {
+fn state_health(state: &str) -> State {
     match state {
-        "Unattached" => State::well("not attached"),
-        "Attached" => State::well("in use"),
+        "Unattached" => State::healthy("not attached"),
+        "Attached" => State::healthy("in use"),
         // Older responses omit the state, which does not affect health.
         "" => State::default(),
         "Reserved" | "Frozen" | "ActiveSAS" | "ActiveSASFrozen" | "ReadyToUpload"
-        | "ActiveUpload" => State::well(state.to_lowercase()),
-        other => State::strange("state", other),
+        | "ActiveUpload" => State::healthy(state.to_lowercase()),
+        other => State::unrecognized("state", other),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use cloud::testing::assert_rows;
+    use cloud::testing::assert_states;
     use model::HealthStatus::{Healthy, Unknown};
     use serde_json::json;
 
@@ -36,14 +36,14 @@ mod tests {
     use crate::testing::{listed, row};
 
     #[tokio::test]
-    async fn a_disk_that_is_not_attached_is_a_cost_and_no_fault() {
+    async fn unattached_disk_is_waste_but_healthy() {
         let disks = ["Unattached", "Attached", "Thawed"]
             .map(|state| row(DISK, state, json!({"diskState": state})));
-        let things = listed("resources", &disks, &[]).await.things;
-        assert_rows(
-            &things,
+        let resources = listed("resources", &disks, &[]).await.resources;
+        assert_states(
+            &resources,
             [(Healthy, "not attached"), (Healthy, "in use"), (Unknown, "\"Thawed\"")],
         );
-        assert_eq!(things[0].usage, Usage::Unattached);
+        assert_eq!(resources[0].usage, Usage::Unattached);
     }
 }

@@ -17,13 +17,13 @@ use azure_identity::{
     ManagedIdentityCredentialOptions, UserAssignedId, WorkloadIdentityCredential,
     WorkloadIdentityCredentialOptions,
 };
-use cloud::{Cause, Http, Trouble, json::redirected};
+use cloud::{CallError, ErrorClass, Http, json::with_endpoint};
 use reqwest::Url;
 
 /// The configured identity; environment variables supply missing values.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Identity {
-    pub(crate) sort: Option<String>,
+    pub(crate) method: Option<String>,
     pub(crate) tenant: Option<String>,
     pub(crate) client: Option<String>,
     pub(crate) secret_file: Option<PathBuf>,
@@ -31,26 +31,29 @@ pub(crate) struct Identity {
 
 /// Makes the SDK use the source's HTTP client.
 #[derive(Debug, Clone)]
-pub(crate) struct Wire {
+pub(crate) struct SdkTransport {
     pub(crate) http: Http,
     pub(crate) endpoint: Option<Url>,
 }
 
 impl Identity {
     /// Builds the credential, reading the secret again each time.
-    pub(crate) fn credential(&self, wire: &Wire) -> Result<Arc<dyn TokenCredential>, Trouble> {
+    pub(crate) fn credential(
+        &self,
+        sdk_transport: &SdkTransport,
+    ) -> Result<Arc<dyn TokenCredential>, CallError> {
         let client_options = ClientOptions {
-            transport: Some(Transport::new(Arc::new(wire.clone()))),
+            transport: Some(Transport::new(Arc::new(sdk_transport.clone()))),
             retry: RetryOptions::none(),
             ..ClientOptions::default()
         };
-        let tenant_id = self.tenant.clone().or_else(|| variable("AZURE_TENANT_ID"));
-        let client_id = self.client.clone().or_else(|| variable("AZURE_CLIENT_ID"));
-        let made: Result<Arc<dyn TokenCredential>, _> = match self.sort() {
+        let tenant_id = self.tenant.clone().or_else(|| env_var("AZURE_TENANT_ID"));
+        let client_id = self.client.clone().or_else(|| env_var("AZURE_CLIENT_ID"));
+        let made: Result<Arc<dyn TokenCredential>, _> = match self.method() {
             "secret" => {
-                let (tenant, client) = tenant_id
-                    .zip(client_id)
-                    .ok_or_else(|| lacks("a client secret requires `tenant_id` and `client_id`"))?;
+                let (tenant, client) = tenant_id.zip(client_id).ok_or_else(|| {
+                    no_credentials("a client secret requires `tenant_id` and `client_id`")
+                })?;
                 let options = ClientSecretCredentialOptions { client_options };
                 ClientSecretCredential::new(&tenant, client, self.secret()?.into(), Some(options))
                     .map(|made| made as _)
@@ -78,60 +81,61 @@ impl Identity {
                 ManagedIdentityCredential::new(Some(options)).map(|made| made as _)
             }
         };
-        made.map_err(|error| self.refused(&error))
+        made.map_err(|error| self.token_error(&error))
     }
 
     /// Converts an error from a token request.
-    pub(crate) fn refused(&self, error: &azure_core::Error) -> Trouble {
+    pub(crate) fn token_error(&self, error: &azure_core::Error) -> CallError {
         let (words, what) =
-            (error.to_string(), format!("cannot get a token for `identity: {}`", self.sort()));
+            (error.to_string(), format!("cannot get a token for `identity: {}`", self.method()));
         // Entra ID errors start with an AADSTS code, followed by text that names the application.
         match words.find("AADSTS") {
-            Some(at) => Trouble::said(Cause::Denied, &what, &words[at..]),
-            None => Trouble::of(Cause::Denied, &what, error),
+            Some(at) => CallError::from_api(ErrorClass::Denied, &what, &words[at..]),
+            None => CallError::from_error(ErrorClass::Denied, &what, error),
         }
     }
 
-    fn sort(&self) -> &str {
-        match &self.sort {
-            Some(sort) => sort,
-            None if self.secret_file.is_some() || variable("AZURE_CLIENT_SECRET").is_some() => {
+    fn method(&self) -> &str {
+        match &self.method {
+            Some(method) => method,
+            None if self.secret_file.is_some() || env_var("AZURE_CLIENT_SECRET").is_some() => {
                 "secret"
             }
-            None if variable("AZURE_FEDERATED_TOKEN_FILE").is_some() => "workload",
+            None if env_var("AZURE_FEDERATED_TOKEN_FILE").is_some() => "workload",
             None => "managed",
         }
     }
 
-    fn secret(&self) -> Result<String, Trouble> {
+    fn secret(&self) -> Result<String, CallError> {
         let Some(file) = &self.secret_file else {
-            return variable("AZURE_CLIENT_SECRET").ok_or_else(|| {
-                lacks("set `client_secret`, `client_secret_file` or AZURE_CLIENT_SECRET")
+            return env_var("AZURE_CLIENT_SECRET").ok_or_else(|| {
+                no_credentials("set `client_secret`, `client_secret_file` or AZURE_CLIENT_SECRET")
             });
         };
-        let read = std::fs::read_to_string(file)
-            .map_err(|error| lacks(&format!("{} cannot be read: {error}", file.display())))?;
+        let read = std::fs::read_to_string(file).map_err(|error| {
+            no_credentials(&format!("{} cannot be read: {error}", file.display()))
+        })?;
         Ok(read.trim_start_matches('\u{feff}').trim().to_owned())
     }
 }
 
-fn variable(name: &str) -> Option<String> {
+fn env_var(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
-fn lacks(what: &str) -> Trouble {
-    Trouble::new(Cause::Denied, format!("no credentials: {what}"))
+fn no_credentials(what: &str) -> CallError {
+    CallError::new(ErrorClass::Denied, format!("no credentials: {what}"))
 }
 
 #[async_trait]
-impl HttpClient for Wire {
+impl HttpClient for SdkTransport {
     async fn execute_request(&self, request: &Request) -> azure_core::Result<AsyncRawResponse> {
         let failed = |why: &dyn std::fmt::Display| {
             azure_core::Error::with_message(ErrorKind::Other, why.to_string())
         };
         let method = request.method().as_str().parse().map_err(|error| failed(&error))?;
         let mut sent =
-            self.http.request(method, redirected(request.url().clone(), self.endpoint.as_ref()));
+            self.http.request(method, with_endpoint(request.url().clone(), self.endpoint.as_ref()));
         sent = request
             .headers()
             .iter()

@@ -16,7 +16,7 @@ mod testing;
 
 use std::sync::Arc;
 
-use kit::{CheckKind, Declared, Probe, Prober, Shared};
+use kit::{CheckContext, CheckKind, Probe, Prober, Shared};
 
 use cloud::{Http, json::endpoint};
 
@@ -35,10 +35,14 @@ impl Prober for Sources {
         Self(shared)
     }
 
-    fn probe(&self, check: Declaration, declared: Declared<'_>) -> Result<Arc<dyn Probe>, String> {
-        let identity = check.identity(&self.0, declared)?;
-        let settings = check.common.settings("azure", &declared.spec.name)?;
-        let http = Http::new(settings.patience())?;
+    fn probe(
+        &self,
+        check: Declaration,
+        check_context: CheckContext<'_>,
+    ) -> Result<Arc<dyn Probe>, String> {
+        let identity = check.identity(&self.0, check_context)?;
+        let settings = check.common.settings("azure", &check_context.spec.name)?;
+        let http = Http::new(settings.request_timeout())?;
         let clock = http.clock.clone();
         let session = Session::new(http, endpoint("AZURE_ENDPOINT_URL")?, identity);
         let azure =

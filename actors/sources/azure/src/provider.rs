@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use cloud::{
-    Asked, Caller, Cause, Gauge, Kind, Listing, Pages, Points, Provider, Quote, Scope, Trouble,
-    cost::{Export, PATIENCE},
-    declared::{Settings, plain},
+    CallError, Caller, CostEstimate, ErrorClass, Kind, Listing, MetricMapping, MetricQuery,
+    Paginator, Points, Provider, Scope,
+    cost::{EXPORT_TIMEOUT, Export},
+    declared::{Settings, url_safe_name},
     json::text,
 };
 use futures_util::future::{BoxFuture, FutureExt, ready};
@@ -17,7 +18,7 @@ use crate::{
     disks,
     graph::{self, type_of},
     machines, metrics,
-    session::{Audience, MANAGER, Session, link, managed},
+    session::{Audience, RESOURCE_MANAGER, Session, link, management_url},
 };
 
 /// All kinds except load balancers share one listing, because Resource Graph has a low quota. Load balancers are
@@ -46,53 +47,54 @@ impl Azure {
     fn scopes_of(&self, subscription: &str) -> Vec<Scope> {
         let parts = [
             (RESOURCES, !self.types().is_empty()),
-            (Kind::Balancer.word(), self.settings.has_kind(Kind::Balancer)),
+            (Kind::Balancer.config_name(), self.settings.has_kind(Kind::Balancer)),
         ];
         parts
             .into_iter()
             .filter(|(_, is_wanted)| *is_wanted)
-            .map(|(part, _)| Scope::new(subscription, Scope::EVERYWHERE, part))
+            .map(|(part, _)| Scope::new(subscription, Scope::ALL_REGIONS, part))
             .collect()
     }
 
-    async fn visible(&self, caller: &Caller) -> Result<Vec<String>, Trouble> {
-        let (mut url, mut pages, mut all) = (
-            managed("/subscriptions", &[("api-version", "2022-12-01")]),
-            Pages::default(),
+    async fn accessible_subscriptions(&self, caller: &Caller) -> Result<Vec<String>, CallError> {
+        let (mut url, mut paginator, mut all) = (
+            management_url("/subscriptions", &[("api-version", "2022-12-01")]),
+            Paginator::default(),
             Vec::new(),
         );
         loop {
-            let page = self.session.call(caller, MANAGER, &url, None).await?;
-            let listed =
-                page["value"].as_array().ok_or_else(|| Trouble::garbled("`value` is missing"))?;
+            let page = self.session.call(caller, RESOURCE_MANAGER, &url, None).await?;
+            let listed = page["value"]
+                .as_array()
+                .ok_or_else(|| CallError::invalid_response("`value` is missing"))?;
             for subscription in
                 listed.iter().filter(|one| !["Disabled", "Deleted"].contains(&text(&one["state"])))
             {
                 all.push(
                     text(
-                        &plain(&subscription["subscriptionId"], "-", "a subscription")
-                            .map_err(Trouble::garbled)?,
+                        &url_safe_name(&subscription["subscriptionId"], "-", "a subscription")
+                            .map_err(CallError::invalid_response)?,
                     )
                     .to_lowercase(),
                 );
             }
-            if !pages.go_on(page["nextLink"].as_str(), all.len())? {
+            if !paginator.advance(page["nextLink"].as_str(), all.len())? {
                 return Ok(all);
             }
             url = link(text(&page["nextLink"]))?;
         }
     }
 
-    async fn resources(&self, caller: &Caller) -> Result<Listing, Trouble> {
+    async fn resources(&self, caller: &Caller) -> Result<Listing, CallError> {
         let mut listing = Listing::default();
         let rows =
             graph::rows(&self.session, caller, &mut listing, "resources", &self.types()).await?;
         machines::add(&self.session, caller, &mut listing, &rows).await?;
         for row in &rows {
             match type_of(row).as_str() {
-                disks::DISK => listing.things.push(disks::thing(row)?),
-                sort if databases::TYPES.contains(&sort) => {
-                    listing.things.extend(databases::thing(row)?);
+                disks::DISK => listing.resources.push(disks::to_resource(row)?),
+                resource_type if databases::TYPES.contains(&resource_type) => {
+                    listing.resources.extend(databases::to_resource(row)?);
                 }
                 _ => {}
             }
@@ -100,40 +102,42 @@ impl Azure {
         Ok(listing)
     }
 
-    async fn container(&self) -> Result<Export, Trouble> {
+    async fn container(&self) -> Result<Export, CallError> {
         let named = self.settings.cost.as_ref().and_then(|cost| container_of(&cost.export));
-        let (account, container, folder) =
-            named.ok_or_else(|| Trouble::new(Cause::Refused, "`cost.export` does not name a container"))?;
+        let (account, container, folder) = named.ok_or_else(|| {
+            CallError::new(ErrorClass::Permanent, "`cost.export` does not name a container")
+        })?;
         let store = MicrosoftAzureBuilder::new()
             .with_account(account)
             .with_container_name(container)
             .with_bearer_token_authorization(self.session.token(Audience::Storage).await?)
             .with_retry(RetryConfig { max_retries: 3, ..RetryConfig::default() })
-            .with_client_options(ClientOptions::new().with_timeout(PATIENCE));
+            .with_client_options(ClientOptions::new().with_timeout(EXPORT_TIMEOUT));
         let store =
-            self.session.wire.endpoint.iter().fold(store, |store, url| {
+            self.session.transport.endpoint.iter().fold(store, |store, url| {
                 store.with_endpoint(url.to_string()).with_allow_http(true)
             });
-        let store =
-            store.build().map_err(|error| Trouble::of(Cause::Refused, container, &error))?;
+        let store = store
+            .build()
+            .map_err(|error| CallError::from_error(ErrorClass::Permanent, container, &error))?;
         Ok(Export::Files(Arc::new(store), Path::from(folder)))
     }
 }
 
 impl Provider for Azure {
-    fn accounts<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Vec<String>, Trouble>> {
+    fn accounts<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Vec<String>, CallError>> {
         if self.subscriptions.is_empty() {
-            self.visible(caller).boxed()
+            self.accessible_subscriptions(caller).boxed()
         } else {
             ready(Ok(self.subscriptions.clone())).boxed()
         }
     }
 
-    fn scopes<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Vec<Scope>, Trouble>> {
+    fn scopes<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Vec<Scope>, CallError>> {
         ready(Ok(self.scopes_of(&caller.account))).boxed()
     }
 
-    fn declares(&self, scope: &Scope) -> bool {
+    fn is_configured(&self, scope: &Scope) -> bool {
         (self.subscriptions.is_empty() || self.subscriptions.contains(&scope.account))
             && self.scopes_of(&scope.account).contains(scope)
     }
@@ -142,7 +146,7 @@ impl Provider for Azure {
         &'a self,
         caller: &'a Caller,
         scope: &'a Scope,
-    ) -> BoxFuture<'a, Result<Listing, Trouble>> {
+    ) -> BoxFuture<'a, Result<Listing, CallError>> {
         if scope.part == RESOURCES {
             self.resources(caller).boxed()
         } else {
@@ -150,27 +154,27 @@ impl Provider for Azure {
         }
     }
 
-    fn gauges(&self) -> &'static [Gauge] {
-        metrics::GAUGES
+    fn metric_mappings(&self) -> &'static [MetricMapping] {
+        metrics::METRIC_MAPPINGS
     }
 
-    fn batch(&self, _: usize) -> usize {
-        metrics::MOST_RESOURCES
+    fn batch_size(&self, _: usize) -> usize {
+        metrics::MAX_RESOURCES
     }
 
-    fn quote(&self, asked: &Asked) -> Quote {
-        metrics::quote(asked)
+    fn estimate_cost(&self, metric_query: &MetricQuery) -> CostEstimate {
+        metrics::estimate_cost(metric_query)
     }
 
-    fn measure<'a>(
+    fn query_metrics<'a>(
         &'a self,
         caller: &'a Caller,
-        asked: &'a Asked,
-    ) -> BoxFuture<'a, Result<Points, Trouble>> {
-        metrics::measure(&self.session, caller, asked).boxed()
+        metric_query: &'a MetricQuery,
+    ) -> BoxFuture<'a, Result<Points, CallError>> {
+        metrics::measure(&self.session, caller, metric_query).boxed()
     }
 
-    fn export<'a>(&'a self, _: &'a Caller) -> BoxFuture<'a, Result<Export, Trouble>> {
+    fn export<'a>(&'a self, _: &'a Caller) -> BoxFuture<'a, Result<Export, CallError>> {
         self.container().boxed()
     }
 }

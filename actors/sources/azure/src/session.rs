@@ -5,29 +5,29 @@
 use std::time::{Duration, SystemTime};
 
 use cloud::{
-    Caller, Cause, Http, Kept, Reply, Service, Trouble,
-    json::{self, redirected, text},
+    CallError, Caller, ErrorClass, Http, Reply, Service, TokenCache,
+    json::{self, text, with_endpoint},
 };
 use reqwest::{Method, Url};
 use serde_json::Value;
 use tokio::time::{sleep, timeout};
 
-use crate::identity::{Identity, Wire};
+use crate::identity::{Identity, SdkTransport};
 
 /// Resource Manager refills its token bucket at 25 reads per second for each subscription.
-pub(crate) const MANAGER: Service =
+pub(crate) const RESOURCE_MANAGER: Service =
     Service { name: "management", per_second: 10.0, is_shared: false };
 const MANAGEMENT: &str = "https://management.azure.com";
 /// Timeout for getting a token. The SDK would retry the instance metadata service for more than a minute.
-const TOKEN: Duration = Duration::from_secs(20);
+const TOKEN_TIMEOUT: Duration = Duration::from_secs(20);
 /// Maximum number of requests for one asynchronous operation.
-const POLLS: usize = 15;
+const MAX_POLLS: usize = 15;
 
 /// Identity, tokens and HTTP client of a source.
 pub(crate) struct Session {
-    pub(crate) wire: Wire,
+    pub(crate) transport: SdkTransport,
     identity: Identity,
-    tokens: [Kept<String>; 3],
+    tokens: [TokenCache<String>; 3],
 }
 
 /// Token audiences; each API needs its own token.
@@ -40,7 +40,7 @@ pub(crate) enum Audience {
 
 impl Session {
     pub(crate) fn new(http: Http, endpoint: Option<Url>, identity: Identity) -> Self {
-        Self { wire: Wire { http, endpoint }, identity, tokens: Default::default() }
+        Self { transport: SdkTransport { http, endpoint }, identity, tokens: Default::default() }
     }
 
     /// Makes a call (POST if there is a body), and polls an asynchronous operation until it completes.
@@ -50,37 +50,41 @@ impl Session {
         service: Service,
         url: &Url,
         body: Option<&Value>,
-    ) -> Result<Value, Trouble> {
+    ) -> Result<Value, CallError> {
         let (mut url, mut body) = (url.clone(), body);
-        for _ in 0..POLLS {
+        for _ in 0..MAX_POLLS {
             let reply = match caller.call(service, async || self.send(&url, body).await).await? {
-                Ok(answer) => return Ok(answer),
+                Ok(response) => return Ok(response),
                 Err(later) => later,
             };
             (url, body) = (link(reply.header("location").unwrap_or_default())?, None);
             let pause = self
-                .wire
+                .transport
                 .http
                 .retry_after(reply.header("retry-after"))
                 .unwrap_or(Duration::from_secs(1));
             sleep(pause.min(Duration::from_secs(10))).await;
         }
-        Err(Trouble::new(
-            Cause::Passing,
+        Err(CallError::new(
+            ErrorClass::Transient,
             format!("{}: the asynchronous operation did not complete in time", service.name),
         ))
     }
 
     /// Returns the response body, or the 202 reply with the location to poll.
-    async fn send(&self, url: &Url, body: Option<&Value>) -> Result<Result<Value, Reply>, Trouble> {
-        let Wire { http, endpoint } = &self.wire;
+    async fn send(
+        &self,
+        url: &Url,
+        body: Option<&Value>,
+    ) -> Result<Result<Value, Reply>, CallError> {
+        let SdkTransport { http, endpoint } = &self.transport;
         let is_metrics =
             url.host_str().is_some_and(|host| host.ends_with(".metrics.monitor.azure.com"));
         let audience = if is_metrics { Audience::Metrics } else { Audience::Management };
         let token = self.token(audience).await?;
         let request = http.request(
             if body.is_some() { Method::POST } else { Method::GET },
-            redirected(url.clone(), endpoint.as_ref()),
+            with_endpoint(url.clone(), endpoint.as_ref()),
         );
         let reply = http
             .send(
@@ -91,25 +95,32 @@ impl Session {
         if reply.status == 202 {
             return Ok(Err(reply));
         }
-        let answer = json::body(http, &reply, |error, by_status| cause(&reply, error, by_status));
-        if answer.as_ref().is_err_and(|trouble| trouble.cause == Cause::Credentials) {
-            self.tokens[audience as usize].forget();
+        let response =
+            json::body(http, &reply, |error, by_status| classify(&reply, error, by_status));
+        if response.as_ref().is_err_and(|trouble| trouble.cause == ErrorClass::Credentials) {
+            self.tokens[audience as usize].invalidate();
         }
-        answer.map(Ok)
+        response.map(Ok)
     }
 
     /// Returns a token for an API. The secret is read again for each new token, in case it was rotated.
-    pub(crate) async fn token(&self, audience: Audience) -> Result<String, Trouble> {
+    pub(crate) async fn token(&self, audience: Audience) -> Result<String, CallError> {
         let origin = [MANAGEMENT, "https://metrics.monitor.azure.com", "https://storage.azure.com"]
             [audience as usize];
         let fetch = async {
-            let credential = self.identity.credential(&self.wire)?;
-            let asked =
-                timeout(TOKEN, credential.get_token(&[&format!("{origin}/.default")], None)).await;
-            let answer = asked.map_err(|_| {
-                Trouble::new(Cause::Denied, "cannot get a token: the request timed out; check `identity`")
+            let credential = self.identity.credential(&self.transport)?;
+            let result = timeout(
+                TOKEN_TIMEOUT,
+                credential.get_token(&[&format!("{origin}/.default")], None),
+            )
+            .await;
+            let response = result.map_err(|_| {
+                CallError::new(
+                    ErrorClass::Denied,
+                    "cannot get a token: the request timed out; check `identity`",
+                )
             })?;
-            let token = answer.map_err(|error| self.identity.refused(&error))?;
+            let token = response.map_err(|error| self.identity.token_error(&error))?;
             let left = SystemTime::from(token.expires_on)
                 .duration_since(SystemTime::now())
                 .unwrap_or_default();
@@ -120,7 +131,7 @@ impl Session {
 }
 
 /// Builds a Resource Manager URL.
-pub(crate) fn managed(path: &str, query: &[(&str, &str)]) -> Url {
+pub(crate) fn management_url(path: &str, query: &[(&str, &str)]) -> Url {
     let mut url = Url::parse(MANAGEMENT).expect("the URL is valid");
     url.set_path(path);
     url.query_pairs_mut().extend_pairs(query);
@@ -128,13 +139,14 @@ pub(crate) fn managed(path: &str, query: &[(&str, &str)]) -> Url {
 }
 
 /// Resolves a link from a response against the Resource Manager host.
-pub(crate) fn link(written: &str) -> Result<Url, Trouble> {
-    let url = Url::parse(written).map_err(|_| Trouble::garbled("a link is not a valid URL"))?;
-    Ok(redirected(url, Url::parse(MANAGEMENT).ok().as_ref()))
+pub(crate) fn link(written: &str) -> Result<Url, CallError> {
+    let url = Url::parse(written)
+        .map_err(|_| CallError::invalid_response("a link is not a valid URL"))?;
+    Ok(with_endpoint(url, Url::parse(MANAGEMENT).ok().as_ref()))
 }
 
 /// Classifies an error. Resource Graph reports when its quota resets in its own header, as `00:00:03`.
-fn cause(reply: &Reply, error: &Value, by_status: Cause) -> Cause {
+fn classify(reply: &Reply, error: &Value, by_status: ErrorClass) -> ErrorClass {
     let seconds = |span: &str| {
         span.split(':')
             .try_fold(0_u64, |sum, part| sum.checked_mul(60)?.checked_add(part.parse().ok()?))
@@ -142,25 +154,25 @@ fn cause(reply: &Reply, error: &Value, by_status: Cause) -> Cause {
     let back =
         reply.header("x-ms-user-quota-resets-after").and_then(seconds).map(Duration::from_secs);
     match (by_status, text(&error["code"])) {
-        (Cause::Throttled(pause), _) => Cause::Throttled(pause.or(back)),
-        (_, "RateLimiting" | "TooManyRequests") => Cause::Throttled(back),
+        (ErrorClass::Throttled(pause), _) => ErrorClass::Throttled(pause.or(back)),
+        (_, "RateLimiting" | "TooManyRequests") => ErrorClass::Throttled(back),
         _ => by_status,
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use cloud::testing::Answer;
+    use cloud::testing::MockResponse;
     use serde_json::json;
 
-    use crate::testing::{Fake, error, page};
+    use crate::testing::{MockAzure, error, page};
 
     #[tokio::test]
-    async fn what_is_no_whole_list_is_an_error_and_never_an_empty_one() {
+    async fn incomplete_response_is_an_error_not_an_empty_list() {
         let with = |key: &str, value| {
             let mut page = page(&[]);
             page[key] = value;
-            Answer::new(200, page)
+            MockResponse::new(200, page)
         };
         let cases = [
             (
@@ -171,24 +183,28 @@ mod tests {
             (error(401, "ExpiredAuthenticationToken"), "authentication failed"),
             (error(403, "AuthorizationFailed"), "permission denied"),
             (error(200, "InternalServerError"), "failed (InternalServerError"),
-            (Answer::new(200, "{}"), "invalid response"),
+            (MockResponse::new(200, "{}"), "invalid response"),
             (with("totalRecords", json!(7)), "0 of 7"),
             (with("resultTruncated", json!("true")), "truncated"),
             (with("$skipToken", json!("again")), "does not terminate"),
         ];
-        let tried = cases.map(async |(answer, expected)| {
-            let listed = Fake::start(move |_| answer.clone()).await.list("resources").await;
-            let trouble = listed.map_or_else(Some, |listing| listing.gap).expect(expected);
-            assert!(trouble.to_string().contains(expected), "{trouble} does not contain {expected}");
+        let tried = cases.map(async |(response, expected)| {
+            let listed = MockAzure::start(move |_| response.clone()).await.list("resources").await;
+            let trouble =
+                listed.map_or_else(Some, |listing| listing.partial_error).expect(expected);
+            assert!(
+                trouble.to_string().contains(expected),
+                "{trouble} does not contain {expected}"
+            );
         });
         futures_util::future::join_all(tried).await;
     }
 
     #[tokio::test]
-    async fn a_secret_that_was_revoked_is_told_in_the_words_of_entra_id() {
-        let fake = Fake::start(|_| Answer::new(200, page(&[]))).await;
-        std::fs::write(&fake.secret, "revoked").unwrap();
-        let trouble = fake.list("resources").await.unwrap_err().to_string();
-        assert!(trouble.contains("AADSTS7000215") && !trouble.contains("revoked"), "{trouble}");
+    async fn revoked_secret_is_reported_with_the_entra_id_error() {
+        let mock_azure = MockAzure::start(|_| MockResponse::new(200, page(&[]))).await;
+        std::fs::write(&mock_azure.secret, "revoked").unwrap();
+        let error = mock_azure.list("resources").await.unwrap_err().to_string();
+        assert!(error.contains("AADSTS7000215") && !error.contains("revoked"), "{error}");
     }
 }

@@ -1,8 +1,8 @@
 //! A mock Azure API and a source that uses it.
 
 use cloud::{
-    Listing, Provider, Scope, Trouble,
-    testing::{Answer, Request, Server, caller, http, settings},
+    CallError, Listing, Provider, Scope,
+    testing::{MockResponse, Request, Server, caller, http, settings},
 };
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
@@ -10,26 +10,28 @@ use tempfile::NamedTempFile;
 use crate::{graph::type_of, identity::Identity, provider::Azure, session::Session};
 
 /// A source for the subscription `sub`, with one mock server for tokens and API calls.
-pub(crate) struct Fake {
+pub(crate) struct MockAzure {
     pub(crate) azure: Azure,
     pub(crate) secret: NamedTempFile,
     _server: Server,
 }
 
-impl Fake {
-    pub(crate) async fn start(answer: impl Fn(&Request) -> Answer + Send + Sync + 'static) -> Self {
+impl MockAzure {
+    pub(crate) async fn start(
+        response: impl Fn(&Request) -> MockResponse + Send + Sync + 'static,
+    ) -> Self {
         let server = Server::start(move |request| match (request.path.as_str(), request.header("authorization")) {
             ("/tenant/oauth2/v2.0/token", _) if request.body.split('&').any(|pair| pair == "client_secret=secret") => {
-                Answer::new(200, json!({"access_token": "sesame", "token_type": "Bearer", "expires_in": 3_600}))
+                MockResponse::new(200, json!({"access_token": "sesame", "token_type": "Bearer", "expires_in": 3_600}))
             }
-            (_, "Bearer sesame") => answer(request),
-            _ => Answer::new(401, json!({"error": "invalid_client", "error_description": "AADSTS7000215: Invalid client secret provided.", "error_codes": [7_000_215]})),
+            (_, "Bearer sesame") => response(request),
+            _ => MockResponse::new(401, json!({"error": "invalid_client", "error_description": "AADSTS7000215: Invalid client secret provided.", "error_codes": [7_000_215]})),
         })
         .await;
         let secret = NamedTempFile::new().unwrap();
         std::fs::write(&secret, "\u{feff}secret\r\n").unwrap();
         let identity = Identity {
-            sort: None,
+            method: None,
             tenant: Some("tenant".to_owned()),
             client: Some("client".to_owned()),
             secret_file: Some(secret.path().to_owned()),
@@ -46,13 +48,13 @@ impl Fake {
         }
     }
 
-    pub(crate) async fn list(&self, part: &str) -> Result<Listing, Trouble> {
+    pub(crate) async fn list(&self, part: &str) -> Result<Listing, CallError> {
         self.azure.list(&caller("sub", "all"), &Scope::new("sub", "all", part)).await
     }
 }
 
-pub(crate) fn error(status: u16, code: &str) -> Answer {
-    Answer::new(status, json!({"error": {"code": code, "message": "so it is"}}))
+pub(crate) fn error(status: u16, code: &str) -> MockResponse {
+    MockResponse::new(status, json!({"error": {"code": code, "message": "so it is"}}))
 }
 
 /// A Resource Graph page.
@@ -61,8 +63,8 @@ pub(crate) fn page(rows: &[&Value]) -> Value {
 }
 
 /// A Resource Graph row.
-pub(crate) fn row(sort: &str, name: &str, properties: Value) -> Value {
-    let mut row = json!({"id": format!("/subscriptions/sub/resourceGroups/Shop/providers/{sort}/{name}"), "name": name, "type": sort, "location": "westeurope"});
+pub(crate) fn row(resource_type: &str, name: &str, properties: Value) -> Value {
+    let mut row = json!({"id": format!("/subscriptions/sub/resourceGroups/Shop/providers/{resource_type}/{name}"), "name": name, "type": resource_type, "location": "westeurope"});
     row["properties"] = properties;
     row
 }
@@ -71,13 +73,13 @@ pub(crate) fn row(sort: &str, name: &str, properties: Value) -> Value {
 pub(crate) async fn listed(
     part: &str,
     rows: &[Value],
-    others: &[(&'static str, Answer)],
+    others: &[(&'static str, MockResponse)],
 ) -> Listing {
     let (rows, others) = (rows.to_vec(), others.to_vec());
-    let fake = Fake::start(move |request| {
+    let mock_azure = MockAzure::start(move |request| {
         match others.iter().find(|(path, _)| request.path.ends_with(path)) {
-            Some((_, answer)) => answer.clone(),
-            None => Answer::new(
+            Some((_, response)) => response.clone(),
+            None => MockResponse::new(
                 200,
                 page(
                     &rows
@@ -88,5 +90,5 @@ pub(crate) async fn listed(
             ),
         }
     });
-    fake.await.list(part).await.unwrap()
+    mock_azure.await.list(part).await.unwrap()
 }

@@ -13,7 +13,7 @@ use jiff::fmt::rfc2822::DateTimeParser;
 use model::{Millis, WallTime};
 
 /// Skew below this many milliseconds is ignored: `Date` has one-second resolution and responses have latency.
-const NOTICED: i64 = 60_000;
+const MIN_SKEW_MS: i64 = 60_000;
 
 /// The local clock, corrected by the `Date` header of the last response. Cheap to clone.
 #[derive(Debug, Clone, Default)]
@@ -25,28 +25,30 @@ impl Clock {
     /// Returns the corrected time.
     #[must_use]
     pub fn now(&self) -> WallTime {
-        WallTime(own().saturating_add(self.behind.load(Ordering::Relaxed)))
+        WallTime(local_millis().saturating_add(self.behind.load(Ordering::Relaxed)))
     }
 
     /// Updates the skew from a `Date` header.
-    pub(crate) fn hear(&self, date: &str) {
-        if let Ok(told) = DateTimeParser::new().parse_timestamp(date) {
-            let behind = told.as_millisecond().saturating_sub(own());
-            self.behind.store(if behind.abs() < NOTICED { 0 } else { behind }, Ordering::Relaxed);
+    pub(crate) fn observe_date(&self, date: &str) {
+        if let Ok(remote) = DateTimeParser::new().parse_timestamp(date) {
+            let behind = remote.as_millisecond().saturating_sub(local_millis());
+            self.behind
+                .store(if behind.abs() < MIN_SKEW_MS { 0 } else { behind }, Ordering::Relaxed);
         }
     }
 
     /// Returns a warning if the local clock is skewed.
-    pub(crate) fn complaint(&self) -> Option<String> {
+    pub(crate) fn skew_warning(&self) -> Option<String> {
         let behind = self.behind.load(Ordering::Relaxed);
         let minutes = Millis((behind.unsigned_abs() + 30_000) / 60_000 * 60_000);
         let how = if behind > 0 { "behind" } else { "ahead of" };
-        (behind != 0)
-            .then(|| format!("this node's clock is {minutes} {how} the cloud provider's; synchronise it"))
+        (behind != 0).then(|| {
+            format!("this node's clock is {minutes} {how} the cloud provider's; synchronise it")
+        })
     }
 }
 
-fn own() -> i64 {
+fn local_millis() -> i64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }

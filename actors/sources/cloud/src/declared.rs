@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 use model::{
     Millis,
     decode::{Problems, text},
-    kind::{Absent, Findings, Form, Holds, Key, Takes},
+    kind::{Absent, CustomType, FileContent, Key, KeyProblems, ValueType},
     selector::{MAX_SELECTOR, Selector},
     spec::candidate_thresholds,
     threshold::Threshold,
@@ -13,89 +13,108 @@ use model::{
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-use crate::{Kind, Thing, names};
+use crate::{CloudResource, Kind, names};
 
 /// Maximum number of accounts, projects or subscriptions per source.
-pub const MOST_ACCOUNTS: usize = 500;
-const MOST_REGIONS: usize = 100;
+pub const MAX_ACCOUNTS: usize = 500;
+const MAX_REGIONS: usize = 100;
 const SECOND: Millis = Millis::from_secs(1);
 const DAY: Millis = Millis::from_secs(86_400);
 const KINDS: [&str; 5] = ["instances", "volumes", "balancers", "databases", "groups"];
 
 /// `regions`.
 pub const REGIONS: Key =
-    Key::new("regions", Takes::Own(&ALL_OR_SOME), "Regions to monitor: `all` or a list.").or(Absent::Usual("\"all\""));
+    Key::new("regions", ValueType::Custom(&REGION_LIST), "Regions to monitor: `all` or a list.")
+        .or(Absent::Implied("\"all\""));
 /// `kinds`.
-pub const WHAT: Key = Key::new(
+pub const RESOURCE_KINDS: Key = Key::new(
     "kinds",
-    Takes::List(KINDS.len(), &Takes::OneOf("kind", &KINDS)),
+    ValueType::List(KINDS.len(), &ValueType::OneOf("kind", &KINDS)),
     "Resource kinds to monitor: instances, volumes, balancers, databases, groups. Default: all.",
 );
 /// `tags`.
 pub const TAGS: Key = Key::new(
     "tags",
-    Takes::Own(&SELECTOR),
+    ValueType::Custom(&SELECTOR),
     "Monitor only resources with these tags, such as \"env=prod\".",
 );
 /// `refresh`.
-pub const REFRESH: Key =
-    Key::new("refresh", Takes::Span(SECOND, DAY), "How often resources and their states are listed.")
-        .or(Absent::Usual("\"30s\""));
+pub const REFRESH: Key = Key::new(
+    "refresh",
+    ValueType::Duration(SECOND, DAY),
+    "How often resources and their states are listed.",
+)
+.or(Absent::Implied("\"30s\""));
 /// `ttl`.
 pub const TTL: Key = Key::new(
     "ttl",
-    Takes::Span(SECOND, DAY),
+    ValueType::Duration(SECOND, DAY),
     "How long states stay valid without a response. Default: four times `refresh`.",
 );
 /// `calls_per_second`.
-pub const PACE: Key =
-    Key::new("calls_per_second", Takes::Whole(1, 10_000), "Rate limit for all API calls of the source.")
-        .or(Absent::Usual("100"));
+pub const CALLS_PER_SECOND: Key = Key::new(
+    "calls_per_second",
+    ValueType::Integer(1, 10_000),
+    "Rate limit for all API calls of the source.",
+)
+.or(Absent::Implied("100"));
 /// `limits`.
 pub const LIMITS: Key = Key::new(
     "limits",
-    Takes::Own(&THRESHOLDS),
+    ValueType::Custom(&THRESHOLDS),
     "Metric thresholds for discovered resources, in the format of `thresholds`.",
 );
 /// `metrics`.
 pub const METRICS: Key = Key::new(
     "metrics",
-    Takes::Object(&[
-        Key::new("usd_per_day", Takes::Number(0.0, 1e6), "Daily budget for metric queries at list prices; metrics are read less often to stay within it. 0 \
-         disables them.").or(Absent::Usual("1.0")),
-        Key::new("every", Takes::Span(SECOND, DAY), "How often metrics are read if the budget allows.").or(Absent::Usual("\"5m\"")),
-        Key::new("only", Takes::List(names::ALL.len(), &Takes::OneOf("metric", &names::ALL)), "Metrics to read. Default: all."),
+    ValueType::Object(&[
+        Key::new("usd_per_day", ValueType::Number(0.0, 1e6), "Daily budget for metric queries at list prices; metrics are read less often to stay within it. 0 \
+         disables them.").or(Absent::Implied("1.0")),
+        Key::new("every", ValueType::Duration(SECOND, DAY), "How often metrics are read if the budget allows.").or(Absent::Implied("\"5m\"")),
+        Key::new("only", ValueType::List(names::ALL.len(), &ValueType::OneOf("metric", &names::ALL)), "Metrics to read. Default: all."),
     ]),
     "Metric collection, which providers charge for.",
 );
 /// `cost.folder`.
 pub const FOLDER: Key = Key::new(
     "folder",
-    Takes::File(Holds::Files),
+    ValueType::File(FileContent::Directory),
     "Directory on the node with FOCUS files, instead of `export`.",
 );
 /// `cost.owner_tag`.
-pub const OWNER_TAG: Key = Key::new("owner_tag", Takes::Text(128), "Cost allocation tag that names the owner.")
-    .or(Absent::Usual("\"owner\""));
+pub const OWNER_TAG: Key =
+    Key::new("owner_tag", ValueType::Text(128), "Cost allocation tag that names the owner.")
+        .or(Absent::Implied("\"owner\""));
 /// `cost.reread`.
-pub const REREAD: Key =
-    Key::new("reread", Takes::Span(SECOND, DAY), "How often the export is checked for changes.")
-        .or(Absent::Usual("\"4h\""));
+pub const REREAD: Key = Key::new(
+    "reread",
+    ValueType::Duration(SECOND, DAY),
+    "How often the export is checked for changes.",
+)
+.or(Absent::Implied("\"4h\""));
 /// `cost.budgets`.
 pub const BUDGETS: Key = Key::new(
     "budgets",
-    Takes::List(
+    ValueType::List(
         200,
-        &Takes::Object(&[
-            Key::new("name", Takes::Text(63), "Name of the budget; its resource id is `budget:SOURCE:NAME`.")
+        &ValueType::Object(&[
+            Key::new(
+                "name",
+                ValueType::Text(63),
+                "Name of the budget; its resource id is `budget:SOURCE:NAME`.",
+            )
+            .required(),
+            Key::new("amount", ValueType::Number(0.01, 1e15), "Spending limit per calendar month.")
                 .required(),
-            Key::new("amount", Takes::Number(0.01, 1e15), "Spending limit per calendar month.")
-                .required(),
-            Key::new("currency", Takes::Own(&CURRENCY), "Currency of the amount; charges in other currencies are ignored.")
-                .or(Absent::Usual("\"USD\"")),
-            Key::new("owner", Takes::Text(256), "Count only this owner's charges."),
-            Key::new("account", Takes::Text(256), "Count only this account's charges."),
-            Key::new("service", Takes::Text(256), "Count only this service's charges."),
+            Key::new(
+                "currency",
+                ValueType::Custom(&CURRENCY),
+                "Currency of the amount; charges in other currencies are ignored.",
+            )
+            .or(Absent::Implied("\"USD\"")),
+            Key::new("owner", ValueType::Text(256), "Count only this owner's charges."),
+            Key::new("account", ValueType::Text(256), "Count only this account's charges."),
+            Key::new("service", ValueType::Text(256), "Count only this service's charges."),
         ]),
     ),
     "Monthly budgets, each with `name`, `amount` and `currency` (USD), and optionally `owner`, `account` or \
@@ -113,13 +132,13 @@ pub struct Common {
     ttl: Option<Millis>,
     calls_per_second: Option<u32>,
     limits: Option<Value>,
-    metrics: Metering,
+    metrics: MetricSettings,
     cost: Option<Cost>,
 }
 
 #[derive(Debug, Clone, Deserialize)]
 #[serde(default)]
-pub(crate) struct Metering {
+pub(crate) struct MetricSettings {
     pub(crate) usd_per_day: f64,
     pub(crate) every: Millis,
     pub(crate) only: Vec<String>,
@@ -155,13 +174,13 @@ fn dollars() -> String {
     "USD".to_owned()
 }
 
-impl Default for Metering {
+impl Default for MetricSettings {
     fn default() -> Self {
         Self { usd_per_day: 1.0, every: Millis::from_secs(300), only: Vec::new() }
     }
 }
 
-impl Metering {
+impl MetricSettings {
     pub(crate) fn wants(&self, metric: &str) -> bool {
         self.only.is_empty() || self.only.iter().any(|name| name == metric)
     }
@@ -196,7 +215,7 @@ pub struct Settings {
     pub(crate) ttl: Duration,
     pub(crate) calls_per_second: f64,
     pub(crate) thresholds: BTreeMap<String, Threshold>,
-    pub(crate) metrics: Metering,
+    pub(crate) metrics: MetricSettings,
 }
 
 impl Common {
@@ -230,7 +249,7 @@ impl Settings {
     pub fn has_kind(&self, kind: Kind) -> bool {
         kind == Kind::Budget
             || self.kinds.is_empty()
-            || self.kinds.iter().any(|word| word == kind.word())
+            || self.kinds.iter().any(|word| word == kind.config_name())
     }
 
     /// Returns true if the region is monitored.
@@ -241,25 +260,25 @@ impl Settings {
 
     /// Returns true if this resource of the account is monitored.
     #[must_use]
-    pub fn watches(&self, thing: &Thing, account: &str) -> bool {
-        thing.spec(self, account, "").is_some()
+    pub fn watches(&self, resource: &CloudResource, account: &str) -> bool {
+        resource.spec(self, account, "").is_some()
     }
 
     /// Timeout for one request.
     #[must_use]
-    pub fn patience(&self) -> Duration {
+    pub fn request_timeout(&self) -> Duration {
         (self.ttl / 4).clamp(Duration::from_secs(5), Duration::from_secs(300))
     }
 
     /// Returns true if the configuration refers to this tag.
-    pub(crate) fn names_tag(&self, key: &str) -> bool {
+    pub(crate) fn uses_tag(&self, key: &str) -> bool {
         self.tags.equalities().any(|(named, _)| named == key)
             || self.cost.as_ref().is_some_and(|cost| cost.owner_tag == key)
     }
 }
 
 /// Validates combinations of the common keys.
-pub fn refuse(document: &Map<String, Value>, found: &mut Findings) {
+pub fn validate(document: &Map<String, Value>, found: &mut KeyProblems) {
     let span = |key: &str| serde_json::from_value::<Millis>(document.get(key)?.clone()).ok();
     if span("ttl")
         .is_some_and(|ttl| ttl < span("refresh").unwrap_or(Millis::from_secs(30)).times(2))
@@ -285,7 +304,7 @@ pub fn refuse(document: &Map<String, Value>, found: &mut Findings) {
 /// # Errors
 ///
 /// Returns a message that states what was expected.
-pub fn plain(value: &Value, others: &str, expected: &str) -> Result<Value, String> {
+pub fn url_safe_name(value: &Value, others: &str, expected: &str) -> Result<Value, String> {
     let name = text(200)(value).map_err(|_| format!("expected {expected}"))?;
     let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || others.contains(c));
     let begins_well = name.starts_with(|c: char| c.is_ascii_alphanumeric());
@@ -294,24 +313,24 @@ pub fn plain(value: &Value, others: &str, expected: &str) -> Result<Value, Strin
 
 /// JSON schema of a non-empty string.
 #[must_use]
-pub fn any_text() -> Value {
+pub fn string_schema() -> Value {
     json!({"type": "string", "minLength": 1, "maxLength": 2_000})
 }
 
 /// A region name.
-pub const REGION: Form = Form {
+pub const REGION: CustomType = CustomType {
     read: |value| {
-        let name = plain(
+        let name = url_safe_name(
             value,
             "-",
             "a region name as used in the API, such as eu-west-1, europe-west1 or westeurope",
         )?;
         Ok(crate::json::text(&name).to_lowercase().into())
     },
-    schema: any_text,
+    schema: string_schema,
 };
 
-const ALL_OR_SOME: Form = Form {
+const REGION_LIST: CustomType = CustomType {
     read: |value| {
         let listed = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
         let mut regions = listed.iter().map(REGION.read).collect::<Result<Vec<_>, _>>()?;
@@ -322,16 +341,16 @@ const ALL_OR_SOME: Form = Form {
             some if some.contains(&"all".into()) => {
                 Err("use either `all` or a list of regions".to_owned())
             }
-            some if some.is_empty() || some.len() > MOST_REGIONS => {
-                Err(format!("expected `all`, or 1 to {MOST_REGIONS} regions"))
+            some if some.is_empty() || some.len() > MAX_REGIONS => {
+                Err(format!("expected `all`, or 1 to {MAX_REGIONS} regions"))
             }
             _ => Ok(regions.into()),
         }
     },
-    schema: || json!({"anyOf": [any_text(), {"type": "array", "items": any_text(), "minItems": 1, "maxItems": MOST_REGIONS}]}),
+    schema: || json!({"anyOf": [string_schema(), {"type": "array", "items": string_schema(), "minItems": 1, "maxItems": MAX_REGIONS}]}),
 };
 
-const SELECTOR: Form = Form {
+const SELECTOR: CustomType = CustomType {
     read: |value| {
         let written = text(MAX_SELECTOR)(value)
             .map_err(|why| format!("{why}; write tags like \"env=prod,team=shop\""))?;
@@ -341,7 +360,7 @@ const SELECTOR: Form = Form {
     schema: || json!({"type": "string", "minLength": 1, "maxLength": MAX_SELECTOR, "examples": ["env=prod"]}),
 };
 
-const CURRENCY: Form = Form {
+const CURRENCY: CustomType = CustomType {
     read: |value| {
         let code = value
             .as_str()
@@ -352,7 +371,7 @@ const CURRENCY: Form = Form {
     schema: || json!({"type": "string", "pattern": "^[A-Za-z]{3}$"}),
 };
 
-const THRESHOLDS: Form = Form {
+const THRESHOLDS: CustomType = CustomType {
     read: |value| thresholds(value).map(|_| value.clone()),
     schema: || json!({"type": "object", "additionalProperties": {"type": "object"}}),
 };

@@ -13,11 +13,11 @@ use model::Millis;
 use reqwest::{Client, Method, Request, RequestBuilder, Url, header::HeaderMap};
 use url::Host;
 
-use crate::{Cause, Clock, Trouble};
+use crate::{CallError, Clock, ErrorClass};
 
 /// Maximum response size in bytes: several times a full page of the largest resources.
-const LARGEST: usize = 64 << 20;
-const CONNECT: Duration = Duration::from_secs(5);
+const MAX_RESPONSE_BYTES: usize = 64 << 20;
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// HTTP client for cloud APIs. Cheap to clone.
 #[derive(Debug, Clone)]
@@ -26,7 +26,7 @@ pub struct Http {
     /// Client without a proxy, for the instance metadata service. Through a proxy, the request would reach the metadata
     /// service of the proxy's host.
     direct: Client,
-    patience: Duration,
+    timeout: Duration,
     /// The provider's time, taken from its responses.
     pub clock: Clock,
 }
@@ -48,21 +48,26 @@ impl Http {
     /// # Errors
     ///
     /// Fails if the system has no CA certificates.
-    pub fn new(patience: Duration) -> Result<Self, String> {
+    pub fn new(timeout: Duration) -> Result<Self, String> {
         let build = |proxy| {
             let builder = Builder {
                 proxy,
-                connect_timeout: Some(CONNECT),
+                connect_timeout: Some(CONNECT_TIMEOUT),
                 // Hundreds of listings start at once, but need few connections afterwards.
                 max_idle_per_host: 4,
                 ..Builder::default()
             };
-            builder
-                .build()
-                .map_err(|error| Trouble::of(Cause::Refused, "cannot create the HTTP client", &error).to_string())
+            builder.build().map_err(|error| {
+                CallError::from_error(
+                    ErrorClass::Permanent,
+                    "cannot create the HTTP client",
+                    &error,
+                )
+                .to_string()
+            })
         };
         let (client, direct) = (build(Proxy::Environment)?, build(Proxy::Direct)?);
-        Ok(Self { client, direct, patience, clock: Clock::default() })
+        Ok(Self { client, direct, timeout, clock: Clock::default() })
     }
 
     /// Starts building a request.
@@ -75,30 +80,44 @@ impl Http {
     /// # Errors
     ///
     /// Fails if there is no response, or if it is truncated or too large.
-    pub async fn send(&self, request: RequestBuilder) -> Result<Reply, Trouble> {
-        let request = request.build().map_err(|e| Trouble::of(Cause::Refused, "cannot build the request", &e))?;
+    pub async fn send(&self, request: RequestBuilder) -> Result<Reply, CallError> {
+        let request = request.build().map_err(|e| {
+            CallError::from_error(ErrorClass::Permanent, "cannot build the request", &e)
+        })?;
         self.execute(request).await
     }
 
-    async fn execute(&self, mut request: Request) -> Result<Reply, Trouble> {
-        let patience = *request.timeout_mut().get_or_insert(self.patience);
+    async fn execute(&self, mut request: Request) -> Result<Reply, CallError> {
+        let timeout = *request.timeout_mut().get_or_insert(self.timeout);
         let failed = |error: reqwest::Error| match ErrorKind::of(&error) {
             ErrorKind::Connect => {
-                Trouble::of(Cause::Passing, "cannot connect", &error.without_url())
+                CallError::from_error(ErrorClass::Transient, "cannot connect", &error.without_url())
             }
-            ErrorKind::Timeout => {
-                Trouble::new(Cause::Passing, format!("no response within {}", Millis::of(patience)))
-            }
-            _ => Trouble::of(Cause::Passing, "the response was interrupted", &error.without_url()),
+            ErrorKind::Timeout => CallError::new(
+                ErrorClass::Transient,
+                format!("no response within {}", Millis::of(timeout)),
+            ),
+            _ => CallError::from_error(
+                ErrorClass::Transient,
+                "the response was interrupted",
+                &error.without_url(),
+            ),
         };
         let client = if is_local(request.url()) { &self.direct } else { &self.client };
-        let mut answer = client.execute(request).await.map_err(failed)?;
-        let (status, headers) = (answer.status().as_u16(), std::mem::take(answer.headers_mut()));
+        let mut response = client.execute(request).await.map_err(failed)?;
+        let (status, headers) =
+            (response.status().as_u16(), std::mem::take(response.headers_mut()));
         let mut reply = Reply { status, headers, body: Vec::new() };
-        reply.header("date").into_iter().for_each(|date| self.clock.hear(date));
-        reply.body = read_body(&mut answer, LARGEST).await.map_err(failed)?.ok_or_else(|| {
-            Trouble::new(Cause::Refused, format!("the response exceeds {} MiB", LARGEST >> 20))
-        })?;
+        reply.header("date").into_iter().for_each(|date| self.clock.observe_date(date));
+        reply.body = read_body(&mut response, MAX_RESPONSE_BYTES)
+            .await
+            .map_err(failed)?
+            .ok_or_else(|| {
+                CallError::new(
+                    ErrorClass::Permanent,
+                    format!("the response exceeds {} MiB", MAX_RESPONSE_BYTES >> 20),
+                )
+            })?;
         Ok(reply)
     }
 

@@ -4,7 +4,7 @@ use model::WallTime;
 use reqwest::Url;
 use serde_json::Value;
 
-use crate::{Cause, Http, Reply, Trouble};
+use crate::{CallError, ErrorClass, Http, Reply};
 
 /// Returns a string value.
 #[must_use]
@@ -36,12 +36,12 @@ pub fn tags(value: &Value) -> Vec<(String, String)> {
 /// # Errors
 ///
 /// Fails if it is missing: skipping the resource would cause its removal.
-pub fn required<'a>(object: &'a Value, key: &str) -> Result<&'a str, Trouble> {
+pub fn required<'a>(object: &'a Value, key: &str) -> Result<&'a str, CallError> {
     let found = object[key].as_str().filter(|text| !text.is_empty());
-    found.ok_or_else(|| Trouble::garbled(format!("a resource has no `{key}`")))
+    found.ok_or_else(|| CallError::invalid_response(format!("a resource has no `{key}`")))
 }
 
-/// Parses the body of a successful response. Google Cloud and Azure use the same error format; `cause` classifies their
+/// Parses the body of a successful response. Google Cloud and Azure use the same error format; `error_class` classifies their
 /// error codes.
 ///
 /// # Errors
@@ -50,19 +50,19 @@ pub fn required<'a>(object: &'a Value, key: &str) -> Result<&'a str, Trouble> {
 pub fn body(
     http: &Http,
     reply: &Reply,
-    cause: impl Fn(&Value, Cause) -> Cause,
-) -> Result<Value, Trouble> {
+    error_class: impl Fn(&Value, ErrorClass) -> ErrorClass,
+) -> Result<Value, CallError> {
     let (read, is_success) =
         (serde_json::from_slice::<Value>(&reply.body), (200..300).contains(&reply.status));
     let body = match read {
         Ok(body) if is_success && body.is_object() && body["error"].is_null() => return Ok(body),
-        Err(error) if is_success => return Err(Trouble::garbled(error)),
+        Err(error) if is_success => return Err(CallError::invalid_response(error)),
         read => read.unwrap_or_default(),
     };
     let error = if body["error"].is_object() { &body["error"] } else { &body };
     let inner =
         error["code"].as_u64().and_then(|code| u16::try_from(code).ok()).filter(|_| is_success);
-    let by_status = Cause::of_status(
+    let by_status = ErrorClass::from_status(
         inner.unwrap_or(reply.status),
         http.retry_after(reply.header("retry-after")),
     );
@@ -71,7 +71,7 @@ pub fn body(
         .into_iter()
         .find_map(Value::as_str)
         .map_or_else(|| format!("HTTP {}", reply.status), str::to_owned);
-    Err(Trouble::said(cause(error, by_status), &code, text(&error["message"])))
+    Err(CallError::from_api(error_class(error, by_status), &code, text(&error["message"])))
 }
 
 /// Parses an RFC 3339 timestamp.
@@ -82,7 +82,7 @@ pub fn time(value: &Value) -> Option<WallTime> {
 
 /// Returns the last segment of a path.
 #[must_use]
-pub fn last(path: &str) -> &str {
+pub fn last_segment(path: &str) -> &str {
     path.rsplit('/').next().unwrap_or_default()
 }
 
@@ -95,12 +95,14 @@ pub fn last(path: &str) -> &str {
 pub fn endpoint(variable: &str) -> Result<Option<Url>, String> {
     let written = std::env::var(variable).ok().filter(|written| !written.is_empty());
     let read = |written: String| Url::parse(&written).ok().filter(Url::has_host);
-    written.map(|written| read(written).ok_or_else(|| format!("{variable} is not a valid URL"))).transpose()
+    written
+        .map(|written| read(written).ok_or_else(|| format!("{variable} is not a valid URL")))
+        .transpose()
 }
 
 /// Rewrites a URL to use `endpoint`, if given, keeping its path and query.
 #[must_use]
-pub fn redirected(url: Url, endpoint: Option<&Url>) -> Url {
+pub fn with_endpoint(url: Url, endpoint: Option<&Url>) -> Url {
     let Some(endpoint) = endpoint else { return url };
     let mut there = endpoint.clone();
     there.set_path(&format!("{}{}", endpoint.path().trim_end_matches('/'), url.path()));

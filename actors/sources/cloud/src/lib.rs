@@ -10,31 +10,31 @@ pub mod json;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 
+mod call_error;
 mod calls;
 mod clock;
 mod http;
 mod inventory;
-mod kept;
 mod metrics;
 mod probe;
 mod provider;
+mod resource;
 mod source;
 mod state;
 #[cfg(test)]
 mod tests;
-mod thing;
-mod trouble;
+mod token_cache;
 mod watch;
 
 pub use self::{
-    calls::{Caller, Pages, Service},
+    call_error::{CallError, ErrorClass},
+    calls::{Caller, Paginator, Service},
     clock::Clock,
     http::{Http, Reply},
-    kept::Kept,
-    metrics::{Asked, Gauge, Meter, Points, Quote, Series, names},
+    metrics::{CostEstimate, MetricMapping, MetricQuery, MetricTarget, Points, Series, names},
     probe::{METRICS, probe},
     provider::{Listing, Provider, Scope},
+    resource::{CloudResource, Kind, Usage},
     state::State,
-    thing::{Kind, Thing, Usage},
-    trouble::{Cause, Trouble},
+    token_cache::TokenCache,
 };

@@ -3,7 +3,7 @@
 use std::sync::{Arc, atomic::Ordering};
 
 use futures_util::future::BoxFuture;
-use kit::{Finding, Probe, source::Source};
+use kit::{Probe, ProbeResult, source::Source};
 use model::{Metrics, Miss, Outcome, cost::rounded, kind::Metric};
 use tokio::time::Instant;
 
@@ -12,7 +12,7 @@ use crate::{
     declared::Settings,
     inventory::Inventory,
     metrics,
-    source::{Cloud, Watched},
+    source::{Cloud, CloudSource},
 };
 
 /// Metrics of a cloud source's own health check.
@@ -31,12 +31,15 @@ pub const METRICS: &[Metric] = &[
 /// Creates the probe of a cloud source, which also provides the source itself.
 #[must_use]
 pub fn probe(provider: impl Provider, settings: Settings, clock: Clock) -> Arc<dyn Probe> {
-    Arc::new(Watched { cloud: Cloud::new(Box::new(provider), settings, clock), has_threads: true })
+    Arc::new(CloudSource {
+        cloud: Cloud::new(Box::new(provider), settings, clock),
+        use_cloud_runtime: true,
+    })
 }
 
-impl Probe for Watched {
-    fn run(&self, _deadline: Instant) -> BoxFuture<'_, Finding> {
-        Box::pin(std::future::ready(find(&self.cloud)))
+impl Probe for CloudSource {
+    fn run(&self, _deadline: Instant) -> BoxFuture<'_, ProbeResult> {
+        Box::pin(std::future::ready(check_source(&self.cloud)))
     }
 
     fn source(&self) -> Option<Arc<dyn Source>> {
@@ -44,62 +47,79 @@ impl Probe for Watched {
     }
 }
 
-fn find(cloud: &Cloud) -> Finding {
+fn check_source(cloud: &Cloud) -> ProbeResult {
     let inventory = cloud.inventory.read();
     let failing = failing(&inventory);
-    let works = inventory.shelves.iter().any(|(scope, shelf)| {
-        shelf.works()
-            && shelf.complaint().is_none()
+    let works = inventory.listings.iter().any(|(scope, listing_state)| {
+        listing_state.is_available()
+            && listing_state.problem().is_none()
             && *scope != crate::cost::scope(&cloud.settings)
     });
-    if inventory.is_opening() && (failing.is_empty() || !works || cloud.is_rehearsal()) {
-        let asked = inventory.shelves.values().filter(|shelf| shelf.is_asked);
-        let (all, done) =
-            (asked.clone().count(), asked.filter(|shelf| !shelf.is_opening()).count());
-        return Finding::Missed {
+    if inventory.is_starting() && (failing.is_empty() || !works || cloud.is_dry_run()) {
+        let query = inventory.listings.values().filter(|listing_state| listing_state.is_polled);
+        let (all, done) = (
+            query.clone().count(),
+            query.filter(|listing_state| !listing_state.is_starting()).count(),
+        );
+        return ProbeResult::Missed {
             reason: Miss::Takeover,
             detail: format!("{done} of {all} initial listings are complete"),
         };
     }
     let plan = metrics::plan(cloud, &inventory);
-    let sees_something = inventory
-        .shelves
-        .iter()
-        .any(|(scope, shelf)| shelf.works() && *scope != crate::cost::scope(&cloud.settings));
-    let unmeasured = inventory.shelves.values().find_map(|shelf| shelf.unmeasured.as_ref());
-    let lesser = [
-        cloud.clock.complaint(),
-        inventory.books.trouble.as_ref().map(|why| format!("cannot read the billing export: {why}")),
-        unmeasured.map(|why| format!("metrics are not read: {why}")),
-        plan.complaint(),
+    let any_available = inventory.listings.iter().any(|(scope, listing_state)| {
+        listing_state.is_available() && *scope != crate::cost::scope(&cloud.settings)
+    });
+    let unmeasured =
+        inventory.listings.values().find_map(|listing_state| listing_state.metrics_error.as_ref());
+    let warnings = [
+        cloud.clock.skew_warning(),
+        inventory
+            .billing
+            .error
+            .as_ref()
+            .map(|error| format!("cannot read the billing export: {error}")),
+        unmeasured.map(|error| format!("metrics are not read: {error}")),
+        plan.budget_warning(),
     ];
-    let outcome = match (&failing[..], lesser.into_iter().flatten().next()) {
-        ([first, ..], _) if !sees_something => Outcome::critical(format!("cannot list any resources: {first}")),
+    let outcome = match (&failing[..], warnings.into_iter().flatten().next()) {
+        ([first, ..], _) if !any_available => {
+            Outcome::critical(format!("cannot list any resources: {first}"))
+        }
         ([only], _) => Outcome::warning(only),
-        ([first, ..], _) => Outcome::warning(format!("{} listings are failing; {first}", failing.len())),
-        ([], Some(complaint)) => Outcome::warning(complaint),
-        ([], None) => Outcome::Passed { message: plan.told(&cloud.settings.metrics) },
+        ([first, ..], _) => {
+            Outcome::warning(format!("{} listings are failing; {first}", failing.len()))
+        }
+        ([], Some(warning)) => Outcome::warning(warning),
+        ([], None) => Outcome::Passed { message: plan.summary(&cloud.settings.metrics) },
     };
-    Finding::Concluded {
+    ProbeResult::Concluded {
         outcome: outcome.sanitized(),
-        metrics: measured(cloud, &inventory, &plan, failing.len()),
+        metrics: source_metrics(cloud, &inventory, &plan, failing.len()),
     }
 }
 
 fn failing(inventory: &Inventory) -> Vec<String> {
     let accounts =
         inventory.accounts.iter().flatten().filter_map(|(_, how)| how.as_ref()?.as_ref().err());
-    let above = inventory.no_accounts.iter().chain(accounts).map(ToString::to_string);
-    let listings =
-        inventory.shelves.iter().filter(|(scope, _)| scope.part != crate::Kind::Budget.word());
-    above.chain(listings.filter_map(|(_, shelf)| shelf.complaint())).collect()
+    let above = inventory.accounts_error.iter().chain(accounts).map(ToString::to_string);
+    let listings = inventory
+        .listings
+        .iter()
+        .filter(|(scope, _)| scope.part != crate::Kind::Budget.config_name());
+    above.chain(listings.filter_map(|(_, listing_state)| listing_state.problem())).collect()
 }
 
 #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
-fn measured(cloud: &Cloud, inventory: &Inventory, plan: &metrics::Plan, failing: usize) -> Metrics {
-    let gate = &cloud.gate;
+fn source_metrics(
+    cloud: &Cloud,
+    inventory: &Inventory,
+    plan: &metrics::Plan,
+    failing: usize,
+) -> Metrics {
+    let gate = &cloud.limits;
     let counters = [
-        ("calls_total", &gate.made),
+        ("calls_total", &gate.total),
         ("calls_throttled_total", &gate.throttled),
         ("calls_denied_total", &gate.denied),
         ("calls_failed_total", &gate.failed),

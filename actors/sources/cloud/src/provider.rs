@@ -5,47 +5,50 @@ use std::fmt;
 use futures_util::future::BoxFuture;
 use model::WallTime;
 
-use crate::{Asked, Caller, Gauge, Points, Quote, Thing, Trouble, cost::Export};
+use crate::{
+    CallError, Caller, CloudResource, CostEstimate, MetricMapping, MetricQuery, Points,
+    cost::Export,
+};
 
 /// The API calls of one cloud. Each goes through the [`Caller`], which rate-limits, retries and counts it.
 pub trait Provider: Send + Sync + 'static {
     /// Returns the accounts, projects or subscriptions to monitor.
-    fn accounts<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Vec<String>, Trouble>>;
+    fn accounts<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Vec<String>, CallError>>;
 
     /// Returns the scopes to list in the caller's account.
-    fn scopes<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Vec<Scope>, Trouble>>;
+    fn scopes<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Vec<Scope>, CallError>>;
 
     /// Returns true if the configuration includes this scope, provided that it exists. Resources of other scopes are
     /// removed.
-    fn declares(&self, scope: &Scope) -> bool;
+    fn is_configured(&self, scope: &Scope) -> bool;
 
     /// Lists one scope, following all pages.
     fn list<'a>(
         &'a self,
         caller: &'a Caller,
         scope: &'a Scope,
-    ) -> BoxFuture<'a, Result<Listing, Trouble>>;
+    ) -> BoxFuture<'a, Result<Listing, CallError>>;
 
     /// Returns the available metrics.
-    fn gauges(&self) -> &'static [Gauge];
+    fn metric_mappings(&self) -> &'static [MetricMapping];
 
     /// Returns the maximum number of resources per query with this many series each.
-    fn batch(&self, series: usize) -> usize;
+    fn batch_size(&self, series: usize) -> usize;
 
     /// Estimates the cost of one batch.
-    fn quote(&self, asked: &Asked) -> Quote;
+    fn estimate_cost(&self, query: &MetricQuery) -> CostEstimate;
 
     /// Reads one batch.
-    fn measure<'a>(
+    fn query_metrics<'a>(
         &'a self,
         caller: &'a Caller,
-        asked: &'a Asked,
-    ) -> BoxFuture<'a, Result<Points, Trouble>>;
+        query: &'a MetricQuery,
+    ) -> BoxFuture<'a, Result<Points, CallError>>;
 
     /// Opens the configured billing export.
-    fn export<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Export, Trouble>>;
+    fn export<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Export, CallError>>;
 
-    /// Normalises a `ResourceId` from an export to the form of [`Thing::billed_as`].
+    /// Normalises a `ResourceId` from an export to the form of [`CloudResource::billed_as`].
     fn billed_as(&self, exported: &str) -> String {
         exported.to_lowercase()
     }
@@ -56,7 +59,7 @@ pub trait Provider: Send + Sync + 'static {
 pub struct Scope {
     /// The account, project or subscription.
     pub account: String,
-    /// The region, or [`Scope::EVERYWHERE`].
+    /// The region, or [`Scope::ALL_REGIONS`].
     pub region: String,
     /// The resource kind, such as `instances`.
     pub part: String,
@@ -64,7 +67,7 @@ pub struct Scope {
 
 impl Scope {
     /// The region of a listing that covers all regions.
-    pub const EVERYWHERE: &str = "all";
+    pub const ALL_REGIONS: &str = "all";
 
     /// Creates a scope.
     #[must_use]
@@ -73,14 +76,14 @@ impl Scope {
     }
 
     /// Formats the account and region for messages.
-    pub(crate) fn place(&self) -> String {
+    pub(crate) fn location(&self) -> String {
         match self.region.as_str() {
-            Self::EVERYWHERE => self.account.clone(),
+            Self::ALL_REGIONS => self.account.clone(),
             region => format!("{} in {region}", self.account),
         }
     }
 
-    pub(crate) fn of_feed(feed: &str) -> Option<Self> {
+    pub(crate) fn from_feed(feed: &str) -> Option<Self> {
         let (account, rest) = feed.split_once('/')?;
         let (region, part) = rest.split_once('/')?;
         Some(Self::new(account, region, part))
@@ -97,9 +100,9 @@ impl fmt::Display for Scope {
 #[derive(Debug, Default)]
 pub struct Listing {
     /// The resources.
-    pub things: Vec<Thing>,
+    pub resources: Vec<CloudResource>,
     /// The error if part of the listing, such as a zone, is missing. A partial listing removes no resources.
-    pub gap: Option<Trouble>,
+    pub partial_error: Option<CallError>,
     /// True if all resources are present despite the error, and only some health data is missing.
     pub has_all: bool,
     /// The next time, by the provider's clock, at which a state changes through time alone.
@@ -111,13 +114,13 @@ pub struct Listing {
 impl Listing {
     /// Creates a complete listing.
     #[must_use]
-    pub fn of(things: Vec<Thing>) -> Self {
-        Self { things, ..Self::default() }
+    pub fn of(resources: Vec<CloudResource>) -> Self {
+        Self { resources, ..Self::default() }
     }
 
     /// Marks the end of the calls that list resources; later calls only fetch health data.
-    pub fn now_for_health(&mut self) {
-        self.has_all = self.gap.is_none();
+    pub fn mark_resources_listed(&mut self) {
+        self.has_all = self.partial_error.is_none();
     }
 
     /// Passes the result of a call through, and marks the listing as partial if the call failed.
@@ -125,9 +128,9 @@ impl Listing {
     /// # Errors
     ///
     /// Returns the call's error.
-    pub fn part<T>(&mut self, answer: Result<T, Trouble>) -> Result<T, Trouble> {
-        answer.inspect_err(|trouble| {
-            self.gap.get_or_insert_with(|| trouble.clone());
+    pub fn record<T>(&mut self, response: Result<T, CallError>) -> Result<T, CallError> {
+        response.inspect_err(|error| {
+            self.partial_error.get_or_insert_with(|| error.clone());
         })
     }
 }

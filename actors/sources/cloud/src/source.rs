@@ -6,10 +6,10 @@ use std::{
 };
 
 use futures_util::future::BoxFuture;
-use kit::source::{Feed, Listener, Look, Source};
+use kit::source::{Feed, Listener, ResourceLookup, Source};
 use model::{
     Resource, ResourceId,
-    cost::{Answer, Question},
+    cost::{CostQuery, CostReport},
 };
 use parking_lot::RwLock;
 use tokio::{
@@ -19,18 +19,18 @@ use tokio::{
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::{
-    Clock, Provider, Scope, calls::Gate, cost, declared::Settings, inventory::Inventory,
-    metrics::Purse, watch,
+    Clock, Provider, Scope, calls::CallLimits, cost, declared::Settings, inventory::Inventory,
+    metrics::SpendTracker, watch,
 };
 
 /// Changes are batched for this long, because each change of a feed's status wakes every shard.
 const TICK: Duration = Duration::from_millis(200);
 /// Lifetime of inherited metrics if no new ones are read: twice the longest period.
-const INHERITED: Duration = Duration::from_secs(2 * 86_400);
+const INHERITED_METRICS_TTL: Duration = Duration::from_secs(2 * 86_400);
 
 /// Dedicated runtime for cloud sources: parsing a page of a thousand instances takes longer than a heartbeat can wait.
 /// If its threads cannot be created, the node's runtime is used.
-static THREADS: LazyLock<Option<Runtime>> = LazyLock::new(|| {
+static CLOUD_RUNTIME: LazyLock<Option<Runtime>> = LazyLock::new(|| {
     let mut builder = Builder::new_multi_thread();
     builder
         .worker_threads(2)
@@ -46,62 +46,62 @@ pub(crate) struct Cloud {
     pub(crate) provider: Box<dyn Provider>,
     pub(crate) settings: Settings,
     pub(crate) clock: Clock,
-    pub(crate) gate: Arc<Gate>,
-    pub(crate) purse: Purse,
+    pub(crate) limits: Arc<CallLimits>,
+    pub(crate) spend: SpendTracker,
     pub(crate) inventory: RwLock<Inventory>,
 }
 
 /// A running cloud source.
 #[derive(Clone)]
-pub(crate) struct Watched {
+pub(crate) struct CloudSource {
     pub(crate) cloud: Arc<Cloud>,
     /// False in tests, which stay on their own runtime to control its clock.
-    pub(crate) has_threads: bool,
+    pub(crate) use_cloud_runtime: bool,
 }
 
 impl Cloud {
     pub(crate) fn new(provider: Box<dyn Provider>, settings: Settings, clock: Clock) -> Arc<Self> {
-        let gate = Gate::new(settings.calls_per_second);
+        let call_limits = CallLimits::new(settings.calls_per_second);
         let mut inventory = Inventory::default();
-        inventory.books.is_wanted = settings.cost.is_some();
+        inventory.billing.is_enabled = settings.cost.is_some();
         Arc::new(Self {
             provider,
             settings,
             clock,
-            gate,
-            purse: Purse::default(),
+            limits: call_limits,
+            spend: SpendTracker::default(),
             inventory: RwLock::new(inventory),
         })
     }
 
-    pub(crate) fn is_rehearsal(&self) -> bool {
-        self.gate.is_rehearsal.load(Ordering::Relaxed)
+    pub(crate) fn is_dry_run(&self) -> bool {
+        self.limits.is_dry_run.load(Ordering::Relaxed)
     }
 
-    fn declares(&self, scope: &Scope) -> bool {
+    fn is_configured(&self, scope: &Scope) -> bool {
         if *scope == cost::scope(&self.settings) {
             return self.settings.cost.as_ref().is_some_and(|cost| !cost.budgets.is_empty());
         }
-        self.provider.declares(scope)
+        self.provider.is_configured(scope)
     }
 
-    fn tell(&self, listener: &dyn Listener) {
-        let (changed, has_turned) = {
+    fn notify(&self, listener: &dyn Listener) {
+        let (changed, feeds_changed) = {
             let mut inventory = self.inventory.write();
-            inventory.look_at_sights(self.settings.ttl);
-            (std::mem::take(&mut inventory.changed), std::mem::take(&mut inventory.has_turned))
+            inventory.update_feed_statuses(self.settings.ttl);
+            (std::mem::take(&mut inventory.changed), std::mem::take(&mut inventory.feeds_changed))
         };
         changed.into_iter().for_each(|id| listener.changed(id));
-        if has_turned {
-            listener.turned();
+        if feeds_changed {
+            listener.feed_changed();
         }
     }
 }
 
-impl Source for Watched {
+impl Source for CloudSource {
     fn watch<'a>(&'a self, listener: &'a dyn Listener) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            let own = self.has_threads.then(|| THREADS.as_ref()).flatten();
+            let own = self.use_cloud_runtime.then(|| CLOUD_RUNTIME.as_ref()).flatten();
             let runtime = own.map_or_else(Handle::current, |own| own.handle().clone());
             let tasks = AbortOnDropHandle::new(runtime.spawn(watch::run(Arc::clone(&self.cloud))));
             {
@@ -111,14 +111,14 @@ impl Source for Watched {
             }
             // The tasks end only by panicking; the feeder then restarts the watch.
             while !tasks.is_finished() {
-                self.cloud.tell(listener);
+                self.cloud.notify(listener);
                 sleep(TICK).await;
             }
         })
     }
 
-    fn look(&self, id: &ResourceId) -> Look {
-        self.cloud.inventory.read().look(id)
+    fn lookup(&self, id: &ResourceId) -> ResourceLookup {
+        self.cloud.inventory.read().view(id)
     }
 
     fn feeds(&self) -> Vec<Feed> {
@@ -127,23 +127,24 @@ impl Source for Watched {
 
     fn inherit(&self, rows: &[Arc<Resource>]) {
         let is_measured = self.cloud.settings.metrics.usd_per_day > 0.0;
-        let until = Instant::now() + if is_measured { INHERITED } else { Duration::ZERO };
+        let until =
+            Instant::now() + if is_measured { INHERITED_METRICS_TTL } else { Duration::ZERO };
         let mut inventory = self.cloud.inventory.write();
         for row in rows {
             // A source of another kind may have had the same name before.
             let feed = row.spec.check.feed().unwrap_or_default();
-            match Scope::of_feed(feed).filter(|scope| self.cloud.declares(scope)) {
+            match Scope::from_feed(feed).filter(|scope| self.cloud.is_configured(scope)) {
                 Some(scope) => inventory.inherit(row, scope, until),
                 None => inventory.retire(feed),
             }
         }
     }
 
-    fn rehearse(&self) {
-        self.cloud.gate.is_rehearsal.store(true, Ordering::Relaxed);
+    fn enable_dry_run(&self) {
+        self.cloud.limits.is_dry_run.store(true, Ordering::Relaxed);
     }
 
-    fn cost(&self, question: &Question) -> Option<Answer> {
-        Some(cost::answer(&self.cloud, question))
+    fn cost(&self, cost_query: &CostQuery) -> Option<CostReport> {
+        Some(cost::handle_query(&self.cloud, cost_query))
     }
 }

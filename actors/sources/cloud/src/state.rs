@@ -2,7 +2,7 @@
 
 use model::{
     HealthStatus, Millis,
-    sighting::{Fault, Sighting},
+    observation::{Fault, SourceObservation},
 };
 
 /// Health status and reason of a resource. Providers apply their own hold times, so a fault takes effect immediately.
@@ -15,7 +15,7 @@ pub struct State {
 impl State {
     /// HEALTHY.
     #[must_use]
-    pub fn well(note: impl Into<String>) -> Self {
+    pub fn healthy(note: impl Into<String>) -> Self {
         Self { note: note.into(), faults: Vec::new() }
     }
 
@@ -45,7 +45,7 @@ impl State {
 
     /// UNKNOWN, because the provider reported no value or one that this version does not recognise.
     #[must_use]
-    pub fn strange(what: &str, value: &str) -> Self {
+    pub fn unrecognized(what: &str, value: &str) -> Self {
         if value.is_empty() {
             return Self::unknown(format!("{what} is not reported"));
         }
@@ -94,10 +94,13 @@ impl State {
         [Critical, Warning, Unknown, Maintenance].into_iter().find_map(first)
     }
 
-    pub(crate) fn sighting(&self) -> Sighting {
+    pub(crate) fn to_observation(&self) -> SourceObservation {
         let fault = |(status, reason): &(HealthStatus, String)| {
             Fault::new(&status.to_string(), reason).then(Millis(0), *status)
         };
-        Sighting { faults: self.faults.iter().map(fault).collect(), ..Sighting::well(&self.note) }
+        SourceObservation {
+            faults: self.faults.iter().map(fault).collect(),
+            ..SourceObservation::healthy(&self.note)
+        }
     }
 }

@@ -13,8 +13,8 @@ use tokio_util::task::AbortOnDropHandle;
 use url::Url;
 
 use crate::{
-    Asked, Caller, Http, Meter, Series, State, Thing,
-    calls::Gate,
+    Caller, CloudResource, Http, MetricQuery, MetricTarget, Series, State,
+    calls::CallLimits,
     declared::{Common, Settings},
 };
 
@@ -39,7 +39,7 @@ pub struct Request {
 
 /// A response of the mock server.
 #[derive(Debug, Clone)]
-pub struct Answer {
+pub struct MockResponse {
     status: u16,
     headers: Vec<(&'static str, String)>,
     body: String,
@@ -53,7 +53,7 @@ impl Request {
     }
 }
 
-impl Answer {
+impl MockResponse {
     /// Creates a response.
     pub fn new(status: u16, body: impl std::fmt::Display) -> Self {
         Self { status, headers: Vec::new(), body: body.to_string() }
@@ -69,7 +69,7 @@ impl Answer {
 
 impl Server {
     /// Starts a server with the given handler.
-    pub async fn start(answer: impl Fn(&Request) -> Answer + Send + Sync + 'static) -> Self {
+    pub async fn start(answer: impl Fn(&Request) -> MockResponse + Send + Sync + 'static) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a loopback port is free");
         let url = format!("http://{}", listener.local_addr().expect("the listener is bound"))
             .parse()
@@ -87,8 +87,9 @@ impl Server {
                     .fold(response, |response, (name, value)| response.header(*name, value));
                 response.body(answer.body).expect("the mock response is valid")
             });
-        let serving =
-            tokio::spawn(async { axum::serve(listener, router).await.expect("the mock server runs") });
+        let serving = tokio::spawn(async {
+            axum::serve(listener, router).await.expect("the mock server runs");
+        });
         Self { url, _serving: AbortOnDropHandle::new(serving) }
     }
 }
@@ -102,7 +103,7 @@ pub fn http() -> Http {
 /// Creates a caller with its own rate limiters.
 #[must_use]
 pub fn caller(account: &str, region: &str) -> Caller {
-    Gate::new(1_000.0).caller(account, region)
+    CallLimits::new(1_000.0).caller(account, region)
 }
 
 /// Builds the settings of a source named `prod` from these keys.
@@ -114,16 +115,16 @@ pub fn settings(keys: &Value) -> Settings {
 
 /// Builds a metric query.
 #[must_use]
-pub fn asked(class: &'static str, handles: &[&str], series: &[Series]) -> Asked {
-    let meter = |handle: &&str| Meter {
+pub fn metric_query(class: &'static str, handles: &[&str], series: &[Series]) -> MetricQuery {
+    let metric_target = |handle: &&str| MetricTarget {
         class,
         handle: (*handle).to_owned(),
         group: "here".to_owned(),
-        ..Meter::default()
+        ..MetricTarget::default()
     };
     let (from, to, step) = (WallTime(0), WallTime(600_000), Millis(300_000));
-    Asked {
-        meters: handles.iter().map(meter).collect(),
+    MetricQuery {
+        meters: handles.iter().map(metric_target).collect(),
         unwatched: 0,
         series: series.to_vec(),
         from,
@@ -135,14 +136,15 @@ pub fn asked(class: &'static str, handles: &[&str], series: &[Series]) -> Asked 
 /// Asserts the health status and part of the reason of each resource. A resource whose health could not be fetched is
 /// UNKNOWN.
 #[track_caller]
-pub fn assert_rows<const N: usize>(things: &[Thing], rows: [(HealthStatus, &str); N]) {
-    assert_eq!(things.len(), N, "{things:#?}");
-    for (thing, (status, words)) in things.iter().zip(rows) {
-        let state = thing.state.clone().unwrap_or_else(|why| State::unknown(why.to_string()));
+pub fn assert_states<const N: usize>(resources: &[CloudResource], rows: [(HealthStatus, &str); N]) {
+    assert_eq!(resources.len(), N, "{resources:#?}");
+    for (resource, (status, words)) in resources.iter().zip(rows) {
+        let state =
+            resource.state.clone().unwrap_or_else(|error| State::unknown(error.to_string()));
         assert!(
             state.status() == status && state.reason().contains(words),
             "{} is {state:?}, not {status} with {words:?}",
-            thing.id
+            resource.id
         );
     }
 }

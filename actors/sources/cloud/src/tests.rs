@@ -11,8 +11,8 @@ use std::{
 
 use futures_util::future::{BoxFuture, FutureExt, pending, ready};
 use kit::{
-    Finding, Probe,
-    source::{Found, Listener, Look, Sight, Source},
+    Probe, ProbeResult,
+    source::{DiscoveredResource, FeedState, Listener, ResourceLookup, Source},
 };
 use model::{
     Health, Outcome, Owner, Resource, ResourceId,
@@ -28,11 +28,11 @@ use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::{
-    Asked, Caller, Cause, Clock, Gauge, Kind, Listing, Meter, Points, Provider, Quote, Scope,
-    Series, State, Thing, Trouble,
+    CallError, Caller, Clock, CloudResource, CostEstimate, ErrorClass, Kind, Listing,
+    MetricMapping, MetricQuery, MetricTarget, Points, Provider, Scope, Series, State,
     cost::Export,
     names,
-    source::{Cloud, Watched},
+    source::{Cloud, CloudSource},
     testing::settings,
 };
 
@@ -42,29 +42,29 @@ const TTL: Duration = Duration::from_secs(121);
 
 /// The mock response of a region.
 #[derive(Clone)]
-enum Says {
-    These(Vec<Thing>),
-    Some(Vec<Thing>),
+enum RegionResponse {
+    Complete(Vec<CloudResource>),
+    Some(Vec<CloudResource>),
     /// All resources, but with some health data missing.
-    Unchecked(Vec<Thing>),
-    No,
-    Nothing,
-    Nonsense,
+    Unchecked(Vec<CloudResource>),
+    Fails,
+    Hangs,
+    Panics,
 }
 
 #[derive(Default)]
-struct Sky {
-    regions: Mutex<BTreeMap<&'static str, Says>>,
+struct MockCloud {
+    regions: Mutex<BTreeMap<&'static str, RegionResponse>>,
     listed: Mutex<BTreeMap<String, usize>>,
     measured: AtomicUsize,
 }
 
-impl Provider for Arc<Sky> {
-    fn accounts<'a>(&'a self, _: &'a Caller) -> BoxFuture<'a, Result<Vec<String>, Trouble>> {
+impl Provider for Arc<MockCloud> {
+    fn accounts<'a>(&'a self, _: &'a Caller) -> BoxFuture<'a, Result<Vec<String>, CallError>> {
         ready(Ok(vec!["a".to_owned()])).boxed()
     }
 
-    fn scopes<'a>(&'a self, _: &'a Caller) -> BoxFuture<'a, Result<Vec<Scope>, Trouble>> {
+    fn scopes<'a>(&'a self, _: &'a Caller) -> BoxFuture<'a, Result<Vec<Scope>, CallError>> {
         ready(Ok(self
             .regions
             .lock()
@@ -74,7 +74,7 @@ impl Provider for Arc<Sky> {
         .boxed()
     }
 
-    fn declares(&self, scope: &Scope) -> bool {
+    fn is_configured(&self, scope: &Scope) -> bool {
         scope.region != "dropped"
     }
 
@@ -82,122 +82,137 @@ impl Provider for Arc<Sky> {
         &'a self,
         _: &'a Caller,
         scope: &'a Scope,
-    ) -> BoxFuture<'a, Result<Listing, Trouble>> {
+    ) -> BoxFuture<'a, Result<Listing, CallError>> {
         *self.listed.lock().entry(scope.region.clone()).or_default() += 1;
-        let fog = Trouble::new(Cause::Passing, "fog");
+        let fog = CallError::new(ErrorClass::Transient, "fog");
         match self.regions.lock()[scope.region.as_str()].clone() {
-            Says::These(things) => ready(Ok(Listing::of(things))).boxed(),
-            Says::Some(things) => {
-                ready(Ok(Listing { gap: Some(fog), ..Listing::of(things) })).boxed()
+            RegionResponse::Complete(resources) => ready(Ok(Listing::of(resources))).boxed(),
+            RegionResponse::Some(resources) => {
+                ready(Ok(Listing { partial_error: Some(fog), ..Listing::of(resources) })).boxed()
             }
-            Says::Unchecked(things) => {
-                ready(Ok(Listing { gap: Some(fog), has_all: true, ..Listing::of(things) })).boxed()
-            }
-            Says::No => ready(Err(fog)).boxed(),
-            Says::Nothing => pending().boxed(),
-            Says::Nonsense => async { panic!("panic requested by the test") }.boxed(),
+            RegionResponse::Unchecked(resources) => ready(Ok(Listing {
+                partial_error: Some(fog),
+                has_all: true,
+                ..Listing::of(resources)
+            }))
+            .boxed(),
+            RegionResponse::Fails => ready(Err(fog)).boxed(),
+            RegionResponse::Hangs => pending().boxed(),
+            RegionResponse::Panics => async { panic!("panic requested by the test") }.boxed(),
         }
     }
 
-    fn gauges(&self) -> &'static [Gauge] {
-        const ALL: &[Gauge] = &[
-            Gauge::new(&["instance"], names::CPU, &[Series::mean("cpu")]),
-            Gauge::new(&["instance"], names::NETWORK, &[Series::sum("in"), Series::sum("out")]),
-            Gauge::new(&["instance"], names::MEMORY, &[Series::mean("absent")]),
+    fn metric_mappings(&self) -> &'static [MetricMapping] {
+        const ALL: &[MetricMapping] = &[
+            MetricMapping::new(&["instance"], names::CPU, &[Series::mean("cpu")]),
+            MetricMapping::new(
+                &["instance"],
+                names::NETWORK,
+                &[Series::sum("in"), Series::sum("out")],
+            ),
+            MetricMapping::new(&["instance"], names::MEMORY, &[Series::mean("absent")]),
         ];
         ALL
     }
 
-    fn batch(&self, _: usize) -> usize {
+    fn batch_size(&self, _: usize) -> usize {
         2
     }
 
-    fn quote(&self, _: &Asked) -> Quote {
-        Quote { calls: 1.0, dollars: 0.001 }
+    fn estimate_cost(&self, _: &MetricQuery) -> CostEstimate {
+        CostEstimate { calls: 1.0, dollars: 0.001 }
     }
 
-    fn measure<'a>(
+    fn query_metrics<'a>(
         &'a self,
         _: &'a Caller,
-        asked: &'a Asked,
-    ) -> BoxFuture<'a, Result<Points, Trouble>> {
+        query: &'a MetricQuery,
+    ) -> BoxFuture<'a, Result<Points, CallError>> {
         self.measured.fetch_add(1, Relaxed);
-        let places =
-            (0..asked.meters.len()).flat_map(|meter| (0..3).map(move |series| (meter, series)));
+        let places = (0..query.meters.len())
+            .flat_map(|metric_target| (0..3).map(move |series| (metric_target, series)));
         ready(Ok(places.map(|place| (place, vec![30.0, 60.0])).collect())).boxed()
     }
 
-    fn export<'a>(&'a self, _: &'a Caller) -> BoxFuture<'a, Result<Export, Trouble>> {
+    fn export<'a>(&'a self, _: &'a Caller) -> BoxFuture<'a, Result<Export, CallError>> {
         pending().boxed()
     }
 }
 
-struct Deaf;
+struct NoopListener;
 
-impl Listener for Deaf {
+impl Listener for NoopListener {
     fn changed(&self, _: ResourceId) {}
 
-    fn turned(&self) {}
+    fn feed_changed(&self) {}
 }
 
-struct Bench {
-    sky: Arc<Sky>,
-    source: Watched,
+struct Fixture {
+    provider: Arc<MockCloud>,
+    source: CloudSource,
     _watching: AbortOnDropHandle<()>,
 }
 
-impl Bench {
-    async fn start(keys: &Value, regions: &[(&'static str, Says)], left: &[Arc<Resource>]) -> Self {
-        let sky = Arc::new(Sky::default());
-        sky.regions.lock().extend(regions.iter().cloned());
-        let source = Watched {
-            cloud: Cloud::new(Box::new(Arc::clone(&sky)), settings(keys), Clock::default()),
-            has_threads: false,
+impl Fixture {
+    async fn start(
+        keys: &Value,
+        regions: &[(&'static str, RegionResponse)],
+        left: &[Arc<Resource>],
+    ) -> Self {
+        let provider = Arc::new(MockCloud::default());
+        provider.regions.lock().extend(regions.iter().cloned());
+        let source = CloudSource {
+            cloud: Cloud::new(Box::new(Arc::clone(&provider)), settings(keys), Clock::default()),
+            use_cloud_runtime: false,
         };
         source.inherit(left);
-        let watched = source.clone();
+        let cloud_source = source.clone();
         let watching =
-            AbortOnDropHandle::new(tokio::spawn(async move { watched.watch(&Deaf).await }));
+            AbortOnDropHandle::new(tokio::spawn(
+                async move { cloud_source.watch(&NoopListener).await },
+            ));
         sleep(Duration::from_secs(3)).await;
-        Self { sky, source, _watching: watching }
+        Self { provider, source, _watching: watching }
     }
 
-    async fn of(regions: &[(&'static str, Says)]) -> Self {
+    async fn of(regions: &[(&'static str, RegionResponse)]) -> Self {
         Self::start(&json!({}), regions, &[]).await
     }
 
-    async fn says(&self, region: &'static str, says: Says, span: Duration) {
-        self.sky.regions.lock().insert(region, says);
+    async fn set_response(&self, region: &'static str, response: RegionResponse, span: Duration) {
+        self.provider.regions.lock().insert(region, response);
         sleep(span).await;
     }
 
     /// Returns once a region has been listed again.
     async fn listed(&self, region: &str) {
-        let before = self.sky.listed.lock()[region];
-        while self.sky.listed.lock()[region] == before {
+        let before = self.provider.listed.lock()[region];
+        while self.provider.listed.lock()[region] == before {
             sleep(Duration::from_secs(1)).await;
         }
     }
 
-    fn look(&self, name: &str) -> Look {
-        self.source.look(&Kind::Instance.id("a", name))
+    fn look(&self, name: &str) -> ResourceLookup {
+        self.source.lookup(&Kind::Instance.id("a", name))
     }
 
-    fn found(&self, name: &str) -> Found {
-        let Look::There(found) = self.look(name) else { panic!("{name} is {:?}", self.look(name)) };
+    fn found(&self, name: &str) -> DiscoveredResource {
+        let ResourceLookup::Present(found) = self.look(name) else {
+            panic!("{name} is {:?}", self.look(name))
+        };
         *found
     }
 
-    fn sight(&self, region: &str) -> Option<Sight> {
+    fn sight(&self, region: &str) -> Option<FeedState> {
         self.source
             .feeds()
             .into_iter()
             .find(|feed| feed.name == format!("a/{region}/instances"))
-            .map(|feed| feed.sight)
+            .map(|feed| feed.state)
     }
 
     async fn outcome(&self) -> Outcome {
-        let Finding::Concluded { outcome, .. } = self.source.run(Instant::now()).await else {
+        let ProbeResult::Concluded { outcome, .. } = self.source.run(Instant::now()).await else {
             panic!("the check has no outcome")
         };
         outcome
@@ -205,8 +220,8 @@ impl Bench {
 
     /// Returns a resource as the shards would store it.
     fn row(&self, name: &str) -> Arc<Resource> {
-        let Found { spec, sighting, .. } = self.found(name);
-        let mut health = Health::by(model::health::RULES);
+        let DiscoveredResource { spec, sighting, .. } = self.found(name);
+        let mut health = Health::with_rules(model::health::RULES);
         health.observe(&spec.policy, model::ShardTime(0), &Input::Seen(sighting.clone()));
         let identity = Identity {
             owner: Owner::Api,
@@ -237,188 +252,209 @@ impl Bench {
     }
 }
 
-fn instance(name: &str) -> Thing {
-    let mut thing =
-        Thing::new(Kind::Instance, Kind::Instance.id("a", name), name, Ok(State::well("running")));
-    thing.meter = Some(Meter { class: "instance", ..Meter::default() });
-    thing
+fn instance(name: &str) -> CloudResource {
+    let mut resource = CloudResource::new(
+        Kind::Instance,
+        Kind::Instance.id("a", name),
+        name,
+        Ok(State::healthy("running")),
+    );
+    resource.metric_target = Some(MetricTarget { class: "instance", ..MetricTarget::default() });
+    resource
 }
 
-fn these(names: &[&str]) -> Says {
-    Says::These(names.iter().map(|name| instance(name)).collect())
+fn complete(names: &[&str]) -> RegionResponse {
+    RegionResponse::Complete(names.iter().map(|name| instance(name)).collect())
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_region_that_fails_keeps_its_states_for_a_while_and_harms_no_other() {
-    for (says, reason) in [
-        (Says::No, "a in east: fog"),
-        (Says::Nothing, "a in east: no response for 2m"),
-        (Says::Nonsense, "panic while processing the response"),
+async fn failing_region_retains_states_until_ttl_and_does_not_affect_others() {
+    for (response, reason) in [
+        (RegionResponse::Fails, "a in east: fog"),
+        (RegionResponse::Hangs, "a in east: no response for 2m"),
+        (RegionResponse::Panics, "panic while processing the response"),
     ] {
-        let bench = Bench::of(&[("east", these(&["e"])), ("west", these(&["w"]))]).await;
-        bench.says("east", says, ROUND * 2).await;
-        assert_eq!(bench.sight("east"), Some(Sight::Sees));
-        bench.says("west", these(&["w", "new"]), ROUND * 2).await;
+        let fixture = Fixture::of(&[("east", complete(&["e"])), ("west", complete(&["w"]))]).await;
+        fixture.set_response("east", response, ROUND * 2).await;
+        assert_eq!(fixture.sight("east"), Some(FeedState::Synced));
+        fixture.set_response("west", complete(&["w", "new"]), ROUND * 2).await;
         assert!(
-            matches!(bench.sight("east"), Some(Sight::Blind(why)) if why.contains(reason)),
+            matches!(fixture.sight("east"), Some(FeedState::Failed(error)) if error.contains(reason)),
             "{:?}",
-            bench.sight("east")
+            fixture.sight("east")
         );
-        assert_eq!(bench.sight("west"), Some(Sight::Sees));
+        assert_eq!(fixture.sight("west"), Some(FeedState::Synced));
         assert!(
-            bench.found("e").sighting.faults.is_empty()
-                && bench.found("new").sighting.faults.is_empty()
+            fixture.found("e").sighting.faults.is_empty()
+                && fixture.found("new").sighting.faults.is_empty()
         );
         assert!(matches!(
-            bench.outcome().await,
+            fixture.outcome().await,
             Outcome::Failed { severity: model::Severity::Warning, .. }
         ));
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_source_that_sees_nothing_is_critical_and_recovers() {
-    let bench = Bench::of(&[("east", Says::No)]).await;
-    assert_eq!(bench.outcome().await, Outcome::critical("cannot list any resources: a in east: fog"));
-    bench.says("east", these(&["e"]), ROUND).await;
-    assert!(bench.outcome().await.is_passed());
+async fn source_without_any_listing_is_critical_and_recovers() {
+    let fixture = Fixture::of(&[("east", RegionResponse::Fails)]).await;
+    assert_eq!(
+        fixture.outcome().await,
+        Outcome::critical("cannot list any resources: a in east: fog")
+    );
+    fixture.set_response("east", complete(&["e"]), ROUND).await;
+    assert!(fixture.outcome().await.is_passed());
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_resource_is_gone_after_two_whole_listings_without_it() {
-    let bench = Bench::of(&[("east", these(&["a", "b"]))]).await;
-    for (says, is_there) in [
-        (these(&["a"]), true),
-        (these(&["a", "b"]), true),
-        (these(&["a"]), true),
-        (Says::No, true),
-        (Says::Some(vec![instance("a")]), true),
-        (Says::Unchecked(vec![instance("a")]), false),
+async fn resource_is_removed_after_two_complete_listings_without_it() {
+    let fixture = Fixture::of(&[("east", complete(&["a", "b"]))]).await;
+    for (response, is_there) in [
+        (complete(&["a"]), true),
+        (complete(&["a", "b"]), true),
+        (complete(&["a"]), true),
+        (RegionResponse::Fails, true),
+        (RegionResponse::Some(vec![instance("a")]), true),
+        (RegionResponse::Unchecked(vec![instance("a")]), false),
     ] {
-        bench.says("east", says, Duration::ZERO).await;
-        bench.listed("east").await;
-        assert_eq!(bench.look("b") != Look::Gone, is_there);
+        fixture.set_response("east", response, Duration::ZERO).await;
+        fixture.listed("east").await;
+        assert_eq!(fixture.look("b") != ResourceLookup::Gone, is_there);
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn most_of_a_listing_vanishes_only_after_the_time_that_states_hold() {
-    let bench = Bench::of(&[("east", these(&["a", "b", "c", "d", "e", "f"]))]).await;
-    bench.says("east", these(&["a"]), ROUND * 3).await;
-    assert_ne!(bench.look("f"), Look::Gone);
+async fn mass_removal_is_delayed_until_ttl() {
+    let fixture = Fixture::of(&[("east", complete(&["a", "b", "c", "d", "e", "f"]))]).await;
+    fixture.set_response("east", complete(&["a"]), ROUND * 3).await;
+    assert_ne!(fixture.look("f"), ResourceLookup::Gone);
     sleep(ROUND * 2).await;
-    assert_eq!(bench.look("f"), Look::Gone);
+    assert_eq!(fixture.look("f"), ResourceLookup::Gone);
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_a_listing_with_a_gap_lacks_turns_unknown_and_is_never_removed() {
-    let bench = Bench::of(&[("east", these(&["a", "b"]))]).await;
-    bench.says("east", Says::Some(vec![instance("a")]), ROUND * 2).await;
-    assert!(bench.found("b").sighting.faults.is_empty());
+async fn resource_missing_from_partial_listing_becomes_unknown_and_is_not_removed() {
+    let fixture = Fixture::of(&[("east", complete(&["a", "b"]))]).await;
+    fixture.set_response("east", RegionResponse::Some(vec![instance("a")]), ROUND * 2).await;
+    assert!(fixture.found("b").sighting.faults.is_empty());
     sleep(TTL * 9).await;
     assert_eq!(
-        bench.found("b").sighting.faults[0].reason,
+        fixture.found("b").sighting.faults[0].reason,
         "a in east: fog; last known state: HEALTHY: running"
     );
-    assert_eq!(bench.found("b").sighting.metrics.cpu_usage_percent, None);
-    assert!(bench.found("a").sighting.faults.is_empty());
-    bench.says("east", these(&["a", "b"]), ROUND).await;
-    assert!(bench.found("b").sighting.faults.is_empty());
+    assert_eq!(fixture.found("b").sighting.metrics.cpu_usage_percent, None);
+    assert!(fixture.found("a").sighting.faults.is_empty());
+    fixture.set_response("east", complete(&["a", "b"]), ROUND).await;
+    assert!(fixture.found("b").sighting.faults.is_empty());
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_empty_region_is_asked_seldom_unless_somebody_has_named_it() {
+async fn empty_region_is_polled_infrequently_unless_configured_explicitly() {
     for (keys, times) in [(json!({}), 4..=5), (json!({"regions": ["east", "void"]}), 110..=130)] {
-        let bench =
-            Bench::start(&keys, &[("east", these(&["e"])), ("void", these(&[]))], &[]).await;
+        let fixture =
+            Fixture::start(&keys, &[("east", complete(&["e"])), ("void", complete(&[]))], &[])
+                .await;
         sleep(Duration::from_secs(3_600)).await;
-        let listed = bench.sky.listed.lock().clone();
+        let listed = fixture.provider.listed.lock().clone();
         assert!(
             times.contains(&listed["void"]) && (110..=130).contains(&listed["east"]),
             "{listed:?}"
         );
-        assert_eq!(bench.sight("void"), None, "an empty listing is not reported to the shards");
+        assert_eq!(fixture.sight("void"), None, "an empty listing is not reported to the shards");
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_takeover_removes_nothing_by_one_listing_and_pays_for_no_metrics_again() {
-    let former = Bench::of(&[
-        ("east", these(&["a", "b"])),
-        ("dropped", these(&["d"])),
-        ("closed", these(&["c"])),
+async fn takeover_removes_nothing_after_one_listing_and_reuses_metrics() {
+    let former = Fixture::of(&[
+        ("east", complete(&["a", "b"])),
+        ("dropped", complete(&["d"])),
+        ("closed", complete(&["c"])),
     ])
     .await;
     let left = ["a", "b", "c", "d"].map(|name| former.row(name));
-    let bench =
-        Bench::start(&json!({"metrics": {"every": "1d"}}), &[("east", these(&["a"]))], &left).await;
+    let fixture =
+        Fixture::start(&json!({"metrics": {"every": "1d"}}), &[("east", complete(&["a"]))], &left)
+            .await;
     assert_eq!(
-        (bench.look("b"), bench.look("d"), bench.sight("dropped")),
-        (Look::Unsure, Look::Gone, Some(Sight::Sees))
+        (fixture.look("b"), fixture.look("d"), fixture.sight("dropped")),
+        (ResourceLookup::Unknown, ResourceLookup::Gone, Some(FeedState::Synced))
     );
     assert_eq!(
-        (bench.found("a").sighting.metrics.cpu_usage_percent, bench.sky.measured.load(Relaxed)),
+        (
+            fixture.found("a").sighting.metrics.cpu_usage_percent,
+            fixture.provider.measured.load(Relaxed)
+        ),
         (Some(45.0), 0)
     );
     sleep(TTL).await;
-    assert_eq!((bench.look("b"), bench.look("c")), (Look::Gone, Look::Unsure));
+    assert_eq!(
+        (fixture.look("b"), fixture.look("c")),
+        (ResourceLookup::Gone, ResourceLookup::Unknown)
+    );
     assert!(
-        matches!(bench.sight("closed"), Some(Sight::Blind(why)) if why.contains("no longer offers a/closed"))
+        matches!(fixture.sight("closed"), Some(FeedState::Failed(error)) if error.contains("no longer offers a/closed"))
     );
 }
 
 #[tokio::test(start_paused = true)]
-async fn metrics_come_in_batches_and_what_is_missing_is_absent() {
-    let bench = Bench::of(&[("east", these(&["a", "b", "c"]))]).await;
-    let metrics = bench.found("c").sighting.metrics;
+async fn metrics_are_batched_and_missing_series_are_omitted() {
+    let fixture = Fixture::of(&[("east", complete(&["a", "b", "c"]))]).await;
+    let metrics = fixture.found("c").sighting.metrics;
     assert_eq!(
         (metrics.cpu_usage_percent, metrics.network_io_bytes_per_sec, metrics.memory_usage_percent),
         (Some(45.0), Some(0.3), None)
     );
-    assert_eq!(bench.sky.measured.load(Relaxed), 2);
-    let Finding::Concluded { metrics, .. } = bench.source.run(Instant::now()).await else {
+    assert_eq!(fixture.provider.measured.load(Relaxed), 2);
+    let ProbeResult::Concluded { metrics, .. } = fixture.source.run(Instant::now()).await else {
         panic!("the check has no outcome")
     };
     assert_eq!(metrics.get("usd_per_day"), Some(0.576), "two batches every five minutes");
 }
 
 #[tokio::test(start_paused = true)]
-async fn resources_that_appear_when_the_money_is_spent_wait_for_the_next_day() {
+async fn new_resources_wait_for_the_next_day_when_the_budget_is_exhausted() {
     let keys = json!({"metrics": {"usd_per_day": 0.002, "every": "1d"}});
-    let bench =
-        Bench::start(&keys, &[("east", these(&["a", "b", "c"])), ("west", Says::No)], &[]).await;
-    bench.says("east", these(&[]), ROUND).await;
-    bench.says("west", these(&["w"]), ROUND * 3).await;
-    assert_eq!(bench.sky.measured.load(Relaxed), 2);
+    let fixture = Fixture::start(
+        &keys,
+        &[("east", complete(&["a", "b", "c"])), ("west", RegionResponse::Fails)],
+        &[],
+    )
+    .await;
+    fixture.set_response("east", complete(&[]), ROUND).await;
+    fixture.set_response("west", complete(&["w"]), ROUND * 3).await;
+    assert_eq!(fixture.provider.measured.load(Relaxed), 2);
     assert_eq!(
-        bench.outcome().await,
-        Outcome::warning("metrics are not read: a: today's budget (`metrics.usd_per_day`) is exhausted")
+        fixture.outcome().await,
+        Outcome::warning(
+            "metrics are not read: a: today's budget (`metrics.usd_per_day`) is exhausted"
+        )
     );
 }
 
 #[tokio::test(start_paused = true)]
-async fn ten_thousand_tags_are_selected_by_and_then_cut_to_what_a_resource_may_have() {
+async fn tag_selector_applies_before_labels_are_truncated() {
     let tagged = |name: &str, env: &str| {
         let many =
             (0..10_000).map(|n| (format!("k{n}"), "ü".repeat(if n == 0 { 5_000 } else { 1 })));
         let own = [("zenv", env), ("account", "forged"), ("", "nameless")]
             .map(|(key, value)| (key.to_owned(), value.to_owned()));
-        Thing { tags: Some(many.chain(own).collect()), ..instance(name) }
+        CloudResource { tags: Some(many.chain(own).collect()), ..instance(name) }
     };
-    let bench = Bench::start(
+    let fixture = Fixture::start(
         &json!({"tags": "zenv=prod"}),
-        &[("east", Says::These(vec![tagged("a", "prod"), tagged("b", "test")]))],
+        &[("east", RegionResponse::Complete(vec![tagged("a", "prod"), tagged("b", "test")]))],
         &[],
     )
     .await;
-    let labels = bench.found("a").spec.labels;
+    let labels = fixture.found("a").spec.labels;
     let label = |key: &str| labels.get(key).map(|value| &**value);
     assert_eq!(
         (labels.len(), label("zenv"), label("account")),
         (MAX_LABELS, Some("prod"), Some("a"))
     );
     assert_eq!(
-        (label("k0").map(|value| value.chars().count()), bench.look("b")),
-        (Some(1_024), Look::Gone)
+        (label("k0").map(|value| value.chars().count()), fixture.look("b")),
+        (Some(1_024), ResourceLookup::Gone)
     );
 }

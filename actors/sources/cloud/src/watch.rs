@@ -9,12 +9,12 @@ use tokio_util::task::AbortOnDropHandle;
 use tracing::{debug, info, warn};
 
 use crate::{
-    Cause, Listing, Scope, Trouble, cost, declared::MOST_ACCOUNTS, metrics, metrics::Meters,
-    source::Cloud,
+    CallError, ErrorClass, Listing, Scope, cost, declared::MAX_ACCOUNTS, metrics,
+    metrics::MetricTargets, source::Cloud,
 };
 
 /// Accounts, regions and empty regions rarely change, so they are polled once in this many rounds.
-const SELDOM: u32 = 30;
+const SLOW_POLL_ROUNDS: u32 = 30;
 
 type Tasks<K> = BTreeMap<K, AbortOnDropHandle<()>>;
 
@@ -26,54 +26,55 @@ pub(crate) async fn run(cloud: Arc<Cloud>) {
 async fn accounts(cloud: &Arc<Cloud>) {
     let mut tasks = Tasks::new();
     loop {
-        let caller = cloud.gate.caller("", Scope::EVERYWHERE);
-        let found = guarded(cloud.provider.accounts(&caller)).await.and_then(few);
-        let rounds = if found.is_ok() { SELDOM } else { 1 };
+        let caller = cloud.limits.caller("", Scope::ALL_REGIONS);
+        let found =
+            catch_panic(cloud.provider.accounts(&caller)).await.and_then(check_account_count);
+        let rounds = if found.is_ok() { SLOW_POLL_ROUNDS } else { 1 };
         {
             let mut inventory = cloud.inventory.write();
-            inventory.no_accounts = found.as_ref().err().cloned();
+            inventory.accounts_error = found.as_ref().err().cloned();
             if let Ok(found) = found {
                 let known = inventory.accounts.get_or_insert_default();
                 known.retain(|account, _| found.contains(account));
                 for account in &found {
                     known.entry(account.clone()).or_default();
                 }
-                let lost = inventory.shelves.keys().filter(|scope| {
+                let lost = inventory.listings.keys().filter(|scope| {
                     tasks.contains_key(&scope.account) && !found.contains(&scope.account)
                 });
                 lost.cloned()
                     .collect::<Vec<_>>()
                     .iter()
                     .for_each(|scope| inventory.withdraw(scope));
-                keep_up(&mut tasks, found, |name| account(Arc::clone(cloud), name));
+                reconcile_tasks(&mut tasks, found, |name| account(Arc::clone(cloud), name));
             }
         }
         sleep(cloud.settings.refresh * rounds).await;
     }
 }
 
-fn few(accounts: Vec<String>) -> Result<Vec<String>, Trouble> {
-    let refused = |text| Err(Trouble::new(Cause::Refused, text));
+fn check_account_count(accounts: Vec<String>) -> Result<Vec<String>, CallError> {
+    let refused = |text| Err(CallError::new(ErrorClass::Permanent, text));
     match accounts.len() {
         0 => refused("the credentials have access to no account; grant them a role".to_owned()),
-        1..=MOST_ACCOUNTS => Ok(accounts),
-        many => refused(format!(
-            "too many accounts ({many}); list at most {MOST_ACCOUNTS} per source"
-        )),
+        1..=MAX_ACCOUNTS => Ok(accounts),
+        many => {
+            refused(format!("too many accounts ({many}); list at most {MAX_ACCOUNTS} per source"))
+        }
     }
 }
 
 async fn account(cloud: Arc<Cloud>, name: String) {
     let mut tasks = Tasks::new();
     loop {
-        let caller = cloud.gate.caller(&name, Scope::EVERYWHERE);
+        let caller = cloud.limits.caller(&name, Scope::ALL_REGIONS);
         let found =
-            guarded(cloud.provider.scopes(&caller)).await.map_err(|trouble| trouble.at(&name));
-        let rounds = if found.is_ok() { SELDOM } else { 1 };
+            catch_panic(cloud.provider.scopes(&caller)).await.map_err(|error| error.context(&name));
+        let rounds = if found.is_ok() { SLOW_POLL_ROUNDS } else { 1 };
         {
             let mut inventory = cloud.inventory.write();
             if let Some(known) = inventory.accounts.as_mut().and_then(|all| all.get_mut(&name)) {
-                *known = Some(found.as_ref().map(drop).map_err(Trouble::clone));
+                *known = Some(found.as_ref().map(drop).map_err(CallError::clone));
             }
             if let Ok(found) = found {
                 tasks
@@ -81,9 +82,9 @@ async fn account(cloud: Arc<Cloud>, name: String) {
                     .filter(|scope| !found.contains(scope))
                     .for_each(|scope| inventory.withdraw(scope));
                 for scope in &found {
-                    inventory.shelves.entry(scope.clone()).or_default().is_asked = true;
+                    inventory.listings.entry(scope.clone()).or_default().is_polled = true;
                 }
-                keep_up(&mut tasks, found, |scope| listings(Arc::clone(&cloud), scope));
+                reconcile_tasks(&mut tasks, found, |scope| poll_listing(Arc::clone(&cloud), scope));
             }
         }
         sleep(cloud.settings.refresh * rounds).await;
@@ -91,7 +92,7 @@ async fn account(cloud: Arc<Cloud>, name: String) {
 }
 
 /// Ensures that exactly one task runs for each key.
-fn keep_up<K: Ord + Clone, F>(tasks: &mut Tasks<K>, keys: Vec<K>, task: impl Fn(K) -> F)
+fn reconcile_tasks<K: Ord + Clone, F>(tasks: &mut Tasks<K>, keys: Vec<K>, task: impl Fn(K) -> F)
 where
     F: Future<Output = ()> + Send + 'static,
 {
@@ -101,24 +102,24 @@ where
     }
 }
 
-async fn listings(cloud: Arc<Cloud>, scope: Scope) {
+async fn poll_listing(cloud: Arc<Cloud>, scope: Scope) {
     let (refresh, mut failures) = (cloud.settings.refresh, 0_u32);
     // After a takeover, scopes known to have resources are listed first.
     if !cloud.inventory.read().is_populated(&scope) {
         sleep((refresh / 30).min(Duration::from_secs(1))).await;
     }
     loop {
-        let (began, caller) = (Instant::now(), cloud.gate.caller(&scope.account, &scope.region));
-        let listed = guarded(cloud.provider.list(&caller, &scope)).await;
+        let (began, caller) = (Instant::now(), cloud.limits.caller(&scope.account, &scope.region));
+        let listed = catch_panic(cloud.provider.list(&caller, &scope)).await;
         let (due, dollars) =
             listed.as_ref().map_or((None, 0.0), |listing| (listing.due, listing.dollars));
-        failures = tell(&scope, listed.as_ref().err(), failures);
-        take_in(&cloud, &scope, listed);
+        failures = log_result(&scope, listed.as_ref().err(), failures);
+        apply_listing(&cloud, &scope, listed);
         // Recomputed every round, since another listing may find resources in this region.
         for round in 1.. {
             let rounds = rounds(&cloud, &scope, failures);
-            if let Some(shelf) = cloud.inventory.write().shelves.get_mut(&scope) {
-                shelf.round = (caller.made(), dollars, refresh * rounds);
+            if let Some(listing_state) = cloud.inventory.write().listings.get_mut(&scope) {
+                listing_state.round = (caller.successful_calls(), dollars, refresh * rounds);
             }
             let next =
                 began + refresh * (round - 1) + refresh.mul_f64(rand::random_range(0.9..1.1));
@@ -135,50 +136,60 @@ async fn listings(cloud: Arc<Cloud>, scope: Scope) {
 
 /// Returns the number of rounds between two listings. An explicitly configured region is listed every round.
 fn rounds(cloud: &Cloud, scope: &Scope, failures: u32) -> u32 {
-    let is_named = !cloud.settings.regions.is_empty() || scope.region == Scope::EVERYWHERE;
+    let is_named = !cloud.settings.regions.is_empty() || scope.region == Scope::ALL_REGIONS;
     match failures {
         _ if is_named || cloud.inventory.read().is_populated(scope) => 1,
-        0 => SELDOM,
-        _ => 2_u32.saturating_pow(failures - 1).min(SELDOM),
+        0 => SLOW_POLL_ROUNDS,
+        _ => 2_u32.saturating_pow(failures - 1).min(SLOW_POLL_ROUNDS),
     }
 }
 
 /// Logs when a listing starts or stops failing. Returns the number of consecutive failures.
-fn tell(scope: &Scope, trouble: Option<&Trouble>, failures: u32) -> u32 {
-    match (trouble, failures) {
+fn log_result(scope: &Scope, error: Option<&CallError>, failures: u32) -> u32 {
+    match (error, failures) {
         (Some(why), 0) => warn!(listing = %scope, %why, "cloud listing failed"),
         (Some(why), _) => debug!(listing = %scope, %why, "cloud listing is still failing"),
         (None, 1..) => info!(listing = %scope, "cloud listing recovered"),
         (None, 0) => {}
     }
-    trouble.map_or(0, |_| failures.saturating_add(1))
+    error.map_or(0, |_| failures.saturating_add(1))
 }
 
 /// Applies a listing, or its error, to the inventory.
-pub(crate) fn take_in(cloud: &Cloud, scope: &Scope, listed: Result<Listing, Trouble>) {
-    let place = |trouble: Trouble| trouble.at(scope.place());
+pub(crate) fn apply_listing(cloud: &Cloud, scope: &Scope, listed: Result<Listing, CallError>) {
+    let place = |error: CallError| error.context(scope.location());
     let listing = match listed {
         Ok(listing) => listing,
-        Err(trouble) => return cloud.inventory.write().miss(scope, place(trouble)),
+        Err(error) => return cloud.inventory.write().record_failure(scope, place(error)),
     };
-    let (feed, mut found, mut meters) = (scope.to_string(), Vec::new(), Meters::default());
-    for mut thing in listing.things {
-        let spec = thing.spec(&cloud.settings, &scope.account, &feed);
-        meters.add(thing.meter.take(), spec.as_ref().map(|spec| &spec.id));
-        thing.state = thing.state.map_err(place);
-        found.extend(spec.map(|spec| (spec, thing)));
+    let (feed, mut found, mut metric_targets) =
+        (scope.to_string(), Vec::new(), MetricTargets::default());
+    for mut resource in listing.resources {
+        let spec = resource.spec(&cloud.settings, &scope.account, &feed);
+        metric_targets.add(resource.metric_target.take(), spec.as_ref().map(|spec| &spec.id));
+        resource.state = resource.state.map_err(place);
+        found.extend(spec.map(|spec| (spec, resource)));
     }
-    let meters = Arc::new(meters.quoted(cloud));
+    let metric_targets = Arc::new(metric_targets.with_estimates(cloud));
     let mut inventory = cloud.inventory.write();
-    inventory.take_in(scope, found, (listing.gap.map(place), listing.has_all), cloud.settings.ttl);
-    inventory.shelves.entry(scope.clone()).or_default().meters = meters;
+    inventory.apply_listing(
+        scope,
+        found,
+        (listing.partial_error.map(place), listing.has_all),
+        cloud.settings.ttl,
+    );
+    inventory.listings.entry(scope.clone()).or_default().meters = metric_targets;
 }
 
 /// Catches panics: a panic while processing a response is a bug in the monitor and fails only this call.
-pub(crate) async fn guarded<T>(
-    call: impl Future<Output = Result<T, Trouble>>,
-) -> Result<T, Trouble> {
-    let crashed =
-        |_| Err(Trouble::new(Cause::Passing, "panic while processing the response; see the node's log"));
+pub(crate) async fn catch_panic<T>(
+    call: impl Future<Output = Result<T, CallError>>,
+) -> Result<T, CallError> {
+    let crashed = |_| {
+        Err(CallError::new(
+            ErrorClass::Transient,
+            "panic while processing the response; see the node's log",
+        ))
+    };
     AssertUnwindSafe(call).catch_unwind().await.unwrap_or_else(crashed)
 }

@@ -1,8 +1,8 @@
 //! Load balancer backend services and their backends.
 
 use cloud::{
-    Caller, Kind, Listing, State, Thing, Trouble, Usage,
-    json::{items, last, text},
+    CallError, Caller, CloudResource, Kind, Listing, State, Usage,
+    json::{items, last_segment, text},
 };
 use futures_util::{FutureExt, StreamExt, stream};
 use serde_json::{Value, json};
@@ -10,23 +10,26 @@ use serde_json::{Value, json};
 use crate::{
     compute::{self, COMPUTE, KIND},
     provider::Google,
-    session::taken,
+    session::take_array,
 };
 
 /// Maximum number of backend services queried concurrently; each backend group needs its own call.
-const AT_ONCE: usize = 4;
+const MAX_CONCURRENT_CALLS: usize = 4;
 
-pub(crate) async fn list(google: &Google, caller: &Caller) -> Result<Listing, Trouble> {
+pub(crate) async fn list(google: &Google, caller: &Caller) -> Result<Listing, CallError> {
     let mut listing = Listing::default();
     let services =
         compute::aggregated(google, caller, &mut listing, ("backendServices", "")).await?;
-    let asked: Vec<_> =
+    let calls: Vec<_> =
         services.iter().map(|service| targets(google, caller, service).boxed()).collect();
-    let answers: Vec<_> = stream::iter(asked).buffered(AT_ONCE).collect().await;
-    for (service, targets) in services.iter().zip(answers) {
-        let targets = listing.part(targets);
-        let state = targets.as_ref().map(|targets| row(service, targets)).map_err(Trouble::clone);
-        let mut balancer = compute::thing(Kind::Balancer, &caller.account, service, state)?;
+    let responses: Vec<_> = stream::iter(calls).buffered(MAX_CONCURRENT_CALLS).collect().await;
+    for (service, targets) in services.iter().zip(responses) {
+        let targets = listing.record(targets);
+        let state = targets
+            .as_ref()
+            .map(|targets| service_health(service, targets))
+            .map_err(CallError::clone);
+        let mut balancer = compute::to_resource(Kind::Balancer, &caller.account, service, state)?;
         balancer.usage =
             if items(&service["backends"]).is_empty() { Usage::Empty } else { Usage::Used };
         let targets: Vec<_> = targets
@@ -34,7 +37,7 @@ pub(crate) async fn list(google: &Google, caller: &Caller) -> Result<Listing, Tr
             .flatten()
             .map(|found| target(caller, service, &balancer, found))
             .collect();
-        listing.things.extend(std::iter::once(balancer).chain(targets));
+        listing.resources.extend(std::iter::once(balancer).chain(targets));
     }
     Ok(listing)
 }
@@ -44,44 +47,55 @@ fn is_checked(service: &Value) -> bool {
     !items(&service["healthChecks"]).is_empty() && !items(&service["backends"]).is_empty()
 }
 
-async fn targets(google: &Google, caller: &Caller, service: &Value) -> Result<Vec<Value>, Trouble> {
+async fn targets(
+    google: &Google,
+    caller: &Caller,
+    service: &Value,
+) -> Result<Vec<Value>, CallError> {
     let (url, mut all) = (
         COMPUTE
             .url(&compute::method(&caller.account, service, "backendServices", "getHealth"), &[]),
         Vec::new(),
     );
     for backend in items(&service["backends"]).iter().filter(|_| is_checked(service)) {
-        let mut answer = google
+        let mut response = google
             .session
             .call(caller, COMPUTE, (&url, KIND), Some(&json!({"group": backend["group"]})))
             .await?;
-        all.extend(taken(&mut answer, "healthStatus"));
+        all.extend(take_array(&mut response, "healthStatus"));
     }
     Ok(all)
 }
 
-fn row(service: &Value, targets: &[Value]) -> State {
+fn service_health(service: &Value, targets: &[Value]) -> State {
     let count =
         |state: &str| targets.iter().filter(|target| target["healthState"] == state).count();
     match targets.len() {
-        _ if !is_checked(service) => State::well("no health checks or no backends are configured"),
+        _ if !is_checked(service) => {
+            State::healthy("no health checks or no backends are configured")
+        }
         0 => State::unknown("Google Cloud reports no health for any backend"),
-        all => State::well(format!("{} of {all} targets are healthy", count("HEALTHY")))
+        all => State::healthy(format!("{} of {all} targets are healthy", count("HEALTHY")))
             .and(State::of_pool(text(&service["name"]), count("HEALTHY"), count("UNHEALTHY"))),
     }
 }
 
-fn target_row(health: &str) -> State {
+fn target_health(health: &str) -> State {
     match health {
-        "HEALTHY" | "DRAINING" => State::well(health.to_lowercase()),
+        "HEALTHY" | "DRAINING" => State::healthy(health.to_lowercase()),
         "UNHEALTHY" => State::critical("backend fails the load balancer's health checks"),
-        other => State::strange("health", other),
+        other => State::unrecognized("health", other),
     }
 }
 
-fn target(caller: &Caller, service: &Value, balancer: &Thing, found: &Value) -> Thing {
+fn target(
+    caller: &Caller,
+    service: &Value,
+    balancer: &CloudResource,
+    found: &Value,
+) -> CloudResource {
     // Pods on the same instance are distinguished by IP address.
-    let address = [text(&found["ipAddress"]), last(text(&found["instance"]))]
+    let address = [text(&found["ipAddress"]), last_segment(text(&found["instance"]))]
         .into_iter()
         .find(|name| !name.is_empty())
         .unwrap_or_default();
@@ -89,51 +103,56 @@ fn target(caller: &Caller, service: &Value, balancer: &Thing, found: &Value) -> 
         "{address}{}",
         found["port"].as_u64().map(|port| format!(":{port}")).unwrap_or_default()
     );
-    let id = Kind::Target
-        .id(&caller.account, &format!("{}:{}:{address}", compute::place(service).1, balancer.name));
-    let mut thing = Thing::new(
+    let id = Kind::Target.id(
+        &caller.account,
+        &format!("{}:{}:{address}", compute::location(service).1, balancer.name),
+    );
+    let mut resource = CloudResource::new(
         Kind::Target,
         id,
         &format!("{address} in {}", balancer.name),
-        Ok(target_row(text(&found["healthState"]))),
+        Ok(target_health(text(&found["healthState"]))),
     );
-    thing.depends_on = compute::linked(Kind::Instance, text(&found["instance"]))
+    resource.depends_on = compute::id_from_link(Kind::Instance, text(&found["instance"]))
         .into_iter()
         .chain([balancer.id.clone()])
         .collect();
-    thing.region.clone_from(&balancer.region);
-    thing
+    resource.region.clone_from(&balancer.region);
+    resource
 }
 
 #[cfg(test)]
 mod tests {
-    use cloud::testing::assert_rows;
+    use cloud::testing::assert_states;
     use model::HealthStatus::{Critical, Healthy, Unknown};
 
     use super::*;
     use crate::testing::{ZONE, aggregated, listed};
 
-    async fn with(states: &[&str]) -> Vec<Thing> {
+    async fn with(states: &[&str]) -> Vec<CloudResource> {
         let service = json!({"name": "web", "healthChecks": ["h"], "backends": [{"group": "g"}]});
         let target = |(n, state)| json!({"instance": format!("{ZONE}/instances/web-{n}"), "ipAddress": format!("10.0.0.{n}"), "port": 80, "healthState": state});
         let health = json!({"kind": "compute#backendServiceGroupHealth", "healthStatus": states.iter().enumerate().map(target).collect::<Vec<_>>()});
-        let answers = [
+        let responses = [
             aggregated("backendServices", &[service]),
             ("/shop/global/backendServices/web/getHealth".to_owned(), health),
         ];
-        listed("balancers", &answers).await.things
+        listed("balancers", &responses).await.resources
     }
 
     #[tokio::test]
-    async fn each_row_of_a_balancer_and_its_targets_has_its_health() {
+    async fn backend_service_and_backend_states_map_to_health() {
         let mixed = with(&["HEALTHY", "UNHEALTHY", ""]).await;
-        assert_rows(
+        assert_states(
             &mixed,
             [(Healthy, "1 of 3"), (Healthy, ""), (Critical, "fails"), (Unknown, "not reported")],
         );
         let parents: Vec<&str> = mixed[2].depends_on.iter().map(|id| id.as_str()).collect();
         assert_eq!(parents, ["instance:shop:europe-west1-b:web-1", "balancer:shop:global:web"]);
-        assert_rows(&with(&["UNHEALTHY"]).await, [(Critical, "no healthy targets in web"), (Critical, "")]);
-        assert_rows(&with(&[]).await, [(Unknown, "no health for any backend")]);
+        assert_states(
+            &with(&["UNHEALTHY"]).await,
+            [(Critical, "no healthy targets in web"), (Critical, "")],
+        );
+        assert_states(&with(&[]).await, [(Unknown, "no health for any backend")]);
     }
 }

@@ -2,8 +2,8 @@
 //! column names.
 
 use cloud::{
-    Caller, Cause, Pages, Service, Trouble,
-    cost::{Charge, DAYS, Export, PATIENCE, Sheet},
+    CallError, Caller, ErrorClass, Paginator, Service,
+    cost::{Charge, CostSheet, EXPORT_TIMEOUT, Export, RETENTION_DAYS},
     json::{items, number, text},
 };
 use model::cost::Day;
@@ -23,29 +23,27 @@ const KIND: &str = "bigquery#";
 /// US dollars per byte processed.
 const PRICE: f64 = 6.25 / 1_099_511_627_776.0;
 /// A query that would process more bytes is rejected free of charge. This many cost 0.61 US dollars.
-const MOST_BYTES: u64 = 100 << 30;
-const ROWS: &str = "20000";
+const MAX_BYTES_BILLED: u64 = 100 << 30;
+const PAGE_ROWS: &str = "20000";
 
-pub(crate) async fn read(google: &Google, caller: &Caller) -> Result<Export, Trouble> {
-    let cost = google
-        .settings
-        .cost
-        .as_ref()
-        .ok_or_else(|| Trouble::new(Cause::Refused, "`cost.export` does not name a table"))?;
+pub(crate) async fn read(google: &Google, caller: &Caller) -> Result<Export, CallError> {
+    let cost = google.settings.cost.as_ref().ok_or_else(|| {
+        CallError::new(ErrorClass::Permanent, "`cost.export` does not name a table")
+    })?;
     let project = cost.export.rsplitn(3, '.').last().unwrap_or_default();
     let session = &google.session;
-    let asked = request(
+    let body = request(
         &cost.export,
         &cost.owner_tag,
         &format!("bellwether-{}", session.http.clock.now().0),
     );
     let page = session
-        .call(caller, BIGQUERY, (&BIGQUERY.url(&[project, "queries"], &[]), KIND), Some(&asked))
+        .call(caller, BIGQUERY, (&BIGQUERY.url(&[project, "queries"], &[]), KIND), Some(&body))
         .await?;
     // The query has been billed, so it is not retried before the next scheduled read.
-    let last = |mut trouble: Trouble| {
-        trouble.cause = Cause::Refused;
-        trouble
+    let last = |mut error: CallError| {
+        error.cause = ErrorClass::Permanent;
+        error
     };
     results(session, caller, project, page).await.map_err(last)
 }
@@ -56,24 +54,25 @@ async fn results(
     caller: &Caller,
     project: &str,
     mut page: Value,
-) -> Result<Export, Trouble> {
-    let (job, mut pages, began) = (page["jobReference"].clone(), Pages::default(), Instant::now());
-    let (mut sheet, mut rows) = (Sheet::new(Day::of(session.http.clock.now())), 0.0);
+) -> Result<Export, CallError> {
+    let (job, mut paginator, began) =
+        (page["jobReference"].clone(), Paginator::default(), Instant::now());
+    let (mut cost_sheet, mut rows) = (CostSheet::new(Day::of(session.http.clock.now())), 0.0);
     loop {
         if page["jobComplete"] == true {
-            items(&page["rows"]).iter().try_for_each(|row| sheet.add(charge(row)?))?;
+            items(&page["rows"]).iter().try_for_each(|row| cost_sheet.add(charge(row)?))?;
             rows += f64::from(u32::try_from(items(&page["rows"]).len()).unwrap_or(u32::MAX));
             // The sheet enforces its own size limit.
-            if !pages.go_on(page["pageToken"].as_str(), 0)? {
+            if !paginator.advance(page["pageToken"].as_str(), 0)? {
                 break;
             }
-        } else if began.elapsed() > PATIENCE {
-            return Err(Trouble::new(Cause::Passing, "bigquery: the query timed out"));
+        } else if began.elapsed() > EXPORT_TIMEOUT {
+            return Err(CallError::new(ErrorClass::Transient, "bigquery: the query timed out"));
         }
-        let token = pages.token().unwrap_or_default();
+        let token = paginator.token().unwrap_or_default();
         let query = [
             ("location", text(&job["location"])),
-            ("maxResults", ROWS),
+            ("maxResults", PAGE_ROWS),
             ("timeoutMs", "4000"),
             ("pageToken", &token),
         ];
@@ -88,10 +87,10 @@ async fn results(
             .await?;
     }
     if number(&page["totalRows"]) != Some(rows) {
-        return Err(Trouble::garbled("rows of the billing export are missing"));
+        return Err(CallError::invalid_response("rows of the billing export are missing"));
     }
-    Ok(Export::Read(
-        Box::new(sheet),
+    Ok(Export::Queried(
+        Box::new(cost_sheet),
         number(&page["totalBytesProcessed"]).unwrap_or_default() * PRICE,
     ))
 }
@@ -106,21 +105,21 @@ fn request(table: &str, owner_tag: &str, id: &str) -> Value {
          SUM(cost + IFNULL((SELECT SUM(amount) FROM UNNEST(credits)), 0)) AS EffectiveCost \
          FROM `{table}` WHERE _PARTITIONTIME >= TIMESTAMP_SUB(CURRENT_TIMESTAMP(), INTERVAL {} DAY) \
          GROUP BY 1, 2, 3, 4, 5, 6",
-        DAYS + 1
+        RETENTION_DAYS + 1
     );
     json!({
-        "query": query, "useLegacySql": false, "requestId": id, "timeoutMs": 4_000, "maxResults": ROWS,
-        "maximumBytesBilled": MOST_BYTES.to_string(), "parameterMode": "NAMED",
+        "query": query, "useLegacySql": false, "requestId": id, "timeoutMs": 4_000, "maxResults": PAGE_ROWS,
+        "maximumBytesBilled": MAX_BYTES_BILLED.to_string(), "parameterMode": "NAMED",
         "queryParameters": [{"name": "owner", "parameterType": {"type": "STRING"}, "parameterValue": {"value": owner_tag}}],
     })
 }
 
-fn charge(row: &Value) -> Result<Charge<'_>, Trouble> {
+fn charge(row: &Value) -> Result<Charge<'_>, CallError> {
     let [day, resource, owner, account, service, currency] =
         std::array::from_fn(|n| text(&row["f"][n]["v"]));
     let effective = number(&row["f"][6]["v"])
-        .ok_or_else(|| Trouble::garbled("a row of the billing export has no cost"))?;
-    let day = day.parse().map_err(Trouble::garbled)?;
+        .ok_or_else(|| CallError::invalid_response("a row of the billing export has no cost"))?;
+    let day = day.parse().map_err(CallError::invalid_response)?;
     Ok(Charge {
         period: None,
         day,
@@ -138,33 +137,33 @@ fn charge(row: &Value) -> Result<Charge<'_>, Trouble> {
 mod tests {
     use cloud::{
         Provider,
-        testing::{Answer, caller, http, settings},
+        testing::{MockResponse, caller, http, settings},
     };
 
     use super::*;
-    use crate::testing::Fake;
+    use crate::testing::MockGoogle;
 
     /// Runs a query that is not complete at first and then has two pages of one row each.
-    async fn read_claiming(total: &'static str) -> Result<Export, Trouble> {
+    async fn read_claiming(total: &'static str) -> Result<Export, CallError> {
         let today = Day::of(http().clock.now()).to_string();
-        let mut fake = Fake::start(move |request| {
+        let mut mock_google = MockGoogle::start(move |request| {
             let row = json!({"f": [{"v": today}, {"v": null}, {"v": "shop"}, {"v": "p"}, {"v": "Compute Engine"}, {"v": "EUR"}, {"v": "1.5E1"}]});
             let mut page = json!({"kind": "bigquery#getQueryResultsResponse", "jobComplete": request.path.ends_with("/billing-1/queries/job_7"),
                 "jobReference": {"jobId": "job_7", "location": "EU"}, "rows": [row], "totalRows": total, "totalBytesProcessed": "1099511627776"});
             page["pageToken"] = json!((!request.query.contains("pageToken")).then_some("next"));
             assert!(request.body.is_empty() || request.body.contains("`billing-1.export.detailed`") && !request.body.contains("'o\\'"));
-            Answer::new(200, page)
+            MockResponse::new(200, page)
         })
         .await;
-        fake.google.settings =
+        mock_google.google.settings =
             settings(&json!({"cost": {"export": "billing-1.export.detailed", "owner_tag": "o'"}}));
-        fake.google.export(&caller("", "all")).await
+        mock_google.google.export(&caller("", "all")).await
     }
 
     #[tokio::test]
-    async fn the_query_is_waited_for_and_all_its_rows_must_come() {
+    async fn query_is_polled_and_must_return_all_rows() {
         assert!(
-            matches!(read_claiming("2").await, Ok(Export::Read(_, dollars)) if (dollars - 6.25).abs() < 1e-9)
+            matches!(read_claiming("2").await, Ok(Export::Queried(_, dollars)) if (dollars - 6.25).abs() < 1e-9)
         );
         assert!(read_claiming("3").await.is_err_and(|why| why.to_string().contains("missing")));
     }

@@ -1,8 +1,8 @@
 //! Compute Engine lists. An unreachable zone makes the listing partial and does not affect other zones.
 
 use cloud::{
-    Caller, Cause, Kind, Listing, Service, State, Thing, Trouble,
-    json::{items, last, required, text},
+    CallError, Caller, CloudResource, ErrorClass, Kind, Listing, Service, State,
+    json::{items, last_segment, required, text},
 };
 use futures_util::future::join_all;
 use model::ResourceId;
@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::{
     provider::Google,
-    session::{Api, taken},
+    session::{Api, take_array},
 };
 
 pub(crate) const COMPUTE: Api = Api {
@@ -26,7 +26,7 @@ pub(crate) async fn zonal(
     caller: &Caller,
     listing: &mut Listing,
     (collection, filter): (&str, &str),
-) -> Result<Vec<Value>, Trouble> {
+) -> Result<Vec<Value>, CallError> {
     if google.zones.is_empty() {
         return aggregated(google, caller, listing, (collection, filter)).await;
     }
@@ -34,15 +34,15 @@ pub(crate) async fn zonal(
         let url = COMPUTE.url(&[&caller.account, "zones", zone, collection], &query(filter));
         google
             .session
-            .list(caller, COMPUTE, (&url, KIND), |page| taken(page, "items"))
+            .list(caller, COMPUTE, (&url, KIND), |page| take_array(page, "items"))
             .await
-            .map_err(|why| why.at(zone))
+            .map_err(|why| why.context(zone))
     };
     let mut lists = join_all(google.zones.iter().map(one)).await;
     if lists.iter().all(Result::is_err) {
         return lists.swap_remove(0);
     }
-    Ok(lists.into_iter().filter_map(|list| listing.part(list).ok()).flatten().collect())
+    Ok(lists.into_iter().filter_map(|list| listing.record(list).ok()).flatten().collect())
 }
 
 /// Lists a collection in all zones and regions.
@@ -51,13 +51,13 @@ pub(crate) async fn aggregated(
     caller: &Caller,
     listing: &mut Listing,
     (collection, filter): (&str, &str),
-) -> Result<Vec<Value>, Trouble> {
+) -> Result<Vec<Value>, CallError> {
     let query = [query(filter), vec![("returnPartialSuccess", "true")]].concat();
     let url = COMPUTE.url(&[&caller.account, "aggregated", collection], &query);
     let take = |page: &mut Value| {
-        listing.gap = listing.gap.take().or_else(|| unreachable(google, page));
-        let places = page.get_mut("items").and_then(Value::as_object_mut).into_iter().flatten();
-        places.flat_map(|(_, place)| taken(place, collection)).collect()
+        listing.partial_error = listing.partial_error.take().or_else(|| unreachable(google, page));
+        let locations = page.get_mut("items").and_then(Value::as_object_mut).into_iter().flatten();
+        locations.flat_map(|(_, place)| take_array(place, collection)).collect()
     };
     google.session.list(caller, COMPUTE, (&url, KIND), take).await
 }
@@ -69,18 +69,25 @@ fn query(filter: &str) -> Vec<(&str, &str)> {
         .collect()
 }
 
-fn unreachable(google: &Google, page: &Value) -> Option<Trouble> {
-    let places = page["items"].as_object().into_iter().flatten();
-    let warned = places
+fn unreachable(google: &Google, page: &Value) -> Option<CallError> {
+    let locations = page["items"].as_object().into_iter().flatten();
+    let warned = locations
         .filter(|(_, place)| text(&place["warning"]["code"]) == "UNREACHABLE")
         .map(|(name, _)| name.as_str());
     let is_watched = |place: &&str| {
         *place == "global"
             || [*place, region_of(place)].iter().any(|region| google.settings.has_region(region))
     };
-    let place =
-        items(&page["unreachables"]).iter().map(text).chain(warned).map(last).find(is_watched)?;
-    Some(Trouble::new(Cause::Passing, format!("compute: Google Cloud reports {place} as unreachable")))
+    let place = items(&page["unreachables"])
+        .iter()
+        .map(text)
+        .chain(warned)
+        .map(last_segment)
+        .find(is_watched)?;
+    Some(CallError::new(
+        ErrorClass::Transient,
+        format!("compute: Google Cloud reports {place} as unreachable"),
+    ))
 }
 
 /// Returns the region of a zone: `europe-west1` for `europe-west1-b`.
@@ -89,29 +96,34 @@ fn region_of(zone: &str) -> &str {
 }
 
 /// Builds a resource from the fields common to Compute Engine resources. Its id is `KIND:PROJECT:LOCATION:NAME`.
-pub(crate) fn thing(
+pub(crate) fn to_resource(
     kind: Kind,
     project: &str,
     object: &Value,
-    state: Result<State, Trouble>,
-) -> Result<Thing, Trouble> {
-    let (name, zone) = (required(object, "name")?, last(text(&object["zone"])));
-    let mut thing =
-        Thing::new(kind, kind.id(project, &format!("{}:{name}", place(object).1)), name, state);
-    let region = if zone.is_empty() { last(text(&object["region"])) } else { region_of(zone) };
-    thing.region = (!region.is_empty()).then(|| region.to_owned());
-    thing.fact("zone", zone);
-    thing.billed_as = object["id"].as_str().map(str::to_owned);
-    Ok(thing)
+    state: Result<State, CallError>,
+) -> Result<CloudResource, CallError> {
+    let (name, zone) = (required(object, "name")?, last_segment(text(&object["zone"])));
+    let mut resource = CloudResource::new(
+        kind,
+        kind.id(project, &format!("{}:{name}", location(object).1)),
+        name,
+        state,
+    );
+    let region =
+        if zone.is_empty() { last_segment(text(&object["region"])) } else { region_of(zone) };
+    resource.region = (!region.is_empty()).then(|| region.to_owned());
+    resource.add_attribute("zone", zone);
+    resource.billed_as = object["id"].as_str().map(str::to_owned);
+    Ok(resource)
 }
 
 /// Returns the location of a resource: `zones` and its zone, `regions` and its region, or `global`.
-pub(crate) fn place(object: &Value) -> (&'static str, &str) {
-    let places = [("zones", text(&object["zone"])), ("regions", text(&object["region"]))];
-    places
+pub(crate) fn location(object: &Value) -> (&'static str, &str) {
+    let locations = [("zones", text(&object["zone"])), ("regions", text(&object["region"]))];
+    locations
         .into_iter()
         .find(|(_, link)| !link.is_empty())
-        .map_or(("global", "global"), |(sort, link)| (sort, last(link)))
+        .map_or(("global", "global"), |(scope, link)| (scope, last_segment(link)))
 }
 
 /// Returns the URL path of a method on a resource.
@@ -121,16 +133,16 @@ pub(crate) fn method<'a>(
     collection: &'a str,
     method: &'a str,
 ) -> Vec<&'a str> {
-    let (sort, place) = place(object);
-    let mut path = vec![project, sort, place, collection, text(&object["name"]), method];
-    if sort == "global" {
+    let (scope, place) = location(object);
+    let mut path = vec![project, scope, place, collection, text(&object["name"]), method];
+    if scope == "global" {
         path.remove(1);
     }
     path
 }
 
 /// Returns the id of the resource at a link such as `…/projects/PROJECT/zones/ZONE/instances/NAME`.
-pub(crate) fn linked(kind: Kind, link: &str) -> Option<ResourceId> {
+pub(crate) fn id_from_link(kind: Kind, link: &str) -> Option<ResourceId> {
     let [name, _, place, _, project] = link.rsplit('/').take(5).collect::<Vec<_>>()[..] else {
         return None;
     };

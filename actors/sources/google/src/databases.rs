@@ -1,14 +1,15 @@
 //! Cloud SQL instances.
 
 use cloud::{
-    Caller, Cause, Kind, Listing, Meter, Service, State, Thing, Trouble, Usage,
+    CallError, Caller, CloudResource, ErrorClass, Kind, Listing, MetricTarget, Service, State,
+    Usage,
     json::{items, required, tags, text},
 };
 use serde_json::Value;
 
 use crate::{
     provider::Google,
-    session::{Api, taken},
+    session::{Api, take_array},
 };
 
 /// The quota is 180 calls per minute for each user.
@@ -17,36 +18,41 @@ const SQL: Api = Api {
     base: "https://sqladmin.googleapis.com/sql/v1beta4/projects",
 };
 
-pub(crate) async fn list(google: &Google, caller: &Caller) -> Result<Listing, Trouble> {
-    let (url, mut gap) = (SQL.url(&[&caller.account, "instances"], &[("maxResults", "500")]), None);
+pub(crate) async fn list(google: &Google, caller: &Caller) -> Result<Listing, CallError> {
+    let (url, mut partial_error) =
+        (SQL.url(&[&caller.account, "instances"], &[("maxResults", "500")]), None);
     let take = |page: &mut Value| {
         let warning =
             items(&page["warnings"]).iter().find(|warning| warning["code"] == "REGION_UNREACHABLE");
-        gap = gap.take().or(warning.map(|warning| {
-            Trouble::said(Cause::Passing, "REGION_UNREACHABLE", text(&warning["region"]))
-                .at(SQL.service.name)
+        partial_error = partial_error.take().or(warning.map(|warning| {
+            CallError::from_api(
+                ErrorClass::Transient,
+                "REGION_UNREACHABLE",
+                text(&warning["region"]),
+            )
+            .context(SQL.service.name)
         }));
-        taken(page, "items")
+        take_array(page, "items")
     };
     // A project without databases returns `{}`.
     let databases = google.session.list(caller, SQL, (&url, ""), take).await?;
-    let things = databases
+    let resources = databases
         .iter()
-        .map(|database| thing(&caller.account, database))
+        .map(|database| to_resource(&caller.account, database))
         .collect::<Result<_, _>>()?;
-    Ok(Listing { things, gap, ..Listing::default() })
+    Ok(Listing { resources, partial_error, ..Listing::default() })
 }
 
 fn is_stopped(database: &Value) -> bool {
     database["settings"]["activationPolicy"] == "NEVER" || database["state"] == "STOPPED"
 }
 
-fn row(database: &Value) -> State {
+fn database_health(database: &Value) -> State {
     let life = match text(&database["state"]) {
-        "RUNNABLE" | "STOPPED" if is_stopped(database) => State::well("stopped"),
-        "RUNNABLE" => State::well("running"),
-        "PENDING_CREATE" => State::well("being created"),
-        "PENDING_DELETE" => State::well("being deleted"),
+        "RUNNABLE" | "STOPPED" if is_stopped(database) => State::healthy("stopped"),
+        "RUNNABLE" => State::healthy("running"),
+        "PENDING_CREATE" => State::healthy("being created"),
+        "PENDING_DELETE" => State::healthy("being deleted"),
         "MAINTENANCE" | "ONLINE_MAINTENANCE" => {
             return State::maintenance("Cloud SQL maintenance in progress");
         }
@@ -55,7 +61,7 @@ fn row(database: &Value) -> State {
             "Cloud SQL instance is suspended: {}",
             items(&database["suspensionReason"]).first().map_or("no reason given", text)
         )),
-        other => State::strange("state", other),
+        other => State::unrecognized("state", other),
     };
     let scheduled = database["scheduledMaintenance"]["startTime"].as_str();
     life.and(
@@ -65,39 +71,43 @@ fn row(database: &Value) -> State {
     )
 }
 
-fn thing(project: &str, database: &Value) -> Result<Thing, Trouble> {
+fn to_resource(project: &str, database: &Value) -> Result<CloudResource, CallError> {
     let (name, engine) =
         (required(database, "name")?, text(&database["databaseVersion"]).to_lowercase());
-    let mut thing =
-        Thing::new(Kind::Database, Kind::Database.id(project, name), name, Ok(row(database)));
-    thing.region = database["region"].as_str().map(str::to_owned);
-    thing.fact("zone", text(&database["gceZone"]));
-    thing.fact("size", text(&database["settings"]["tier"]));
-    thing.fact("engine", &engine);
-    thing.tags = Some(tags(&database["settings"]["userLabels"]));
-    thing.billed_as = Some(
+    let mut resource = CloudResource::new(
+        Kind::Database,
+        Kind::Database.id(project, name),
+        name,
+        Ok(database_health(database)),
+    );
+    resource.region = database["region"].as_str().map(str::to_owned);
+    resource.add_attribute("zone", text(&database["gceZone"]));
+    resource.add_attribute("size", text(&database["settings"]["tier"]));
+    resource.add_attribute("engine", &engine);
+    resource.tags = Some(tags(&database["settings"]["userLabels"]));
+    resource.billed_as = Some(
         format!("//sqladmin.googleapis.com/projects/{project}/instances/{name}").to_lowercase(),
     );
     let class = if engine.starts_with("postgres") { "postgres" } else { "database" };
-    thing.meter = (!is_stopped(database)).then(|| Meter {
+    resource.metric_target = (!is_stopped(database)).then(|| MetricTarget {
         class,
         handle: format!("{project}:{name}"),
-        ..Meter::default()
+        ..MetricTarget::default()
     });
-    thing.usage = if is_stopped(database) { Usage::Stopped } else { Usage::Used };
-    Ok(thing)
+    resource.usage = if is_stopped(database) { Usage::Stopped } else { Usage::Used };
+    Ok(resource)
 }
 
 #[cfg(test)]
 mod tests {
-    use cloud::testing::assert_rows;
+    use cloud::testing::assert_states;
     use model::HealthStatus::{Critical, Healthy, Maintenance, Unknown, Warning};
     use serde_json::json;
 
     use crate::testing::listed;
 
     #[tokio::test]
-    async fn each_row_of_a_database_has_its_health() {
+    async fn cloud_sql_states_map_to_health() {
         let rows = [
             ("RUNNABLE", "ALWAYS", None, Healthy, "running"),
             ("RUNNABLE", "NEVER", None, Healthy, "stopped"),
@@ -113,7 +123,7 @@ mod tests {
         });
         let page = json!({"items": databases, "warnings": [{"code": "REGION_UNREACHABLE", "region": "us-east1"}]});
         let listing = listed("databases", &[("/shop/instances".to_owned(), page)]).await;
-        assert_rows(&listing.things, rows.map(|(.., status, reason)| (status, reason)));
-        assert!(listing.gap.unwrap().to_string().contains("us-east1"));
+        assert_states(&listing.resources, rows.map(|(.., status, reason)| (status, reason)));
+        assert!(listing.partial_error.unwrap().to_string().contains("us-east1"));
     }
 }

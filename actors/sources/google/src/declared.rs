@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
-use cloud::declared::{self, Common, MOST_ACCOUNTS, any_text, plain};
-use model::kind::{Check, Findings, Form, Holds, Key, Metric, Takes};
+use cloud::declared::{self, Common, MAX_ACCOUNTS, string_schema, url_safe_name};
+use model::kind::{Check, CustomType, FileContent, Key, KeyProblems, Metric, ValueType};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
@@ -20,38 +20,39 @@ pub(crate) struct Declaration {
 
 impl Check for Declaration {
     const NAME: &'static str = "google";
-    const ABOUT: &'static str = "Discovers resources in Google Cloud projects and reports their health and cost.";
+    const ABOUT: &'static str =
+        "Discovers resources in Google Cloud projects and reports their health and cost.";
     const KEYS: &'static [Key] = &[
         Key::new(
             "projects",
-            Takes::List(MOST_ACCOUNTS, &Takes::Own(&PROJECT)),
+            ValueType::List(MAX_ACCOUNTS, &ValueType::Custom(&PROJECT)),
             "Project ids.",
         )
         .required(),
         Key::new(
             "zones",
-            Takes::List(100, &Takes::Own(&declared::REGION)),
+            ValueType::List(100, &ValueType::Custom(&declared::REGION)),
             "Monitor only instances and volumes in these zones, which are listed individually.",
         ),
         Key::new(
             "credentials_file",
-            Takes::File(Holds::Anything),
+            ValueType::File(FileContent::Anything),
             "Service account key or Workload Identity Federation file. Default: Application Default Credentials.",
         ),
         declared::REGIONS,
-        declared::WHAT,
+        declared::RESOURCE_KINDS,
         declared::TAGS,
         declared::REFRESH,
         declared::TTL,
-        declared::PACE,
+        declared::CALLS_PER_SECOND,
         declared::LIMITS,
         declared::METRICS,
         Key::new(
             "cost",
-            Takes::Object(&[
+            ValueType::Object(&[
                 Key::new(
                     "export",
-                    Takes::Own(&TABLE),
+                    ValueType::Custom(&TABLE),
                     "BigQuery table of the detailed usage cost export: `PROJECT.DATASET.TABLE`.",
                 ),
                 declared::FOLDER,
@@ -64,27 +65,27 @@ impl Check for Declaration {
     ];
     const METRICS: Option<&'static [Metric]> = Some(cloud::METRICS);
     const IS_SOURCE: bool = true;
-    const KNOWS_COST: bool = true;
+    const SUPPORTS_COST: bool = true;
 
-    fn refuse(document: &Map<String, Value>, found: &mut Findings) {
-        declared::refuse(document, found);
+    fn validate(document: &Map<String, Value>, found: &mut KeyProblems) {
+        declared::validate(document, found);
     }
 }
 
-const PROJECT: Form = Form {
-    read: |value| plain(value, "-.:", "a project id, such as shop-prod"),
-    schema: any_text,
+const PROJECT: CustomType = CustomType {
+    read: |value| url_safe_name(value, "-.:", "a project id, such as shop-prod"),
+    schema: string_schema,
 };
 
 /// A table name. It is inserted into a query, so characters that could end its quotes are not allowed.
-const TABLE: Form = Form {
+const TABLE: CustomType = CustomType {
     read: |value| {
         const EXPECTED: &str =
             "a table such as billing-1.export.gcp_billing_export_resource_v1_0A1B2C";
-        let table = plain(value, "-_.:", EXPECTED)?;
+        let table = url_safe_name(value, "-_.:", EXPECTED)?;
         let is_whole =
             cloud::json::text(&table).split('.').filter(|part| !part.is_empty()).count() >= 3;
         is_whole.then_some(table).ok_or_else(|| format!("expected {EXPECTED}"))
     },
-    schema: any_text,
+    schema: string_schema,
 };

@@ -1,39 +1,43 @@
 //! Persistent disks.
 
 use cloud::{
-    Caller, Kind, Listing, State, Trouble, Usage,
+    CallError, Caller, Kind, Listing, State, Usage,
     json::{items, tags, text},
 };
 
 use crate::{compute, provider::Google};
 
-pub(crate) async fn list(google: &Google, caller: &Caller) -> Result<Listing, Trouble> {
+pub(crate) async fn list(google: &Google, caller: &Caller) -> Result<Listing, CallError> {
     let mut listing = Listing::default();
     for disk in compute::zonal(google, caller, &mut listing, ("disks", "")).await? {
         let (status, is_attached) = (text(&disk["status"]), !items(&disk["users"]).is_empty());
-        let mut thing =
-            compute::thing(Kind::Volume, &caller.account, &disk, Ok(row(status, is_attached)))?;
-        thing.usage =
+        let mut resource = compute::to_resource(
+            Kind::Volume,
+            &caller.account,
+            &disk,
+            Ok(disk_health(status, is_attached)),
+        )?;
+        resource.usage =
             if status == "READY" && !is_attached { Usage::Unattached } else { Usage::Used };
-        thing.tags = Some(tags(&disk["labels"]));
-        listing.things.push(thing);
+        resource.tags = Some(tags(&disk["labels"]));
+        listing.resources.push(resource);
     }
     Ok(listing)
 }
 
-fn row(status: &str, is_attached: bool) -> State {
+fn disk_health(status: &str, is_attached: bool) -> State {
     match status {
-        "READY" => State::well(if is_attached { "in use" } else { "not attached" }),
-        "CREATING" | "RESTORING" | "DELETING" => State::well(status.to_lowercase()),
+        "READY" => State::healthy(if is_attached { "in use" } else { "not attached" }),
+        "CREATING" | "RESTORING" | "DELETING" => State::healthy(status.to_lowercase()),
         "FAILED" => State::critical("disk creation failed"),
         "UNAVAILABLE" => State::critical("disk is unavailable"),
-        other => State::strange("status", other),
+        other => State::unrecognized("status", other),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use cloud::testing::assert_rows;
+    use cloud::testing::assert_states;
     use model::HealthStatus::{Critical, Healthy, Unknown};
     use serde_json::json;
 
@@ -41,7 +45,7 @@ mod tests {
     use crate::testing::{ZONE, aggregated, listed};
 
     #[tokio::test]
-    async fn each_row_of_a_disk_has_its_health() {
+    async fn disk_statuses_map_to_health() {
         let rows = [
             ("READY", Healthy),
             ("FAILED", Critical),
@@ -50,7 +54,7 @@ mod tests {
         ];
         let disks = rows.map(|(status, _)| json!({"kind": "compute#disk", "name": status, "zone": ZONE, "status": status}));
         let listing = listed("volumes", &[aggregated("disks", &disks)]).await;
-        assert_rows(&listing.things, rows.map(|(_, status)| (status, "")));
-        assert_eq!(listing.things[0].usage, Usage::Unattached);
+        assert_states(&listing.resources, rows.map(|(_, status)| (status, "")));
+        assert_eq!(listing.resources[0].usage, Usage::Unattached);
     }
 }

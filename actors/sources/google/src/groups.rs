@@ -1,7 +1,7 @@
 //! Managed instance groups.
 
 use cloud::{
-    Caller, Kind, Listing, State, Trouble,
+    CallError, Caller, Kind, Listing, State,
     json::{text, time},
 };
 use model::{Millis, WallTime};
@@ -10,32 +10,32 @@ use serde_json::Value;
 use crate::{
     compute::{self, COMPUTE},
     provider::Google,
-    session::taken,
+    session::take_array,
 };
 
 /// Errors older than this are ignored. They are listed for a week, and a group that is still failing adds one every few
 /// minutes.
-const RECENT: Millis = Millis::from_secs(1_800);
+const RECENT_ERROR_WINDOW: Millis = Millis::from_secs(1_800);
 
-pub(crate) async fn list(google: &Google, caller: &Caller) -> Result<Listing, Trouble> {
+pub(crate) async fn list(google: &Google, caller: &Caller) -> Result<Listing, CallError> {
     let (mut listing, now) = (Listing::default(), google.session.http.clock.now());
     let groups =
         compute::aggregated(google, caller, &mut listing, ("instanceGroupManagers", "")).await?;
-    listing.now_for_health();
+    listing.mark_resources_listed();
     for group in groups {
         let errors = if is_stable(&group) {
             Ok(Vec::new())
         } else {
-            listing.part(errors(google, caller, &group).await)
+            listing.record(errors(google, caller, &group).await)
         };
-        let mut thing = compute::thing(
+        let mut resource = compute::to_resource(
             Kind::Group,
             &caller.account,
             &group,
-            errors.map(|errors| row(&group, &errors, now)),
+            errors.map(|errors| group_health(&group, &errors, now)),
         )?;
-        thing.metrics.ready_replicas = group["currentActions"]["none"].as_u64();
-        listing.things.push(thing);
+        resource.metrics.ready_replicas = group["currentActions"]["none"].as_u64();
+        listing.resources.push(resource);
     }
     Ok(listing)
 }
@@ -44,23 +44,26 @@ fn is_stable(group: &Value) -> bool {
     group["status"]["isStable"] == true
 }
 
-async fn errors(google: &Google, caller: &Caller, group: &Value) -> Result<Vec<Value>, Trouble> {
+async fn errors(google: &Google, caller: &Caller, group: &Value) -> Result<Vec<Value>, CallError> {
     let url = COMPUTE
         .url(&compute::method(&caller.account, group, "instanceGroupManagers", "listErrors"), &[]);
-    google.session.list(caller, COMPUTE, (&url, ""), |page| taken(page, "items")).await
+    google.session.list(caller, COMPUTE, (&url, ""), |page| take_array(page, "items")).await
 }
 
 /// Health of a group. It is unstable whenever it scales, so only errors indicate a problem.
-fn row(group: &Value, errors: &[Value], now: WallTime) -> State {
+fn group_health(group: &Value, errors: &[Value], now: WallTime) -> State {
     let newest = errors
         .iter()
         .filter_map(|error| Some((time(&error["timestamp"])?, error)))
         .max_by_key(|(at, _)| *at);
-    if let Some((_, error)) = newest.filter(|(at, _)| now.since(*at) < RECENT) {
-        return State::warning(format!("instance group cannot scale: {}", text(&error["error"]["message"])));
+    if let Some((_, error)) = newest.filter(|(at, _)| now.since(*at) < RECENT_ERROR_WINDOW) {
+        return State::warning(format!(
+            "instance group cannot scale: {}",
+            text(&error["error"]["message"])
+        ));
     }
     let count = |value: &Value| value.as_u64().unwrap_or_default();
-    State::well(format!(
+    State::healthy(format!(
         "{} of {} in service",
         count(&group["currentActions"]["none"]),
         count(&group["targetSize"])
@@ -69,7 +72,7 @@ fn row(group: &Value, errors: &[Value], now: WallTime) -> State {
 
 #[cfg(test)]
 mod tests {
-    use cloud::testing::{assert_rows, http};
+    use cloud::testing::{assert_states, http};
     use model::HealthStatus::{Healthy, Warning};
     use serde_json::json;
 
@@ -77,20 +80,20 @@ mod tests {
     use crate::testing::{ZONE, aggregated, listed};
 
     #[tokio::test]
-    async fn each_row_of_a_group_has_its_health() {
+    async fn instance_group_states_map_to_health() {
         let now = http().clock.now();
         for (stable, at, status, reason) in [
             (true, now, Healthy, "2 of 3"),
-            (false, now.minus(RECENT), Healthy, "2 of 3"),
+            (false, now.minus(RECENT_ERROR_WINDOW), Healthy, "2 of 3"),
             (false, now, Warning, "cannot scale: quota"),
         ] {
             let group = json!({"name": "web", "zone": ZONE, "targetSize": 3, "currentActions": {"none": 2}, "status": {"isStable": stable}});
             let errors = json!({"items": [{"timestamp": at, "error": {"code": "QUOTA_EXCEEDED", "message": "quota"}}]});
             let path = "/shop/zones/europe-west1-b/instanceGroupManagers/web/listErrors".to_owned();
-            assert_rows(
+            assert_states(
                 &listed("groups", &[aggregated("instanceGroupManagers", &[group]), (path, errors)])
                     .await
-                    .things,
+                    .resources,
                 [(status, reason)],
             );
         }

@@ -3,28 +3,34 @@
 use std::collections::HashMap;
 
 use cloud::{
-    Caller, Kind, Listing, Meter, State, Thing, Trouble, Usage,
-    json::{items, last, tags, text, time},
+    CallError, Caller, CloudResource, Kind, Listing, MetricTarget, State, Usage,
+    json::{items, last_segment, tags, text, time},
 };
 use serde_json::Value;
 
 use crate::{compute, provider::Google};
 
 /// Filter for the operations that stop an instance. The instance status does not show why it stopped.
-const ENDINGS: &str =
+const STOP_OPERATIONS_FILTER: &str =
     "operationType eq \"(stop|suspend|compute.instances.(hostError|preempted|guestTerminate))\"";
 
-pub(crate) async fn list(google: &Google, caller: &Caller) -> Result<Listing, Trouble> {
+pub(crate) async fn list(google: &Google, caller: &Caller) -> Result<Listing, CallError> {
     let mut listing = Listing::default();
     let instances = compute::zonal(google, caller, &mut listing, ("instances", "")).await?;
-    listing.now_for_health();
-    let mut asked = Listing::default();
-    let operations = if instances.iter().any(has_ended) {
-        compute::zonal(google, caller, &mut asked, ("operations", ENDINGS)).await
+    listing.mark_resources_listed();
+    let mut operations_listing = Listing::default();
+    let operations = if instances.iter().any(is_stopped) {
+        compute::zonal(
+            google,
+            caller,
+            &mut operations_listing,
+            ("operations", STOP_OPERATIONS_FILTER),
+        )
+        .await
     } else {
         Ok(Vec::new())
     };
-    let mut operations = asked.part(operations).unwrap_or_default();
+    let mut operations = operations_listing.record(operations).unwrap_or_default();
     operations.sort_by_key(|operation| time(&operation["insertTime"]));
     let newest: HashMap<&str, &Value> =
         operations.iter().map(|one| (text(&one["targetId"]), one)).collect();
@@ -32,13 +38,15 @@ pub(crate) async fn list(google: &Google, caller: &Caller) -> Result<Listing, Tr
         let is_since_start =
             |one: &&Value| time(&one["insertTime"]) >= time(&instance["lastStartTimestamp"]);
         let ending = newest.get(text(&instance["id"])).copied().filter(is_since_start);
-        let state = match &asked.gap {
-            Some(why) if has_ended(instance) && ending.is_none() => Err(why.clone()),
-            _ => Ok(row(instance, ending.map_or("", |one| text(&one["operationType"])))),
+        let state = match &operations_listing.partial_error {
+            Some(why) if is_stopped(instance) && ending.is_none() => Err(why.clone()),
+            _ => {
+                Ok(instance_health(instance, ending.map_or("", |one| text(&one["operationType"]))))
+            }
         };
-        listing.things.push(thing(&caller.account, instance, state)?);
+        listing.resources.push(to_resource(&caller.account, instance, state)?);
     }
-    listing.gap = listing.gap.or(asked.gap);
+    listing.partial_error = listing.partial_error.or(operations_listing.partial_error);
     let now = google.session.http.clock.now();
     listing.due = instances
         .iter()
@@ -48,7 +56,7 @@ pub(crate) async fn list(google: &Google, caller: &Caller) -> Result<Listing, Tr
     Ok(listing)
 }
 
-fn has_ended(instance: &Value) -> bool {
+fn is_stopped(instance: &Value) -> bool {
     matches!(text(&instance["status"]), "TERMINATED" | "STOPPED" | "STOPPING")
 }
 
@@ -57,22 +65,24 @@ fn upcoming(instance: &Value) -> &Value {
 }
 
 /// Health of an instance. `ending` is the type of the last operation that stopped it.
-fn row(instance: &Value, ending: &str) -> State {
+fn instance_health(instance: &Value, ending: &str) -> State {
     let life = match (text(&instance["status"]), ending) {
-        (_, "compute.instances.hostError") if has_ended(instance) => {
+        (_, "compute.instances.hostError") if is_stopped(instance) => {
             State::critical("stopped by a host error")
         }
-        (_, "compute.instances.preempted") if has_ended(instance) => {
+        (_, "compute.instances.preempted") if is_stopped(instance) => {
             State::warning("stopped: Spot VM preempted by Compute Engine")
         }
-        ("TERMINATED" | "STOPPED", _) => State::well("stopped"),
-        ("REPAIRING", _) => State::critical("the host has failed; Compute Engine is repairing the instance"),
+        ("TERMINATED" | "STOPPED", _) => State::healthy("stopped"),
+        ("REPAIRING", _) => {
+            State::critical("the host has failed; Compute Engine is repairing the instance")
+        }
         (
             status @ ("RUNNING" | "PENDING" | "PROVISIONING" | "STAGING" | "PENDING_STOP"
             | "STOPPING" | "DEPROVISIONING" | "SUSPENDING" | "SUSPENDED"),
             _,
-        ) => State::well(status.to_lowercase()),
-        (other, _) => State::strange("status", other),
+        ) => State::healthy(status.to_lowercase()),
+        (other, _) => State::unrecognized("status", other),
     };
     let begins = time(&upcoming(instance)["windowStartTime"])
         .map(|at| format!(" for {at}"))
@@ -82,37 +92,41 @@ fn row(instance: &Value, ending: &str) -> State {
         "PENDING" => life.and(State::warning(format!("host maintenance is scheduled{begins}"))),
         // The instance may be stopped or repaired during announced maintenance.
         "ONGOING" => State::maintenance("host maintenance in progress"),
-        other => life.and(State::strange("maintenance", other)),
+        other => life.and(State::unrecognized("maintenance", other)),
     }
 }
 
-fn thing(project: &str, instance: &Value, state: Result<State, Trouble>) -> Result<Thing, Trouble> {
-    let mut thing = compute::thing(Kind::Instance, project, instance, state)?;
-    thing.fact("size", last(text(&instance["machineType"])));
-    thing.known_to_kubernetes_as(&format!(
+fn to_resource(
+    project: &str,
+    instance: &Value,
+    state: Result<State, CallError>,
+) -> Result<CloudResource, CallError> {
+    let mut resource = compute::to_resource(Kind::Instance, project, instance, state)?;
+    resource.add_attribute("size", last_segment(text(&instance["machineType"])));
+    resource.set_provider_id(&format!(
         "gce://{project}/{}/{}",
-        compute::place(instance).1,
-        thing.name
+        compute::location(instance).1,
+        resource.name
     ));
-    thing.depends_on = items(&instance["disks"])
+    resource.depends_on = items(&instance["disks"])
         .iter()
-        .filter_map(|disk| compute::linked(Kind::Volume, text(&disk["source"])))
+        .filter_map(|disk| compute::id_from_link(Kind::Volume, text(&disk["source"])))
         .collect();
     let runs = text(&instance["status"]) == "RUNNING";
-    thing.meter = runs.then(|| Meter {
+    resource.metric_target = runs.then(|| MetricTarget {
         class: "instance",
         handle: text(&instance["id"]).to_owned(),
         has_peak: true,
-        ..Meter::default()
+        ..MetricTarget::default()
     });
-    thing.usage = if runs { Usage::Used } else { Usage::Stopped };
-    thing.tags = Some(tags(&instance["labels"]));
-    Ok(thing)
+    resource.usage = if runs { Usage::Used } else { Usage::Stopped };
+    resource.tags = Some(tags(&instance["labels"]));
+    Ok(resource)
 }
 
 #[cfg(test)]
 mod tests {
-    use cloud::testing::assert_rows;
+    use cloud::testing::assert_states;
     use model::HealthStatus::{Critical, Healthy, Maintenance, Unknown, Warning};
     use serde_json::json;
 
@@ -120,7 +134,7 @@ mod tests {
     use crate::testing::{ZONE, aggregated, listed};
 
     #[tokio::test]
-    async fn each_row_of_an_instance_has_its_health() {
+    async fn instance_statuses_map_to_health() {
         let rows = [
             ("RUNNING", "", "", Healthy, "running"),
             ("RUNNING", "compute.instances.hostError", "", Healthy, "running"),
@@ -150,27 +164,29 @@ mod tests {
             &[aggregated("instances", &instances), aggregated("operations", &operations)],
         )
         .await;
-        assert_rows(&listing.things, rows.map(|(.., status, reason)| (status, reason)));
-        let first = &listing.things[0];
+        assert_states(&listing.resources, rows.map(|(.., status, reason)| (status, reason)));
+        let first = &listing.resources[0];
         assert_eq!(
             (first.id.as_str(), first.region.as_deref()),
             ("instance:shop:europe-west1-b:web-0", Some("europe-west1"))
         );
         assert_eq!(first.depends_on, [Kind::Volume.id("shop", "europe-west1-b:boot")]);
         assert!(
-            first.facts.contains(&("provider_id", "gce://shop/europe-west1-b/web-0".to_owned()))
+            first
+                .attributes
+                .contains(&("provider_id", "gce://shop/europe-west1-b/web-0".to_owned()))
         );
     }
 
     #[tokio::test]
-    async fn a_zone_out_of_reach_is_a_gap_and_a_stop_without_its_cause_is_not_known() {
+    async fn unreachable_zone_gives_partial_listing_and_unexplained_stop_is_unknown() {
         let (path, mut page) = aggregated(
             "instances",
             &[json!({"id": "1", "name": "web", "zone": ZONE, "status": "TERMINATED"})],
         );
         page["unreachables"] = json!(["zones/us-east1-c"]);
         let listing = listed("instances", &[(path, page)]).await;
-        assert!(listing.gap.unwrap().to_string().ends_with("us-east1-c as unreachable"));
-        assert_rows(&listing.things, [(Unknown, "notFound")]);
+        assert!(listing.partial_error.unwrap().to_string().ends_with("us-east1-c as unreachable"));
+        assert_states(&listing.resources, [(Unknown, "notFound")]);
     }
 }

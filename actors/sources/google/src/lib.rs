@@ -17,7 +17,7 @@ mod testing;
 
 use std::sync::Arc;
 
-use kit::{CheckKind, Declared, Probe, Prober, Shared};
+use kit::{CheckContext, CheckKind, Probe, Prober, Shared};
 
 use cloud::{Http, json::endpoint};
 
@@ -36,9 +36,13 @@ impl Prober for Sources {
         Self
     }
 
-    fn probe(&self, check: Declaration, declared: Declared<'_>) -> Result<Arc<dyn Probe>, String> {
-        let settings = check.common.settings("google", &declared.spec.name)?;
-        let http = Http::new(settings.patience())?;
+    fn probe(
+        &self,
+        check: Declaration,
+        check_context: CheckContext<'_>,
+    ) -> Result<Arc<dyn Probe>, String> {
+        let settings = check.common.settings("google", &check_context.spec.name)?;
+        let http = Http::new(settings.request_timeout())?;
         let clock = http.clock.clone();
         let session = Session::new(http, endpoint("GOOGLE_ENDPOINT_URL")?, check.credentials_file);
         let google = Google {

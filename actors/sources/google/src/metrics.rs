@@ -3,13 +3,13 @@
 use std::collections::HashMap;
 
 use cloud::{
-    Asked, Caller, Gauge, Points, Quote, Series, Service, Trouble,
+    CallError, Caller, CostEstimate, MetricMapping, MetricQuery, Points, Series, Service,
     json::{items, number, text},
     names,
 };
 use serde_json::Value;
 
-use crate::session::{Api, Session, taken};
+use crate::session::{Api, Session, take_array};
 
 const MONITORING: Api = Api {
     service: Service { name: "monitoring", per_second: 10.0, is_shared: false },
@@ -22,15 +22,15 @@ const DATABASES: &[&str] = &["database", "postgres"];
 const MEMORY: &str = "agent.googleapis.com/memory/percent_used";
 const PERCENT: fn(f64, Option<f64>) -> Option<f64> = |share, _| Some(share * 100.0);
 
-pub(crate) const GAUGES: &[Gauge] = &[
-    Gauge::new(
+pub(crate) const METRIC_MAPPINGS: &[MetricMapping] = &[
+    MetricMapping::new(
         INSTANCE,
         names::CPU,
         &[Series::mean("compute.googleapis.com/instance/cpu/utilization")],
     )
-    .by(PERCENT),
-    Gauge::new(INSTANCE, names::MEMORY, &[Series::mean(MEMORY)]),
-    Gauge::new(
+    .converted(PERCENT),
+    MetricMapping::new(INSTANCE, names::MEMORY, &[Series::mean(MEMORY)]),
+    MetricMapping::new(
         INSTANCE,
         names::NETWORK,
         &[
@@ -38,7 +38,7 @@ pub(crate) const GAUGES: &[Gauge] = &[
             Series::sum("compute.googleapis.com/instance/network/sent_bytes_count"),
         ],
     ),
-    Gauge::new(
+    MetricMapping::new(
         INSTANCE,
         names::DISK_IO,
         &[
@@ -46,29 +46,29 @@ pub(crate) const GAUGES: &[Gauge] = &[
             Series::sum("compute.googleapis.com/instance/disk/write_bytes_count"),
         ],
     ),
-    Gauge::new(
+    MetricMapping::new(
         DATABASES,
         names::CPU,
         &[Series::mean("cloudsql.googleapis.com/database/cpu/utilization")],
     )
-    .by(PERCENT),
-    Gauge::new(
+    .converted(PERCENT),
+    MetricMapping::new(
         DATABASES,
         names::DISK,
         &[Series::mean("cloudsql.googleapis.com/database/disk/utilization")],
     )
-    .by(PERCENT),
-    Gauge::new(
+    .converted(PERCENT),
+    MetricMapping::new(
         &["database"],
         names::CONNECTIONS,
         &[Series::mean("cloudsql.googleapis.com/database/network/connections")],
     ),
-    Gauge::new(
+    MetricMapping::new(
         &["postgres"],
         names::CONNECTIONS,
         &[Series::mean("cloudsql.googleapis.com/database/postgresql/num_backends")],
     ),
-    Gauge::new(
+    MetricMapping::new(
         DATABASES,
         names::LAG,
         &[Series::mean("cloudsql.googleapis.com/database/replication/replica_lag")],
@@ -77,31 +77,34 @@ pub(crate) const GAUGES: &[Gauge] = &[
 
 /// Google also returns, and bills, the series of resources that are not monitored.
 #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
-pub(crate) fn quote(asked: &Asked) -> Quote {
-    let series = asked.series.len() as f64;
-    Quote { calls: series, dollars: series * (asked.meters.len() + asked.unwatched) as f64 * PRICE }
+pub(crate) fn estimate_cost(batch: &MetricQuery) -> CostEstimate {
+    let series = batch.series.len() as f64;
+    CostEstimate {
+        calls: series,
+        dollars: series * (batch.meters.len() + batch.unwatched) as f64 * PRICE,
+    }
 }
 
 pub(crate) async fn measure(
     session: &Session,
     caller: &Caller,
-    asked: &Asked,
-) -> Result<Points, Trouble> {
-    let places: HashMap<&str, usize> = asked
+    batch: &MetricQuery,
+) -> Result<Points, CallError> {
+    let indexes: HashMap<&str, usize> = batch
         .meters
         .iter()
         .enumerate()
         .map(|(place, meter)| (meter.handle.as_str(), place))
         .collect();
-    let label = if asked.meters.iter().any(|meter| meter.class == "instance") {
+    let label = if batch.meters.iter().any(|meter| meter.class == "instance") {
         "instance_id"
     } else {
         "database_id"
     };
     let mut points = Points::new();
-    for (place, series) in asked.series.iter().enumerate() {
-        for found in answered(session, caller, asked, *series, label).await? {
-            let Some(meter) = places.get(text(&found["resource"]["labels"][label])) else {
+    for (place, series) in batch.series.iter().enumerate() {
+        for found in list_time_series(session, caller, batch, *series, label).await? {
+            let Some(meter) = indexes.get(text(&found["resource"]["labels"][label])) else {
                 continue;
             };
             let value = |point: &Value| {
@@ -118,49 +121,54 @@ pub(crate) async fn measure(
 }
 
 /// Returns one series per resource, summed over its disks, interfaces or databases.
-async fn answered(
+async fn list_time_series(
     session: &Session,
     caller: &Caller,
-    asked: &Asked,
+    batch: &MetricQuery,
     series: Series,
     label: &str,
-) -> Result<Vec<Value>, Trouble> {
+) -> Result<Vec<Value>, CallError> {
     let used = if series.name == MEMORY { " AND metric.labels.state = \"used\"" } else { "" };
     let query: [(&str, &str); 7] = [
         ("filter", &format!("metric.type = \"{}\"{used}", series.name)),
-        ("interval.startTime", &asked.from.to_string()),
-        ("interval.endTime", &asked.to.to_string()),
-        ("aggregation.alignmentPeriod", &format!("{}s", asked.step.0 / 1_000)),
+        ("interval.startTime", &batch.from.to_string()),
+        ("interval.endTime", &batch.to.to_string()),
+        ("aggregation.alignmentPeriod", &format!("{}s", batch.step.0 / 1_000)),
         ("aggregation.perSeriesAligner", if series.is_sum { "ALIGN_DELTA" } else { "ALIGN_MEAN" }),
         ("aggregation.crossSeriesReducer", "REDUCE_SUM"),
         ("aggregation.groupByFields", &format!("resource.labels.{label}")),
     ];
     let url = MONITORING.url(&[&caller.account, "timeSeries"], &query);
-    session.list(caller, MONITORING, (&url, ""), |page| taken(page, "timeSeries")).await
+    session.list(caller, MONITORING, (&url, ""), |page| take_array(page, "timeSeries")).await
 }
 
 #[cfg(test)]
 mod tests {
-    use cloud::testing::{Answer, asked, caller};
+    use cloud::testing::{MockResponse, caller, metric_query};
     use serde_json::json;
 
     use super::*;
-    use crate::testing::Fake;
+    use crate::testing::MockGoogle;
 
     #[tokio::test]
-    async fn points_go_to_the_instance_that_they_are_of() {
-        let fake = Fake::start(|request| {
+    async fn points_are_assigned_to_their_instance() {
+        let mock_google = MockGoogle::start(|request| {
             let value = if request.query.contains("ALIGN_DELTA") {
                 json!({"int64Value": "600"})
             } else {
                 json!({"doubleValue": 0.25})
             };
             let series = |id| json!({"resource": {"type": "gce_instance", "labels": {"instance_id": id}}, "points": [{"value": value}]});
-            Answer::new(200, json!({"timeSeries": [series("22"), series("not watched")]}))
+            MockResponse::new(200, json!({"timeSeries": [series("22"), series("not watched")]}))
         });
-        let asked = asked("instance", &["11", "22"], &[GAUGES[0].series[0], GAUGES[2].series[0]]);
-        let points =
-            measure(&fake.await.google.session, &caller("shop", "all"), &asked).await.unwrap();
+        let batch = metric_query(
+            "instance",
+            &["11", "22"],
+            &[METRIC_MAPPINGS[0].series[0], METRIC_MAPPINGS[2].series[0]],
+        );
+        let points = measure(&mock_google.await.google.session, &caller("shop", "all"), &batch)
+            .await
+            .unwrap();
         assert_eq!(points, Points::from([((1, 0), vec![0.25]), ((1, 1), vec![600.0])]));
     }
 }

@@ -1,8 +1,8 @@
 //! Projects of a Google Cloud source, and dispatch of listings.
 
 use cloud::{
-    Asked, Caller, Gauge, Kind, Listing, Points, Provider, Quote, Scope, Trouble, cost::Export,
-    declared::Settings, json::last,
+    CallError, Caller, CostEstimate, Kind, Listing, MetricMapping, MetricQuery, Points, Provider,
+    Scope, cost::Export, declared::Settings, json::last_segment,
 };
 use futures_util::future::{BoxFuture, FutureExt, ready};
 
@@ -23,20 +23,20 @@ pub(crate) struct Google {
 impl Google {
     fn scopes_of(&self, project: &str) -> Vec<Scope> {
         let parts = PARTS.into_iter().filter(|kind| self.settings.has_kind(*kind));
-        parts.map(|kind| Scope::new(project, Scope::EVERYWHERE, kind.word())).collect()
+        parts.map(|kind| Scope::new(project, Scope::ALL_REGIONS, kind.config_name())).collect()
     }
 }
 
 impl Provider for Google {
-    fn accounts<'a>(&'a self, _: &'a Caller) -> BoxFuture<'a, Result<Vec<String>, Trouble>> {
+    fn accounts<'a>(&'a self, _: &'a Caller) -> BoxFuture<'a, Result<Vec<String>, CallError>> {
         ready(Ok(self.projects.clone())).boxed()
     }
 
-    fn scopes<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Vec<Scope>, Trouble>> {
+    fn scopes<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Vec<Scope>, CallError>> {
         ready(Ok(self.scopes_of(&caller.account))).boxed()
     }
 
-    fn declares(&self, scope: &Scope) -> bool {
+    fn is_configured(&self, scope: &Scope) -> bool {
         self.projects.contains(&scope.account) && self.scopes_of(&scope.account).contains(scope)
     }
 
@@ -44,8 +44,8 @@ impl Provider for Google {
         &'a self,
         caller: &'a Caller,
         scope: &'a Scope,
-    ) -> BoxFuture<'a, Result<Listing, Trouble>> {
-        match PARTS.into_iter().find(|kind| kind.word() == scope.part) {
+    ) -> BoxFuture<'a, Result<Listing, CallError>> {
+        match PARTS.into_iter().find(|kind| kind.config_name() == scope.part) {
             Some(Kind::Volume) => disks::list(self, caller).boxed(),
             Some(Kind::Balancer) => balancers::list(self, caller).boxed(),
             Some(Kind::Database) => databases::list(self, caller).boxed(),
@@ -54,35 +54,35 @@ impl Provider for Google {
         }
     }
 
-    fn gauges(&self) -> &'static [Gauge] {
-        metrics::GAUGES
+    fn metric_mappings(&self) -> &'static [MetricMapping] {
+        metrics::METRIC_MAPPINGS
     }
 
     /// One call covers all resources of a project.
-    fn batch(&self, _: usize) -> usize {
+    fn batch_size(&self, _: usize) -> usize {
         usize::MAX
     }
 
-    fn quote(&self, asked: &Asked) -> Quote {
-        metrics::quote(asked)
+    fn estimate_cost(&self, query: &MetricQuery) -> CostEstimate {
+        metrics::estimate_cost(query)
     }
 
-    fn measure<'a>(
+    fn query_metrics<'a>(
         &'a self,
         caller: &'a Caller,
-        asked: &'a Asked,
-    ) -> BoxFuture<'a, Result<Points, Trouble>> {
-        metrics::measure(&self.session, caller, asked).boxed()
+        query: &'a MetricQuery,
+    ) -> BoxFuture<'a, Result<Points, CallError>> {
+        metrics::measure(&self.session, caller, query).boxed()
     }
 
-    fn export<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Export, Trouble>> {
+    fn export<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Export, CallError>> {
         bill::read(self, caller).boxed()
     }
 
     /// Exports use the project number, which listings do not have. The numeric id of an instance or disk is sufficient.
     fn billed_as(&self, exported: &str) -> String {
         let is_numbered = exported.starts_with("//compute.googleapis.com/")
-            && last(exported).bytes().all(|c| c.is_ascii_digit());
-        if is_numbered { last(exported) } else { exported }.to_lowercase()
+            && last_segment(exported).bytes().all(|c| c.is_ascii_digit());
+        if is_numbered { last_segment(exported) } else { exported }.to_lowercase()
     }
 }

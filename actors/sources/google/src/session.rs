@@ -6,8 +6,8 @@ use std::{
 };
 
 use cloud::{
-    Caller, Cause, Http, Kept, Pages, Service, Trouble,
-    json::{self, items, redirected, text},
+    CallError, Caller, ErrorClass, Http, Paginator, Service, TokenCache,
+    json::{self, items, text, with_endpoint},
 };
 use google_cloud_auth::credentials::{
     self, CacheableResource, Credentials, external_account, impersonated, service_account,
@@ -17,8 +17,8 @@ use reqwest::{Method, Url, header::HeaderMap};
 use serde_json::Value;
 
 /// The credentials file is reloaded at this interval, in case the key was rotated. The library refreshes tokens itself.
-const LASTING: Duration = Duration::from_secs(3_600);
-const TOKEN: Duration = Duration::from_secs(20);
+const CREDENTIALS_TTL: Duration = Duration::from_secs(3_600);
+const TOKEN_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A Google Cloud API.
 #[derive(Debug, Clone, Copy)]
@@ -33,7 +33,7 @@ pub(crate) struct Session {
     pub(crate) http: Http,
     endpoint: Option<Url>,
     file: Option<PathBuf>,
-    credentials: Kept<Credentials>,
+    credentials: TokenCache<Credentials>,
 }
 
 impl Api {
@@ -50,7 +50,7 @@ impl Api {
 
 impl Session {
     pub(crate) fn new(http: Http, endpoint: Option<Url>, file: Option<PathBuf>) -> Self {
-        Self { http, endpoint, file, credentials: Kept::default() }
+        Self { http, endpoint, file, credentials: TokenCache::default() }
     }
 
     /// Makes a call (POST if there is a body). The response's `kind` must start with `kind`, which may be empty.
@@ -60,27 +60,27 @@ impl Session {
         api: Api,
         (url, kind): (&Url, &str),
         body: Option<&Value>,
-    ) -> Result<Value, Trouble> {
+    ) -> Result<Value, CallError> {
         let attempt = async || {
             let method = if body.is_some() { Method::POST } else { Method::GET };
             let request = self
                 .http
-                .request(method, redirected(url.clone(), self.endpoint.as_ref()))
+                .request(method, with_endpoint(url.clone(), self.endpoint.as_ref()))
                 .headers(self.headers().await?);
             let reply = self
                 .http
                 .send(body.into_iter().fold(request, |request, body| request.json(body)))
                 .await?;
-            let answer = json::body(&self.http, &reply, cause);
-            if answer.as_ref().is_err_and(|trouble| trouble.cause == Cause::Credentials) {
-                self.credentials.forget();
+            let response = json::body(&self.http, &reply, classify);
+            if response.as_ref().is_err_and(|error| error.cause == ErrorClass::Credentials) {
+                self.credentials.invalidate();
             }
             // An empty list has no `items`, so only `kind` distinguishes it from another server's response.
-            answer.and_then(|answer| {
-                if text(&answer["kind"]).starts_with(kind) {
-                    Ok(answer)
+            response.and_then(|response| {
+                if text(&response["kind"]).starts_with(kind) {
+                    Ok(response)
                 } else {
-                    Err(Trouble::garbled("not from Google Cloud"))
+                    Err(CallError::invalid_response("not from Google Cloud"))
                 }
             })
         };
@@ -94,52 +94,63 @@ impl Session {
         api: Api,
         (url, kind): (&Url, &str),
         mut take: impl FnMut(&mut Value) -> Vec<Value>,
-    ) -> Result<Vec<Value>, Trouble> {
-        let (mut pages, mut all) = (Pages::default(), Vec::new());
+    ) -> Result<Vec<Value>, CallError> {
+        let (mut paginator, mut all) = (Paginator::default(), Vec::new());
         loop {
             let mut url = url.clone();
-            if let Some(token) = pages.token() {
+            if let Some(token) = paginator.token() {
                 url.query_pairs_mut().append_pair("pageToken", &token);
             }
             let mut page = self.call(caller, api, (&url, kind), None).await?;
             all.extend(take(&mut page));
-            if !pages.go_on(page["nextPageToken"].as_str(), all.len())? {
+            if !paginator.advance(page["nextPageToken"].as_str(), all.len())? {
                 return Ok(all);
             }
         }
     }
 
-    async fn headers(&self) -> Result<HeaderMap, Trouble> {
-        let credentials =
-            self.credentials.get(async { Ok((load(self.file.as_deref())?, LASTING)) }).await?;
-        let asked =
-            tokio::time::timeout(TOKEN, credentials.headers(hyper::http::Extensions::new())).await;
-        let trouble = match asked {
+    async fn headers(&self) -> Result<HeaderMap, CallError> {
+        let credentials = self
+            .credentials
+            .get(async { Ok((load(self.file.as_deref())?, CREDENTIALS_TTL)) })
+            .await?;
+        let result = tokio::time::timeout(
+            TOKEN_TIMEOUT,
+            credentials.headers(hyper::http::Extensions::new()),
+        )
+        .await;
+        let trouble = match result {
             Ok(Ok(CacheableResource::New { data, .. })) => return Ok(data),
-            Ok(Ok(CacheableResource::NotModified)) => Trouble::new(Cause::Denied, "no token"),
-            Ok(Err(error)) => Trouble::of(Cause::Denied, NONE, &error),
-            Err(_) => Trouble::new(Cause::Denied, format!("{NONE}: the request timed out")),
+            Ok(Ok(CacheableResource::NotModified)) => {
+                CallError::new(ErrorClass::Denied, "no token")
+            }
+            Ok(Err(error)) => CallError::from_error(ErrorClass::Denied, NO_TOKEN, &error),
+            Err(_) => {
+                CallError::new(ErrorClass::Denied, format!("{NO_TOKEN}: the request timed out"))
+            }
         };
         // The library never retries credentials that were rejected.
-        self.credentials.forget();
+        self.credentials.invalidate();
         Err(trouble)
     }
 }
 
-const NONE: &str = "cannot get a token; check `credentials_file` or GOOGLE_APPLICATION_CREDENTIALS";
+const NO_TOKEN: &str =
+    "cannot get a token; check `credentials_file` or GOOGLE_APPLICATION_CREDENTIALS";
 
 /// Moves an array out of a page.
-pub(crate) fn taken(page: &mut Value, key: &str) -> Vec<Value> {
+pub(crate) fn take_array(page: &mut Value, key: &str) -> Vec<Value> {
     page.get_mut(key).and_then(Value::as_array_mut).map(std::mem::take).unwrap_or_default()
 }
 
-fn load(file: Option<&Path>) -> Result<Credentials, Trouble> {
+fn load(file: Option<&Path>) -> Result<Credentials, CallError> {
     let Some(file) = file else {
         return credentials::Builder::default()
             .build()
-            .map_err(|error| Trouble::of(Cause::Denied, NONE, &error));
+            .map_err(|error| CallError::from_error(ErrorClass::Denied, NO_TOKEN, &error));
     };
-    let unusable = |why: &str| Trouble::new(Cause::Denied, format!("{} {why}", file.display()));
+    let unusable =
+        |why: &str| CallError::new(ErrorClass::Denied, format!("{} {why}", file.display()));
     let bytes =
         std::fs::read(file).map_err(|error| unusable(&format!("cannot be read: {error}")))?;
     // The parse error is not quoted, because the file contains a key.
@@ -156,7 +167,7 @@ fn load(file: Option<&Path>) -> Result<Credentials, Trouble> {
 }
 
 /// Classifies an error. Google also uses 403 for rate limiting.
-fn cause(error: &Value, by_status: Cause) -> Cause {
+fn classify(error: &Value, by_status: ErrorClass) -> ErrorClass {
     let mut reasons = items(&error["errors"])
         .iter()
         .chain(items(&error["details"]))
@@ -166,47 +177,53 @@ fn cause(error: &Value, by_status: Cause) -> Cause {
             ["rateLimitExceeded", "userRateLimitExceeded", "RATE_LIMIT_EXCEEDED"].contains(&reason)
         });
     match by_status {
-        Cause::Throttled(_) => by_status,
-        _ if is_throttled => Cause::Throttled(None),
+        ErrorClass::Throttled(_) => by_status,
+        _ if is_throttled => ErrorClass::Throttled(None),
         _ => by_status,
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use cloud::testing::Answer;
+    use cloud::testing::MockResponse;
     use serde_json::json;
 
-    use crate::testing::{Fake, error};
+    use crate::testing::{MockGoogle, error};
 
     #[tokio::test]
-    async fn what_is_no_whole_list_is_an_error_and_never_an_empty_one() {
+    async fn incomplete_response_is_an_error_not_an_empty_list() {
         let cases = [
             (error(403, "rateLimitExceeded"), "compute: throttled (rateLimitExceeded"),
             (error(403, "forbidden"), "permission denied"),
             (error(401, "authError"), "authentication failed"),
             (error(429, "tooMany").with("retry-after", "60"), "throttled"),
             (
-                Answer::new(200, json!({"error": {"code": 503, "message": "later"}})),
+                MockResponse::new(200, json!({"error": {"code": 503, "message": "later"}})),
                 "failed (HTTP 200: later",
             ),
             (
-                Answer::new(200, "{\"kind\": \"compute#diskAggregatedList\", \"items\": {"),
+                MockResponse::new(200, "{\"kind\": \"compute#diskAggregatedList\", \"items\": {"),
                 "invalid response",
             ),
-            (Answer::new(200, "{}"), "not from Google"),
+            (MockResponse::new(200, "{}"), "not from Google"),
             (
-                Answer::new(
+                MockResponse::new(
                     200,
                     json!({"kind": "compute#diskAggregatedList", "nextPageToken": "again"}),
                 ),
                 "does not terminate",
             ),
         ];
-        let tried = cases.map(async |(answer, expected)| {
-            let trouble =
-                Fake::start(move |_| answer.clone()).await.list("volumes").await.unwrap_err();
-            assert!(trouble.to_string().contains(expected), "{trouble} does not contain {expected}");
+        let tried = cases.map(async |(response, expected)| {
+            let trouble = MockGoogle::start(move |_| response.clone())
+                .await
+                .list("volumes")
+                .await
+                .unwrap_err();
+            assert!(
+                trouble.to_string().contains(expected),
+                "{trouble} does not contain {expected}"
+            );
         });
         futures_util::future::join_all(tried).await;
     }

@@ -1,8 +1,8 @@
 //! A mock Google Cloud API and a source that uses it.
 
 use cloud::{
-    Listing, Provider, Scope, Trouble,
-    testing::{Answer, Request, Server, caller, http, settings},
+    CallError, Listing, Provider, Scope,
+    testing::{MockResponse, Request, Server, caller, http, settings},
 };
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
@@ -13,19 +13,21 @@ pub(crate) const ZONE: &str =
     "https://www.googleapis.com/compute/v1/projects/shop/zones/europe-west1-b";
 
 /// A source for the project `shop`, with one mock server for tokens and API calls.
-pub(crate) struct Fake {
+pub(crate) struct MockGoogle {
     pub(crate) google: Google,
     _kept: (Server, NamedTempFile),
 }
 
-impl Fake {
-    pub(crate) async fn start(answer: impl Fn(&Request) -> Answer + Send + Sync + 'static) -> Self {
+impl MockGoogle {
+    pub(crate) async fn start(
+        response: impl Fn(&Request) -> MockResponse + Send + Sync + 'static,
+    ) -> Self {
         let server = Server::start(move |request| match request.header("authorization") {
-            _ if request.path == "/token" => Answer::new(
+            _ if request.path == "/token" => MockResponse::new(
                 200,
                 json!({"access_token": "sesame", "token_type": "Bearer", "expires_in": 3_600}),
             ),
-            "Bearer sesame" => answer(request),
+            "Bearer sesame" => response(request),
             _ => error(401, "required"),
         })
         .await;
@@ -42,13 +44,13 @@ impl Fake {
         Self { google, _kept: (server, file) }
     }
 
-    pub(crate) async fn list(&self, part: &str) -> Result<Listing, Trouble> {
+    pub(crate) async fn list(&self, part: &str) -> Result<Listing, CallError> {
         self.google.list(&caller("shop", "all"), &Scope::new("shop", "all", part)).await
     }
 }
 
-pub(crate) fn error(status: u16, reason: &str) -> Answer {
-    Answer::new(
+pub(crate) fn error(status: u16, reason: &str) -> MockResponse {
+    MockResponse::new(
         status,
         json!({"error": {"code": status, "message": "so it is", "errors": [{"domain": "global", "reason": reason}]}}),
     )
@@ -62,11 +64,11 @@ pub(crate) fn aggregated(collection: &str, items: &[Value]) -> (String, Value) {
 }
 
 /// Runs a listing against these responses, which are matched by path suffix.
-pub(crate) async fn listed(part: &str, answers: &[(String, Value)]) -> Listing {
-    let answers = answers.to_vec();
-    let fake = Fake::start(move |request| {
-        let found = answers.iter().find(|(path, _)| request.path.ends_with(path));
-        found.map_or_else(|| error(404, "notFound"), |(_, body)| Answer::new(200, body))
+pub(crate) async fn listed(part: &str, responses: &[(String, Value)]) -> Listing {
+    let responses = responses.to_vec();
+    let mock_google = MockGoogle::start(move |request| {
+        let found = responses.iter().find(|(path, _)| request.path.ends_with(path));
+        found.map_or_else(|| error(404, "notFound"), |(_, body)| MockResponse::new(200, body))
     });
-    fake.await.list(part).await.unwrap()
+    mock_google.await.list(part).await.unwrap()
 }

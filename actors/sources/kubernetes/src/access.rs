@@ -14,19 +14,19 @@ use tokio::{
 };
 use url::Url;
 
-use crate::{reasons::cause, session::Session};
+use crate::{api_error::cause, session::Session};
 
-const CONNECT: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for reading credentials from files and exec plugins.
-const READ: Duration = Duration::from_secs(10);
+const CREDENTIALS_TIMEOUT: Duration = Duration::from_secs(10);
 /// Environment variable that is set inside a pod.
-const IN_POD: &str = "KUBERNETES_SERVICE_HOST";
+const IN_POD_ENV: &str = "KUBERNETES_SERVICE_HOST";
 
 /// The source of the cluster's address and credentials.
 #[derive(Debug, Clone)]
 pub(crate) enum Access {
     /// The service account inside a pod; otherwise the default kubeconfig, as for `kubectl`.
-    Usual,
+    Inferred,
     /// A kubeconfig file and one of its contexts.
     File { path: Option<PathBuf>, context: Option<String> },
     /// An API server URL.
@@ -40,12 +40,12 @@ pub(crate) enum Access {
 }
 
 /// Loads credentials, one attempt at a time, because files and exec plugins can hang.
-pub(crate) struct Reader {
+pub(crate) struct CredentialsLoader {
     access: Access,
     running: Option<JoinHandle<Result<Session, String>>>,
 }
 
-impl Reader {
+impl CredentialsLoader {
     pub(crate) fn new(access: Access) -> Self {
         Self { access, running: None }
     }
@@ -61,7 +61,7 @@ impl Reader {
             let access = access.clone();
             spawn_blocking(move || access.open())
         });
-        let read = timeout(READ, running).await;
+        let read = timeout(CREDENTIALS_TIMEOUT, running).await;
         let read = read.map_err(|_| "loading the credentials is taking too long; still waiting")?;
         self.running = None;
         read.unwrap_or_else(|crash| Err(format!("loading the credentials failed: {crash}")))
@@ -71,7 +71,7 @@ impl Reader {
 impl Access {
     /// Returns true if this process runs in a pod, and so has a service account.
     pub(crate) fn is_in_pod() -> bool {
-        env::var_os(IN_POD).is_some()
+        env::var_os(IN_POD_ENV).is_some()
     }
 
     fn open(self) -> Result<Session, String> {
@@ -79,7 +79,7 @@ impl Access {
         let (mut config, credentials) = self.config()?;
         // The built-in retry would hide errors for minutes; `watch.rs` retries instead.
         config.default_retry = false;
-        config.connect_timeout = Some(CONNECT);
+        config.connect_timeout = Some(CONNECT_TIMEOUT);
         read_token(&mut config.auth_info)?;
         if let Some(exec) = &mut config.auth_info.exec {
             exec.interactive_mode = Some(ExecInteractiveMode::Never);
@@ -87,27 +87,29 @@ impl Access {
         let server = config.cluster_url.to_string().trim_end_matches('/').to_owned();
         let address = address(&config);
         // An entry of `secrets:` may be sent only to its allowed origins, so not to kubelets.
-        let kubelets = if is_secret { None } else { kubelets(&config) };
+        let kubelets = if is_secret { None } else { kubelet_config(&config) };
         let exec = config.auth_info.exec.clone();
-        let certificate = if exec.is_some() { None } else { certificate(&config) };
-        let client = Client::try_from(config).map_err(|error| of_client(&error, exec.as_ref()))?;
-        let ends = client.valid_until().map(|end| WallTime(end.as_millisecond()));
-        Ok(Session { client, server, address, kubelets, credentials, ends, certificate })
+        let certificate = if exec.is_some() { None } else { client_certificate_expiry(&config) };
+        let client = Client::try_from(config)
+            .map_err(|error| describe_client_error(&error, exec.as_ref()))?;
+        let expires_at = client.valid_until().map(|end| WallTime(end.as_millisecond()));
+        Ok(Session { client, server, address, kubelets, credentials, expires_at, certificate })
     }
 
     /// Returns the client configuration and a description of its credentials for messages.
     fn config(self) -> Result<(Config, String), String> {
         match self {
-            Self::Usual if Self::is_in_pod() => {
+            Self::Inferred if Self::is_in_pod() => {
                 let config = Config::incluster().map_err(|error| {
                     format!("this pod has no service account token ({error}); set `automountServiceAccountToken`")
                 })?;
                 Ok((config, "the pod's service account token".to_owned()))
             }
-            Self::Usual => of_file(None, None),
-            Self::File { path, context } => of_file(path, context),
+            Self::Inferred => from_kubeconfig(None, None),
+            Self::File { path, context } => from_kubeconfig(path, context),
             Self::Server { url, token, authority } => {
-                let url = url.parse().map_err(|error| format!("`server` is not a valid URL: {error}"))?;
+                let url =
+                    url.parse().map_err(|error| format!("`server` is not a valid URL: {error}"))?;
                 let mut config = Config::new(url);
                 config.auth_info.token_file = token.map(|path| path.display().to_string());
                 config.root_cert = authority.as_deref().map(certificates).transpose()?;
@@ -118,12 +120,19 @@ impl Access {
 }
 
 /// Reads a kubeconfig and selects a context.
-fn of_file(path: Option<PathBuf>, context: Option<String>) -> Result<(Config, String), String> {
+fn from_kubeconfig(
+    path: Option<PathBuf>,
+    context: Option<String>,
+) -> Result<(Config, String), String> {
     let read = path.map_or_else(Kubeconfig::read, Kubeconfig::read_from);
-    let mut file = read.map_err(|error| of_kubeconfig(&error))?;
+    let mut file = read.map_err(|error| describe_kubeconfig_error(&error))?;
     let names = file.contexts.iter().map(|context| context.name.as_str());
     let names = names.collect::<Vec<_>>().join(", ");
-    let has = if names.is_empty() { "it has no contexts".to_owned() } else { format!("available: {names}") };
+    let has = if names.is_empty() {
+        "it has no contexts".to_owned()
+    } else {
+        format!("available: {names}")
+    };
     let Some(name) = context.or(file.current_context) else {
         return Err(format!("the kubeconfig has no current context; set `context` ({has})"));
     };
@@ -132,20 +141,20 @@ fn of_file(path: Option<PathBuf>, context: Option<String>) -> Result<(Config, St
     }
     let credentials = format!("the credentials of context {name:?}");
     file.current_context = Some(name);
-    Ok((Config::try_from(file).map_err(|error| of_kubeconfig(&error))?, credentials))
+    Ok((Config::try_from(file).map_err(|error| describe_kubeconfig_error(&error))?, credentials))
 }
 
 /// Trims the token: kube sends a token file verbatim, including a trailing newline. A trimmed file is read again only
 /// after the token is rejected.
 fn read_token(info: &mut AuthInfo) -> Result<(), String> {
     let Some(path) = &info.token_file else { return Ok(()) };
-    let held = fs::read_to_string(path)
+    let contents = fs::read_to_string(path)
         .map_err(|error| format!("the token file {path} cannot be read: {error}"))?;
-    let token = held.trim();
+    let token = contents.trim();
     if token.is_empty() {
         return Err(format!("the token file {path} is empty"));
     }
-    if token.len() != held.len() {
+    if token.len() != contents.len() {
         (info.token, info.token_file) = (Some(token.to_owned().into()), None);
     }
     Ok(())
@@ -165,7 +174,7 @@ fn address(config: &Config) -> Option<String> {
 
 /// Returns the configuration for calling kubelets with the same credentials, if possible. Kubelets must present a
 /// certificate from the cluster CA, even if verification is disabled for the API server.
-fn kubelets(config: &Config) -> Option<Config> {
+fn kubelet_config(config: &Config) -> Option<Config> {
     let info = &config.auth_info;
     // An exec plugin would have to run for each kubelet, and kubelets do not support impersonation.
     let is_plain =
@@ -179,7 +188,7 @@ fn kubelets(config: &Config) -> Option<Config> {
 }
 
 /// Returns the expiry time of the kubeconfig's client certificate.
-fn certificate(config: &Config) -> Option<WallTime> {
+fn client_certificate_expiry(config: &Config) -> Option<WallTime> {
     let resolver = config.rustls_client_config().ok()?.client_auth_cert_resolver;
     let shown = resolver.resolve(&[], &[])?;
     let (_, read) = x509_parser::parse_x509_certificate(shown.cert.first()?).ok()?;
@@ -187,7 +196,7 @@ fn certificate(config: &Config) -> Option<WallTime> {
 }
 
 /// Describes a kubeconfig error without leaking secrets: the parser's own message would quote whole lines.
-fn of_kubeconfig(error: &KubeconfigError) -> String {
+fn describe_kubeconfig_error(error: &KubeconfigError) -> String {
     match error {
         KubeconfigError::ReadConfig(why, path) if why.kind() == io::ErrorKind::NotFound => {
             format!("there is no kubeconfig at {}; set `kubeconfig_file`", path.display())
@@ -200,14 +209,16 @@ fn of_kubeconfig(error: &KubeconfigError) -> String {
             None => "the kubeconfig is malformed".to_owned(),
         },
         KubeconfigError::LoadClusterOfContext(name) => {
-            format!("the kubeconfig does not define the cluster {name:?} that its context refers to")
+            format!(
+                "the kubeconfig does not define the cluster {name:?} that its context refers to"
+            )
         }
         other => format!("the kubeconfig is invalid: {other}"),
     }
 }
 
 /// Describes an error from building the client.
-fn of_client(error: &kube::Error, exec: Option<&ExecConfig>) -> String {
+fn describe_client_error(error: &kube::Error, exec: Option<&ExecConfig>) -> String {
     let program = exec.and_then(|exec| exec.command.as_deref()).unwrap_or_default();
     match cause::<AuthError>(error) {
         Some(AuthError::AuthExecStart(why)) if why.kind() == io::ErrorKind::NotFound => {
@@ -218,12 +229,9 @@ fn of_client(error: &kube::Error, exec: Option<&ExecConfig>) -> String {
         }
         Some(AuthError::AuthExecRun { cmd, out }) => {
             // The plugin's stdout may contain credentials, so quote only stderr.
-            let said = String::from_utf8_lossy(&out.stderr);
-            let last = said.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default();
-            format!(
-                "the kubeconfig's exec plugin {cmd:?} failed ({}): {last}",
-                out.status
-            )
+            let message = String::from_utf8_lossy(&out.stderr);
+            let last = message.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default();
+            format!("the kubeconfig's exec plugin {cmd:?} failed ({}): {last}", out.status)
         }
         Some(AuthError::AuthExecParse(_)) => {
             format!(
@@ -254,52 +262,58 @@ mod tests {
         });
         fs::write(&path, file.to_string()).expect("the file can be written");
         let context = context.map(str::to_owned);
-        Reader::new(Access::File { path: Some(path), context }).read().await
+        CredentialsLoader::new(Access::File { path: Some(path), context }).read().await
     }
 
-    async fn refusal(user: Value, context: Option<&str>) -> String {
+    async fn load_error(user: Value, context: Option<&str>) -> String {
         read(user, context).await.err().expect("loading fails")
     }
 
     #[tokio::test]
-    async fn a_kubeconfig_that_lacks_something_says_what_there_is() {
+    async fn kubeconfig_errors_list_the_available_contexts() {
         for (context, expected) in [
             (None, "the kubeconfig has no current context; set `context` (available: prod, test)"),
             (Some("dev"), "the kubeconfig has no context \"dev\" (available: prod, test)"),
-            (Some("test"), "the kubeconfig does not define the cluster \"gone\" that its context refers to"),
+            (
+                Some("test"),
+                "the kubeconfig does not define the cluster \"gone\" that its context refers to",
+            ),
         ] {
-            assert_eq!(refusal(json!({}), context).await, expected);
+            assert_eq!(load_error(json!({}), context).await, expected);
         }
         let path = PathBuf::from("/nowhere/config");
-        let none = Reader::new(Access::File { path: Some(path), context: None }).read().await;
+        let none =
+            CredentialsLoader::new(Access::File { path: Some(path), context: None }).read().await;
         let expected = "there is no kubeconfig at /nowhere/config; set `kubeconfig_file`";
         assert_eq!(none.err().as_deref(), Some(expected));
     }
 
     #[tokio::test]
-    async fn a_program_that_gives_no_credentials_is_named() {
+    async fn failing_exec_plugin_is_named() {
         let version = "client.authentication.k8s.io/v1";
         let absent = json!({"exec": {"apiVersion": version, "command": "no-such-login", "installHint": "Get it."}});
-        let said = refusal(absent, Some("prod")).await;
+        let message = load_error(absent, Some("prod")).await;
         assert!(
-            said.ends_with("\"no-such-login\", which is not installed on this node. Get it."),
-            "{said}"
+            message.ends_with("\"no-such-login\", which is not installed on this node. Get it."),
+            "{message}"
         );
         let script = "echo token-1234; echo 'you are logged out' >&2; exit 3";
         let failing =
             json!({"exec": {"apiVersion": version, "command": "sh", "args": ["-c", script]}});
-        let said = refusal(failing, Some("prod")).await;
-        assert!(said.ends_with("(exit status: 3): you are logged out"), "{said}");
-        assert!(!said.contains("1234"), "{said}");
+        let message = load_error(failing, Some("prod")).await;
+        assert!(message.ends_with("(exit status: 3): you are logged out"), "{message}");
+        assert!(!message.contains("1234"), "{message}");
     }
 
     #[tokio::test]
     async fn a_malformed_kubeconfig_is_not_quoted() {
         let directory = tempfile::tempdir().expect("a temporary directory can be created");
         let path = directory.path().join("config");
-        fs::write(&path, "users:\n- user: {token: hunter2, token: [}\n").expect("the file can be written");
+        fs::write(&path, "users:\n- user: {token: hunter2, token: [}\n")
+            .expect("the file can be written");
         let access = Access::File { path: Some(path), context: None };
-        let said = Reader::new(access).read().await.err().expect("the kubeconfig is malformed");
-        assert_eq!(said, "the kubeconfig is malformed in line 2");
+        let message =
+            CredentialsLoader::new(access).read().await.err().expect("the kubeconfig is malformed");
+        assert_eq!(message, "the kubeconfig is malformed in line 2");
     }
 }

@@ -3,14 +3,14 @@
 //! Invariant: an invalid annotation affects only the health of its own object, whose reason names it.
 
 use model::{
-    HealthStatus, Millis, Pairs, ResourceId, WallTime, sighting::Fault, spec::MAX_PARENTS,
+    HealthStatus, Millis, Pairs, ResourceId, WallTime, observation::Fault, spec::MAX_PARENTS,
 };
 
-use crate::{Judgement, times::shown};
+use crate::{Evaluation, times::format_time};
 
 const PREFIX: &str = "bellwether.dev/";
 /// Maximum characters quoted from an invalid value.
-const SHOWN: usize = 60;
+const MAX_QUOTED_CHARS: usize = 60;
 
 /// The overrides in an object's annotations.
 #[derive(Debug, Default)]
@@ -22,7 +22,7 @@ pub(crate) struct Overrides {
     /// `depends-on`: additional dependencies.
     parents: Vec<ResourceId>,
     /// Error messages for invalid annotations.
-    pub(crate) unreadable: Vec<String>,
+    pub(crate) errors: Vec<String>,
 }
 
 impl Overrides {
@@ -32,7 +32,7 @@ impl Overrides {
         for (name, value) in annotations.iter() {
             let Some(name) = name.strip_prefix(PREFIX) else { continue };
             if let Err(why) = overrides.read_one(name, value.trim(), own) {
-                overrides.unreadable.push(format!("annotation {PREFIX}{name}: {why}"));
+                overrides.errors.push(format!("annotation {PREFIX}{name}: {why}"));
             }
         }
         overrides
@@ -43,11 +43,16 @@ impl Overrides {
             "ignore" => {
                 self.ignored = value
                     .parse()
-                    .map_err(|_| format!("{} is neither true nor false", cut(value)))?;
+                    .map_err(|_| format!("{} is neither true nor false", quote(value)))?;
             }
             "maintenance-until" => {
                 let time = WallTime::parse_rfc3339(value);
-                let no_time = || format!("{} is not a valid time; expected a value such as 2027-01-31T18:00:00Z", cut(value));
+                let no_time = || {
+                    format!(
+                        "{} is not a valid time; expected a value such as 2027-01-31T18:00:00Z",
+                        quote(value)
+                    )
+                };
                 self.until = Some(time.ok_or_else(no_time)?);
             }
             "depends-on" => self.parents = parents(value, own)?,
@@ -74,29 +79,31 @@ impl Overrides {
     }
 
     /// Applies the overrides to an evaluation.
-    pub(crate) fn apply(&self, judgement: Judgement, now: WallTime) -> Judgement {
-        let (mut sighting, mut again) = judgement;
-        if !self.unreadable.is_empty() {
+    pub(crate) fn apply(&self, judgement: Evaluation, now: WallTime) -> Evaluation {
+        let (mut observation, mut recheck_after) = judgement;
+        if !self.errors.is_empty() {
             // Inserted first, because the number of faults per resource is limited.
-            let fault = Fault::new("annotations", self.unreadable.join("; ")).warning(Millis(0));
-            sighting.faults.insert(0, fault);
+            let fault = Fault::new("annotations", self.errors.join("; ")).warning(Millis(0));
+            observation.faults.insert(0, fault);
         }
         if let Some(until) = self.until.filter(|until| *until > now) {
             // The faults' timers keep running, so they take effect when maintenance ends.
-            sighting.faults.iter_mut().for_each(|fault| fault.steps.clear());
-            let fault = Fault::new(Fault::ANNOUNCED, format!("maintenance until {}", shown(until)));
-            sighting.faults.insert(0, fault.then(Millis(0), HealthStatus::Maintenance));
+            observation.faults.iter_mut().for_each(|fault| fault.steps.clear());
+            let fault =
+                Fault::new(Fault::ANNOUNCED, format!("maintenance until {}", format_time(until)));
+            observation.faults.insert(0, fault.then(Millis(0), HealthStatus::Maintenance));
             let left = until.since(now).as_duration();
-            again = Some(again.map_or(left, |again| again.min(left)));
+            recheck_after =
+                Some(recheck_after.map_or(left, |recheck_after| recheck_after.min(left)));
         }
-        (sighting, again)
+        (observation, recheck_after)
     }
 }
 
 /// Parses a comma-separated list of resource ids.
 fn parents(value: &str, own: &ResourceId) -> Result<Vec<ResourceId>, String> {
     let ids = value.split(',').map(str::trim).filter(|id| !id.is_empty());
-    let read = |id: &str| id.parse().map_err(|error| format!("{}: {error}", cut(id)));
+    let read = |id: &str| id.parse().map_err(|error| format!("{}: {error}", quote(id)));
     let parents: Vec<ResourceId> = ids.map(read).collect::<Result<_, _>>()?;
     if parents.len() > MAX_PARENTS {
         return Err(format!("a resource has at most {MAX_PARENTS} parents"));
@@ -107,50 +114,50 @@ fn parents(value: &str, own: &ResourceId) -> Result<Vec<ResourceId>, String> {
     Ok(parents)
 }
 
-fn cut(value: &str) -> String {
-    format!("{:?}", value.chars().take(SHOWN).collect::<String>())
+fn quote(value: &str) -> String {
+    format!("{:?}", value.chars().take(MAX_QUOTED_CHARS).collect::<String>())
 }
 
 #[cfg(test)]
 mod tests {
-    use kit::source::{Found, Look, Sight};
+    use kit::source::{DiscoveredResource, FeedState, ResourceLookup};
     use serde_json::{Value, json};
 
     use super::*;
     use crate::{
-        World,
+        ClusterState,
         nodes::Node,
         testing::{ago, now},
         times::{hours, minutes},
     };
 
     /// Evaluates a Node with these annotations that has been unreachable for an hour.
-    fn look(annotations: &Value) -> Look {
+    fn look(annotations: &Value) -> ResourceLookup {
         let ready =
             json!({"type": "Ready", "status": "Unknown", "lastTransitionTime": ago(hours(1))});
         let metadata =
             json!({"name": "n1", "creationTimestamp": ago(hours(9)), "annotations": annotations});
         let node = json!({"metadata": metadata, "status": {"conditions": [ready]}});
-        let mut world = World::new("prod").with::<Node>(&node);
-        world.sights.set("nodes", None, Sight::Sees);
-        world.look_at(&"node:prod:n1".parse().unwrap(), now())
+        let mut cluster_state = ClusterState::new("prod").with::<Node>(&node);
+        cluster_state.watches.set("nodes", None, FeedState::Synced);
+        cluster_state.view_by_id(&"node:prod:n1".parse().unwrap(), now())
     }
 
-    fn found(annotations: &Value) -> Found {
+    fn found(annotations: &Value) -> DiscoveredResource {
         match look(annotations) {
-            Look::There(found) => *found,
+            ResourceLookup::Present(found) => *found,
             other => panic!("{other:?}"),
         }
     }
 
     #[test]
-    fn an_ignored_object_is_no_resource() {
-        assert_eq!(look(&json!({"bellwether.dev/ignore": "true"})), Look::Gone);
+    fn ignored_object_is_not_a_resource() {
+        assert_eq!(look(&json!({"bellwether.dev/ignore": "true"})), ResourceLookup::Gone);
         assert_eq!(look(&json!({"bellwether.dev/ignore": "false"})), look(&json!({})));
     }
 
     #[test]
-    fn maintenance_hides_what_is_wrong_until_it_is_over() {
+    fn maintenance_suppresses_faults_until_it_ends() {
         let until =
             |span| json!({"bellwether.dev/maintenance-until": now().plus(span).to_string()});
         let maintained = found(&until(minutes(30)));
@@ -161,12 +168,12 @@ mod tests {
             (&*faults[1].name, faults[1].lasted, faults[1].steps.len()),
             ("ready", hours(1), 0)
         );
-        assert_eq!(maintained.again, Some(minutes(30).as_duration()));
+        assert_eq!(maintained.recheck_after, Some(minutes(30).as_duration()));
         assert_eq!(found(&until(Millis(0))), found(&json!({})));
     }
 
     #[test]
-    fn people_name_more_parents() {
+    fn depends_on_adds_parents() {
         let ids = "host:rack-1, service:eu:web:db,,host:rack-1";
         let found = found(&json!({"bellwether.dev/depends-on": ids}));
         let parents: Vec<_> = found.spec.depends_on.iter().map(ResourceId::as_str).collect();
@@ -174,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn an_annotation_that_cannot_be_read_is_named() {
+    fn invalid_annotation_is_reported() {
         let plain = found(&json!({}));
         for (name, value, why) in [
             ("ignore", "yes", "\"yes\" is neither true nor false"),

@@ -6,7 +6,7 @@ use chrono::DateTime;
 use model::WallTime;
 
 /// Skew up to this many milliseconds is ignored: `Date` has one-second resolution and responses have latency.
-const VAGUE: i64 = 2_000;
+const SKEW_TOLERANCE_MS: i64 = 2_000;
 
 /// Returns the local time.
 pub(crate) fn now() -> WallTime {
@@ -19,7 +19,7 @@ pub(crate) fn now() -> WallTime {
 pub(crate) fn ahead(date: Option<&str>) -> i64 {
     let date = date.and_then(|date| DateTime::parse_from_rfc2822(date).ok());
     let ahead = date.map_or(0, |date| date.timestamp_millis().saturating_sub(now().0));
-    if ahead.abs() <= VAGUE { 0 } else { ahead }
+    if ahead.abs() <= SKEW_TOLERANCE_MS { 0 } else { ahead }
 }
 
 #[cfg(test)]
@@ -27,7 +27,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_clock_that_is_wrong_for_sure_is_corrected() {
+    fn only_significant_skew_is_corrected() {
         let dated = |ahead: i64| {
             let at = DateTime::from_timestamp_millis(now().0 + ahead).expect("the time is valid");
             at.format("%a, %d %b %Y %H:%M:%S GMT").to_string()

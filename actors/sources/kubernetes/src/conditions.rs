@@ -3,7 +3,7 @@
 use model::{Millis, WallTime};
 use serde::Deserialize;
 
-use crate::times::lasted;
+use crate::times::elapsed_since;
 
 /// The conditions of an object.
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -16,9 +16,9 @@ pub(crate) struct Conditions(Box<[Condition]>);
 pub(crate) struct Condition {
     /// The condition type, such as `Ready`.
     #[serde(rename = "type")]
-    pub(crate) about: Box<str>,
+    pub(crate) condition_type: Box<str>,
     /// The condition status.
-    pub(crate) status: Holds,
+    pub(crate) status: ConditionStatus,
     /// Machine-readable reason.
     pub(crate) reason: Box<str>,
     /// Human-readable message.
@@ -28,7 +28,7 @@ pub(crate) struct Condition {
 
 /// The status of a condition.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
-pub(crate) enum Holds {
+pub(crate) enum ConditionStatus {
     True,
     False,
     /// Unknown, or an unrecognised value.
@@ -44,13 +44,13 @@ impl Conditions {
     }
 
     /// Returns the condition of this type.
-    pub(crate) fn get(&self, about: &str) -> Option<&Condition> {
-        self.0.iter().find(|condition| &*condition.about == about)
+    pub(crate) fn get(&self, condition_type: &str) -> Option<&Condition> {
+        self.0.iter().find(|condition| &*condition.condition_type == condition_type)
     }
 
     /// Returns the condition of this type if its status is True.
-    pub(crate) fn holding(&self, about: &str) -> Option<&Condition> {
-        self.get(about).filter(|condition| condition.status == Holds::True)
+    pub(crate) fn get_true(&self, condition_type: &str) -> Option<&Condition> {
+        self.get(condition_type).filter(|condition| condition.status == ConditionStatus::True)
     }
 }
 
@@ -61,8 +61,8 @@ impl Condition {
     }
 
     /// Returns the time since the last transition.
-    pub(crate) fn lasted(&self, now: WallTime) -> Millis {
-        lasted(self.last_transition_time, now)
+    pub(crate) fn duration(&self, now: WallTime) -> Millis {
+        elapsed_since(self.last_transition_time, now)
     }
 
     /// Returns the message, or the reason if there is none.

@@ -2,11 +2,11 @@
 
 use std::path::PathBuf;
 
-use kit::{Declared, Shared};
+use kit::{CheckContext, Shared};
 use model::{
     decode::text,
-    kind::{Check, Findings, Form, Holds, Key, Metric, Takes},
-    origins::{Place, Reach},
+    kind::{Check, CustomType, FileContent, Key, KeyProblems, Metric, ValueType},
+    origins::{RequestRouting, SecretDestination},
     selector::{MAX_SELECTOR, Selector},
     spec::Origin,
 };
@@ -21,9 +21,9 @@ use crate::{
 };
 
 /// Maximum number of namespaces that are watched individually.
-const MOST_NAMESPACES: usize = 100;
+const MAX_NAMESPACES: usize = 100;
 /// Maximum size of `certificate_authority` in bytes.
-const LONGEST_PEM: usize = 64 * 1024;
+const MAX_PEM_BYTES: usize = 64 * 1024;
 
 /// See [`Check::ABOUT`].
 #[derive(Debug, Clone, Deserialize)]
@@ -42,20 +42,25 @@ pub(crate) struct Declaration {
 
 impl Declaration {
     /// Returns the settings that select what is watched.
-    pub(crate) fn settings(&self, declared: Declared<'_>) -> Result<Settings, String> {
+    pub(crate) fn settings(&self, check_context: CheckContext<'_>) -> Result<Settings, String> {
         let exclude = self.exclude.as_deref().map(str::parse::<Selector>).transpose();
         let exclude = exclude.map_err(|error| format!("`exclude`: {error}"))?;
-        let interval = declared.spec.interval.as_duration();
+        let interval = check_context.spec.interval.as_duration();
         let (namespaces, limits) = (self.namespaces.clone(), self.limits.clone());
         Ok(Settings { namespaces, exclude, interval, limits })
     }
 
     /// Returns how to access the cluster. Fails if the secret may not be sent there.
-    pub(crate) fn access(&self, shared: &Shared, declared: Declared<'_>) -> Result<Access, String> {
+    pub(crate) fn access(
+        &self,
+        shared: &Shared,
+        check_context: CheckContext<'_>,
+    ) -> Result<Access, String> {
         if let Some(url) = self.server.clone() {
             let token = self.token_secret.as_deref();
-            let file =
-                token.map(|name| shared.client.secrets.file(name, declared.origin, &self.places()));
+            let file = token.map(|name| {
+                shared.client.secrets.file(name, check_context.origin, &self.secret_destinations())
+            });
             let token = file.transpose()?.map(PathBuf::from);
             return Ok(Access::Server {
                 url,
@@ -65,8 +70,10 @@ impl Declaration {
         }
         let in_pod = Access::is_in_pod();
         match (&self.kubeconfig_file, &self.context) {
-            (None, None) if in_pod || declared.origin == Origin::Config => Ok(Access::Usual),
-            _ if declared.origin == Origin::Config => Ok(Access::File {
+            (None, None) if in_pod || check_context.origin == Origin::Config => {
+                Ok(Access::Inferred)
+            }
+            _ if check_context.origin == Origin::Config => Ok(Access::File {
                 path: self.kubeconfig_file.clone(),
                 context: self.context.clone(),
             }),
@@ -75,52 +82,54 @@ impl Declaration {
     }
 
     /// The destinations that the token is sent to.
-    fn places(&self) -> Vec<Place> {
+    fn secret_destinations(&self) -> Vec<SecretDestination> {
         let url = self.server.as_deref().and_then(|url| Url::parse(url).ok());
-        url.map(|url| Reach::new(Vec::new(), None, true).places(&url)).unwrap_or_default()
+        url.map(|url| RequestRouting::new(Vec::new(), None, true).destinations(&url))
+            .unwrap_or_default()
     }
 }
 
 impl Check for Declaration {
     const NAME: &'static str = "kubernetes";
-    const ABOUT: &'static str = "Discovers the objects of a Kubernetes cluster and reports their health.";
+    const ABOUT: &'static str =
+        "Discovers the objects of a Kubernetes cluster and reports their health.";
     const KEYS: &'static [Key] = &[
         Key::new(
             "kubeconfig_file",
-            Takes::File(Holds::Anything),
+            ValueType::File(FileContent::Anything),
             "Path of a kubeconfig. Default: the service account inside a pod, otherwise the kubeconfig that \
              kubectl uses.",
         ),
         Key::new(
             "context",
-            Takes::Text(253),
+            ValueType::Text(253),
             "Context in the kubeconfig. Default: its current context.",
         ),
         Key::new(
             "namespaces",
-            Takes::List(MOST_NAMESPACES, &Takes::Text(63)),
+            ValueType::List(MAX_NAMESPACES, &ValueType::Text(63)),
             "Namespaces to watch. Default: all.",
         ),
         Key::new(
             "exclude",
-            Takes::Own(&SELECTOR),
+            ValueType::Custom(&SELECTOR),
             "Label selector for objects to ignore, such as \"app=ci\".",
         ),
         Key::new(
             "limits",
-            Takes::List(limits::MOST, &LIMIT),
+            ValueType::List(limits::MAX_LIMITS, &LIMIT),
             "Overrides for the durations and thresholds of health rules. If several set the same value, the \
              first wins.",
         ),
-        Key::new("server", Takes::Url, "URL of the API server, instead of a kubeconfig."),
+        Key::new("server", ValueType::Url, "URL of the API server, instead of a kubeconfig."),
         Key::new(
             "token_secret",
-            Takes::Secret,
+            ValueType::Secret,
             "Entry in `secrets:` with the bearer token for `server`.",
         ),
         Key::new(
             "certificate_authority",
-            Takes::Body(LONGEST_PEM),
+            ValueType::Body(MAX_PEM_BYTES),
             "CA certificates (PEM) used to verify `server`, instead of the system's.",
         ),
     ];
@@ -131,8 +140,8 @@ impl Check for Declaration {
     ]);
     const IS_SOURCE: bool = true;
 
-    fn refuse(document: &Map<String, Value>, found: &mut Findings) {
-        document.get("limits").into_iter().for_each(|limits| limits::refuse(limits, found));
+    fn validate(document: &Map<String, Value>, found: &mut KeyProblems) {
+        document.get("limits").into_iter().for_each(|limits| limits::validate(limits, found));
         let has = |key: &str| document.contains_key(key);
         for key in ["kubeconfig_file", "context"] {
             if has("server") && has(key) {
@@ -146,18 +155,18 @@ impl Check for Declaration {
         }
     }
 
-    fn sends(&self) -> Vec<(String, Place)> {
-        let places = self.places().into_iter();
+    fn secrets_used(&self) -> Vec<(String, SecretDestination)> {
+        let places = self.secret_destinations().into_iter();
         places.filter_map(|place| Some((self.token_secret.clone()?, place))).collect()
     }
 
-    fn reaches_as(&self, former: &Self) -> bool {
-        self.places() == former.places()
+    fn has_same_destinations(&self, previous: &Self) -> bool {
+        self.secret_destinations() == previous.secret_destinations()
     }
 }
 
 /// A label selector.
-pub(crate) const SELECTOR: Form = Form {
+pub(crate) const SELECTOR: CustomType = CustomType {
     read: |value| {
         let written = text(MAX_SELECTOR)(value)?;
         let selector: Selector = written.parse().map_err(|error| format!("{error}"))?;

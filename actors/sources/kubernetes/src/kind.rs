@@ -4,12 +4,13 @@ use std::{fmt, time::Duration};
 
 use model::{
     Labels, Millis, ResourceType, WallTime,
-    sighting::{Fault, Sighting},
+    observation::{Fault, SourceObservation},
 };
 use serde::de::DeserializeOwned;
 
 use crate::{
-    Name, Object, World, checked::Address, cluster::Counted, selection::Pods, usage::Amount,
+    ClusterState, Name, Object, annotated_checks::Address, cluster::Counted,
+    selection::PodTemplate, usage::Amount,
 };
 
 /// A Kubernetes object kind: its API resource, the fields that are used, and its health rules.
@@ -20,36 +21,36 @@ pub(crate) trait Kind:
     DeserializeOwned + Clone + fmt::Debug + Send + Sync + 'static
 {
     /// The API resource of this kind.
-    const SERVED: Served;
+    const API_RESOURCE: ApiResource;
     /// Prefix of its resource ids, such as `pod`.
     const PREFIX: &'static str;
     /// Its resource type; `None` for a kind that is watched only to evaluate other kinds.
     const TYPE: Option<ResourceType>;
     /// Feeds (plural resource names) needed to evaluate this kind. While one is unavailable, so is this kind.
-    const NEEDS: &'static [&'static str] = &[];
+    const REQUIRED_FEEDS: &'static [&'static str] = &[];
 
     /// True if `metrics.k8s.io` reports CPU and memory usage for this kind.
-    const IS_MEASURED: bool = false;
+    const HAS_USAGE_METRICS: bool = false;
 
     /// Returns the CPU and memory limits of an object, where it has any.
-    fn room(object: &Object<Self>) -> Amount {
+    fn capacity(object: &Object<Self>) -> Amount {
         let _ = object;
         Amount::default()
     }
 
     /// Returns true if this annotation is used and must be retained.
-    fn keeps(annotation: &str) -> bool {
+    fn retains_annotation(annotation: &str) -> bool {
         let _ = annotation;
         false
     }
 
     /// Drops unused data that cannot be omitted from the type.
-    fn slim(&mut self) {}
+    fn drop_unused(&mut self) {}
 
     /// Carries history over from the previous version of the object. A new watcher has no history and must still reach
     /// the same health.
-    fn remember(&mut self, former: &Self) {
-        let _ = former;
+    fn carry_over(&mut self, previous: &Self) {
+        let _ = previous;
     }
 
     /// Returns true if the object is a resource of its own, and false if another object reports on it.
@@ -60,33 +61,33 @@ pub(crate) trait Kind:
 
     /// Returns true if the status still describes an earlier `spec`. The previous version is used until the controller
     /// catches up.
-    fn lags(object: &Object<Self>) -> bool {
+    fn is_status_stale(object: &Object<Self>) -> bool {
         let _ = object;
         false
     }
 
     /// Returns the minimum age at which an object becomes a resource. An object that is deleted earlier never does.
-    fn settles(object: &Object<Self>) -> Millis {
+    fn min_age(object: &Object<Self>) -> Millis {
         let _ = object;
         Millis(0)
     }
 
     /// Returns the objects that this one refers to: its node, owner and claims. They need not exist. They are
-    /// re-evaluated whenever it changes, and [`World::referring`] is the reverse lookup.
-    fn refers(object: &Object<Self>) -> Vec<Name> {
+    /// re-evaluated whenever it changes, and [`ClusterState::referring`] is the reverse lookup.
+    fn references(object: &Object<Self>) -> Vec<Name> {
         let _ = object;
         Vec::new()
     }
 
     /// Returns true if this change requires re-evaluating the objects that refer to this one. `None` means before
     /// creation or after deletion.
-    fn stirs(former: Option<&Object<Self>>, now: Option<&Object<Self>>) -> bool {
-        let _ = (former, now);
+    fn affects_referrers(previous: Option<&Object<Self>>, now: Option<&Object<Self>>) -> bool {
+        let _ = (previous, now);
         true
     }
 
-    /// Returns the pods that the object creates, if any, for selector lookups in [`World::selection`].
-    fn makes(object: &Object<Self>) -> Option<Pods<'_>> {
+    /// Returns the pods that the object creates, if any, for selector lookups in [`ClusterState::selection`].
+    fn pod_template(object: &Object<Self>) -> Option<PodTemplate<'_>> {
         let _ = object;
         None
     }
@@ -98,47 +99,50 @@ pub(crate) trait Kind:
     }
 
     /// Returns the object's pod selector. The object is re-evaluated whenever a workload with matching pods changes.
-    fn selects(object: &Object<Self>) -> Option<&Labels> {
+    fn pod_selector(object: &Object<Self>) -> Option<&Labels> {
         let _ = object;
         None
     }
 
     /// Returns the object's dependencies other than the cluster. While one is down, this object does not page.
-    fn parents(object: &Object<Self>, world: &World) -> Vec<Name> {
-        let _ = (object, world);
+    fn parents(object: &Object<Self>, cluster_state: &ClusterState) -> Vec<Name> {
+        let _ = (object, cluster_state);
         Vec::new()
     }
 
     /// Returns the cloud provider's id of the object's instance ([`kit::source::PROVIDER_ID`]).
-    fn machine(object: &Object<Self>) -> Option<String> {
+    fn provider_id(object: &Object<Self>) -> Option<String> {
         let _ = object;
         None
     }
 
     /// Returns the object's region.
-    fn region<'a>(object: &'a Object<Self>, world: &'a World) -> Option<&'a str> {
-        let _ = world;
+    fn region<'a>(object: &'a Object<Self>, cluster_state: &'a ClusterState) -> Option<&'a str> {
+        let _ = cluster_state;
         object.labels.get("topology.kubernetes.io/region").map(|region| &**region)
     }
 
     /// Returns the address for an annotated check, or why there is none.
-    fn address(object: &Object<Self>, world: &World) -> Result<Address, &'static str> {
-        let _ = (object, world);
+    fn address(
+        object: &Object<Self>,
+        cluster_state: &ClusterState,
+    ) -> Result<Address, &'static str> {
+        let _ = (object, cluster_state);
         Err("only supported on Services and Ingresses")
     }
 
     /// Returns the object's own faults, each named after a rule in `limits/keys.rs`. [`Object::faults`] applies the
     /// configured limits to them.
-    fn faults(object: &Object<Self>, world: &World, now: WallTime) -> Faults {
-        let _ = (object, world, now);
+    fn faults(object: &Object<Self>, cluster_state: &ClusterState, now: WallTime) -> Faults {
+        let _ = (object, cluster_state, now);
         Faults::default()
     }
 
     /// Evaluates the object's health at `now`. Messages use absolute times, because a relative time would change, and
     /// be written, on every evaluation.
-    fn judge(object: &Object<Self>, world: &World, now: WallTime) -> Judgement {
-        let _ = (object, world, now);
-        Judgement::default()
+    fn evaluate(object: &Object<Self>, cluster_state: &ClusterState, now: WallTime) -> Evaluation {
+        let _ = (object, cluster_state, now);
+        Evaluation::default()
     }
 }
 
@@ -147,11 +151,11 @@ pub(crate) type Faults = (Vec<Fault>, Option<Duration>);
 
 /// An object's health, and the delay after which it may change through time alone. The steps of its faults need no
 /// re-evaluation.
-pub(crate) type Judgement = (Sighting, Option<Duration>);
+pub(crate) type Evaluation = (SourceObservation, Option<Duration>);
 
 /// Identifies an API resource.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Served {
+pub(crate) struct ApiResource {
     /// The API group; empty for the core group.
     pub(crate) group: &'static str,
     /// The API version.
@@ -164,7 +168,7 @@ pub(crate) struct Served {
     pub(crate) scope: Scope,
 }
 
-impl Served {
+impl ApiResource {
     /// Returns the URL path of the collection, in one namespace or in all.
     pub(crate) fn path(&self, namespace: Option<&str>) -> String {
         let Self { group, version, plural, .. } = self;

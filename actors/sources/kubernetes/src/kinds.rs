@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::BoxFuture;
-use kit::source::Look;
+use kit::source::ResourceLookup;
 use model::WallTime;
 
 use crate::{
-    Kind, Name, Object, World,
+    ClusterState, Kind, Name, Object,
     autoscalers::Autoscaler,
     claims::{Claim, StorageClass},
     ingresses::Ingress,
@@ -16,7 +16,7 @@ use crate::{
     pods::Pod,
     quotas::Quota,
     services::{EndpointSlice, Service},
-    watch::Round,
+    watch::WatchContext,
     workloads::{CronJob, DaemonSet, Deployment, Job, StatefulSet},
 };
 
@@ -24,7 +24,7 @@ use crate::{
 pub(crate) type Table<K> = BTreeMap<Name, Box<Object<K>>>;
 
 /// A kind that is registered in this module.
-pub(crate) trait Listed: Kind {
+pub(crate) trait WatchedKind: Kind {
     #[doc(hidden)]
     fn table(tables: &Tables) -> &Table<Self>;
     #[doc(hidden)]
@@ -37,7 +37,7 @@ macro_rules! kinds {
         #[derive(Debug, Default)]
         pub(crate) struct Tables { $($table: Table<$kind>,)* }
 
-        $(impl Listed for $kind {
+        $(impl WatchedKind for $kind {
             fn table(tables: &Tables) -> &Table<Self> {
                 &tables.$table
             }
@@ -49,44 +49,44 @@ macro_rules! kinds {
 
         /// The plural name of each kind, and true if its objects are resources.
         pub(crate) const FEEDS: &[(&str, bool)] =
-            &[$((<$kind as Kind>::SERVED.plural, <$kind as Kind>::TYPE.is_some()),)*];
+            &[$((<$kind as Kind>::API_RESOURCE.plural, <$kind as Kind>::TYPE.is_some()),)*];
 
-        /// Returns the feeds that a kind requires ([`Kind::NEEDS`]).
+        /// Returns the feeds that a kind requires ([`Kind::REQUIRED_FEEDS`]).
         pub(crate) fn needs(feed: &str) -> &'static [&'static str] {
             match feed {
-                $(feed if feed == <$kind as Kind>::SERVED.plural => <$kind as Kind>::NEEDS,)*
+                $(feed if feed == <$kind as Kind>::API_RESOURCE.plural => <$kind as Kind>::REQUIRED_FEEDS,)*
                 _ => &[],
             }
         }
 
         /// Returns the objects of all kinds that require this feed.
-        pub(crate) fn needing(world: &World, feed: &str) -> Vec<Name> {
+        pub(crate) fn needing(cluster_state: &ClusterState, feed: &str) -> Vec<Name> {
             let mut names = Vec::new();
-            $(if <$kind as Kind>::NEEDS.contains(&feed) {
-                names.extend(world.all::<$kind>().map(|object| object.name.clone()));
+            $(if <$kind as Kind>::REQUIRED_FEEDS.contains(&feed) {
+                names.extend(cluster_state.all::<$kind>().map(|object| object.name.clone()));
             })*
             names
         }
 
         /// Returns the current view of a resource, if its kind is known.
-        pub(crate) fn look(world: &World, name: &Name, now: WallTime) -> Look {
+        pub(crate) fn look(cluster_state: &ClusterState, name: &Name, now: WallTime) -> ResourceLookup {
             match name.prefix() {
-                $(<$kind as Kind>::PREFIX => world.look::<$kind>(name, now),)*
-                _ => Look::Unsure,
+                $(<$kind as Kind>::PREFIX => cluster_state.look::<$kind>(name, now),)*
+                _ => ResourceLookup::Unknown,
             }
         }
 
         /// Returns the endless watch and usage tasks of all kinds.
-        pub(crate) fn watch<'a>(round: &Round<'a>) -> Vec<BoxFuture<'a, ()>> {
+        pub(crate) fn watch<'a>(watch_context: &WatchContext<'a>) -> Vec<BoxFuture<'a, ()>> {
             let mut watches = Vec::new();
-            $(watches.extend(round.watches::<$kind>().into_iter().chain(round.measures::<$kind>()));)*
+            $(watches.extend(watch_context.watches::<$kind>().into_iter().chain(watch_context.measures::<$kind>()));)*
             watches
         }
 
         /// Returns the number of cached objects of a kind, by its plural name.
-        pub(crate) fn count_of(world: &World, feed: &str) -> usize {
+        pub(crate) fn count_of(cluster_state: &ClusterState, feed: &str) -> usize {
             match feed {
-                $(feed if feed == <$kind as Kind>::SERVED.plural => world.count::<$kind>(),)*
+                $(feed if feed == <$kind as Kind>::API_RESOURCE.plural => cluster_state.count::<$kind>(),)*
                 _ => 0,
             }
         }

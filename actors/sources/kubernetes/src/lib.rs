@@ -5,32 +5,32 @@
 //! Invariant: health depends only on the objects and the time, so it is the same on whichever node the source runs.
 
 mod access;
+mod annotated_checks;
 mod annotations;
-mod checked;
+mod api_error;
 mod clock;
 mod cluster;
 mod conditions;
 mod declared;
+mod degraded;
 mod kind;
 mod kinds;
-mod lacks;
 mod limits;
+mod liveness;
 mod name;
 mod object;
 mod probe;
-mod pulse;
-mod reasons;
 mod selection;
 mod session;
-mod sights;
 mod source;
+mod state;
 #[cfg(test)]
 mod testing;
 mod times;
 mod usage;
 mod volumes;
 mod watch;
-mod world;
+mod watch_statuses;
 
 mod autoscalers;
 mod claims;
@@ -47,12 +47,12 @@ use std::sync::Arc;
 
 use kit::{CheckKind, Probe, Prober, Shared};
 
-use self::{declared::Declaration, probe::Overview, source::Cluster};
+use self::{declared::Declaration, probe::SourceProbe, source::Cluster};
 pub(crate) use self::{
-    kind::{Judgement, Kind, Scope, Served},
+    kind::{ApiResource, Evaluation, Kind, Scope},
     name::Name,
     object::Object,
-    world::World,
+    state::ClusterState,
 };
 
 /// The `kubernetes` source kind.
@@ -71,11 +71,12 @@ impl Prober for Kubernetes {
     fn probe(
         &self,
         check: Declaration,
-        declared: kit::Declared<'_>,
+        check_context: kit::CheckContext<'_>,
     ) -> Result<Arc<dyn Probe>, String> {
-        let access = check.access(&self.0, declared)?;
-        let cluster = Cluster::new(&declared.spec.name, access, check.settings(declared)?);
-        cluster.world.write().check_kinds = self.0.kinds;
-        Ok(Arc::new(Overview(Arc::new(cluster))))
+        let access = check.access(&self.0, check_context)?;
+        let cluster =
+            Cluster::new(&check_context.spec.name, access, check.settings(check_context)?);
+        cluster.state.write().check_kinds = self.0.kinds;
+        Ok(Arc::new(SourceProbe(Arc::new(cluster))))
     }
 }

@@ -30,7 +30,7 @@ impl Name {
     }
 
     /// Builds a name from an object reference, whose kind is written like `ReplicaSet`.
-    pub(crate) fn referred(kind: &str, namespace: Option<&str>, name: &str) -> Self {
+    pub(crate) fn from_reference(kind: &str, namespace: Option<&str>, name: &str) -> Self {
         match kind {
             "PersistentVolumeClaim" => Self::new("pvc", namespace, name),
             "HorizontalPodAutoscaler" => Self::new("hpa", namespace, name),
@@ -105,7 +105,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_is_an_id_less_its_cluster() {
+    fn name_is_the_id_without_the_cluster() {
         for (name, id, parts) in [
             (Name::new("node", None, "n1"), "node:prod:eu:n1", (None, "n1")),
             (

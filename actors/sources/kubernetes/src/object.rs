@@ -13,7 +13,7 @@ use serde::{
 use crate::{Kind, Name, usage::Amount};
 
 /// Prefixes of the annotations that are retained for every kind.
-const KEPT: [&str; 2] = ["bellwether.dev/", "kubernetes.io/config.mirror"];
+const RETAINED_ANNOTATIONS: [&str; 2] = ["bellwether.dev/", "kubernetes.io/config.mirror"];
 
 /// A Kubernetes object. Dereferences to its kind-specific fields.
 #[derive(Debug, Clone)]
@@ -27,7 +27,7 @@ pub(crate) struct Object<K> {
     /// The generation, which increases when `spec` changes. A status for an earlier generation is stale.
     pub(crate) generation: i64,
     pub(crate) labels: Labels,
-    /// The annotations that are used ([`Kind::keeps`]).
+    /// The annotations that are used ([`Kind::retains_annotation`]).
     pub(crate) annotations: Pairs<Box<str>>,
     /// The creation timestamp.
     pub(crate) created: Option<WallTime>,
@@ -79,11 +79,13 @@ struct Metadata {
 }
 
 impl<K: Kind> Object<K> {
-    fn new(metadata: Metadata, mut own: K) -> Self {
-        own.slim();
+    fn new(metadata: Metadata, mut without_metadata: K) -> Self {
+        without_metadata.drop_unused();
         let mut annotations = metadata.annotations.unwrap_or_default();
-        annotations
-            .retain(|name, _| KEPT.iter().any(|kept| name.starts_with(kept)) || K::keeps(name));
+        annotations.retain(|name, _| {
+            RETAINED_ANNOTATIONS.iter().any(|kept| name.starts_with(kept))
+                || K::retains_annotation(name)
+        });
         let owners = metadata.owner_references.into_iter().flatten();
         Self {
             name: Name::of::<K>(metadata.namespace.as_deref(), &metadata.name),
@@ -97,51 +99,54 @@ impl<K: Kind> Object<K> {
             finalizers: metadata.finalizers.unwrap_or_default(),
             owner: owners.into_iter().find(|owner| owner.controller),
             usage: Amount::default(),
-            own,
+            own: without_metadata,
         }
     }
 
-    /// Returns this object with the `spec`, `status` and generation of `former`.
-    pub(crate) fn keeping(self, former: &Self) -> Self {
-        Self { generation: former.generation, own: former.own.clone(), ..self }
+    /// Returns this object with the `spec`, `status` and generation of `previous`.
+    pub(crate) fn with_state_of(self, previous: &Self) -> Self {
+        Self { generation: previous.generation, own: previous.own.clone(), ..self }
     }
 
     /// Carries over the kind's history from the previous version.
-    pub(crate) fn remember(&mut self, former: &Self) {
-        self.own.remember(&former.own);
+    pub(crate) fn carry_over(&mut self, previous: &Self) {
+        self.own.carry_over(&previous.own);
     }
 }
 
 impl<'de, K: Kind> Deserialize<'de> for Object<K> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_map(Reading(PhantomData))
+        deserializer.deserialize_map(ObjectVisitor(PhantomData))
     }
 }
 
-struct Reading<K>(PhantomData<K>);
+struct ObjectVisitor<K>(PhantomData<K>);
 
-impl<'de, K: Kind> Visitor<'de> for Reading<K> {
+impl<'de, K: Kind> Visitor<'de> for ObjectVisitor<K> {
     type Value = Object<K>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "an object of the kind {}", K::SERVED.kind)
+        write!(f, "an object of the kind {}", K::API_RESOURCE.kind)
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Object<K>, A::Error> {
         let mut metadata = Metadata::default();
-        let own = K::deserialize(MapAccessDeserializer::new(Own { map, metadata: &mut metadata }))?;
-        Ok(Object::new(metadata, own))
+        let without_metadata = K::deserialize(MapAccessDeserializer::new(WithoutMetadata {
+            map,
+            metadata: &mut metadata,
+        }))?;
+        Ok(Object::new(metadata, without_metadata))
     }
 }
 
 /// Yields the fields of an object except `metadata`, which is stored separately. Unlike `#[serde(flatten)]`, it does
 /// not buffer fields that the kind ignores.
-struct Own<'a, A> {
+struct WithoutMetadata<'a, A> {
     map: A,
     metadata: &'a mut Metadata,
 }
 
-impl<'de, A: MapAccess<'de>> MapAccess<'de> for Own<'_, A> {
+impl<'de, A: MapAccess<'de>> MapAccess<'de> for WithoutMetadata<'_, A> {
     type Error = A::Error;
 
     fn next_key_seed<S: DeserializeSeed<'de>>(
@@ -181,7 +186,7 @@ mod tests {
     use crate::{nodes::Node, testing::object};
 
     #[test]
-    fn an_object_keeps_what_is_looked_at() {
+    fn object_retains_only_used_fields() {
         let node = object::<Node>(&json!({
             "apiVersion": "v1", "kind": "Node", "spec": {"unschedulable": true}, "status": {"images": [{"sizeBytes": 1}]},
             "metadata": {

@@ -4,20 +4,20 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use kit::{
-    Finding, Probe,
-    source::{Sight, Source},
+    Probe, ProbeResult,
+    source::{FeedState, Source},
 };
-use model::{Metrics, Miss, Outcome, outcome::clean};
+use model::{Metrics, Miss, Outcome, outcome::sanitize};
 use tokio::time::Instant;
 
-use crate::{World, kinds, lacks, reasons::Trouble, source::Cluster, times};
+use crate::{ClusterState, api_error::ApiError, degraded, kinds, source::Cluster, times};
 
 /// The probe of a source.
-pub(crate) struct Overview(pub(crate) Arc<Cluster>);
+pub(crate) struct SourceProbe(pub(crate) Arc<Cluster>);
 
-impl Probe for Overview {
-    fn run(&self, _deadline: Instant) -> BoxFuture<'_, Finding> {
-        Box::pin(std::future::ready(find(&self.0)))
+impl Probe for SourceProbe {
+    fn run(&self, _deadline: Instant) -> BoxFuture<'_, ProbeResult> {
+        Box::pin(std::future::ready(check_source(&self.0)))
     }
 
     fn source(&self) -> Option<Arc<dyn Source>> {
@@ -25,44 +25,50 @@ impl Probe for Overview {
     }
 }
 
-fn find(cluster: &Cluster) -> Finding {
-    let world = cluster.world.read();
-    let feeds: Vec<_> = world.sights.all().collect();
-    let seen = feeds.iter().filter(|feed| feed.sight == Sight::Sees).count();
-    let kinds = format!("{seen} of {} kinds", feeds.len());
-    let blind = feeds.iter().find_map(|feed| match &feed.sight {
-        Sight::Blind(reason) => Some(reason),
-        Sight::Opening | Sight::Sees => None,
+fn check_source(cluster: &Cluster) -> ProbeResult {
+    let cluster_state = cluster.state.read();
+    let feeds: Vec<_> = cluster_state.watches.all().collect();
+    let synced = feeds.iter().filter(|feed| feed.state == FeedState::Synced).count();
+    let kinds = format!("{synced} of {} kinds", feeds.len());
+    let first_error = feeds.iter().find_map(|feed| match &feed.state {
+        FeedState::Failed(reason) => Some(reason),
+        FeedState::Syncing | FeedState::Synced => None,
     });
-    let outcome = match (world.silence().filter(|_| world.sights.dark().is_some()), blind) {
-        (Some(silence), _) => dark(&silence.trouble),
-        (None, Some(reason)) if seen == 0 => Outcome::critical(reason),
+    let outcome = match (
+        cluster_state.outage().filter(|_| cluster_state.watches.outage_reason().is_some()),
+        first_error,
+    ) {
+        (Some(outage), _) => disconnected(&outage.error),
+        (None, Some(reason)) if synced == 0 => Outcome::critical(reason),
         (None, Some(reason)) => Outcome::warning(format!("{kinds}: {reason}")),
-        (None, None) if seen < feeds.len() => {
+        (None, None) if synced < feeds.len() => {
             let detail = format!("{kinds} listed so far");
-            return Finding::Missed { reason: Miss::Takeover, detail };
+            return ProbeResult::Missed { reason: Miss::Takeover, detail };
         }
-        (None, None) => lacks::outcome(cluster, &world, kinds),
+        (None, None) => degraded::outcome(cluster, &cluster_state, kinds),
     };
-    Finding::Concluded { outcome: outcome.sanitized(), metrics: metrics(&world, seen) }
+    ProbeResult::Concluded {
+        outcome: outcome.sanitized(),
+        metrics: metrics(&cluster_state, synced),
+    }
 }
 
 /// An unreachable API server makes the cluster resource CRITICAL, so the source only warns. Other errors are the
 /// source's own.
-fn dark(trouble: &Trouble) -> Outcome {
-    match trouble {
-        Trouble::Theirs(reason) => Outcome::warning(format!("cannot watch the cluster: {reason}")),
-        other => Outcome::critical(clean(other.text())),
+fn disconnected(error: &ApiError) -> Outcome {
+    match error {
+        ApiError::Remote(reason) => Outcome::warning(format!("cannot watch the cluster: {reason}")),
+        other => Outcome::critical(sanitize(other.text())),
     }
 }
 
 #[expect(clippy::cast_precision_loss, reason = "counts of objects are far below 2^53")]
-fn metrics(world: &World, seen: usize) -> Metrics {
-    let metrics = Metrics::default().with("kinds_watched", seen as f64);
-    let objects = kinds::FEEDS.iter().map(|(feed, _)| kinds::count_of(world, feed));
+fn metrics(cluster_state: &ClusterState, synced: usize) -> Metrics {
+    let metrics = Metrics::default().with("kinds_watched", synced as f64);
+    let objects = kinds::FEEDS.iter().map(|(feed, _)| kinds::count_of(cluster_state, feed));
     let metrics = metrics.with("objects", objects.sum::<usize>() as f64);
-    match world.heard() {
-        Some(heard) => metrics.with("api_latency_ms", times::millis(heard.latency)),
+    match cluster_state.last_ping() {
+        Some(ping) => metrics.with("api_latency_ms", times::millis(ping.latency)),
         None => metrics,
     }
 }

@@ -10,58 +10,67 @@ use crate::Name;
 
 /// The pods that a workload creates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Pods<'a> {
+pub(crate) struct PodTemplate<'a> {
     /// The labels of the pod template.
     pub(crate) labels: &'a Labels,
     /// Desired number of pods; 0 if scaled to zero.
-    pub(crate) wanted: u32,
+    pub(crate) desired: u32,
 }
 
 /// Label index of workloads and of the objects that select their pods.
 #[derive(Debug, Default)]
-pub(crate) struct Selection {
+pub(crate) struct SelectorIndex {
     /// Workloads and their desired replicas, by pod label.
-    makers: BTreeMap<Name, BTreeMap<Name, u32>>,
+    workloads: BTreeMap<Name, BTreeMap<Name, u32>>,
     /// Selecting objects by label. One label of each selector is enough, since a matching workload has all of them.
     selecting: BTreeMap<Name, BTreeSet<Name>>,
 }
 
-impl Selection {
+impl SelectorIndex {
     /// Updates a workload's pods. If they have changed, returns the objects that may select them.
-    pub(crate) fn make(
+    pub(crate) fn update_workload(
         &mut self,
-        maker: &Name,
-        former: Option<Pods<'_>>,
-        now: Option<Pods<'_>>,
+        workload: &Name,
+        previous: Option<PodTemplate<'_>>,
+        now: Option<PodTemplate<'_>>,
     ) -> BTreeSet<Name> {
-        let mut stirred = BTreeSet::new();
-        if former == now {
-            return stirred;
+        let mut affected = BTreeSet::new();
+        if previous == now {
+            return affected;
         }
-        for label in former.iter().flat_map(|pods| labels(maker, pods.labels)) {
-            stirred.extend(self.selecting.get(&label).into_iter().flatten().cloned());
-            if let Some(makers) = self.makers.get_mut(&label) {
-                makers.remove(maker);
-                if makers.is_empty() {
-                    self.makers.remove(&label);
+        for label in previous.iter().flat_map(|pod_template| labels(workload, pod_template.labels))
+        {
+            affected.extend(self.selecting.get(&label).into_iter().flatten().cloned());
+            if let Some(workloads) = self.workloads.get_mut(&label) {
+                workloads.remove(workload);
+                if workloads.is_empty() {
+                    self.workloads.remove(&label);
                 }
             }
         }
-        if let Some(pods) = now {
-            for label in labels(maker, pods.labels) {
-                stirred.extend(self.selecting.get(&label).into_iter().flatten().cloned());
-                self.makers.entry(label).or_default().insert(maker.clone(), pods.wanted);
+        if let Some(pod_template) = now {
+            for label in labels(workload, pod_template.labels) {
+                affected.extend(self.selecting.get(&label).into_iter().flatten().cloned());
+                self.workloads
+                    .entry(label)
+                    .or_default()
+                    .insert(workload.clone(), pod_template.desired);
             }
         }
-        stirred
+        affected
     }
 
     /// Updates an object's selector.
-    pub(crate) fn select(&mut self, name: &Name, former: Option<&Labels>, now: Option<&Labels>) {
-        if former == now {
+    pub(crate) fn update_selector(
+        &mut self,
+        name: &Name,
+        previous: Option<&Labels>,
+        now: Option<&Labels>,
+    ) {
+        if previous == now {
             return;
         }
-        if let Some(label) = former.and_then(|former| labels(name, former).next())
+        if let Some(label) = previous.and_then(|previous| labels(name, previous).next())
             && let Some(selecting) = self.selecting.get_mut(&label)
         {
             selecting.remove(name);
@@ -75,18 +84,18 @@ impl Selection {
     }
 
     /// Returns the workloads in the namespace of `of` whose pods match the selector, with their desired replicas.
-    pub(crate) fn makers(
+    pub(crate) fn workloads(
         &self,
         of: &Name,
         selector: &Labels,
     ) -> impl Iterator<Item = (&Name, u32)> {
-        let by_label = labels(of, selector).map(|label| self.makers.get(&label));
+        let by_label = labels(of, selector).map(|label| self.workloads.get(&label));
         let by_label: Vec<_> = by_label.collect::<Option<_>>().unwrap_or_default();
-        let fewest = by_label.iter().copied().min_by_key(|makers| makers.len());
-        let makers = fewest.into_iter().flatten();
-        let makers =
-            makers.filter(move |(name, _)| by_label.iter().all(|all| all.contains_key(*name)));
-        makers.map(|(name, wanted)| (name, *wanted))
+        let fewest = by_label.iter().copied().min_by_key(|workloads| workloads.len());
+        let workloads = fewest.into_iter().flatten();
+        let workloads =
+            workloads.filter(move |(name, _)| by_label.iter().all(|all| all.contains_key(*name)));
+        workloads.map(|(name, desired)| (name, *desired))
     }
 }
 
@@ -108,41 +117,48 @@ mod tests {
         Name::new(prefix, Some("web"), name)
     }
 
-    fn makers(selection: &Selection, namespace: &str, selector: &str) -> Vec<String> {
+    fn makers(selector_index: &SelectorIndex, namespace: &str, selector: &str) -> Vec<String> {
         let of = Name::new("service", Some(namespace), "any");
-        selection.makers(&of, &labels(selector)).map(|(name, n)| format!("{name}*{n}")).collect()
+        selector_index
+            .workloads(&of, &labels(selector))
+            .map(|(name, n)| format!("{name}*{n}"))
+            .collect()
     }
 
     #[test]
-    fn whoever_makes_pods_is_found_by_all_labels_of_a_selector() {
+    fn workloads_are_found_by_all_labels_of_a_selector() {
         let (shop, cart) = (labels("app=shop,tier=web"), labels("app=cart,tier=web"));
-        let mut selection = Selection::default();
-        let of = |labels, wanted| Some(Pods { labels, wanted });
-        selection.make(&name("deployment", "shop"), None, of(&shop, 3));
-        selection.make(&name("statefulset", "cart"), None, of(&cart, 1));
-        assert_eq!(makers(&selection, "web", "app=shop,tier=web"), ["deployment:web:shop*3"]);
-        assert_eq!(makers(&selection, "web", "tier=web").len(), 2);
+        let mut selector_index = SelectorIndex::default();
+        let of = |labels, desired| Some(PodTemplate { labels, desired });
+        selector_index.update_workload(&name("deployment", "shop"), None, of(&shop, 3));
+        selector_index.update_workload(&name("statefulset", "cart"), None, of(&cart, 1));
+        assert_eq!(makers(&selector_index, "web", "app=shop,tier=web"), ["deployment:web:shop*3"]);
+        assert_eq!(makers(&selector_index, "web", "tier=web").len(), 2);
         for (namespace, selector) in [("dev", "app=shop"), ("web", "app=shop,tier=db"), ("web", "")]
         {
-            assert_eq!(makers(&selection, namespace, selector), [""; 0], "{namespace} {selector}");
+            assert_eq!(
+                makers(&selector_index, namespace, selector),
+                [""; 0],
+                "{namespace} {selector}"
+            );
         }
-        selection.make(&name("deployment", "shop"), of(&shop, 3), None);
-        assert_eq!(makers(&selection, "web", "app=shop"), [""; 0]);
+        selector_index.update_workload(&name("deployment", "shop"), of(&shop, 3), None);
+        assert_eq!(makers(&selector_index, "web", "app=shop"), [""; 0]);
     }
 
     #[test]
-    fn what_selects_pods_is_looked_at_once_they_are_made_or_scaled() {
+    fn selecting_objects_are_reevaluated_when_a_workload_is_created_or_scaled() {
         let (service, shop) = (name("service", "shop"), name("deployment", "shop"));
         let (selector, made) = (labels("app=shop"), labels("app=shop,tier=web"));
-        let of = |wanted| Some(Pods { labels: &made, wanted });
-        let mut selection = Selection::default();
-        selection.select(&service, None, Some(&selector));
-        let told = BTreeSet::from([service.clone()]);
-        assert_eq!(selection.make(&shop, None, of(3)), told);
-        assert_eq!(selection.make(&shop, of(3), of(3)), BTreeSet::new());
-        assert_eq!(selection.make(&shop, of(3), of(0)), told);
-        assert_eq!(selection.make(&shop, of(0), None), told);
-        selection.select(&service, Some(&selector), None);
-        assert_eq!(selection.make(&shop, None, of(1)), BTreeSet::new());
+        let of = |desired| Some(PodTemplate { labels: &made, desired });
+        let mut selector_index = SelectorIndex::default();
+        selector_index.update_selector(&service, None, Some(&selector));
+        let affected = BTreeSet::from([service.clone()]);
+        assert_eq!(selector_index.update_workload(&shop, None, of(3)), affected);
+        assert_eq!(selector_index.update_workload(&shop, of(3), of(3)), BTreeSet::new());
+        assert_eq!(selector_index.update_workload(&shop, of(3), of(0)), affected);
+        assert_eq!(selector_index.update_workload(&shop, of(0), None), affected);
+        selector_index.update_selector(&service, Some(&selector), None);
+        assert_eq!(selector_index.update_workload(&shop, None, of(1)), BTreeSet::new());
     }
 }

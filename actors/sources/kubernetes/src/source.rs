@@ -3,22 +3,22 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::{BoxFuture, join_all, join4};
-use kit::source::{Feed, Listener, Look, Source};
+use kit::source::{Feed, Listener, ResourceLookup, Source};
 use model::{Labels, ResourceId, selector::Selector};
 use parking_lot::RwLock;
 use tokio::sync::{Semaphore, watch};
 
 use crate::{
-    Name, World,
+    ClusterState, Name,
     access::Access,
-    checked, cluster, events,
-    kinds::{self, Listed},
+    annotated_checks, cluster, events,
+    kinds::{self, WatchedKind},
     limits::Limits,
-    pulse::Pulse,
+    liveness::LivenessMonitor,
     session::Session,
-    sights::Sights,
     volumes,
-    watch::{Round, TURNS},
+    watch::{MAX_CONCURRENT_LISTS, WatchContext},
+    watch_statuses::WatchStatuses,
 };
 
 /// A watched cluster and its cached state.
@@ -26,11 +26,11 @@ pub(crate) struct Cluster {
     pub(crate) name: String,
     pub(crate) settings: Settings,
     pub(crate) access: Access,
-    pub(crate) world: RwLock<World>,
+    pub(crate) state: RwLock<ClusterState>,
     /// The current session; `None` while the API server is unreachable.
     pub(crate) sessions: watch::Sender<Option<Arc<Session>>>,
     /// Divides all intervals and timeouts, to speed up tests.
-    pub(crate) haste: u32,
+    pub(crate) speedup: u32,
 }
 
 /// Selects what is watched.
@@ -53,36 +53,36 @@ impl Settings {
 
 impl Cluster {
     pub(crate) fn new(name: &str, access: Access, settings: Settings) -> Self {
-        let (mut world, (sessions, _)) = (World::new(name), watch::channel(None));
-        world.limits.clone_from(&settings.limits);
-        world.is_inside = matches!(access, Access::Usual) && Access::is_in_pod();
-        let world = RwLock::new(world);
-        Self { name: name.to_owned(), settings, access, world, sessions, haste: 1 }
+        let (mut cluster_state, (sessions, _)) = (ClusterState::new(name), watch::channel(None));
+        cluster_state.limits.clone_from(&settings.limits);
+        cluster_state.is_inside = matches!(access, Access::Inferred) && Access::is_in_pod();
+        let cluster_state = RwLock::new(cluster_state);
+        Self { name: name.to_owned(), settings, access, state: cluster_state, sessions, speedup: 1 }
     }
 
     /// Notifies the listener of objects that may have changed.
-    pub(crate) fn tell<'n>(
+    pub(crate) fn notify<'n>(
         &self,
         listener: &dyn Listener,
         changed: impl IntoIterator<Item = &'n Name>,
     ) {
         let ids: Vec<ResourceId> = {
-            let world = self.world.read();
+            let cluster_state = self.state.read();
             let with_check =
-                |name: &Name| std::iter::once(name.clone()).chain(checked::name_for(name));
-            changed.into_iter().flat_map(with_check).map(|name| world.id(&name)).collect()
+                |name: &Name| std::iter::once(name.clone()).chain(annotated_checks::name_for(name));
+            changed.into_iter().flat_map(with_check).map(|name| cluster_state.id(&name)).collect()
         };
         ids.into_iter().for_each(|id| listener.changed(id));
     }
 
     /// Notifies the listener of all objects of a kind, and of the kinds that require it.
-    pub(crate) fn tell_all<K: Listed>(&self, listener: &dyn Listener) {
-        let world = self.world.read();
-        let needing = kinds::needing(&world, K::SERVED.plural);
-        let own = world.all::<K>().map(|object| object.name.clone());
+    pub(crate) fn notify_all<K: WatchedKind>(&self, listener: &dyn Listener) {
+        let cluster_state = self.state.read();
+        let needing = kinds::needing(&cluster_state, K::API_RESOURCE.plural);
+        let own = cluster_state.all::<K>().map(|object| object.name.clone());
         let names: Vec<Name> = own.chain(needing).collect();
-        drop(world);
-        self.tell(listener, &names);
+        drop(cluster_state);
+        self.notify(listener, &names);
     }
 }
 
@@ -90,25 +90,35 @@ impl Source for Cluster {
     fn watch<'a>(&'a self, listener: &'a dyn Listener) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             // Objects cached by a previous run are retained, but are not synced.
-            self.world.write().sights = Sights::default();
+            self.state.write().watches = WatchStatuses::default();
             self.sessions.send_replace(None);
-            let turns = Semaphore::new(TURNS);
-            let round = Round { cluster: self, listener, turns: &turns };
-            let watches = events::follow(&round).into_iter().chain(kinds::watch(&round));
+            let list_permits = Semaphore::new(MAX_CONCURRENT_LISTS);
+            let watch_context =
+                WatchContext { cluster: self, listener, list_permits: &list_permits };
+            let watches =
+                events::follow(&watch_context).into_iter().chain(kinds::watch(&watch_context));
             let watches = join_all(watches);
-            let pulse = Pulse::new(self, listener).run();
-            join4(pulse, cluster::run(self, listener), volumes::follow(round), watches).await;
+            let liveness_monitor = LivenessMonitor::new(self, listener).run();
+            join4(
+                liveness_monitor,
+                cluster::run(self, listener),
+                volumes::follow(watch_context),
+                watches,
+            )
+            .await;
         })
     }
 
-    fn look(&self, id: &ResourceId) -> Look {
-        let world = self.world.read();
-        world.look_at(id, world.now())
+    fn lookup(&self, id: &ResourceId) -> ResourceLookup {
+        let cluster_state = self.state.read();
+        cluster_state.view_by_id(id, cluster_state.now())
     }
 
     fn feeds(&self) -> Vec<Feed> {
-        let world = self.world.read();
-        std::iter::once(cluster::feed(&world)).chain(world.sights.feeds()).collect()
+        let cluster_state = self.state.read();
+        std::iter::once(cluster::feed(&cluster_state))
+            .chain(cluster_state.watches.feeds())
+            .collect()
     }
 }
 
@@ -124,24 +134,24 @@ mod tests {
     };
 
     #[derive(Default)]
-    struct Told(Mutex<Vec<ResourceId>>);
+    struct Recorder(Mutex<Vec<ResourceId>>);
 
-    impl Listener for Told {
+    impl Listener for Recorder {
         fn changed(&self, id: ResourceId) {
             self.0.lock().push(id);
         }
 
-        fn turned(&self) {}
+        fn feed_changed(&self) {}
     }
 
     #[test]
-    fn what_could_not_be_seen_without_a_kind_is_looked_at_once_that_can_be() {
-        let cluster = Cluster::new("prod", Access::Usual, Settings::default());
+    fn dependent_objects_are_reevaluated_when_a_required_kind_syncs() {
+        let cluster = Cluster::new("prod", Access::Inferred, Settings::default());
         let service = json!({"metadata": {"name": "shop", "namespace": "web"}});
-        cluster.world.write().put(object::<Service>(&service));
-        let told = Told::default();
-        cluster.tell_all::<EndpointSlice>(&told);
+        cluster.state.write().put(object::<Service>(&service));
+        let recorder = Recorder::default();
+        cluster.notify_all::<EndpointSlice>(&recorder);
         let ids = ["service:prod:web:shop", "service-check:prod:web:shop"];
-        assert_eq!(told.0.into_inner(), ids.map(|id| id.parse::<ResourceId>().unwrap()));
+        assert_eq!(recorder.0.into_inner(), ids.map(|id| id.parse::<ResourceId>().unwrap()));
     }
 }

@@ -9,14 +9,14 @@ use model::{
     Millis, WallTime,
     decode::Problems,
     kind::{Check, Context, document},
-    sighting::Fault,
+    observation::Fault,
     spec::Origin,
 };
 use serde_json::{Value, json};
 
 use crate::{
-    Judgement, Name, Object, World, declared::Declaration, events::Event, kinds::Listed,
-    limits::Limits,
+    ClusterState, Evaluation, Name, Object, declared::Declaration, events::Event,
+    kinds::WatchedKind, limits::Limits,
 };
 
 /// The fixed current time in tests.
@@ -32,9 +32,9 @@ pub(crate) fn ago(span: Millis) -> String {
 }
 
 /// Parses an object in the API server's format.
-pub(crate) fn object<K: Listed>(sent: &Value) -> Object<K> {
-    let read = serde_json::from_value(sent.clone());
-    read.unwrap_or_else(|error| panic!("{sent}: {error}"))
+pub(crate) fn object<K: WatchedKind>(manifest: &Value) -> Object<K> {
+    let read = serde_json::from_value(manifest.clone());
+    read.unwrap_or_else(|error| panic!("{manifest}: {error}"))
 }
 
 /// Adds metadata with this name to top-level fields such as `spec` and `status`.
@@ -44,29 +44,29 @@ pub(crate) fn named(namespace: Option<&str>, name: &str, mut own: Value) -> Valu
     own
 }
 
-impl World {
+impl ClusterState {
     /// Adds an object.
-    pub(crate) fn with<K: Listed>(mut self, sent: &Value) -> Self {
-        self.put(object::<K>(sent));
+    pub(crate) fn with<K: WatchedKind>(mut self, manifest: &Value) -> Self {
+        self.put(object::<K>(manifest));
         self
     }
 
     /// Adds an Event about an object.
-    pub(crate) fn saying(mut self, kind: &str, of: &Name, reason: &str, message: &str) -> Self {
+    pub(crate) fn with_event(mut self, kind: &str, of: &Name, reason: &str, message: &str) -> Self {
         let event = json!({
             "type": "Warning", "count": 1,
             "involvedObject": {"kind": kind, "namespace": of.namespace(), "name": of.short()},
             "reason": reason, "message": message, "firstTimestamp": NOW, "lastTimestamp": NOW,
         });
         let event: Event = serde_json::from_value(event).expect("the Event is valid");
-        self.explanations.take(&event, now());
+        self.explanations.record(&event, now());
         self
     }
 
     /// Evaluates an object at [`now`].
-    pub(crate) fn judged<K: Listed>(&self, name: &Name) -> Judgement {
+    pub(crate) fn evaluated<K: WatchedKind>(&self, name: &Name) -> Evaluation {
         let object = self.get::<K>(name).unwrap_or_else(|| panic!("there is no {name}"));
-        K::judge(object, self, now())
+        K::evaluate(object, self, now())
     }
 }
 
@@ -74,10 +74,12 @@ impl World {
 pub(crate) fn limits(declared: &Value) -> Result<Limits, Vec<String>> {
     let secrets = BTreeSet::new();
     let context = Context { origin: Origin::Config, node: "n1", secrets: &secrets, files: None };
-    let (keys, refuse) = (Declaration::KEYS, Declaration::refuse);
+    let (keys, refuse) = (Declaration::KEYS, Declaration::validate);
     let (value, problems) = (json!({"limits": declared}), Problems::default());
     match document(keys, refuse, &context, (&value, ""), &problems) {
-        Some(mut read) => Ok(serde_json::from_value(read["limits"].take()).expect("the limits are valid")),
+        Some(mut read) => {
+            Ok(serde_json::from_value(read["limits"].take()).expect("the limits are valid"))
+        }
         None => {
             let problems = problems.into_vec().into_iter();
             Err(problems
@@ -88,12 +90,12 @@ pub(crate) fn limits(declared: &Value) -> Result<Limits, Vec<String>> {
 }
 
 /// Evaluates an object in an otherwise empty cluster.
-pub(crate) fn judged<K: Listed>(sent: &Value) -> Judgement {
-    let object = object::<K>(sent);
-    K::judge(&object, &World::new("prod"), now())
+pub(crate) fn evaluated<K: WatchedKind>(manifest: &Value) -> Evaluation {
+    let object = object::<K>(manifest);
+    K::evaluate(&object, &ClusterState::new("prod"), now())
 }
 
 /// Returns the faults of an object in an otherwise empty cluster.
-pub(crate) fn faults<K: Listed>(sent: &Value) -> Vec<Fault> {
-    judged::<K>(sent).0.faults
+pub(crate) fn faults<K: WatchedKind>(manifest: &Value) -> Vec<Fault> {
+    evaluated::<K>(manifest).0.faults
 }

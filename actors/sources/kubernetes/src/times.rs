@@ -15,7 +15,7 @@ pub(crate) const fn hours(hours: u64) -> Millis {
 }
 
 /// Returns the time since `since`; zero if that is unknown or in the future.
-pub(crate) fn lasted(since: Option<WallTime>, now: WallTime) -> Millis {
+pub(crate) fn elapsed_since(since: Option<WallTime>, now: WallTime) -> Millis {
     since.map_or(Millis(0), |since| now.since(since))
 }
 
@@ -25,13 +25,13 @@ pub(crate) fn millis(span: Duration) -> f64 {
 }
 
 /// Formats a time for messages, such as `2026-12-22 10:02 UTC`.
-pub(crate) fn shown(time: WallTime) -> String {
+pub(crate) fn format_time(time: WallTime) -> String {
     let written = time.to_string();
     format!("{} {} UTC", &written[..10], &written[11..16])
 }
 
 /// Formats the UTC date for messages.
-pub(crate) fn day(time: WallTime) -> String {
+pub(crate) fn format_date(time: WallTime) -> String {
     time.to_string()[..10].to_owned()
 }
 
@@ -41,7 +41,7 @@ mod tests {
     use crate::testing::now;
 
     #[test]
-    fn people_read_times_to_the_minute() {
-        assert_eq!(shown(now()), "2026-12-22 12:00 UTC");
+    fn times_are_formatted_to_the_minute() {
+        assert_eq!(format_time(now()), "2026-12-22 12:00 UTC");
     }
 }

@@ -22,12 +22,12 @@ async fn events_arrive_in_order_and_the_cursor_follows() {
 async fn a_failing_sink_is_retried_reports_why_and_loses_nothing() {
     let shards = one_shard().await;
     let sink = Arc::new(MemorySink::default());
-    sink.set(Mood::Failing);
+    sink.set(Behavior::Failing);
     declare(&shards, 0..20).await;
     let running = Running::start(publisher(&shards, Arc::clone(&sink) as Arc<dyn EventSink>));
     let health = running.until(|health| health.state == SinkState::Retrying).await;
     assert_eq!(health.last_error, Some(unavailable().to_string()));
-    sink.set(Mood::Good);
+    sink.set(Behavior::Good);
     caught_up(&shards, "memory").await;
     let health = running.until(|health| health.state == SinkState::Ok).await;
     assert_eq!(health.last_error, Some(unavailable().to_string()));
@@ -37,41 +37,45 @@ async fn a_failing_sink_is_retried_reports_why_and_loses_nothing() {
 
 #[tokio::test]
 async fn semantics_10_the_tail_is_read_again_before_anything_is_sent_again() {
-    for mood in [Mood::LosesReceipts, Mood::TakesHalf] {
+    for behavior in [Behavior::LosesReceipts, Behavior::TakesHalf] {
         let shards = one_shard().await;
         let sink = Arc::new(MemorySink::default());
-        sink.set(mood);
+        sink.set(behavior);
         declare(&shards, 0..30).await;
         let running = Running::start(publisher(&shards, Arc::clone(&sink) as Arc<dyn EventSink>));
         running.until(|health| health.last_error.is_some()).await;
-        sink.set(Mood::Good);
+        sink.set(Behavior::Good);
         caught_up(&shards, "memory").await;
         running.stop().await;
-        assert_eq!(sink.offsets(), (1..=30).collect::<Vec<_>>(), "{mood:?}");
+        assert_eq!(sink.offsets(), (1..=30).collect::<Vec<_>>(), "{behavior:?}");
         assert!(sink.tails.load(Ordering::SeqCst) >= 2);
     }
 }
 
 #[tokio::test]
-async fn a_sink_that_hangs_is_shown_and_holds_up_a_stop_for_two_seconds_at_most() {
+async fn hanging_sink_is_reported_and_delays_a_stop_by_at_most_two_seconds() {
     let shards = one_shard().await;
     declare(&shards, 0..3).await;
     let sink = Arc::new(MemorySink::default());
-    sink.set(Mood::Hanging);
+    sink.set(Behavior::Hanging);
     let running = Running::start(publisher(&shards, Arc::clone(&sink) as Arc<dyn EventSink>));
     let health = running.until(|health| health.state == SinkState::Retrying).await;
     assert!(health.last_error.unwrap().contains("memory has not responded for"));
-    let asked = tokio::time::Instant::now();
+    let stop_requested = tokio::time::Instant::now();
     running.stop().await;
-    assert!(asked.elapsed() < DRAIN + Duration::from_secs(2), "{:?}", asked.elapsed());
+    assert!(
+        stop_requested.elapsed() < DRAIN_TIMEOUT + Duration::from_secs(2),
+        "{:?}",
+        stop_requested.elapsed()
+    );
     assert_eq!(sink.offsets(), [0; 0]);
 }
 
 #[tokio::test]
-async fn one_dead_sink_slows_nobody() {
+async fn dead_sink_does_not_slow_down_others() {
     let shards = one_shard().await;
     let dead = Arc::new(MemorySink::default());
-    dead.set(Mood::Hanging);
+    dead.set(Behavior::Hanging);
     let directory = tempfile::tempdir().unwrap();
     let settings = sink_file::FileSettings::new("file", directory.path().join("events.jsonl"));
     let file = sink_file::FileSink::open(settings, shards.cluster().clone()).await.unwrap();
@@ -85,7 +89,7 @@ async fn one_dead_sink_slows_nobody() {
 }
 
 #[tokio::test]
-async fn what_was_published_is_counted_and_measured() {
+async fn published_events_are_counted_and_timed() {
     let shards = one_shard().await;
     let publisher = publisher(&shards, Arc::new(MemorySink::default()));
     let mut registry = Registry::default();
@@ -111,7 +115,7 @@ async fn the_worst_shard_is_the_sinks_health() {
     assert_eq!((health.state, health.last_error.as_deref()), (SinkState::Broken, Some("gone")));
     monitor.forget(ShardId(1));
     assert_eq!(monitor.health().state, SinkState::Retrying);
-    monitor.well(ShardId(2));
+    monitor.mark_healthy(ShardId(2));
     let health = monitor.health();
     assert_eq!((health.state, health.last_error.as_deref()), (SinkState::Ok, Some("away")));
     monitor.report(ShardId(2), SinkState::Retrying, &"é".repeat(5_000));

@@ -11,7 +11,7 @@ use super::*;
 
 /// The fate of the batch at which a publisher is killed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Cut {
+enum KillPoint {
     /// It is never sent.
     Before,
     /// It is sent, but its receipt is not awaited.
@@ -25,7 +25,7 @@ struct Tripwire {
     inner: Arc<FileSink>,
     name: String,
     left: AtomicU64,
-    cut: Cut,
+    cut: KillPoint,
     tripped: Notify,
 }
 
@@ -57,7 +57,10 @@ struct Tripped<'a> {
 }
 
 impl Connection for Tripped<'_> {
-    fn read<'a>(&'a mut self, cursor: &'a SinkCursor) -> BoxFuture<'a, Result<Reach, SinkError>> {
+    fn read<'a>(
+        &'a mut self,
+        cursor: &'a SinkCursor,
+    ) -> BoxFuture<'a, Result<SinkProgress, SinkError>> {
         self.inner.read(cursor)
     }
 
@@ -67,9 +70,9 @@ impl Connection for Tripped<'_> {
                 return self.inner.send(batch).await;
             }
             match self.wire.cut {
-                Cut::Before => {}
-                Cut::During => self.inner.send(batch).await?,
-                Cut::After => {
+                KillPoint::Before => {}
+                KillPoint::During => self.inner.send(batch).await?,
+                KillPoint::After => {
                     self.inner.send(batch).await?;
                     drop(self.inner.receipt().await);
                 }
@@ -80,7 +83,7 @@ impl Connection for Tripped<'_> {
         .boxed()
     }
 
-    fn receipt(&mut self) -> BoxFuture<'_, Result<Held, SinkError>> {
+    fn receipt(&mut self) -> BoxFuture<'_, Result<SinkPosition, SinkError>> {
         self.inner.receipt()
     }
 }
@@ -96,11 +99,11 @@ async fn semantics_10_each_event_is_in_the_file_once_and_in_order_whatever_was_k
 async fn run(seed: u64) {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("events.jsonl");
-    let mut dice = StdRng::seed_from_u64(seed);
+    let mut rng = StdRng::seed_from_u64(seed);
     let (shards, mut declared) = (one_shard().await, 0);
     for round in 0..6 {
-        let more = dice.random_range(1..40);
-        round_until_killed(&shards, &path, &mut dice, round, declared..declared + more).await;
+        let more = rng.random_range(1..40);
+        round_until_killed(&shards, &path, &mut rng, round, declared..declared + more).await;
         declared += more;
     }
     let file = open(&path, &shards).await;
@@ -114,17 +117,23 @@ async fn run(seed: u64) {
 async fn round_until_killed(
     shards: &Shards,
     path: &Path,
-    dice: &mut StdRng,
+    rng: &mut StdRng,
     round: u64,
     declared: std::ops::Range<u64>,
 ) {
     let inner = open(path, shards).await;
-    let cut = [Cut::Before, Cut::During, Cut::After][dice.random_range(0..3)];
+    let kill_point =
+        [KillPoint::Before, KillPoint::During, KillPoint::After][rng.random_range(0..3)];
     // Under a new name there is no cursor, only the file's contents.
-    let name = if dice.random_bool(0.5) { "file".to_owned() } else { format!("lost-{round}") };
-    let left = AtomicU64::new(dice.random_range(1..6));
-    let tripwire =
-        Arc::new(Tripwire { inner: Arc::clone(&inner), name, left, cut, tripped: Notify::new() });
+    let name = if rng.random_bool(0.5) { "file".to_owned() } else { format!("lost-{round}") };
+    let left = AtomicU64::new(rng.random_range(1..6));
+    let tripwire = Arc::new(Tripwire {
+        inner: Arc::clone(&inner),
+        name,
+        left,
+        cut: kill_point,
+        tripped: Notify::new(),
+    });
     let sink = Arc::clone(&tripwire);
     let running = Running::start(publisher(shards, sink as Arc<dyn EventSink>));
     declare(shards, declared).await;

@@ -7,7 +7,7 @@ use super::*;
 
 /// A shard whose first events are older than retention.
 async fn trimmed() -> Shards {
-    let clock = Arc::new(HandClock::default());
+    let clock = Arc::new(ManualClock::default());
     let options =
         Options { clock: Arc::clone(&clock) as Arc<dyn Clock>, ..Options::in_memory("home", 1) };
     let shards = Shards::open(options).await.unwrap();
@@ -23,16 +23,16 @@ async fn floor(shards: &Shards) -> u64 {
 }
 
 #[tokio::test]
-async fn semantics_9_a_sink_behind_retention_is_broken_then_told_of_the_gap() {
+async fn semantics_9_sink_behind_retention_is_broken_then_gets_a_gap_event() {
     let shards = trimmed().await;
     let (floor, head) = (floor(&shards).await, head(&shards).await);
     assert!(floor > 4 && floor < head, "{floor} {head}");
     let sink = Arc::new(MemorySink::default());
     sink.batches.lock().push(kit::testing::batch(0, 1..=3));
-    sink.set(Mood::Failing);
+    sink.set(Behavior::Failing);
     let running = Running::start(publisher(&shards, Arc::clone(&sink) as Arc<dyn EventSink>));
     running.until(|health| health.state == SinkState::Broken).await;
-    sink.set(Mood::Good);
+    sink.set(Behavior::Good);
     caught_up(&shards, "memory").await;
     let health = running.until(|health| health.state == SinkState::Ok).await;
     assert!(health.last_error.unwrap().contains("a gap event"));
@@ -64,15 +64,15 @@ async fn a_gap_in_the_file_counts_as_present() {
 }
 
 #[tokio::test]
-async fn a_new_sink_begins_with_the_next_event_or_the_oldest_kept_as_asked() {
+async fn new_sink_starts_at_the_next_or_oldest_event_as_configured() {
     let shards = trimmed().await;
     let floor = floor(&shards).await;
     for (from_start, more) in [(true, 100), (false, 200)] {
         let first = if from_start { floor } else { head(&shards).await + 1 };
         let sink = Arc::new(Renamed(MemorySink::default(), format!("from-start-{from_start}")));
-        let former =
+        let previous =
             Publisher { from_start, ..publisher(&shards, Arc::clone(&sink) as Arc<dyn EventSink>) };
-        let running = Running::start(former);
+        let running = Running::start(previous);
         caught_up(&shards, sink.name()).await;
         running.kill().await;
         declare(&shards, more..more + 2).await;
@@ -86,7 +86,7 @@ async fn a_new_sink_begins_with_the_next_event_or_the_oldest_kept_as_asked() {
 }
 
 #[tokio::test]
-async fn semantics_10_a_sink_that_has_lost_its_end_gets_it_again() {
+async fn semantics_10_events_lost_by_the_sink_are_sent_again() {
     let shards = one_shard().await;
     let sink = Arc::new(MemorySink::default());
     for round in 0..2_u64 {
@@ -105,7 +105,7 @@ async fn semantics_10_a_sink_that_has_lost_its_end_gets_it_again() {
 }
 
 #[tokio::test]
-async fn a_sink_that_holds_more_than_the_shard_ever_decided_is_broken() {
+async fn sink_ahead_of_the_shard_is_broken() {
     let shards = one_shard().await;
     declare(&shards, 0..3).await;
     let sink = Arc::new(MemorySink::default());
@@ -120,11 +120,11 @@ async fn a_sink_that_holds_more_than_the_shard_ever_decided_is_broken() {
 }
 
 #[tokio::test]
-async fn a_reset_does_not_make_a_shard_good_that_went_back() {
+async fn reset_does_not_hide_a_shard_rollback() {
     let shards = one_shard().await;
     declare(&shards, 0..3).await;
     let sink = Arc::new(MemorySink::default());
-    sink.formerly.store(50, Ordering::SeqCst);
+    sink.offset_before_reset.store(50, Ordering::SeqCst);
     let running = Running::start(publisher(&shards, Arc::clone(&sink) as Arc<dyn EventSink>));
     let health = running.until(|health| health.state == SinkState::Broken).await;
     running.stop().await;
@@ -132,7 +132,7 @@ async fn a_reset_does_not_make_a_shard_good_that_went_back() {
     assert!(error.contains("up to offset 50") && error.contains("ends at 3"), "{error}");
     // The same holds after the shard has advanced further and the sink was reset to the latest offset.
     declare(&shards, 3..60).await;
-    *sink.last.lock() = Some(Told { id: uuid::Uuid::from_u128(1), time: WallTime(1) });
+    *sink.last.lock() = Some(EventStamp { id: uuid::Uuid::from_u128(1), time: WallTime(1) });
     let latest = Change::Reset { offset: Offset(60) };
     let change = SinkChange { sink: "memory".to_owned(), from: Offset(0), change: latest };
     shards.propose(SHARD, Command::ChangeSink(change)).await.unwrap();
@@ -141,19 +141,23 @@ async fn a_reset_does_not_make_a_shard_good_that_went_back() {
     running.stop().await;
     let error = health.last_error.unwrap();
     assert!(error.contains("a different event at offset 50"), "{error}");
-    assert_eq!(sink.offsets(), Vec::<u64>::new(), "consumers would discard the events as duplicates");
+    assert_eq!(
+        sink.offsets(),
+        Vec::<u64>::new(),
+        "consumers would discard the events as duplicates"
+    );
 }
 
 #[tokio::test]
-async fn a_shard_that_went_back_and_has_come_as_far_again_is_found() {
+async fn rollback_is_detected_after_the_shard_reaches_the_same_offset() {
     let shards = one_shard().await;
     declare(&shards, 0..5).await;
     let sink = Arc::new(MemorySink::default());
     sink.batches.lock().push(kit::testing::batch(0, 1..=3));
     let third = shards.outbox(SHARD, Offset(2), 1).await.unwrap().events.remove(0);
-    let own = Told { id: third.id(shards.cluster()), time: third.time };
+    let own = EventStamp { id: third.id(shards.cluster()), time: third.time };
     // The n-th event of a resource has the same id before and after a rollback.
-    *sink.last.lock() = Some(Told { time: WallTime(third.time.0 - 1), ..own });
+    *sink.last.lock() = Some(EventStamp { time: WallTime(third.time.0 - 1), ..own });
     let running = Running::start(publisher(&shards, Arc::clone(&sink) as Arc<dyn EventSink>));
     let health = running.until(|health| health.state == SinkState::Broken).await;
     let error = health.last_error.unwrap();
@@ -168,7 +172,7 @@ async fn a_shard_that_went_back_and_has_come_as_far_again_is_found() {
 }
 
 #[tokio::test]
-async fn what_a_sink_had_and_has_lost_is_no_loss_of_ours() {
+async fn events_that_the_sink_once_had_are_not_reported_as_lost() {
     let shards = trimmed().await;
     let (floor, head) = (floor(&shards).await, head(&shards).await);
     let sink = Arc::new(MemorySink::default());
@@ -185,21 +189,21 @@ async fn what_a_sink_had_and_has_lost_is_no_loss_of_ours() {
 }
 
 #[tokio::test]
-async fn semantics_9_a_sink_of_a_new_shard_begins_with_it_although_it_never_answers() {
+async fn semantics_9_unresponsive_sink_of_a_new_shard_starts_at_its_first_event() {
     let shards = one_shard().await;
     let sink = Arc::new(MemorySink::default());
-    sink.set(Mood::Hanging);
+    sink.set(Behavior::Hanging);
     let running = Running::start(publisher(&shards, Arc::clone(&sink) as Arc<dyn EventSink>));
     let begun = async {
         while shards.sink_cursor(SHARD, "memory").is_none() {
             tokio::time::sleep(Duration::from_millis(2)).await;
         }
     };
-    timeout(PATIENCE, begun).await.expect("the cursor is created");
+    timeout(WAIT_TIMEOUT, begun).await.expect("the cursor is created");
     declare(&shards, 0..5).await;
     running.kill().await;
     // For the next leader, the shard is no longer new.
-    sink.set(Mood::Good);
+    sink.set(Behavior::Good);
     let publisher = publisher(&shards, Arc::clone(&sink) as Arc<dyn EventSink>);
     let running = Running::start(Publisher { from_start: false, ..publisher });
     caught_up(&shards, "memory").await;
@@ -208,16 +212,16 @@ async fn semantics_9_a_sink_of_a_new_shard_begins_with_it_although_it_never_answ
 }
 
 #[tokio::test]
-async fn semantics_9_a_new_sink_gets_what_is_decided_while_it_cannot_be_read() {
+async fn semantics_9_new_sink_gets_events_created_while_it_is_unreadable() {
     let shards = one_shard().await;
     declare(&shards, 0..3).await;
     let sink = Arc::new(MemorySink::default());
-    sink.set(Mood::Unreadable);
+    sink.set(Behavior::Unreadable);
     let publisher = publisher(&shards, Arc::clone(&sink) as Arc<dyn EventSink>);
     let running = Running::start(Publisher { from_start: false, ..publisher });
     running.until(|health| health.last_error.is_some()).await;
     declare(&shards, 3..6).await;
-    sink.set(Mood::Good);
+    sink.set(Behavior::Good);
     caught_up(&shards, "memory").await;
     running.stop().await;
     assert_eq!(sink.offsets(), [4, 5, 6]);

@@ -23,14 +23,14 @@ fn gap(from: u64, to: u64) -> Option<Gap> {
 }
 
 #[test]
-fn nothing_new_is_waited_for_and_what_is_new_is_sent() {
+fn waits_when_caught_up_and_sends_new_events() {
     assert_eq!(step(0, page([], 1, 0)), Step::Wait);
     assert_eq!(step(4, page([], 1, 4)), Step::Wait);
     assert_eq!(step(4, page(5..=7, 1, 9)), Step::Send(batch(0, 5..=7)));
 }
 
 #[test]
-fn semantics_9_what_retention_took_is_a_gap_before_the_first_event() {
+fn semantics_9_events_deleted_by_retention_become_a_gap() {
     let sent = Step::Send(Batch { gap: gap(3, 9), ..batch(0, 10..=12) });
     assert_eq!(step(2, page(10..=12, 10, 12)), sent);
     let sent = Step::Send(Batch { gap: gap(3, 12), ..batch(0, []) });
@@ -46,7 +46,7 @@ fn events_after_a_hole_are_left_for_the_next_page() {
 }
 
 #[test]
-fn a_sink_that_is_ahead_and_an_outbox_that_lacks_events_are_faults() {
+fn sink_ahead_and_missing_outbox_events_are_errors() {
     assert_eq!(step(9, page([], 1, 8)), Step::Ahead);
     assert_eq!(step(2, page([], 1, 8)), Step::Missing);
 }

@@ -10,15 +10,15 @@ use model::{Resource, ResourceId};
 use super::outage_level;
 
 /// Maximum number of affected resources listed for a cause.
-const MAX_NAMED: usize = 10;
+const MAX_LISTED: usize = 10;
 /// A longer chain of causes counts as a cycle.
 const MAX_DEPTH: usize = 100;
 
 /// Effect of a resource's dependencies on its alert.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Standing {
+pub(super) struct DependencyEffect {
     /// Reason why the alert is suppressed.
-    pub(super) excuse: Option<String>,
+    pub(super) suppression: Option<String>,
     /// Number of affected resources that the alert pages for, and the ids of the most urgent ones.
     pub(super) impact: (usize, Vec<String>),
     /// First affected resource that is critical.
@@ -28,7 +28,7 @@ pub(super) struct Standing {
 }
 
 /// Dependency effects of every resource that has a cause or is one.
-pub(super) struct Causes(BTreeMap<ResourceId, Standing>);
+pub(super) struct Causes(BTreeMap<ResourceId, DependencyEffect>);
 
 /// Returns the level of the `severity` label set by the resource's owner.
 fn fixed_level(row: &Resource) -> Option<Level> {
@@ -51,31 +51,28 @@ impl Causes {
         let rows = rows.filter(|_| !suppressed.is_empty());
         let by_id: BTreeMap<&ResourceId, &Resource> = rows.map(|row| (row.id(), &**row)).collect();
         suppressed.sort_by_cached_key(|row| (std::cmp::Reverse(urgency(row)), row.id()));
-        let mut all: BTreeMap<ResourceId, Standing> = BTreeMap::new();
+        let mut all: BTreeMap<ResourceId, DependencyEffect> = BTreeMap::new();
         for row in &suppressed {
-            let pager = pager_of(row, &by_id);
+            let pager = paging_resource(row, &by_id);
             if pager == row.id() {
                 continue;
             }
-            all.entry(row.id().clone()).or_default().excuse =
+            all.entry(row.id().clone()).or_default().suppression =
                 cause_of(row).map(|cause| format!("it is caused by {cause}"));
-            let standing = all.entry(pager.clone()).or_default();
-            standing.impact.0 += 1;
-            standing
-                .impact
-                .1
-                .extend((standing.impact.0 <= MAX_NAMED).then(|| row.id().to_string()));
+            let effect = all.entry(pager.clone()).or_default();
+            effect.impact.0 += 1;
+            effect.impact.1.extend((effect.impact.0 <= MAX_LISTED).then(|| row.id().to_string()));
             if urgency(row) == Level::CRITICAL {
-                standing.critical.get_or_insert_with(|| row.id().to_string());
+                effect.critical.get_or_insert_with(|| row.id().to_string());
             }
         }
         // A resource that pages for others is not suppressed, even if its own cause would have covered it alone.
         for row in suppressed {
-            let standing = all.entry(row.id().clone()).or_default();
-            if standing.excuse.is_none() || standing.impact.0 > 0 {
+            let effect = all.entry(row.id().clone()).or_default();
+            if effect.suppression.is_none() || effect.impact.0 > 0 {
                 let cause = cause_of(row).and_then(|cause| by_id.get(cause));
-                standing.excuse = None;
-                standing.silent_cause = cause.map(|cause| {
+                effect.suppression = None;
+                effect.silent_cause = cause.map(|cause| {
                     format!("{} is {}: {}", cause.id(), cause.status(), cause.state.health.reason())
                 });
             }
@@ -83,14 +80,17 @@ impl Causes {
         Self(all)
     }
 
-    pub(super) fn take(&mut self, row: &Resource) -> Standing {
+    pub(super) fn take(&mut self, row: &Resource) -> DependencyEffect {
         self.0.remove(row.id()).unwrap_or_default()
     }
 }
 
 /// Returns the resource that pages for a suppressed one. This is the root cause, unless that would not page urgently
 /// enough. In that case it is the furthest cause that would, or else the resource itself.
-fn pager_of<'a>(row: &'a Resource, by_id: &BTreeMap<&ResourceId, &'a Resource>) -> &'a ResourceId {
+fn paging_resource<'a>(
+    row: &'a Resource,
+    by_id: &BTreeMap<&ResourceId, &'a Resource>,
+) -> &'a ResourceId {
     let next = |row: &&'a Resource| by_id.get(cause_of(row)?).copied();
     let chain: Vec<&Resource> = std::iter::successors(Some(row), next).take(MAX_DEPTH).collect();
     let Some(first) = chain.last().filter(|_| chain.len() < MAX_DEPTH) else { return row.id() };

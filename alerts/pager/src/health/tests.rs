@@ -6,22 +6,23 @@ mod model_test;
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 
 use alerts::{
-    Acknowledgement, Condition, Desk, Letter, Note, Now, Outcome, People, Plan, Silence, pages,
+    Acknowledgement, DispatchConfig, Dispatcher, EscalationConfig, LeaderRequest, Notification,
+    Now, Outcome, Silence, SilenceMatcher, pages,
 };
 use model::{
     CheckSpec, Generation, Health, HealthStatus, Incarnation, Metrics, Millis, Owner, Resource,
     ResourceId, ResourceSpec, ResourceType, Revision, Sequence, ShardId, ShardTime, Term, WallTime,
-    check::Runs,
+    check::RunsOn,
     decode::{Fields, Problems},
     health::{Input, RULES},
+    observation::{Fault, SourceObservation},
     resource::{Identity, ResourceState},
     schedule::Epoch,
-    sighting::{Fault, Sighting},
     slots::Ledger,
 };
 use serde_json::{Value, json};
 
-use super::{Fleet, HealthAlerts};
+use super::{HealthAlerts, ResourceView};
 use crate::{Alertmanager, Settings};
 
 fn chat(name: &str) -> Value {
@@ -37,13 +38,13 @@ fn settings(mut config: Value) -> Settings {
     config["route"]["receiver"] = config["receivers"][0]["name"].clone();
     config["route"]["group_wait"] = json!("10s");
     let problems = Problems::default();
-    let (file, people) = Fields::new(&config, "", &problems).unwrap().whole(|root| {
+    let (file, escalation) = Fields::new(&config, "", &problems).unwrap().decode_all(|root| {
         let file = Alertmanager::decode(root, Path::new("routes.yml"));
-        let people = People::decode(
+        let escalation = EscalationConfig::decode(
             &model::kind::Table::of(root, crate::KEYS),
             &file.receivers.keys().map(String::as_str).collect::<Vec<_>>(),
         );
-        (file, people)
+        (file, escalation)
     });
     assert_eq!(problems.into_vec(), []);
     let channels = file
@@ -51,10 +52,10 @@ fn settings(mut config: Value) -> Settings {
         .iter()
         .map(|(name, all)| (name.clone(), all.iter().map(|one| one.channel.clone()).collect()));
     Settings {
-        plan: Plan {
+        dispatch: DispatchConfig {
             receivers: channels.collect(),
             routing: file.routing,
-            people,
+            escalation,
             retired: Vec::new(),
         },
         integrations: file
@@ -74,7 +75,7 @@ fn id(name: &str) -> ResourceId {
 
 struct Simulation {
     settings: Settings,
-    desk: Desk,
+    desk: Dispatcher,
     health: HealthAlerts,
     rows: BTreeMap<ResourceId, Arc<Resource>>,
     store: BTreeMap<String, Arc<[u8]>>,
@@ -88,8 +89,16 @@ impl Simulation {
             time: ShardTime(1),
             wall: WallTime::parse_rfc3339("2027-01-04T08:00:00Z").unwrap(),
         };
-        let (desk, health, rows, store) = Default::default();
-        Self { settings: settings(config), desk, health, rows, store, bytes_written: 0, now }
+        let (dispatcher, health, rows, store) = Default::default();
+        Self {
+            settings: settings(config),
+            desk: dispatcher,
+            health,
+            rows,
+            store,
+            bytes_written: 0,
+            now,
+        }
     }
 
     /// Modifies a resource, declaring it first if it is new.
@@ -113,11 +122,11 @@ impl Simulation {
 
     /// UNKNOWN simulates a failing source, and MAINTENANCE a source that reports unannounced maintenance.
     fn set(&mut self, name: &str, status: HealthStatus) {
-        let fault = Fault::new("state", "as the test says").then(Millis(0), status);
+        let error = Fault::new("state", "as the test says").then(Millis(0), status);
         let input = match status {
             HealthStatus::Unknown => Input::Silent("no result".to_owned()),
-            HealthStatus::Healthy => Input::Seen(Sighting::well("")),
-            _ => Input::Seen(Sighting::well("").with(fault)),
+            HealthStatus::Healthy => Input::Seen(SourceObservation::healthy("")),
+            _ => Input::Seen(SourceObservation::healthy("").with(error)),
         };
         self.input(name, &input);
     }
@@ -135,7 +144,7 @@ impl Simulation {
     }
 
     fn silence(&mut self, name: &str, seconds: u64) {
-        let matcher = Condition {
+        let matcher = SilenceMatcher {
             name: "resource_id".to_owned(),
             value: id(name).to_string(),
             is_regex: false,
@@ -167,8 +176,13 @@ impl Simulation {
 
     fn acknowledge(&mut self, name: &str) {
         let how = Acknowledgement { by: "ann".to_owned(), comment: String::new(), lasts: None };
-        let note = Note::TakeIncident(self.incident(name).map_or(0, |one| one.id), how);
-        self.desk.take_note(String::new(), &serde_json::to_vec(&note).unwrap(), self.now);
+        let leader_request =
+            LeaderRequest::TakeIncident(self.incident(name).map_or(0, |one| one.id), how);
+        self.desk.apply_request(
+            String::new(),
+            &serde_json::to_vec(&leader_request).unwrap(),
+            self.now,
+        );
         self.save();
     }
 
@@ -176,21 +190,24 @@ impl Simulation {
         let mut next = settings(config);
         next.retain_removed_channels(&self.settings);
         (self.settings, self.health) = (next, HealthAlerts::default());
-        self.desk.replan(&self.settings.plan, self.now);
+        self.desk.reconfigure(&self.settings.dispatch, self.now);
         self.desk.retry(true);
     }
 
     /// Simulates a failover, which loses all unstored state.
     fn fail_over(&mut self) {
-        let (desk, unread) =
-            Desk::open(&Vec::from_iter(self.store.clone()), &self.settings.plan, self.now);
+        let (dispatcher, unread) = Dispatcher::load(
+            &Vec::from_iter(self.store.clone()),
+            &self.settings.dispatch,
+            self.now,
+        );
         assert!(unread.is_empty());
-        (self.desk, self.health) = (desk, HealthAlerts::default());
+        (self.desk, self.health) = (dispatcher, HealthAlerts::default());
         self.desk.take_over(self.now.time.0, "secret".to_owned(), self.now);
     }
 
     fn save(&mut self) {
-        for (key, value) in self.desk.changes().open {
+        for (key, value) in self.desk.take_changes().live {
             self.bytes_written += value.as_ref().map_or(0, |value| value.len());
             self.store.remove(&key);
             self.store.extend(value.map(|value| (key, value)));
@@ -198,29 +215,32 @@ impl Simulation {
     }
 
     /// Advances the clock by `seconds` and runs one pass of the leader.
-    fn step(&mut self, seconds: u64) -> Vec<Letter> {
+    fn step(&mut self, seconds: u64) -> Vec<Notification> {
         self.now = self.now.after(Millis::from_secs(seconds));
         let unhealthy = self.rows.values().filter(|row| row.status() != HealthStatus::Healthy);
-        let fleet = Fleet {
+        let resource_view = ResourceView {
             unhealthy: vec![(ShardId(0), unhealthy.cloned().collect())],
             is_complete: true,
             lookup: &|id| self.rows.get(id).cloned(),
             is_upgraded: true,
         };
-        self.health.raise(&mut self.desk, &fleet, &self.settings, self.now);
-        self.desk.advance(&self.settings.plan, self.now);
-        let letters = self.desk.letters(&self.settings.plan, self.now);
+        self.health.raise(&mut self.desk, &resource_view, &self.settings, self.now);
+        self.desk.advance(&self.settings.dispatch, self.now);
+        let notifications = self.desk.due_notifications(&self.settings.dispatch, self.now);
         self.save();
-        letters
+        notifications
     }
 
     /// Runs for `seconds` and returns the notifications, all of which are delivered.
-    fn run(&mut self, seconds: u64) -> Vec<Letter> {
+    fn run(&mut self, seconds: u64) -> Vec<Notification> {
         let mut all = Vec::new();
         for _ in 0..seconds {
-            for letter in self.step(1) {
-                self.desk.settle(&letter.receipt.clone().with(Outcome::Sent), self.now);
-                all.push(letter);
+            for notification in self.step(1) {
+                self.desk.record_outcome(
+                    &notification.receipt.clone().with_outcome(Outcome::Sent),
+                    self.now,
+                );
+                all.push(notification);
             }
             self.save();
         }
@@ -236,7 +256,7 @@ impl Simulation {
 }
 
 /// Formats a notification as a line such as `chat +db:critical -web`.
-fn line(letter: &Letter) -> String {
+fn line(notification: &Notification) -> String {
     let one = |(_, alert): &(_, alerts::Alert)| {
         let name = alert.label("resource_id").trim_start_matches("host:");
         if alert.is_firing() {
@@ -245,9 +265,9 @@ fn line(letter: &Letter) -> String {
             format!("-{name}")
         }
     };
-    let mut alerts: Vec<_> = letter.alerts.iter().map(one).collect();
+    let mut alerts: Vec<_> = notification.alerts.iter().map(one).collect();
     alerts.sort();
-    format!("{} {}", letter.receiver, alerts.join(" "))
+    format!("{} {}", notification.receiver, alerts.join(" "))
 }
 
 fn declared(name: &str, now: Now) -> Resource {
@@ -261,7 +281,7 @@ fn declared(name: &str, now: Now) -> Resource {
             config_version: 0,
         },
         state: ResourceState {
-            health: Health::by(RULES),
+            health: Health::with_rules(RULES),
             metrics: Metrics::default(),
             last_updated: now.wall,
             heard: now.time,
@@ -279,10 +299,10 @@ fn declared(name: &str, now: Now) -> Resource {
 }
 
 /// Returns an edit that sets the check of a resource.
-fn check(kind: &'static str, document: Value, runs: Runs) -> impl FnOnce(&mut Resource) {
+fn check(kind: &'static str, document: Value, runs_on: RunsOn) -> impl FnOnce(&mut Resource) {
     move |row| {
         row.spec = Arc::new(ResourceSpec {
-            check: CheckSpec::new(kind, &document, runs),
+            check: CheckSpec::new(kind, &document, runs_on),
             ..(*row.spec).clone()
         });
     }

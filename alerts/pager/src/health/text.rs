@@ -1,10 +1,10 @@
 //! Labels and annotations of health alerts.
 
-use alerts::{Alert, HEALTH, Labels, Level, NAME, human_duration, labels};
+use alerts::{Alert, HEALTH_ALERT_NAME, Labels, Level, NAME, human_duration, labels};
 use model::{Resource, WallTime};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::causes::Standing;
+use super::causes::DependencyEffect;
 use crate::Settings;
 
 /// Keys that name the probe target in the various check kinds.
@@ -29,7 +29,7 @@ pub(super) fn labels_of(
         spec.labels.iter().map(|(key, value)| (history::label_name(key), value.to_string())),
     ));
     all.extend(labels([
-        (NAME, HEALTH),
+        (NAME, HEALTH_ALERT_NAME),
         ("resource_id", id),
         ("resource_type", spec.resource_type.as_str()),
         ("health_status", row.status().as_str()),
@@ -47,9 +47,9 @@ fn field_or_label<'a>(field: Option<&'a str>, row: &'a Resource, name: &str) -> 
     field.or_else(|| Some(row.spec.labels.get(name)?)).unwrap_or_default()
 }
 
-pub(super) fn annotations(row: &Resource, standing: &Standing) -> Labels {
-    let (spec, reason, (count, named)) = (&row.spec, row.state.health.reason(), &standing.impact);
-    let more = match &standing.critical {
+pub(super) fn annotations(row: &Resource, effect: &DependencyEffect) -> Labels {
+    let (spec, reason, (count, named)) = (&row.spec, row.state.health.reason(), &effect.impact);
+    let more = match &effect.critical {
         _ if *count == 0 => String::new(),
         Some(critical) if row.status() == model::HealthStatus::Warning => {
             format!(" ({count} more affected; {critical} is down)")
@@ -66,9 +66,9 @@ pub(super) fn annotations(row: &Resource, standing: &Standing) -> Labels {
     labels([
         ("summary", format!("{} is {}{because}{reason}{more}", spec.id, row.status())),
         ("reason", reason),
-        ("target", target.map(model::hidden::url).unwrap_or_default()),
+        ("target", target.map(model::redact::url).unwrap_or_default()),
         ("description", spec.description.clone().unwrap_or_default()),
-        ("cause", standing.silent_cause.clone().unwrap_or_default()),
+        ("cause", effect.silent_cause.clone().unwrap_or_default()),
         ("consequences", if *count == 0 { String::new() } else { count.to_string() }),
         ("affected", named.join(", ") + &unnamed),
         (
@@ -79,7 +79,7 @@ pub(super) fn annotations(row: &Resource, standing: &Standing) -> Labels {
 }
 
 /// Returns the annotations of an alert whose resource has recovered or was removed.
-pub(super) fn ending(alert: &Alert, is_removed: bool, now: WallTime) -> Labels {
+pub(super) fn resolved_annotations(alert: &Alert, is_removed: bool, now: WallTime) -> Labels {
     let what = match alert.label("health_status") {
         _ if is_removed => "was removed from monitoring, still failing",
         "UNKNOWN" if alert.is_outage() => "is reporting again",

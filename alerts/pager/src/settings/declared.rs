@@ -2,10 +2,10 @@
 
 use std::sync::LazyLock;
 
-use alerts::{DURATION, LABELS, Objective, People, Routing};
+use alerts::{DURATION, EscalationConfig, LABELS, Objective, Routing};
 use model::{
     Millis,
-    kind::{Key, PATH, SCALAR, SCALARS, Takes},
+    kind::{Key, PATH, SCALAR, SCALARS, ValueType},
 };
 use receivers::{GLOBAL, HTTP_CONFIG, RECEIVER, URL};
 
@@ -20,18 +20,18 @@ pub const KEYS: &[Key] = &[
     ),
     Key::new(
         "rule_files",
-        Takes::List(1_000, &SCALAR),
+        ValueType::List(1_000, &SCALAR),
         "Prometheus rule files. Wildcards are allowed.",
     ),
     Key::new(
         "evaluation_interval",
-        Takes::Span(Millis(100), HOUR.times(24)),
+        ValueType::Duration(Millis(100), HOUR.times(24)),
         "Evaluation interval of rule groups that set none.",
     )
     .defaults_to("1m"),
     Key::new(
         "alertmanagers",
-        Takes::List(20, &Takes::Shorthand(&[PEER_URL, PEER_URL_FILE, HTTP_CONFIG])),
+        ValueType::List(20, &ValueType::Shorthand(&[PEER_URL, PEER_URL_FILE, HTTP_CONFIG])),
         "External Alertmanagers that receive all alerts.",
     ),
     Key::new(
@@ -50,15 +50,15 @@ pub const KEYS: &[Key] = &[
         .defaults_to("0s"),
     Key::new(
         "heartbeat",
-        Takes::Object(HEARTBEAT),
+        ValueType::Object(HEARTBEAT),
         "Dead man's switch: an external service that pages when these requests stop.",
     ),
-    People::FALLBACKS,
-    People::ESCALATIONS,
-    People::SCHEDULES,
+    EscalationConfig::FALLBACKS,
+    EscalationConfig::ESCALATIONS,
+    EscalationConfig::SCHEDULES,
     Key::new(
         "objectives",
-        Takes::List(1_000, &Takes::Object(Objective::KEYS)),
+        ValueType::List(1_000, &ValueType::Object(Objective::KEYS)),
         "Service level objectives.",
     ),
 ];
@@ -69,25 +69,25 @@ const PEER_URL_FILE: Key = Key::new("url_file", PATH, "File that contains the UR
 const HEARTBEAT: &[Key] = &[
     PEER_URL,
     PEER_URL_FILE,
-    Key::new("interval", Takes::Span(Millis(1_000), HOUR), "Time between heartbeats.")
+    Key::new("interval", ValueType::Duration(Millis(1_000), HOUR), "Time between heartbeats.")
         .defaults_to("1m"),
     HTTP_CONFIG,
 ];
 
 /// The keys of the file that `alerts.alertmanager_config_file` names.
 pub static ALERTMANAGER_KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
-    static ITEM: LazyLock<Takes> = LazyLock::new(|| Takes::Object(&RECEIVER));
+    static ITEM: LazyLock<ValueType> = LazyLock::new(|| ValueType::Object(&RECEIVER));
     let own = [
-        Key::new("global", Takes::Object(&GLOBAL), "Defaults for all receivers."),
+        Key::new("global", ValueType::Object(&GLOBAL), "Defaults for all receivers."),
         Key::new(
             "receivers",
-            Takes::List(10_000, &ITEM),
+            ValueType::List(10_000, &ITEM),
             "Named sets of notification integrations.",
         ),
         Key::new("templates", SCALARS, "Files with notification templates. Wildcards are allowed."),
         Key::new(
             "tracing",
-            Takes::Any,
+            ValueType::Any,
             "Accepted for compatibility with Alertmanager, and ignored.",
         ),
     ];

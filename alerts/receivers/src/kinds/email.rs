@@ -17,20 +17,20 @@ use lettre::{
 use model::{
     Millis,
     decode::word,
-    kind::{Form, Key, SCALAR, Takes},
+    kind::{CustomType, Key, SCALAR, ValueType},
 };
 use serde_json::json;
 use tracing::warn;
 
-use super::{Kind, Sent};
+use super::{Kind, SendResult};
 use crate::{
-    Post,
+    RenderedMessage,
     check::expect,
     declared::{CONTENT, NON_BLANK, TEMPLATE, TLS_CONFIG, TREE, file},
-    post::cut,
+    message::truncate,
 };
 
-const SMARTHOST: Form = Form {
+const SMARTHOST: CustomType = CustomType {
     read: |value| {
         let text = word(value)?;
         let is_valid = text
@@ -47,7 +47,7 @@ pub(super) const KIND: Kind = Kind {
     keys: &[
         Key::new("to", TEMPLATE, "Recipients, separated by commas. Required."),
         Key::new("from", TEMPLATE, "Sender address. Required.").global("smtp_from"),
-        Key::new("smarthost", Takes::Own(&SMARTHOST), "SMTP server. Required.")
+        Key::new("smarthost", ValueType::Custom(&SMARTHOST), "SMTP server. Required.")
             .global("smtp_smarthost"),
         Key::new("hello", SCALAR, "Host name sent in EHLO.")
             .defaults_to("localhost")
@@ -82,34 +82,34 @@ pub(super) const KIND: Kind = Kind {
         Key::new("html", CONTENT, "HTML body. `''` sends plain text only.")
             .defaults_to(r#"{{ template "email.default.html" . }}"#),
     ],
-    checks: &[("to", check_to), ("from", check_from)],
-    partners: &[("auth_username", "auth_password")],
+    validators: &[("to", check_to), ("from", check_from)],
+    dependencies: &[("auth_username", "auth_password")],
     html: |_| Some("html"),
-    needs: &[&["to"], &["from"], &["smarthost"]],
+    required: &[&["to"], &["from"], &["smarthost"]],
     send_resolved: false,
-    pace: Millis(20),
+    min_interval: Millis(20),
     send: |post| Box::pin(send(post)),
 };
 
-type Fault = Box<dyn std::error::Error>;
+type BoxError = Box<dyn std::error::Error>;
 
-async fn send(post: &Post) -> Sent {
-    let (to, malformed) = recipients(post.text("to"));
-    let channel = &post.integration.channel.name;
+async fn send(rendered_message: &RenderedMessage) -> SendResult {
+    let (to, malformed) = recipients(rendered_message.text("to"));
+    let channel = &rendered_message.integration.channel.name;
     for recipient in malformed {
         warn!(
             channel,
-            recipient = cut(recipient, 300),
+            recipient = truncate(recipient, 300),
             "skipped a malformed mail address; fix `to`"
         );
     }
-    let mail = mail(post, to)
+    let mail = mail(rendered_message, to)
         .map_err(|why| Outcome::Refused(format!("cannot build the email: {why}")))?;
-    let delivery = smtp::Delivery::new(post, &mail);
+    let delivery = smtp::Delivery::new(rendered_message, &mail);
     // This message supersedes the previous one, which must not arrive after it.
-    deferred::cancel(channel, &post.letter.group_id);
+    deferred::cancel(channel, &rendered_message.notification.group_id);
     let later = delivery.attempt(mail.envelope().to()).await?;
-    deferred::retry(&post.letter.group_id, delivery, later);
+    deferred::retry(&rendered_message.notification.group_id, delivery, later);
     Ok(())
 }
 
@@ -138,7 +138,7 @@ fn check_to(list: &str) -> Result<(), String> {
         (_, malformed) if !malformed.is_empty() => Err(format!(
             "{:?} is not a valid mail address and is skipped; expected a list such as ann@example.net, Bob \
              <bob@example.net>",
-            cut(malformed[0], 100)
+            truncate(malformed[0], 100)
         )),
         (valid, _) => expect(!valid.is_empty(), "at least one mail address"),
     }
@@ -147,26 +147,30 @@ fn check_to(list: &str) -> Result<(), String> {
 fn check_from(from: &str) -> Result<(), String> {
     let what = format!(
         "one mail address, such as monitor@example.net, found {:?}; sending will fail",
-        cut(from, 100)
+        truncate(from, 100)
     );
     expect(from.parse::<Mailbox>().is_ok(), &what)
 }
 
 /// Returns the id that a group's messages refer to, or `None` if `threading` is disabled.
-fn thread(post: &Post) -> Option<String> {
-    let threading = post.value("threading");
-    if alerts::truth(&threading["enabled"]) == Ok(false) {
+fn thread(rendered_message: &RenderedMessage) -> Option<String> {
+    let threading = rendered_message.value("threading");
+    if alerts::parse_bool(&threading["enabled"]) == Ok(false) {
         return None;
     }
     let is_daily = threading["thread_by_date"] == "daily";
-    let day = if is_daily { format!(".{:.10}", post.now.to_string()) } else { String::new() };
-    Some(format!("<{}{day}@bellwether>", post.letter.group_id))
+    let day =
+        if is_daily { format!(".{:.10}", rendered_message.now.to_string()) } else { String::new() };
+    Some(format!("<{}{day}@bellwether>", rendered_message.notification.group_id))
 }
 
-fn mail(post: &Post, to: Vec<Mailbox>) -> Result<Message, Fault> {
-    let line = |text: &str| cut(&text.trim().replace(char::is_control, " "), 900);
-    let from =
-        post.text("from").trim().parse::<Mailbox>().map_err(|why| format!("`from`: {why}"))?;
+fn mail(rendered_message: &RenderedMessage, to: Vec<Mailbox>) -> Result<Message, BoxError> {
+    let line = |text: &str| truncate(&text.trim().replace(char::is_control, " "), 900);
+    let from = rendered_message
+        .text("from")
+        .trim()
+        .parse::<Mailbox>()
+        .map_err(|why| format!("`from`: {why}"))?;
     if to.is_empty() {
         return Err("`to` has no valid mail address".into());
     }
@@ -177,12 +181,13 @@ fn mail(post: &Post, to: Vec<Mailbox>) -> Result<Message, Fault> {
         .envelope(envelope)
         .from(from)
         .mailbox(To::from(Mailboxes::from(to)))
-        .subject(line(post.text("subject")));
-    builder = builder.message_id(Some(format!("<{}@bellwether>", post.letter.id)));
-    if let Some(thread) = thread(post) {
+        .subject(line(rendered_message.text("subject")));
+    builder =
+        builder.message_id(Some(format!("<{}@bellwether>", rendered_message.notification.id)));
+    if let Some(thread) = thread(rendered_message) {
         builder = builder.in_reply_to(thread.clone()).references(thread);
     }
-    let own = post
+    let own = rendered_message
         .value("headers")
         .as_object()
         .into_iter()
@@ -202,12 +207,18 @@ fn mail(post: &Post, to: Vec<Mailbox>) -> Result<Message, Fault> {
             line(value),
         ));
     }
-    let remarks = post.remarks(false);
-    let text = SinglePart::plain(format!("{remarks}{}", post.text("text")));
+    let notices = rendered_message.notices(false);
+    let text = SinglePart::plain(format!("{notices}{}", rendered_message.text("text")));
     // Mail clients prefer the HTML part, so the default HTML would hide a custom text.
-    if post.text("html").trim().is_empty() || post.is_plain("html") && !post.is_plain("text") {
+    if rendered_message.text("html").trim().is_empty()
+        || rendered_message.is_plain("html") && !rendered_message.is_plain("text")
+    {
         return Ok(builder.singlepart(text)?);
     }
-    let html = SinglePart::html(format!("{}{}", remarks.replace('\n', "<br>"), post.text("html")));
+    let html = SinglePart::html(format!(
+        "{}{}",
+        notices.replace('\n', "<br>"),
+        rendered_message.text("html")
+    ));
     Ok(builder.multipart(MultiPart::alternative().singlepart(text).singlepart(html))?)
 }

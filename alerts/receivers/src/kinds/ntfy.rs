@@ -4,13 +4,13 @@ use model::{Millis, kind::Key};
 use reqwest::Method;
 use serde_json::json;
 
-use super::{Kind, SUBJECT, Sent, TEXT};
+use super::{Kind, SUBJECT, SendResult, TEXT};
 use crate::{
-    Post, call,
+    RenderedMessage, call,
     check::expect,
     declared::{CONTENT, NON_BLANK, TEMPLATE, URL, file},
-    http::wait,
-    post::cut,
+    http::retry_delay,
+    message::truncate,
 };
 
 pub(super) const KIND: Kind = Kind {
@@ -23,12 +23,12 @@ pub(super) const KIND: Kind = Kind {
         Key::new("title", CONTENT, "Notification title.").defaults_to(SUBJECT),
         Key::new("message", NON_BLANK, "Notification text.").defaults_to(TEXT),
     ],
-    checks: &[("topic", check_topic)],
-    partners: &[],
+    validators: &[("topic", check_topic)],
+    dependencies: &[],
     html: |_| None,
-    needs: &[&["topic"]],
+    required: &[&["topic"]],
     send_resolved: true,
-    pace: Millis(100),
+    min_interval: Millis(100),
     send: |post| Box::pin(send(post)),
 };
 
@@ -40,31 +40,34 @@ fn check_topic(topic: &str) -> Result<(), String> {
     )
 }
 
-async fn send(post: &Post) -> Sent {
-    let (priority, tag) = match post.severity() {
-        _ if post.is_removal() => (2, "heavy_minus_sign"),
-        _ if !post.is_firing() => (2, "white_check_mark"),
+async fn send(rendered_message: &RenderedMessage) -> SendResult {
+    let (priority, tag) = match rendered_message.severity() {
+        _ if rendered_message.is_removal() => (2, "heavy_minus_sign"),
+        _ if !rendered_message.is_firing() => (2, "white_check_mark"),
         "critical" => (5, "rotating_light"),
         _ => (3, "warning"),
     };
     let body = json!({
-        "topic": post.text("topic").trim(),
-        "sequence_id": post.letter.group_id,
-        "title": cut(post.text("title"), 250),
-        "message": cut(&format!("{}{}", post.remarks(true), post.text("message")), 3_500),
+        "topic": rendered_message.text("topic").trim(),
+        "sequence_id": rendered_message.notification.group_id,
+        "title": truncate(rendered_message.text("title"), 250),
+        "message": truncate(&format!("{}{}", rendered_message.notices(true), rendered_message.text("message")), 3_500),
         "priority": priority,
         "tags": [tag],
-        "actions": Vec::from_iter((!post.link.is_empty()).then(|| json!({"action": "view", "label": "Acknowledge", "url": post.link}))),
+        "actions": Vec::from_iter((!rendered_message.acknowledge_url.is_empty()).then(|| json!({"action": "view", "label": "Acknowledge", "url": rendered_message.acknowledge_url}))),
     });
-    let mut answer = call(
-        post.request(Method::POST, post.text("url"))
-            .header("X-Sequence-ID", &post.letter.group_id)
+    let mut response = call(
+        rendered_message
+            .request(Method::POST, rendered_message.text("url"))
+            .header("X-Sequence-ID", &rendered_message.notification.group_id)
             .json(&body),
     )
     .await?;
     // Error codes for the request rate limit and the daily quota.
-    let asked =
-        [(42_901, 5), (42_908, 3_600)].into_iter().find(|(code, _)| answer.json()["code"] == *code);
-    answer.retry_after = asked.map(|(_, seconds)| wait(seconds)).or(answer.retry_after);
-    answer.accepted().map(drop)
+    let rate_limit = [(42_901, 5), (42_908, 3_600)]
+        .into_iter()
+        .find(|(code, _)| response.json()["code"] == *code);
+    response.retry_after =
+        rate_limit.map(|(_, seconds)| retry_delay(seconds)).or(response.retry_after);
+    response.ensure_success().map(drop)
 }

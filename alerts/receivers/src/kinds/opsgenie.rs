@@ -11,12 +11,12 @@ use reqwest::{Method, RequestBuilder};
 use serde_json::{Value, json};
 use tracing::warn;
 
-use super::{Kind, Sent};
+use super::{Kind, SendResult};
 use crate::{
-    Post, call,
+    RenderedMessage, call,
     check::expect,
     declared::{CONTENT, NON_BLANK, TEMPLATE, TREE, URL, file},
-    post::{common, cut},
+    message::{common, truncate},
 };
 
 pub(super) const KIND: Kind = Kind {
@@ -48,46 +48,56 @@ pub(super) const KIND: Kind = Kind {
             "Update the message and description of an open alert. `false` keeps the first text.",
         ),
     ],
-    checks: &[("priority", |text| {
+    validators: &[("priority", |text| {
         expect(
             priority(text).is_some(),
             "P1, P2, P3, P4 or P5; the default priority is sent instead",
         )
     })],
-    partners: &[],
+    dependencies: &[],
     html: |_| None,
-    needs: &[&["api_key"]],
+    required: &[&["api_key"]],
     send_resolved: true,
-    pace: Millis(100),
+    min_interval: Millis(100),
     send: |post| Box::pin(send(post)),
 };
 
 /// Delays before each poll of a request's status, in milliseconds.
-const PAUSES: [u64; 3] = [200, 600, 1_200];
+const POLL_DELAYS_MS: [u64; 3] = [200, 600, 1_200];
 
-fn request(post: &Post, method: Method, path: &str) -> RequestBuilder {
-    post.request(method, &post.below("api_url", &format!("v2/alerts{path}")))
-        .header("Authorization", format!("GenieKey {}", post.text("api_key").trim()))
+fn request(rendered_message: &RenderedMessage, method: Method, path: &str) -> RequestBuilder {
+    rendered_message
+        .request(method, &rendered_message.url_with_path("api_url", &format!("v2/alerts{path}")))
+        .header("Authorization", format!("GenieKey {}", rendered_message.text("api_key").trim()))
 }
 
-async fn send(post: &Post) -> Sent {
-    if post.is_firing() {
-        return create_or_update(post).await;
+async fn send(rendered_message: &RenderedMessage) -> SendResult {
+    if rendered_message.is_firing() {
+        return create_or_update(rendered_message).await;
     }
-    if post.letter.is_late {
-        processed(post, request(post, Method::POST, "").json(&alert(post))).await?;
+    if rendered_message.notification.is_late {
+        send_and_poll(
+            rendered_message,
+            request(rendered_message, Method::POST, "").json(&alert(rendered_message)),
+        )
+        .await?;
     }
     let close = request(
-        post,
+        rendered_message,
         Method::POST,
-        &format!("/{}/close?identifierType=alias", post.letter.group_id),
+        &format!("/{}/close?identifierType=alias", rendered_message.notification.group_id),
     );
-    match processed(post, close.json(&json!({"source": cut(post.text("source"), 100)}))).await {
+    match send_and_poll(
+        rendered_message,
+        close.json(&json!({"source": truncate(rendered_message.text("source"), 100)})),
+    )
+    .await
+    {
         // The alert was already closed in Opsgenie.
         Err(Outcome::Refused(why))
             if ["does not exist", "already closed", "no open alert"]
                 .iter()
-                .any(|said| why.contains(said)) =>
+                .any(|text| why.contains(text)) =>
         {
             Ok(())
         }
@@ -95,23 +105,28 @@ async fn send(post: &Post) -> Sent {
     }
 }
 
-async fn create_or_update(post: &Post) -> Sent {
-    let (alias, alert) = (&post.letter.group_id, alert(post));
+async fn create_or_update(rendered_message: &RenderedMessage) -> SendResult {
+    let (alias, alert) = (&rendered_message.notification.group_id, alert(rendered_message));
     // A failed lookup must not prevent the page.
-    let lookup = request(post, Method::GET, &format!("/{alias}?identifierType=alias"));
+    let lookup = request(rendered_message, Method::GET, &format!("/{alias}?identifierType=alias"));
     let found = call(lookup.timeout(Duration::from_secs(1))).await.ok();
     // Create it even if it was open: a user may have closed it since the lookup.
-    processed(post, request(post, Method::POST, "").json(&alert)).await?;
+    send_and_poll(rendered_message, request(rendered_message, Method::POST, "").json(&alert))
+        .await?;
     let open = found.as_ref().map(|found| found.json()["data"].take()).unwrap_or_default();
     if found.is_some_and(|found| found.status == 404) || open["status"] == "closed" {
         return Ok(());
     }
-    for field in outdated(post, &alert, &open) {
-        let update = request(post, Method::PUT, &format!("/{alias}/{field}?identifierType=alias"));
-        match call(update.json(&json!({field: alert[field]}))).await?.accepted() {
+    for field in outdated(rendered_message, &alert, &open) {
+        let update = request(
+            rendered_message,
+            Method::PUT,
+            &format!("/{alias}/{field}?identifierType=alias"),
+        );
+        match call(update.json(&json!({field: alert[field]}))).await?.ensure_success() {
             // The alert exists, and a retry would be rejected too.
             Err(Outcome::Refused(why)) => {
-                let channel = &post.integration.channel.name;
+                let channel = &rendered_message.integration.channel.name;
                 warn!(
                     channel,
                     field,
@@ -127,19 +142,19 @@ async fn create_or_update(post: &Post) -> Sent {
 
 /// Returns the fields to update. If the open alert could not be read, returns only those that the configuration
 /// requests.
-fn outdated(post: &Post, alert: &Value, open: &Value) -> Vec<&'static str> {
+fn outdated(rendered_message: &RenderedMessage, alert: &Value, open: &Value) -> Vec<&'static str> {
     let is_known = open["message"].is_string();
     let is_raised = match (alert["priority"].as_str(), open["priority"].as_str()) {
         // P1 is the highest. A priority is never lowered: a responder may have raised it.
         (Some(new), Some(old)) => new < old,
         (Some(_), None) => {
             is_known
-                || priority(post.text("priority")).is_some()
-                || post.value("update_alerts") == true
+                || priority(rendered_message.text("priority")).is_some()
+                || rendered_message.value("update_alerts") == true
         }
         (None, _) => false,
     };
-    let updates_text = post.value("update_alerts").as_bool().unwrap_or(is_known);
+    let updates_text = rendered_message.value("update_alerts").as_bool().unwrap_or(is_known);
     let texts = ["message", "description"]
         .into_iter()
         .filter(|field| updates_text && alert[field] != open[field] && alert[field] != "");
@@ -153,27 +168,28 @@ fn priority(text: &str) -> Option<&'static str> {
 
 /// Sends a request and polls its status, because 202 only means "queued". If the status is unavailable, the request
 /// counts as successful.
-async fn processed(post: &Post, queued: RequestBuilder) -> Sent {
-    let answer = call(queued).await?.accepted()?.json();
-    let Some(id) = answer["requestId"]
+async fn send_and_poll(rendered_message: &RenderedMessage, queued: RequestBuilder) -> SendResult {
+    let response = call(queued).await?.ensure_success()?.json();
+    let Some(id) = response["requestId"]
         .as_str()
         .filter(|id| id.chars().all(|found| found.is_ascii_alphanumeric() || found == '-'))
     else {
         return Ok(());
     };
-    for pause in PAUSES {
+    for pause in POLL_DELAYS_MS {
         tokio::time::sleep(Duration::from_millis(pause)).await;
-        let fate = call(
-            request(post, Method::GET, &format!("/requests/{id}")).timeout(Duration::from_secs(1)),
+        let status = call(
+            request(rendered_message, Method::GET, &format!("/requests/{id}"))
+                .timeout(Duration::from_secs(1)),
         )
         .await;
-        let fate = fate.map(|answer| answer.json()["data"].take()).unwrap_or_default();
-        match fate["success"].as_bool() {
+        let status = status.map(|response| response.json()["data"].take()).unwrap_or_default();
+        match status["success"].as_bool() {
             Some(true) => break,
             Some(false) => {
                 return Err(Outcome::Refused(format!(
                     "queued, and then rejected: {:.200}",
-                    fate["status"].as_str().unwrap_or_default()
+                    status["status"].as_str().unwrap_or_default()
                 )));
             }
             None => {}
@@ -183,43 +199,46 @@ async fn processed(post: &Post, queued: RequestBuilder) -> Sent {
 }
 
 /// The limits are those of the Alert API's "Create Alert".
-fn alert(post: &Post) -> Value {
-    let description = format!("{}{}", post.remarks(true), post.text("description"));
+fn alert(rendered_message: &RenderedMessage) -> Value {
+    let description =
+        format!("{}{}", rendered_message.notices(true), rendered_message.text("description"));
     let mut body = json!({
-        "alias": post.letter.group_id,
-        "message": cut(post.text("message").trim(), 130),
-        "description": cut(description.trim(), 15_000),
-        "details": details(post),
-        "responders": post.items("responders").flat_map(responders).take(50).collect::<Value>(),
+        "alias": rendered_message.notification.group_id,
+        "message": truncate(rendered_message.text("message").trim(), 130),
+        "description": truncate(description.trim(), 15_000),
+        "details": details(rendered_message),
+        "responders": rendered_message.items("responders").flat_map(responders).take(50).collect::<Value>(),
     });
     for (key, max) in [("source", 100), ("entity", 512), ("note", 25_000)] {
-        if !post.text(key).is_empty() {
-            body[key] = cut(post.text(key), max).into();
+        if !rendered_message.text(key).is_empty() {
+            body[key] = truncate(rendered_message.text(key), max).into();
         }
     }
     // Opsgenie's default is P3.
-    let usual = (post.is_firing() && post.severity() == "critical").then_some("P1");
-    if let Some(priority) = priority(post.text("priority")).or(usual) {
+    let default =
+        (rendered_message.is_firing() && rendered_message.severity() == "critical").then_some("P1");
+    if let Some(priority) = priority(rendered_message.text("priority")).or(default) {
         body["priority"] = priority.into();
     }
     for (key, max) in [("tags", 20), ("actions", 10)] {
-        let all = post.text(key).split(',').map(str::trim).filter(|one| !one.is_empty());
+        let all =
+            rendered_message.text(key).split(',').map(str::trim).filter(|one| !one.is_empty());
         body[key] = all.take(max).map(|one| format!("{one:.50}")).collect();
     }
     body
 }
 
 /// Returns the common labels and the custom details, in at most 8,000 bytes. Long values are truncated first.
-fn details(post: &Post) -> Value {
-    let mut all = common(&post.letter, |alert| &alert.labels);
-    for (name, value) in post.value("details").as_object().into_iter().flatten() {
+fn details(rendered_message: &RenderedMessage) -> Value {
+    let mut all = common(&rendered_message.notification, |alert| &alert.labels);
+    for (name, value) in rendered_message.value("details").as_object().into_iter().flatten() {
         all.insert(name.clone(), value.as_str().map_or_else(|| value.to_string(), str::to_owned));
     }
     let mut all = Vec::from_iter(all);
     all.sort_by_key(|(name, value)| name.len() + value.len());
     let mut left = 8_000_usize;
     let fitted = all.into_iter().map_while(|(name, value)| {
-        let value = cut(&value, left.checked_sub(name.len()).filter(|max| *max >= "…".len())?);
+        let value = truncate(&value, left.checked_sub(name.len()).filter(|max| *max >= "…".len())?);
         left -= name.len() + value.len();
         Some((name, value))
     });

@@ -6,12 +6,12 @@ use model::{Millis, kind::Key};
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::{Kind, Sent, TEXT, webhook::alert_json};
+use super::{Kind, SendResult, TEXT, webhook::alert_json};
 use crate::{
-    Post, call,
+    RenderedMessage, call,
     check::expect,
     declared::{CONTENT, NON_BLANK, TEMPLATE, TREE, URL, file},
-    post::cut,
+    message::truncate,
 };
 
 pub(super) const KIND: Kind = Kind {
@@ -49,17 +49,17 @@ pub(super) const KIND: Kind = Kind {
         Key::new("images", TREE, "Images, each with `src`, `alt` and `href`."),
         Key::new("links", TREE, "Links, each with `href` and `text`."),
     ],
-    checks: &[("severity", |text| {
+    validators: &[("severity", |text| {
         expect(
             severity(text).is_some(),
             "critical, error, warning or info; the alert's severity is sent instead",
         )
     })],
-    partners: &[],
+    dependencies: &[],
     html: |_| None,
-    needs: &[&["routing_key", "service_key"]],
+    required: &[&["routing_key", "service_key"]],
     send_resolved: true,
-    pace: Millis(500),
+    min_interval: Millis(500),
     send: |post| Box::pin(send(post)),
 };
 
@@ -68,77 +68,85 @@ const MAX_DETAILS: usize = 450_000;
 /// Maximum size in bytes of each of the details `alerts`, `firing` and `resolved`.
 const MAX_LIST: usize = 100_000;
 
-async fn send(post: &Post) -> Sent {
+async fn send(rendered_message: &RenderedMessage) -> SendResult {
     // PagerDuty drops a resolve event for an unknown incident.
-    if post.is_firing() || post.letter.is_late {
-        event(post, "trigger").await?;
+    if rendered_message.is_firing() || rendered_message.notification.is_late {
+        event(rendered_message, "trigger").await?;
     }
-    if post.is_firing() { Ok(()) } else { event(post, "resolve").await }
+    if rendered_message.is_firing() { Ok(()) } else { event(rendered_message, "resolve").await }
 }
 
-async fn event(post: &Post, action: &str) -> Sent {
-    let is_v1 =
-        post.text("routing_key").trim().is_empty() && !post.text("service_key").trim().is_empty();
-    let (url, mut body) = if is_v1 { v1(post, action) } else { v2(post, action) };
-    post.copy(&["client", "client_url"], &mut body);
-    let answer = call(post.request(Method::POST, &url).json(&body)).await?;
+async fn event(rendered_message: &RenderedMessage, action: &str) -> SendResult {
+    let is_v1 = rendered_message.text("routing_key").trim().is_empty()
+        && !rendered_message.text("service_key").trim().is_empty();
+    let (url, mut body) =
+        if is_v1 { v1(rendered_message, action) } else { v2(rendered_message, action) };
+    rendered_message.copy_settings(&["client", "client_url"], &mut body);
+    let response = call(rendered_message.request(Method::POST, &url).json(&body)).await?;
     // Version 1 reports its rate limit with 403.
-    if is_v1 && answer.status == 403 {
-        return Err(Outcome::NotSent(answer.told(), answer.retry_after));
+    if is_v1 && response.status == 403 {
+        return Err(Outcome::NotSent(response.summary(), response.retry_after));
     }
-    let answer = answer.accepted()?;
-    match &answer.json()["status"] {
-        Value::String(status) if status != "success" => Err(Outcome::Refused(answer.told())),
+    let response = response.ensure_success()?;
+    match &response.json()["status"] {
+        Value::String(status) if status != "success" => Err(Outcome::Refused(response.summary())),
         _ => Ok(()),
     }
 }
 
-fn v2(post: &Post, action: &str) -> (String, Value) {
-    let named = severity(post.text("severity"));
-    let severity =
-        if post.letter.is_late { "info" } else { named.unwrap_or_else(|| post.severity()) };
-    let mut payload =
-        json!({"summary": summary(post), "severity": severity, "custom_details": details(post)});
+fn v2(rendered_message: &RenderedMessage, action: &str) -> (String, Value) {
+    let named = severity(rendered_message.text("severity"));
+    let severity = if rendered_message.notification.is_late {
+        "info"
+    } else {
+        named.unwrap_or_else(|| rendered_message.severity())
+    };
+    let mut payload = json!({"summary": summary(rendered_message), "severity": severity, "custom_details": details(rendered_message)});
     for key in ["source", "class", "component", "group"] {
-        let text = post.text(key).trim();
+        let text = rendered_message.text(key).trim();
         if !text.is_empty() {
-            payload[key] = cut(text, 1_024).into();
+            payload[key] = truncate(text, 1_024).into();
         }
     }
     let body = json!({
-        "routing_key": post.text("routing_key").trim(),
+        "routing_key": rendered_message.text("routing_key").trim(),
         "event_action": action,
-        "dedup_key": post.letter.group_id,
+        "dedup_key": rendered_message.notification.group_id,
         "payload": payload,
-        "links": with_url(post, "links", "href").collect::<Value>(),
-        "images": with_url(post, "images", "src").collect::<Value>(),
+        "links": with_url(rendered_message, "links", "href").collect::<Value>(),
+        "images": with_url(rendered_message, "images", "src").collect::<Value>(),
     });
-    (post.text("url").to_owned(), body)
+    (rendered_message.text("url").to_owned(), body)
 }
 
 /// The key of an integration of the type "Prometheus" works only with version 1, which is on the same host.
-fn v1(post: &Post, action: &str) -> (String, Value) {
+fn v1(rendered_message: &RenderedMessage, action: &str) -> (String, Value) {
     let contexts = [("links", "href", "link"), ("images", "src", "image")].into_iter().flat_map(
         |(key, url, kind)| {
-            with_url(post, key, url).map(move |mut context| {
+            with_url(rendered_message, key, url).map(move |mut context| {
                 context["type"] = kind.into();
                 context
             })
         },
     );
     let body = json!({
-        "service_key": post.text("service_key").trim(),
+        "service_key": rendered_message.text("service_key").trim(),
         "event_type": action,
-        "incident_key": post.letter.group_id,
-        "description": summary(post),
-        "details": details(post),
+        "incident_key": rendered_message.notification.group_id,
+        "description": summary(rendered_message),
+        "details": details(rendered_message),
         "contexts": contexts.collect::<Value>(),
     });
-    (post.text("url").replace("/v2/enqueue", "/generic/2010-04-15/create_event.json"), body)
+    (
+        rendered_message
+            .text("url")
+            .replace("/v2/enqueue", "/generic/2010-04-15/create_event.json"),
+        body,
+    )
 }
 
-fn summary(post: &Post) -> String {
-    cut(post.text("description").trim(), 1_024)
+fn summary(rendered_message: &RenderedMessage) -> String {
+    truncate(rendered_message.text("description").trim(), 1_024)
 }
 
 fn severity(text: &str) -> Option<&'static str> {
@@ -148,30 +156,40 @@ fn severity(text: &str) -> Option<&'static str> {
 }
 
 /// Skips entries without a URL, such as a missing runbook link, for which PagerDuty would reject the whole event.
-fn with_url(post: &Post, key: &str, url: &str) -> impl Iterator<Item = Value> {
-    post.items(key)
+fn with_url(
+    rendered_message: &RenderedMessage,
+    key: &str,
+    url: &str,
+) -> impl Iterator<Item = Value> {
+    rendered_message
+        .items(key)
         .filter(move |one| one[url].as_str().is_some_and(|url| !url.trim().is_empty()))
         .cloned()
 }
 
 /// Returns our text, Alertmanager's default details (which event rules match on), and the custom details.
-fn details(post: &Post) -> Value {
-    let mut details =
-        json!({"alerts": format!("{}{}", post.remarks(true), cut(post.text("text"), MAX_LIST))});
+fn details(rendered_message: &RenderedMessage) -> Value {
+    let mut details = json!({"alerts": format!("{}{}", rendered_message.notices(true), truncate(rendered_message.text("text"), MAX_LIST))});
     for (key, is_firing) in [("firing", true), ("resolved", false)] {
-        let alerts =
-            || post.letter.alerts.iter().filter(|(_, alert)| alert.is_firing() == is_firing);
+        let alerts = || {
+            rendered_message
+                .notification
+                .alerts
+                .iter()
+                .filter(|(_, alert)| alert.is_firing() == is_firing)
+        };
         let mut bytes = 0;
         let fits = |alert: &Value| {
             bytes += alert.to_string().len();
             bytes <= MAX_LIST
         };
-        details[key] = alerts().map(|one| alert_json(post, one)).take_while(fits).collect();
+        details[key] =
+            alerts().map(|one| alert_json(rendered_message, one)).take_while(fits).collect();
         details[format!("num_{key}")] = alerts().count().into();
     }
-    for (name, value) in post.value("details").as_object().into_iter().flatten() {
+    for (name, value) in rendered_message.value("details").as_object().into_iter().flatten() {
         details[name] =
-            value.as_str().map_or_else(|| value.clone(), |text| cut(text, 20_000).into());
+            value.as_str().map_or_else(|| value.clone(), |text| truncate(text, 20_000).into());
     }
     let size = |value: &Value| value.to_string().len();
     if size(&details) > MAX_DETAILS {

@@ -8,11 +8,11 @@ use model::{
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::{Kind, Sent};
+use super::{Kind, SendResult};
 use crate::{
-    Post, call,
+    RenderedMessage, call,
     declared::{CONTENT, TEMPLATE, TREE, URL, file},
-    post::cut,
+    message::truncate,
 };
 
 pub(super) const KIND: Kind = Kind {
@@ -68,59 +68,64 @@ pub(super) const KIND: Kind = Kind {
         Key::new("short_fields", BOOLEAN, "Default for `short` in `fields`."),
         Key::new("link_names", BOOLEAN, "Turn channel and user names into links."),
     ],
-    checks: &[],
-    partners: &[("app_token", "channel")],
+    validators: &[],
+    dependencies: &[("app_token", "channel")],
     html: |_| None,
-    needs: &[&["api_url", "app_token"]],
+    required: &[&["api_url", "app_token"]],
     send_resolved: false,
-    pace: Millis(1_000),
+    min_interval: Millis(1_000),
     send: |post| Box::pin(send(post)),
 };
 
 /// API errors that are transient.
-const PASSING: [&str; 4] =
+const TRANSIENT_ERRORS: [&str; 4] =
     ["ratelimited", "rate_limited", "service_unavailable", "request_timeout"];
 
-async fn send(post: &Post) -> Sent {
+async fn send(rendered_message: &RenderedMessage) -> SendResult {
     // A receiver's own URL takes precedence over a token from `global`.
-    let has_token =
-        !post.text("app_token").is_empty() && (post.is_own("app_token") || !post.is_own("api_url"));
+    let has_token = !rendered_message.text("app_token").is_empty()
+        && (rendered_message.is_own("app_token") || !rendered_message.is_own("api_url"));
     let request = if has_token {
-        post.request(Method::POST, post.text("app_url")).bearer_auth(post.text("app_token"))
+        rendered_message
+            .request(Method::POST, rendered_message.text("app_url"))
+            .bearer_auth(rendered_message.text("app_token"))
     } else {
-        post.request(Method::POST, post.text("api_url"))
+        rendered_message.request(Method::POST, rendered_message.text("api_url"))
     };
-    let answer = call(request.json(&body(post))).await?.accepted()?;
-    let said = answer.json();
-    match said["error"].as_str() {
+    let response = call(request.json(&body(rendered_message))).await?.ensure_success()?;
+    let json = response.json();
+    match json["error"].as_str() {
         // Slack-compatible servers may return an empty body.
-        _ if said["ok"] == true || matches!(answer.body.trim(), "ok" | "") => Ok(()),
-        Some(error) if PASSING.contains(&error) => {
-            Err(Outcome::NotSent(answer.told(), answer.retry_after))
+        _ if json["ok"] == true || matches!(response.body.trim(), "ok" | "") => Ok(()),
+        Some(error) if TRANSIENT_ERRORS.contains(&error) => {
+            Err(Outcome::NotSent(response.summary(), response.retry_after))
         }
-        Some("internal_error" | "fatal_error") => Err(Outcome::Unknown(answer.told())),
-        _ => Err(Outcome::Refused(answer.told())),
+        Some("internal_error" | "fatal_error") => Err(Outcome::Unknown(response.summary())),
+        _ => Err(Outcome::Refused(response.summary())),
     }
 }
 
-fn body(post: &Post) -> Value {
-    let text = |key: &str, most| {
-        let text = cut(post.text(key), most);
-        if post.is_plain(key) {
+fn body(rendered_message: &RenderedMessage) -> Value {
+    let text = |key: &str, max| {
+        let text = truncate(rendered_message.text(key), max);
+        if rendered_message.is_plain(key) {
             text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
         } else {
             text
         }
     };
-    let link =
-        if post.link.is_empty() { String::new() } else { format!("\n<{}|Acknowledge>", post.link) };
+    let link = if rendered_message.acknowledge_url.is_empty() {
+        String::new()
+    } else {
+        format!("\n<{}|Acknowledge>", rendered_message.acknowledge_url)
+    };
     let mut attachment = json!({
         "title": text("title", 1_024),
         "fallback": text("fallback", 1_024),
-        "text": format!("{}{}{link}", post.remarks(false), text("text", 7_000)),
-        "mrkdwn_in": if post.is_plain("text") { json!([]) } else { json!(["fallback", "pretext", "text"]) },
+        "text": format!("{}{}{link}", rendered_message.notices(false), text("text", 7_000)),
+        "mrkdwn_in": if rendered_message.is_plain("text") { json!([]) } else { json!(["fallback", "pretext", "text"]) },
     });
-    post.copy(
+    rendered_message.copy_settings(
         &[
             "color",
             "title_link",
@@ -142,9 +147,11 @@ fn body(post: &Post) -> Value {
         .flatten()
         .filter_map(Value::as_object_mut)
     {
-        field.entry("short").or_insert(json!(post.value("short_fields") == true));
+        field.entry("short").or_insert(json!(rendered_message.value("short_fields") == true));
     }
-    let mut body = json!({"text": post.text("message_text"), "attachments": [attachment]});
-    post.copy(&["channel", "username", "icon_emoji", "icon_url", "link_names"], &mut body);
+    let mut body =
+        json!({"text": rendered_message.text("message_text"), "attachments": [attachment]});
+    rendered_message
+        .copy_settings(&["channel", "username", "icon_emoji", "icon_url", "link_names"], &mut body);
     body
 }

@@ -5,11 +5,11 @@ use alerts::Outcome;
 use model::{Millis, kind::Key};
 use serde_json::{Value, json};
 
-use super::{Kind, Sent};
+use super::{Kind, SendResult};
 use crate::{
-    Post,
+    RenderedMessage,
     declared::{CONTENT, URL, file},
-    post::cut,
+    message::truncate,
 };
 
 pub(super) const KIND: Kind = Kind {
@@ -23,46 +23,50 @@ pub(super) const KIND: Kind = Kind {
         Key::new("text", CONTENT, "Text of the card.")
             .defaults_to(r#"{{ template "msteamsv2.default.text" . }}"#),
     ],
-    checks: &[],
-    partners: &[],
+    validators: &[],
+    dependencies: &[],
     html: |_| None,
-    needs: &[&["webhook_url"]],
+    required: &[&["webhook_url"]],
     send_resolved: true,
-    pace: Millis(250),
+    min_interval: Millis(250),
     send: |post| Box::pin(send(post)),
 };
 
-async fn send(post: &Post) -> Sent {
+async fn send(rendered_message: &RenderedMessage) -> SendResult {
     // Markdown is not interpreted in a `TextRun`.
     let block = |key: &str, mut run: Value| {
         run["wrap"] = json!(true);
-        run["type"] = json!(if post.is_plain(key) { "TextRun" } else { "TextBlock" });
-        if post.is_plain(key) { json!({"type": "RichTextBlock", "inlines": [run]}) } else { run }
+        run["type"] = json!(if rendered_message.is_plain(key) { "TextRun" } else { "TextBlock" });
+        if rendered_message.is_plain(key) {
+            json!({"type": "RichTextBlock", "inlines": [run]})
+        } else {
+            run
+        }
     };
-    let colour = match post.is_firing() {
+    let colour = match rendered_message.is_firing() {
         true => "Attention",
-        false if post.is_removal() => "Default",
+        false if rendered_message.is_removal() => "Default",
         false => "Good",
     };
     let title = block(
         "title",
-        json!({"text": cut(post.text("title"), 1_000), "weight": "Bolder", "size": "Medium", "color": colour}),
+        json!({"text": truncate(rendered_message.text("title"), 1_000), "weight": "Bolder", "size": "Medium", "color": colour}),
     );
     // A message is limited to 28 KB, and JSON escaping may double the size of a text.
     let text = block(
         "text",
-        json!({"text": format!("{}{}", post.remarks(false), cut(post.text("text"), 12_000))}),
+        json!({"text": format!("{}{}", rendered_message.notices(false), truncate(rendered_message.text("text"), 12_000))}),
     );
     let actions = Vec::from_iter(
-        (!post.link.is_empty())
-            .then(|| json!({"type": "Action.OpenUrl", "title": "Acknowledge", "url": post.link})),
+        (!rendered_message.acknowledge_url.is_empty())
+            .then(|| json!({"type": "Action.OpenUrl", "title": "Acknowledge", "url": rendered_message.acknowledge_url})),
     );
     let card = json!({"type": "AdaptiveCard", "version": "1.2", "body": [title, text], "actions": actions, "msteams": {"width": "full"}});
     let body = json!({"type": "message", "attachments": [{"contentType": "application/vnd.microsoft.card.adaptive", "content": card}]});
-    let answer = post.post("webhook_url", &body).await?.accepted()?;
+    let response = rendered_message.post("webhook_url", &body).await?.ensure_success()?;
     // Connectors report failures with status 200.
-    if answer.body.contains("HTTP error") {
-        Err(Outcome::NotSent(answer.told(), None))
+    if response.body.contains("HTTP error") {
+        Err(Outcome::NotSent(response.summary(), None))
     } else {
         Ok(())
     }

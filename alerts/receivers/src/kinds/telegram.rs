@@ -3,18 +3,18 @@
 use alerts::{BOOLEAN, Outcome};
 use model::{
     Millis,
-    kind::{Key, SCALAR, Takes},
+    kind::{Key, SCALAR, ValueType},
 };
 use reqwest::Method;
 use serde_json::json;
 
-use super::{Kind, Sent};
+use super::{Kind, SendResult};
 use crate::{
-    Post, call,
+    RenderedMessage, call,
     check::expect,
     declared::{INTEGER, NON_BLANK, URL, file},
-    http::{Answer, wait},
-    post::cut,
+    http::{HttpResponse, retry_delay},
+    message::truncate,
 };
 
 pub(super) const KIND: Kind = Kind {
@@ -35,45 +35,52 @@ pub(super) const KIND: Kind = Kind {
         Key::new("disable_notifications", BOOLEAN, "Deliver the message silently."),
         Key::new(
             "parse_mode",
-            Takes::OneOf("parse mode", &["HTML", "Markdown", "MarkdownV2", ""]),
+            ValueType::OneOf("parse mode", &["HTML", "Markdown", "MarkdownV2", ""]),
             "Markup of `message`; `''` means plain text.",
         )
         .defaults_to("HTML"),
     ],
-    checks: &[("chat_id", |id| {
+    validators: &[("chat_id", |id| {
         expect(id.parse::<i64>().is_ok() || id.starts_with('@'), "a chat id, such as -1001234")
     })],
-    partners: &[],
+    dependencies: &[],
     html: |table| (table.value::<String>("parse_mode") == "HTML").then_some("message"),
-    needs: &[&["bot_token"], &["chat_id"]],
+    required: &[&["bot_token"], &["chat_id"]],
     send_resolved: true,
-    pace: Millis(1_000),
+    min_interval: Millis(1_000),
     send: |post| Box::pin(send(post)),
 };
 
-async fn send(post: &Post) -> Sent {
-    let mode = Some(post.text("parse_mode"))
-        .filter(|mode| *mode == "HTML" || !mode.is_empty() && !post.is_plain("message"));
-    let mut answer = message(post, mode).await?;
+async fn send(rendered_message: &RenderedMessage) -> SendResult {
+    let mode = Some(rendered_message.text("parse_mode")).filter(|mode| {
+        *mode == "HTML" || !mode.is_empty() && !rendered_message.is_plain("message")
+    });
+    let mut response = message(rendered_message, mode).await?;
     // Invalid or truncated markup must not prevent delivery.
-    if answer.status == 400 && answer.body.contains("parse entities") {
-        answer = message(post, None).await?;
+    if response.status == 400 && response.body.contains("parse entities") {
+        response = message(rendered_message, None).await?;
     }
-    let said = answer.json();
-    answer.retry_after =
-        said["parameters"]["retry_after"].as_u64().map(wait).or(answer.retry_after);
-    let answer = answer.accepted()?;
-    if said["ok"] == true {
+    let json = response.json();
+    response.retry_after =
+        json["parameters"]["retry_after"].as_u64().map(retry_delay).or(response.retry_after);
+    let response = response.ensure_success()?;
+    if json["ok"] == true {
         Ok(())
     } else {
-        Err(Outcome::NotSent(answer.told(), answer.retry_after))
+        Err(Outcome::NotSent(response.summary(), response.retry_after))
     }
 }
 
-async fn message(post: &Post, mode: Option<&str>) -> Result<Answer, Outcome> {
-    let link =
-        if post.link.is_empty() { String::new() } else { format!("\nAcknowledge: {}", post.link) };
-    let [remarks, link] = [post.remarks(false), link].map(|text| match mode {
+async fn message(
+    rendered_message: &RenderedMessage,
+    mode: Option<&str>,
+) -> Result<HttpResponse, Outcome> {
+    let link = if rendered_message.acknowledge_url.is_empty() {
+        String::new()
+    } else {
+        format!("\nAcknowledge: {}", rendered_message.acknowledge_url)
+    };
+    let [notices, link] = [rendered_message.notices(false), link].map(|text| match mode {
         Some("MarkdownV2") => text
             .chars()
             .flat_map(|found| {
@@ -82,19 +89,23 @@ async fn message(post: &Post, mode: Option<&str>) -> Result<Answer, Outcome> {
             .collect(),
         _ => text,
     });
-    let text = cut(
-        &format!("{remarks}{}", post.text("message")),
+    let text = truncate(
+        &format!("{notices}{}", rendered_message.text("message")),
         4_096_usize.saturating_sub(link.len()).max(100),
     ) + &link;
-    let is_quiet = post.value("disable_notifications") == true;
+    let is_quiet = rendered_message.value("disable_notifications") == true;
     let mut body = json!({"text": text, "disable_notification": is_quiet, "disable_web_page_preview": true, "parse_mode": mode.unwrap_or_default()});
-    post.copy(&["chat_id", "message_thread_id"], &mut body);
+    rendered_message.copy_settings(&["chat_id", "message_thread_id"], &mut body);
     call(
-        post.request(
-            Method::POST,
-            &post.below("api_url", &format!("bot{}/sendMessage", post.text("bot_token"))),
-        )
-        .json(&body),
+        rendered_message
+            .request(
+                Method::POST,
+                &rendered_message.url_with_path(
+                    "api_url",
+                    &format!("bot{}/sendMessage", rendered_message.text("bot_token")),
+                ),
+            )
+            .json(&body),
     )
     .await
 }

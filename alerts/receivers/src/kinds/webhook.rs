@@ -5,11 +5,11 @@ use model::{Millis, kind::Key};
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::{Kind, Sent};
+use super::{Kind, SendResult};
 use crate::{
-    Post, call,
+    RenderedMessage, call,
     declared::{INTEGER, TREE, URL, file},
-    post::{common, status},
+    message::{common, status},
 };
 
 pub(super) const KIND: Kind = Kind {
@@ -21,52 +21,60 @@ pub(super) const KIND: Kind = Kind {
         Key::new("max_alerts", INTEGER, "Maximum number of alerts in one request. 0 means all."),
         Key::new("payload", TREE, "Custom JSON body that replaces the standard one."),
     ],
-    checks: &[],
-    partners: &[],
+    validators: &[],
+    dependencies: &[],
     html: |_| None,
-    needs: &[&["url"]],
+    required: &[&["url"]],
     send_resolved: true,
-    pace: Millis(0),
+    min_interval: Millis(0),
     send: |post| Box::pin(send(post)),
 };
 
-async fn send(post: &Post) -> Sent {
-    let request = post.request(Method::POST, post.text("url"));
+async fn send(rendered_message: &RenderedMessage) -> SendResult {
+    let request = rendered_message.request(Method::POST, rendered_message.text("url"));
     let request = request
-        .header("webhook-id", &post.letter.id)
-        .header("webhook-timestamp", post.now.0 / 1_000);
-    let is_usual = post.value("payload").is_null() || post.has_failed("payload");
-    let request = request.json(&if is_usual { body(post) } else { typed(post.value("payload")) });
-    call(request).await?.accepted().map(drop)
+        .header("webhook-id", &rendered_message.notification.id)
+        .header("webhook-timestamp", rendered_message.now.0 / 1_000);
+    let is_default =
+        rendered_message.value("payload").is_null() || rendered_message.has_failed("payload");
+    let request = request.json(&if is_default {
+        body(rendered_message)
+    } else {
+        typed(rendered_message.value("payload"))
+    });
+    call(request).await?.ensure_success().map(drop)
 }
 
-fn body(post: &Post) -> Value {
-    let letter = &post.letter;
-    let most = post
+fn body(rendered_message: &RenderedMessage) -> Value {
+    let notification = &rendered_message.notification;
+    let max = rendered_message
         .value("max_alerts")
         .as_u64()
-        .filter(|most| *most > 0)
-        .map_or(usize::MAX, |most| most as usize);
-    let alerts = letter.alerts.iter().take(most).map(|one| alert_json(post, one));
+        .filter(|max| *max > 0)
+        .map_or(usize::MAX, |max| max as usize);
+    let alerts = notification.alerts.iter().take(max).map(|one| alert_json(rendered_message, one));
     json!({
         "version": "4",
-        "receiver": letter.receiver,
-        "status": status(letter.is_open),
+        "receiver": notification.receiver,
+        "status": status(notification.is_open),
         "alerts": alerts.collect::<Value>(),
-        "truncatedAlerts": letter.alerts.len().saturating_sub(most),
-        "groupKey": letter.group_key,
-        "groupLabels": letter.group_labels,
-        "commonLabels": common(letter, |alert| &alert.labels),
-        "commonAnnotations": common(letter, |alert| &alert.annotations),
-        "externalURL": post.external_url,
-        "acknowledgeURL": post.link,
-        "late": letter.is_late,
-        "mayBeRepeat": letter.may_repeat,
+        "truncatedAlerts": notification.alerts.len().saturating_sub(max),
+        "groupKey": notification.group_key,
+        "groupLabels": notification.group_labels,
+        "commonLabels": common(notification, |alert| &alert.labels),
+        "commonAnnotations": common(notification, |alert| &alert.annotations),
+        "externalURL": rendered_message.external_url,
+        "acknowledgeURL": rendered_message.acknowledge_url,
+        "late": notification.is_late,
+        "mayBeRepeat": notification.may_repeat,
     })
 }
 
 /// An alert in Alertmanager's JSON.
-pub(super) fn alert_json(post: &Post, (fingerprint, alert): &(Fingerprint, Alert)) -> Value {
+pub(super) fn alert_json(
+    rendered_message: &RenderedMessage,
+    (fingerprint, alert): &(Fingerprint, Alert),
+) -> Value {
     let (began, ended) = alert.times();
     json!({
         "status": status(alert.is_firing()),
@@ -77,7 +85,7 @@ pub(super) fn alert_json(post: &Post, (fingerprint, alert): &(Fingerprint, Alert
         "generatorURL": alert.link,
         "fingerprint": fingerprint.to_string(),
         "incident": Some(alert.incident).filter(|number| *number > 0),
-        "incidentURL": post.incident_url(alert),
+        "incidentURL": rendered_message.incident_url(alert),
         "removed": alert.is_removed,
     })
 }

@@ -80,7 +80,7 @@ fn a_setting_that_cannot_work_gets_one_warning_with_its_key() {
 }
 
 #[test]
-fn a_file_of_global_is_reported_there() {
+fn unusable_file_in_global_is_reported_under_global() {
     let found = warnings(&json!({"slack_api_url_file": "absent"}), "slack", &json!({}));
     assert!(
         matches!(&found[..], [one] if one.starts_with("/global/slack_api_url_file: ")),

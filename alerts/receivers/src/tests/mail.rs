@@ -11,7 +11,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{BLANK_TEMPLATE, alert, letter, send};
+use super::{BLANK_TEMPLATE, alert, notification, send};
 
 #[derive(Debug, Default)]
 struct Received {
@@ -49,7 +49,7 @@ impl Server {
     /// The group is named after the port, because retries are cancelled by group across tests.
     async fn send(&self) -> Outcome {
         let group = self.config["smarthost"].as_str().unwrap().replace(':', ".");
-        send("email", &self.config, letter(&group, vec![alert("critical", true)])).await
+        send("email", &self.config, notification(&group, vec![alert("critical", true)])).await
     }
 
     async fn next(&mut self) -> Received {
@@ -104,7 +104,7 @@ async fn a_bad_recipient_blocks_no_other_and_a_deferred_one_alone_is_retried() {
 }
 
 #[tokio::test]
-async fn a_mail_that_reaches_nobody_fails_and_names_the_recipients() {
+async fn mail_without_an_accepted_recipient_fails_and_names_the_recipients() {
     let outcome = Server::plain(json!({"to": "left@example.org"})).await.send().await;
     assert!(
         matches!(&outcome, Outcome::Refused(why) if why.contains("left@example.org")),

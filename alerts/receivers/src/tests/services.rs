@@ -10,7 +10,7 @@ use axum::{
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
-use super::{BLANK_TEMPLATE, alert, letter, send};
+use super::{BLANK_TEMPLATE, alert, notification, send};
 
 /// Method and path, and the body.
 type Request = (String, Value);
@@ -47,7 +47,7 @@ async fn exchange(
         async move { (StatusCode::from_u16(status).unwrap(), body.to_string()) }
     };
     tokio::spawn(axum::serve(listener, Router::new().fallback(handle)).into_future());
-    let outcome = send(kind, &config, letter("g1", alerts)).await;
+    let outcome = send(kind, &config, notification("g1", alerts)).await;
     let requests = requests.lock().unwrap().clone();
     (outcome, requests)
 }
@@ -186,7 +186,7 @@ async fn an_opsgenie_alert_stays_within_the_limits_of_the_api() {
 }
 
 #[tokio::test]
-async fn servicenow_gets_a_new_incident_if_somebody_resolved_the_last_one() {
+async fn servicenow_gets_a_new_incident_if_a_user_resolved_the_last_one() {
     let found = |states: &[&str]| {
         let all = states.iter().map(|state| json!({"sys_id": format!("s{state}"), "state": state}));
         (200, json!({"result": all.collect::<Value>()}))

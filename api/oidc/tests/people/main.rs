@@ -6,7 +6,7 @@ mod real;
 mod sign_in;
 mod tls;
 mod tokens;
-mod who;
+mod validation;
 
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ fn provider(issuer: &str) -> Provider {
 }
 
 /// Advances the Tokio clock without waiting.
-async fn pass(time: Duration) {
+async fn advance_clock(time: Duration) {
     tokio::time::pause();
     tokio::time::advance(time).await;
     tokio::time::resume();

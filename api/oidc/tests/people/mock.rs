@@ -19,9 +19,9 @@ pub(crate) const KEYS: &str = "/keys";
 pub(crate) const TOKEN: &str = "/token";
 
 #[derive(Clone)]
-pub(crate) enum Answer {
+pub(crate) enum MockResponse {
     Json(u16, Value),
-    SendOn(String),
+    Redirect(String),
     Endless,
     Never,
 }
@@ -29,14 +29,14 @@ pub(crate) enum Answer {
 /// The mock provider. It stops when dropped.
 pub(crate) struct Mock {
     pub(crate) url: String,
-    record: Arc<Record>,
+    record: Arc<MockState>,
     server: JoinHandle<()>,
 }
 
 #[derive(Default)]
-struct Record {
-    answers: Mutex<HashMap<String, Answer>>,
-    asked: Mutex<Vec<String>>,
+struct MockState {
+    responses: Mutex<HashMap<String, MockResponse>>,
+    requests: Mutex<Vec<String>>,
     arrived: Notify,
 }
 
@@ -46,18 +46,18 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 impl Mock {
     /// Starts a mock that publishes `keys`.
     pub(crate) async fn start(keys: &[Value]) -> Self {
-        Self::behind(None, keys).await
+        Self::start_with_tls(None, keys).await
     }
 
-    pub(crate) async fn behind(tls: Option<TlsAcceptor>, keys: &[Value]) -> Self {
+    pub(crate) async fn start_with_tls(tls: Option<TlsAcceptor>, keys: &[Value]) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let scheme = if tls.is_some() { "https" } else { "http" };
         let url = format!("{scheme}://{}", listener.local_addr().unwrap());
-        let record = Arc::new(Record::default());
-        let server = tokio::spawn(serve(listener, tls, Arc::clone(&record)));
-        let mock = Self { url, record, server };
-        mock.says(DISCOVERY, Answer::Json(200, mock.metadata()));
-        mock.publishes(keys);
+        let mock_state = Arc::new(MockState::default());
+        let server = tokio::spawn(serve(listener, tls, Arc::clone(&mock_state)));
+        let mock = Self { url, record: mock_state, server };
+        mock.set_response(DISCOVERY, MockResponse::Json(200, mock.metadata()));
+        mock.publish_keys(keys);
         mock
     }
 
@@ -71,23 +71,23 @@ impl Mock {
         })
     }
 
-    pub(crate) fn publishes(&self, keys: &[Value]) {
-        self.says(KEYS, Answer::Json(200, json!({"keys": keys})));
+    pub(crate) fn publish_keys(&self, keys: &[Value]) {
+        self.set_response(KEYS, MockResponse::Json(200, json!({"keys": keys})));
     }
 
-    pub(crate) fn says(&self, path: &str, answer: Answer) {
-        self.record.answers.lock().unwrap().insert(path.to_owned(), answer);
+    pub(crate) fn set_response(&self, path: &str, response: MockResponse) {
+        self.record.responses.lock().unwrap().insert(path.to_owned(), response);
     }
 
     /// Returns all requests to `path`, with headers and body.
-    pub(crate) fn asked(&self, path: &str) -> Vec<String> {
-        let asked = self.record.asked.lock().unwrap();
-        asked.iter().filter(|request| path_of(request) == path).cloned().collect()
+    pub(crate) fn requests(&self, path: &str) -> Vec<String> {
+        let requests = self.record.requests.lock().unwrap();
+        requests.iter().filter(|request| path_of(request) == path).cloned().collect()
     }
 
     /// Waits until `path` has been requested `times` times.
-    pub(crate) async fn until_asked(&self, path: &str, times: usize) {
-        while self.asked(path).len() < times {
+    pub(crate) async fn wait_for_requests(&self, path: &str, times: usize) {
+        while self.requests(path).len() < times {
             self.record.arrived.notified().await;
         }
     }
@@ -105,9 +105,9 @@ impl Drop for Mock {
     }
 }
 
-async fn serve(listener: TcpListener, tls: Option<TlsAcceptor>, record: Arc<Record>) {
+async fn serve(listener: TcpListener, tls: Option<TlsAcceptor>, mock_state: Arc<MockState>) {
     while let Ok((stream, _)) = listener.accept().await {
-        let (tls, record) = (tls.clone(), Arc::clone(&record));
+        let (tls, mock_state) = (tls.clone(), Arc::clone(&mock_state));
         tokio::spawn(async move {
             let stream: Box<dyn Stream> = match tls {
                 None => Box::new(stream),
@@ -117,20 +117,20 @@ async fn serve(listener: TcpListener, tls: Option<TlsAcceptor>, record: Arc<Reco
                 },
             };
             // A write error only means that the client disconnected.
-            let _ = record.answer(stream).await;
+            let _ = mock_state.respond(stream).await;
         });
     }
 }
 
-impl Record {
-    async fn answer(&self, mut stream: Box<dyn Stream>) -> std::io::Result<()> {
+impl MockState {
+    async fn respond(&self, mut stream: Box<dyn Stream>) -> std::io::Result<()> {
         let request = read(&mut *stream).await?;
-        let answer = self.answers.lock().unwrap().get(path_of(&request)).cloned();
-        self.asked.lock().unwrap().push(request);
+        let response = self.responses.lock().unwrap().get(path_of(&request)).cloned();
+        self.requests.lock().unwrap().push(request);
         self.arrived.notify_one();
         let head = "connection: close\r\ncontent-type: application/json";
-        match answer.unwrap_or(Answer::Json(404, json!({}))) {
-            Answer::Json(status, body) => {
+        match response.unwrap_or(MockResponse::Json(404, json!({}))) {
+            MockResponse::Json(status, body) => {
                 let body = body.to_string();
                 let length = body.len();
                 let text = format!(
@@ -138,19 +138,19 @@ impl Record {
                 );
                 stream.write_all(text.as_bytes()).await?;
             }
-            Answer::SendOn(to) => {
+            MockResponse::Redirect(to) => {
                 let text = format!(
                     "HTTP/1.1 302 -\r\n{head}\r\ncontent-length: 0\r\nlocation: {to}\r\n\r\n"
                 );
                 stream.write_all(text.as_bytes()).await?;
             }
-            Answer::Endless => {
+            MockResponse::Endless => {
                 stream.write_all(format!("HTTP/1.1 200 -\r\n{head}\r\n\r\n[").as_bytes()).await?;
                 loop {
                     stream.write_all(&[b' '; 4096]).await?;
                 }
             }
-            Answer::Never => std::future::pending().await,
+            MockResponse::Never => std::future::pending().await,
         }
         stream.shutdown().await
     }

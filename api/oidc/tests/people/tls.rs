@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use bellwether_oidc::{Provider, Rejected, Settings};
+use bellwether_oidc::{AuthError, Provider, Settings};
 use tokio_rustls::{
     TlsAcceptor,
     rustls::{ServerConfig, crypto::aws_lc_rs, pki_types::PrivateKeyDer},
@@ -15,14 +15,15 @@ use super::{
 };
 
 #[tokio::test]
-async fn a_provider_is_believed_by_its_certificate() {
+async fn provider_certificate_is_verified_against_ca_file() {
     let own = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     let key = PrivateKeyDer::try_from(own.signing_key.serialize_der()).unwrap();
     let config = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()));
     let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
     let config = config.with_single_cert(vec![own.cert.der().clone()], key).unwrap();
     let signer = Signer::new("a");
-    let mock = Mock::behind(Some(TlsAcceptor::from(Arc::new(config))), &[signer.public()]).await;
+    let mock =
+        Mock::start_with_tls(Some(TlsAcceptor::from(Arc::new(config))), &[signer.public()]).await;
     let token = signer.token(&claims(&mock.url));
 
     let directory = tempfile::tempdir().unwrap();
@@ -31,11 +32,15 @@ async fn a_provider_is_believed_by_its_certificate() {
         std::fs::write(&ca_file, content).unwrap();
         Provider::new(Settings { ca_file: Some(ca_file), ..settings(&mock.url) }).unwrap()
     };
-    trusting("own.pem", &own.cert.pem()).person(&token).await.unwrap();
+    trusting("own.pem", &own.cert.pem()).authenticate(&token).await.unwrap();
     let other = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
-    let rejected = trusting("other.pem", &other.cert.pem()).person(&token).await.unwrap_err();
-    assert!(rejected.to_string().contains("certificate"), "{rejected}");
-    let rejected = trusting("none.pem", "nothing").person(&token).await.unwrap_err();
-    assert!(matches!(rejected, Rejected::Misconfigured(_)), "{rejected:?}");
-    assert!(rejected.to_string().contains("none.pem contains no PEM certificate"), "{rejected}");
+    let auth_error =
+        trusting("other.pem", &other.cert.pem()).authenticate(&token).await.unwrap_err();
+    assert!(auth_error.to_string().contains("certificate"), "{auth_error}");
+    let auth_error = trusting("none.pem", "nothing").authenticate(&token).await.unwrap_err();
+    assert!(matches!(auth_error, AuthError::Misconfigured(_)), "{auth_error:?}");
+    assert!(
+        auth_error.to_string().contains("none.pem contains no PEM certificate"),
+        "{auth_error}"
+    );
 }

@@ -11,12 +11,12 @@ use rcgen::{KeyPair, PKCS_RSA_SHA256, RsaKeySize};
 use serde_json::{Value, json};
 
 /// Offset of the key within PKCS #8, for 2048-bit RSA keys.
-const RSA_WITHIN: usize = 26;
+const RSA_KEY_OFFSET: usize = 26;
 
 /// Shared between tests, because it is slow to generate.
 static RSA: LazyLock<EncodingKey> = LazyLock::new(|| {
     let key = KeyPair::generate_rsa_for(&PKCS_RSA_SHA256, RsaKeySize::_2048).unwrap();
-    EncodingKey::from_rsa_der(&key.serialize_der()[RSA_WITHIN..])
+    EncodingKey::from_rsa_der(&key.serialize_der()[RSA_KEY_OFFSET..])
 });
 
 /// A signing key with a key id.
@@ -52,11 +52,11 @@ impl Signer {
     }
 
     pub(crate) fn token(&self, claims: &Value) -> String {
-        self.with(&self.header(), claims)
+        self.token_with_header(&self.header(), claims)
     }
 
     /// Signs a token with an arbitrary header.
-    pub(crate) fn with(&self, header: &Value, claims: &Value) -> String {
+    pub(crate) fn token_with_header(&self, header: &Value, claims: &Value) -> String {
         let message = message(header, claims);
         let signature = sign(message.as_bytes(), &self.key, self.algorithm).unwrap();
         format!("{message}.{signature}")
@@ -64,7 +64,7 @@ impl Signer {
 }
 
 /// Builds a token signed with a shared secret, or unsigned if the secret is empty.
-pub(crate) fn by_secret(header: &Value, claims: &Value, secret: &[u8]) -> String {
+pub(crate) fn hmac_token(header: &Value, claims: &Value, secret: &[u8]) -> String {
     let message = message(header, claims);
     let signature = EncodingKey::from_secret(secret)
         .map(|key| sign(message.as_bytes(), &key, Algorithm::HS256).unwrap())
@@ -90,7 +90,7 @@ pub(crate) fn claims(issuer: &str) -> Value {
 }
 
 /// Returns the default claims with `changes` applied; null removes a claim.
-pub(crate) fn but(issuer: &str, changes: &Value) -> Value {
+pub(crate) fn claims_with(issuer: &str, changes: &Value) -> Value {
     let mut claims = claims(issuer);
     for (name, value) in changes.as_object().unwrap() {
         claims[name] = value.clone();

@@ -2,7 +2,7 @@
 //!
 //! Invariant: observations of the same resource are ingested in arrival order.
 
-mod silent;
+mod breaker;
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -17,76 +17,76 @@ use tonic::{Status, Streaming, metadata::MetadataValue};
 use crate::{
     error::{ApiError, Kind},
     grpc::{
-        reply,
+        convert,
         v1::{self, push_observations_request::Outcome},
     },
     resources,
     state::ApiState,
-    watch::UNKNOWN,
+    watch::TOKEN_INVALID,
 };
-use silent::Silent;
+use breaker::ShardBreaker;
 
 type Observation = v1::PushObservationsRequest;
 
 /// Maximum number of observations processed concurrently per stream.
-const AT_ONCE: usize = 256;
+const MAX_BATCH_LEN: usize = 256;
 /// Maximum bytes per batch. Needed because compression makes large messages cheap to send.
-const BYTES_AT_ONCE: usize = 1 << 20;
+const MAX_BATCH_BYTES: usize = 1 << 20;
 /// Limits on reported rejections. Non-retryable ones are reported up to the first limit. All retryable ones are
 /// reported, and reaching the second limit ends the stream.
-const TOLD: usize = 100;
-const REPEATABLE: usize = 1_000;
+const MAX_REPORTED_REJECTIONS: usize = 100;
+const MAX_RETRYABLE_REJECTIONS: usize = 1_000;
 /// Maximum delay between a retryable rejection and the response. If it were shorter, one leaderless shard would keep
 /// ending streams that also serve the other shards.
-const TELL: Duration = Duration::from_secs(5);
+const RESPONSE_DELAY: Duration = Duration::from_secs(5);
 /// Interval at which the credentials of an idle stream are checked.
-const LOOK: Duration = Duration::from_secs(5);
+const CREDENTIAL_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Maximum length of an invalid id in a rejection, in characters.
-const SHOWN_ID: usize = 200;
+const MAX_ID_CHARS: usize = 200;
 /// Metadata keys for the accepted and rejected counts when the stream ends with an error.
 const ACCEPTED: &str = "bellwether-accepted";
 const REFUSED: &str = "bellwether-refused";
 
 /// Ingests observations until the client closes the stream or an error ends it.
-pub(super) async fn take_in(
+pub(super) async fn ingest(
     api: &ApiState,
     observations: Streaming<Observation>,
 ) -> Result<v1::PushObservationsResponse, Status> {
-    let mut source = Source { observations, next: 0 };
-    let silent = Silent::default();
-    let mut taken = Taken::default();
+    let mut batch_reader = BatchReader { observations, next: 0 };
+    let breaker = ShardBreaker::default();
+    let mut progress = Progress::default();
     loop {
         let stopping = api.shutdown().cancelled();
-        let (window, end) = tokio::select! {
+        let (batch, end) = tokio::select! {
             biased;
             () = stopping => (Vec::new(), Some(Err(stopping_now()))),
-            () = taken.is_to_be_told() => (Vec::new(), Some(Ok(()))),
-            () = is_unknown(api) => (Vec::new(), Some(Err(unknown()))),
-            window = source.window() => window,
+            () = progress.response_due() => (Vec::new(), Some(Ok(()))),
+            () = credentials_expired(api) => (Vec::new(), Some(Err(unauthenticated()))),
+            batch = batch_reader.next_batch() => batch,
         };
-        if !api.caller().still_counts(api.shards()) {
-            return Err(with_counts(unknown(), &taken.answer));
+        if !api.caller().is_still_valid(api.shards()) {
+            return Err(with_counts(unauthenticated(), &progress.response));
         }
-        for (index, resource_id, outcome) in work(api, &silent, window).await {
-            taken.tally(index, resource_id, outcome);
+        for (index, resource_id, outcome) in process_batch(api, &breaker, batch).await {
+            progress.tally(index, resource_id, outcome);
         }
         match end {
             None => {}
-            Some(Ok(())) => return Ok(taken.answer),
-            Some(Err(status)) => return Err(with_counts(status, &taken.answer)),
+            Some(Ok(())) => return Ok(progress.response),
+            Some(Err(status)) => return Err(with_counts(status, &progress.response)),
         }
     }
 }
 
 /// Waits until the caller's credentials are no longer valid.
-async fn is_unknown(api: &ApiState) {
-    while api.caller().still_counts(api.shards()) {
-        sleep(LOOK).await;
+async fn credentials_expired(api: &ApiState) {
+    while api.caller().is_still_valid(api.shards()) {
+        sleep(CREDENTIAL_CHECK_INTERVAL).await;
     }
 }
 
-fn unknown() -> Status {
-    ApiError::new(Kind::Unknown, UNKNOWN).into()
+fn unauthenticated() -> Status {
+    ApiError::new(Kind::Unauthenticated, TOKEN_INVALID).into()
 }
 
 fn stopping_now() -> Status {
@@ -95,43 +95,43 @@ fn stopping_now() -> Status {
 }
 
 /// Adds the counts to an error's metadata, because an error ends the stream without a response message.
-fn with_counts(mut status: Status, taken: &v1::PushObservationsResponse) -> Status {
+fn with_counts(mut status: Status, progress: &v1::PushObservationsResponse) -> Status {
     let metadata = status.metadata_mut();
-    metadata.insert(ACCEPTED, MetadataValue::from(taken.accepted));
-    metadata.insert(REFUSED, MetadataValue::from(taken.refused));
+    metadata.insert(ACCEPTED, MetadataValue::from(progress.accepted));
+    metadata.insert(REFUSED, MetadataValue::from(progress.refused));
     status
 }
 
 /// The incoming stream. It must not be read after its first error.
-struct Source<S> {
+struct BatchReader<S> {
     observations: S,
     next: u64,
 }
 
 /// A batch of observations with their stream positions, and the stream's result if it has ended.
-type Window = (Vec<(u64, Observation)>, Option<Result<(), Status>>);
+type Batch = (Vec<(u64, Observation)>, Option<Result<(), Status>>);
 
-impl<S: Stream<Item = Result<Observation, Status>> + Unpin> Source<S> {
+impl<S: Stream<Item = Result<Observation, Status>> + Unpin> BatchReader<S> {
     /// Waits for one observation, then also takes those that are already buffered.
-    async fn window(&mut self) -> Window {
-        let (mut window, mut bytes) = (Vec::new(), 0);
+    async fn next_batch(&mut self) -> Batch {
+        let (mut batch, mut bytes) = (Vec::new(), 0);
         let mut next = self.observations.next().await;
         loop {
             match next {
-                None => return (window, Some(Ok(()))),
-                Some(Err(status)) => return (window, Some(Err(status))),
+                None => return (batch, Some(Ok(()))),
+                Some(Err(status)) => return (batch, Some(Err(status))),
                 Some(Ok(observation)) => {
                     bytes += observation.encoded_len();
-                    window.push((self.next, observation));
+                    batch.push((self.next, observation));
                     self.next += 1;
                 }
             }
-            if window.len() == AT_ONCE || bytes >= BYTES_AT_ONCE {
-                return (window, None);
+            if batch.len() == MAX_BATCH_LEN || bytes >= MAX_BATCH_BYTES {
+                return (batch, None);
             }
             match self.observations.next().now_or_never() {
                 Some(more) => next = more,
-                None => return (window, None),
+                None => return (batch, None),
             }
         }
     }
@@ -140,72 +140,84 @@ impl<S: Stream<Item = Result<Observation, Status>> + Unpin> Source<S> {
 type Outcomes = Vec<(u64, String, Result<(), ApiError>)>;
 
 /// Processes different resources concurrently, and each resource's observations in order.
-async fn work(api: &ApiState, silent: &Silent, window: Vec<(u64, Observation)>) -> Outcomes {
+async fn process_batch(
+    api: &ApiState,
+    breaker: &ShardBreaker,
+    batch: Vec<(u64, Observation)>,
+) -> Outcomes {
     let mut by_resource: BTreeMap<String, Vec<(u64, Observation)>> = BTreeMap::new();
-    for (index, observation) in window {
-        let id = observation.resource_id.chars().take(SHOWN_ID).collect();
+    for (index, observation) in batch {
+        let id = observation.resource_id.chars().take(MAX_ID_CHARS).collect();
         by_resource.entry(id).or_default().push((index, observation));
     }
     let each = by_resource.into_iter().map(|(id, observations)| async move {
         let mut outcomes = Vec::with_capacity(observations.len());
         for (index, observation) in observations {
-            outcomes.push((index, id.clone(), one(api, silent, observation).await));
+            outcomes.push((index, id.clone(), process_one(api, breaker, observation).await));
         }
         outcomes
     });
-    let done = stream::iter(each).buffer_unordered(AT_ONCE).concat().await;
+    let done = stream::iter(each).buffer_unordered(MAX_BATCH_LEN).concat().await;
     let mut done: Outcomes = done;
     done.sort_by_key(|(index, ..)| *index);
     done
 }
 
-async fn one(api: &ApiState, silent: &Silent, observation: Observation) -> Result<(), ApiError> {
-    let id = reply::resource_id(&observation.resource_id)?;
+async fn process_one(
+    api: &ApiState,
+    breaker: &ShardBreaker,
+    observation: Observation,
+) -> Result<(), ApiError> {
+    let id = convert::resource_id(&observation.resource_id)?;
     let (body, shard) = (body(&observation)?, api.shards().shard_of(&id));
-    silent.check(shard, is_led(api, shard))?;
+    breaker.check(shard, has_leader(api, shard))?;
     // Backpressure: a sender that exceeds the ingestion rate waits here, which stalls its stream.
-    let _place = api.pushes().acquire().await;
-    silent.ask(shard, resources::observe_by_time(api, &id, &body)).await
+    let _permit = api.pushes().acquire().await;
+    breaker.call(shard, resources::observe_by_time(api, &id, &body)).await
 }
 
 /// Returns true if this node knows of a leader for the shard.
-fn is_led(api: &ApiState, shard: ShardId) -> bool {
+fn has_leader(api: &ApiState, shard: ShardId) -> bool {
     !matches!(*api.shards().role(shard).borrow(), Role::Follower { leader: None })
 }
 
 /// Results of the observations processed so far.
 #[derive(Default)]
-struct Taken {
-    answer: v1::PushObservationsResponse,
+struct Progress {
+    response: v1::PushObservationsResponse,
     /// Number of retryable rejections.
-    repeatable: usize,
+    retryable: usize,
     /// Deadline for responding, set by the first retryable rejection.
-    tell: Option<Instant>,
+    respond_at: Option<Instant>,
 }
 
-impl Taken {
+impl Progress {
     fn tally(&mut self, index: u64, resource_id: String, outcome: Result<(), ApiError>) {
         let Err(error) = outcome else {
-            self.answer.accepted += 1;
+            self.response.accepted += 1;
             return;
         };
-        self.answer.refused += 1;
-        let is_repeatable = error.kind() == Kind::DiskFull || error.kind().retry_after().is_some();
-        if is_repeatable {
-            self.repeatable += 1;
-            let tell = *self.tell.get_or_insert_with(|| Instant::now() + TELL);
-            self.tell = Some(if self.repeatable < REPEATABLE { tell } else { Instant::now() });
+        self.response.refused += 1;
+        let is_retryable = error.kind() == Kind::DiskFull || error.kind().retry_after().is_some();
+        if is_retryable {
+            self.retryable += 1;
+            let deadline = *self.respond_at.get_or_insert_with(|| Instant::now() + RESPONSE_DELAY);
+            self.respond_at = Some(if self.retryable < MAX_RETRYABLE_REJECTIONS {
+                deadline
+            } else {
+                Instant::now()
+            });
         }
-        if is_repeatable || self.answer.refusals.len() - self.repeatable < TOLD {
+        if is_retryable || self.response.refusals.len() - self.retryable < MAX_REPORTED_REJECTIONS {
             let status = Status::from(error);
             let (code, message) = (status.code().into(), status.message().to_owned());
             let refused = v1::RefusedObservation { index, resource_id, code, message };
-            self.answer.refusals.push(refused);
+            self.response.refusals.push(refused);
         }
     }
 
-    async fn is_to_be_told(&self) {
-        match self.tell {
+    async fn response_due(&self) {
+        match self.respond_at {
             Some(at) => sleep_until(at).await,
             None => pending().await,
         }
@@ -215,7 +227,7 @@ impl Taken {
 /// Converts an observation to its REST form, so that the same validation applies.
 fn body(observation: &v1::PushObservationsRequest) -> Result<Value, ApiError> {
     let mut body = Map::new();
-    let outcome = reply::known("outcome", Outcome::try_from(observation.outcome))?;
+    let outcome = convert::known_enum("outcome", Outcome::try_from(observation.outcome))?;
     let outcome = match outcome {
         Outcome::Unspecified => None,
         Outcome::Ok => Some("ok"),
@@ -227,18 +239,18 @@ fn body(observation: &v1::PushObservationsRequest) -> Result<Value, ApiError> {
         body.insert("message".to_owned(), json!(observation.message));
     }
     if let Some(metrics) = &observation.metrics {
-        body.insert("metrics".to_owned(), measured(metrics));
+        body.insert("metrics".to_owned(), metrics_to_json(metrics));
     }
     if let Some(time) = &observation.observed_at {
         body.insert(
             "observed_at".to_owned(),
-            json!(reply::moment("observed_at", *time)?.to_string()),
+            json!(convert::wall_time("observed_at", *time)?.to_string()),
         );
     }
     Ok(Value::Object(body))
 }
 
-fn measured(metrics: &v1::Metrics) -> Value {
+fn metrics_to_json(metrics: &v1::Metrics) -> Value {
     // Convert NaN and infinity to strings, which the decoder rejects.
     let number = |value: f64| match value.is_finite() {
         true => json!(value),
@@ -266,7 +278,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_observation_is_what_rest_takes() {
+    fn observation_is_converted_to_its_rest_form() {
         let metrics = v1::Metrics {
             cpu_usage_percent: Some(7.5),
             pod_count: Some(3),
@@ -289,33 +301,33 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_number_is_sent_on_as_text_which_is_refused() {
+    fn nan_becomes_a_string_that_the_decoder_rejects() {
         let metrics = v1::Metrics { cpu_usage_percent: Some(f64::NAN), ..v1::Metrics::default() };
-        assert_eq!(measured(&metrics)["cpu_usage_percent"], "NaN");
+        assert_eq!(metrics_to_json(&metrics)["cpu_usage_percent"], "NaN");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn only_what_is_worth_repeating_ends_a_stream() {
-        let mut taken = Taken::default();
-        taken.tally(0, String::new(), Err(ApiError::new(Kind::NotFound, "not found")));
-        assert!(taken.is_to_be_told().now_or_never().is_none() && taken.tell.is_none());
-        taken.tally(1, String::new(), Err(ApiError::new(Kind::Unavailable, "no leader")));
+    async fn only_retryable_rejections_end_a_stream() {
+        let mut progress = Progress::default();
+        progress.tally(0, String::new(), Err(ApiError::new(Kind::NotFound, "not found")));
+        assert!(progress.response_due().now_or_never().is_none() && progress.respond_at.is_none());
+        progress.tally(1, String::new(), Err(ApiError::new(Kind::Unavailable, "no leader")));
         let began = Instant::now();
-        taken.is_to_be_told().await;
-        assert_eq!(began.elapsed(), TELL);
-        assert_eq!((taken.answer.accepted, taken.answer.refused), (0, 2));
+        progress.response_due().await;
+        assert_eq!(began.elapsed(), RESPONSE_DELAY);
+        assert_eq!((progress.response.accepted, progress.response.refused), (0, 2));
     }
 
     #[tokio::test]
-    async fn large_observations_are_worked_on_a_few_at_once() {
-        let message = "x".repeat(BYTES_AT_ONCE / 4);
+    async fn batches_are_limited_in_bytes() {
+        let message = "x".repeat(MAX_BATCH_BYTES / 4);
         let large = Observation { message, ..Observation::default() };
         let observations = stream::iter(vec![large; 10]).map(Ok::<_, Status>);
-        let mut source = Source { observations, next: 0 };
+        let mut batch_reader = BatchReader { observations, next: 0 };
         let mut windows = Vec::new();
         loop {
-            let (window, end) = source.window().await;
-            windows.push(window.len());
+            let (batch, end) = batch_reader.next_batch().await;
+            windows.push(batch.len());
             if end.is_some() {
                 break;
             }

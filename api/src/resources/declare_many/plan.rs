@@ -5,59 +5,63 @@ use std::collections::{BTreeMap, BTreeSet};
 use model::{
     ResourceId, ResourceSpec,
     decode::{Problem, Problems, child},
-    selector::shown_value,
+    selector::format_value,
 };
 use raft::{Consistency, Filter, ListQuery, Row};
 use serde_json::{Map, Value, json};
 
-use super::{DeclaredOneView, Wish};
+use super::{BulkOptions, DeclaredOneView};
 use crate::{
     error::{ApiError, Kind},
     resources::{
         declaration::{check_regions, read_one},
-        kept::keep_parents,
+        preserve::restore_hidden_dependencies,
         write::OWNER,
     },
     state::ApiState,
-    view::Done,
+    view::ResourceChange,
 };
 
 /// The label that names the set of a resource.
-const SET: &str = "bellwether.dev/set";
+const SET_LABEL: &str = "bellwether.dev/set";
 /// Maximum length of a set name, in bytes.
 pub(super) const MAX_SET: usize = 200;
 
 /// The changes that a bulk declaration will make.
 pub(super) struct Plan {
-    pub(super) declared: Vec<(ResourceSpec, Done)>,
+    pub(super) declared: Vec<(ResourceSpec, ResourceChange)>,
     /// Resources to remove, with their current generation, so that one that is changed concurrently is not removed.
     pub(super) removed: Vec<(ResourceId, u64)>,
 }
 
 impl Plan {
-    pub(super) async fn of(api: &ApiState, wish: &Wish, body: &Value) -> Result<Self, ApiError> {
-        let specs = specs(api, wish.set.as_deref(), body)?;
+    pub(super) async fn of(
+        api: &ApiState,
+        options: &BulkOptions,
+        body: &Value,
+    ) -> Result<Self, ApiError> {
+        let specs = specs(api, options.set.as_deref(), body)?;
         // This linearizable read covers every shard, so the stale reads below are at least as new as the request.
-        let set = members(api, wish.set.as_deref()).await?;
+        let set = members(api, options.set.as_deref()).await?;
         let (mut declared, mut conflicts) = (Vec::with_capacity(specs.len()), Vec::new());
         let mut unknown = Vec::new();
-        for (place, mut spec) in specs.into_iter().enumerate() {
-            let present = api.shards().get(&spec.id, Consistency::Stale).await?.value;
-            let former = present.as_ref().map(|row| &row.resource.spec.check);
-            if let Err(found) = api.kinds().keep_hidden(&mut spec.check, former) {
+        for (index, mut spec) in specs.into_iter().enumerate() {
+            let current = api.shards().get(&spec.id, Consistency::Stale).await?.value;
+            let former = current.as_ref().map(|row| &row.resource.spec.check);
+            if let Err(found) = api.kinds().restore_redacted(&mut spec.check, former) {
                 let at = |found: Problem| Problem {
-                    pointer: format!("/{place}{}", found.pointer),
+                    pointer: format!("/{index}{}", found.pointer),
                     ..found
                 };
                 unknown.extend(found.into_iter().map(at));
             }
-            let change = keep_parents(api, &mut spec)
-                .map_err(|beyond| beyond.detail().to_owned())
-                .and_then(|()| within(api, present.as_ref(), &spec))
-                .and_then(|()| change(present.as_ref(), &spec, wish.set.as_deref()));
+            let change = restore_hidden_dependencies(api, &mut spec)
+                .map_err(|error| error.detail().to_owned())
+                .and_then(|()| check_scope(api, current.as_ref(), &spec))
+                .and_then(|()| change(current.as_ref(), &spec, options.set.as_deref()));
             match change {
                 Ok(change) => declared.push((spec, change)),
-                Err(detail) => conflicts.push(Problem { pointer: format!("/{place}"), detail }),
+                Err(detail) => conflicts.push(Problem { pointer: format!("/{index}"), detail }),
             }
         }
         if !unknown.is_empty() {
@@ -70,15 +74,17 @@ impl Plan {
             );
             return Err(ApiError::new(Kind::Owned, detail).with_errors(conflicts));
         }
-        let removed = if wish.prune { others(set, &declared) } else { Vec::new() };
+        let removed = if options.prune { to_prune(set, &declared) } else { Vec::new() };
         Ok(Self { declared, removed })
     }
 
     /// Returns the per-resource results for the response.
-    pub(super) fn told(&self) -> Vec<DeclaredOneView> {
+    pub(super) fn results(&self) -> Vec<DeclaredOneView> {
         let one = |id: &ResourceId, change| DeclaredOneView { resource_id: id.clone(), change };
         let declared = self.declared.iter().map(|(spec, change)| one(&spec.id, *change));
-        declared.chain(self.removed.iter().map(|(id, _)| one(id, Done::Removed))).collect()
+        declared
+            .chain(self.removed.iter().map(|(id, _)| one(id, ResourceChange::Removed)))
+            .collect()
     }
 }
 
@@ -89,14 +95,14 @@ fn specs(api: &ApiState, set: Option<&str>, body: &Value) -> Result<Vec<Resource
     };
     let context = (api.hooks().declarations)();
     let problems = Problems::default();
-    let (mut specs, mut places) = (Vec::with_capacity(items.len()), BTreeMap::new());
-    for (place, item) in items.iter().enumerate() {
-        let pointer = format!("/{place}");
+    let (mut specs, mut indexes) = (Vec::with_capacity(items.len()), BTreeMap::new());
+    for (index, item) in items.iter().enumerate() {
+        let pointer = format!("/{index}");
         let item = labelled(item.clone(), set, &pointer, &problems);
         let Some(spec) = read_one((&context, api.kinds()), item, &pointer, None, &problems) else {
             continue;
         };
-        if let Some(first) = places.insert(spec.id.clone(), place) {
+        if let Some(first) = indexes.insert(spec.id.clone(), index) {
             problems.report(&pointer, format!("{} is already declared at /{first}", spec.id));
         }
         specs.push(spec);
@@ -104,7 +110,7 @@ fn specs(api: &ApiState, set: Option<&str>, body: &Value) -> Result<Vec<Resource
     if !problems.is_empty() {
         return Err(ApiError::from_problems(problems));
     }
-    check_regions(api, specs.iter().enumerate().map(|(place, spec)| (format!("/{place}"), spec)))?;
+    check_regions(api, specs.iter().enumerate().map(|(index, spec)| (format!("/{index}"), spec)))?;
     Ok(specs)
 }
 
@@ -117,62 +123,70 @@ fn labelled(mut item: Value, set: Option<&str>, pointer: &str, problems: &Proble
     }
     // If `labels` is not an object, the decoder rejects it.
     if let Some(labels) = labels.as_object_mut()
-        && let Some(other) = labels.insert(SET.to_owned(), json!(set)).filter(|other| other != set)
+        && let Some(other) =
+            labels.insert(SET_LABEL.to_owned(), json!(set)).filter(|other| other != set)
     {
-        let place = child(&child(pointer, "labels"), SET);
-        problems
-            .report(place, format!("names the set {other}, but the request names {set:?}; remove this label"));
+        let index = child(&child(pointer, "labels"), SET_LABEL);
+        problems.report(
+            index,
+            format!("names the set {other}, but the request names {set:?}; remove this label"),
+        );
     }
     item
 }
 
 /// Returns the current members of a set.
 async fn members(api: &ApiState, set: Option<&str>) -> Result<Vec<Row>, ApiError> {
-    let mut question = ListQuery { limit: 1, ..ListQuery::default() };
+    let mut list_query = ListQuery { limit: 1, ..ListQuery::default() };
     let Some(set) = set else {
-        api.shards().list(&question).await?;
+        api.shards().list(&list_query).await?;
         return Ok(Vec::new());
     };
-    let labels = format!("{SET}={}", shown_value(set)).parse();
+    let labels = format!("{SET_LABEL}={}", format_value(set)).parse();
     let labels = labels.expect("a quoted string is a valid label value");
-    question.filter = api.caller().reach().narrow(Filter { labels, ..Filter::default() });
-    question.limit = api.limits().list_max;
+    list_query.filter = api.caller().scope().narrow(Filter { labels, ..Filter::default() });
+    list_query.limit = api.limits().list_max;
     let mut found = Vec::new();
     loop {
-        let page = api.shards().list(&question).await?.value;
+        let page = api.shards().list(&list_query).await?.value;
         found.extend(page.rows);
         match page.next {
-            Some(after) => question.after = Some(after),
+            Some(after) => list_query.after = Some(after),
             None => return Ok(found),
         }
     }
 }
 
 /// Checks that both the current and the new resource are in the caller's scope.
-fn within(api: &ApiState, present: Option<&Row>, spec: &ResourceSpec) -> Result<(), String> {
-    let reach = api.caller().reach();
-    let is_there = present.is_none_or(|row| reach.includes(&row.resource.spec.labels));
-    if is_there && reach.includes(&spec.labels) {
+fn check_scope(api: &ApiState, current: Option<&Row>, spec: &ResourceSpec) -> Result<(), String> {
+    let scope = api.caller().scope();
+    let in_scope = current.is_none_or(|row| scope.includes(&row.resource.spec.labels));
+    if in_scope && scope.includes(&spec.labels) {
         return Ok(());
     }
-    Err(format!("{}: you can only change resources that match {}", spec.id, reach.selector()))
+    Err(format!("{}: you can only change resources that match {}", spec.id, scope.selector()))
 }
 
 /// Returns the effect of a declaration, or the reason why it is not allowed.
-fn change(present: Option<&Row>, spec: &ResourceSpec, set: Option<&str>) -> Result<Done, String> {
-    let Some(present) = present else { return Ok(Done::Created) };
-    let (owner, former) = (&present.resource.identity.owner, &present.resource.spec);
+fn change(
+    current: Option<&Row>,
+    spec: &ResourceSpec,
+    set: Option<&str>,
+) -> Result<ResourceChange, String> {
+    let Some(current) = current else { return Ok(ResourceChange::Created) };
+    let (owner, former) = (&current.resource.identity.owner, &current.resource.spec);
     if *owner != OWNER {
         return Err(format!("{} is managed by {owner}; change it where it is declared", spec.id));
     }
-    let other = former.labels.get(SET).filter(|other| set.is_some_and(|set| ***other != *set));
+    let other =
+        former.labels.get(SET_LABEL).filter(|other| set.is_some_and(|set| ***other != *set));
     if let Some(other) = other {
         return Err(format!("{} belongs to the set {other:?}; remove it there first", spec.id));
     }
-    Ok(if **former == *spec { Done::Unchanged } else { Done::Changed })
+    Ok(if **former == *spec { ResourceChange::Unchanged } else { ResourceChange::Changed })
 }
 
-fn others(set: Vec<Row>, declared: &[(ResourceSpec, Done)]) -> Vec<(ResourceId, u64)> {
+fn to_prune(set: Vec<Row>, declared: &[(ResourceSpec, ResourceChange)]) -> Vec<(ResourceId, u64)> {
     let kept: BTreeSet<&ResourceId> = declared.iter().map(|(spec, _)| &spec.id).collect();
     let ours = set.into_iter().filter(|row| row.resource.identity.owner == OWNER);
     let others = ours.filter(|row| !kept.contains(row.resource.id()));

@@ -1,9 +1,9 @@
-use model::{CheckSpec, Millis, Owner, Policy, ResourceSpec, ResourceType, check::Runs};
+use model::{CheckSpec, Millis, Owner, Policy, ResourceSpec, ResourceType, check::RunsOn};
 use raft::{Options, Precondition, Registration};
 use serde_json::json;
 
 use super::*;
-use crate::watch::frame::Frames;
+use crate::watch::frame::SseEncoder;
 
 const SHARDS: u32 = 2;
 
@@ -27,7 +27,7 @@ fn large(id: &str) -> Registration {
         labels: labels.collect(),
         region: None,
         depends_on: Vec::new(),
-        check: CheckSpec::new("push", &json!({ "ttl": hour }), Runs::Reported(hour)),
+        check: CheckSpec::new("push", &json!({ "ttl": hour }), RunsOn::Reported(hour)),
         interval: hour,
         timeout: hour,
         policy,
@@ -38,32 +38,32 @@ fn large(id: &str) -> Registration {
 }
 
 #[tokio::test]
-async fn a_client_that_stays_behind_holds_each_shard_once() {
+async fn lagging_client_queues_each_shard_once() {
     let shards = Shards::open(Options::in_memory("t", SHARDS)).await.unwrap();
-    let around = Around {
+    let context = FeedContext {
         caller: Caller::default(),
         shards: shards.clone(),
-        recent: Arc::new(Recent::new(SHARDS)),
+        recent: Arc::new(RecentChanges::new(SHARDS)),
         heartbeat: Duration::from_secs(60),
-        patience: Duration::from_secs(60),
+        slow_client_timeout: Duration::from_secs(60),
         shutdown: CancellationToken::new(),
     };
     let mut feed = Feed::new(
-        around,
+        context,
         Filter::default(),
         Start::Resume(shards.cursor()),
-        Frames::new(model::Kinds::default(), None),
+        SseEncoder::new(model::Kinds::default(), None),
     );
-    let (mut behind, mut told) = (false, 0);
+    let (mut behind, mut received) = (false, 0);
     for round in 0..20 {
         for n in 0..8 {
             shards.declare(large(&format!("svc:{round}-{n}")), None).await.unwrap();
         }
         // One chunk per round is less than what is produced.
-        told += feed.next().await.ok().unwrap().len();
-        assert!(feed.moved.len() <= SHARDS as usize, "{:?}", feed.moved);
-        behind |= !feed.moved.is_empty();
+        received += feed.next().await.ok().unwrap().len();
+        assert!(feed.pending_shards.len() <= SHARDS as usize, "{:?}", feed.pending_shards);
+        behind |= !feed.pending_shards.is_empty();
     }
-    assert!(behind && told > 0, "the client never fell behind");
+    assert!(behind && received > 0, "the client never fell behind");
     shards.close().await;
 }

@@ -8,9 +8,9 @@ use model::cursor::Position;
 
 /// Maximum number of cached items. A reader that is further behind reads from the store, which has only the latest
 /// metrics of each row.
-pub(super) const MOST_ITEMS: usize = 64;
+pub(super) const MAX_ITEMS: usize = 64;
 /// Maximum total size of the cached items.
-pub(super) const MOST_BYTES: usize = 256 * 1024;
+pub(super) const MAX_BYTES: usize = 256 * 1024;
 
 /// An item of a tail.
 pub(super) trait Item: Clone {
@@ -66,25 +66,25 @@ impl<T: Item> Tail<T> {
             *self = Self::at(position);
         }
         let behind = self.upto < end;
-        let more = behind && self.take_in(read(self.upto)?);
+        let more = behind && self.append(read(self.upto)?);
         let first = self.items.partition_point(|(at, _)| *at <= position);
         let items = self.items.range(first..).cloned().collect();
         if behind {
-            self.shorten();
+            self.evict();
         }
         Ok(Some(Page { items, upto: self.upto, more }))
     }
 
     /// Appends a page. Returns true if more items follow.
-    fn take_in(&mut self, page: Page<T>) -> bool {
+    fn append(&mut self, page: Page<T>) -> bool {
         self.items.extend(page.items);
         self.upto = self.upto.max(page.upto);
         page.more
     }
 
-    fn shorten(&mut self) {
+    fn evict(&mut self) {
         let mut bytes: usize = self.items.iter().map(|(_, item)| item.bytes()).sum();
-        while self.items.len() > MOST_ITEMS || bytes > MOST_BYTES {
+        while self.items.len() > MAX_ITEMS || bytes > MAX_BYTES {
             let Some((at, oldest)) = self.items.pop_front() else { return };
             self.from = at;
             // The item may have grown since it was counted.
@@ -105,7 +105,7 @@ mod tests {
 
     impl Item for u64 {
         fn bytes(&self) -> usize {
-            MOST_BYTES / 8
+            MAX_BYTES / 8
         }
     }
 
@@ -147,7 +147,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn every_reader_has_everything_once_and_in_order(
+        fn every_reader_gets_every_item_once_and_in_order(
             starts in prop::collection::vec(0u64..40, 1..5),
             steps in prop::collection::vec((0usize..5, 0u64..9), 1..60),
         ) {
@@ -176,12 +176,12 @@ mod tests {
 
     impl Item for Growing {
         fn bytes(&self) -> usize {
-            self.0.replace(MOST_BYTES)
+            self.0.replace(MAX_BYTES)
         }
     }
 
     #[test]
-    fn what_grows_while_it_is_counted_is_dropped_and_never_missed() {
+    fn items_that_grow_during_eviction_leave_no_gap() {
         let growing = || Growing(Rc::new(Cell::new(0)));
         let all = |length: u64| (1..=length).map(|index| (at(index), growing())).collect();
         let read = |_| Ok::<_, ()>(Page { items: all(100), upto: end(100), more: false });
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn what_one_has_read_the_next_need_not_read() {
+    fn readers_share_one_read() {
         let reads = Cell::new(0);
         let mut tail = Tail::default();
         for _ in 0..100 {

@@ -13,7 +13,7 @@ use anyhow::{Context, Result, ensure};
 use futures_util::FutureExt;
 use harness::{
     Config,
-    process::Cost,
+    process::ResourceUsage,
     targets::{Protocol, Targets},
 };
 use serde_json::json;
@@ -31,7 +31,7 @@ use blackbox::Blackbox;
 pub(super) const BENCH: Bench = Bench {
     number: 4,
     name: "checks",
-    about: "10,000 HTTP and TCP checks every 10 s on loopback; vs. the blackbox exporter",
+    description: "10,000 HTTP and TCP checks every 10 s on loopback; vs. the blackbox exporter",
     run: |plan| run(plan).boxed_local(),
 };
 
@@ -40,51 +40,51 @@ const INTERVAL: Duration = Duration::from_secs(10);
 /// Number of TCP targets. Each needs its own port, so the TCP checks share them.
 const PORTS: usize = 64;
 /// Warm-up, long enough for every resource to be probed once.
-const WARM: Duration = Duration::from_secs(11);
-const SPAN: Duration = Duration::from_secs(20);
+const WARM_UP: Duration = Duration::from_secs(11);
+const WINDOW: Duration = Duration::from_secs(20);
 
 async fn run(plan: &Plan) -> Result<Outcome> {
-    let aims = Aims::start().await?;
+    let targets = ProbeTargets::start().await?;
     let program = blackbox::available().await;
     let (mut ours, mut peers) = (Vec::new(), Vec::new());
     for (pair, order) in plan.pairs() {
         for side in order {
             plan.progress(&format!("4 checks: pair {} of {}, {side:?}", pair + 1, plan.pair_count));
             match (side, &program) {
-                (Side::Ours, _) => ours.push(measure_ours(plan, &aims).await?),
+                (Side::Ours, _) => ours.push(measure_ours(plan, &targets).await?),
                 (Side::Peer, Ok(program)) => {
-                    peers.push(measure_peer(plan, program, &aims).await?);
+                    peers.push(measure_peer(plan, program, &targets).await?);
                 }
                 (Side::Peer, Err(_)) => {}
             }
         }
     }
-    Ok(outcome(&ours, &peers, program.err().map(|why| why.to_string())))
+    Ok(outcome(&ours, &peers, program.err().map(|reason| reason.to_string())))
 }
 
 /// The targets, which are the same for both sides.
-struct Aims {
+struct ProbeTargets {
     http: Targets,
     tcp: Targets,
 }
 
 /// One target.
-enum Aim {
+enum ProbeTarget {
     Http(String),
     Tcp(String),
 }
 
-impl Aims {
+impl ProbeTargets {
     async fn start() -> Result<Self> {
         let http = Targets::start(Protocol::Http, CHECKS / 2).await?;
         Ok(Self { http, tcp: Targets::start(Protocol::Tcp, PORTS).await? })
     }
 
-    fn get(&self, n: usize) -> Aim {
+    fn get(&self, n: usize) -> ProbeTarget {
         if n.is_multiple_of(2) {
-            Aim::Http(self.http.url(n / 2))
+            ProbeTarget::Http(self.http.url(n / 2))
         } else {
-            Aim::Tcp(self.tcp.address(n % PORTS).to_string())
+            ProbeTarget::Tcp(self.tcp.address(n % PORTS).to_string())
         }
     }
 
@@ -92,8 +92,8 @@ impl Aims {
         let interval = format!("{}s", INTERVAL.as_secs());
         (0..CHECKS).fold(Config::new().timing(&interval, "3s"), |config, n| {
             let (kind, check) = match self.get(n) {
-                Aim::Http(url) => ("ENDPOINT", json!({ "http": { "url": url } })),
-                Aim::Tcp(address) => {
+                ProbeTarget::Http(url) => ("ENDPOINT", json!({ "http": { "url": url } })),
+                ProbeTarget::Tcp(address) => {
                     ("SERVICE", json!({ "tcp": { "address": address, "expect": "ok" } }))
                 }
             };
@@ -103,26 +103,26 @@ impl Aims {
 }
 
 /// Bellwether's results for the measurement window.
-struct OurFigures {
+struct OurResults {
     per_cpu_second: f64,
     lateness_p99_ms: f64,
     missed: f64,
     cores: f64,
 }
 
-async fn measure_ours(plan: &Plan, aims: &Aims) -> Result<OurFigures> {
-    let node = Ours::start(plan, &aims.config()).await?;
-    tokio::time::sleep(WARM).await;
-    let (before, began) = (Reading::of(&node).await?, std::time::Instant::now());
-    tokio::time::sleep(plan.span(SPAN)).await;
-    let (after, took) = (Reading::of(&node).await?, began.elapsed());
+async fn measure_ours(plan: &Plan, targets: &ProbeTargets) -> Result<OurResults> {
+    let node = Ours::start(plan, &targets.config()).await?;
+    tokio::time::sleep(WARM_UP).await;
+    let (before, started_at) = (NodeSnapshot::of(&node).await?, std::time::Instant::now());
+    tokio::time::sleep(plan.span(WINDOW)).await;
+    let (after, took) = (NodeSnapshot::of(&node).await?, started_at.elapsed());
     let ledger = node.ledger().await?;
     ensure!(ledger.failed == 0, "checks failed: {ledger:?}");
     let cpu = after.cost.cpu_seconds - before.cost.cpu_seconds;
     let checks = after.checks() - before.checks();
-    enough(checks, took)?;
+    ensure_enough_checks(checks, took)?;
     #[expect(clippy::cast_precision_loss, reason = "slots are far below 2^53")]
-    Ok(OurFigures {
+    Ok(OurResults {
         per_cpu_second: checks / cpu,
         lateness_p99_ms: quantile(&before.lateness(), &after.lateness(), 0.99) * 1e3,
         missed: ledger.missed_total() as f64,
@@ -131,21 +131,21 @@ async fn measure_ours(plan: &Plan, aims: &Aims) -> Result<OurFigures> {
 }
 
 /// Fails unless more than 90% of the scheduled checks ran, because the measurement would be invalid.
-fn enough(checks: f64, took: Duration) -> Result<()> {
+fn ensure_enough_checks(checks: f64, took: Duration) -> Result<()> {
     #[expect(clippy::cast_precision_loss, reason = "checks are few")]
-    let asked = CHECKS as f64 * took.as_secs_f64() / INTERVAL.as_secs_f64();
-    ensure!(checks > 0.9 * asked, "only {checks} of {asked:.0} scheduled checks ran");
+    let scheduled = CHECKS as f64 * took.as_secs_f64() / INTERVAL.as_secs_f64();
+    ensure!(checks > 0.9 * scheduled, "only {checks} of {scheduled:.0} scheduled checks ran");
     Ok(())
 }
 
-struct Reading {
-    cost: Cost,
+struct NodeSnapshot {
+    cost: ResourceUsage,
     metrics: Metrics,
 }
 
-impl Reading {
+impl NodeSnapshot {
     async fn of(node: &Ours) -> Result<Self> {
-        Ok(Self { metrics: node.metrics().await?, cost: node.process.cost()? })
+        Ok(Self { metrics: node.metrics().await?, cost: node.process.resource_usage()? })
     }
 
     fn checks(&self) -> f64 {
@@ -174,29 +174,34 @@ fn quantile(before: &[(f64, f64)], after: &[(f64, f64)], quantile: f64) -> f64 {
     low
 }
 
-struct PeerFigures {
+struct PeerResults {
     per_cpu_second: f64,
     cores: f64,
 }
 
-async fn measure_peer(plan: &Plan, program: &std::path::Path, aims: &Aims) -> Result<PeerFigures> {
+async fn measure_peer(
+    plan: &Plan,
+    program: &std::path::Path,
+    targets: &ProbeTargets,
+) -> Result<PeerResults> {
     let exporter = Blackbox::start(plan, program).await?;
-    let questions: Vec<String> = (0..CHECKS).map(|n| blackbox::question(&aims.get(n))).collect();
-    let prober = prober::Prober::start(exporter.address(), questions, INTERVAL);
-    tokio::time::sleep(WARM).await;
-    let (cost, done, began) = (exporter.process.cost()?, prober.done()?, std::time::Instant::now());
-    tokio::time::sleep(plan.span(SPAN)).await;
-    let cpu = exporter.process.cost()?.cpu_seconds - cost.cpu_seconds;
-    let (checks, took) = (prober.done()? - done, began.elapsed());
+    let paths: Vec<String> = (0..CHECKS).map(|n| blackbox::probe_path(&targets.get(n))).collect();
+    let prober = prober::Prober::start(exporter.address(), paths, INTERVAL);
+    tokio::time::sleep(WARM_UP).await;
+    let (resource_usage, done, started_at) =
+        (exporter.process.resource_usage()?, prober.done()?, std::time::Instant::now());
+    tokio::time::sleep(plan.span(WINDOW)).await;
+    let cpu = exporter.process.resource_usage()?.cpu_seconds - resource_usage.cpu_seconds;
+    let (checks, took) = (prober.done()? - done, started_at.elapsed());
     #[expect(clippy::cast_precision_loss, reason = "checks are few")]
     let checks = checks as f64;
-    enough(checks, took).context("the blackbox exporter")?;
-    Ok(PeerFigures { per_cpu_second: checks / cpu, cores: cpu / took.as_secs_f64() })
+    ensure_enough_checks(checks, took).context("the blackbox exporter")?;
+    Ok(PeerResults { per_cpu_second: checks / cpu, cores: cpu / took.as_secs_f64() })
 }
 
-fn outcome(ours: &[OurFigures], peers: &[PeerFigures], missing: Option<String>) -> Outcome {
-    let each = |of: fn(&OurFigures) -> f64| ours.iter().map(of).collect::<Vec<_>>();
-    let theirs = |of: fn(&PeerFigures) -> f64| peers.iter().map(of).collect::<Vec<_>>();
+fn outcome(ours: &[OurResults], peers: &[PeerResults], missing: Option<String>) -> Outcome {
+    let each = |of: fn(&OurResults) -> f64| ours.iter().map(of).collect::<Vec<_>>();
+    let theirs = |of: fn(&PeerResults) -> f64| peers.iter().map(of).collect::<Vec<_>>();
     let workload = "5,000 HTTP + 5,000 TCP, every 10 s";
     let mut rows = vec![
         Row::new(workload, "checks per CPU-second")
@@ -210,8 +215,8 @@ fn outcome(ours: &[OurFigures], peers: &[PeerFigures], missing: Option<String>) 
             .target(Target::AtMost(0.0))
             .samples(each(|o| o.missed), Vec::new()),
     ];
-    if let Some(why) = missing {
-        rows = rows.into_iter().map(|row| row.not_run(why.clone())).collect();
+    if let Some(reason) = missing {
+        rows = rows.into_iter().map(|row| row.not_run(reason.clone())).collect();
     }
     let notes = [
         "CPU time is user plus system time of the node or the exporter only, from /proc/PID/stat",
@@ -230,7 +235,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_quantile_lies_within_its_bucket() {
+    fn quantile_is_interpolated_within_its_bucket() {
         let before = [(1.0, 10.0), (2.0, 10.0), (f64::INFINITY, 10.0)];
         let after = [(1.0, 60.0), (2.0, 110.0), (f64::INFINITY, 110.0)];
         assert!((quantile(&before, &after, 0.5) - 1.0).abs() < 1e-9);

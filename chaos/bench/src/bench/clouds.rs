@@ -15,7 +15,7 @@ use anyhow::{Result, ensure};
 use futures_util::FutureExt;
 use harness::{
     Config,
-    clouds::{Clouds, Count, aws::role},
+    clouds::{CallCounts, Clouds, aws::role},
 };
 use model::{Millis, WallTime};
 use serde_json::{Value, json};
@@ -32,24 +32,24 @@ use crate::{
 pub(super) const BENCH: Bench = Bench {
     number: 15,
     name: "clouds",
-    about: "10,000 instances in 20 accounts: API calls, time, memory, cost; vs. yet-another-cloudwatch-exporter",
+    description: "10,000 instances in 20 accounts: API calls, time, memory, cost; vs. yet-another-cloudwatch-exporter",
     run: |plan| run(plan).boxed_local(),
 };
 
 const ACCOUNTS: usize = 20;
 const REGION: &str = "eu-west-1";
-const PATIENCE: Duration = Duration::from_secs(1_200);
-const LOOK: Duration = Duration::from_millis(200);
+const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(1_200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// CloudWatch's price per series, times the number of polls per day.
-const USD_A_DAY: f64 = 0.01 / 1_000.0 * 288.0;
+const USD_PER_DAY: f64 = 0.01 / 1_000.0 * 288.0;
 
 /// Results of one side in one pair, measured from process start.
-struct Figures {
+struct DiscoveryResults {
     /// Seconds until all instances were discovered, and until each had its metric.
     seconds: [f64; 2],
     cpu_seconds: f64,
     bytes: u64,
-    count: Count,
+    count: CallCounts,
 }
 
 async fn run(plan: &Plan) -> Result<Outcome> {
@@ -73,19 +73,20 @@ async fn run(plan: &Plan) -> Result<Outcome> {
                 "15 clouds: {}, {side:?}",
                 if pair == 0 { "recording".to_owned() } else { format!("pair {pair}") }
             ));
-            let figures = match side {
+            let results = match side {
                 Side::Ours => ours(plan, &clouds, &roles, all).await?,
                 Side::Peer => exporter(plan, (&clouds, &peer), &roles, all).await?,
             };
-            measured[side as usize].extend((pair > 0).then_some(figures));
+            measured[side as usize].extend((pair > 0).then_some(results));
         }
     }
     Ok(outcome(&measured, all))
 }
 
-async fn fill(clouds: &Clouds, account: &str, count: usize) -> Result<()> {
+async fn fill(clouds: &Clouds, account: &str, call_counts: usize) -> Result<()> {
     let (moto, since) = (clouds.moto.within(account, REGION), SystemTime::UNIX_EPOCH.elapsed()?);
-    let (ids, now) = (moto.run(count, "web", "prod").await?, WallTime(0).plus(Millis::of(since)));
+    let (ids, now) =
+        (moto.run(call_counts, "web", "prod").await?, WallTime(0).plus(Millis::of(since)));
     // Spread the data points so that one is in the queried range whenever a side is recorded.
     let times = (0..5).map(|n| now.plus(Millis::from_secs(540 * n)).minus(Millis::from_secs(480)));
     let points: Vec<_> = times
@@ -94,11 +95,16 @@ async fn fill(clouds: &Clouds, account: &str, count: usize) -> Result<()> {
     moto.report("AWS/EC2", &points).await
 }
 
-async fn ours(plan: &Plan, clouds: &Clouds, roles: &[Value], all: usize) -> Result<Figures> {
+async fn ours(
+    plan: &Plan,
+    clouds: &Clouds,
+    roles: &[Value],
+    all: usize,
+) -> Result<DiscoveryResults> {
     // Poll exactly once, regardless of the time. The cost is extrapolated to a poll every five minutes.
     let metrics = json!({"only": ["cpu_usage_percent"], "usd_per_day": 1_000, "every": "10m"});
     let source = json!({"aws": {"regions": [REGION], "accounts": roles, "kinds": ["instances"], "refresh": "20m", "metrics": metrics}});
-    let (_, began) = (clouds.proxy.take_count(), Instant::now());
+    let (_, started_at) = (clouds.proxy.take_count(), Instant::now());
     let node = Ours::start_with(
         plan,
         &Config::new().extra(&format!("sources: [{source}]")),
@@ -106,7 +112,7 @@ async fn ours(plan: &Plan, clouds: &Clouds, roles: &[Value], all: usize) -> Resu
     )
     .await?;
     let healthy = "resource_type=\"CLOUD_INSTANCE\",health_status=\"HEALTHY\"";
-    let known = until(began, all, async || {
+    let known = until(started_at, all, async || {
         Ok(node.metrics().await?.sum("bellwether_resources", healthy) as usize)
     })
     .await?;
@@ -118,8 +124,8 @@ async fn ours(plan: &Plan, clouds: &Clouds, roles: &[Value], all: usize) -> Resu
         Ok(text.lines().filter(|line| line.contains("cpu_usage") && !line.starts_with('#')).count())
     };
     // Scraping all rows costs CPU time, so wait until the last batch has been requested.
-    until(began, all, async || Ok(usize::try_from(clouds.proxy.count().series)?)).await?;
-    figures(clouds, &node.process, [known, until(began, all, measured).await?])
+    until(started_at, all, async || Ok(usize::try_from(clouds.proxy.count().series)?)).await?;
+    collect_results(clouds, &node.process, [known, until(started_at, all, measured).await?])
 }
 
 async fn exporter(
@@ -127,7 +133,7 @@ async fn exporter(
     (clouds, program): (&Clouds, &Path),
     roles: &[Value],
     all: usize,
-) -> Result<Figures> {
+) -> Result<DiscoveryResults> {
     let (directory, port) = (plan.directory("yace-")?, free_port()?);
     let roles: Vec<Value> = roles.iter().map(|role| json!({"roleArn": role["role_arn"]})).collect();
     let metric =
@@ -143,7 +149,7 @@ async fn exporter(
         format!("--listen-address=127.0.0.1:{port}"),
         "--scraping-interval=3600".to_owned(),
     ]);
-    let (_, began) = (clouds.proxy.take_count(), Instant::now());
+    let (_, started_at) = (clouds.proxy.take_count(), Instant::now());
     let process = Process::start("yace", &mut command, &directory.path().join("log"))?;
     let measured = async || {
         let text = reqwest::get(format!("http://127.0.0.1:{port}/metrics")).await?.text().await?;
@@ -155,49 +161,60 @@ async fn exporter(
             .count())
     };
     // The exporter exposes no metrics until it has all of them.
-    figures(clouds, &process, [until(began, all, measured).await?; 2])
+    collect_results(clouds, &process, [until(started_at, all, measured).await?; 2])
 }
 
-fn figures(clouds: &Clouds, process: &Process, seconds: [f64; 2]) -> Result<Figures> {
-    Ok(Figures {
+fn collect_results(
+    clouds: &Clouds,
+    process: &Process,
+    seconds: [f64; 2],
+) -> Result<DiscoveryResults> {
+    Ok(DiscoveryResults {
         seconds,
-        cpu_seconds: process.cost()?.cpu_seconds,
+        cpu_seconds: process.resource_usage()?.cpu_seconds,
         bytes: process.proportional_bytes()?,
         count: clouds.proxy.take_count(),
     })
 }
 
-/// Polls until `count` reaches `all`, and returns the seconds since `began`.
-async fn until(began: Instant, all: usize, count: impl AsyncFn() -> Result<usize>) -> Result<f64> {
+/// Polls until `count` reaches `all`, and returns the seconds since `started_at`.
+async fn until(
+    started_at: Instant,
+    all: usize,
+    call_counts: impl AsyncFn() -> Result<usize>,
+) -> Result<f64> {
     loop {
-        let counted = count().await;
+        let counted = call_counts().await;
         if counted.as_ref().is_ok_and(|counted| *counted >= all) {
-            return Ok(began.elapsed().as_secs_f64());
+            return Ok(started_at.elapsed().as_secs_f64());
         }
-        ensure!(began.elapsed() < PATIENCE, "{counted:?} of {all} after {PATIENCE:?}");
-        tokio::time::sleep(LOOK).await;
+        ensure!(
+            started_at.elapsed() < DISCOVERY_TIMEOUT,
+            "{counted:?} of {all} after {DISCOVERY_TIMEOUT:?}"
+        );
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
-fn outcome([ours, peers]: &[Vec<Figures>; 2], all: usize) -> Outcome {
-    let row = |metric: &str, of: fn(&Figures) -> f64| {
+fn outcome([ours, peers]: &[Vec<DiscoveryResults>; 2], all: usize) -> Outcome {
+    let row = |metric: &str, of: fn(&DiscoveryResults) -> f64| {
         Row::new(format!("{all} instances"), metric)
             .samples(ours.iter().map(of).collect(), peers.iter().map(of).collect())
     };
     let rows = vec![
-        row("s until all are discovered", |figures| figures.seconds[0]),
-        row("s until all have their metric", |figures| figures.seconds[1]),
-        row("CPU s until then", |figures| figures.cpu_seconds),
-        row("PSS MiB", |figures| figures.bytes as f64 / 1_048_576.0),
-        row("calls forwarded to moto", |figures| figures.count.fresh as f64),
-        row("calls", |figures| figures.count.calls.values().sum::<u64>() as f64),
-        row("USD/day for one metric every 5 min", |figures| {
-            let listed = figures.count.calls.get("ListMetrics").copied().unwrap_or_default();
-            (figures.count.series + listed) as f64 * USD_A_DAY
+        row("s until all are discovered", |results| results.seconds[0]),
+        row("s until all have their metric", |results| results.seconds[1]),
+        row("CPU s until then", |results| results.cpu_seconds),
+        row("PSS MiB", |results| results.bytes as f64 / 1_048_576.0),
+        row("calls forwarded to moto", |results| results.count.fresh as f64),
+        row("calls", |results| results.count.calls.values().sum::<u64>() as f64),
+        row("USD/day for one metric every 5 min", |results| {
+            let listed = results.count.calls.get("ListMetrics").copied().unwrap_or_default();
+            (results.count.series + listed) as f64 * USD_PER_DAY
         }),
     ];
-    let calls = |side: &str, all: &[Figures]| {
+    let calls = |side: &str, all: &[DiscoveryResults]| {
         format!(
             "calls of {side}: {:?}",
             all.first().map(|one| &one.count.calls).cloned().unwrap_or_default()

@@ -32,12 +32,12 @@ use crate::{
     report::{Outcome, Row},
 };
 use arrivals::Arrivals;
-use load::{Pushes, Told};
+use load::{AckedTransition, Pushes};
 
 pub(super) const BENCH: Bench = Bench {
     number: 14,
     name: "events",
-    about: "5,000 transitions/s into Apache Pulsar, and a broker outage; vs. Pulsar's Java client",
+    description: "5,000 transitions/s into Apache Pulsar, and a broker outage; vs. Pulsar's Java client",
     run: |plan| run(plan).boxed_local(),
 };
 
@@ -45,52 +45,52 @@ pub(super) const BENCH: Bench = Bench {
 /// consumer share the CPUs, and two CPUs are enough for the lower rate.
 const RATES: [usize; 2] = [2_000, 5_000];
 /// Warm-up for the JVM's JIT compiler.
-const WARM: Duration = Duration::from_secs(5);
-const SPAN: Duration = Duration::from_secs(20);
+const WARM_UP: Duration = Duration::from_secs(5);
+const WINDOW: Duration = Duration::from_secs(20);
 /// Outstanding events count as lost when nothing has arrived for this long.
-const LOST: Duration = Duration::from_secs(120);
-const LOOK: Duration = Duration::from_millis(20);
+const LOSS_TIMEOUT: Duration = Duration::from_secs(120);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Results of one side in one pair.
 #[derive(Debug, Clone, Copy)]
-struct Figures {
+struct PublishResults {
     /// Acknowledged to the client, or sent.
     offered_per_second: f64,
     /// Read from the topic.
     published_per_second: f64,
     /// Latency from the scheduled time to the consumer.
-    due: Times,
+    due: Percentiles,
     /// Bellwether: latency from acknowledgement to the consumer. Peer: from the scheduled time to the broker's receipt.
-    beside: Times,
+    ack_latency: Percentiles,
     /// CPU time of the node per event; 0 for the peer.
     cpu_micros: f64,
-    repeats: usize,
+    duplicates: usize,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Times {
+struct Percentiles {
     p50_ms: f64,
     p99_ms: f64,
 }
 
-impl Times {
-    fn of(times: impl Iterator<Item = Duration>) -> Self {
+impl Percentiles {
+    fn of(percentiles: impl Iterator<Item = Duration>) -> Self {
         let mut all = Histogram::new();
-        times.for_each(|time| all.record(time));
+        percentiles.for_each(|time| all.record(time));
         let quantile = |share| milliseconds(all.quantile(share));
         Self { p50_ms: quantile(0.5), p99_ms: quantile(0.99) }
     }
 }
 
 /// Results at one rate, for each pair.
-struct Load {
+struct RateResults {
     rate: usize,
-    ours: Vec<Figures>,
-    peers: Vec<Figures>,
+    ours: Vec<PublishResults>,
+    peers: Vec<PublishResults>,
 }
 
 /// The broker that both sides publish to.
-struct Setting {
+struct BrokerSetup {
     program: PathBuf,
     broker: Broker,
     /// The reason the peer cannot be run, if any.
@@ -100,47 +100,47 @@ struct Setting {
 async fn run(plan: &Plan) -> Result<Outcome> {
     let program = match Broker::available().await {
         Ok(program) => program,
-        Err(why) => return Ok(not_run(&why.to_string())),
+        Err(reason) => return Ok(not_run(&reason.to_string())),
     };
     let broker = Broker::start_in(program.clone(), plan.directory("pulsar-")?).await?;
-    let missing = pulsar::available().err().map(|why| format!("{why:#}"));
-    let mut setting = Setting { program, broker, missing };
-    let load = |rate| Load { rate, ours: Vec::new(), peers: Vec::new() };
+    let missing = pulsar::available().err().map(|reason| format!("{reason:#}"));
+    let mut setup = BrokerSetup { program, broker, missing };
+    let load = |rate| RateResults { rate, ours: Vec::new(), peers: Vec::new() };
     let (mut loads, mut sample) = (RATES.map(load), None);
     for (pair, order) in plan.pairs() {
         for load in &mut loads {
             for side in order {
                 let of = format!("pair {} of {}, {side:?}", pair + 1, plan.pair_count);
                 plan.progress(&format!("14 events: {}/s, {of}", load.rate));
-                load.measure(plan, &setting, (pair, side), &mut sample).await?;
+                load.measure(plan, &setup, (pair, side), &mut sample).await?;
             }
         }
     }
     let sample = sample.context("no pair was run")?;
-    let fastest = raw::at_full_speed(plan, &setting, &sample).await?;
-    let outage = outage::measure(plan, &mut setting.broker).await?;
-    let missing = setting.missing;
+    let fastest = raw::at_full_speed(plan, &setup, &sample).await?;
+    let outage = outage::measure(plan, &mut setup.broker).await?;
+    let missing = setup.missing;
     Ok(table::outcome(&table::Measured { loads, fastest, outage, sample, missing }))
 }
 
-impl Load {
+impl RateResults {
     async fn measure(
         &mut self,
         plan: &Plan,
-        setting: &Setting,
+        setup: &BrokerSetup,
         (pair, side): (usize, Side),
         sample: &mut Option<Sample>,
     ) -> Result<()> {
         match (side, &sample) {
             (Side::Ours, _) => {
                 let name = format!("events-{}-{pair}", self.rate);
-                let (figures, seen) = of_ours(plan, &setting.broker, &name, self.rate).await?;
+                let (figures, seen) = measure_ours(plan, &setup.broker, &name, self.rate).await?;
                 self.ours.push(figures);
                 sample.get_or_insert(seen);
             }
-            (Side::Peer, Some(sample)) if setting.missing.is_none() => {
+            (Side::Peer, Some(sample)) if setup.missing.is_none() => {
                 let name = format!("raw-{}-{pair}", self.rate);
-                self.peers.push(raw::at(plan, setting, sample, (&name, self.rate)).await?);
+                self.peers.push(raw::at_rate(plan, setup, sample, (&name, self.rate)).await?);
             }
             (Side::Peer, _) => {}
         }
@@ -148,8 +148,8 @@ impl Load {
     }
 }
 
-fn not_run(why: &str) -> Outcome {
-    let row = Row::new(table::workload(RATES[1]), "published, events/s").not_run(why);
+fn not_run(reason: &str) -> Outcome {
+    let row = Row::new(table::workload(RATES[1]), "published, events/s").not_run(reason);
     Outcome { rows: vec![row], ..Outcome::default() }
 }
 
@@ -165,33 +165,36 @@ impl Running {
     async fn start(plan: &Plan, broker: &Broker, name: &str) -> Result<Self> {
         let port = free_port()?;
         let node = Ours::start(plan, &config(broker, name).grpc(port)).await?;
-        topic::made(broker, name).await?;
+        topic::wait_until_created(broker, name).await?;
         let arrivals = Arrivals::default();
         let topic = follow(broker, name, &arrivals).await?;
         Ok(Self { node, grpc: format!("http://127.0.0.1:{port}"), arrivals, topic })
     }
 
     /// Waits until all expected events have arrived.
-    async fn level(&self, told: usize) -> Result<()> {
-        let (mut began, expected, mut before) = (Instant::now(), told + load::RESOURCES, 0);
+    async fn wait_for_events(&self, acked: usize) -> Result<()> {
+        let (mut started_at, expected, mut before) = (Instant::now(), acked + load::RESOURCES, 0);
         loop {
             self.topic.check()?;
-            let (came, _) = self.arrivals.counts();
-            if came >= expected {
+            let (received, _) = self.arrivals.counts();
+            if received >= expected {
                 return Ok(());
             }
-            if came > before {
-                (began, before) = (Instant::now(), came);
+            if received > before {
+                (started_at, before) = (Instant::now(), received);
             }
-            ensure!(began.elapsed() < LOST, "only {came} of {expected} events arrived");
-            tokio::time::sleep(LOOK).await;
+            ensure!(
+                started_at.elapsed() < LOSS_TIMEOUT,
+                "only {received} of {expected} events arrived"
+            );
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 }
 
 async fn follow(broker: &Broker, name: &str, arrivals: &Arrivals) -> Result<Topic> {
     let arrivals = arrivals.clone();
-    Topic::follow(broker, name, move |arrival| arrivals.take(arrival)).await
+    Topic::follow(broker, name, move |arrival| arrivals.record(arrival)).await
 }
 
 fn config(broker: &Broker, name: &str) -> Config {
@@ -199,47 +202,50 @@ fn config(broker: &Broker, name: &str) -> Config {
     load::declarations().fold(config, Config::resource)
 }
 
-async fn of_ours(
+async fn measure_ours(
     plan: &Plan,
     broker: &Broker,
     name: &str,
     rate: usize,
-) -> Result<(Figures, Sample)> {
+) -> Result<(PublishResults, Sample)> {
     let running = Running::start(plan, broker, name).await?;
-    let mut load = Pushes::begin(&running.grpc, rate).await?;
-    tokio::time::sleep(WARM).await;
-    let (begin, used) = (Instant::now(), running.node.process.cost()?.cpu_seconds);
-    tokio::time::sleep(plan.span(SPAN)).await;
-    let (end, used) = (Instant::now(), running.node.process.cost()?.cpu_seconds - used);
-    load.check()?;
-    let told = load.end().await?;
-    running.level(told.len()).await?;
-    running.arrivals.check(&told)?;
-    let figures = figures(&told, &running.arrivals, (begin, end), used);
-    Ok((figures, running.arrivals.sample()?))
+    let mut rate_results = Pushes::begin(&running.grpc, rate).await?;
+    tokio::time::sleep(WARM_UP).await;
+    let (begin, used) = (Instant::now(), running.node.process.resource_usage()?.cpu_seconds);
+    tokio::time::sleep(plan.span(WINDOW)).await;
+    let (end, used) = (Instant::now(), running.node.process.resource_usage()?.cpu_seconds - used);
+    rate_results.check()?;
+    let acked = rate_results.end().await?;
+    running.wait_for_events(acked.len()).await?;
+    running.arrivals.check(&acked)?;
+    let results = compute_results(&acked, &running.arrivals, (begin, end), used);
+    Ok((results, running.arrivals.sample()?))
 }
 
-fn figures(
-    told: &[Told],
+fn compute_results(
+    acked: &[AckedTransition],
     arrivals: &Arrivals,
     (begin, end): (Instant, Instant),
     cpu_seconds: f64,
-) -> Figures {
+) -> PublishResults {
     let within = |moment: &Instant| (begin..end).contains(moment);
     let seconds = (end - begin).as_secs_f64();
-    let published = to_f64(arrivals.moments().iter().filter(|at| within(at)).count());
-    let told: Vec<&Told> = told.iter().filter(|told| within(&told.acknowledged)).collect();
-    let since = |from: fn(&Told) -> Instant| {
-        let late = |told: &&Told| Some(arrivals.of(told)?.saturating_duration_since(from(told)));
-        Times::of(told.iter().filter_map(late))
+    let published = to_f64(arrivals.arrival_times().iter().filter(|at| within(at)).count());
+    let acked: Vec<&AckedTransition> =
+        acked.iter().filter(|acked| within(&acked.acknowledged)).collect();
+    let since = |from: fn(&AckedTransition) -> Instant| {
+        let late = |acked: &&AckedTransition| {
+            Some(arrivals.arrival_time(acked)?.saturating_duration_since(from(acked)))
+        };
+        Percentiles::of(acked.iter().filter_map(late))
     };
-    Figures {
-        offered_per_second: to_f64(told.len()) / seconds,
+    PublishResults {
+        offered_per_second: to_f64(acked.len()) / seconds,
         published_per_second: published / seconds,
-        due: since(|told| told.due),
-        beside: since(|told| told.acknowledged),
+        due: since(|acked| acked.due),
+        ack_latency: since(|acked| acked.acknowledged),
         cpu_micros: cpu_seconds * 1e6 / published,
-        repeats: arrivals.counts().1,
+        duplicates: arrivals.counts().1,
     }
 }
 

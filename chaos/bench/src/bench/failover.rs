@@ -6,7 +6,7 @@
 //! waited longest.
 
 mod etcd;
-mod hurt;
+mod faults;
 mod ours;
 mod rounds;
 mod subject;
@@ -24,18 +24,18 @@ use harness::{
 };
 use serde_json::json;
 
-use super::{Bench, ours::cluster::Cluster, pair_of_clusters};
+use super::{Bench, ours::cluster::Cluster, peer_cluster};
 use crate::{
     peer,
     plan::{Plan, Side},
     report::Outcome,
 };
-use rounds::Figures;
+use rounds::FailoverResults;
 
 pub(super) const BENCH: Bench = Bench {
     number: 9,
     name: "failover",
-    about: "kill -9, planned transfers, CPU starvation and a slow disk: writes, checks, elections; vs. etcd",
+    description: "kill -9, planned transfers, CPU starvation and a slow disk: writes, checks, elections; vs. etcd",
     run: |plan| run(plan).boxed_local(),
 };
 
@@ -52,16 +52,16 @@ async fn run(plan: &Plan) -> Result<Outcome> {
             let what = format!("9 failover: pair {} of {}, {side:?}", pair + 1, plan.pair_count);
             plan.progress(&what);
             match (side, &program) {
-                (Side::Ours, _) => ours.push(of_ours(plan, &what).await?),
-                (Side::Peer, Ok(program)) => peers.push(of_etcd(plan, program, &what).await?),
+                (Side::Ours, _) => ours.push(measure_ours(plan, &what).await?),
+                (Side::Peer, Ok(program)) => peers.push(measure_etcd(plan, program, &what).await?),
                 (Side::Peer, Err(_)) => {}
             }
         }
     }
-    Ok(table::outcome(&ours, &peers, program.err().map(|why| why.to_string()).as_deref()))
+    Ok(table::outcome(&ours, &peers, program.err().map(|reason| reason.to_string()).as_deref()))
 }
 
-async fn of_ours(plan: &Plan, what: &str) -> Result<Figures> {
+async fn measure_ours(plan: &Plan, what: &str) -> Result<FailoverResults> {
     let targets = Targets::start(Protocol::Http, CHECKED).await?;
     let mut cluster = Cluster::start(plan, &Config::new().timing(INTERVAL, TIMEOUT)).await?;
     cluster.declare(ours::declarations()).await?;
@@ -73,7 +73,7 @@ async fn of_ours(plan: &Plan, what: &str) -> Result<Figures> {
     rounds::all(plan, what, &mut cluster, Some(&targets)).await
 }
 
-async fn of_etcd(plan: &Plan, program: &Path, what: &str) -> Result<Figures> {
-    let mut cluster = pair_of_clusters::etcd(plan, program).await?;
+async fn measure_etcd(plan: &Plan, program: &Path, what: &str) -> Result<FailoverResults> {
+    let mut cluster = peer_cluster::etcd(plan, program).await?;
     rounds::all(plan, what, &mut cluster, None).await
 }

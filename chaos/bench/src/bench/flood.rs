@@ -18,11 +18,11 @@ use crate::{
 pub(super) const BENCH: Bench = Bench {
     number: 17,
     name: "flood",
-    about: "latency of one client while another floods the node; vs. the node without a flood",
+    description: "latency of one client while another floods the node; vs. the node without a flood",
     run: |plan| run(plan).boxed_local(),
 };
 
-const SPAN: Duration = Duration::from_secs(10);
+const WINDOW: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(10);
 
 async fn run(plan: &Plan) -> Result<Outcome> {
@@ -36,10 +36,10 @@ async fn run(plan: &Plan) -> Result<Outcome> {
             match side {
                 Side::Ours => {
                     let flood = Flood::start(&node.address(), &token).await?;
-                    flooded.push(median_latency(&client, plan.span(SPAN)).await?);
+                    flooded.push(median_latency(&client, plan.span(WINDOW)).await?);
                     ensure!(flood.limited() > 0, "the flood did not reach the rate limit");
                 }
-                Side::Peer => quiet.push(median_latency(&client, plan.span(SPAN)).await?),
+                Side::Peer => quiet.push(median_latency(&client, plan.span(WINDOW)).await?),
             }
         }
     }

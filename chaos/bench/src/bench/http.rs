@@ -9,8 +9,8 @@ use tokio::{
 };
 
 /// Maximum response size. No expected response is larger.
-const MAX_ANSWER: usize = 16 << 20;
-const READ: usize = 64 * 1024;
+const MAX_RESPONSE_BYTES: usize = 16 << 20;
+const READ_SIZE: usize = 64 * 1024;
 
 /// An open connection with at most one request in flight.
 pub(super) struct Connection {
@@ -47,13 +47,13 @@ impl Connection {
             if let Some(end) = find(&self.buffer, b"\r\n\r\n") {
                 break end + 4;
             }
-            self.more().await?;
+            self.read_more().await?;
         };
         let framing = framing(&self.buffer[..head])?;
         match framing {
             Framing::Length(length) => {
                 while self.buffer.len() < head + length {
-                    self.more().await?;
+                    self.read_more().await?;
                 }
                 Ok(&self.buffer[head..head + length])
             }
@@ -67,14 +67,14 @@ impl Connection {
             let line = loop {
                 match find(&self.buffer[at..], b"\r\n") {
                     Some(end) => break at + end,
-                    None => self.more().await?,
+                    None => self.read_more().await?,
                 }
             };
             let size = std::str::from_utf8(&self.buffer[at..line])?;
             let size = usize::from_str_radix(size, 16).context("invalid chunk size")?;
             let end = line + 2 + size;
             while self.buffer.len() < end + 2 {
-                self.more().await?;
+                self.read_more().await?;
             }
             if size == 0 {
                 return Ok(&self.body);
@@ -84,9 +84,9 @@ impl Connection {
         }
     }
 
-    async fn more(&mut self) -> Result<()> {
-        ensure!(self.buffer.len() <= MAX_ANSWER, "the response is too large");
-        self.buffer.reserve(READ);
+    async fn read_more(&mut self) -> Result<()> {
+        ensure!(self.buffer.len() <= MAX_RESPONSE_BYTES, "the response is too large");
+        self.buffer.reserve(READ_SIZE);
         let read = self.stream.read_buf(&mut self.buffer).await?;
         ensure!(read > 0, "the connection was closed");
         Ok(())
@@ -119,15 +119,15 @@ mod tests {
 
     use super::*;
 
-    /// Responds to each request with `answer`, written in two parts.
-    async fn serve(answer: &'static str) -> String {
+    /// Responds to each request with `response`, written in two parts.
+    async fn serve(response: &'static str) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
         tokio::spawn(async move {
             let (mut stream, _) = listener.accept().await.unwrap();
             let mut request = [0; 1024];
             while stream.read(&mut request).await.is_ok_and(|read| read > 0) {
-                let (first, second) = answer.as_bytes().split_at(answer.len() / 2);
+                let (first, second) = response.as_bytes().split_at(response.len() / 2);
                 stream.write_all(first).await.unwrap();
                 tokio::task::yield_now().await;
                 stream.write_all(second).await.unwrap();
@@ -138,11 +138,11 @@ mod tests {
 
     #[tokio::test]
     async fn bodies_are_read_by_length_and_in_chunks() {
-        for answer in [
+        for response in [
             "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello",
             "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n2\r\nhe\r\n3\r\nllo\r\n0\r\n\r\n",
         ] {
-            let mut connection = Connection::open(&serve(answer).await).await.unwrap();
+            let mut connection = Connection::open(&serve(response).await).await.unwrap();
             for _ in 0..2 {
                 assert_eq!(connection.get("/").await.unwrap(), b"hello");
             }

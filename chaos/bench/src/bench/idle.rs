@@ -10,9 +10,9 @@ use futures_util::FutureExt;
 use harness::Config;
 use serde_json::json;
 
-use super::{Bench, ours::cluster::Cluster, pair_of_clusters};
+use super::{Bench, ours::cluster::Cluster, peer_cluster};
 use crate::{
-    packets::Sent,
+    packets::SocketCounters,
     peer::etcd,
     plan::{Plan, Side},
     report::{Outcome, Row, Target},
@@ -21,14 +21,14 @@ use crate::{
 pub(super) const BENCH: Bench = Bench {
     number: 15,
     name: "idle",
-    about: "three idle nodes with 1, 16 and 64 shards: CPU time and packets; vs. etcd",
+    description: "three idle nodes with 1, 16 and 64 shards: CPU time and packets; vs. etcd",
     run: |plan| run(plan).boxed_local(),
 };
 
 const SHARDS: [u32; 3] = [1, 16, 64];
 /// Wait after the last group has all its voters, so that bootstrap traffic is not measured.
 const SETTLE: Duration = Duration::from_secs(5);
-const SPAN: Duration = Duration::from_secs(20);
+const WINDOW: Duration = Duration::from_secs(20);
 
 /// Cost per second, summed over the three nodes.
 #[derive(Debug, Clone, Copy)]
@@ -57,11 +57,11 @@ async fn run(plan: &Plan) -> Result<Outcome> {
                 (Side::Ours, _) => {
                     for (shards, samples) in SHARDS.into_iter().zip(&mut ours) {
                         plan.progress(&format!("{of}, {shards} shards"));
-                        samples.push(of_ours(plan, shards).await?);
+                        samples.push(measure_ours(plan, shards).await?);
                     }
                 }
                 (Side::Peer, Ok(program)) => {
-                    let cluster = pair_of_clusters::etcd(plan, program).await?;
+                    let cluster = peer_cluster::etcd(plan, program).await?;
                     let cpu = || cluster.cpu_seconds();
                     peers.push(measure(plan, &cluster.peer_ports, cpu).await?);
                 }
@@ -69,19 +69,20 @@ async fn run(plan: &Plan) -> Result<Outcome> {
             }
         }
     }
-    Ok(outcome(&ours, &peers, program.err().map(|why| why.to_string()).as_deref()))
+    Ok(outcome(&ours, &peers, program.err().map(|reason| reason.to_string()).as_deref()))
 }
 
-async fn of_ours(plan: &Plan, shards: u32) -> Result<Cost> {
+async fn measure_ours(plan: &Plan, shards: u32) -> Result<Cost> {
     let cluster = Cluster::start(plan, &Config::new().shards(shards)).await?;
     measure(plan, &cluster.peer_ports, || cluster.cpu_seconds()).await
 }
 
 async fn measure(plan: &Plan, ports: &[u16], cpu: impl Fn() -> Result<f64>) -> Result<Cost> {
     tokio::time::sleep(SETTLE).await;
-    let (before, used, began) = (Sent::now(ports)?, cpu()?, Instant::now());
-    tokio::time::sleep(plan.span(SPAN)).await;
-    let (after, now, seconds) = (Sent::now(ports)?, cpu()?, began.elapsed().as_secs_f64());
+    let (before, used, started_at) = (SocketCounters::now(ports)?, cpu()?, Instant::now());
+    tokio::time::sleep(plan.span(WINDOW)).await;
+    let (after, now, seconds) =
+        (SocketCounters::now(ports)?, cpu()?, started_at.elapsed().as_secs_f64());
     let (packets, bytes) = after.since(&before);
     anyhow::ensure!(packets > 0, "the nodes exchanged no packets");
     #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]

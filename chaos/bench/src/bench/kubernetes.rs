@@ -25,19 +25,19 @@ use crate::{
 pub(super) const BENCH: Bench = Bench {
     number: 11,
     name: "kubernetes",
-    about: "a cluster of 1,000 nodes and 10,000 pods: memory, CPU, delay; vs. kube-state-metrics",
+    description: "a cluster of 1,000 nodes and 10,000 pods: memory, CPU, delay; vs. kube-state-metrics",
     run: |plan| run(plan).boxed_local(),
 };
 
 const NODES: usize = 1_000;
 /// Time limit for the initial sync of all nodes and pods.
-const SYNC: Duration = Duration::from_secs(180);
-const LOOK: Duration = Duration::from_millis(100);
+const SYNC_TIMEOUT: Duration = Duration::from_secs(180);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Wait for a side to finish its startup work or to process the last update.
 const SETTLE: Duration = Duration::from_secs(5);
 
 /// Results of one side in one pair.
-struct Figures {
+struct WatchResults {
     /// Seconds from process start until all nodes and pods were synced.
     synced: f64,
     /// CPU time per 1,000 updates of each kind, in milliseconds.
@@ -55,9 +55,9 @@ struct Measured {
     nodes: usize,
     /// Baseline memory of Bellwether and of the peer, with no nodes or pods in the API server.
     empty: [u64; 2],
-    ours: Vec<Figures>,
+    ours: Vec<WatchResults>,
     delays: Vec<Delay>,
-    peers: Vec<Figures>,
+    peers: Vec<WatchResults>,
 }
 
 async fn run(plan: &Plan) -> Result<Outcome> {
@@ -73,13 +73,16 @@ async fn run(plan: &Plan) -> Result<Outcome> {
     let mut cluster = Cluster::new(plane, nodes);
     plan.progress("11 kubernetes: both sides without nodes and pods");
     let node = Ours::start(plan, &cluster.config()?).await?;
-    measured.empty[0] = at_rest(&node.process).await?;
+    measured.empty[0] = idle_memory(&node.process).await?;
     drop(node);
     if let Some(program) = program {
         let peer = StateMetrics::start(plan, program, &cluster).await?;
-        measured.empty[1] = at_rest(&peer.process).await?;
+        measured.empty[1] = idle_memory(&peer.process).await?;
     }
-    plan.progress(&format!("11 kubernetes: creating {} nodes, {} pods", cluster.nodes, cluster.pods));
+    plan.progress(&format!(
+        "11 kubernetes: creating {} nodes, {} pods",
+        cluster.nodes, cluster.pods
+    ));
     cluster.fill().await?;
     for (pair, order) in plan.pairs() {
         for side in order {
@@ -87,13 +90,13 @@ async fn run(plan: &Plan) -> Result<Outcome> {
             plan.progress(&format!("11 kubernetes: {of}"));
             match (side, program) {
                 (Side::Ours, _) => {
-                    let (figures, delay) = ours(plan, &cluster).await.context("ours")?;
-                    measured.ours.push(figures);
+                    let (results, delay) = ours(plan, &cluster).await.context("ours")?;
+                    measured.ours.push(results);
                     measured.delays.push(delay);
                 }
                 (Side::Peer, Some(program)) => {
-                    let figures = of_peer(plan, program, &cluster).await;
-                    measured.peers.push(figures.context("kube-state-metrics")?);
+                    let results = measure_peer(plan, program, &cluster).await;
+                    measured.peers.push(results.context("kube-state-metrics")?);
                 }
                 (Side::Peer, None) => {}
             }
@@ -102,13 +105,13 @@ async fn run(plan: &Plan) -> Result<Outcome> {
     Ok(table::outcome(&measured, peer.as_ref().err()))
 }
 
-async fn at_rest(process: &Process) -> Result<u64> {
+async fn idle_memory(process: &Process) -> Result<u64> {
     tokio::time::sleep(SETTLE).await;
     process.proportional_bytes()
 }
 
-async fn ours(plan: &Plan, cluster: &Cluster) -> Result<(Figures, Delay)> {
-    let began = Instant::now();
+async fn ours(plan: &Plan, cluster: &Cluster) -> Result<(WatchResults, Delay)> {
+    let started_at = Instant::now();
     let node = Ours::start(plan, &cluster.config()?).await?;
     let known = async || {
         let metrics = node.metrics().await?;
@@ -119,15 +122,19 @@ async fn ours(plan: &Plan, cluster: &Cluster) -> Result<(Figures, Delay)> {
         });
         Ok::<_, anyhow::Error>(known.iter().sum::<f64>())
     };
-    let figures = measure(plan, cluster, &node.process, began, known).await?;
-    let delay = updates::until_shown(plan, cluster, &node.address()).await?;
-    Ok((figures, delay))
+    let results = measure(plan, cluster, &node.process, started_at, known).await?;
+    let delay = updates::visibility_delay(plan, cluster, &node.address()).await?;
+    Ok((results, delay))
 }
 
-async fn of_peer(plan: &Plan, program: &std::path::Path, cluster: &Cluster) -> Result<Figures> {
-    let began = Instant::now();
+async fn measure_peer(
+    plan: &Plan,
+    program: &std::path::Path,
+    cluster: &Cluster,
+) -> Result<WatchResults> {
+    let started_at = Instant::now();
     let peer = StateMetrics::start(plan, program, cluster).await?;
-    measure(plan, cluster, &peer.process, began, async || peer.known().await).await
+    measure(plan, cluster, &peer.process, started_at, async || peer.known().await).await
 }
 
 /// Waits for the initial sync, updates pods, and measures the cost.
@@ -135,9 +142,9 @@ async fn measure(
     plan: &Plan,
     cluster: &Cluster,
     process: &Process,
-    began: Instant,
+    started_at: Instant,
     known: impl AsyncFn() -> Result<f64>,
-) -> Result<Figures> {
+) -> Result<WatchResults> {
     #[expect(clippy::cast_precision_loss, reason = "objects are far below 2^53")]
     let all = (cluster.nodes + cluster.pods) as f64;
     loop {
@@ -145,18 +152,21 @@ async fn measure(
         if known >= all {
             break;
         }
-        ensure!(began.elapsed() < SYNC, "only {known} of {all} objects are synced after {SYNC:?}");
-        tokio::time::sleep(LOOK).await;
+        ensure!(
+            started_at.elapsed() < SYNC_TIMEOUT,
+            "only {known} of {all} objects are synced after {SYNC_TIMEOUT:?}"
+        );
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
-    let synced = began.elapsed().as_secs_f64();
+    let synced = started_at.elapsed().as_secs_f64();
     let mut cpu_ms = [0.0; Change::ALL.len()];
     for (change, cost) in Change::ALL.into_iter().zip(&mut cpu_ms) {
         tokio::time::sleep(SETTLE).await;
-        let before = process.cost()?.cpu_seconds;
+        let before = process.resource_usage()?.cpu_seconds;
         let updates = updates::make(plan, cluster, change).await?;
         tokio::time::sleep(SETTLE).await;
         // Convert to milliseconds per 1,000 updates: two factors of 1,000.
-        *cost = (process.cost()?.cpu_seconds - before) * 1e6 / updates;
+        *cost = (process.resource_usage()?.cpu_seconds - before) * 1e6 / updates;
     }
-    Ok(Figures { synced, cpu_ms, bytes: process.proportional_bytes()? })
+    Ok(WatchResults { synced, cpu_ms, bytes: process.proportional_bytes()? })
 }

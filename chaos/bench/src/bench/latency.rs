@@ -29,18 +29,18 @@ use flips::{Flips, Reader};
 pub(super) const BENCH: Bench = Bench {
     number: 1,
     name: "latency",
-    about: "1,000 resources that flip, Poisson 50/s: reply → durable → SSE client; vs. fdatasync",
+    description: "1,000 resources that flip, Poisson 50/s: reply → durable → SSE client; vs. fdatasync",
     run: |plan| run(plan).boxed_local(),
 };
 
 const RESOURCES: usize = 1_000;
-const FLIPS_A_SECOND: f64 = 50.0;
+const FLIPS_PER_SECOND: f64 = 50.0;
 /// Generous, because a check that times out on a busy machine would cause a transition without a flip, which fails the
 /// run.
 const INTERVAL: &str = "2s";
 const TIMEOUT: &str = "1900ms";
-const WARM: Duration = Duration::from_secs(3);
-const SPAN: Duration = Duration::from_secs(20);
+const WARM_UP: Duration = Duration::from_secs(3);
+const WINDOW: Duration = Duration::from_secs(20);
 /// Wait after the last flip. Longer than an interval, so that the flip is probed and its event arrives.
 const DRAIN: Duration = Duration::from_secs(4);
 
@@ -65,24 +65,24 @@ async fn run(plan: &Plan) -> Result<Outcome> {
     Ok(outcome(&ours, &disk))
 }
 
-struct Figures {
+struct LatencyResults {
     transitions: u64,
     latency: Latency,
-    syncs_a_second: f64,
+    syncs_per_second: f64,
 }
 
-async fn measure(plan: &Plan, seed: u64) -> Result<Figures> {
+async fn measure(plan: &Plan, seed: u64) -> Result<LatencyResults> {
     let flips = Flips::serve(RESOURCES).await?;
     let node = Ours::start(plan, &config(&flips)).await?;
-    node.has_checked(RESOURCES).await?;
+    node.wait_until_checked(RESOURCES).await?;
     let watch = watcher::follow(&node.address(), Arc::clone(&flips)).await?;
-    let flipping = tokio::spawn(flips::flip(Arc::clone(&flips), FLIPS_A_SECOND, seed));
-    tokio::time::sleep(WARM).await;
+    let flipping = tokio::spawn(flips::flip(Arc::clone(&flips), FLIPS_PER_SECOND, seed));
+    tokio::time::sleep(WARM_UP).await;
     flips.measure(true);
     let syncs = syncs(&node).await?;
-    let span = plan.span(SPAN);
+    let span = plan.span(WINDOW);
     tokio::time::sleep(span).await;
-    let syncs_a_second = (self::syncs(&node).await? - syncs) / span.as_secs_f64();
+    let syncs_per_second = (self::syncs(&node).await? - syncs) / span.as_secs_f64();
     flips.measure(false);
     flipping.abort();
     tokio::time::sleep(DRAIN).await;
@@ -90,7 +90,7 @@ async fn measure(plan: &Plan, seed: u64) -> Result<Figures> {
     let (times, lost) = flips.seen(Reader::Watch);
     ensure!(lost == 0, "{lost} transitions never reached the client");
     ensure!(times.count() > 0, "no transition was measured");
-    Ok(Figures { transitions: times.count(), latency: latency(&times), syncs_a_second })
+    Ok(LatencyResults { transitions: times.count(), latency: latency(&times), syncs_per_second })
 }
 
 fn config(flips: &Flips) -> Config {
@@ -111,19 +111,19 @@ fn latency(times: &Histogram) -> Latency {
     Latency { p50_ms: quantile(0.5), p99_ms: quantile(0.99) }
 }
 
-fn outcome(ours: &[Figures], disk: &[Latency]) -> Outcome {
+fn outcome(ours: &[LatencyResults], disk: &[Latency]) -> Outcome {
     let workload = "1,000 resources every 2 s, 50 flips/s";
     let row = |metric: &str, of: fn(&Latency) -> f64| {
-        let samples = ours.iter().map(|figures| of(&figures.latency)).collect();
+        let samples = ours.iter().map(|results| of(&results.latency)).collect();
         Row::new(workload, metric).samples(samples, disk.iter().map(of).collect())
     };
-    let each = |of: fn(&Figures) -> f64| ours.iter().map(of).collect::<Vec<_>>();
+    let each = |of: fn(&LatencyResults) -> f64| ours.iter().map(of).collect::<Vec<_>>();
     #[expect(clippy::cast_precision_loss, reason = "transitions are few")]
     let rows = vec![
         row("reply → SSE p50 ms", |latency| latency.p50_ms),
         row("reply → SSE p99 ms", |latency| latency.p99_ms).target(Target::AtMost(50.0)),
         Row::new(workload, "transitions").samples(each(|f| f.transitions as f64), Vec::new()),
-        Row::new(workload, "syncs/s").samples(each(|f| f.syncs_a_second), Vec::new()),
+        Row::new(workload, "syncs/s").samples(each(|f| f.syncs_per_second), Vec::new()),
     ];
     let notes = [
         "the peer column is the disk baseline: an append of 256 bytes and fdatasync, with no other writes",

@@ -25,7 +25,7 @@ use crate::{
 pub(super) const BENCH: Bench = Bench {
     number: 5,
     name: "memory",
-    about: "resident memory of 1,000 to 100,000 TCP resources that are checked once an hour",
+    description: "resident memory of 1,000 to 100,000 TCP resources that are checked once an hour",
     run: |plan| run(plan).boxed_local(),
 };
 
@@ -72,10 +72,10 @@ async fn run(plan: &Plan) -> Result<Outcome> {
 }
 
 async fn measure(plan: &Plan, resources: usize, address: &str) -> Result<Point> {
-    let began = Instant::now();
+    let started_at = Instant::now();
     let node = Ours::start(plan, &synthetic(resources, address)).await?;
-    node.has_checked(resources).await?;
-    let started = began.elapsed();
+    node.wait_until_checked(resources).await?;
+    let started = started_at.elapsed();
     tokio::time::sleep(SETTLE).await;
     Ok(Point { resources, bytes: node.process.proportional_bytes()?, started })
 }
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn the_slope_leaves_out_what_an_empty_node_costs() {
+    fn slope_excludes_the_cost_of_an_empty_node() {
         let points = [point(1_000, 101_024_000), point(2_000, 102_048_000)];
         assert_eq!(slope(&points), Some(1.0));
         assert_eq!(slope(&points[..1]), None);

@@ -16,13 +16,13 @@ use tempfile::TempDir;
 use crate::{
     plan::Plan,
     ports::free_port,
-    process::{Process, below},
+    process::{Process, traced_command},
 };
 
 /// Time limit for the first start of a node with 100,000 resources.
-const START: Duration = Duration::from_secs(120);
+const START_TIMEOUT: Duration = Duration::from_secs(120);
 /// Time limit for the first check of 100,000 resources.
-const SETTLE: Duration = Duration::from_secs(120);
+const FIRST_CHECK_TIMEOUT: Duration = Duration::from_secs(120);
 /// Log filter. Silences the libraries, and makes each shard log when its resources are scheduled and when its
 /// leadership is transferred or begins.
 const LOG: &str =
@@ -70,7 +70,7 @@ impl Ours {
     /// Waits until the node accepts requests.
     pub(super) async fn ready(&mut self) -> Result<()> {
         let client = self.client();
-        let ready = self.process.until_ready(START, async || client.is_ready().await).await;
+        let ready = self.process.until_ready(START_TIMEOUT, async || client.is_ready().await).await;
         ready.map(drop).with_context(|| format!("the log ends with:\n{}", self.log_tail()))
     }
 
@@ -78,9 +78,9 @@ impl Ours {
     /// the restart.
     pub(super) fn kill_and_restart(&mut self) -> Result<Instant> {
         self.process.kill()?;
-        let began = Instant::now();
+        let started_at = Instant::now();
         self.restart(&[])?;
-        Ok(began)
+        Ok(started_at)
     }
 
     /// Restarts the exited process, under the command prefix `tracer` if that is not empty.
@@ -115,9 +115,9 @@ impl Ours {
     }
 
     /// Waits until there are `count` resources and each has been checked once.
-    pub(super) async fn has_checked(&self, count: usize) -> Result<()> {
+    pub(super) async fn wait_until_checked(&self, count: usize) -> Result<()> {
         let of = |metrics: &Metrics, labels: &str| metrics.sum("bellwether_resources", labels);
-        let began = Instant::now();
+        let started_at = Instant::now();
         loop {
             let metrics = self.metrics().await?;
             let (all, unknown) = (of(&metrics, ""), of(&metrics, "health_status=\"UNKNOWN\""));
@@ -125,8 +125,11 @@ impl Ours {
             if all == count as f64 && unknown == 0.0 {
                 return Ok(());
             }
-            let waited = began.elapsed();
-            ensure!(waited < SETTLE, "{all} of {count} resources, {unknown} of them not checked");
+            let waited = started_at.elapsed();
+            ensure!(
+                waited < FIRST_CHECK_TIMEOUT,
+                "{all} of {count} resources, {unknown} of them not checked"
+            );
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     }
@@ -144,7 +147,7 @@ impl Ours {
 }
 
 fn spawn(tracer: &[String], binary: &Path, directory: &TempDir) -> Result<Process> {
-    let mut command = below(tracer, binary);
+    let mut command = traced_command(tracer, binary);
     for (name, _) in std::env::vars_os() {
         if name.to_string_lossy().starts_with("BELLWETHER_") {
             command.env_remove(name);

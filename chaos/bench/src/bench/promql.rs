@@ -8,17 +8,17 @@ use anyhow::{Context, Result};
 use futures_util::{FutureExt, future::try_join_all};
 use harness::{
     Config,
-    history::{Api, Fleet, Prometheus, now, same, seconds},
+    history::{Api, Prometheus, SyntheticHosts, now, same, seconds},
 };
 use serde_json::Value;
 
 use super::{
     Bench,
-    ingest::{EACH, flood, steadily},
+    ingest::{SAMPLES_PER_REQUEST, flood, send_at_rate},
     ours::Ours,
 };
 use crate::{
-    peer::stores::{self, Victoria, bytes_below},
+    peer::stores::{self, Victoria, directory_size},
     plan::Plan,
     report::{Outcome, Row, Target},
 };
@@ -26,14 +26,14 @@ use crate::{
 pub(super) const BENCH: Bench = Bench {
     number: 3,
     name: "promql",
-    about: "with 7: bytes per sample for a day of 20,000 series, and 12 queries during ingestion; vs. Prometheus and \
+    description: "with 7: bytes per sample for a day of 20,000 series, and 12 queries during ingestion; vs. Prometheus and \
      VictoriaMetrics",
     run: |plan| run(plan).boxed_local(),
 };
 
 const HOUR: i64 = 3_600_000;
 /// Samples per second ingested while the queries run.
-const MEANWHILE: usize = 20_000;
+const BACKGROUND_RATE: usize = 20_000;
 
 /// Each query with its range in hours; 0 for an instant query.
 const QUERIES: [(&str, i64); 12] = [
@@ -58,29 +58,29 @@ const QUERIES: [(&str, i64); 12] = [
 ];
 
 /// Runs a query. Returns the milliseconds until the complete response was read, and the response.
-async fn ask(api: &Api, (query, hours): (&str, i64), end: i64) -> Result<(f64, String)> {
+async fn timed_query(api: &Api, (query, hours): (&str, i64), end: i64) -> Result<(f64, String)> {
     let [start, end, step] = [end - hours * HOUR, end, hours * HOUR / 240].map(seconds);
-    let began = Instant::now();
-    let answer = match hours {
-        0 => api.ask("query", &[("query", query), ("time", &end)]).await?,
+    let started_at = Instant::now();
+    let response = match hours {
+        0 => api.post_form("query", &[("query", query), ("time", &end)]).await?,
         _ => {
-            api.ask(
+            api.post_form(
                 "query_range",
                 &[("query", query), ("start", &start), ("end", &end), ("step", &step)],
             )
             .await?
         }
     };
-    Ok((began.elapsed().as_secs_f64() * 1_000.0, answer.success()?.text))
+    Ok((started_at.elapsed().as_secs_f64() * 1_000.0, response.success()?.text))
 }
 
 /// Returns the median latency of three runs of each query.
-async fn all(api: &Api, end: i64) -> Result<Vec<f64>> {
+async fn median_latencies(api: &Api, end: i64) -> Result<Vec<f64>> {
     let mut medians = Vec::new();
     for query in QUERIES {
         let mut took = [0.0; 3];
         for one in &mut took {
-            *one = ask(api, query, end).await?.0;
+            *one = timed_query(api, query, end).await?.0;
         }
         took.sort_by(f64::total_cmp);
         medians.push(took[1]);
@@ -89,14 +89,14 @@ async fn all(api: &Api, end: i64) -> Result<Vec<f64>> {
 }
 
 /// Returns the bytes per sample in Prometheus's blocks. The head is not counted.
-fn bytes_a_sample(prometheus: &Prometheus) -> Result<f64> {
+fn bytes_per_sample(prometheus: &Prometheus) -> Result<f64> {
     let (mut bytes, mut samples) = (0, 0.0);
     for block in fs::read_dir(prometheus.data())?.flatten().map(|entry| entry.path()) {
         if let Ok(about) = fs::read(block.join("meta.json")) {
             samples += serde_json::from_slice::<Value>(&about)?["stats"]["numSamples"]
                 .as_f64()
                 .context("meta.json has no numSamples")?;
-            bytes += bytes_below(&block);
+            bytes += directory_size(&block);
         }
     }
     Ok(bytes as f64 / samples)
@@ -108,39 +108,42 @@ async fn run(plan: &Plan) -> Result<Outcome> {
     let apis = [Api::at(&node.address()), prometheus.api.clone(), victoria.api.clone()];
     let hosts = if plan.quick { 20 } else { 200 };
     // Start early enough that the samples sent during the queries are still in the past.
-    let mut fleet = Fleet::new(hosts, now() - 30 * HOUR);
+    let mut synthetic_hosts = SyntheticHosts::new(hosts, now() - 30 * HOUR);
     for half_hour in 0..48 {
         plan.progress(&format!("3 promql: loading hour {} of 24", half_hour / 2 + 1));
-        let bodies = [fleet.next(120, 10 * EACH)];
+        let bodies = [synthetic_hosts.next(120, 10 * SAMPLES_PER_REQUEST)];
         try_join_all(apis.iter().map(|api| flood(std::slice::from_ref(api), &bodies))).await?;
     }
-    let (end, samples) = (fleet.time, (hosts * 100 * 5_760) as f64);
-    apis[0].ask("admin/tsdb/compact", &[]).await?.success()?;
+    let (end, samples) = (synthetic_hosts.time, (hosts * 100 * 5_760) as f64);
+    apis[0].post_form("admin/tsdb/compact", &[]).await?.success()?;
     let stored = apis[0].get("status/tsdb", &[]).await?.json()["data"]["storage"]["diskBytes"]
         .as_f64()
         .context("the TSDB status has no diskBytes")?;
     let sizes = [
         stored / samples,
         victoria.merged_bytes().await? as f64 / samples,
-        bytes_a_sample(&prometheus)?,
+        bytes_per_sample(&prometheus)?,
     ];
     for query in QUERIES {
-        let [ours, theirs] =
-            [ask(&apis[0], query, end).await?.1, ask(&apis[1], query, end).await?.1]
-                .map(|text| serde_json::from_str::<Value>(&text));
+        let [ours, theirs] = [
+            timed_query(&apis[0], query, end).await?.1,
+            timed_query(&apis[1], query, end).await?.1,
+        ]
+        .map(|text| serde_json::from_str::<Value>(&text));
         same(&ours?["data"], &theirs?["data"], 1e-9).context(query.0)?;
     }
     let mut took = [Vec::new(), Vec::new(), Vec::new()];
     for (pair, _) in plan.pairs() {
-        let bodies: Vec<_> =
-            (0..20 * MEANWHILE / (hosts * 100)).flat_map(|_| fleet.next(1, EACH)).collect();
+        let bodies: Vec<_> = (0..20 * BACKGROUND_RATE / (hosts * 100))
+            .flat_map(|_| synthetic_hosts.next(1, SAMPLES_PER_REQUEST))
+            .collect();
         for side in (0..3).map(|turn| (turn + pair) % 3) {
             plan.progress(&format!("3 promql: pair {}, server {}", pair + 1, side + 1));
-            let asked = all(&apis[side], end);
-            tokio::pin!(asked);
+            let queries = median_latencies(&apis[side], end);
+            tokio::pin!(queries);
             took[side].push(tokio::select! {
-                medians = &mut asked => medians?,
-                sent = steadily(&apis[side..=side], bodies.iter(), MEANWHILE) => sent.and(asked.await)?,
+                medians = &mut queries => medians?,
+                sent = send_at_rate(&apis[side..=side], bodies.iter(), BACKGROUND_RATE) => sent.and(queries.await)?,
             });
         }
     }
@@ -171,8 +174,8 @@ fn outcome([ours, victoria, prometheus]: [f64; 3], took: &[Vec<Vec<f64>>; 3]) ->
         time("Prometheus", &took[1]),
         time("VictoriaMetrics", &took[2]),
     ];
-    rows.extend(QUERIES.iter().enumerate().map(|(place, (query, hours))| {
-        let of = |side: &[Vec<f64>]| side.iter().map(|medians| medians[place]).collect();
+    rows.extend(QUERIES.iter().enumerate().map(|(index, (query, hours))| {
+        let of = |side: &[Vec<f64>]| side.iter().map(|medians| medians[index]).collect();
         Row::new(format!("{query:.36} {hours}h"), "ms, vs. the faster peer")
             .samples(of(&took[0]), of(&best))
     }));

@@ -24,16 +24,16 @@ use crate::{
 pub(super) const BENCH: Bench = Bench {
     number: 10,
     name: "restart",
-    about: "kill -9 and restart with 100,000 resources: first linearizable read, all scheduled",
+    description: "kill -9 and restart with 100,000 resources: first linearizable read, all scheduled",
     run: |plan| run(plan).boxed_local(),
 };
 
 const RESOURCES: usize = 100_000;
-const LIMIT: Duration = Duration::from_secs(60);
+const RESTART_TIMEOUT: Duration = Duration::from_secs(60);
 /// Poll interval, and so the maximum overstatement of a time.
-const LOOK: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Pause between rounds, so that the node is idle when it is killed.
-const REST: Duration = Duration::from_secs(5);
+const PAUSE: Duration = Duration::from_secs(5);
 /// A read that touches every shard but little data.
 const READ: &str =
     "/api/v1/infrastructure/resources?limit=1&labels=team%3Dt0&consistency=linearizable";
@@ -44,13 +44,13 @@ async fn run(plan: &Plan) -> Result<Outcome> {
     let target = Targets::start(Protocol::Tcp, 1).await?;
     let address = target.address(0).to_string();
     let mut node = Ours::start(plan, &synthetic(resources, &address)).await?;
-    node.has_checked(resources).await?;
+    node.wait_until_checked(resources).await?;
     let mut rounds = Vec::new();
     for round in 0..plan.pair_count {
-        tokio::time::sleep(REST).await;
+        tokio::time::sleep(PAUSE).await;
         plan.progress(&format!("10 restart: {} of {}", round + 1, plan.pair_count));
         rounds.push(restart(&mut node, resources).await?);
-        node.has_checked(resources).await?;
+        node.wait_until_checked(resources).await?;
     }
     Ok(outcome(resources, &rounds))
 }
@@ -64,32 +64,40 @@ struct Round {
 
 async fn restart(node: &mut Ours, resources: usize) -> Result<Round> {
     let wall = chrono::Utc::now();
-    let began = node.kill_and_restart()?;
+    let started_at = node.kill_and_restart()?;
     let address = node.address();
-    let (read, scheduled) =
-        tokio::try_join!(first_read(&address, began), all_scheduled(node, resources, began),)?;
+    let (read, scheduled) = tokio::try_join!(
+        first_read(&address, started_at),
+        all_scheduled(node, resources, started_at),
+    )?;
     let phases = Phases::of(&node.log(), wall);
     Ok(Round { read: read.as_secs_f64(), scheduled: scheduled.as_secs_f64(), phases })
 }
 
-async fn first_read(address: &str, began: Instant) -> Result<Duration> {
+async fn first_read(address: &str, started_at: Instant) -> Result<Duration> {
     loop {
         let answered = async { Connection::open(address).await?.get(READ).await.map(<[u8]>::len) };
-        if let Ok(Ok(length)) = tokio::time::timeout(LIMIT, answered).await {
+        if let Ok(Ok(length)) = tokio::time::timeout(RESTART_TIMEOUT, answered).await {
             ensure!(length > 2, "the first read returned no resource");
-            return Ok(began.elapsed());
+            return Ok(started_at.elapsed());
         }
-        ensure!(began.elapsed() < LIMIT, "no read succeeded within {LIMIT:?}");
-        tokio::time::sleep(LOOK).await;
+        ensure!(
+            started_at.elapsed() < RESTART_TIMEOUT,
+            "no read succeeded within {RESTART_TIMEOUT:?}"
+        );
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
-async fn all_scheduled(node: &Ours, resources: usize, began: Instant) -> Result<Duration> {
+async fn all_scheduled(node: &Ours, resources: usize, started_at: Instant) -> Result<Duration> {
     while scheduled(&node.log()) < resources {
-        ensure!(began.elapsed() < LIMIT, "not all resources were scheduled within {LIMIT:?}");
-        tokio::time::sleep(LOOK).await;
+        ensure!(
+            started_at.elapsed() < RESTART_TIMEOUT,
+            "not all resources were scheduled within {RESTART_TIMEOUT:?}"
+        );
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
-    Ok(began.elapsed())
+    Ok(started_at.elapsed())
 }
 
 /// Returns the number of scheduled resources. Each shard logs its count once, when all of its resources are scheduled.
@@ -108,12 +116,13 @@ struct Phases {
 }
 
 impl Phases {
-    fn of(log: &str, began: DateTime<chrono::Utc>) -> Self {
+    fn of(log: &str, started_at: DateTime<chrono::Utc>) -> Self {
         let at = |message: &str| {
-            let said = |line: &&str| field(line, "message").is_some_and(|found| found == message);
-            let time = field(log.lines().find(said)?, "timestamp")?;
+            let has_message =
+                |line: &&str| field(line, "message").is_some_and(|found| found == message);
+            let time = field(log.lines().find(has_message)?, "timestamp")?;
             let time = DateTime::parse_from_rfc3339(time.as_str()?).ok()?;
-            Some((time.to_utc() - began).as_seconds_f64())
+            Some((time.to_utc() - started_at).as_seconds_f64())
         };
         Self { loaded: at("loaded"), leads: at("all groups lead"), ready: at("ready") }
     }
@@ -170,15 +179,15 @@ mod tests {
     );
 
     #[test]
-    fn what_the_shards_monitor_is_summed() {
+    fn resource_counts_of_the_shards_are_summed() {
         assert_eq!(scheduled(LOG), 100);
         assert_eq!(scheduled(""), 0);
     }
 
     #[test]
-    fn phases_are_told_from_the_start() {
-        let began = DateTime::parse_from_rfc3339("2026-11-21T11:00:00Z").unwrap().to_utc();
+    fn phases_are_relative_to_process_start() {
+        let started_at = DateTime::parse_from_rfc3339("2026-11-21T11:00:00Z").unwrap().to_utc();
         let expected = Phases { loaded: Some(2.5), leads: None, ready: None };
-        assert_eq!(Phases::of(LOG, began), expected);
+        assert_eq!(Phases::of(LOG, started_at), expected);
     }
 }

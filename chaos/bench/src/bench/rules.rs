@@ -7,14 +7,14 @@ use anyhow::{Result, ensure};
 use futures_util::FutureExt;
 use harness::{
     Config, component, eventually,
-    history::{Api, Fleet, Prometheus, now},
+    history::{Api, Prometheus, SyntheticHosts, now},
     ports::free_port,
 };
 use serde_json::{Value, json};
 
 use super::{
     Bench,
-    ingest::{EACH, flood},
+    ingest::{SAMPLES_PER_REQUEST, flood},
     ours::Ours,
 };
 use crate::{
@@ -25,7 +25,7 @@ use crate::{
 pub(super) const BENCH: Bench = Bench {
     number: 16,
     name: "rules",
-    about: "the evaluation of 1,000 rules over 20,000 series; vs. Prometheus",
+    description: "the evaluation of 1,000 rules over 20,000 series; vs. Prometheus",
     run: |plan| run(plan).boxed_local(),
 };
 
@@ -57,7 +57,7 @@ fn rules() -> Value {
 }
 
 /// Waits for the next evaluation in which 200 alerts fire, and returns its duration in milliseconds.
-async fn next(api: &Api) -> Result<f64> {
+async fn next_evaluation_ms(api: &Api) -> Result<f64> {
     let group = async || {
         anyhow::Ok(api.get("rules", &[]).await?.success()?.json()["data"]["groups"][0].take())
     };
@@ -87,12 +87,13 @@ async fn run(plan: &Plan) -> Result<Outcome> {
     for (pair, _) in plan.pairs() {
         for side in [pair % 2, (pair + 1) % 2] {
             plan.progress(&format!("16 rules: pair {}, server {}", pair + 1, side + 1));
-            let mut fleet = Fleet::new(200, now() - 600_000);
-            let rounds: Vec<_> = (0..40).map(|_| fleet.next(1, EACH)).collect();
+            let mut synthetic_hosts = SyntheticHosts::new(200, now() - 600_000);
+            let rounds: Vec<_> =
+                (0..40).map(|_| synthetic_hosts.next(1, SAMPLES_PER_REQUEST)).collect();
             let measure = async |api: Api| {
                 flood(std::slice::from_ref(&api), &rounds).await?;
-                next(&api).await?;
-                next(&api).await
+                next_evaluation_ms(&api).await?;
+                next_evaluation_ms(&api).await
             };
             took[side].push(if side == 0 {
                 let node =
@@ -111,10 +112,14 @@ async fn run(plan: &Plan) -> Result<Outcome> {
     }
     let [ours, theirs] = took;
     let notes = vec![
-        "200 recording rules and 800 alerting rules, of which 200 fire; each server runs alone".to_owned(),
+        "200 recording rules and 800 alerting rules, of which 200 fire; each server runs alone"
+            .to_owned(),
     ];
     Ok(Outcome {
-        rows: vec![Row::new("1,000 rules, vs. Prometheus", "ms per group evaluation").samples(ours, theirs)],
+        rows: vec![
+            Row::new("1,000 rules, vs. Prometheus", "ms per group evaluation")
+                .samples(ours, theirs),
+        ],
         notes,
         ..Outcome::default()
     })

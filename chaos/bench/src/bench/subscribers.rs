@@ -20,7 +20,7 @@ use futures_util::FutureExt;
 use harness::Config;
 use tokio::task::JoinSet;
 
-use super::{Bench, ours::cluster::Cluster, pair_of_clusters};
+use super::{Bench, ours::cluster::Cluster, peer_cluster};
 use crate::{
     load::{Histogram, milliseconds},
     peer::etcd,
@@ -32,7 +32,7 @@ use changes::{Changes, Reader};
 pub(super) const BENCH: Bench = Bench {
     number: 8,
     name: "watchers",
-    about: "1,000 watches on three nodes, 100 changes/s, 1 % stalled; vs. etcd watch",
+    description: "1,000 watches on three nodes, 100 changes/s, 1 % stalled; vs. etcd watch",
     run: |plan| run(plan).boxed_local(),
 };
 
@@ -40,18 +40,18 @@ pub(super) const BENCH: Bench = Bench {
 const WATCHERS: [usize; 2] = [200, 1_000];
 /// One in this many watchers has stopped reading.
 const STALLED: usize = 100;
-const CHANGES_A_SECOND: u32 = 100;
-const WARM: Duration = Duration::from_secs(3);
-const SPAN: Duration = Duration::from_secs(10);
+const CHANGES_PER_SECOND: u32 = 100;
+const WARM_UP: Duration = Duration::from_secs(3);
+const WINDOW: Duration = Duration::from_secs(10);
 /// Time limit after the last change. A change not received by then counts as lost.
 const DRAIN: Duration = Duration::from_secs(60);
 /// A side that lags more than this at the end did not keep up.
-const BEHIND: Duration = Duration::from_secs(2);
-const LOOK: Duration = Duration::from_millis(50);
+const MAX_LAG: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Results of one side in one pair.
 #[derive(Debug, Clone, Copy)]
-struct Figures {
+struct DeliveryResults {
     p50_ms: f64,
     p99_ms: f64,
     deliveries_per_second: f64,
@@ -62,7 +62,7 @@ struct Figures {
 
 /// Protocol used for Bellwether's watches. etcd always uses gRPC.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-enum Wire {
+enum Transport {
     #[default]
     Sse,
     Grpc,
@@ -72,9 +72,9 @@ enum Wire {
 #[derive(Debug, Default)]
 struct Size {
     watchers: usize,
-    wire: Wire,
-    ours: Vec<Figures>,
-    peers: Vec<Figures>,
+    wire: Transport,
+    ours: Vec<DeliveryResults>,
+    peers: Vec<DeliveryResults>,
     /// The error that invalidated the results for this size, if any.
     failed: Option<String>,
 }
@@ -83,17 +83,19 @@ async fn run(plan: &Plan) -> Result<Outcome> {
     let program = etcd::available().await;
     let sizes = if plan.quick { &WATCHERS[..1] } else { &WATCHERS[..] };
     let mut measured = Vec::new();
-    let wires = [Wire::Sse, Wire::Grpc];
-    for (watchers, wire) in sizes.iter().flat_map(|size| wires.map(|wire| (*size, wire))) {
-        let mut size = Size { watchers, wire, ..Size::default() };
-        if let Err(why) = pairs(plan, program.as_deref().ok(), &mut size).await {
-            size.failed = Some(format!("{why:#}"));
+    let wires = [Transport::Sse, Transport::Grpc];
+    for (watchers, transport) in
+        sizes.iter().flat_map(|size| wires.map(|transport| (*size, transport)))
+    {
+        let mut size = Size { watchers, wire: transport, ..Size::default() };
+        if let Err(reason) = pairs(plan, program.as_deref().ok(), &mut size).await {
+            size.failed = Some(format!("{reason:#}"));
         }
         measured.push(size);
     }
-    let missing = program.err().map(|why| why.to_string());
-    if let [Size { failed: Some(why), .. }, ..] = &measured[..] {
-        bail!("with the fewest watches: {why}");
+    let missing = program.err().map(|reason| reason.to_string());
+    if let [Size { failed: Some(reason), .. }, ..] = &measured[..] {
+        bail!("with the fewest watches: {reason}");
     }
     Ok(table::outcome(&measured, missing.as_deref()))
 }
@@ -106,14 +108,14 @@ async fn pairs(plan: &Plan, program: Option<&Path>, size: &mut Size) -> Result<(
             plan.progress(&format!("8 watchers: {watchers}, {:?}, {of}", size.wire));
             match (side, program) {
                 (Side::Ours, _) => {
-                    let figures = match size.wire {
-                        Wire::Sse => over_sse(plan, watchers).await,
-                        Wire::Grpc => over_grpc(plan, watchers).await,
+                    let results = match size.wire {
+                        Transport::Sse => over_sse(plan, watchers).await,
+                        Transport::Grpc => over_grpc(plan, watchers).await,
                     };
-                    size.ours.push(figures.context("ours")?);
+                    size.ours.push(results.context("ours")?);
                 }
                 (Side::Peer, Some(program)) => {
-                    size.peers.push(of_etcd(plan, program, watchers).await.context("etcd")?);
+                    size.peers.push(measure_etcd(plan, program, watchers).await.context("etcd")?);
                 }
                 (Side::Peer, None) => {}
             }
@@ -128,7 +130,7 @@ async fn ours(plan: &Plan) -> Result<Cluster> {
     Ok(cluster)
 }
 
-async fn over_grpc(plan: &Plan, watchers: usize) -> Result<Figures> {
+async fn over_grpc(plan: &Plan, watchers: usize) -> Result<DeliveryResults> {
     let cluster = ours(plan).await?;
     let connections = messages::Connections::open(&cluster.grpc).await?;
     let mut stalled = Vec::new();
@@ -145,7 +147,7 @@ async fn over_grpc(plan: &Plan, watchers: usize) -> Result<Figures> {
     measure(plan, readers, Changes::begin(writer), || cluster.cpu_seconds()).await
 }
 
-async fn over_sse(plan: &Plan, watchers: usize) -> Result<Figures> {
+async fn over_sse(plan: &Plan, watchers: usize) -> Result<DeliveryResults> {
     let cluster = ours(plan).await?;
     let mut stalled = Vec::new();
     let mut readers = Vec::new();
@@ -157,17 +159,17 @@ async fn over_sse(plan: &Plan, watchers: usize) -> Result<Figures> {
     measure(plan, readers, Changes::begin(writer), || cluster.cpu_seconds()).await
 }
 
-async fn of_etcd(plan: &Plan, program: &Path, watchers: usize) -> Result<Figures> {
-    let cluster = pair_of_clusters::etcd(plan, program).await?;
+async fn measure_etcd(plan: &Plan, program: &Path, watchers: usize) -> Result<DeliveryResults> {
+    let cluster = peer_cluster::etcd(plan, program).await?;
     let connections = streams::Connections::open(&cluster)?;
     let mut stalled = Vec::new();
     let mut readers = Vec::new();
     for n in 0..watchers {
         if is_stalled(n) {
             let member = &cluster.members[n % cluster.members.len()];
-            stalled.push(streams::Watching::open(member.watcher()?).await?);
+            stalled.push(streams::EtcdWatch::open(member.watcher()?).await?);
         } else {
-            readers.push(streams::Watching::open(connections.get(n)).await?);
+            readers.push(streams::EtcdWatch::open(connections.get(n)).await?);
         }
     }
     let (leader, _) = cluster.leader().await?;
@@ -185,32 +187,32 @@ async fn measure<R: Reader>(
     readers: Vec<R>,
     mut changes: Changes,
     cpu: impl Fn() -> Result<f64>,
-) -> Result<Figures> {
+) -> Result<DeliveryResults> {
     let count = readers.len();
     let mut reading = JoinSet::new();
-    let books: Vec<_> = (0..count).map(|_| Arc::default()).collect();
-    for (reader, book) in readers.into_iter().zip(&books) {
-        reading.spawn(changes::read(reader, changes.times(), Arc::clone(book)));
+    let logs: Vec<_> = (0..count).map(|_| Arc::default()).collect();
+    for (reader, log) in readers.into_iter().zip(&logs) {
+        reading.spawn(changes::read(reader, changes.times(), Arc::clone(log)));
     }
-    tokio::time::sleep(WARM).await;
-    let (first, used, began) = (changes.made(), cpu()?, Instant::now());
-    tokio::time::sleep(plan.span(SPAN)).await;
-    let (last, used, span) = (changes.made(), cpu()? - used, began.elapsed());
+    tokio::time::sleep(WARM_UP).await;
+    let (first, used, started_at) = (changes.made(), cpu()?, Instant::now());
+    tokio::time::sleep(plan.span(WINDOW)).await;
+    let (last, used, span) = (changes.made(), cpu()? - used, started_at.elapsed());
     changes.end().await.context("a change failed")?;
-    changes::until_all_have(&books, last, DRAIN, LOOK).await?;
-    let behind = began.elapsed() - span;
+    changes::until_all_have(&logs, last, DRAIN, POLL_INTERVAL).await?;
+    let behind = started_at.elapsed() - span;
     if let Some(ended) = reading.try_join_next() {
         ended?.context("a watch has ended")?;
     }
     let mut times = Histogram::new();
-    for book in &books {
-        changes::locked(book).of(first..last).for_each(|time| times.record(time));
+    for log in &logs {
+        changes::locked(log).latencies(first..last).for_each(|time| times.record(time));
     }
     let expected = (last - first) as u64 * count as u64;
     ensure!(times.count() == expected, "{} of {expected} deliveries arrived", times.count());
     #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
     let deliveries = expected as f64;
-    Ok(Figures {
+    Ok(DeliveryResults {
         p50_ms: milliseconds(times.quantile(0.5)),
         p99_ms: milliseconds(times.quantile(0.99)),
         deliveries_per_second: deliveries / span.as_secs_f64(),

@@ -20,9 +20,9 @@ use crate::peer::pulsar::Sample;
 /// Default number of shards of a cluster, and so of partitions of its topic.
 pub(super) const SHARDS: u64 = 16;
 /// Time limit for a node to create its topic.
-const MADE: Duration = Duration::from_secs(60);
+const CREATE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Messages per cumulative acknowledgement in a partition. Acknowledging each message would cost as much as reading it.
-const ACKNOWLEDGE: u32 = 200;
+const ACK_BATCH: u32 = 200;
 const NAMESPACE: &str = "public/default";
 
 type Reader = Consumer<Vec<u8>, TokioExecutor>;
@@ -37,17 +37,17 @@ pub(super) struct Arrival {
 /// A running consumer. Stops when dropped.
 pub(super) struct Topic {
     reading: JoinHandle<()>,
-    fault: Arc<Mutex<Option<String>>>,
+    error: Arc<Mutex<Option<String>>>,
 }
 
 /// Returns the fully qualified name of a topic.
-pub(super) fn full(name: &str) -> String {
+pub(super) fn full_name(name: &str) -> String {
     format!("persistent://{NAMESPACE}/{name}")
 }
 
 /// Returns the node's sink configuration for a topic.
 pub(super) fn sink(broker: &Broker, name: &str) -> String {
-    let (url, admin, topic) = (broker.url(), broker.admin_url(), full(name));
+    let (url, admin, topic) = (broker.url(), broker.admin_url(), full_name(name));
     format!("pulsar: {{ url: \"{url}\", admin_url: \"{admin}\", topic: \"{topic}\" }}")
 }
 
@@ -58,9 +58,9 @@ pub(super) async fn create(broker: &Broker, name: &str) -> Result<()> {
 }
 
 /// Waits until a node has created its topic.
-pub(super) async fn made(broker: &Broker, name: &str) -> Result<()> {
+pub(super) async fn wait_until_created(broker: &Broker, name: &str) -> Result<()> {
     let path = format!("{NAMESPACE}/{name}");
-    eventually("the node creates the topic", MADE, || async {
+    eventually("the node creates the topic", CREATE_TIMEOUT, || async {
         let partitions = broker.partitions(&path).await?;
         ensure!(partitions == SHARDS, "it has {partitions} partitions");
         Ok(())
@@ -73,25 +73,26 @@ impl Topic {
     pub(super) async fn follow(
         broker: &Broker,
         name: &str,
-        take: impl FnMut(&Arrival) -> Result<()> + Send + 'static,
+        on_message: impl FnMut(&Arrival) -> Result<()> + Send + 'static,
     ) -> Result<Self> {
         let reader = subscribe(&broker.url(), name).await?;
         let fault = Arc::new(Mutex::new(None));
-        let told = Arc::clone(&fault);
+        let shared_error = Arc::clone(&fault);
         let reading = tokio::spawn(async move {
-            if let Err(error) = read(reader, take).await {
-                *told.lock().unwrap_or_else(PoisonError::into_inner) = Some(format!("{error:#}"));
+            if let Err(error) = read(reader, on_message).await {
+                *shared_error.lock().unwrap_or_else(PoisonError::into_inner) =
+                    Some(format!("{error:#}"));
             }
         });
-        Ok(Self { reading, fault })
+        Ok(Self { reading, error: fault })
     }
 
     /// # Errors
     ///
     /// Returns the error that stopped the consumer, if any.
     pub(super) fn check(&self) -> Result<()> {
-        match self.fault.lock().unwrap_or_else(PoisonError::into_inner).take() {
-            Some(fault) => bail!("the consumer failed: {fault}"),
+        match self.error.lock().unwrap_or_else(PoisonError::into_inner).take() {
+            Some(error) => bail!("the consumer failed: {error}"),
             None => Ok(()),
         }
     }
@@ -106,20 +107,23 @@ impl Drop for Topic {
 async fn subscribe(url: &str, name: &str) -> Result<Reader> {
     let pulsar: Pulsar<_> = Pulsar::builder(url, TokioExecutor).build().await?;
     let earliest = ConsumerOptions::default().with_initial_position(InitialPosition::Earliest);
-    let consumer = pulsar.consumer().with_topic(full(name)).with_subscription("bench");
+    let consumer = pulsar.consumer().with_topic(full_name(name)).with_subscription("bench");
     let consumer = consumer.with_subscription_type(SubType::Exclusive).with_options(earliest);
     Ok(consumer.build().await?)
 }
 
-async fn read(mut reader: Reader, mut take: impl FnMut(&Arrival) -> Result<()>) -> Result<()> {
+async fn read(
+    mut reader: Reader,
+    mut on_message: impl FnMut(&Arrival) -> Result<()>,
+) -> Result<()> {
     use futures_util::TryStreamExt;
     let mut unacknowledged: BTreeMap<String, u32> = BTreeMap::new();
     while let Some(message) = reader.try_next().await? {
         let arrival = Arrival { message, at: Instant::now() };
-        take(&arrival)?;
+        on_message(&arrival)?;
         let waiting = unacknowledged.entry(arrival.message.topic.clone()).or_default();
         *waiting += 1;
-        if *waiting == ACKNOWLEDGE {
+        if *waiting == ACK_BATCH {
             *waiting = 0;
             reader.cumulative_ack(&arrival.message).await?;
         }
@@ -151,7 +155,7 @@ impl Arrival {
     }
 
     /// Returns the message id: ledger, entry and partition.
-    pub(super) fn place(&self) -> (u64, u64, i32) {
+    pub(super) fn message_id(&self) -> (u64, u64, i32) {
         let id = self.message.message_id();
         (id.ledger_id, id.entry_id, id.partition.unwrap_or_default())
     }
@@ -170,20 +174,20 @@ impl Arrival {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Clock {
     at: Instant,
-    shown: Duration,
+    wall: Duration,
 }
 
 impl Clock {
     /// Reads both clocks. They may diverge later if the wall clock is set.
     pub(super) fn now() -> Result<Self> {
-        Ok(Self { at: Instant::now(), shown: SystemTime::now().duration_since(UNIX_EPOCH)? })
+        Ok(Self { at: Instant::now(), wall: SystemTime::now().duration_since(UNIX_EPOCH)? })
     }
 
     /// Converts an instant to Unix microseconds.
     pub(super) fn micros(&self, moment: Instant) -> u64 {
         let later = moment.saturating_duration_since(self.at);
         let earlier = self.at.saturating_duration_since(moment);
-        let micros = (self.shown + later).saturating_sub(earlier).as_micros();
+        let micros = (self.wall + later).saturating_sub(earlier).as_micros();
         u64::try_from(micros).unwrap_or(u64::MAX)
     }
 }
@@ -193,7 +197,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_clock_shows_moments_before_and_after_it_was_read() {
+    fn clock_converts_instants_before_and_after_it_was_read() {
         let clock = Clock::now().unwrap();
         let (later, at) = (clock.at + Duration::from_micros(7), clock.micros(clock.at));
         assert_eq!(clock.micros(later), at + 7);

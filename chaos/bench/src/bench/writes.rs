@@ -3,12 +3,12 @@
 //! Each write is a `Push` (a client's report for a resource) of 256 bytes plus the id. It takes the node's real write
 //! path: batcher, log, sync and apply. Like etcd, the server is a separate process ([`serve`](mod@serve)).
 
-pub(super) mod alone;
 mod cells;
 mod clients;
 mod layout;
 pub(super) mod serve;
 mod server;
+pub(super) mod standalone;
 mod syncs;
 mod table;
 pub(super) mod three;
@@ -24,13 +24,13 @@ use crate::{
     plan::{Plan, Side},
     report::Outcome,
 };
-use cells::{Rates, USUAL};
+use cells::{DEFAULT_GROUPS, Rates};
 use server::Ours;
 
 pub(super) const BENCH: Bench = Bench {
     number: 13,
     name: "writes",
-    about: "durable writes of 256 B, 1, 64 and 1,000 clients, 1, 16 and 64 groups; vs. etcd",
+    description: "durable writes of 256 B, 1, 64 and 1,000 clients, 1, 16 and 64 groups; vs. etcd",
     run: |plan| run(plan).boxed_local(),
 };
 
@@ -57,13 +57,13 @@ async fn run(plan: &Plan) -> Result<Outcome> {
     }
     plan.progress("13 writes: counting syncs");
     let counted = syncs::count(plan, program).await?;
-    let missing = etcd.err().map(|why| why.to_string());
+    let missing = etcd.err().map(|reason| reason.to_string());
     Ok(table::outcome(&table::Measured { ours, peers, counted, rates, missing }))
 }
 
 async fn calibrate(plan: &Plan, program: Option<&PathBuf>) -> Result<Rates> {
     plan.progress("13 writes: calibrating the open-loop rates");
-    let server = Ours::start(&[], USUAL, plan.directory("ours")?).await?;
+    let server = Ours::start(&[], DEFAULT_GROUPS, plan.directory("ours")?).await?;
     let ours = cells::closed_unary(&server, plan).await?;
     drop(server);
     let peer = match program {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 /// Maximum trackable latency. Larger values are clamped to it.
-const LONGEST_MICROS: u64 = 60_000_000;
+const MAX_MICROS: u64 = 60_000_000;
 
 /// An HDR histogram of latencies.
 #[derive(Debug, Clone)]
@@ -23,13 +23,13 @@ impl Histogram {
     /// Never: the bounds are valid.
     #[must_use]
     pub fn new() -> Self {
-        let inner = hdrhistogram::Histogram::new_with_bounds(1, LONGEST_MICROS, 3);
+        let inner = hdrhistogram::Histogram::new_with_bounds(1, MAX_MICROS, 3);
         Self(inner.expect("the bounds are constant and valid"))
     }
 
     /// Records a latency.
     pub fn record(&mut self, latency: Duration) {
-        let micros = u64::try_from(latency.as_micros()).unwrap_or(LONGEST_MICROS);
+        let micros = u64::try_from(latency.as_micros()).unwrap_or(MAX_MICROS);
         self.0.saturating_record(micros.max(1));
     }
 
@@ -66,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn quantiles_are_of_what_was_recorded_in_all_parts() {
+    fn quantiles_cover_merged_histograms() {
         let (mut first, mut second) = (Histogram::new(), Histogram::new());
         (1..=50).for_each(|n| first.record(Duration::from_millis(n)));
         (51..=100).for_each(|n| second.record(Duration::from_millis(n)));

@@ -10,7 +10,7 @@ struct Stalls {
 }
 
 impl Client for Stalls {
-    async fn once(&mut self) -> Result<()> {
+    async fn run_once(&mut self) -> Result<()> {
         self.done += 1;
         if self.done == self.at {
             tokio::time::sleep(self.pause).await;
@@ -22,7 +22,7 @@ impl Client for Stalls {
 struct Fails;
 
 impl Client for Fails {
-    async fn once(&mut self) -> Result<()> {
+    async fn run_once(&mut self) -> Result<()> {
         anyhow::bail!("wrong response")
     }
 }
@@ -39,18 +39,18 @@ async fn a_stall_is_charged_to_all_operations_that_it_delayed() {
 }
 
 /// A client whose operations take a fixed time.
-struct Takes(Duration);
+struct FixedLatency(Duration);
 
-impl Client for Takes {
-    async fn once(&mut self) -> Result<()> {
+impl Client for FixedLatency {
+    async fn run_once(&mut self) -> Result<()> {
         tokio::time::sleep(self.0).await;
         Ok(())
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_closed_loop_counts_what_began_after_the_warm_up() {
-    let clients = (0..4).map(|_| Takes(Duration::from_millis(10))).collect();
+async fn closed_loop_counts_only_operations_after_the_warm_up() {
+    let clients = (0..4).map(|_| FixedLatency(Duration::from_millis(10))).collect();
     let (warm, span) = (Duration::from_millis(20), Duration::from_millis(100));
     let load = drive(clients, Pace::Closed, warm, span).await.unwrap();
     assert_eq!(load.done, 4 * 10);
@@ -59,7 +59,7 @@ async fn a_closed_loop_counts_what_began_after_the_warm_up() {
 }
 
 #[tokio::test]
-async fn one_wrong_answer_fails_the_load() {
+async fn one_wrong_response_fails_the_load() {
     let failed = drive(vec![Fails], Pace::Closed, Duration::ZERO, Duration::from_secs(5)).await;
     assert_eq!(failed.unwrap_err().to_string(), "wrong response");
 }

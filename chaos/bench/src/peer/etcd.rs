@@ -11,14 +11,14 @@ use tonic::transport::{Channel, Endpoint};
 use crate::{
     component::{self, Missing},
     ports::free_port,
-    process::{Process, below},
+    process::{Process, traced_command},
     wire::etcd::{
         PutRequest, RangeRequest, RangeResponse, StatusRequest, StatusResponse,
         kv_client::KvClient, maintenance_client::MaintenanceClient, watch_client::WatchClient,
     },
 };
 
-const START: Duration = Duration::from_secs(30);
+const START_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A running member. It is killed when the value is dropped.
 #[derive(Debug)]
@@ -26,7 +26,7 @@ pub struct Etcd {
     /// The process.
     pub process: Process,
     /// The binary and its arguments.
-    line: Vec<String>,
+    command_line: Vec<String>,
     url: String,
     data: tempfile::TempDir,
 }
@@ -78,14 +78,15 @@ impl Etcd {
         more: impl FnOnce(&mut Vec<String>),
     ) -> Result<Self> {
         let url = format!("http://127.0.0.1:{}", free_port()?);
-        let mut line = vec![program.to_string_lossy().into_owned(), "--data-dir".to_owned()];
-        line.push(data.path().join("etcd").to_string_lossy().into_owned());
-        line.extend(["--listen-client-urls", &url].map(str::to_owned));
-        line.extend(["--advertise-client-urls", &url].map(str::to_owned));
-        line.extend(["--log-level", "error"].map(str::to_owned));
-        more(&mut line);
-        let process = spawn(tracer, &line, &data)?;
-        Ok(Self { process, line, url, data })
+        let mut command_line =
+            vec![program.to_string_lossy().into_owned(), "--data-dir".to_owned()];
+        command_line.push(data.path().join("etcd").to_string_lossy().into_owned());
+        command_line.extend(["--listen-client-urls", &url].map(str::to_owned));
+        command_line.extend(["--advertise-client-urls", &url].map(str::to_owned));
+        command_line.extend(["--log-level", "error"].map(str::to_owned));
+        more(&mut command_line);
+        let process = spawn(tracer, &command_line, &data)?;
+        Ok(Self { process, command_line, url, data })
     }
 
     /// Restarts the exited process, under the command prefix `tracer` if that is not empty.
@@ -94,7 +95,7 @@ impl Etcd {
     ///
     /// Fails if it cannot be started.
     pub fn restart(&mut self, tracer: &[String]) -> Result<()> {
-        self.process = spawn(tracer, &self.line, &self.data)?;
+        self.process = spawn(tracer, &self.command_line, &self.data)?;
         Ok(())
     }
 
@@ -106,7 +107,7 @@ impl Etcd {
     pub async fn ready(&mut self) -> Result<()> {
         let client = self.client()?;
         let ready = async || get(&mut client.clone(), b"ready", false).await.is_ok();
-        self.process.until_ready(START, ready).await.map(drop)
+        self.process.until_ready(START_TIMEOUT, ready).await.map(drop)
     }
 
     /// Returns a KV client with a new connection.
@@ -165,12 +166,16 @@ impl Etcd {
 }
 
 fn spawn(tracer: &[String], line: &[String], data: &tempfile::TempDir) -> Result<Process> {
-    let mut command = below(tracer, Path::new(&line[0]));
+    let mut command = traced_command(tracer, Path::new(&line[0]));
     command.args(&line[1..]);
     Process::start("etcd", &mut command, &data.path().join("etcd.log"))
 }
 
-#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "counters are integers")]
+#[expect(
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "counters are integers"
+)]
 fn count(metrics: &str, name: &str) -> Option<u64> {
     let values = metrics.lines().filter_map(|line| {
         let rest = line.strip_prefix(name)?;

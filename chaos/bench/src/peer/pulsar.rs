@@ -25,11 +25,11 @@ pub struct Sample {
 
 /// Rate and duration of the load.
 #[derive(Debug, Clone, Copy)]
-pub struct Drive {
+pub struct ProducerLoad {
     /// Messages per second; 0 means unlimited.
     pub rate: f64,
     /// Warm-up, which is not measured.
-    pub warm: Duration,
+    pub warm_up: Duration,
     /// Measurement window.
     pub span: Duration,
 }
@@ -88,17 +88,20 @@ pub async fn produce(
     broker: &Path,
     (url, topic): (&str, &str),
     sample: &Sample,
-    drive: Drive,
+    producer_load: ProducerLoad,
 ) -> Result<Produced> {
     let directory = tempfile::tempdir()?;
     sample.write(directory.path())?;
     let program = directory.path().join("Produce.java");
     std::fs::write(&program, PROGRAM)?;
-    let libraries = broker.parent().context("the broker's path has no parent directory")?.join("lib/*");
+    let libraries =
+        broker.parent().context("the broker's path has no parent directory")?.join("lib/*");
     let mut command = Command::new("java");
     command.args(["-Xmx512m", "-cp"]).arg(libraries).arg(&program).args([url, topic]);
-    command.arg(drive.rate.to_string());
-    command.args([drive.warm, drive.span].map(|time| time.as_secs_f64().to_string()));
+    command.arg(producer_load.rate.to_string());
+    command.args(
+        [producer_load.warm_up, producer_load.span].map(|time| time.as_secs_f64().to_string()),
+    );
     command.args(["body", "properties"].map(|file| directory.path().join(file)));
     command.stdin(Stdio::null());
     let ran = tokio::task::spawn_blocking(move || command.output()).await??;
@@ -107,6 +110,9 @@ pub async fn produce(
     ensure!(ran.status.success(), "the producer failed: {errors}");
     let line = out.lines().find(|line| line.starts_with('{'));
     let produced: Produced = serde_json::from_str(line.context("the producer printed no report")?)?;
-    ensure!(produced.sent == produced.acknowledged, "not all messages were acknowledged: {produced:?}");
+    ensure!(
+        produced.sent == produced.acknowledged,
+        "not all messages were acknowledged: {produced:?}"
+    );
     Ok(produced)
 }

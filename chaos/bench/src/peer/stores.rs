@@ -48,7 +48,7 @@ impl Victoria {
         let size = || {
             ["data/data", "data/indexdb"]
                 .iter()
-                .map(|part| bytes_below(&self.directory.path().join(part)))
+                .map(|part| directory_size(&self.directory.path().join(part)))
                 .sum::<u64>()
         };
         loop {
@@ -62,9 +62,9 @@ impl Victoria {
 }
 
 /// Returns the total size of the files under a directory.
-pub(crate) fn bytes_below(path: &Path) -> u64 {
+pub(crate) fn directory_size(path: &Path) -> u64 {
     match fs::read_dir(path) {
-        Ok(entries) => entries.flatten().map(|entry| bytes_below(&entry.path())).sum(),
+        Ok(entries) => entries.flatten().map(|entry| directory_size(&entry.path())).sum(),
         Err(_) => path.metadata().map_or(0, |file| file.len()),
     }
 }

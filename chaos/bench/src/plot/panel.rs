@@ -17,11 +17,11 @@ pub(super) struct Panel {
     pub(super) title: &'static str,
     pub(super) unit: &'static str,
     /// Label of the x axis.
-    pub(super) across: &'static str,
+    pub(super) x_label: &'static str,
     /// The (x, y) data points.
     pub(super) points: Vec<(f64, f64)>,
     /// The peer's name and data points.
-    pub(super) beside: Option<(&'static str, Vec<(f64, f64)>)>,
+    pub(super) peer: Option<(&'static str, Vec<(f64, f64)>)>,
     /// Label and slope of a limit line that starts at the first point.
     pub(super) limit: Option<(&'static str, f64)>,
 }
@@ -29,67 +29,67 @@ pub(super) struct Panel {
 impl Panel {
     /// Renders the panel with its left edge at `x`.
     pub(super) fn draw(&self, x: f64) -> String {
-        let (widest, highest) = (self.widest(), self.highest());
-        let place = |(resources, value): (f64, f64)| {
+        let (max_x, max_y) = (self.max_x(), self.max_y());
+        let to_svg = |(resources, value): (f64, f64)| {
             (
-                LEFT + resources / widest * (WIDTH - LEFT - RIGHT),
-                HEIGHT - BOTTOM - value / highest * (HEIGHT - TOP - BOTTOM),
+                LEFT + resources / max_x * (WIDTH - LEFT - RIGHT),
+                HEIGHT - BOTTOM - value / max_y * (HEIGHT - TOP - BOTTOM),
             )
         };
         let mut svg = format!("<g transform=\"translate({x} 0)\">\n");
         text(&mut svg, (WIDTH / 2.0, 20.0), "middle", self.title);
-        self.grid(&mut svg, widest, highest, &place);
+        self.grid(&mut svg, max_x, max_y, &to_svg);
         if let Some((name, slope)) = self.limit {
             let first = self.points.first().map_or(0.0, |point| point.1);
-            let end = (widest, first + slope * widest);
-            line(&mut svg, &[place((0.0, first)), place(end)], "#b33", "6 4");
-            let at = place(end);
+            let end = (max_x, first + slope * max_x);
+            line(&mut svg, &[to_svg((0.0, first)), to_svg(end)], "#b33", "6 4");
+            let at = to_svg(end);
             // Put the label below the line, because the data may lie on it.
             text(&mut svg, (at.0, at.1 + 72.0), "end", name);
         }
-        if let Some((name, points)) = &self.beside {
-            let places: Vec<(f64, f64)> = points.iter().copied().map(place).collect();
-            curve(&mut svg, &places, "#c72");
-            let at = places.last().copied().unwrap_or_default();
+        if let Some((name, points)) = &self.peer {
+            let positions: Vec<(f64, f64)> = points.iter().copied().map(to_svg).collect();
+            curve(&mut svg, &positions, "#c72");
+            let at = positions.last().copied().unwrap_or_default();
             text(&mut svg, (at.0, at.1 - 8.0), "end", name);
         }
-        let places: Vec<(f64, f64)> = self.points.iter().copied().map(place).collect();
-        curve(&mut svg, &places, "#246");
+        let positions: Vec<(f64, f64)> = self.points.iter().copied().map(to_svg).collect();
+        curve(&mut svg, &positions, "#246");
         svg + "</g>\n"
     }
 
     fn all(&self) -> impl Iterator<Item = &(f64, f64)> {
-        self.points.iter().chain(self.beside.iter().flat_map(|(_, points)| points))
+        self.points.iter().chain(self.peer.iter().flat_map(|(_, points)| points))
     }
 
-    fn widest(&self) -> f64 {
+    fn max_x(&self) -> f64 {
         self.all().map(|point| point.0).fold(1.0, f64::max)
     }
 
-    fn highest(&self) -> f64 {
+    fn max_y(&self) -> f64 {
         let values = self.all().map(|point| point.1).fold(0.0, f64::max);
         let first = self.points.first().map_or(0.0, |point| point.1);
-        let limit = self.limit.map_or(0.0, |(_, slope)| first + slope * self.widest());
+        let limit = self.limit.map_or(0.0, |(_, slope)| first + slope * self.max_x());
         round_up(values.max(limit).max(f64::MIN_POSITIVE))
     }
 
     fn grid(
         &self,
         svg: &mut String,
-        widest: f64,
-        highest: f64,
-        place: &dyn Fn((f64, f64)) -> (f64, f64),
+        max_x: f64,
+        max_y: f64,
+        to_svg: &dyn Fn((f64, f64)) -> (f64, f64),
     ) {
         for step in 0..=STEPS {
             let share = f64::from(step) / f64::from(STEPS);
-            let (left, right) = (place((0.0, highest * share)), place((widest, highest * share)));
+            let (left, right) = (to_svg((0.0, max_y * share)), to_svg((max_x, max_y * share)));
             line(svg, &[left, right], "#ddd", "none");
-            let label = format!("{} {}", short(highest * share), self.unit);
+            let label = format!("{} {}", short(max_y * share), self.unit);
             text(svg, (left.0 - 6.0, left.1 + 4.0), "end", &label);
-            let below = place((widest * share, 0.0));
-            text(svg, (below.0, below.1 + 18.0), "middle", &short(widest * share));
+            let below = to_svg((max_x * share, 0.0));
+            text(svg, (below.0, below.1 + 18.0), "middle", &short(max_x * share));
         }
-        text(svg, (WIDTH / 2.0, HEIGHT - 8.0), "middle", self.across);
+        text(svg, (WIDTH / 2.0, HEIGHT - 8.0), "middle", self.x_label);
     }
 }
 
@@ -127,9 +127,9 @@ fn line(svg: &mut String, points: &[(f64, f64)], colour: &str, dashes: &str) {
     );
 }
 
-fn curve(svg: &mut String, places: &[(f64, f64)], colour: &str) {
-    line(svg, places, colour, "none");
-    for (x, y) in places {
+fn curve(svg: &mut String, positions: &[(f64, f64)], colour: &str) {
+    line(svg, positions, colour, "none");
+    for (x, y) in positions {
         put(svg, format_args!("<circle cx=\"{x:.1}\" cy=\"{y:.1}\" r=\"3\" fill=\"{colour}\"/>"));
     }
 }
@@ -152,7 +152,7 @@ mod tests {
     #[test]
     fn equal_steps_are_equally_far_apart() {
         let points = vec![(0.0, 0.0), (50.0, 5.0), (100.0, 10.0)];
-        let panel = Panel { title: "t", unit: "s", across: "n", points, beside: None, limit: None };
+        let panel = Panel { title: "t", unit: "s", x_label: "n", points, peer: None, limit: None };
         let svg = panel.draw(0.0);
         let xs: Vec<f64> = svg
             .split("<circle cx=\"")

@@ -14,9 +14,9 @@ pub(super) fn failover(report: &Value) -> Result<[Panel; 2]> {
         Ok::<_, anyhow::Error>(Panel {
             title,
             unit: "ms",
-            across: "sorted, shortest first",
+            x_label: "sorted, shortest first",
             points: sorted(&extra["ours"][of])?,
-            beside: sorted(&extra["peer"][of]).ok().map(|points| (PEER, points)),
+            peer: sorted(&extra["peer"][of]).ok().map(|points| (PEER, points)),
             limit: None,
         })
     };
@@ -40,9 +40,9 @@ pub(super) fn idle(report: &Value) -> Result<[Panel; 2]> {
         Panel {
             title,
             unit,
-            across: "shards",
+            x_label: "shards",
             points: points.iter().filter_map(point).collect(),
-            beside: None,
+            peer: None,
             limit: None,
         }
     };
@@ -57,17 +57,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn windows_are_drawn_in_order_beside_the_peers() {
+    fn outages_are_plotted_sorted_with_those_of_the_peer() {
         let side = json!({"kills": [3.0, 1.0], "transfers": [2.0]});
         let report = json!({"extra": {"ours": side, "peer": side}});
         let [kills, transfers] = failover(&report).unwrap();
         assert_eq!(kills.points, [(1.0, 1.0), (2.0, 3.0)]);
-        assert!(kills.beside.is_some() && transfers.points.len() == 1);
+        assert!(kills.peer.is_some() && transfers.points.len() == 1);
         assert!(failover(&json!({})).is_err());
     }
 
     #[test]
-    fn costs_are_drawn_by_shards() {
+    fn costs_are_plotted_by_shard_count() {
         let points = json!([{"shards": 1, "cpu_ms": 2.0, "packets": 30.0}]);
         let [cpu, packets] = idle(&json!({"extra": {"points": points}})).unwrap();
         assert_eq!((cpu.points[0], packets.points[0]), ((1.0, 2.0), (1.0, 30.0)));

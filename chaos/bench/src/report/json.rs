@@ -26,18 +26,18 @@ pub fn to_json(report: &Report) -> Value {
                 value["durability"] = json!({"ours": durability.ours, "peer": durability.peer});
             }
         }
-        Err(why) => value["failed"] = json!(why),
+        Err(reason) => value["failed"] = json!(reason),
     }
     value
 }
 
 fn row(row: &Row) -> Value {
     let ratios = row.ratios();
-    let (met, why) = match row.verdict() {
+    let (met, reason) = match row.verdict() {
         Verdict::Met => (Some(true), None),
         Verdict::Missed => (Some(false), None),
         Verdict::NoTarget => (None, None),
-        Verdict::NotRun(why) => (None, Some(why)),
+        Verdict::NotRun(reason) => (None, Some(reason)),
     };
     json!({
         "workload": row.workload,
@@ -47,7 +47,7 @@ fn row(row: &Row) -> Value {
         "ratio": summary(&ratios).map(|s| json!({"median": s.median, "min": s.min, "max": s.max})),
         "target": row.target.map(target),
         "met": met,
-        "not_run": why.or_else(|| row.not_run.clone()),
+        "not_run": reason.or_else(|| row.not_run.clone()),
     })
 }
 

@@ -13,7 +13,7 @@ pub fn render(report: &Report) -> String {
     let mut text = format!("{} {}: {}\n", report.number, report.name, scope(report));
     match &report.outcome {
         Ok(outcome) => text += &body(outcome),
-        Err(why) => text += &format!("  failed: {why}\n"),
+        Err(reason) => text += &format!("  failed: {reason}\n"),
     }
     text += &format!("  disk and loopback before: {}\n", report.before);
     text += &format!("  disk and loopback after:  {}\n", report.after);
@@ -81,7 +81,7 @@ fn verdict(verdict: &Verdict) -> String {
         Verdict::Met => "met".to_owned(),
         Verdict::Missed => "MISSED".to_owned(),
         Verdict::NoTarget => dash(),
-        Verdict::NotRun(why) => format!("not run: {why}"),
+        Verdict::NotRun(reason) => format!("not run: {reason}"),
     }
 }
 

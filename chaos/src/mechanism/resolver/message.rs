@@ -52,12 +52,12 @@ impl Question {
     }
 
     /// Builds an error response with this response code.
-    pub(super) fn refused(&self, code: u8) -> Vec<u8> {
+    pub(super) fn error_response(&self, code: u8) -> Vec<u8> {
         self.message(self.id, code, 0)
     }
 
     /// Builds a response with the address for an A query, or an empty one for other types.
-    pub(super) fn answered(&self, address: Ipv4Addr) -> Vec<u8> {
+    pub(super) fn address_response(&self, address: Ipv4Addr) -> Vec<u8> {
         if !self.is_for_ipv4() {
             return self.message(self.id, 0, 0);
         }
@@ -66,13 +66,13 @@ impl Question {
 
     /// Builds spoofed responses that must be ignored: one with a wrong id, one for another question, and a truncated
     /// one.
-    pub(super) fn lies(&self, address: Ipv4Addr) -> Vec<Vec<u8>> {
+    pub(super) fn spoofed_responses(&self, address: Ipv4Addr) -> Vec<Vec<u8>> {
         let wrong_id = self.id.map(|byte| byte ^ 0x55);
         let mut other = self.bytes.clone();
         if let Some(first) = other.get_mut(1) {
             *first = if *first == b'x' { b'y' } else { b'x' };
         }
-        let short = self.answered(address)[..HEADER - 2].to_vec();
+        let short = self.address_response(address)[..HEADER - 2].to_vec();
         vec![
             self.with_address(wrong_id, &self.bytes, address),
             self.with_address(self.id, &other, address),
@@ -107,7 +107,7 @@ fn header(id: [u8; 2], code: u8, answers: u8) -> Vec<u8> {
 mod tests {
     use super::*;
 
-    fn asked(kind: u8) -> Vec<u8> {
+    fn query(kind: u8) -> Vec<u8> {
         let mut message = vec![7, 9, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0];
         message.extend(b"\x01a\x04Test\x00");
         message.extend([0, kind, 0, 1]);
@@ -115,29 +115,29 @@ mod tests {
     }
 
     #[test]
-    fn a_question_is_read_and_answered_under_its_id() {
-        let question = Question::read(&asked(1)).unwrap();
+    fn query_is_parsed_and_answered_with_its_id() {
+        let question = Question::read(&query(1)).unwrap();
         assert_eq!((question.name.as_str(), question.is_for_ipv4()), ("a.test", true));
-        let answer = question.answered(Ipv4Addr::LOCALHOST);
-        assert_eq!((&answer[..4], answer[7]), (&[7, 9, 0x81, 0x80][..], 1));
-        assert!(answer.ends_with(&[0, 4, 127, 0, 0, 1]));
-        let none = Question::read(&asked(28)).unwrap().answered(Ipv4Addr::LOCALHOST);
+        let response = question.address_response(Ipv4Addr::LOCALHOST);
+        assert_eq!((&response[..4], response[7]), (&[7, 9, 0x81, 0x80][..], 1));
+        assert!(response.ends_with(&[0, 4, 127, 0, 0, 1]));
+        let none = Question::read(&query(28)).unwrap().address_response(Ipv4Addr::LOCALHOST);
         assert_eq!((none[3] & 15, none[7]), (0, 0));
-        assert_eq!(question.refused(NXDOMAIN)[3] & 15, 3);
+        assert_eq!(question.error_response(NXDOMAIN)[3] & 15, 3);
     }
 
     #[test]
-    fn no_lie_has_both_the_id_and_the_question() {
-        let question = Question::read(&asked(1)).unwrap();
-        for lie in question.lies(Ipv4Addr::LOCALHOST) {
-            let read = Question::read(&lie);
-            assert!(lie[..2] != [7, 9] || read.is_some_and(|read| read.name != question.name));
+    fn no_spoofed_response_matches_both_id_and_question() {
+        let question = Question::read(&query(1)).unwrap();
+        for spoofed in question.spoofed_responses(Ipv4Addr::LOCALHOST) {
+            let read = Question::read(&spoofed);
+            assert!(spoofed[..2] != [7, 9] || read.is_some_and(|read| read.name != question.name));
         }
     }
 
     #[test]
-    fn what_is_no_question_is_passed_over() {
-        for bytes in [&[][..], &[1, 2], &asked(1)[..15]] {
+    fn malformed_query_is_ignored() {
+        for bytes in [&[][..], &[1, 2], &query(1)[..15]] {
             assert_eq!(Question::read(bytes), None);
         }
     }

@@ -16,70 +16,70 @@ use parking_lot::{Condvar, Mutex};
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use tun_rs::{DeviceBuilder, SyncDevice};
 
-use super::{Routed, Weather};
+use super::{Impairments, RouterStats};
 
 /// Maximum packet size.
-const PACKET: usize = 1 << 16;
-const MOST: usize = 50_000;
+const MAX_PACKET_BYTES: usize = 1 << 16;
+const MAX_QUEUED_PACKETS: usize = 50_000;
 /// Maximum extra delay of a reordered packet, in milliseconds.
-const LONGER: u64 = 30;
+const MAX_REORDER_DELAY_MS: u64 = 30;
 /// Maximum delay of a duplicate after the original, in milliseconds.
-const SECOND: u64 = 10;
+const MAX_DUPLICATE_DELAY_MS: u64 = 10;
 
 /// Source and destination.
 type Flow = [u8; 8];
 
 /// The queue of delayed packets, and the current impairments.
-struct Sky {
-    weather: Weather,
-    routed: Routed,
+struct DelayQueue {
+    impairments: Impairments,
+    stats: RouterStats,
     random: StdRng,
     /// Ordered by release time, then by arrival order.
     held: BinaryHeap<Reverse<(Instant, u64, Vec<u8>)>>,
-    came: u64,
+    arrivals: u64,
     /// Release time of the last packet of each flow.
     last: HashMap<Flow, Instant>,
 }
 
-impl Sky {
+impl DelayQueue {
     fn new(seed: u64) -> Self {
         Self {
-            weather: Weather::default(),
-            routed: Routed::default(),
+            impairments: Impairments::default(),
+            stats: RouterStats::default(),
             random: StdRng::seed_from_u64(seed),
             held: BinaryHeap::new(),
-            came: 0,
+            arrivals: 0,
             last: HashMap::new(),
         }
     }
 
-    fn take(&mut self, packet: &[u8], now: Instant) {
-        self.routed.packets += 1;
-        let Weather { delay, jitter, twice, overtaken } = self.weather;
+    fn receive(&mut self, packet: &[u8], now: Instant) {
+        self.stats.packets += 1;
+        let Impairments { delay, jitter, twice, overtaken } = self.impairments;
         let jitter = self.random.random_range(0..=2 * jitter.min(delay));
-        let mut at = now + millis(delay - self.weather.jitter.min(delay)) + millis(jitter);
+        let mut at = now + millis(delay - self.impairments.jitter.min(delay)) + millis(jitter);
         if self.random.random_range(0..100) < overtaken {
-            self.routed.overtaken += 1;
-            at += millis(self.random.random_range(1..=LONGER));
+            self.stats.overtaken += 1;
+            at += millis(self.random.random_range(1..=MAX_REORDER_DELAY_MS));
         } else if let Some(flow) = flow(packet) {
             at = at.max(self.last.get(&flow).copied().unwrap_or(at));
             self.last.insert(flow, at);
         }
         self.hold(packet, at);
         if self.random.random_range(0..100) < twice {
-            self.routed.twice += 1;
-            let later = millis(self.random.random_range(0..=SECOND));
+            self.stats.twice += 1;
+            let later = millis(self.random.random_range(0..=MAX_DUPLICATE_DELAY_MS));
             self.hold(packet, at + later);
         }
     }
 
     fn hold(&mut self, packet: &[u8], at: Instant) {
-        if self.held.len() >= MOST {
-            self.routed.lost += 1;
+        if self.held.len() >= MAX_QUEUED_PACKETS {
+            self.stats.lost += 1;
             return;
         }
-        self.came += 1;
-        self.held.push(Reverse((at, self.came, packet.to_vec())));
+        self.arrivals += 1;
+        self.held.push(Reverse((at, self.arrivals, packet.to_vec())));
     }
 
     /// Returns the packets that are due, and the next release time.
@@ -95,8 +95,8 @@ impl Sky {
     }
 }
 
-/// Forwards packets until standard input closes. Each input line is a [`Weather`] in JSON, and the response is a
-/// [`Routed`].
+/// Forwards packets until standard input closes. Each input line is a [`Impairments`] in JSON, and the response is a
+/// [`RouterStats`].
 ///
 /// # Errors
 ///
@@ -104,50 +104,51 @@ impl Sky {
 pub(crate) fn forward(device: &str, seed: u64) -> Result<()> {
     let device = DeviceBuilder::new().name(device).build_sync();
     let device = Arc::new(device.context("cannot create a TUN device")?);
-    let sky = Arc::new((Mutex::new(Sky::new(seed)), Condvar::new()));
-    let (from, to) = (Arc::clone(&device), Arc::clone(&sky));
-    thread::spawn(move || take(&from, &to));
-    let from = Arc::clone(&sky);
-    thread::spawn(move || give(&device, &from));
+    let queue = Arc::new((Mutex::new(DelayQueue::new(seed)), Condvar::new()));
+    let (from, to) = (Arc::clone(&device), Arc::clone(&queue));
+    thread::spawn(move || receive_loop(&from, &to));
+    let from = Arc::clone(&queue);
+    thread::spawn(move || send_loop(&device, &from));
     for line in std::io::stdin().lock().lines() {
         let line = line?;
-        let weather = serde_json::from_str(&line).with_context(|| format!("invalid impairments: {line}"))?;
-        let routed = {
-            let mut sky = sky.0.lock();
-            sky.weather = weather;
-            sky.routed
+        let impairments =
+            serde_json::from_str(&line).with_context(|| format!("invalid impairments: {line}"))?;
+        let router_stats = {
+            let mut queue = queue.0.lock();
+            queue.impairments = impairments;
+            queue.stats
         };
-        let mut answers = std::io::stdout().lock();
-        writeln!(answers, "{}", serde_json::to_string(&routed)?)?;
-        answers.flush()?;
+        let mut stdout = std::io::stdout().lock();
+        writeln!(stdout, "{}", serde_json::to_string(&router_stats)?)?;
+        stdout.flush()?;
     }
     Ok(())
 }
 
-fn take(device: &SyncDevice, sky: &(Mutex<Sky>, Condvar)) {
-    let mut packet = vec![0; PACKET];
+fn receive_loop(device: &SyncDevice, queue: &(Mutex<DelayQueue>, Condvar)) {
+    let mut packet = vec![0; MAX_PACKET_BYTES];
     loop {
         // The device starts out down, and cannot be read until it is up.
         let Ok(len) = device.recv(&mut packet) else {
             thread::sleep(millis(1));
             continue;
         };
-        sky.0.lock().take(&packet[..len], Instant::now());
-        sky.1.notify_one();
+        queue.0.lock().receive(&packet[..len], Instant::now());
+        queue.1.notify_one();
     }
 }
 
-fn give(device: &SyncDevice, sky: &(Mutex<Sky>, Condvar)) {
+fn send_loop(device: &SyncDevice, queue: &(Mutex<DelayQueue>, Condvar)) {
     loop {
         let due = {
-            let mut held = sky.0.lock();
+            let mut held = queue.0.lock();
             let (due, next) = held.due(Instant::now());
             if due.is_empty() {
                 match next {
                     Some(next) => {
-                        let _ = sky.1.wait_until(&mut held, next);
+                        let _ = queue.1.wait_until(&mut held, next);
                     }
-                    None => sky.1.wait(&mut held),
+                    None => queue.1.wait(&mut held),
                 }
             }
             due
@@ -179,11 +180,11 @@ mod tests {
     }
 
     /// Returns the packet numbers in release order, each with its delay.
-    fn passed(sky: &mut Sky, now: Instant) -> Vec<(u8, Duration)> {
+    fn passed(queue: &mut DelayQueue, now: Instant) -> Vec<(u8, Duration)> {
         let mut passed = Vec::new();
         let mut next = Some(now);
         while let Some(at) = next {
-            let (due, later) = sky.due(at);
+            let (due, later) = queue.due(at);
             passed.extend(due.iter().map(|packet| (packet[20], at - now)));
             next = later;
         }
@@ -191,11 +192,11 @@ mod tests {
     }
 
     #[test]
-    fn packets_are_held_back_within_the_jitter_and_keep_their_order() {
-        let (mut sky, now) = (Sky::new(7), Instant::now());
-        sky.weather = Weather { delay: 80, jitter: 20, ..Weather::default() };
-        (0..100).for_each(|n| sky.take(&packet(1, n), now));
-        let passed = passed(&mut sky, now);
+    fn packets_are_delayed_within_the_jitter_and_stay_in_order() {
+        let (mut queue, now) = (DelayQueue::new(7), Instant::now());
+        queue.impairments = Impairments { delay: 80, jitter: 20, ..Impairments::default() };
+        (0..100).for_each(|n| queue.receive(&packet(1, n), now));
+        let passed = passed(&mut queue, now);
         assert_eq!(
             passed.iter().map(|(n, _)| *n).collect::<Vec<_>>(),
             (0..100).collect::<Vec<_>>()
@@ -205,20 +206,20 @@ mod tests {
     }
 
     #[test]
-    fn some_come_twice_and_some_are_overtaken() {
-        let (mut sky, now) = (Sky::new(7), Instant::now());
-        sky.weather = Weather { twice: 20, overtaken: 20, ..Weather::default() };
-        (0..100).for_each(|n| sky.take(&packet(1, n), now));
-        let numbers: Vec<u8> = passed(&mut sky, now).iter().map(|(n, _)| *n).collect();
-        let Routed { packets, twice, overtaken, lost } = sky.routed;
+    fn packets_are_duplicated_and_reordered() {
+        let (mut queue, now) = (DelayQueue::new(7), Instant::now());
+        queue.impairments = Impairments { twice: 20, overtaken: 20, ..Impairments::default() };
+        (0..100).for_each(|n| queue.receive(&packet(1, n), now));
+        let numbers: Vec<u8> = passed(&mut queue, now).iter().map(|(n, _)| *n).collect();
+        let RouterStats { packets, twice, overtaken, lost } = queue.stats;
         assert_eq!((packets, lost, numbers.len() as u64), (100, 0, 100 + twice));
         assert!(twice > 5 && overtaken > 5 && !numbers.is_sorted());
     }
 
     #[test]
-    fn what_is_too_much_is_lost() {
-        let (mut sky, now) = (Sky::new(7), Instant::now());
-        (0..=MOST).for_each(|_| sky.take(&packet(1, 0), now));
-        assert_eq!((sky.held.len(), sky.routed.lost), (MOST, 1));
+    fn packets_beyond_the_queue_limit_are_dropped() {
+        let (mut queue, now) = (DelayQueue::new(7), Instant::now());
+        (0..=MAX_QUEUED_PACKETS).for_each(|_| queue.receive(&packet(1, 0), now));
+        assert_eq!((queue.held.len(), queue.stats.lost), (MAX_QUEUED_PACKETS, 1));
     }
 }

@@ -9,9 +9,9 @@ use rand::RngExt;
 
 use super::{BROKER, SHARDS, TOPIC, begin};
 use crate::{
-    arena::Arena,
     scenario::{Fault, Scenario},
-    scenarios::leader_kill::kill_for_a_while,
+    scenarios::leader_kill::kill_and_restart,
+    testbed::Testbed,
 };
 
 pub(in super::super) const EMPTIED: Scenario = Scenario {
@@ -27,23 +27,25 @@ const UNREAD: std::ops::Range<u64> = 500..3_000;
 struct Emptied(Broker);
 
 impl Fault for Emptied {
-    fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
+    fn round<'a>(&'a mut self, testbed: &'a mut Testbed) -> BoxFuture<'a, Result<()>> {
         async move {
-            let consumer = arena.consumer.as_mut().context("the topic has no consumer")?;
+            let consumer = testbed.consumer.as_mut().context("the topic has no consumer")?;
             consumer.stop();
-            let unread = Duration::from_millis(arena.random().random_range(UNREAD));
-            arena.run(unread).await?;
-            arena.fault(format!("the broker loses all messages, the last {unread:?} of them unread"));
+            let unread = Duration::from_millis(testbed.random().random_range(UNREAD));
+            testbed.run(unread).await?;
+            testbed.record_fault(format!(
+                "the broker loses all messages, the last {unread:?} of them unread"
+            ));
             self.0.kill()?;
-            if arena.random().random_bool(0.3) {
-                let leader = arena.by_leads().await?[0];
-                kill_for_a_while(arena, leader).await?;
+            if testbed.random().random_bool(0.3) {
+                let leader = testbed.nodes_by_leader_count().await?[0];
+                kill_and_restart(testbed, leader).await?;
             }
             self.0.wipe()?;
             self.0.launch().await?;
             self.0.create(TOPIC, SHARDS).await?;
-            arena.consumer.as_mut().context("the topic has no consumer")?.resume()?;
-            arena.whole().await
+            testbed.consumer.as_mut().context("the topic has no consumer")?.resume()?;
+            testbed.wait_until_formed().await
         }
         .boxed()
     }

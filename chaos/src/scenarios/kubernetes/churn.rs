@@ -14,7 +14,7 @@ use model::WallTime;
 use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 use serde_json::{Value, json};
 
-use super::reading;
+use super::oracle;
 use crate::history::Objects;
 
 const PODS: &str = "/api/v1/namespaces/default/pods";
@@ -23,7 +23,7 @@ const NODES: usize = 8;
 const STEADY_NODES: usize = 4;
 /// Number of permanent pods, and maximum number of temporary pods.
 pub(super) const STEADY: usize = 20;
-const MOST: usize = 40;
+const MAX_TEMPORARY_PODS: usize = 40;
 const PAUSE: Duration = Duration::from_millis(40);
 
 /// The churn generator.
@@ -33,7 +33,7 @@ pub(super) struct Churn {
     /// The temporary pods.
     pods: Vec<String>,
     /// Names that were reused by a new pod.
-    reborn: BTreeSet<String>,
+    reused_names: BTreeSet<String>,
     /// Number of pod names generated.
     named: usize,
 }
@@ -41,8 +41,8 @@ pub(super) struct Churn {
 impl Churn {
     pub(super) async fn start(api: &Api, seed: u64) -> Result<Self> {
         let (api, random) = (api.clone(), StdRng::seed_from_u64(seed));
-        let (pods, reborn) = (Vec::new(), BTreeSet::new());
-        let churn = Self { api, random, pods, reborn, named: 0 };
+        let (pods, reused_names) = (Vec::new(), BTreeSet::new());
+        let churn = Self { api, random, pods, reused_names, named: 0 };
         for n in 0..NODES {
             churn.api.apply(&objects::node(&node(n))).await?;
             churn.report(n, "True").await?;
@@ -68,7 +68,7 @@ impl Churn {
     }
 
     /// Makes one change after another until `over` is set.
-    pub(super) async fn go_on(&mut self, over: &AtomicBool) {
+    pub(super) async fn run(&mut self, over: &AtomicBool) {
         while !over.load(Ordering::Relaxed) {
             // The API server may be down.
             let _ = self.change().await;
@@ -78,44 +78,48 @@ impl Churn {
 
     /// Reads all current objects.
     pub(super) async fn read(&self, source: &str) -> Result<Objects> {
-        reading::read(&self.api, source, &self.reborn).await
+        oracle::read(&self.api, source, &self.reused_names).await
     }
 
     async fn change(&mut self) -> Result<()> {
-        let (what, place) = (self.random.random_range(0..10), self.random.random_range(0..NODES));
-        let turning = self.random.random_range(STEADY_NODES..NODES);
+        let (what, node_index) =
+            (self.random.random_range(0..10), self.random.random_range(0..NODES));
+        let changing_node = self.random.random_range(STEADY_NODES..NODES);
         let pod = self.pods.choose(&mut self.random).cloned();
         match (what, pod) {
-            (0..4, _) if self.pods.len() < MOST => {
+            (0..4, _) if self.pods.len() < MAX_TEMPORARY_PODS => {
                 self.named += 1;
                 let name = format!("web-{}", self.named);
                 self.pods.push(name.clone());
-                self.add(&name, place).await
+                self.add(&name, node_index).await
             }
             (0..6, Some(pod)) => {
                 self.pods.retain(|name| *name != pod);
                 self.remove(&pod).await
             }
             (6, Some(pod)) => {
-                self.reborn.insert(pod.clone());
+                self.reused_names.insert(pod.clone());
                 self.remove(&pod).await?;
-                self.add(&pod, place).await
+                self.add(&pod, node_index).await
             }
             (7, Some(pod)) => {
                 let reason = "The node was low on resource: memory.";
                 let status = json!({"phase": "Failed", "reason": "Evicted", "message": reason});
-                self.tell(&format!("{PODS}/{pod}"), status).await
+                self.patch_status(&format!("{PODS}/{pod}"), status).await
             }
-            _ => self.turn(turning).await,
+            _ => self.change_node(changing_node).await,
         }
     }
 
-    async fn add(&self, name: &str, place: usize) -> Result<()> {
-        self.api.apply(&objects::pod("default", name, &node(place))).await?;
+    async fn add(&self, name: &str, node_index: usize) -> Result<()> {
+        self.api.apply(&objects::pod("default", name, &node(node_index))).await?;
         let conditions = ["PodScheduled", "Initialized", "ContainersReady", "Ready"];
         let conditions = conditions.map(|of| condition(of, "True"));
-        self.tell(&format!("{PODS}/{name}"), json!({"phase": "Running", "conditions": conditions}))
-            .await
+        self.patch_status(
+            &format!("{PODS}/{name}"),
+            json!({"phase": "Running", "conditions": conditions}),
+        )
+        .await
     }
 
     async fn remove(&self, name: &str) -> Result<()> {
@@ -124,7 +128,7 @@ impl Churn {
     }
 
     /// Makes a node stop or resume reporting, or cordons or uncordons it.
-    async fn turn(&mut self, n: usize) -> Result<()> {
+    async fn change_node(&mut self, n: usize) -> Result<()> {
         match self.random.random_range(0..4) {
             0 => self.report(n, "Unknown").await,
             1 => self.report(n, "True").await,
@@ -134,7 +138,7 @@ impl Churn {
 
     async fn report(&self, n: usize, is_ready: &str) -> Result<()> {
         let status = json!({"conditions": [condition("Ready", is_ready)]});
-        self.tell(&format!("/api/v1/nodes/{}", node(n)), status).await
+        self.patch_status(&format!("/api/v1/nodes/{}", node(n)), status).await
     }
 
     async fn cordon(&self, n: usize, is_cordoned: bool) -> Result<()> {
@@ -142,7 +146,7 @@ impl Churn {
         self.api.patch(&format!("/api/v1/nodes/{}", node(n)), &change).await.map(drop)
     }
 
-    async fn tell(&self, path: &str, status: Value) -> Result<()> {
+    async fn patch_status(&self, path: &str, status: Value) -> Result<()> {
         self.api.patch(&format!("{path}/status"), &json!({"status": status})).await.map(drop)
     }
 }

@@ -8,11 +8,11 @@ use serde_json::Value;
 
 use crate::{
     history::Moment,
-    workload::{Notes, version},
+    workload::{ClientLog, version},
 };
 
 /// Row fields that are stable while the target is.
-const STILL: [&str; 16] = [
+const STABLE_FIELDS: [&str; 16] = [
     "resource_type",
     "name",
     "namespace",
@@ -32,11 +32,11 @@ const STILL: [&str; 16] = [
 ];
 
 /// The fields among those that change with an event, which a slow response can cause.
-const CHANGING: [&str; 3] = ["health_status", "reason", "sequence"];
+const EVENT_FIELDS: [&str; 3] = ["health_status", "reason", "sequence"];
 
 /// The acknowledged state.
 #[derive(Debug, Default)]
-pub(in crate::scenarios) struct Known {
+pub(in crate::scenarios) struct KnownState {
     /// Each target's row, events and ledger.
     targets: BTreeMap<String, Target>,
     writes: BTreeMap<String, Versions>,
@@ -55,28 +55,28 @@ struct Target {
 #[derive(Debug, Clone, Copy, Default)]
 struct Versions {
     /// The last version acknowledged well before the kill.
-    sure: Option<u64>,
+    settled: Option<u64>,
     /// The last version acknowledged.
     acknowledged: Option<u64>,
     /// The last version sent.
-    asked: u64,
+    sent: u64,
 }
 
 /// The result of a comparison.
 #[derive(Debug, Default)]
-pub(super) struct Shown {
+pub(super) struct Comparison {
     /// Differences from the known state.
     pub(super) differences: Vec<String>,
     /// Error responses, which should report the corruption.
-    pub(super) refusals: Vec<String>,
+    pub(super) errors: Vec<String>,
 }
 
-impl Known {
+impl KnownState {
     /// Reads the state of all targets, which must not be changing.
     pub(super) async fn read(client: &Client, ids: impl Iterator<Item = String>) -> Result<Self> {
         let mut targets = BTreeMap::new();
         for id in ids {
-            let row = still(&client.resource(&id).await?);
+            let row = stable_fields(&client.resource(&id).await?);
             let events = client.events(&id, 0).await?;
             let ledger = ledger(client, &id).await?;
             targets.insert(id, Target { row, events, ledger });
@@ -84,57 +84,61 @@ impl Known {
         Ok(Self { targets, ..Self::default() })
     }
 
-    /// Adds the client writes made before the kill. `sure` is a time well before it.
-    pub(super) fn note(&mut self, noted: &Notes, sure: Moment) {
-        self.shared.extend(noted.operations.iter().map(|operation| operation.key.clone()));
-        for write in &noted.writes {
+    /// Adds the client writes made before the kill. `settled_at` is a time well before it.
+    pub(super) fn add_writes(&mut self, log: &ClientLog, settled_at: Moment) {
+        self.shared.extend(log.operations.iter().map(|operation| operation.key.clone()));
+        for write in &log.writes {
             let version = Some(write.version);
-            let known = self.writes.entry(write.id.clone()).or_default();
-            known.asked = known.asked.max(write.version);
-            known.acknowledged = known.acknowledged.max(write.acknowledged.and(version));
-            known.sure = known.sure.max(write.acknowledged.filter(|at| *at <= sure).and(version));
+            let known_state = self.writes.entry(write.id.clone()).or_default();
+            known_state.sent = known_state.sent.max(write.version);
+            known_state.acknowledged =
+                known_state.acknowledged.max(write.acknowledged.and(version));
+            known_state.settled = known_state
+                .settled
+                .max(write.acknowledged.filter(|at| *at <= settled_at).and(version));
         }
     }
 
     /// Reads everything from another node and compares it with the known state.
-    pub(super) async fn compare(&self, client: &Client, lately: bool) -> Shown {
-        let mut shown = Shown::default();
-        if let Some(rows) = shown.take(client.list("limit=5000").await) {
+    pub(super) async fn compare(&self, client: &Client, may_lose_recent: bool) -> Comparison {
+        let mut comparison = Comparison::default();
+        if let Some(rows) = comparison.ok_or_record(client.list("limit=5000").await) {
             let rows: BTreeMap<&str, &Value> =
                 rows.iter().filter_map(|row| Some((row["resource_id"].as_str()?, row))).collect();
-            shown.differences.extend(self.rows(&rows, lately));
+            comparison.differences.extend(self.rows(&rows, may_lose_recent));
         }
         for (id, target) in &self.targets {
-            if let Some(events) = shown.take(client.events(id, 0).await) {
+            if let Some(events) = comparison.ok_or_record(client.events(id, 0).await) {
                 let kept = events.starts_with(&target.events);
-                shown.must(kept, || format!("{id} has different events"));
+                comparison.require(kept, || format!("{id} has different events"));
             }
-            if let Some(now) = shown.take(ledger(client, id).await) {
+            if let Some(now) = comparison.ok_or_record(ledger(client, id).await) {
                 let before = &target.ledger;
                 let adds_up = now.expected == now.ok + now.failed + now.missed_total();
                 let grows = now.ok >= before.ok && now.failed >= before.failed;
-                shown.must(adds_up && grows, || format!("{id}: was {before:?}, is {now:?}"));
+                comparison
+                    .require(adds_up && grows, || format!("{id}: was {before:?}, is {now:?}"));
             }
         }
-        for (id, _) in self.writes.iter().filter(|(_, versions)| versions.sure.is_some()) {
-            shown.take(client.events(id, 0).await);
+        for (id, _) in self.writes.iter().filter(|(_, versions)| versions.settled.is_some()) {
+            comparison.ok_or_record(client.events(id, 0).await);
         }
-        shown
+        comparison
     }
 
-    fn rows(&self, rows: &BTreeMap<&str, &Value>, lately: bool) -> Vec<String> {
-        let mut wrong = Vec::new();
+    fn rows(&self, rows: &BTreeMap<&str, &Value>, may_lose_recent: bool) -> Vec<String> {
+        let mut problems = Vec::new();
         for (id, target) in &self.targets {
-            let now = rows.get(id.as_str()).map(|row| still(row)).unwrap_or_default();
+            let now = rows.get(id.as_str()).map(|row| stable_fields(row)).unwrap_or_default();
             if !follows(&target.row, &now) {
-                wrong.push(format!("{id} was {}, is {now}", target.row));
+                problems.push(format!("{id} was {}, is {now}", target.row));
             }
         }
         for (id, versions) in &self.writes {
             let now = rows.get(id.as_str()).and_then(|row| version(row));
-            let least = if lately { versions.sure } else { versions.acknowledged };
-            if now < least || now > Some(versions.asked) {
-                wrong.push(format!("{id} is at version {now:?}, expected {versions:?}"));
+            let least = if may_lose_recent { versions.settled } else { versions.acknowledged };
+            if now < least || now > Some(versions.sent) {
+                problems.push(format!("{id} is at version {now:?}, expected {versions:?}"));
             }
         }
         let known = |id: &str| {
@@ -142,32 +146,32 @@ impl Known {
             watched || self.writes.contains_key(id) || self.shared.contains(id)
         };
         let unknown = rows.keys().filter(|id| !known(id));
-        wrong.extend(unknown.map(|id| format!("{id} was never declared")));
-        wrong
+        problems.extend(unknown.map(|id| format!("{id} was never declared")));
+        problems
     }
 }
 
-impl Shown {
-    fn take<T>(&mut self, answer: Result<T>) -> Option<T> {
-        answer.map_err(|refusal| self.refusals.push(format!("{refusal:#}"))).ok()
+impl Comparison {
+    fn ok_or_record<T>(&mut self, response: Result<T>) -> Option<T> {
+        response.map_err(|error| self.errors.push(format!("{error:#}"))).ok()
     }
 
-    fn must(&mut self, holds: bool, otherwise: impl FnOnce() -> String) {
+    fn require(&mut self, holds: bool, otherwise: impl FnOnce() -> String) {
         if !holds {
             self.differences.push(otherwise());
         }
     }
 }
 
-fn still(row: &Value) -> Value {
-    STILL.iter().map(|&name| (name.to_owned(), row[name].clone())).collect()
+fn stable_fields(row: &Value) -> Value {
+    STABLE_FIELDS.iter().map(|&name| (name.to_owned(), row[name].clone())).collect()
 }
 
 /// Returns true if a row is unchanged, or differs only by the effects of a later event.
 fn follows(before: &Value, now: &Value) -> bool {
     let mut now = now.clone();
     if now["sequence"].as_u64() > before["sequence"].as_u64() {
-        for name in CHANGING {
+        for name in EVENT_FIELDS {
             now[name] = before[name].clone();
         }
     }
@@ -184,32 +188,33 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::history::WriteNote;
+    use crate::history::WriteRecord;
 
-    fn known() -> Known {
-        let row = still(&json!({"health_status": "HEALTHY", "sequence": 2}));
+    fn known() -> KnownState {
+        let row = stable_fields(&json!({"health_status": "HEALTHY", "sequence": 2}));
         let target = Target { row, events: Vec::new(), ledger: Ledger::default() };
-        let mut known = Known { targets: [("a".to_owned(), target)].into(), ..Known::default() };
-        let write = |version, acknowledged| WriteNote {
+        let mut known_state =
+            KnownState { targets: [("a".to_owned(), target)].into(), ..KnownState::default() };
+        let write = |version, acknowledged| WriteRecord {
             id: "p".into(),
             version,
             asked: version,
             acknowledged,
         };
         let writes = vec![write(1, Some(10)), write(2, Some(90)), write(3, None)];
-        known.note(&Notes { writes, ..Notes::default() }, 50);
-        known
+        known_state.add_writes(&ClientLog { writes, ..ClientLog::default() }, 50);
+        known_state
     }
 
-    fn wrong(health: &str, version: &str, lately: bool) -> usize {
+    fn difference_count(health: &str, version: &str, may_lose_recent: bool) -> usize {
         let a = json!({"health_status": health, "sequence": 2});
         let p = json!({"labels": {"version": version}});
-        known().rows(&[("a", &a), ("p", &p)].into(), lately).len()
+        known().rows(&[("a", &a), ("p", &p)].into(), may_lose_recent).len()
     }
 
     #[test]
-    fn what_differs_is_found_and_what_is_newer_than_the_last_second_may_be_gone() {
-        for (health, version, lately, count) in [
+    fn differences_are_detected_but_the_last_second_may_be_lost() {
+        for (health, version, may_lose_recent, count) in [
             ("HEALTHY", "2", false, 0),
             ("HEALTHY", "3", false, 0),
             ("HEALTHY", "4", false, 1),
@@ -217,7 +222,11 @@ mod tests {
             ("HEALTHY", "1", true, 0),
             ("CRITICAL", "2", false, 1),
         ] {
-            assert_eq!(wrong(health, version, lately), count, "{health} {version} {lately}");
+            assert_eq!(
+                difference_count(health, version, may_lose_recent),
+                count,
+                "{health} {version} {may_lose_recent}"
+            );
         }
     }
 
@@ -234,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_that_is_gone_or_that_nobody_declared_is_found() {
+    fn missing_or_undeclared_row_is_detected() {
         let x = json!({});
         assert_eq!(known().rows(&[("x", &x)].into(), true).len(), 3);
     }

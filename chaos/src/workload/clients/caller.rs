@@ -14,39 +14,39 @@ use parking_lot::Mutex;
 use rand::{SeedableRng, rngs::StdRng, seq::IndexedRandom};
 use serde_json::Value;
 
-use crate::history::{Moment, Operation, ReadNote, WriteNote};
+use crate::history::{Moment, Operation, ReadRecord, WriteRecord};
 
 /// Pause between attempts of a write.
-const AGAIN: Duration = Duration::from_millis(25);
+const RETRY_INTERVAL: Duration = Duration::from_millis(25);
 /// Timeout of a write to one cluster node, before another is tried.
-const ATTEMPT: Duration = Duration::from_secs(2);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Read timeouts in a cluster, chosen at random. Some reads move on to another node quickly; others wait for the
 /// response of a node that was paused or partitioned.
-const LOOKS: [Duration; 2] = [Duration::from_millis(700), Duration::from_secs(10)];
+const READ_TIMEOUTS: [Duration; 2] = [Duration::from_millis(700), Duration::from_secs(10)];
 
 /// The operations recorded by all clients.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Notes {
+pub(crate) struct ClientLog {
     /// Writes to single-writer resources.
-    pub(crate) writes: Vec<WriteNote>,
+    pub(crate) writes: Vec<WriteRecord>,
     /// Reads of single-writer resources.
-    pub(crate) reads: Vec<ReadNote>,
+    pub(crate) reads: Vec<ReadRecord>,
     /// Operations on shared registers.
     pub(crate) operations: Vec<Operation>,
     /// Errors of writes that must always succeed.
-    pub(crate) refused: Vec<String>,
+    pub(crate) rejected: Vec<String>,
 }
 
 /// State shared by all clients.
 #[derive(Debug, Default)]
 pub(super) struct Shared {
     pub(super) nodes: Mutex<Vec<Client>>,
-    pub(super) notes: Mutex<Notes>,
-    pub(super) hushed: AtomicBool,
+    pub(super) log: Mutex<ClientLog>,
+    pub(super) paused: AtomicBool,
     /// Number of writes in flight.
     pub(super) writing: AtomicUsize,
     /// Number of times that writes were resumed, once per round.
-    pub(super) era: AtomicU64,
+    pub(super) epoch: AtomicU64,
 }
 
 /// A write that can be retried safely, because it has an idempotency key.
@@ -62,7 +62,7 @@ pub(super) enum Outcome {
     /// The write was acknowledged.
     Done,
     /// The write was rejected permanently.
-    Refused(String),
+    Rejected(String),
     /// The write timed out. It may have taken effect, or may do so later.
     Unknown(String),
 }
@@ -77,9 +77,9 @@ pub(super) struct Caller {
 
 impl Caller {
     /// Creates a client with its own random number generator.
-    pub(super) fn new(shared: &Arc<Shared>, number: u64, seed: u64, began: Instant) -> Self {
+    pub(super) fn new(shared: &Arc<Shared>, number: u64, seed: u64, started_at: Instant) -> Self {
         let random = StdRng::seed_from_u64(seed);
-        Self { shared: Arc::clone(shared), random, number, began }
+        Self { shared: Arc::clone(shared), random, number, began: started_at }
     }
 
     pub(super) fn now(&self) -> Moment {
@@ -91,46 +91,51 @@ impl Caller {
     }
 
     /// Runs a write, unless writes are paused.
-    pub(super) async fn in_turn(&mut self, write: impl AsyncFnOnce(&mut Self)) {
+    pub(super) async fn unless_paused(&mut self, write: impl AsyncFnOnce(&mut Self)) {
         // Increment before checking the flag, so that either the pauser waits for this write or this write sees the
         // flag.
         self.shared.writing.fetch_add(1, Ordering::SeqCst);
-        if !self.shared.hushed.load(Ordering::SeqCst) {
+        if !self.shared.paused.load(Ordering::SeqCst) {
             write(self).await;
         }
         self.shared.writing.fetch_sub(1, Ordering::SeqCst);
     }
 
     /// Retries a write on random nodes until it succeeds, is rejected, or `limit` passes.
-    pub(super) async fn until_done(&mut self, write: &Write, limit: Duration) -> Outcome {
+    pub(super) async fn send_with_retries(&mut self, write: &Write, limit: Duration) -> Outcome {
         let started = Instant::now();
         loop {
-            let why = match self.send(write).await {
-                Ok(answer) if answer.status.is_success() => return Outcome::Done,
-                Ok(answer) if answer.may_succeed_later() => answer.text,
+            let reason = match self.send(write).await {
+                Ok(response) if response.status.is_success() => return Outcome::Done,
+                Ok(response) if response.is_retryable() => response.text,
                 // Another client deleted it first.
-                Ok(answer) if write.method == Method::DELETE && answer.status == 404 => {
+                Ok(response) if write.method == Method::DELETE && response.status == 404 => {
                     return Outcome::Done;
                 }
-                Ok(answer) => {
-                    let (status, text) = (answer.status, answer.text);
-                    return Outcome::Refused(format!("{} was rejected: {status} {text}", write.path));
+                Ok(response) => {
+                    let (status, text) = (response.status, response.text);
+                    return Outcome::Rejected(format!(
+                        "{} was rejected: {status} {text}",
+                        write.path
+                    ));
                 }
                 Err(lost) => lost.to_string(),
             };
             let took = started.elapsed();
             if took >= limit {
                 let path = &write.path;
-                return Outcome::Unknown(format!("{path} is not acknowledged in {took:?}: {why}"));
+                return Outcome::Unknown(format!(
+                    "{path} is not acknowledged in {took:?}: {reason}"
+                ));
             }
-            tokio::time::sleep(AGAIN).await;
+            tokio::time::sleep(RETRY_INTERVAL).await;
         }
     }
 
-    async fn send(&mut self, write: &Write) -> Result<harness::Answer> {
+    async fn send(&mut self, write: &Write) -> Result<harness::HttpResponse> {
         let headers = [("idempotency-key", write.key.as_str())];
         let body = write.body.as_ref().map(Value::to_string);
-        self.node(&[ATTEMPT])?.send(write.method.clone(), &write.path, &headers, body).await
+        self.node(&[ATTEMPT_TIMEOUT])?.send(write.method.clone(), &write.path, &headers, body).await
     }
 
     /// Sends a GET to a random node.
@@ -138,16 +143,16 @@ impl Caller {
     /// # Errors
     ///
     /// Fails without a response, which gives no information about the stored value.
-    pub(super) async fn look(&mut self, path: &str) -> Result<harness::Answer> {
-        self.node(&LOOKS)?.get(path).await
+    pub(super) async fn get_from_any_node(&mut self, path: &str) -> Result<harness::HttpResponse> {
+        self.node(&READ_TIMEOUTS)?.get(path).await
     }
 
     /// Picks a random node and, in a cluster, one of the timeouts at random.
-    fn node(&mut self, patiences: &[Duration]) -> Result<Client> {
+    fn node(&mut self, timeouts: &[Duration]) -> Result<Client> {
         let nodes = self.shared.nodes.lock();
         let node = nodes.choose(&mut self.random).context("there is no node")?;
-        match patiences.choose(&mut self.random) {
-            Some(patience) if nodes.len() > 1 => Ok(node.patient(*patience)),
+        match timeouts.choose(&mut self.random) {
+            Some(timeout) if nodes.len() > 1 => Ok(node.with_timeout(*timeout)),
             _ => Ok(node.clone()),
         }
     }

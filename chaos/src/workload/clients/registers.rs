@@ -14,18 +14,18 @@ use super::{
     caller::{Caller, Outcome, Write},
     declaration, version,
 };
-use crate::history::{Did, Operation};
+use crate::history::{Operation, RegisterOp};
 
 /// Number of clients per kind of register.
 pub(super) const CLIENTS: u64 = 4;
 /// Tick in ms on which all clients of a kind start, so that their operations are concurrent.
-const BEAT: u64 = 120;
+const TICK_MS: u64 = 120;
 /// A longer tick for windows, which are written to every shard.
-const WINDOW_BEAT: u64 = 600;
+const WINDOW_TICK_MS: u64 = 600;
 const RESOURCES: u64 = 2;
 /// Timeout after which a write's outcome is recorded as unknown.
-const GIVES_UP: Duration = Duration::from_secs(5);
-const FAR: &str = "2099-01-01T00:00:00Z";
+const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
+const FAR_FUTURE: &str = "2099-01-01T00:00:00Z";
 const WINDOWS: &str = "/api/v1/infrastructure/maintenance";
 const ROWS: &str = "/api/v1/infrastructure/resources";
 
@@ -39,19 +39,19 @@ pub(super) enum Kind {
 }
 
 impl Kind {
-    fn beat(self) -> u64 {
+    fn tick_ms(self) -> u64 {
         match self {
-            Self::Resource => BEAT,
-            Self::Window => WINDOW_BEAT,
+            Self::Resource => TICK_MS,
+            Self::Window => WINDOW_TICK_MS,
         }
     }
 
     /// Returns the register for a tick, the same for all clients. Each round has its own registers, so that a long
     /// history splits into short ones.
-    fn register(self, era: u64, beat: u64) -> String {
+    fn register(self, epoch: u64, tick: u64) -> String {
         match self {
-            Self::Resource => format!("push:shared-{era}-{}", beat % RESOURCES),
-            Self::Window => format!("shared-{era}"),
+            Self::Resource => format!("push:shared-{epoch}-{}", tick % RESOURCES),
+            Self::Window => format!("shared-{epoch}"),
         }
     }
 
@@ -66,25 +66,25 @@ impl Kind {
         match self {
             Self::Resource => declaration(key, value),
             Self::Window => json!({
-                "resource_ids": ["push:nobody"], "ends_at": FAR, "reason": value.to_string(),
+                "resource_ids": ["push:nobody"], "ends_at": FAR_FUTURE, "reason": value.to_string(),
             }),
         }
     }
 
     /// Extracts the register's value from a response.
-    fn value(self, answer: &Value) -> Option<u64> {
+    fn value(self, response: &Value) -> Option<u64> {
         match self {
-            Self::Resource => version(answer),
-            Self::Window => answer["reason"].as_str()?.parse().ok(),
+            Self::Resource => version(response),
+            Self::Window => response["reason"].as_str()?.parse().ok(),
         }
     }
 }
 
-fn choose(random: &mut impl rand::Rng, value: u64) -> Did {
+fn choose(random: &mut impl rand::Rng, value: u64) -> RegisterOp {
     match random.random_range(0..4) {
-        0 | 1 => Did::Get(None),
-        2 => Did::Clear,
-        _ => Did::Put(value),
+        0 | 1 => RegisterOp::Get(None),
+        2 => RegisterOp::Clear,
+        _ => RegisterOp::Put(value),
     }
 }
 
@@ -92,54 +92,59 @@ impl Caller {
     /// Runs operations on the shared registers forever.
     pub(super) async fn share(mut self, kind: Kind, seed: u64) {
         for count in 1.. {
-            let beat = self.until_next(kind.beat()).await;
-            let register = kind.register(self.shared.era.load(Ordering::SeqCst), beat);
+            let tick = self.until_next(kind.tick_ms()).await;
+            let register = kind.register(self.shared.epoch.load(Ordering::SeqCst), tick);
             let value = count * CLIENTS + self.number;
             match choose(&mut self.random, value) {
-                Did::Get(_) => self.get(kind, register).await,
-                did => {
+                RegisterOp::Get(_) => self.get(kind, register).await,
+                register_op => {
                     let key = format!("{seed}-{kind:?}-{value}");
-                    self.in_turn(async |me| me.change(kind, register, did, key).await).await;
+                    self.unless_paused(async |me| {
+                        me.change(kind, register, register_op, key).await;
+                    })
+                    .await;
                 }
             }
         }
     }
 
     /// Waits for the next tick and returns its number.
-    async fn until_next(&self, beat: u64) -> u64 {
-        let next = self.now() / beat + 1;
-        tokio::time::sleep(Duration::from_millis((next * beat).saturating_sub(self.now()))).await;
+    async fn until_next(&self, tick: u64) -> u64 {
+        let next = self.now() / tick + 1;
+        tokio::time::sleep(Duration::from_millis((next * tick).saturating_sub(self.now()))).await;
         next
     }
 
-    async fn change(&mut self, kind: Kind, register: String, did: Did, key: String) {
+    async fn change(&mut self, kind: Kind, register: String, register_op: RegisterOp, key: String) {
         let path = kind.path(&register);
-        let write = match did {
-            Did::Put(value) => {
+        let write = match register_op {
+            RegisterOp::Put(value) => {
                 let body = Some(kind.body(&register, value));
                 Write { method: Method::PUT, path, key, body }
             }
-            Did::Clear | Did::Get(_) => Write { method: Method::DELETE, path, key, body: None },
+            RegisterOp::Clear | RegisterOp::Get(_) => {
+                Write { method: Method::DELETE, path, key, body: None }
+            }
         };
         let operation = Operation {
             client: self.number,
             key: register,
-            did,
+            did: register_op,
             called: self.micros(),
             returned: None,
         };
         // Record the call first, because it may take effect even if the run ends before it returns.
-        let place = {
-            let mut notes = self.shared.notes.lock();
-            notes.operations.push(operation);
-            notes.operations.len() - 1
+        let index = {
+            let mut log = self.shared.log.lock();
+            log.operations.push(operation);
+            log.operations.len() - 1
         };
-        let outcome = self.until_done(&write, GIVES_UP).await;
+        let outcome = self.send_with_retries(&write, WRITE_TIMEOUT).await;
         let returned = self.micros();
-        let mut notes = self.shared.notes.lock();
+        let mut log = self.shared.log.lock();
         match outcome {
-            Outcome::Done => notes.operations[place].returned = Some(returned),
-            Outcome::Refused(why) => notes.refused.push(why),
+            Outcome::Done => log.operations[index].returned = Some(returned),
+            Outcome::Rejected(reason) => log.rejected.push(reason),
             Outcome::Unknown(_) => {}
         }
     }
@@ -148,17 +153,17 @@ impl Caller {
         let called = self.micros();
         let path = kind.path(&register);
         let query = if kind == Kind::Resource { "?consistency=linearizable" } else { "" };
-        let Ok(answer) = self.look(&format!("{path}{query}")).await else { return };
+        let Ok(response) = self.get_from_any_node(&format!("{path}{query}")).await else { return };
         let returned = Some(self.micros());
-        let value = match answer.status.as_u16() {
-            200 => kind.value(&answer.json()),
+        let value = match response.status.as_u16() {
+            200 => kind.value(&response.json()),
             404 => None,
             // An error gives no information about the stored value.
             _ => return,
         };
-        let (client, did) = (self.number, Did::Get(value));
-        let operation = Operation { client, key: register, did, called, returned };
-        self.shared.notes.lock().operations.push(operation);
+        let (client, register_op) = (self.number, RegisterOp::Get(value));
+        let operation = Operation { client, key: register, did: register_op, called, returned };
+        self.shared.log.lock().operations.push(operation);
     }
 }
 
@@ -167,7 +172,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_is_what_a_read_shows() {
+    fn written_value_is_read_back() {
         for kind in [Kind::Resource, Kind::Window] {
             let body = kind.body("push:shared-1-0", 42);
             assert_eq!(kind.value(&body), Some(42));
@@ -175,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn all_clients_of_a_beat_work_on_one_register_and_each_round_has_its_own() {
+    fn clients_share_one_register_per_tick_and_each_round_has_its_own() {
         assert_eq!(Kind::Resource.register(3, 7), "push:shared-3-1");
         assert_eq!(Kind::Resource.register(3, 8), "push:shared-3-0");
         assert_eq!(Kind::Window.register(3, 8), "shared-3");

@@ -23,14 +23,14 @@ pub(super) struct Consumer {
 
 impl Consumer {
     /// Consumes the next message, if there is one.
-    pub(super) fn step(&mut self, sink: &Sink, taken: Offset) -> bool {
+    pub(super) fn step(&mut self, sink: &Sink, purged: Offset) -> bool {
         let Some(Record { position, message }) = sink.after(self.position) else { return false };
         self.position = Some(position);
-        let Some(says) = message.says else {
+        let Some(payload) = message.says else {
             let (first, last) = (message.span.first, message.span.last);
             self.gaps.push((first, last));
             self.latest = self.latest.max(last);
-            if last > taken {
+            if last > purged {
                 self.false_gap = Some(last);
             }
             return true;
@@ -39,7 +39,7 @@ impl Consumer {
         if self.seen.contains_key(&offset) {
             return true;
         }
-        self.seen.insert(offset, says);
+        self.seen.insert(offset, payload);
         if offset < self.latest {
             self.late.push(offset);
         }

@@ -1,7 +1,7 @@
 //! A simulated publisher built on the publishing logic, with optional seeded bugs.
 
 use super::{
-    Bug, Change, Flight, Offset, Place, ReadFrom, Reading, Span,
+    Bug, Change, InFlightMessages, Offset, ReadFrom, SinkBounds, SinkScan, Span,
     sink::{Message, Position, Receipt, Sink},
     world::{Cursor, Proposals, Shard},
 };
@@ -20,9 +20,9 @@ pub(super) enum Stage {
         connection: Option<u64>,
         proposal: u64,
     },
-    Looking(Looking),
+    Scanning(Scanning),
     /// The cursor is being corrected to what the sink holds.
-    Telling {
+    Correcting {
         sending: Sending,
         proposal: u64,
     },
@@ -30,10 +30,10 @@ pub(super) enum Stage {
 }
 
 #[derive(Debug)]
-pub(super) struct Looking {
+pub(super) struct Scanning {
     connection: Option<u64>,
     cursor: Cursor,
-    reading: Reading<Position>,
+    reading: SinkScan<Position>,
     /// The message that was read last.
     at: Option<Position>,
     /// The highest offset of this epoch read so far.
@@ -44,21 +44,21 @@ pub(super) struct Looking {
 pub(super) struct Sending {
     pub(super) connection: u64,
     pub(super) cursor: Cursor,
-    pub(super) flight: Flight<Position>,
+    pub(super) flight: InFlightMessages<Position>,
     /// The id of the last cursor proposal.
-    told: Option<u64>,
+    last_proposal: Option<u64>,
     /// The sent messages, for the bug that resends them on another connection.
     sent: Vec<Message>,
 }
 
 /// Counts of rare situations, to verify that the schedules exercise them.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Met {
+pub(super) struct RareCases {
     pub(super) lost: u64,
     pub(super) outdated: u64,
 }
 
-impl Met {
+impl RareCases {
     pub(super) fn and(self, other: Self) -> Self {
         Self { lost: self.lost + other.lost, outdated: self.outdated + other.outdated }
     }
@@ -71,12 +71,12 @@ pub(super) struct Publisher {
     pub(super) deposed: Option<Shard>,
     /// Proposed, and not committed yet.
     pub(super) proposed: Option<u64>,
-    pub(super) met: Met,
+    pub(super) rare_cases: RareCases,
     bug: Option<Bug>,
 }
 
 /// The environment of one step.
-pub(super) struct Around<'a> {
+pub(super) struct Environment<'a> {
     pub(super) shard: &'a Shard,
     pub(super) sink: &'a mut Sink,
     pub(super) proposals: &'a mut Proposals,
@@ -87,8 +87,8 @@ pub(super) struct Around<'a> {
 }
 
 impl Sending {
-    fn new(connection: u64, cursor: Cursor, flight: Flight<Position>) -> Self {
-        Self { connection, cursor, flight, told: None, sent: Vec::new() }
+    fn new(connection: u64, cursor: Cursor, flight: InFlightMessages<Position>) -> Self {
+        Self { connection, cursor, flight, last_proposal: None, sent: Vec::new() }
     }
 
     /// Reconnects and resends, like a client library that hides a lost connection.
@@ -104,7 +104,13 @@ impl Sending {
 
 impl Publisher {
     pub(super) fn new(bug: Option<Bug>) -> Self {
-        Self { stage: Stage::Idle, deposed: None, proposed: None, met: Met::default(), bug }
+        Self {
+            stage: Stage::Idle,
+            deposed: None,
+            proposed: None,
+            rare_cases: RareCases::default(),
+            bug,
+        }
     }
 
     fn has(&self, bug: Bug) -> bool {
@@ -112,100 +118,112 @@ impl Publisher {
     }
 
     /// Runs one step of the session.
-    pub(super) fn step(&mut self, around: &mut Around<'_>) {
+    pub(super) fn step(&mut self, env: &mut Environment<'_>) {
         let known = self.deposed.clone();
-        let shard = known.as_ref().unwrap_or(around.shard);
+        let shard = known.as_ref().unwrap_or(env.shard);
         self.stage = match std::mem::replace(&mut self.stage, Stage::Idle) {
             Stage::Idle if self.has(Bug::ReadBeforeOpen) => Stage::Opened { connection: None },
-            Stage::Idle => Stage::Opened { connection: Some(around.sink.open()) },
-            Stage::Opened { connection } => self.take(connection, shard, around),
-            Stage::Taking { connection, proposal } => self.taken(connection, proposal, around),
-            Stage::Looking(looking) => self.look(looking, around),
-            Stage::Telling { sending, proposal } => self.told(sending, proposal, around),
-            Stage::Sending(sending) => self.send_or_receive(sending, shard, around),
+            Stage::Idle => Stage::Opened { connection: Some(env.sink.open()) },
+            Stage::Opened { connection } => self.take(connection, shard, env),
+            Stage::Taking { connection, proposal } => self.taken(connection, proposal, env),
+            Stage::Scanning(scanning) => self.scan(scanning, env),
+            Stage::Correcting { sending, proposal } => {
+                self.await_correction(sending, proposal, env)
+            }
+            Stage::Sending(sending) => self.send_or_receive(sending, shard, env),
         };
     }
 
-    fn take(&mut self, connection: Option<u64>, shard: &Shard, around: &mut Around<'_>) -> Stage {
+    fn take(&mut self, connection: Option<u64>, shard: &Shard, env: &mut Environment<'_>) -> Stage {
         if self.has(Bug::StaleCursor) {
-            return self.begin(connection, shard.cursor.clone(), around.sink);
+            return self.begin(connection, shard.cursor.clone(), env.sink);
         }
         let change = Change::Take { after: shard.cursor.session };
-        Stage::Taking { connection, proposal: around.proposals.propose(change) }
+        Stage::Taking { connection, proposal: env.proposals.propose(change) }
     }
 
-    fn taken(&mut self, connection: Option<u64>, proposal: u64, around: &mut Around<'_>) -> Stage {
-        match around.proposals.outcome(proposal) {
-            Some(Ok(cursor)) => self.begin(connection, cursor, around.sink),
+    fn taken(
+        &mut self,
+        connection: Option<u64>,
+        proposal: u64,
+        env: &mut Environment<'_>,
+    ) -> Stage {
+        match env.proposals.outcome(proposal) {
+            Some(Ok(cursor)) => self.begin(connection, cursor, env.sink),
             Some(Err(_)) => self.outdated(),
-            None if around.impatient => Stage::Idle,
+            None if env.impatient => Stage::Idle,
             None => Stage::Taking { connection, proposal },
         }
     }
 
     fn outdated(&mut self) -> Stage {
-        self.met.outdated += 1;
+        self.rare_cases.outdated += 1;
         Stage::Idle
     }
 
     fn begin(&mut self, connection: Option<u64>, cursor: Cursor, sink: &Sink) -> Stage {
         if let (true, Some(connection)) = (self.has(Bug::NoTailRead), connection) {
-            let flight = Flight::after(cursor.offset, cursor.position);
+            let flight = InFlightMessages::after(cursor.offset, cursor.position);
             return Stage::Sending(Sending::new(connection, cursor, flight));
         }
-        let place = Place {
-            same: cursor.position.is_none_or(|position| position.life == sink.life()),
+        let bounds = SinkBounds {
+            same: cursor.position.is_none_or(|position| position.incarnation == sink.incarnation()),
             found: sink.from(cursor.position).map(|record| record.position),
             oldest: sink.oldest(),
             end: sink.end(),
         };
         let last = cursor.offset;
-        let (reading, from) = Reading::begin(cursor.clone(), &place);
+        let (reading, from) = SinkScan::begin(cursor.clone(), &bounds);
         let at = match from {
             ReadFrom::After(position) => Some(position),
             ReadFrom::Oldest => None,
         };
-        Stage::Looking(Looking { connection, cursor, reading, at, last })
+        Stage::Scanning(Scanning { connection, cursor, reading, at, last })
     }
 
-    fn look(&mut self, mut looking: Looking, around: &mut Around<'_>) -> Stage {
+    fn scan(&mut self, mut scanning: Scanning, env: &mut Environment<'_>) -> Stage {
         for _ in 0..3 {
-            let Some(record) = around.sink.after(looking.at) else {
-                return self.decide(looking, around);
+            let Some(record) = env.sink.after(scanning.at) else {
+                return self.decide(scanning, env);
             };
             let Message { epoch, span, .. } = record.message;
-            let own = looking.cursor.epoch;
+            let own = scanning.cursor.epoch;
             let counted = if self.has(Bug::CountEveryEpoch) { own } else { epoch };
-            looking.reading.take(counted, span, record.position);
-            looking.at = Some(record.position);
+            scanning.reading.record(counted, span, record.position);
+            scanning.at = Some(record.position);
             if epoch == own {
-                looking.last = looking.last.max(span.last);
+                scanning.last = scanning.last.max(span.last);
             }
         }
-        Stage::Looking(looking)
+        Stage::Scanning(scanning)
     }
 
-    fn decide(&mut self, looking: Looking, around: &mut Around<'_>) -> Stage {
-        let Looking { connection, cursor, reading, last, .. } = looking;
-        let (mut flight, tell) = reading.end();
+    fn decide(&mut self, scanning: Scanning, env: &mut Environment<'_>) -> Stage {
+        let Scanning { connection, cursor, reading, last, .. } = scanning;
+        let (mut flight, correction) = reading.finish();
         if self.has(Bug::ResumeAfterTheLast) {
-            flight = Flight::after(last, flight.position().copied());
+            flight = InFlightMessages::after(last, flight.position().copied());
         }
-        self.met.lost += u64::from(tell.is_some());
-        let connection = connection.unwrap_or_else(|| around.sink.open());
+        self.rare_cases.lost += u64::from(correction.is_some());
+        let connection = connection.unwrap_or_else(|| env.sink.open());
         let sending = Sending::new(connection, cursor, flight);
-        match tell.filter(|_| !self.has(Bug::KeepTheCursor)) {
-            Some(change) => Stage::Telling { sending, proposal: around.proposals.propose(change) },
+        match correction.filter(|_| !self.has(Bug::KeepTheCursor)) {
+            Some(change) => Stage::Correcting { sending, proposal: env.proposals.propose(change) },
             None => Stage::Sending(sending),
         }
     }
 
-    fn told(&mut self, sending: Sending, proposal: u64, around: &mut Around<'_>) -> Stage {
-        match around.proposals.outcome(proposal) {
+    fn await_correction(
+        &mut self,
+        sending: Sending,
+        proposal: u64,
+        env: &mut Environment<'_>,
+    ) -> Stage {
+        match env.proposals.outcome(proposal) {
             Some(Ok(_)) => Stage::Sending(sending),
             Some(Err(_)) => self.outdated(),
-            None if around.impatient => Stage::Idle,
-            None => Stage::Telling { sending, proposal },
+            None if env.impatient => Stage::Idle,
+            None => Stage::Correcting { sending, proposal },
         }
     }
 
@@ -213,15 +231,15 @@ impl Publisher {
         &mut self,
         mut sending: Sending,
         shard: &Shard,
-        around: &mut Around<'_>,
+        env: &mut Environment<'_>,
     ) -> Stage {
-        if around.sink.is_broken(sending.connection) {
+        if env.sink.is_broken(sending.connection) {
             if !self.has(Bug::Reconnect) {
                 return Stage::Idle;
             }
-            sending.replace(around.sink);
+            sending.replace(env.sink);
         }
-        let told = sending.told.and_then(|told| around.proposals.outcome(told));
+        let told = sending.last_proposal.and_then(|told| env.proposals.outcome(told));
         if matches!(told, Some(Err(_))) {
             return self.outdated();
         }
@@ -229,13 +247,13 @@ impl Publisher {
         if shard.cursor.session > sending.cursor.session {
             return self.outdated();
         }
-        if around.receive {
-            return receive_one(sending, around.sink);
+        if env.receive {
+            return receive_one(sending, env.sink);
         }
         if sending.flight.waiting() < WINDOW
             && let Some(message) = self.next(sending.flight.sent(), sending.cursor.epoch, shard)
         {
-            if !around.sink.send(sending.connection, message) {
+            if !env.sink.send(sending.connection, message) {
                 return Stage::Idle;
             }
             sending.flight.send(message.span.last);
@@ -247,23 +265,23 @@ impl Publisher {
     /// Returns the message after an offset: an event, or a gap if retention has deleted events.
     fn next(&self, after: Offset, epoch: u64, shard: &Shard) -> Option<Message> {
         let first = after.next();
-        if first <= shard.taken {
-            let span = Span { first, last: shard.taken };
+        if first <= shard.purged {
+            let span = Span { first, last: shard.purged };
             return Some(Message { epoch, span, says: None });
         }
         let early = self.proposed.filter(|_| self.has(Bug::PublishBeforeCommit));
         let early = early.filter(|_| first == shard.head().next());
-        let says = shard.said(first).or(early)?;
-        Some(Message { epoch, span: Span::of(first), says: Some(says) })
+        let payload = shard.payload(first).or(early)?;
+        Some(Message { epoch, span: Span::of(first), says: Some(payload) })
     }
 
     /// Proposes the acknowledged offset if it has advanced.
-    pub(super) fn tell(&mut self, proposals: &mut Proposals) {
+    pub(super) fn propose_cursor(&mut self, proposals: &mut Proposals) {
         let early = self.has(Bug::CursorBeforeReceipt);
         let Stage::Sending(sending) = &mut self.stage else { return };
-        let Sending { cursor, flight, told, .. } = sending;
+        let Sending { cursor, flight, last_proposal, .. } = sending;
         // Only one proposal at a time, because they may commit in any order.
-        if told.is_some_and(|told| proposals.is_pending(told)) {
+        if last_proposal.is_some_and(|last_proposal| proposals.is_pending(last_proposal)) {
             return;
         }
         let offset = if early { flight.sent() } else { flight.acknowledged() };
@@ -271,7 +289,7 @@ impl Publisher {
             let (session, position) = (cursor.session, flight.position().copied());
             (cursor.offset, cursor.position) = (offset, position);
             let change = Change::Tell { session, offset, position };
-            *told = Some(proposals.propose(change));
+            *last_proposal = Some(proposals.propose(change));
         }
     }
 }
@@ -279,8 +297,8 @@ impl Publisher {
 fn receive_one(mut sending: Sending, sink: &mut Sink) -> Stage {
     let connection = sink.connections.get_mut(&sending.connection).expect("it was opened");
     match connection.receipts.pop_front() {
-        Some(Receipt::Refused) => return Stage::Idle,
-        Some(Receipt::Taken(message, position)) => {
+        Some(Receipt::Rejected) => return Stage::Idle,
+        Some(Receipt::Stored(message, position)) => {
             sending.flight.receive(message.span.last, position);
         }
         None => {}

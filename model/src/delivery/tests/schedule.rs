@@ -7,36 +7,36 @@ use rand::{RngExt, SeedableRng, rngs::StdRng};
 use super::{
     Bug, Change, Offset,
     consumer::Consumer,
-    judge,
-    publisher::{Around, Met, Publisher, Sending, Stage},
+    invariants,
+    publisher::{Environment, Publisher, RareCases, Sending, Stage},
     sink::Sink,
     world::{Proposals, Shard},
 };
 
 /// The faults that the sink exhibits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Trouble {
+pub(super) enum SinkFaults {
     /// Connections break, and the sink loses its end or everything.
     Usual,
     /// Connections break, and the sink rejects a message but accepts later ones.
-    RefusesOne,
+    RejectsOne,
 }
 
 /// The parameters of a schedule.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Course {
+pub(super) struct Scenario {
     pub(super) seed: u64,
-    pub(super) trouble: Trouble,
+    pub(super) faults: SinkFaults,
     pub(super) bug: Option<Bug>,
 }
 
 const STEPS: u32 = 150;
 /// More than enough steps to finish once the faults stop.
-const CALM: u32 = 10_000;
+const MAX_SETTLE_STEPS: u32 = 10_000;
 
 pub(super) struct Run {
     random: StdRng,
-    pub(super) course: Course,
+    pub(super) scenario: Scenario,
     pub(super) shard: Shard,
     proposals: Proposals,
     pub(super) sink: Sink,
@@ -44,39 +44,39 @@ pub(super) struct Run {
     publishers: Vec<Publisher>,
     pub(super) consumer: Consumer,
     /// Events that a reset skipped and the sink did not hold, which may be missing.
-    pub(super) passed_over: BTreeSet<Offset>,
+    pub(super) skipped: BTreeSet<Offset>,
     /// Events that any reset ever skipped. If delivered at all, they may be out of order.
     pub(super) may_be_late: BTreeSet<Offset>,
     /// The offset of the last reset.
     pub(super) reset_to: Offset,
-    pub(super) offence: Option<String>,
-    pub(super) met: Met,
+    pub(super) violation: Option<String>,
+    pub(super) rare_cases: RareCases,
 }
 
 /// Runs a schedule. Returns the violated invariant, or the counts of rare cases.
-pub(super) fn run(course: &Course) -> Result<Met, String> {
+pub(super) fn run(scenario: &Scenario) -> Result<RareCases, String> {
     let mut run = Run {
-        random: StdRng::seed_from_u64(course.seed),
-        course: *course,
+        random: StdRng::seed_from_u64(scenario.seed),
+        scenario: *scenario,
         shard: Shard::default(),
         proposals: Proposals::default(),
         sink: Sink::default(),
-        publishers: vec![Publisher::new(course.bug)],
+        publishers: vec![Publisher::new(scenario.bug)],
         consumer: Consumer::default(),
-        passed_over: BTreeSet::new(),
+        skipped: BTreeSet::new(),
         may_be_late: BTreeSet::new(),
         reset_to: Offset(0),
-        offence: None,
-        met: Met::default(),
+        violation: None,
+        rare_cases: RareCases::default(),
     };
     for _ in 0..STEPS {
         run.step();
     }
     run.finish()?;
-    judge::judge(&run)?;
-    let met = |n: usize| run.publishers[n].met;
-    let all = (0..run.publishers.len()).map(met).chain([run.met]);
-    Ok(all.fold(Met::default(), Met::and))
+    invariants::check(&run)?;
+    let rare_cases = |n: usize| run.publishers[n].rare_cases;
+    let all = (0..run.publishers.len()).map(rare_cases).chain([run.rare_cases]);
+    Ok(all.fold(RareCases::default(), RareCases::and))
 }
 
 impl Run {
@@ -85,23 +85,23 @@ impl Run {
     }
 
     fn one_of(&mut self, numbers: &[u64]) -> Option<u64> {
-        let place = self.chance(numbers.len().max(1) as u64);
-        numbers.get(usize::try_from(place).ok()?).copied()
+        let index = self.chance(numbers.len().max(1) as u64);
+        numbers.get(usize::try_from(index).ok()?).copied()
     }
 
     fn step(&mut self) {
-        let loses = self.course.trouble == Trouble::Usual;
+        let loses = self.scenario.faults == SinkFaults::Usual;
         match self.chance(1_000) {
             0..150 => self.decide(),
             150..450 => self.publish(),
             450..610 => self.deliver(),
-            610..700 => _ = self.consumer.step(&self.sink, self.shard.taken),
-            700..760 => self.tell(),
+            610..700 => _ = self.consumer.step(&self.sink, self.shard.purged),
+            700..760 => self.propose_cursor(),
             760..870 => self.land(),
             870..900 => self.break_one(),
             900..910 => self.give_up(),
             910..935 => self.take_over(),
-            935..945 => self.move_in_order(),
+            935..945 => self.transfer_gracefully(),
             945..970 if loses => {
                 let count = 1 + self.chance(4);
                 self.sink.lose(usize::try_from(count).unwrap_or(1));
@@ -119,18 +119,18 @@ impl Run {
     }
 
     /// Runs one step of a publisher, by default the leader.
-    fn work(&mut self, place: Option<usize>, receive: bool, impatient: bool) {
-        let place = place.unwrap_or(self.publishers.len() - 1);
+    fn work(&mut self, index: Option<usize>, receive: bool, impatient: bool) {
+        let index = index.unwrap_or(self.publishers.len() - 1);
         let (shard, sink, proposals) = (&self.shard, &mut self.sink, &mut self.proposals);
-        let mut around = Around { shard, sink, proposals, receive, impatient };
-        self.publishers[place].step(&mut around);
+        let mut env = Environment { shard, sink, proposals, receive, impatient };
+        self.publishers[index].step(&mut env);
     }
 
     fn decide(&mut self) {
-        let says = self.random.random();
+        let payload = self.random.random();
         match self.leader().proposed.take() {
             Some(proposed) => self.shard.commit(proposed),
-            None => self.leader().proposed = Some(says),
+            None => self.leader().proposed = Some(payload),
         }
     }
 
@@ -143,44 +143,44 @@ impl Run {
     }
 
     fn publish(&mut self) {
-        let place = self.any_publisher();
+        let index = self.any_publisher();
         let (receive, impatient) = (self.chance(2) == 0, self.chance(20) == 0);
-        self.work(Some(place), receive, impatient);
+        self.work(Some(index), receive, impatient);
     }
 
     /// Ends a session while its connection is alive and its messages are in flight.
     fn give_up(&mut self) {
-        let place = self.any_publisher();
-        self.publishers[place].stage = Stage::Idle;
+        let index = self.any_publisher();
+        self.publishers[index].stage = Stage::Idle;
     }
 
-    fn tell(&mut self) {
-        let place = self.any_publisher();
-        self.tell_of(place);
+    fn propose_cursor(&mut self) {
+        let index = self.any_publisher();
+        self.propose_cursor_of(index);
     }
 
-    fn tell_of(&mut self, place: usize) {
-        self.publishers[place].tell(&mut self.proposals);
+    fn propose_cursor_of(&mut self, index: usize) {
+        self.publishers[index].propose_cursor(&mut self.proposals);
     }
 
     fn land(&mut self) {
         let pending = self.proposals.pending();
         if let Some(number) = self.one_of(&pending) {
-            self.proposals.land(number, &mut self.shard, self.course.bug);
+            self.proposals.land(number, &mut self.shard, self.scenario.bug);
         }
     }
 
     fn land_all(&mut self) {
         for number in self.proposals.pending() {
-            self.proposals.land(number, &mut self.shard, self.course.bug);
+            self.proposals.land(number, &mut self.shard, self.scenario.bug);
         }
     }
 
     fn deliver(&mut self) {
-        let refused = self.course.trouble == Trouble::RefusesOne && self.chance(10) == 0;
+        let rejected = self.scenario.faults == SinkFaults::RejectsOne && self.chance(10) == 0;
         let busy = self.sink.busy();
         if let Some(connection) = self.one_of(&busy) {
-            self.sink.deliver(connection, refused);
+            self.sink.deliver(connection, rejected);
         }
     }
 
@@ -199,33 +199,34 @@ impl Run {
             self.shard.commit(proposed);
         }
         self.leader().deposed = Some(self.shard.clone());
-        self.publishers.push(Publisher::new(self.course.bug));
+        self.publishers.push(Publisher::new(self.scenario.bug));
     }
 
     /// Transfers leadership gracefully: waits for all receipts and updates the cursor, so that the new leader resends
     /// nothing.
-    fn move_in_order(&mut self) {
+    fn transfer_gracefully(&mut self) {
         let Some(acknowledged) = self.drain() else { return };
         self.land_all();
-        self.tell_of(self.publishers.len() - 1);
+        self.propose_cursor_of(self.publishers.len() - 1);
         self.land_all();
-        self.met = self.met.and(self.leader().met);
+        self.rare_cases = self.rare_cases.and(self.leader().rare_cases);
         self.publishers.pop();
-        self.publishers.push(Publisher::new(self.course.bug));
-        for _ in 0..CALM {
+        self.publishers.push(Publisher::new(self.scenario.bug));
+        for _ in 0..MAX_SETTLE_STEPS {
             if let Stage::Sending(Sending { flight, .. }) = &self.leader().stage {
                 let goes_on = flight.acknowledged();
-                if goes_on < acknowledged && self.course.trouble == Trouble::Usual {
-                    let text =
-                        format!("a graceful transfer resumed after {goes_on} instead of {acknowledged}");
-                    self.offence.get_or_insert(text);
+                if goes_on < acknowledged && self.scenario.faults == SinkFaults::Usual {
+                    let text = format!(
+                        "a graceful transfer resumed after {goes_on} instead of {acknowledged}"
+                    );
+                    self.violation.get_or_insert(text);
                 }
                 return;
             }
             self.work(None, false, false);
             self.land_all();
         }
-        self.offence.get_or_insert_with(|| "a graceful transfer does not finish".to_owned());
+        self.violation.get_or_insert_with(|| "a graceful transfer does not finish".to_owned());
     }
 
     /// Waits for the leader's receipts. Returns `None` if its connection is broken or its session is fenced.
@@ -260,40 +261,40 @@ impl Run {
     fn retain(&mut self) {
         self.publishers.drain(..self.publishers.len() - 1);
         self.sink.break_all();
-        let left = self.shard.head().0 - self.shard.taken.0;
+        let left = self.shard.head().0 - self.shard.purged.0;
         let more = self.chance(left + 1);
-        self.shard.taken = Offset(self.shard.taken.0 + more);
+        self.shard.purged = Offset(self.shard.purged.0 + more);
     }
 
     /// Resets the cursor. Events up to there that the sink had not acknowledged, or had no position for, are skipped.
     fn reset(&mut self) {
-        let (taken, head) = (self.shard.taken.0, self.shard.head().0);
+        let (taken, head) = (self.shard.purged.0, self.shard.head().0);
         let offset = Offset(taken + self.chance(head - taken + 1));
-        let former = self.shard.cursor.clone();
+        let previous = self.shard.cursor.clone();
         if self.shard.cursor.change(Change::Reset { offset }).is_err() {
             return;
         }
         self.reset_to = offset;
-        let vouched = former.position.map_or(Offset(0), |_| former.offset);
+        let vouched = previous.position.map_or(Offset(0), |_| previous.offset);
         let left_out = |offset: &Offset| {
-            let vouched = *offset <= vouched && !self.passed_over.contains(offset);
+            let vouched = *offset <= vouched && !self.skipped.contains(offset);
             !vouched && !self.consumer.has(*offset)
         };
-        self.passed_over = (1..=offset.0).map(Offset).filter(left_out).collect();
-        self.may_be_late.extend(&self.passed_over);
+        self.skipped = (1..=offset.0).map(Offset).filter(left_out).collect();
+        self.may_be_late.extend(&self.skipped);
     }
 
     /// Runs without faults until everything is delivered.
     fn finish(&mut self) -> Result<(), String> {
-        for n in 0..CALM {
-            for place in 0..self.publishers.len() {
-                self.work(Some(place), n % 2 == 0, false);
+        for n in 0..MAX_SETTLE_STEPS {
+            for index in 0..self.publishers.len() {
+                self.work(Some(index), n % 2 == 0, false);
             }
-            self.tell_of(self.publishers.len() - 1);
+            self.propose_cursor_of(self.publishers.len() - 1);
             self.land_all();
             let busy = self.sink.busy();
             busy.iter().for_each(|connection| self.sink.deliver(*connection, false));
-            while self.consumer.step(&self.sink, self.shard.taken) {}
+            while self.consumer.step(&self.sink, self.shard.purged) {}
             if busy.is_empty() && self.is_done() {
                 return Ok(());
             }

@@ -7,7 +7,7 @@ use super::{Offset, Span};
 /// A message's position: the sink's incarnation, the segment between two losses, and the index in it. Never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Position {
-    pub(super) life: u64,
+    pub(super) incarnation: u64,
     ledger: u64,
     entry: u64,
 }
@@ -30,8 +30,8 @@ pub(super) struct Record {
 /// The sink's response to the first message on a connection.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Receipt {
-    Taken(Message, Position),
-    Refused,
+    Stored(Message, Position),
+    Rejected,
 }
 
 #[derive(Debug, Default)]
@@ -43,7 +43,7 @@ pub(super) struct Connection {
 
 #[derive(Debug, Default)]
 pub(super) struct Sink {
-    life: u64,
+    incarnation: u64,
     ledger: u64,
     entry: u64,
     log: VecDeque<Record>,
@@ -52,7 +52,7 @@ pub(super) struct Sink {
     pub(super) connections: BTreeMap<u64, Connection>,
     opened: u64,
     /// Every offset that ever arrived, by the epoch in which it was sent.
-    told: BTreeMap<u64, BTreeSet<Offset>>,
+    received: BTreeMap<u64, BTreeSet<Offset>>,
 }
 
 impl Sink {
@@ -72,19 +72,20 @@ impl Sink {
     }
 
     /// Delivers the first message on a connection, if any; the sink rejects or stores it.
-    pub(super) fn deliver(&mut self, connection: u64, refused: bool) {
+    pub(super) fn deliver(&mut self, connection: u64, rejected: bool) {
         let Some(connection) = self.connections.get_mut(&connection) else { return };
         let Some(message) = connection.queue.pop_front() else { return };
-        if refused {
-            connection.receipts.push_back(Receipt::Refused);
+        if rejected {
+            connection.receipts.push_back(Receipt::Rejected);
             return;
         }
-        let position = Position { life: self.life, ledger: self.ledger, entry: self.entry };
+        let position =
+            Position { incarnation: self.incarnation, ledger: self.ledger, entry: self.entry };
         self.entry += 1;
         let span = message.span.first.0..=message.span.last.0;
-        self.told.entry(message.epoch).or_default().extend(span.map(Offset));
+        self.received.entry(message.epoch).or_default().extend(span.map(Offset));
         self.log.push_back(Record { position, message });
-        connection.receipts.push_back(Receipt::Taken(message, position));
+        connection.receipts.push_back(Receipt::Stored(message, position));
     }
 
     /// Breaks a connection, dropping its undelivered messages and pending receipts.
@@ -110,7 +111,7 @@ impl Sink {
     pub(super) fn empty(&mut self) {
         self.log.clear();
         self.trimmed = None;
-        (self.life, self.ledger, self.entry) = (self.life + 1, 0, 0);
+        (self.incarnation, self.ledger, self.entry) = (self.incarnation + 1, 0, 0);
         self.break_all();
     }
 
@@ -128,12 +129,12 @@ impl Sink {
     }
 
     /// Returns true if an event, or a gap that covers it, ever arrived in an epoch.
-    pub(super) fn was_told(&self, epoch: u64, offset: Offset) -> bool {
-        self.told.get(&epoch).is_some_and(|told| told.contains(&offset))
+    pub(super) fn was_received(&self, epoch: u64, offset: Offset) -> bool {
+        self.received.get(&epoch).is_some_and(|offsets| offsets.contains(&offset))
     }
 
-    pub(super) fn life(&self) -> u64 {
-        self.life
+    pub(super) fn incarnation(&self) -> u64 {
+        self.incarnation
     }
 
     pub(super) fn oldest(&self) -> Option<Position> {
@@ -159,13 +160,13 @@ impl Sink {
 
     /// Returns the first message at or after a position, or the oldest.
     pub(super) fn from(&self, position: Option<Position>) -> Option<Record> {
-        let place = self.log.partition_point(|record| Some(record.position) < position);
-        self.log.get(place).copied()
+        let index = self.log.partition_point(|record| Some(record.position) < position);
+        self.log.get(index).copied()
     }
 
     /// Returns the first message after a position, or the oldest.
     pub(super) fn after(&self, position: Option<Position>) -> Option<Record> {
-        let place = self.log.partition_point(|record| Some(record.position) <= position);
-        self.log.get(place).copied()
+        let index = self.log.partition_point(|record| Some(record.position) <= position);
+        self.log.get(index).copied()
     }
 }

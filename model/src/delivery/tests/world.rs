@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Bug, Change, Offset, Outdated, SinkCursor, sink::Position};
+use super::{Bug, Change, Offset, SinkCursor, StaleSession, sink::Position};
 
 pub(super) type Cursor = SinkCursor<Position>;
 
@@ -12,7 +12,7 @@ pub(super) struct Shard {
     /// The payload of each event, starting at offset 1.
     outbox: Vec<u64>,
     /// Retention has deleted the events up to this offset.
-    pub(super) taken: Offset,
+    pub(super) purged: Offset,
     pub(super) cursor: Cursor,
 }
 
@@ -21,26 +21,26 @@ impl Shard {
         Offset(self.outbox.len() as u64)
     }
 
-    pub(super) fn commit(&mut self, says: u64) {
-        self.outbox.push(says);
+    pub(super) fn commit(&mut self, payload: u64) {
+        self.outbox.push(payload);
     }
 
     /// Returns the payload of a committed event.
-    pub(super) fn said(&self, offset: Offset) -> Option<u64> {
-        let place = usize::try_from(offset.0.checked_sub(1)?).ok()?;
-        self.outbox.get(place).copied()
+    pub(super) fn payload(&self, offset: Offset) -> Option<u64> {
+        let index = usize::try_from(offset.0.checked_sub(1)?).ok()?;
+        self.outbox.get(index).copied()
     }
 }
 
 /// The outcome of a proposal: the cursor right after it was applied.
-pub(super) type Landing = Result<Cursor, Outdated>;
+pub(super) type ProposalResult = Result<Cursor, StaleSession>;
 
 /// Pending cursor changes. They commit late and in any order, possibly after the proposer has stopped waiting.
 #[derive(Debug, Default)]
 pub(super) struct Proposals {
     number: u64,
     pending: BTreeMap<u64, Change<Position>>,
-    landed: BTreeMap<u64, Landing>,
+    landed: BTreeMap<u64, ProposalResult>,
 }
 
 impl Proposals {
@@ -50,7 +50,7 @@ impl Proposals {
         self.number
     }
 
-    pub(super) fn outcome(&mut self, number: u64) -> Option<Landing> {
+    pub(super) fn outcome(&mut self, number: u64) -> Option<ProposalResult> {
         self.landed.remove(&number)
     }
 

@@ -1,7 +1,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::kind::{Check, Key, Kind, Metric, Takes, testing::KINDS};
+use crate::kind::{Check, Key, Kind, Metric, ValueType, testing::KINDS};
 
 fn decode(value: &Value, origin: Origin) -> Result<ResourceSpec, Vec<String>> {
     decode_by(KINDS, value, origin)
@@ -48,7 +48,7 @@ fn the_contracts_example_is_read() {
 }
 
 #[test]
-fn defaults_fill_labels_namespace_and_the_limits_that_a_check_can_meet() {
+fn defaults_fill_labels_namespace_and_matching_thresholds() {
     let problems = Problems::default();
     let written = json!({"labels": {"team": "ops", "site": "berlin"}, "namespace": "office",
         "thresholds": {"duration_ms": {"warning": 500}, "cpu_usage_percent": {"warning": 85}}});
@@ -77,7 +77,7 @@ fn defaults_fill_labels_namespace_and_the_limits_that_a_check_can_meet() {
 }
 
 #[test]
-fn a_result_may_come_as_late_as_its_time_out_allows() {
+fn stale_after_must_cover_interval_plus_timeout() {
     for (stale_after, fits) in [("5s", false), ("7999ms", false), ("8s", true)] {
         let declaration = json!({"type": "ENDPOINT", "name": "shop", "interval": "5s",
             "timeout": "3s", "stale_after": stale_after, "check": {"tcp": {"address": "h:1"}}});
@@ -157,7 +157,7 @@ fn semantics_28_the_api_can_point_at_no_file_of_the_node() {
 }
 
 #[test]
-fn a_report_is_a_verdict_unless_its_declaration_says_otherwise() {
+fn push_check_fails_on_one_report_by_default() {
     let push = |more: serde_json::Value| {
         let mut declaration =
             json!({"type": "SERVICE", "name": "backup", "check": {"push": {"ttl": "25h"}}});
@@ -177,13 +177,13 @@ struct Cloud {}
 impl Check for Cloud {
     const NAME: &'static str = "cloud";
     const ABOUT: &'static str = "A cloud.";
-    const KEYS: &'static [Key] = &[Key::new("account", Takes::Text(9), "Which.")];
+    const KEYS: &'static [Key] = &[Key::new("account", ValueType::Text(9), "Which.")];
     const METRICS: Option<&'static [Metric]> = None;
     const IS_SOURCE: bool = true;
 }
 
 #[test]
-fn a_source_is_known_by_its_name() {
+fn source_must_have_its_canonical_id() {
     const KINDS: Kinds = Kinds::new(&[Kind::of::<Cloud>()]);
     let read = |id: &str| {
         let declaration =
@@ -192,12 +192,12 @@ fn a_source_is_known_by_its_name() {
     };
     assert_eq!(read("source:prod").unwrap().id, ResourceId::of_source("prod"));
     let problems = read("service:prod").unwrap_err();
-    let told = "/check/cloud: is a source: declare it below `sources:`, or over the API as the resource `source:prod`";
-    assert_eq!(problems, [told]);
+    let expected = "/check/cloud: is a source: declare it below `sources:`, or over the API as the resource `source:prod`";
+    assert_eq!(problems, [expected]);
 }
 
 #[test]
-fn what_only_sources_find_is_declared_by_nobody_else() {
+fn source_only_types_and_checks_cannot_be_declared() {
     let declaration =
         json!({"type": "workload", "name": "shop", "check": {"source": {"feed": "deployments"}}});
     let problems = decode(&declaration, Origin::Api).unwrap_err();

@@ -5,7 +5,7 @@ use clap::Subcommand;
 use model::{Millis, WallTime};
 use serde_json::{Value, json};
 
-use super::{lines, listed};
+use super::{lines, print_list};
 use crate::cli::{
     client::Client,
     error::{CliError, Verdict},
@@ -58,7 +58,7 @@ pub(crate) enum IncidentsCommand {
     },
 }
 
-fn lasted(incident: &IncidentView) -> String {
+fn incident_duration(incident: &IncidentView) -> String {
     let ended = incident.ended_at.as_deref().and_then(WallTime::parse_rfc3339);
     age_of(&incident.started_at, ended.unwrap_or_else(now))
 }
@@ -82,12 +82,12 @@ pub(super) async fn list(
             &row.state,
             &row.severity,
             &age_of(&row.started_at, now()),
-            &lasted(row),
+            &incident_duration(row),
             row.acknowledged_by.as_deref().unwrap_or_default(),
             &row.title,
         ]);
     }
-    listed(
+    print_list(
         &all,
         incidents.iter().map(|incident| incident.id.to_string()).collect(),
         (&table, if open { "There are no open incidents." } else { "There are no incidents." }),
@@ -103,7 +103,7 @@ pub(super) async fn run(
     let change = async |id: &u64, body: Option<&Value>| {
         client.write(&[&PATH[..], &[&id.to_string()]].concat(), "acknowledgement", body).await
     };
-    let answer = match command {
+    let response = match command {
         IncidentsCommand::Show { id } => client.get(&PATH, &[&id.to_string()], &Vec::new()).await?,
         IncidentsCommand::Release { id } => change(id, None).await?,
         IncidentsCommand::Ack { id, comment, lasts, by } => {
@@ -118,12 +118,16 @@ pub(super) async fn run(
             return output.print(&printable_lines(&report)).map(|()| Verdict::Good);
         }
     };
-    let incident: IncidentView = decode(&answer.body)?;
-    output.show(&answer.body, |_| vec![incident.id.to_string()], |_| shown(&incident))?;
+    let incident: IncidentView = decode(&response.body)?;
+    output.show(
+        &response.body,
+        |_| vec![incident.id.to_string()],
+        |_| format_incident(&incident),
+    )?;
     Ok(Verdict::Good)
 }
 
-fn shown(incident: &IncidentView) -> String {
+fn format_incident(incident: &IncidentView) -> String {
     let more = match incident.impact.saturating_sub(incident.affected.len()) {
         0 => String::new(),
         more => format!(" and {more} more"),
@@ -131,7 +135,7 @@ fn shown(incident: &IncidentView) -> String {
     let notified = Some(incident.notified.join(", ")).filter(|all| !all.is_empty());
     let earlier: Vec<String> = incident.similar.iter().map(ToString::to_string).collect();
     let facts = [
-        ("State", format!("{}, for {}", incident.state, lasted(incident))),
+        ("State", format!("{}, for {}", incident.state, incident_duration(incident))),
         ("Taken by", incident.acknowledged_by.clone().unwrap_or_default()),
         ("Cause", incident.cause.clone()),
         ("Affected", incident.affected.join(", ") + &more),

@@ -8,7 +8,7 @@ use clap::Subcommand;
 use model::{Millis, WallTime};
 use serde_json::{Value, json};
 
-use super::{listed, rules::routes, texts};
+use super::{print_list, rules::routes, texts};
 use crate::cli::{
     client::Client,
     error::{CliError, Verdict},
@@ -22,7 +22,9 @@ use crate::cli::{
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum RouteCommand {
     /// Show the receivers that a routing file selects for an alert, or for past alerts
-    #[command(after_help = "Examples:\n  bellwether route test -f alertmanager.yml team=shop severity=critical\n  bellwether route test -f alertmanager.yml team=shop --at 2027-01-02T03:00:00Z\n  bellwether route test -f alertmanager.yml --past 7d    route last week's alerts, each at the time it fired")]
+    #[command(
+        after_help = "Examples:\n  bellwether route test -f alertmanager.yml team=shop severity=critical\n  bellwether route test -f alertmanager.yml team=shop --at 2027-01-02T03:00:00Z\n  bellwether route test -f alertmanager.yml --past 7d    route last week's alerts, each at the time it fired"
+    )]
     Test {
         /// Configuration file in Alertmanager's format
         #[arg(short, long, value_name = "FILE")]
@@ -51,8 +53,8 @@ fn label(text: &str) -> Result<(String, String), &'static str> {
     ))
 }
 
-fn routed(routing: &Routing, labels: &Labels, at: WallTime) -> Value {
-    let one = |route: &alerts::Route| json!({"receiver": route.receiver, "route": route.path, "group": route.group_of(labels), "muted_by": routing.muted_by(route, at)});
+fn matching_routes(routing: &Routing, labels: &Labels, at: WallTime) -> Value {
+    let one = |route: &alerts::Route| json!({"receiver": route.receiver, "route": route.path, "group": route.group_labels(labels), "muted_by": routing.muted_by(route, at)});
     routing.matching(labels).map(one).collect()
 }
 
@@ -64,12 +66,13 @@ pub(super) async fn run(
     let RouteCommand::Test { file, labels, at, past } = command;
     let routing = match routes(file) {
         Ok((read, _)) => read.routing,
-        Err(invalid) => return crate::cli::check::refuse(file, &invalid, output),
+        Err(invalid) => return crate::cli::check::report_invalid(file, &invalid, output),
     };
     if let Some(span) = past {
         return replay(&routing, now().minus(*span), client, output).await;
     }
-    let found = routed(&routing, &alerts::labels(labels.iter().cloned()), at.unwrap_or_else(now));
+    let found =
+        matching_routes(&routing, &alerts::labels(labels.iter().cloned()), at.unwrap_or_else(now));
     output.show(
         &found,
         |found| texts(found, "receiver"),
@@ -107,7 +110,7 @@ async fn replay(
             continue;
         };
         let labels = &alert.labels;
-        let routes = routed(routing, labels, at);
+        let routes = matching_routes(routing, labels, at);
         let shown = |route: &Value| {
             format!(
                 "{}{}",
@@ -121,7 +124,7 @@ async fn replay(
             &format!("{:.19}Z", at.to_string()),
             &incident.notified.join(","),
             &would,
-            &alerts::shown(labels),
+            &alerts::format_labels(labels),
         ]);
         ids.push(incident.id.to_string());
         all.push(json!({"incident": incident.id, "fired_at": at, "labels": labels, "notified": incident.notified, "routes": routes}));
@@ -129,5 +132,5 @@ async fn replay(
     if incidents.len() == 1_000 {
         note("note: only the last 1,000 incidents were evaluated");
     }
-    listed(&all.into(), ids, (&table, "No alert fired in that period."), output)
+    print_list(&all.into(), ids, (&table, "No alert fired in that period."), output)
 }

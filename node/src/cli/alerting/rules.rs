@@ -10,12 +10,12 @@ use serde_json::json;
 use super::lines;
 use crate::{
     cli::{
-        check::{refuse, warn},
+        check::{report_invalid, warn},
         error::{CliError, Verdict},
         output::Output,
         text::counted,
     },
-    config::{ConfigProblem, Invalid, document, document_with_warnings},
+    config::{ConfigProblem, InvalidConfig, document, document_with_warnings},
 };
 
 /// The subcommands of `bellwether check` other than `config`.
@@ -49,26 +49,26 @@ pub(crate) enum TestCommand {
     },
 }
 
-fn sound<T>(read: T, problems: Vec<ConfigProblem>) -> Result<T, Invalid> {
-    if problems.is_empty() { Ok(read) } else { Err(Invalid { problems }) }
+fn ok_if_valid<T>(read: T, problems: Vec<ConfigProblem>) -> Result<T, InvalidConfig> {
+    if problems.is_empty() { Ok(read) } else { Err(InvalidConfig { problems }) }
 }
 
 /// Loads an Alertmanager configuration and returns it with its warnings.
-pub(super) fn routes(file: &Path) -> Result<(Alertmanager, Vec<ConfigProblem>), Invalid> {
+pub(super) fn routes(file: &Path) -> Result<(Alertmanager, Vec<ConfigProblem>), InvalidConfig> {
     let mut read = Alertmanager::default();
     let (problems, warnings) =
         document_with_warnings(file, &mut |root| read = Alertmanager::decode(root, file));
-    sound((read, warnings), problems)
+    ok_if_valid((read, warnings), problems)
 }
 
-fn groups(files: &[PathBuf]) -> Result<Vec<Group>, Invalid> {
+fn groups(files: &[PathBuf]) -> Result<Vec<Group>, InvalidConfig> {
     let mut all = Vec::new();
     let problems = files
         .iter()
         .flat_map(|file| document(file, &mut |root| all.extend(rules::decode(root, ""))))
         .collect();
-    rules::tell_apart(&mut all);
-    sound(all, problems)
+    rules::deduplicate_origins(&mut all);
+    ok_if_valid(all, problems)
 }
 
 impl CheckFiles {
@@ -99,17 +99,18 @@ impl CheckFiles {
                     )
                     .map(|()| Verdict::Good)
             }
-            Err(invalid) => refuse(&name, &invalid, output),
+            Err(invalid_config) => report_invalid(&name, &invalid_config, output),
         }
     }
 }
 
-fn suite(file: &Path) -> Result<(Suite, Vec<Group>), Invalid> {
+fn suite(file: &Path) -> Result<(Suite, Vec<Group>), InvalidConfig> {
     let mut read = None;
     let problems = document(file, &mut |root| read = Some(Suite::decode(root)));
-    let wrong =
-        |why: String| Invalid::new(vec![ConfigProblem::of_file(file.display().to_string(), why)]);
-    let suite = sound(read, problems)?.filter(|suite| !suite.cases.is_empty());
+    let wrong = |why: String| {
+        InvalidConfig::new(vec![ConfigProblem::of_file(file.display().to_string(), why)])
+    };
+    let suite = ok_if_valid(read, problems)?.filter(|suite| !suite.cases.is_empty());
     let suite = suite.ok_or_else(|| wrong("has no `tests`".to_owned()))?;
     let found = suite
         .rule_files
@@ -123,13 +124,13 @@ pub(super) fn test(
     TestCommand::Rules { files }: &TestCommand,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    let (mut results, mut told, mut failed) = (Vec::new(), Vec::new(), 0);
+    let (mut results, mut report, mut failed) = (Vec::new(), Vec::new(), 0);
     for file in files {
         let (suite, groups) = match suite(file) {
             Ok(read) => read,
-            Err(invalid) => return refuse(file, &invalid, output),
+            Err(invalid_config) => return report_invalid(file, &invalid_config, output),
         };
-        for (place, case) in suite.cases.iter().enumerate() {
+        for (index, case) in suite.cases.iter().enumerate() {
             let store = tempfile::tempdir()
                 .and_then(|directory| Ok((series::Store::open(directory.path())?, directory)));
             let (store, _directory) = store.map_err(|why| {
@@ -137,18 +138,18 @@ pub(super) fn test(
             })?;
             let failures = rules::with_stack(|| suite.run(case, &groups, &store));
             let name =
-                if case.name.is_empty() { format!("tests[{place}]") } else { case.name.clone() };
-            told.push(format!(
+                if case.name.is_empty() { format!("tests[{index}]") } else { case.name.clone() };
+            report.push(format!(
                 "{} {}: {name}",
                 if failures.is_empty() { "ok    " } else { "FAILED" },
                 file.display()
             ));
-            told.extend(failures.iter().map(|failure| format!("  {failure}")));
+            report.extend(failures.iter().map(|failure| format!("  {failure}")));
             failed += usize::from(!failures.is_empty());
             results.push(json!({"file": file, "name": name, "failures": failures}));
         }
     }
-    told.push(format!("{} passed, {failed} failed", results.len() - failed));
-    output.show(&results.into(), |all| super::texts(all, "name"), |_| lines(&told))?;
+    report.push(format!("{} passed, {failed} failed", results.len() - failed));
+    output.show(&results.into(), |all| super::texts(all, "name"), |_| lines(&report))?;
     Ok(if failed == 0 { Verdict::Good } else { Verdict::Bad })
 }

@@ -15,7 +15,9 @@ use crate::cli::{
 
 /// `bellwether uptime`.
 #[derive(Debug, Clone, Args)]
-#[command(after_help = "Examples:\n  bellwether uptime                              30 days by resource type, with error budgets\n  bellwether uptime database:orders --since 7d   the health timeline of one resource\n  bellwether uptime --month 2027-01 --time-zone Europe/Berlin --report html > january.html")]
+#[command(
+    after_help = "Examples:\n  bellwether uptime                              30 days by resource type, with error budgets\n  bellwether uptime database:orders --since 7d   the health timeline of one resource\n  bellwether uptime --month 2027-01 --time-zone Europe/Berlin --report html > january.html"
+)]
 pub(crate) struct UptimeArgs {
     /// Show the timeline of this resource
     #[arg(value_name = "ID", conflicts_with_all = ["selector", "report"])]
@@ -59,18 +61,18 @@ pub(super) async fn run(
         return output.print(&printable_lines(&report.replace('\r', ""))).map(|()| Verdict::Good);
     }
     let rest = args.id.as_ref().map_or(vec!["summary"], |id| vec![id.as_str(), "timeline"]);
-    let answer = client.get(&["api", "v1", "uptime"], &rest, &query).await?.body;
+    let response = client.get(&["api", "v1", "uptime"], &rest, &query).await?.body;
     let (tables, incidents) = if args.id.is_some() {
-        let timeline: TimelineView = decode(&answer)?;
-        (of_one(&timeline), timeline.incidents)
+        let timeline: TimelineView = decode(&response)?;
+        (timeline_tables(&timeline), timeline.incidents)
     } else {
-        let summary: SummaryView = decode(&answer)?;
-        (of_all(&summary), summary.incidents)
+        let summary: SummaryView = decode(&response)?;
+        (summary_tables(&summary), summary.incidents)
     };
     let shown = |output: &Output| {
         tables.iter().map(|table| output.table(table)).collect::<Vec<_>>().join("\n")
     };
-    output.show(&answer, |_| names(&incidents, |span| &span.resource_id), shown)?;
+    output.show(&response, |_| names(&incidents, |span| &span.resource_id), shown)?;
     Ok(Verdict::Good)
 }
 
@@ -90,7 +92,7 @@ fn percent(value: Option<f64>) -> String {
     )
 }
 
-fn sums<'a>(
+fn totals_table<'a>(
     first: &'static str,
     rows: impl Iterator<Item = (&'a str, &'a UptimeView)>,
 ) -> TableView {
@@ -120,9 +122,9 @@ fn sums<'a>(
     table
 }
 
-fn of_one(answer: &TimelineView) -> Vec<TableView> {
+fn timeline_tables(response: &TimelineView) -> Vec<TableView> {
     let mut table = TableView::new(&["FROM", "LASTED", "STATUS", "REASON"]);
-    for row in &answer.timeline {
+    for row in &response.timeline {
         table.row([
             &format!("{:.19}Z", row.from),
             &span(row.duration_seconds),
@@ -130,15 +132,15 @@ fn of_one(answer: &TimelineView) -> Vec<TableView> {
             &row.reason,
         ]);
     }
-    let TimelineView { uptime_percent, coverage_percent, .. } = *answer;
-    let total = UptimeView { uptime_percent, coverage_percent, seconds: answer.seconds.clone() };
-    vec![table, sums("RESOURCE", [(&*answer.resource_id, &total)].into_iter())]
+    let TimelineView { uptime_percent, coverage_percent, .. } = *response;
+    let total = UptimeView { uptime_percent, coverage_percent, seconds: response.seconds.clone() };
+    vec![table, totals_table("RESOURCE", [(&*response.resource_id, &total)].into_iter())]
 }
 
-fn of_all(answer: &SummaryView) -> Vec<TableView> {
-    let types = answer.by_type.iter().map(|(name, row)| (&**name, row));
+fn summary_tables(response: &SummaryView) -> Vec<TableView> {
+    let types = response.by_type.iter().map(|(name, row)| (&**name, row));
     let mut objectives = TableView::new(&["OBJECTIVE", "TARGET", "UPTIME", "BUDGET", "LEFT"]);
-    for row in &answer.objectives {
+    for row in &response.objectives {
         let [target, uptime] = [Some(row.target_percent), row.uptime.uptime_percent].map(percent);
         objectives.row([
             &row.name,
@@ -148,6 +150,9 @@ fn of_all(answer: &SummaryView) -> Vec<TableView> {
             &span(row.budget_left_seconds),
         ]);
     }
-    let objectives = Some(objectives).filter(|_| !answer.objectives.is_empty());
-    [sums("TYPE", types.chain([("all", &answer.overall)]))].into_iter().chain(objectives).collect()
+    let objectives = Some(objectives).filter(|_| !response.objectives.is_empty());
+    [totals_table("TYPE", types.chain([("all", &response.overall)]))]
+        .into_iter()
+        .chain(objectives)
+        .collect()
 }

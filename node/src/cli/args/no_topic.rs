@@ -13,6 +13,6 @@ pub(crate) struct TopicArgs {
     pulsar: Option<Infallible>,
 }
 
-fn refuse(_: &str) -> Result<Infallible, String> {
+fn reject(_: &str) -> Result<Infallible, String> {
     Err(missing_feature("pulsar"))
 }

@@ -8,14 +8,14 @@ pub(super) fn parse(line: &str) -> Result<Cli, clap::Error> {
     Cli::try_parse_from(line.split_whitespace())
 }
 
-pub(super) fn refused(line: &str) -> String {
+pub(super) fn usage_error(line: &str) -> String {
     let error = parse(line).unwrap_err();
     assert_eq!(error.exit_code(), 2, "{line}: {error}");
     error.to_string()
 }
 
 #[test]
-fn the_command_line_is_sound_and_every_command_shows_an_example() {
+fn command_definition_is_valid_and_every_command_has_an_example() {
     Cli::command().debug_assert();
     let mut waiting: Vec<clap::Command> = vec![Cli::command()];
     while let Some(command) = waiting.pop() {
@@ -34,7 +34,7 @@ fn help_does_not_show_the_password_of_the_environment() {
 }
 
 #[test]
-fn flags_of_every_command_stand_anywhere() {
+fn global_flags_are_accepted_in_any_position() {
     let cli = parse("bellwether get endpoint -o json --server localhost:1 -l a=b").unwrap();
     assert_eq!(cli.common.output, Format::Json);
     assert_eq!(cli.common.server.as_str(), "http://localhost:1/");
@@ -43,16 +43,16 @@ fn flags_of_every_command_stand_anywhere() {
 }
 
 #[test]
-fn mistakes_are_usage_errors_that_help() {
-    assert!(refused("bellwether describ x").contains("'describe'"));
-    assert!(refused("bellwether get --statsu x").contains("'--status'"));
-    assert!(refused("bellwether get -l a=(").contains("a selector is written like"));
-    assert!(refused("bellwether get --status red").contains("HEALTHY, WARNING"));
-    assert!(refused("bellwether coverage --since 5").contains("30s"));
-    assert!(refused("bellwether describe a/b").contains("is not allowed in an id"));
-    assert!(refused("bellwether check config").contains("FILE"));
-    assert!(refused("bellwether maintenance add m --for 1h").contains("ID"));
-    assert!(refused("bellwether maintenance add m host:a").contains("--for"));
+fn usage_errors_include_a_hint() {
+    assert!(usage_error("bellwether describ x").contains("'describe'"));
+    assert!(usage_error("bellwether get --statsu x").contains("'--status'"));
+    assert!(usage_error("bellwether get -l a=(").contains("a selector is written like"));
+    assert!(usage_error("bellwether get --status red").contains("HEALTHY, WARNING"));
+    assert!(usage_error("bellwether coverage --since 5").contains("30s"));
+    assert!(usage_error("bellwether describe a/b").contains("is not allowed in an id"));
+    assert!(usage_error("bellwether check config").contains("FILE"));
+    assert!(usage_error("bellwether maintenance add m --for 1h").contains("ID"));
+    assert!(usage_error("bellwether maintenance add m host:a").contains("--for"));
     for contradiction in [
         "host:a -l a=b",
         "host:a -n web",
@@ -63,20 +63,20 @@ fn mistakes_are_usage_errors_that_help() {
         "--sink p -l a=b",
     ] {
         let line = format!("bellwether events replay {contradiction}");
-        assert!(refused(&line).contains("cannot be used"), "{line}");
+        assert!(usage_error(&line).contains("cannot be used"), "{line}");
     }
-    assert!(refused("bellwether events replay --from oldest").contains("--sink"));
-    assert!(refused("bellwether events replay --yes").contains("--sink"));
-    assert!(refused("bellwether events replay --since yesterday").contains("24h or 7d"));
-    assert!(refused("bellwether events replay --sink p --from 3").contains("SHARD:OFFSET"));
-    assert!(refused("bellwether events replay --limit 0").contains("1..="));
-    assert!(refused("bellwether sinks reset pulsar").contains("--to"));
-    assert!(refused("bellwether sinks reset pulsar --to 3").contains("SHARD:OFFSET"));
-    assert!(refused("bellwether get --server ftp://x").contains("http://127.0.0.1:7420"));
+    assert!(usage_error("bellwether events replay --from oldest").contains("--sink"));
+    assert!(usage_error("bellwether events replay --yes").contains("--sink"));
+    assert!(usage_error("bellwether events replay --since yesterday").contains("24h or 7d"));
+    assert!(usage_error("bellwether events replay --sink p --from 3").contains("SHARD:OFFSET"));
+    assert!(usage_error("bellwether events replay --limit 0").contains("1..="));
+    assert!(usage_error("bellwether sinks reset pulsar").contains("--to"));
+    assert!(usage_error("bellwether sinks reset pulsar --to 3").contains("SHARD:OFFSET"));
+    assert!(usage_error("bellwether get --server ftp://x").contains("http://127.0.0.1:7420"));
 }
 
 #[test]
-fn a_replay_is_of_decisions_or_of_a_sink() {
+fn replay_accepts_resource_flags_or_sink_flags() {
     for line in ["", "host:a host:b --limit 3", "-l a=b -n web --since 7d --thresholds new.yaml"] {
         parse(&format!("bellwether events replay {line}")).unwrap();
     }
@@ -86,21 +86,21 @@ fn a_replay_is_of_decisions_or_of_a_sink() {
 }
 
 #[test]
-fn a_window_names_resources_and_one_end() {
+fn maintenance_window_needs_resources_and_exactly_one_end() {
     let cli = parse("bellwether maintenance add m host:a -l x=y --for 1h").unwrap();
     let Command::Maintenance(MaintenanceCommand::Add(args)) = cli.command else {
         panic!("it is maintenance add")
     };
     assert_eq!((args.resources.len(), args.lasts), (1, Some(Millis::from_secs(3_600))));
-    refused("bellwether maintenance add m host:a --for 1h --until 2027-01-01T00:00:00Z");
+    usage_error("bellwether maintenance add m host:a --for 1h --until 2027-01-01T00:00:00Z");
 }
 
 #[test]
-fn scripts_for_shells_are_printed_as_they_are() {
+fn completion_scripts_are_printed_unchanged() {
     for shell in clap_complete::Shell::value_variants() {
         let mut script = Vec::new();
         clap_complete::generate(*shell, &mut Cli::command(), "bellwether", &mut script);
         let script = String::from_utf8(script).unwrap();
-        assert!(crate::cli::text::page(&script, false) == script, "{shell}");
+        assert!(crate::cli::text::sanitize_output(&script, false) == script, "{shell}");
     }
 }

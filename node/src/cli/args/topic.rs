@@ -77,7 +77,7 @@ impl TopicArgs {
     ///
     /// An address is invalid.
     pub(crate) fn reader(&self) -> Result<TopicReader, CliError> {
-        TopicReader::new(&self.target()).map_err(|unfit| CliError::Failed(unfit.to_string()))
+        TopicReader::new(&self.target()).map_err(|error| CliError::Failed(error.to_string()))
     }
 
     fn target(&self) -> PulsarTarget {
@@ -129,50 +129,54 @@ mod tests {
     use super::*;
     use crate::cli::args::{
         Command, EventsCommand,
-        tests::{parse, refused},
+        tests::{parse, usage_error},
     };
 
     #[test]
-    fn mistakes_about_a_topic_are_usage_errors_that_help() {
-        assert!(refused("bellwether events tail --pulsar http://x").contains("pulsar://HOST:PORT"));
-        assert!(refused("bellwether events tail --token-file x").contains("--pulsar"));
-        let way = "bellwether events verify --pulsar pulsar+ssl://x";
-        assert!(refused(&format!("{way} --cert-file c")).contains("--key-file"));
+    fn invalid_topic_flags_are_usage_errors_with_a_hint() {
         assert!(
-            refused(&format!("{way} --oauth2-issuer-url https://i")).contains("--oauth2-key-file")
+            usage_error("bellwether events tail --pulsar http://x").contains("pulsar://HOST:PORT")
         );
-        assert!(refused(&format!("{way} --oauth2-scope s")).contains("--oauth2-issuer-url"));
+        assert!(usage_error("bellwether events tail --token-file x").contains("--pulsar"));
+        let base = "bellwether events verify --pulsar pulsar+ssl://x";
+        assert!(usage_error(&format!("{base} --cert-file c")).contains("--key-file"));
         assert!(
-            refused(&format!(
-                "{way} --token-file t --oauth2-issuer-url https://i --oauth2-key-file k"
+            usage_error(&format!("{base} --oauth2-issuer-url https://i"))
+                .contains("--oauth2-key-file")
+        );
+        assert!(usage_error(&format!("{base} --oauth2-scope s")).contains("--oauth2-issuer-url"));
+        assert!(
+            usage_error(&format!(
+                "{base} --token-file t --oauth2-issuer-url https://i --oauth2-key-file k"
             ))
             .contains("cannot be used")
         );
         assert!(
-            refused("bellwether events tail --pulsar pulsar://x -l a=b").contains("cannot be used")
+            usage_error("bellwether events tail --pulsar pulsar://x -l a=b")
+                .contains("cannot be used")
         );
         assert!(
-            refused("bellwether events verify a.jsonl --pulsar pulsar://x")
+            usage_error("bellwether events verify a.jsonl --pulsar pulsar://x")
                 .contains("cannot be used")
         );
     }
 
     #[test]
-    fn a_topic_is_reached_as_a_sink_reaches_it() {
-        let way = "bellwether events verify --pulsar pulsar+ssl://b --ca-file ca --oauth2-issuer-url https://i \
+    fn topic_flags_map_to_the_sink_settings() {
+        let base = "bellwether events verify --pulsar pulsar+ssl://b --ca-file ca --oauth2-issuer-url https://i \
                    --oauth2-key-file k --oauth2-audience all";
         let topic = |line: &str| match parse(line).unwrap().command {
             Command::Events(EventsCommand::Verify { topic, .. }) => topic,
             other => panic!("{other:?} reads no topic"),
         };
-        let target = topic(way).target();
+        let target = topic(base).target();
         assert_eq!(target.tls.ca_file, Some("ca".into()));
         let PulsarAuth::OAuth2(issuer) = target.auth else { panic!("{:?}", target.auth) };
         assert_eq!((issuer.issuer_url.as_str(), issuer.key_file), ("https://i", "k".into()));
         assert_eq!((issuer.audience.as_deref(), issuer.scope), (Some("all"), None));
 
-        assert!(topic(way).reader().is_ok());
-        let leaky = topic(&format!("{way} --admin-url http://b:8080")).reader();
+        assert!(topic(base).reader().is_ok());
+        let leaky = topic(&format!("{base} --admin-url http://b:8080")).reader();
         assert!(leaky.err().unwrap().to_string().contains("https://HOST:PORT"));
     }
 }

@@ -10,14 +10,14 @@ use sha2::{Digest, Sha256};
 const BEGIN: &str = "{\"sha256\":\"";
 const MIDDLE: &str = "\",\"entry\":";
 /// The `previous` digest of the first entry of a log.
-const NONE: &str = "0000000000000000000000000000000000000000000000000000000000000000";
+const GENESIS_DIGEST: &str = "0000000000000000000000000000000000000000000000000000000000000000";
 
 /// The verification state of each log.
-pub(super) struct Chains {
+pub(super) struct ChainVerifier {
     logs: BTreeMap<String, Head>,
     /// The checkpoint from an earlier verification: the last entry number and digest of each log.
     known: BTreeMap<String, (u64, String)>,
-    faults: Vec<String>,
+    errors: Vec<String>,
     lines: usize,
 }
 
@@ -28,24 +28,24 @@ struct Head {
     digest: String,
 }
 
-impl Chains {
+impl ChainVerifier {
     pub(super) fn new(known: &Value) -> Self {
         let head = |one: &Value| {
             let digest = one["sha256"].as_str()?.to_owned();
             Some((one["log"].as_str()?.to_owned(), (one["last"].as_u64()?, digest)))
         };
         let known = known.as_array().into_iter().flatten().filter_map(head).collect();
-        Self { logs: BTreeMap::new(), known, faults: Vec::new(), lines: 0 }
+        Self { logs: BTreeMap::new(), known, errors: Vec::new(), lines: 0 }
     }
 
     /// Verifies the next line. The lines of each log must be in order.
-    pub(super) fn take(&mut self, line: &str) {
+    pub(super) fn verify_line(&mut self, line: &str) {
         self.lines += 1;
         if line.trim().is_empty() {
             return;
         }
         let Some((digest, entry)) = parts(line) else {
-            self.faults.push(format!("line {} is not an audit log entry", self.lines));
+            self.errors.push(format!("line {} is not an audit log entry", self.lines));
             return;
         };
         let found = hexadecimal(&Sha256::digest(entry));
@@ -56,27 +56,27 @@ impl Chains {
             None => format!("line {}", self.lines),
         };
         if found != digest {
-            self.faults.push(format!("{named} was changed: its content does not match its digest"));
+            self.errors.push(format!("{named} was changed: its content does not match its digest"));
         }
         let (number, previous) =
             (number.unwrap_or(0), read["previous"].as_str().unwrap_or_default());
         match self.logs.get(log) {
             Some(head) if number != head.last + 1 => {
-                self.faults.push(format!(
+                self.errors.push(format!(
                     "{named} follows entry {}: the entries in between are missing",
                     head.last
                 ));
             }
             Some(head) if previous != head.digest => {
-                self.faults.push(format!(
+                self.errors.push(format!(
                     "{named} does not link to the previous entry: one of them was replaced"
                 ));
             }
-            None => self.faults.extend(self.beginning(log, number, previous)),
+            None => self.errors.extend(self.verify_first_entry(log, number, previous)),
             Some(_) => {}
         }
         if self.known.get(log).is_some_and(|(last, known)| *last == number && known != digest) {
-            self.faults.push(format!("{named} differs from the checkpoint in --known"));
+            self.errors.push(format!("{named} differs from the checkpoint in --known"));
         }
         let (entries, first) =
             self.logs.get(log).map_or((0, number), |head| (head.entries, head.first));
@@ -85,10 +85,10 @@ impl Chains {
     }
 
     /// Verifies the oldest available entry of a log. It need not be entry 1, because older entries may have expired.
-    fn beginning(&self, log: &str, number: u64, previous: &str) -> Option<String> {
+    fn verify_first_entry(&self, log: &str, number: u64, previous: &str) -> Option<String> {
         let known = self.known.get(log);
         match known {
-            _ if number == 1 && previous != NONE => {
+            _ if number == 1 && previous != GENESIS_DIGEST => {
                 Some(format!("{log}: entry 1 links to a previous entry"))
             }
             Some((last, _)) if number > last + 1 => Some(format!(
@@ -103,11 +103,11 @@ impl Chains {
     }
 
     /// Returns the head of each log, and all errors.
-    pub(super) fn done(mut self) -> (Value, Vec<String>) {
+    pub(super) fn finish(mut self) -> (Value, Vec<String>) {
         for (log, (last, _)) in &self.known {
             let present = self.logs.get(log).map_or(0, |head| head.last);
             if present < *last {
-                self.faults.push(format!(
+                self.errors.push(format!(
                     "{log} ends with entry {present}, but the checkpoint has entry {last}"
                 ));
             }
@@ -115,7 +115,7 @@ impl Chains {
         let heads = self.logs.iter().map(|(log, head)| {
             json!({"log": log, "entries": head.entries, "first": head.first, "last": head.last, "sha256": head.digest})
         });
-        (heads.collect(), self.faults)
+        (heads.collect(), self.errors)
     }
 }
 
@@ -136,7 +136,7 @@ mod tests {
 
     /// Builds a valid log with this many entries.
     fn log(entries: u64) -> Vec<String> {
-        let mut previous = NONE.to_owned();
+        let mut previous = GENESIS_DIGEST.to_owned();
         let line = |number: u64| {
             let entry = format!(
                 "{{\"log\":\"meta\",\"number\":{number},\"previous\":\"{previous}\",\"deed\":{{}}}}"
@@ -147,49 +147,56 @@ mod tests {
         (1..=entries).map(line).collect()
     }
 
-    fn faults(lines: &[String], known: &Value) -> Vec<String> {
-        let mut chains = Chains::new(known);
-        lines.iter().for_each(|line| chains.take(line));
-        chains.done().1
+    fn errors_in(lines: &[String], known: &Value) -> Vec<String> {
+        let mut chain_verifier = ChainVerifier::new(known);
+        lines.iter().for_each(|line| chain_verifier.verify_line(line));
+        chain_verifier.finish().1
     }
 
     #[test]
-    fn an_unbroken_log_has_no_faults_wherever_it_begins() {
-        assert_eq!(faults(&log(5), &json!([])), [""; 0]);
-        assert_eq!(faults(&log(5)[2..], &json!([])), [""; 0], "older entries may have expired");
+    fn unbroken_log_is_valid_from_any_starting_entry() {
+        assert_eq!(errors_in(&log(5), &json!([])), [""; 0]);
+        assert_eq!(errors_in(&log(5)[2..], &json!([])), [""; 0], "older entries may have expired");
     }
 
     #[test]
-    fn a_flipped_byte_is_named_wherever_it_is() {
-        let whole = log(5);
+    fn flipped_byte_is_detected_at_any_position() {
+        let intact = log(5);
         for at in 0..5 {
-            for place in 0..whole[at].len() {
-                let mut lines = whole.clone();
+            for offset in 0..intact[at].len() {
+                let mut lines = intact.clone();
                 let mut bytes = lines[at].clone().into_bytes();
-                bytes[place] ^= 1;
+                bytes[offset] ^= 1;
                 lines[at] = String::from_utf8(bytes).unwrap();
-                assert!(!faults(&lines, &json!([])).is_empty(), "{}", lines[at]);
+                assert!(!errors_in(&lines, &json!([])).is_empty(), "{}", lines[at]);
             }
         }
-        let mut lines = whole;
+        let mut lines = intact;
         lines[4] = lines[4].replace("\"deed\":{}", "\"deed\":[]");
         assert_eq!(
-            faults(&lines, &json!([])),
+            errors_in(&lines, &json!([])),
             ["meta: entry 5 was changed: its content does not match its digest"]
         );
     }
 
     #[test]
-    fn what_was_taken_out_or_cut_off_is_told() {
+    fn removed_and_truncated_entries_are_reported() {
         let mut lines = log(5);
-        let mut chains = Chains::new(&json!([]));
-        lines.iter().for_each(|line| chains.take(line));
-        let known = chains.done().0;
+        let mut chain_verifier = ChainVerifier::new(&json!([]));
+        lines.iter().for_each(|line| chain_verifier.verify_line(line));
+        let known = chain_verifier.finish().0;
         lines.remove(2);
-        assert!(faults(&lines, &json!([]))[0].contains("in between are missing"));
-        assert_eq!(faults(&log(6), &known), [""; 0]);
-        assert!(faults(&log(3), &known)[0].contains("ends with entry 3, but the checkpoint has entry 5"));
-        assert_eq!(faults(&log(9)[5..], &known), [""; 0], "the entries continue from the checkpoint");
-        assert!(faults(&log(9)[6..], &known)[0].contains("in between cannot be verified"));
+        assert!(errors_in(&lines, &json!([]))[0].contains("in between are missing"));
+        assert_eq!(errors_in(&log(6), &known), [""; 0]);
+        assert!(
+            errors_in(&log(3), &known)[0]
+                .contains("ends with entry 3, but the checkpoint has entry 5")
+        );
+        assert_eq!(
+            errors_in(&log(9)[5..], &known),
+            [""; 0],
+            "the entries continue from the checkpoint"
+        );
+        assert!(errors_in(&log(9)[6..], &known)[0].contains("in between cannot be verified"));
     }
 }

@@ -14,19 +14,19 @@ use object_store::{
 };
 use reqwest::Url;
 
-use super::store::{Store, Writing};
+use super::store::{PartWriter, Store};
 use crate::cli::error::CliError;
 
 /// The part size of multipart uploads. A file can have up to 10,000 parts.
-const PIECE: usize = 16 << 20;
-const AT_ONCE: usize = 2;
+const PART_SIZE: usize = 16 << 20;
+const MAX_CONCURRENT_PARTS: usize = 2;
 /// Retries are limited in number and time, because a user is waiting.
-const REPEATS: usize = 4;
-const PATIENCE: Duration = Duration::from_secs(30);
+const MAX_RETRIES: usize = 4;
+const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A backup store in an S3 bucket.
 pub(super) struct Bucket {
-    named: Arc<str>,
+    url: Arc<str>,
     prefix: Path,
     store: AmazonS3,
 }
@@ -42,15 +42,18 @@ impl Bucket {
             Path::from_url_path(parsed.path()).map_err(|error| usage(&error.to_string()))?;
         let endpoint = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT"];
         let endpoint = endpoint.into_iter().find_map(|name| std::env::var(name).ok());
-        let retries =
-            RetryConfig { max_retries: REPEATS, retry_timeout: PATIENCE, ..RetryConfig::default() };
+        let retries = RetryConfig {
+            max_retries: MAX_RETRIES,
+            retry_timeout: RETRY_TIMEOUT,
+            ..RetryConfig::default()
+        };
         let mut builder = AmazonS3Builder::from_env().with_bucket_name(bucket).with_retry(retries);
         // An explicit `http://` endpoint opts out of TLS.
         if endpoint.is_some_and(|endpoint| endpoint.starts_with("http://")) {
             builder = builder.with_allow_http(true);
         }
-        let store = builder.build().map_err(|error| cannot("use", url, &error))?;
-        Ok(Self { named: url.trim_end_matches('/').into(), prefix, store })
+        let store = builder.build().map_err(|error| s3_error("use", url, &error))?;
+        Ok(Self { url: url.trim_end_matches('/').into(), prefix, store })
     }
 
     fn path(&self, path: &str) -> Path {
@@ -59,26 +62,26 @@ impl Bucket {
             .fold(self.prefix.clone(), |path, part| path.join(part))
     }
 
-    async fn folders_in(&self) -> Result<Vec<String>, Error> {
+    async fn list_directories(&self) -> Result<Vec<String>, Error> {
         let listed = self.store.list_with_delimiter(Some(&self.prefix)).await?;
         let last = |path: &Path| path.filename().map(str::to_owned);
         Ok(listed.common_prefixes.iter().filter_map(last).collect())
     }
 
-    async fn read_at(&self, path: &str, most: u64) -> Result<Option<Vec<u8>>, Error> {
+    async fn read_at(&self, path: &str, max: u64) -> Result<Option<Vec<u8>>, Error> {
         let found = match self.store.get(&self.path(path)).await {
             Err(Error::NotFound { .. }) => return Ok(None),
             found => found?,
         };
         // Returning one byte more than the limit signals that the object is too large.
-        if found.meta.size > most {
-            return Ok(Some(vec![0; usize::try_from(most + 1).unwrap_or(0)]));
+        if found.meta.size > max {
+            return Ok(Some(vec![0; usize::try_from(max + 1).unwrap_or(0)]));
         }
         Ok(Some(found.bytes().await?.into()))
     }
 
-    async fn remove_all(&self, folder: &str) -> Result<(), Error> {
-        let listed = self.store.list_with_delimiter(Some(&self.path(folder))).await?;
+    async fn remove_all(&self, directory: &str) -> Result<(), Error> {
+        let listed = self.store.list_with_delimiter(Some(&self.path(directory))).await?;
         for object in listed.objects {
             self.store.delete(&object.location).await?;
         }
@@ -87,52 +90,52 @@ impl Bucket {
 }
 
 impl Store for Bucket {
-    fn shown(&self, path: &str) -> String {
-        if path.is_empty() { self.named.to_string() } else { format!("{}/{path}", self.named) }
+    fn display_path(&self, path: &str) -> String {
+        if path.is_empty() { self.url.to_string() } else { format!("{}/{path}", self.url) }
     }
 
-    fn folders(&self) -> BoxFuture<'_, Result<Vec<String>, CliError>> {
-        async { self.folders_in().await.map_err(|error| cannot("list", &self.named, &error)) }
+    fn directories(&self) -> BoxFuture<'_, Result<Vec<String>, CliError>> {
+        async { self.list_directories().await.map_err(|error| s3_error("list", &self.url, &error)) }
             .boxed()
     }
 
     fn read<'a>(
         &'a self,
         path: &'a str,
-        most: u64,
+        max: u64,
     ) -> BoxFuture<'a, Result<Option<Vec<u8>>, CliError>> {
-        let failed = move |error| cannot("read", &self.shown(path), &error);
-        async move { self.read_at(path, most).await.map_err(failed) }.boxed()
+        let failed = move |error| s3_error("read", &self.display_path(path), &error);
+        async move { self.read_at(path, max).await.map_err(failed) }.boxed()
     }
 
-    fn create<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<Box<dyn Writing>, CliError>> {
+    fn create<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<Box<dyn PartWriter>, CliError>> {
         async move {
-            let name = self.shown(path);
+            let name = self.display_path(path);
             let upload = self.store.put_multipart(&self.path(path)).await;
-            let upload = upload.map_err(|error| cannot("write", &name, &error))?;
-            let upload = WriteMultipart::new_with_chunk_size(upload, PIECE);
-            Ok(Box::new(Written { upload, name }) as Box<dyn Writing>)
+            let upload = upload.map_err(|error| s3_error("write", &name, &error))?;
+            let upload = WriteMultipart::new_with_chunk_size(upload, PART_SIZE);
+            Ok(Box::new(Upload { upload, name }) as Box<dyn PartWriter>)
         }
         .boxed()
     }
 
-    fn remove<'a>(&'a self, folder: &'a str) -> BoxFuture<'a, Result<(), CliError>> {
-        let failed = move |error| cannot("remove", &self.shown(folder), &error);
-        async move { self.remove_all(folder).await.map_err(failed) }.boxed()
+    fn remove<'a>(&'a self, directory: &'a str) -> BoxFuture<'a, Result<(), CliError>> {
+        let failed = move |error| s3_error("remove", &self.display_path(directory), &error);
+        async move { self.remove_all(directory).await.map_err(failed) }.boxed()
     }
 }
 
 /// A multipart upload. The object appears only when the upload is complete.
-struct Written {
+struct Upload {
     upload: WriteMultipart,
     name: String,
 }
 
-impl Writing for Written {
+impl PartWriter for Upload {
     fn write(&mut self, bytes: Bytes) -> BoxFuture<'_, Result<(), CliError>> {
         async {
-            let room = self.upload.wait_for_capacity(AT_ONCE).await;
-            room.map_err(|error| cannot("write", &self.name, &error))?;
+            let capacity = self.upload.wait_for_capacity(MAX_CONCURRENT_PARTS).await;
+            capacity.map_err(|error| s3_error("write", &self.name, &error))?;
             self.upload.put(bytes);
             Ok(())
         }
@@ -142,16 +145,16 @@ impl Writing for Written {
     fn finish(self: Box<Self>) -> BoxFuture<'static, Result<(), CliError>> {
         async move {
             let Self { upload, name } = *self;
-            upload.finish().await.map(drop).map_err(|error| cannot("write", &name, &error))
+            upload.finish().await.map(drop).map_err(|error| s3_error("write", &name, &error))
         }
         .boxed()
     }
 }
 
-fn cannot(what: &str, name: &str, error: &Error) -> CliError {
-    let told = error.to_string();
+fn s3_error(what: &str, name: &str, error: &Error) -> CliError {
+    let message = error.to_string();
     // The remaining lines are the server's full response, which adds nothing.
-    let told = told.lines().next().unwrap_or_default();
+    let message = message.lines().next().unwrap_or_default();
     let remedy = match error {
         _ if error.to_string().contains("NoSuchBucket") => {
             "the bucket does not exist; create it, or check its name"
@@ -161,5 +164,5 @@ fn cannot(what: &str, name: &str, error: &Error) -> CliError {
         }
         _ => "check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_ENDPOINT_URL and AWS_REGION",
     };
-    CliError::Failed(format!("cannot {what} {name}: {remedy}\n  {told}"))
+    CliError::Failed(format!("cannot {what} {name}: {remedy}\n  {message}"))
 }

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use model::{event::ClusterIdentity, hexadecimal};
-use raft::Contents;
+use raft::BackupSummary;
 use reqwest::{Response, StatusCode};
 use serde::Deserialize;
 use serde_json::json;
@@ -22,20 +22,20 @@ use crate::cli::{
 };
 
 const BACKUP: [&str; 3] = ["api", "v1", "backup"];
-const DESCRIBED: &str = "bellwether-backup";
+const METADATA_HEADER: &str = "bellwether-backup";
 /// The interval between progress messages.
-const TOLD: Duration = Duration::from_secs(2);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The metadata of a part, from the response header.
 #[derive(Deserialize)]
-struct Described {
+struct PartMetadata {
     cluster: ClusterIdentity,
     shards: u32,
     version: String,
     size: u64,
     sha256: String,
     #[serde(flatten)]
-    contents: Contents,
+    contents: BackupSummary,
 }
 
 /// The node to back up from, and the read consistency.
@@ -46,39 +46,39 @@ struct Source<'a> {
 
 /// Saves each shard and then `meta`, so that no shard in the backup is ahead of `meta`.
 pub(super) async fn run(
-    place: &str,
+    location: &str,
     stale: bool,
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    let (store, source) = (store::open(place)?, Source { client, stale });
-    let (first, answer) = source.ask(Some(0)).await?;
+    let (store, source) = (store::open(location)?, Source { client, stale });
+    let (first, response) = source.request_part(Some(0)).await?;
     let mut manifest = Manifest::new(first.version.clone(), first.cluster.clone(), first.shards);
-    let folder = manifest.folder();
+    let directory = manifest.directory_name();
     // Backup names have a resolution of one second. A listing error is ignored, because bucket credentials may be
     // write-only.
-    if store.folders().await.is_ok_and(|folders| folders.contains(&folder)) {
-        let why = format!("{} already exists; retry in a second", store.shown(&folder));
+    if store.directories().await.is_ok_and(|folders| folders.contains(&directory)) {
+        let why = format!("{} already exists; retry in a second", store.display_path(&directory));
         return Err(CliError::Failed(why));
     }
-    if let Err(error) = save(store.as_ref(), &source, &mut manifest, (first, answer)).await {
+    if let Err(error) = save(store.as_ref(), &source, &mut manifest, (first, response)).await {
         // Remove the partial backup, which would waste space. If this run wrote no part, the directory may belong to
         // another run.
-        if !manifest.files.is_empty() && store.remove(&folder).await.is_err() {
-            let folder = store.shown(&folder);
-            note(&format!("the backup is incomplete; delete {folder}"));
+        if !manifest.files.is_empty() && store.remove(&directory).await.is_err() {
+            let directory = store.display_path(&directory);
+            note(&format!("the backup is incomplete; delete {directory}"));
         }
         return Err(error);
     }
-    let whole = store.shown(&folder);
+    let backup = store.display_path(&directory);
     let mut value = json!(manifest);
-    value["backup"] = json!(whole);
+    value["backup"] = json!(backup);
     output.show(
         &value,
-        |_| vec![whole.clone()],
-        |_| format!("{whole}\n{}\n", summary(&manifest)),
+        |_| vec![backup.clone()],
+        |_| format!("{backup}\n{}\n", summary(&manifest)),
     )?;
-    note(&format!("to restore it: bellwether backup restore {whole} --config FILE"));
+    note(&format!("to restore it: bellwether backup restore {backup} --config FILE"));
     Ok(Verdict::Good)
 }
 
@@ -86,50 +86,55 @@ async fn save(
     store: &dyn Store,
     source: &Source<'_>,
     manifest: &mut Manifest,
-    first: (Described, Response),
+    first: (PartMetadata, Response),
 ) -> Result<(), CliError> {
-    let (folder, shards) = (manifest.folder(), manifest.shards);
-    note(&format!("saving cluster {} to {}", manifest.cluster.name, store.shown(&folder)));
-    let (mut next, mut told) = (Some(first), Instant::now());
+    let (directory, shards) = (manifest.directory_name(), manifest.shards);
+    note(&format!(
+        "saving cluster {} to {}",
+        manifest.cluster.name,
+        store.display_path(&directory)
+    ));
+    let (mut next, mut last_progress) = (Some(first), Instant::now());
     for shard in (0..shards).map(Some).chain([None]) {
-        let (described, answer) = match next.take() {
+        let (metadata, response) = match next.take() {
             Some(first) => first,
-            None => source.ask(shard).await?,
+            None => source.request_part(shard).await?,
         };
-        if described.cluster != manifest.cluster {
+        if metadata.cluster != manifest.cluster {
             let why = "the node switched to another cluster during the backup; retry";
             return Err(CliError::Failed(why.to_owned()));
         }
         let name = shard.map_or("meta.zst".to_owned(), |shard| format!("shard-{shard:03}.zst"));
-        let part = source.fetch(store, &path(&folder, &name), name, (described, answer)).await?;
+        let part =
+            source.fetch(store, &path(&directory, &name), name, (metadata, response)).await?;
         manifest.rules = manifest.rules.max(part.contents.rules);
         manifest.files.push(part);
-        if told.elapsed() > TOLD {
+        if last_progress.elapsed() > PROGRESS_INTERVAL {
             let (done, bytes) = (manifest.files.len(), size(manifest.size()));
             note(&format!("saved {done} of {} parts, {bytes}", shards + 1));
-            told = Instant::now();
+            last_progress = Instant::now();
         }
     }
     manifest.stale = source.stale;
-    let mut file = store.create(&path(&folder, manifest::NAME)).await?;
-    file.write(manifest.sealed().into()).await?;
+    let mut file = store.create(&path(&directory, manifest::NAME)).await?;
+    file.write(manifest.encode().into()).await?;
     file.finish().await
 }
 
 impl Source<'_> {
-    async fn ask(&self, shard: Option<u32>) -> Result<(Described, Response), CliError> {
+    async fn request_part(&self, shard: Option<u32>) -> Result<(PartMetadata, Response), CliError> {
         let mut query: Query = Vec::new();
         query.extend(shard.map(|shard| ("shard", shard.to_string())));
         query.extend(self.stale.then(|| ("consistency", "stale".to_owned())));
-        let answer = self.client.open(&BACKUP, &query).await.map_err(without_majority)?;
-        let described = answer.headers().get(DESCRIBED).map(|value| value.as_bytes());
-        let described = described.and_then(|json| serde_json::from_slice(json).ok());
-        let described = described.ok_or_else(|| {
+        let response = self.client.open(&BACKUP, &query).await.map_err(with_stale_hint)?;
+        let metadata = response.headers().get(METADATA_HEADER).map(|value| value.as_bytes());
+        let metadata = metadata.and_then(|json| serde_json::from_slice(json).ok());
+        let metadata = metadata.ok_or_else(|| {
             CliError::Failed(
                 "the node's response has no backup metadata; check that the node has the same version as this binary".to_owned(),
             )
         })?;
-        Ok((described, answer))
+        Ok((metadata, response))
     }
 
     /// Streams one part into the store and verifies its digest.
@@ -138,11 +143,11 @@ impl Source<'_> {
         store: &dyn Store,
         path: &str,
         name: String,
-        (described, mut answer): (Described, Response),
+        (metadata, mut response): (PartMetadata, Response),
     ) -> Result<Part, CliError> {
-        let Described { size, sha256, contents, .. } = described;
+        let PartMetadata { size, sha256, contents: backup_summary, .. } = metadata;
         let (mut file, mut digest) = (store.create(path).await?, Sha256::new());
-        while let Some(bytes) = answer.chunk().await.map_err(|e| self.client.unreachable(&e))? {
+        while let Some(bytes) = response.chunk().await.map_err(|e| self.client.unreachable(&e))? {
             digest.update(&bytes);
             file.write(bytes).await?;
         }
@@ -151,21 +156,23 @@ impl Source<'_> {
             return Err(CliError::Failed(why));
         }
         file.finish().await?;
-        Ok(Part { name, size, sha256, contents })
+        Ok(Part { name, size, sha256, contents: backup_summary })
     }
 }
 
 /// Adds a hint about `--stale` to an error that may mean a lost quorum. Older nodes word that error differently.
-fn without_majority(error: CliError) -> CliError {
+fn with_stale_hint(error: CliError) -> CliError {
     match error {
-        CliError::Refused(mut refusal)
-            if refusal.status == StatusCode::SERVICE_UNAVAILABLE
-                && ["not respond", "not answer"].iter().any(|text| refusal.detail.contains(text)) =>
+        CliError::Api(mut rejection)
+            if rejection.status == StatusCode::SERVICE_UNAVAILABLE
+                && ["not respond", "not answer"]
+                    .iter()
+                    .any(|text| rejection.detail.contains(text)) =>
         {
-            refusal.detail.push_str(
+            rejection.detail.push_str(
                 "\nif the quorum is lost, `--stale` backs up this node's own replicas; use the node that was connected last",
             );
-            CliError::Refused(refusal)
+            CliError::Api(rejection)
         }
         other => other,
     }

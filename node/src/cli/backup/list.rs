@@ -4,14 +4,14 @@ use serde_json::{Value, json};
 
 use super::{
     manifest::Manifest,
-    pick::{Found, State, all},
+    pick::{BackupEntry, State, all},
     store,
 };
 use crate::cli::{
     error::{CliError, Verdict},
     output::Output,
     quantity::size,
-    rows::{items, shown, text},
+    rows::{format_scalar, items, text},
     table::TableView,
     text::{age_of, grouped, now},
 };
@@ -25,23 +25,23 @@ pub(super) fn summary(manifest: &Manifest) -> String {
 }
 
 /// Lists all backups in a location, oldest first.
-pub(super) async fn run(place: &str, output: &Output) -> Result<Verdict, CliError> {
-    let store = store::open(place)?;
+pub(super) async fn run(location: &str, output: &Output) -> Result<Verdict, CliError> {
+    let store = store::open(location)?;
     let found = all(store.as_ref()).await?;
-    let described = |one: &Found| {
+    let described = |one: &BackupEntry| {
         let mut value = described(&one.state);
-        value["backup"] = json!(store.shown(&one.folder));
+        value["backup"] = json!(store.display_path(&one.directory));
         value
     };
     let value: Value = found.iter().map(described).collect();
-    let names = |all: &Value| items(all).iter().map(|one| shown(&one["backup"])).collect();
+    let names = |all: &Value| items(all).iter().map(|one| format_scalar(&one["backup"])).collect();
     output.show(&value, names, |output| output.table(&table(&value)))?;
     Ok(Verdict::Good)
 }
 
 fn described(state: &State) -> Value {
     match state {
-        State::Whole(manifest) => {
+        State::Complete(manifest) => {
             let state = if manifest.stale { "complete, from one node" } else { "complete" };
             json!({
                 "state": state, "cluster": manifest.cluster, "version": manifest.version,

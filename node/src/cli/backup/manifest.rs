@@ -4,7 +4,7 @@
 //! text, so later versions may add fields.
 
 use model::{WallTime, event::ClusterIdentity, hexadecimal};
-use raft::Contents;
+use raft::BackupSummary;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
@@ -16,9 +16,9 @@ pub(super) const NAME: &str = "manifest.json";
 /// The format that this version writes, and the newest that it reads.
 const FORMAT: u32 = 1;
 /// The maximum size of a manifest. One for 256 shards takes about 200 KiB.
-const MOST: u64 = 16 << 20;
+const MAX_MANIFEST_BYTES: u64 = 16 << 20;
 /// The placeholder for the manifest's own digest while that digest is computed.
-const UNSEALED: &str = "0000000000000000000000000000000000000000000000000000000000000000";
+const DIGEST_PLACEHOLDER: &str = "0000000000000000000000000000000000000000000000000000000000000000";
 
 /// The contents of `manifest.json`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -53,7 +53,7 @@ pub(super) struct Part {
     pub(super) sha256: String,
     /// A summary of the contents.
     #[serde(flatten)]
-    pub(super) contents: Contents,
+    pub(super) contents: BackupSummary,
 }
 
 /// Only the format number, which every version can read.
@@ -65,13 +65,13 @@ struct Format {
 impl Manifest {
     /// Creates the manifest for a new backup.
     pub(super) fn new(version: String, cluster: ClusterIdentity, shards: u32) -> Self {
-        let (format, sha256) = (FORMAT, UNSEALED.to_owned());
+        let (format, sha256) = (FORMAT, DIGEST_PLACEHOLDER.to_owned());
         let (rules, made_at, stale, files) = (0, crate::cli::text::now(), false, Vec::new());
         Self { format, sha256, version, cluster, shards, rules, made_at, stale, files }
     }
 
     /// Returns the name of the backup's directory: the cluster name and the time.
-    pub(super) fn folder(&self) -> String {
+    pub(super) fn directory_name(&self) -> String {
         format!("{}-{}", self.cluster.name, stamp(self.made_at))
     }
 
@@ -88,9 +88,9 @@ impl Manifest {
     }
 
     /// Serialises the manifest, including its own digest.
-    pub(super) fn sealed(&self) -> String {
+    pub(super) fn encode(&self) -> String {
         let text = serde_json::to_string_pretty(self).expect("a manifest is plain data") + "\n";
-        text.replacen(UNSEALED, &digest(&text), 1)
+        text.replacen(DIGEST_PLACEHOLDER, &digest(&text), 1)
     }
 
     /// Parses and verifies a manifest.
@@ -98,7 +98,7 @@ impl Manifest {
     /// # Errors
     ///
     /// The manifest is corrupt or has a newer format.
-    fn unsealed(bytes: &[u8]) -> Result<Self, String> {
+    fn decode(bytes: &[u8]) -> Result<Self, String> {
         let damaged = || "is damaged; use another backup".to_owned();
         let text = std::str::from_utf8(bytes).map_err(|_| damaged())?;
         let Format { format } = serde_json::from_str(text).map_err(|_| damaged())?;
@@ -109,19 +109,20 @@ impl Manifest {
             ));
         }
         let manifest: Self = serde_json::from_str(text).map_err(|_| damaged())?;
-        let is_sound = digest(&text.replacen(&manifest.sha256, UNSEALED, 1)) == manifest.sha256;
-        if is_sound { Ok(manifest) } else { Err(damaged()) }
+        let is_intact =
+            digest(&text.replacen(&manifest.sha256, DIGEST_PLACEHOLDER, 1)) == manifest.sha256;
+        if is_intact { Ok(manifest) } else { Err(damaged()) }
     }
 
     /// Reads the manifest in a directory, or returns `None` if there is none. Errors name the file.
     pub(super) async fn read(
         store: &dyn Store,
-        folder: &str,
+        directory: &str,
     ) -> Result<Option<Result<Self, String>>, CliError> {
-        let path = path(folder, NAME);
-        let bytes = store.read(&path, MOST).await?;
-        let named = |why: String| format!("{} {why}", store.shown(&path));
-        Ok(bytes.map(|bytes| Self::unsealed(&bytes).map_err(named)))
+        let path = path(directory, NAME);
+        let bytes = store.read(&path, MAX_MANIFEST_BYTES).await?;
+        let named = |why: String| format!("{} {why}", store.display_path(&path));
+        Ok(bytes.map(|bytes| Self::decode(&bytes).map_err(named)))
     }
 }
 
@@ -137,8 +138,8 @@ fn stamp(at: WallTime) -> String {
 }
 
 /// Returns true if a directory is named like a backup. Without a manifest, it is an unfinished backup.
-pub(super) fn is_called_so(folder: &str) -> bool {
-    let stamp = folder.rsplit_once('-').map_or("", |(_, stamp)| stamp);
+pub(super) fn is_backup_name(directory: &str) -> bool {
+    let stamp = directory.rsplit_once('-').map_or("", |(_, stamp)| stamp);
     let shape = |at, byte: u8| match at {
         8 => byte == b'T',
         15 => byte == b'Z',
@@ -154,7 +155,7 @@ mod tests {
     fn manifest() -> Manifest {
         let cluster =
             ClusterIdentity { id: uuid::Uuid::from_u128(7), incarnation: 1, name: "h-1".into() };
-        let contents = Contents {
+        let backup_summary = BackupSummary {
             group: 1,
             term: 2,
             index: 3,
@@ -164,40 +165,40 @@ mod tests {
             decided_at: WallTime(7),
         };
         let (name, sha256) = ("shard-000.zst".to_owned(), "ab".repeat(32));
-        let files = vec![Part { name, size: 8, sha256, contents }];
+        let files = vec![Part { name, size: 8, sha256, contents: backup_summary }];
         Manifest { files, ..Manifest::new("1.2.3".into(), cluster, 1) }
     }
 
     #[test]
-    fn a_manifest_is_read_as_it_was_written_or_not_at_all() {
+    fn manifest_round_trips_and_corruption_is_detected() {
         let manifest = manifest();
-        let text = manifest.sealed();
-        let read = Manifest::unsealed(text.as_bytes()).unwrap();
-        assert_eq!(Manifest { sha256: UNSEALED.into(), ..read }, manifest);
+        let text = manifest.encode();
+        let read = Manifest::decode(text.as_bytes()).unwrap();
+        assert_eq!(Manifest { sha256: DIGEST_PLACEHOLDER.into(), ..read }, manifest);
         for bit in 0..text.len() * 8 {
             let mut bytes = text.clone().into_bytes();
             bytes[bit / 8] ^= 1 << (bit % 8);
-            assert!(Manifest::unsealed(&bytes).is_err(), "{}", String::from_utf8_lossy(&bytes));
+            assert!(Manifest::decode(&bytes).is_err(), "{}", String::from_utf8_lossy(&bytes));
         }
-        assert!(Manifest::unsealed(&text.as_bytes()[..text.len() - 1]).is_err());
+        assert!(Manifest::decode(&text.as_bytes()[..text.len() - 1]).is_err());
     }
 
     #[test]
-    fn a_later_format_is_named_and_later_fields_are_passed_over() {
-        let why = Manifest::unsealed(br#"{"format": 9, "other": true}"#).unwrap_err();
+    fn newer_format_is_rejected_and_unknown_fields_are_ignored() {
+        let why = Manifest::decode(br#"{"format": 9, "other": true}"#).unwrap_err();
         assert!(why.contains("format 9") && why.contains("later"), "{why}");
         let text = serde_json::to_string(&manifest()).unwrap();
         let text = text.replacen('{', "{\"new\": 1, ", 1);
-        let text = text.replacen(UNSEALED, &digest(&text), 1);
-        assert!(Manifest::unsealed(text.as_bytes()).is_ok());
+        let text = text.replacen(DIGEST_PLACEHOLDER, &digest(&text), 1);
+        assert!(Manifest::decode(text.as_bytes()).is_ok());
     }
 
     #[test]
-    fn a_folder_is_called_by_the_cluster_and_the_time() {
+    fn directory_is_named_after_the_cluster_and_the_time() {
         let at = WallTime::parse_rfc3339("2026-12-31T23:59:59.123Z").unwrap();
-        let folder = Manifest { made_at: at, ..manifest() }.folder();
-        assert_eq!(folder, "h-1-20261231T235959Z");
-        assert!(is_called_so(&folder));
-        assert!(!is_called_so("photos-20261231") && !is_called_so("notes"));
+        let directory = Manifest { made_at: at, ..manifest() }.directory_name();
+        assert_eq!(directory, "h-1-20261231T235959Z");
+        assert!(is_backup_name(&directory));
+        assert!(!is_backup_name("photos-20261231") && !is_backup_name("notes"));
     }
 }

@@ -3,26 +3,26 @@
 use std::collections::BTreeMap;
 
 use model::hexadecimal;
-use raft::Packed;
+use raft::GroupBackup;
 use sha2::{Digest as _, Sha256};
 
 use super::{
-    manifest::{Manifest, Part, is_called_so},
+    manifest::{Manifest, Part, is_backup_name},
     store::{Store, path},
 };
 use crate::cli::{error::CliError, output::note, text::printable};
 
 /// A directory that contains a finished or unfinished backup.
-pub(super) struct Found {
+pub(super) struct BackupEntry {
     /// The directory name; empty if the store itself is a backup.
-    pub(super) folder: String,
+    pub(super) directory: String,
     pub(super) state: State,
 }
 
 /// The state of a backup.
 pub(super) enum State {
     /// The manifest is valid. The files have not been verified.
-    Whole(Box<Manifest>),
+    Complete(Box<Manifest>),
     /// The backup was started but has no manifest.
     Unfinished,
     /// The manifest is invalid. Holds the error, which names the file.
@@ -30,31 +30,31 @@ pub(super) enum State {
 }
 
 /// Lists all backups in a store, oldest first.
-pub(super) async fn all(store: &dyn Store) -> Result<Vec<Found>, CliError> {
+pub(super) async fn all(store: &dyn Store) -> Result<Vec<BackupEntry>, CliError> {
     if let Some(read) = Manifest::read(store, "").await? {
-        return Ok(vec![Found { folder: String::new(), state: State::of(read) }]);
+        return Ok(vec![BackupEntry { directory: String::new(), state: State::of(read) }]);
     }
     let mut found = Vec::new();
-    for folder in store.folders().await? {
-        match Manifest::read(store, &folder).await? {
-            Some(read) => found.push(Found { folder, state: State::of(read) }),
-            None if is_called_so(&folder) => {
-                found.push(Found { folder, state: State::Unfinished });
+    for directory in store.directories().await? {
+        match Manifest::read(store, &directory).await? {
+            Some(read) => found.push(BackupEntry { directory, state: State::of(read) }),
+            None if is_backup_name(&directory) => {
+                found.push(BackupEntry { directory, state: State::Unfinished });
             }
             None => {}
         }
     }
-    found.sort_by_cached_key(Found::time);
+    found.sort_by_cached_key(BackupEntry::time);
     Ok(found)
 }
 
-impl Found {
+impl BackupEntry {
     /// Returns the timestamp for sorting. It comes from the manifest if possible, because the directory may have been
     /// renamed.
     fn time(&self) -> String {
         let given = match &self.state {
-            State::Whole(manifest) => manifest.folder(),
-            State::Unfinished | State::Unusable(_) => self.folder.clone(),
+            State::Complete(manifest) => manifest.directory_name(),
+            State::Unfinished | State::Unusable(_) => self.directory.clone(),
         };
         given.rsplit('-').next().unwrap_or_default().to_owned()
     }
@@ -62,7 +62,7 @@ impl Found {
 
 impl State {
     fn of(read: Result<Manifest, String>) -> Self {
-        read.map_or_else(Self::Unusable, |manifest| Self::Whole(Box::new(manifest)))
+        read.map_or_else(Self::Unusable, |manifest| Self::Complete(Box::new(manifest)))
     }
 }
 
@@ -73,50 +73,54 @@ impl State {
 /// There is none, its manifest is invalid, or the store has backups of several clusters.
 pub(super) async fn newest(store: &dyn Store) -> Result<(String, Manifest), CliError> {
     let mut all = all(store).await?;
-    let place = printable(&store.shown(""));
+    let location = printable(&store.display_path(""));
     let unfinished = all.iter().filter(|one| matches!(one.state, State::Unfinished)).count();
     all.retain(|one| !matches!(one.state, State::Unfinished));
     let count = all.len();
     let clusters = all.iter().filter_map(|one| match &one.state {
-        State::Whole(manifest) => Some((manifest.cluster.id, manifest.cluster.name.clone())),
+        State::Complete(manifest) => Some((manifest.cluster.id, manifest.cluster.name.clone())),
         _ => None,
     });
     let clusters: BTreeMap<_, _> = clusters.collect();
     if clusters.len() > 1 {
         let names: Vec<&str> = clusters.values().map(String::as_str).collect();
         return Err(CliError::Failed(format!(
-            "{place} contains backups of several clusters ({}); specify one backup from `bellwether backup list \
-             {place}`",
+            "{location} contains backups of several clusters ({}); specify one backup from `bellwether backup list \
+             {location}`",
             names.join(", ")
         )));
     }
-    let Some(Found { folder, state }) = all.pop() else {
+    let Some(BackupEntry { directory, state }) = all.pop() else {
         let rest = if unfinished == 0 { "" } else { ", only unfinished ones" };
         return Err(CliError::Failed(format!(
-            "{place} contains no backup{rest}; create one with `bellwether backup create {place}`"
+            "{location} contains no backup{rest}; create one with `bellwether backup create {location}`"
         )));
     };
     if count > 1 {
-        note(&format!("using the newest of {count} backups: {}", store.shown(&folder)));
+        note(&format!("using the newest of {count} backups: {}", store.display_path(&directory)));
     }
     match state {
-        State::Whole(manifest) => Ok((folder, *manifest)),
+        State::Complete(manifest) => Ok((directory, *manifest)),
         State::Unusable(why) => Err(CliError::Failed(why)),
         State::Unfinished => unreachable!("unfinished backups were filtered out"),
     }
 }
 
 /// Reads a file of a backup, and verifies its size and digest.
-pub(super) async fn part(store: &dyn Store, folder: &str, part: &Part) -> Result<Packed, CliError> {
-    let path = path(folder, &part.name);
-    let shown = store.shown(&path);
-    let unfit = |why: &str| CliError::Failed(format!("{shown} {why}; use another backup"));
-    let bytes = store.read(&path, part.size).await?.ok_or_else(|| unfit("is missing"))?;
+pub(super) async fn part(
+    store: &dyn Store,
+    directory: &str,
+    part: &Part,
+) -> Result<GroupBackup, CliError> {
+    let path = path(directory, &part.name);
+    let shown = store.display_path(&path);
+    let invalid = |why: &str| CliError::Failed(format!("{shown} {why}; use another backup"));
+    let bytes = store.read(&path, part.size).await?.ok_or_else(|| invalid("is missing"))?;
     if bytes.len() as u64 != part.size {
-        return Err(unfit("is truncated, or larger than the manifest states"));
+        return Err(invalid("is truncated, or larger than the manifest states"));
     }
     if hexadecimal(&Sha256::digest(&bytes)) != part.sha256 {
-        return Err(unfit("is damaged: its SHA-256 does not match the manifest"));
+        return Err(invalid("is damaged: its SHA-256 does not match the manifest"));
     }
-    Ok(Packed { contents: part.contents.clone(), bytes })
+    Ok(GroupBackup { contents: part.contents.clone(), bytes })
 }

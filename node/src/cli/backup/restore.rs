@@ -7,7 +7,7 @@ use std::{
 };
 
 use model::{event::ClusterIdentity, health::RULES};
-use raft::{GroupName, RestoreError, Restoring};
+use raft::{BackupRestorer, GroupName, RestoreError};
 use rustix::process::geteuid;
 use serde_json::json;
 
@@ -23,29 +23,29 @@ use crate::{
         output::{Output, note},
         text::now,
     },
-    config::{Config, Origins},
+    config::{Config, ConfigInputs},
 };
 
 /// Restores a backup into the data directory of a configuration.
 pub(super) async fn run(
-    place: &str,
-    origins: &Origins,
+    location: &str,
+    config_inputs: &ConfigInputs,
     output: &Output,
 ) -> Result<Verdict, CliError> {
     let failed = CliError::Failed;
-    let config = Config::load(origins).map_err(|invalid| failed(invalid.to_string()))?;
-    let store = store::open(place)?;
+    let config = Config::load(config_inputs).map_err(|invalid| failed(invalid.to_string()))?;
+    let store = store::open(location)?;
     let (folder, manifest) = pick::newest(store.as_ref()).await?;
-    let whole = store.shown(&folder);
-    fits(&manifest, &config).map_err(|why| failed(format!("{whole} {why}")))?;
+    let backup = store.display_path(&folder);
+    check_compatible(&manifest, &config).map_err(|why| failed(format!("{backup} {why}")))?;
     let directory = &config.node.data_dir;
     let restored = restore(store.as_ref(), (&folder, &manifest), &config).await?;
-    hand_over(directory).map_err(|error| {
+    chown_to_owner(directory).map_err(|error| {
         failed(format!("{} is restored, but is still owned by root: {error}", directory.display()))
     })?;
-    let told = format!("restored {}: {}", directory.display(), summary(&manifest));
-    let value = json!({"backup": whole, "data_dir": directory, "cluster": restored});
-    output.show(&value, |_| vec![directory.display().to_string()], |_| format!("{told}\n"))?;
+    let message = format!("restored {}: {}", directory.display(), summary(&manifest));
+    let value = json!({"backup": backup, "data_dir": directory, "cluster": restored});
+    output.show(&value, |_| vec![directory.display().to_string()], |_| format!("{message}\n"))?;
     let others = if config.peers.addresses.is_empty() {
         ""
     } else {
@@ -62,18 +62,18 @@ async fn restore(
 ) -> Result<ClusterIdentity, CliError> {
     let failed = |error: RestoreError| CliError::Failed(error.to_string());
     let (cluster, directory) = ((&manifest.cluster, manifest.shards), &config.node.data_dir);
-    let mut restoring =
-        Restoring::begin(directory, cluster, &config.node.name, now()).map_err(failed)?;
-    note(&format!("restoring {} into {}", store.shown(folder), directory.display()));
+    let mut backup_restorer =
+        BackupRestorer::begin(directory, cluster, &config.node.name, now()).map_err(failed)?;
+    note(&format!("restoring {} into {}", store.display_path(folder), directory.display()));
     for part in &manifest.files {
         let packed = pick::part(store, folder, part).await?;
         let named = |error: RestoreError| {
-            let file = store.shown(&path(folder, &part.name));
+            let file = store.display_path(&path(folder, &part.name));
             CliError::Failed(format!("{file}: {error}; nothing was restored"))
         };
-        restoring.take(&packed).map_err(named)?;
+        backup_restorer.add_group(&packed).map_err(named)?;
     }
-    restoring.finish().map_err(failed)
+    backup_restorer.finish().map_err(failed)
 }
 
 /// Returns the first Raft group that has no file in the backup.
@@ -83,7 +83,7 @@ pub(super) fn missing(manifest: &Manifest) -> Option<GroupName> {
 }
 
 /// Checks that the backup is compatible with this binary and configuration.
-fn fits(manifest: &Manifest, config: &Config) -> Result<(), String> {
+fn check_compatible(manifest: &Manifest, config: &Config) -> Result<(), String> {
     let (known, (name, shards)) = (RULES, (&manifest.cluster.name, manifest.shards));
     if manifest.rules > known {
         return Err(format!(
@@ -112,7 +112,7 @@ fn fits(manifest: &Manifest, config: &Config) -> Result<(), String> {
 }
 
 /// When root restores into another user's directory, gives the files to that user so that their node can read them.
-fn hand_over(directory: &Path) -> io::Result<()> {
+fn chown_to_owner(directory: &Path) -> io::Result<()> {
     let owner = fs::metadata(directory)?;
     if !geteuid().is_root() || owner.uid() == 0 {
         return Ok(());

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use futures_util::future::BoxFuture;
 use hyper::body::Bytes;
 
-use super::folder::Folder;
+use super::directory::DirectoryStore;
 use crate::cli::error::CliError;
 
 /// The URL prefix of S3 locations.
@@ -14,28 +14,28 @@ const BUCKET: &str = "s3://";
 /// A local directory, or a prefix in a bucket.
 pub(super) trait Store {
     /// Formats a path in the store for messages.
-    fn shown(&self, path: &str) -> String;
+    fn display_path(&self, path: &str) -> String;
 
     /// Lists the top-level directories.
-    fn folders(&self) -> BoxFuture<'_, Result<Vec<String>, CliError>>;
+    fn directories(&self) -> BoxFuture<'_, Result<Vec<String>, CliError>>;
 
-    /// Reads a file, or returns `None` if it does not exist. A result longer than `most` bytes means that the file is
+    /// Reads a file, or returns `None` if it does not exist. A result longer than `max` bytes means that the file is
     /// too large.
     fn read<'a>(
         &'a self,
         path: &'a str,
-        most: u64,
+        max: u64,
     ) -> BoxFuture<'a, Result<Option<Vec<u8>>, CliError>>;
 
     /// Creates a file that only its owner can read.
-    fn create<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<Box<dyn Writing>, CliError>>;
+    fn create<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<Box<dyn PartWriter>, CliError>>;
 
     /// Removes a directory and its files.
-    fn remove<'a>(&'a self, folder: &'a str) -> BoxFuture<'a, Result<(), CliError>>;
+    fn remove<'a>(&'a self, directory: &'a str) -> BoxFuture<'a, Result<(), CliError>>;
 }
 
 /// A file that is being written.
-pub(super) trait Writing: Send {
+pub(super) trait PartWriter: Send {
     /// Appends bytes.
     fn write(&mut self, bytes: Bytes) -> BoxFuture<'_, Result<(), CliError>>;
 
@@ -44,21 +44,21 @@ pub(super) trait Writing: Send {
 }
 
 /// Opens the store at a directory or an S3 URL.
-pub(super) fn open(place: &str) -> Result<Box<dyn Store>, CliError> {
-    if place.starts_with(BUCKET) {
-        return bucket(place);
+pub(super) fn open(location: &str) -> Result<Box<dyn Store>, CliError> {
+    if location.starts_with(BUCKET) {
+        return bucket(location);
     }
-    if place.contains("://") {
+    if location.contains("://") {
         return Err(CliError::Usage(format!(
-            "expected a directory or {BUCKET}BUCKET/PREFIX, found {place}"
+            "expected a directory or {BUCKET}BUCKET/PREFIX, found {location}"
         )));
     }
-    Ok(Box::new(Folder::new(PathBuf::from(place))))
+    Ok(Box::new(DirectoryStore::new(PathBuf::from(location))))
 }
 
 #[cfg(feature = "s3")]
-fn bucket(place: &str) -> Result<Box<dyn Store>, CliError> {
-    Ok(Box::new(super::bucket::Bucket::open(place)?))
+fn bucket(location: &str) -> Result<Box<dyn Store>, CliError> {
+    Ok(Box::new(super::bucket::Bucket::open(location)?))
 }
 
 #[cfg(not(feature = "s3"))]
@@ -67,6 +67,6 @@ fn bucket(_: &str) -> Result<Box<dyn Store>, CliError> {
 }
 
 /// Joins a directory, which may be empty, and a file name.
-pub(super) fn path(folder: &str, file: &str) -> String {
-    if folder.is_empty() { file.to_owned() } else { format!("{folder}/{file}") }
+pub(super) fn path(directory: &str, file: &str) -> String {
+    if directory.is_empty() { file.to_owned() } else { format!("{directory}/{file}") }
 }

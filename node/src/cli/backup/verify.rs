@@ -9,31 +9,31 @@ use crate::cli::{
 };
 
 /// Reads every record, as a node would when it starts from the backup.
-pub(super) async fn run(place: &str, output: &Output) -> Result<Verdict, CliError> {
-    let store = store::open(place)?;
-    let (folder, manifest) = pick::newest(store.as_ref()).await?;
+pub(super) async fn run(location: &str, output: &Output) -> Result<Verdict, CliError> {
+    let store = store::open(location)?;
+    let (directory, manifest) = pick::newest(store.as_ref()).await?;
     let mut faults = Vec::new();
     for part in &manifest.files {
-        let whole = match pick::part(store.as_ref(), &folder, part).await {
+        let verified = match pick::part(store.as_ref(), &directory, part).await {
             Ok(packed) => packed.verify().map_err(|why| {
-                let file = store.shown(&store::path(&folder, &part.name));
+                let file = store.display_path(&store::path(&directory, &part.name));
                 format!("{file} cannot be restored: {why}")
             }),
             Err(CliError::Failed(why)) => Err(why),
             Err(other) => return Err(other),
         };
-        faults.extend(whole.err());
+        faults.extend(verified.err());
     }
     let missing = super::restore::missing(&manifest);
     faults.extend(missing.map(|name| format!("the manifest has no {name}; use another backup")));
-    let (backup, sound) = (store.shown(&folder), faults.is_empty());
-    faults.iter().for_each(|fault| note(fault));
-    let value = json!({"backup": backup, "sound": sound, "faults": faults});
-    let verdict = if sound { "can be restored" } else { "cannot be restored" };
+    let (backup, is_valid) = (store.display_path(&directory), faults.is_empty());
+    faults.iter().for_each(|error| note(error));
+    let value = json!({"backup": backup, "sound": is_valid, "faults": faults});
+    let verdict = if is_valid { "can be restored" } else { "cannot be restored" };
     output.show(
         &value,
         |_| vec![backup.clone()],
         |_| format!("{backup} {verdict}\n{}\n", summary(&manifest)),
     )?;
-    Ok(if sound { Verdict::Good } else { Verdict::Bad })
+    Ok(if is_valid { Verdict::Good } else { Verdict::Bad })
 }

@@ -10,8 +10,8 @@ use std::{
 use super::super::error::CliError;
 
 /// The measurement ends after this time, or once it has enough samples.
-const SPAN: Duration = Duration::from_secs(2);
-const ENOUGH: usize = 2_000;
+const MAX_DURATION: Duration = Duration::from_secs(2);
+const MAX_SAMPLES: usize = 2_000;
 const APPEND: [u8; 256] = [7; 256];
 
 /// The median and 99th percentile of a latency.
@@ -26,8 +26,8 @@ impl Latency {
     pub(super) fn of(mut samples: Vec<Duration>) -> Self {
         samples.sort_unstable();
         let at = |percent: usize| {
-            let place = (samples.len() * percent / 100).min(samples.len().saturating_sub(1));
-            samples.get(place).copied().unwrap_or_default()
+            let index = (samples.len() * percent / 100).min(samples.len().saturating_sub(1));
+            samples.get(index).copied().unwrap_or_default()
         };
         Self { p50: at(50), p99: at(99) }
     }
@@ -47,8 +47,8 @@ pub(super) async fn measure(directory: &Path) -> Result<Latency, CliError> {
 
 fn sync_repeatedly(path: &Path) -> io::Result<Vec<Duration>> {
     let mut file = File::create(path)?;
-    let (began, mut samples) = (Instant::now(), Vec::with_capacity(ENOUGH));
-    while samples.len() < ENOUGH && began.elapsed() < SPAN {
+    let (began, mut samples) = (Instant::now(), Vec::with_capacity(MAX_SAMPLES));
+    while samples.len() < MAX_SAMPLES && began.elapsed() < MAX_DURATION {
         let sync_began = Instant::now();
         file.write_all(&APPEND)?;
         file.sync_data()?;

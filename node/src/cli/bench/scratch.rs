@@ -45,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_written_goes_with_the_value() {
+    fn directory_is_removed_on_drop() {
         let parent = tempfile::tempdir().unwrap();
         let scratch = Scratch::new(parent.path()).unwrap();
         fs::write(scratch.path().join("file"), "x").unwrap();
@@ -54,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_that_is_missing_is_named_with_the_remedy() {
+    fn missing_parent_error_suggests_the_dir_flag() {
         let error = Scratch::new(Path::new("/no/such/place")).err().unwrap().to_string();
         assert!(error.contains("/no/such/place") && error.contains("--dir"), "{error}");
     }

@@ -12,7 +12,7 @@ use std::{
 use futures_util::future::try_join_all;
 use model::{
     CheckSpec, Metrics, Millis, Outcome, Owner, Policy, ResourceSpec, ResourceType, WallTime,
-    check::Runs,
+    check::RunsOn,
 };
 use raft::{Command, Options, Precondition, Push, Registration, Reply, Shards};
 use serde_json::json;
@@ -22,7 +22,7 @@ use super::{super::error::CliError, disk::Latency};
 /// The number of resources to write to. Each client has at least one of its own.
 const RESOURCES: usize = 1_024;
 const WARM_UP: Duration = Duration::from_millis(500);
-const SPAN: Duration = Duration::from_secs(3);
+const DURATION: Duration = Duration::from_secs(3);
 const DAY: Millis = Millis::from_secs(86_400);
 
 /// The results for one number of clients.
@@ -42,7 +42,9 @@ pub(super) struct Node {
 impl Node {
     /// Opens shards below `directory` and declares the resources.
     pub(super) async fn open(directory: &Path, shards: u32) -> Result<Self, CliError> {
-        let failed = |e: &dyn std::fmt::Display| CliError::Failed(format!("cannot open the benchmark store: {e}"));
+        let failed = |e: &dyn std::fmt::Display| {
+            CliError::Failed(format!("cannot open the benchmark store: {e}"))
+        };
         let fatal = Arc::new(|why: &str| panic!("{why}"));
         let options = Options::on_disk("bench", shards, directory.join("data"), fatal);
         let shards = Shards::open(options).await.map_err(|e| failed(&e))?;
@@ -54,10 +56,14 @@ impl Node {
     /// Runs `clients` concurrent clients. Each sends its next write once the previous one is durable.
     pub(super) async fn measure(&self, clients: usize) -> Result<Load, CliError> {
         let warm = Instant::now() + WARM_UP;
-        let end = warm + SPAN;
+        let end = warm + DURATION;
         let before = self.shards.sync_stats().0;
         let tasks = (0..clients).map(|n| {
-            let client = Client { shards: self.shards.clone(), own: own(n, clients), done: 0 };
+            let client = Client {
+                shards: self.shards.clone(),
+                own: assigned_resources(n, clients),
+                done: 0,
+            };
             tokio::spawn(client.run(warm, end))
         });
         let parts = try_join_all(tasks.collect::<Vec<_>>()).await;
@@ -78,8 +84,8 @@ impl Node {
 /// The sync count includes the warm-up, which has the same write rate.
 #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
 fn load(clients: usize, samples: Vec<Duration>, syncs: u64) -> Load {
-    let writes_per_second = samples.len() as f64 / SPAN.as_secs_f64();
-    let syncs_per_second = syncs as f64 / (WARM_UP + SPAN).as_secs_f64();
+    let writes_per_second = samples.len() as f64 / DURATION.as_secs_f64();
+    let syncs_per_second = syncs as f64 / (WARM_UP + DURATION).as_secs_f64();
     Load {
         clients,
         writes_per_second,
@@ -88,7 +94,7 @@ fn load(clients: usize, samples: Vec<Duration>, syncs: u64) -> Load {
     }
 }
 
-fn own(client: usize, clients: usize) -> Vec<usize> {
+fn assigned_resources(client: usize, clients: usize) -> Vec<usize> {
     (client..RESOURCES).step_by(clients).collect()
 }
 
@@ -125,8 +131,8 @@ async fn write(shards: &Shards, number: usize, observed_at: WallTime) -> Result<
     let resource = id(number);
     let push = Push { resource, outcome: Outcome::passed(), metrics, observed_at };
     let shard = shards.shard_of(&push.resource);
-    let answer = shards.propose(shard, Command::Push(Box::new(push))).await;
-    match answer.map_err(|e| CliError::Failed(format!("a write failed: {e}")))?.reply {
+    let response = shards.propose(shard, Command::Push(Box::new(push))).await;
+    match response.map_err(|e| CliError::Failed(format!("a write failed: {e}")))?.reply {
         Reply::Pushed { .. } => Ok(()),
         other => Err(CliError::Failed(format!("unexpected reply to a write: {other:?}"))),
     }
@@ -146,7 +152,7 @@ async fn declare(shards: &Shards, number: usize) -> Result<(), CliError> {
         labels: Default::default(),
         region: None,
         depends_on: Vec::new(),
-        check: CheckSpec::new("push", &json!({ "ttl": DAY }), Runs::Reported(DAY)),
+        check: CheckSpec::new("push", &json!({ "ttl": DAY }), RunsOn::Reported(DAY)),
         interval: DAY,
         timeout: DAY,
         description: None,
@@ -161,7 +167,9 @@ async fn declare(shards: &Shards, number: usize) -> Result<(), CliError> {
     };
     let registration = Registration { spec, owner: Owner::Api, precondition: Precondition::None };
     let declared = shards.declare(registration, None).await;
-    declared.map(drop).map_err(|e| CliError::Failed(format!("cannot declare a benchmark resource: {e}")))
+    declared
+        .map(drop)
+        .map_err(|e| CliError::Failed(format!("cannot declare a benchmark resource: {e}")))
 }
 
 #[cfg(test)]
@@ -171,8 +179,8 @@ mod tests {
     #[test]
     fn every_client_has_resources_of_its_own() {
         let all: std::collections::BTreeSet<usize> =
-            (0..1_000).flat_map(|n| own(n, 1_000)).collect();
+            (0..1_000).flat_map(|n| assigned_resources(n, 1_000)).collect();
         assert_eq!(all.len(), RESOURCES);
-        assert!((0..1_000).all(|n| !own(n, 1_000).is_empty()));
+        assert!((0..1_000).all(|n| !assigned_resources(n, 1_000).is_empty()));
     }
 }

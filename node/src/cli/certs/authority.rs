@@ -31,7 +31,7 @@ const SKEW: Duration = Duration::from_secs(3_600);
 pub(super) struct Authority {
     path: PathBuf,
     certificate: CertificateDer<'static>,
-    ends: SystemTime,
+    expires: SystemTime,
     issuer: Issuer<'static, KeyPair>,
     provider: CryptoProvider,
 }
@@ -47,8 +47,8 @@ impl Authority {
         match (read(&path)?, read(&key_path)?) {
             (None, None) => Ok(None),
             (Some(pem), Some(key)) => Self::open(path, &pem, &key_path, &key).map(Some),
-            (Some(_), None) => Err(half(&path, &key_path)),
-            (None, Some(_)) => Err(half(&key_path, &path)),
+            (Some(_), None) => Err(incomplete_ca(&path, &key_path)),
+            (None, Some(_)) => Err(incomplete_ca(&key_path, &path)),
         }
     }
 
@@ -56,11 +56,11 @@ impl Authority {
     pub(super) fn make(
         dir: &Path,
         now: SystemTime,
-        ends: SystemTime,
+        expires: SystemTime,
     ) -> Result<(Self, Vec<Pending>), CliError> {
         let (path, key_path) = paths(dir);
         let key = generate()?;
-        let params = params_of_authority(now, ends);
+        let params = params_of_authority(now, expires);
         let certificate = params.self_signed(&key).map_err(|e| failed(&e))?;
         let files = vec![
             Pending::secret(key_path, key.serialize_pem()),
@@ -69,7 +69,7 @@ impl Authority {
         let certificate = certificate.der().clone();
         let issuer = Issuer::new(params, key);
         let provider = aws_lc_rs::default_provider();
-        Ok((Self { path, certificate, ends, issuer, provider }, files))
+        Ok((Self { path, certificate, expires, issuer, provider }, files))
     }
 
     fn open(path: PathBuf, pem: &[u8], key_path: &Path, key: &[u8]) -> Result<Self, CliError> {
@@ -78,7 +78,7 @@ impl Authority {
         };
         let certificate = CertificateDer::from_pem_slice(pem)
             .map_err(|_| unusable(&path, "certificate in PEM"))?;
-        let ends =
+        let expires =
             net::tls::expires(&certificate).ok_or_else(|| unusable(&path, "certificate in PEM"))?;
         let key = PrivateKeyDer::from_pem_slice(key)
             .map_err(|_| unusable(key_path, "unencrypted private key in PEM"))?;
@@ -89,16 +89,16 @@ impl Authority {
             CliError::Failed(format!("the key in {key_path} does not belong to {path}"))
         })?;
         let issuer = Issuer::from_ca_cert_der(&certificate, pair).map_err(|e| failed(&e))?;
-        Ok(Self { path, certificate, ends, issuer, provider })
+        Ok(Self { path, certificate, expires, issuer, provider })
     }
 
     /// Rejects certificates that would expire after the CA.
-    pub(super) fn refuse_beyond(&self, now: SystemTime, until: SystemTime) -> Result<(), CliError> {
-        if until <= self.ends {
+    pub(super) fn check_expiry(&self, now: SystemTime, until: SystemTime) -> Result<(), CliError> {
+        if until <= self.expires {
             return Ok(());
         }
-        let (path, ends) = (self.path.display(), wall(self.ends));
-        let left = self.ends.duration_since(now).unwrap_or_default().as_secs() / 86_400;
+        let (path, ends) = (self.path.display(), wall(self.expires));
+        let left = self.expires.duration_since(now).unwrap_or_default().as_secs() / 86_400;
         Err(CliError::Failed(match left {
             0 => format!("{path} expires at {ends}; create a new CA in another directory"),
             left => format!(
@@ -147,7 +147,7 @@ fn read(path: &Path) -> Result<Option<Vec<u8>>, CliError> {
     }
 }
 
-fn half(there: &Path, missing: &Path) -> CliError {
+fn incomplete_ca(there: &Path, missing: &Path) -> CliError {
     let (there, missing) = (there.display(), missing.display());
     CliError::Failed(format!(
         "{there} exists, but {missing} does not; restore it, or use another directory"

@@ -54,7 +54,7 @@ impl Staged<'_> {
         file.sync_all()
     }
 
-    fn put(&self) -> Result<(), CliError> {
+    fn commit(&self) -> Result<(), CliError> {
         let path = &self.pending.path;
         fs::rename(&self.temporary, path).map_err(|e| cannot_write(path, &e))
     }
@@ -74,15 +74,15 @@ impl Drop for Staged<'_> {
 /// A file exists and `replace` is false. Nothing is written in that case.
 pub(super) fn write(dir: &Path, pending: &[Pending], replace: bool) -> Result<(), CliError> {
     if !replace {
-        refuse_existing(pending)?;
+        reject_existing(pending)?;
     }
     fs::create_dir_all(dir).map_err(|e| cannot_write(dir, &e))?;
     let staged = pending.iter().map(|file| file.stage(dir)).collect::<Result<Vec<_>, _>>()?;
-    staged.iter().try_for_each(Staged::put)?;
+    staged.iter().try_for_each(Staged::commit)?;
     File::open(dir).and_then(|dir| dir.sync_all()).map_err(|e| cannot_write(dir, &e))
 }
 
-fn refuse_existing(pending: &[Pending]) -> Result<(), CliError> {
+fn reject_existing(pending: &[Pending]) -> Result<(), CliError> {
     // A dangling symlink counts as an existing file.
     let existing = pending.iter().filter(|file| file.path.symlink_metadata().is_ok());
     let names: Vec<String> = existing.map(|file| file.path.display().to_string()).collect();

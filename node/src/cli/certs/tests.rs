@@ -54,7 +54,7 @@ fn with_n1() -> TempDir {
 }
 
 #[test]
-fn what_is_made_is_what_nodes_load() {
+fn nodes_can_load_the_generated_files() {
     let parent = tempfile::tempdir().unwrap();
     let dir = parent.path().join("new/certs");
     let (rows, found) = certs(&dir, "n1 10.0.0.1 a_b.c-D --days 30").unwrap();
@@ -73,7 +73,7 @@ fn what_is_made_is_what_nodes_load() {
 }
 
 #[test]
-fn keys_are_their_owners() {
+fn keys_are_readable_only_by_their_owner() {
     let dir = with_n1();
     for (name, _) in contents(dir.path()) {
         let mode = fs::metadata(dir.path().join(&name)).unwrap().permissions().mode();
@@ -83,7 +83,7 @@ fn keys_are_their_owners() {
 }
 
 #[test]
-fn a_later_node_is_signed_by_the_same_authority() {
+fn later_node_is_signed_by_the_same_ca() {
     let dir = with_n1();
     let before = contents(dir.path());
     let (_, found) = certs(dir.path(), "n2").unwrap();
@@ -95,7 +95,7 @@ fn a_later_node_is_signed_by_the_same_authority() {
 }
 
 #[test]
-fn what_exists_is_replaced_only_on_request() {
+fn existing_files_are_replaced_only_with_renew() {
     let dir = with_n1();
     let before = contents(dir.path());
     let error = certs(dir.path(), "n2 n1").unwrap_err();
@@ -112,7 +112,7 @@ fn what_exists_is_replaced_only_on_request() {
 }
 
 #[test]
-fn half_an_authority_is_refused() {
+fn incomplete_ca_is_rejected() {
     for (missing, kept) in [("ca.pem", "ca.key"), ("ca.key", "ca.pem")] {
         let dir = with_n1();
         fs::remove_file(dir.path().join(missing)).unwrap();
@@ -124,7 +124,7 @@ fn half_an_authority_is_refused() {
 }
 
 #[test]
-fn an_authority_that_cannot_sign_is_refused() {
+fn unusable_ca_is_rejected() {
     let (dir, other) = (with_n1(), with_n1());
     fs::write(dir.path().join("ca.key"), read(other.path(), "ca.key")).unwrap();
     let error = certs(dir.path(), "n2").unwrap_err();
@@ -138,7 +138,7 @@ fn an_authority_that_cannot_sign_is_refused() {
 }
 
 #[test]
-fn an_authority_made_elsewhere_signs_until_it_ends() {
+fn external_ca_signs_until_it_expires() {
     let dir = tempfile::tempdir().unwrap();
     let key = KeyPair::generate().unwrap();
     let mut params = CertificateParams::default();
@@ -154,7 +154,7 @@ fn an_authority_made_elsewhere_signs_until_it_ends() {
 }
 
 #[test]
-fn names_that_no_node_can_have_are_refused() {
+fn invalid_node_names_are_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let long = "a".repeat(64);
     for line in ["ca", "CA", "-a", "a.", "a/b", "é", &long, "--days 0 a", "--days 3651 a", ""] {
@@ -168,7 +168,7 @@ fn names_that_no_node_can_have_are_refused() {
 }
 
 #[test]
-fn people_are_told_what_a_node_needs() {
+fn output_explains_how_to_install_the_files() {
     let dir = with_n1();
     let args = parse(dir.path(), "n2 n3").unwrap();
     let (rows, found) = make(&args).unwrap();

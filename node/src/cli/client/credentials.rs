@@ -62,13 +62,10 @@ impl Credentials {
         Ok(HeaderMap::from_iter([(AUTHORIZATION, value)]))
     }
 
-    pub(super) fn authorities(&self) -> Result<Option<Vec<Certificate>>, CliError> {
+    pub(super) fn ca_certificates(&self) -> Result<Option<Vec<Certificate>>, CliError> {
         let Some(path) = &self.ca_file else { return Ok(None) };
         let unusable = |why: String| {
-            CliError::Failed(format!(
-                "{} contains no usable CA certificate: {why}",
-                path.display()
-            ))
+            CliError::Failed(format!("{} contains no usable CA certificate: {why}", path.display()))
         };
         let pem = fs::read(path).map_err(|error| unusable(error.to_string()))?;
         parse_ca_certificates(&pem).map(Some).map_err(unusable)
@@ -76,8 +73,8 @@ impl Credentials {
 }
 
 /// Returns the socket path of a `unix:` URL, which names a socket or a data directory.
-pub(super) fn socket(named: &Url) -> PathBuf {
-    let path = percent_encoding::percent_decode_str(named.path()).decode_utf8_lossy().into_owned();
+pub(super) fn socket(url: &Url) -> PathBuf {
+    let path = percent_encoding::percent_decode_str(url.path()).decode_utf8_lossy().into_owned();
     let path = PathBuf::from(path);
     if path.is_dir() { path.join(NAME) } else { path }
 }

@@ -5,7 +5,7 @@
 
 use reqwest::{Method, Response, StatusCode, Url, header::LOCATION};
 
-use super::shown;
+use super::without_credentials;
 use crate::cli::error::CliError;
 
 /// Returns the URL to repeat the request at, or `None` if the response is not a redirect to follow.
@@ -16,9 +16,9 @@ use crate::cli::error::CliError;
 pub(super) fn next(
     base: &Url,
     method: &Method,
-    answer: &Response,
+    response: &Response,
 ) -> Result<Option<Url>, CliError> {
-    let is_sent_on = match answer.status() {
+    let is_redirect = match response.status() {
         StatusCode::MOVED_PERMANENTLY
         | StatusCode::FOUND
         | StatusCode::TEMPORARY_REDIRECT
@@ -27,22 +27,22 @@ pub(super) fn next(
         StatusCode::SEE_OTHER => method == Method::GET,
         _ => false,
     };
-    let Some(location) = answer.headers().get(LOCATION).filter(|_| is_sent_on) else {
+    let Some(location) = response.headers().get(LOCATION).filter(|_| is_redirect) else {
         return Ok(None);
     };
     let location = String::from_utf8_lossy(location.as_bytes());
-    let node = shown(base);
-    match answer.url().join(&location) {
+    let node = without_credentials(base);
+    match response.url().join(&location) {
         Ok(mut next) if next.origin() == base.origin() => {
             // Use the credentials that the user gave. These setters fail only for URLs without a host.
             let _ = next.set_username(base.username());
             let _ = next.set_password(base.password());
             Ok(Some(next))
         }
-        Ok(elsewhere) => Err(CliError::Failed(format!(
+        Ok(other) => Err(CliError::Failed(format!(
             "{node} redirects to {}, which is another server; the redirect was not followed. To use that server, \
              pass it to --server",
-            shown(&elsewhere)
+            without_credentials(&other)
         ))),
         Err(_) => {
             Err(CliError::Failed(format!("{node} redirects to {location:?}, which is not a URL")))

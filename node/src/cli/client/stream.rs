@@ -24,7 +24,7 @@ impl Client {
                 None => request,
             }
         };
-        self.opened(self.follow(&self.http, &Method::GET, url, complete).await?).await
+        self.opened(self.follow_redirects(&self.http, &Method::GET, url, complete).await?).await
     }
 
     /// Sends a GET and returns the response for streaming.
@@ -34,7 +34,8 @@ impl Client {
     /// See [`CliError`].
     pub(crate) async fn open(&self, path: &[&str], query: &Query) -> Result<Response, CliError> {
         let url = self.url(path, &[], query);
-        self.opened(self.follow(&self.http, &Method::GET, url, |request| request).await?).await
+        self.opened(self.follow_redirects(&self.http, &Method::GET, url, |request| request).await?)
+            .await
     }
 
     async fn opened(&self, response: Response) -> Result<Response, CliError> {

@@ -8,7 +8,7 @@ use std::{
 use api::response::ClusterView;
 use tokio::time::sleep;
 
-use super::{NODES, ask};
+use super::{NODES, fetch_cluster};
 use crate::cli::{
     client::{Client, Query},
     error::{CliError, Verdict},
@@ -16,14 +16,14 @@ use crate::cli::{
     rows::dash,
 };
 
-const LOOK: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The command gives up after this long without progress.
-const STANDSTILL: Duration = Duration::from_secs(10);
+const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// The stall timeout while a replica or leadership is being moved, which can take this long.
-const STEP: Duration = Duration::from_secs(120);
+const MOVE_TIMEOUT: Duration = Duration::from_secs(120);
 /// Phrases that mark a move that waits for a new replica to catch up; older nodes use the second. Such a move has no
 /// timeout.
-const LATE: [&str; 2] = [" has not caught up yet", " is not level yet"];
+const CATCHING_UP: [&str; 2] = [" has not caught up yet", " is not level yet"];
 
 /// The progress of a drain.
 #[derive(Debug)]
@@ -37,53 +37,55 @@ struct Progress {
 }
 
 /// The last observed counts of led and voting groups, and the time of the last progress.
-struct Pace {
+struct StallDetector {
     seen: Option<(u64, u64)>,
     since: Instant,
 }
 
 pub(super) async fn run(node: &str, client: &Client) -> Result<Verdict, CliError> {
     client.post(&NODES, &[node, "drain"], &Query::new()).await?;
-    let mut pace = Pace { seen: None, since: Instant::now() };
+    let mut detector = StallDetector { seen: None, since: Instant::now() };
     loop {
-        let (progress, now) = (progress(&ask(client).await?.0, node), Instant::now());
+        let (progress, now) = (progress(&fetch_cluster(client).await?.0, node), Instant::now());
         let (leads, votes) = (progress.leads, progress.votes);
-        if pace.see(&progress, now) {
+        if detector.observe(&progress, now) {
             note(&format!("{node} leads {leads} groups and votes in {votes}"));
         }
         if (leads, votes) == (0, 0) {
             note(&format!("{node} is drained: stop it, or `bellwether cluster remove {node}`"));
             return Ok(Verdict::Good);
         }
-        if pace.stands_still(&progress, now) {
-            note(&progress.rest(node));
+        if detector.is_stalled(&progress, now) {
+            note(&progress.stall_message(node));
             return Ok(Verdict::Bad);
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
-impl Pace {
+impl StallDetector {
     /// Records the progress, and returns true if the counts changed.
-    fn see(&mut self, progress: &Progress, now: Instant) -> bool {
+    fn observe(&mut self, progress: &Progress, now: Instant) -> bool {
         let seen = Some((progress.leads, progress.votes));
-        let is_news = self.seen != seen;
-        if is_news || progress.blocked.iter().any(|why| LATE.iter().any(|text| why.contains(text))) {
+        let has_changed = self.seen != seen;
+        if has_changed
+            || progress.blocked.iter().any(|why| CATCHING_UP.iter().any(|text| why.contains(text)))
+        {
             self.since = now;
         }
         self.seen = seen;
-        is_news
+        has_changed
     }
 
     /// Returns true after the timeout. A blocked move often becomes possible a moment later.
-    fn stands_still(&self, progress: &Progress, now: Instant) -> bool {
-        now.duration_since(self.since) > if progress.moving { STEP } else { STANDSTILL }
+    fn is_stalled(&self, progress: &Progress, now: Instant) -> bool {
+        now.duration_since(self.since) > if progress.moving { MOVE_TIMEOUT } else { STALL_TIMEOUT }
     }
 }
 
 impl Progress {
     /// Describes the roles that the node still has, and why.
-    fn rest(&self, node: &str) -> String {
+    fn stall_message(&self, node: &str) -> String {
         let leads = match self.leads {
             0 => "nothing".to_owned(),
             leads => format!("{leads} groups"),
@@ -92,7 +94,10 @@ impl Progress {
             true => "see `bellwether cluster status`".to_owned(),
             false => self.blocked.iter().map(String::as_str).collect::<Vec<_>>().join("; "),
         };
-        format!("{node} leads {leads} and votes in {}, and the drain has stalled: {why}", self.votes)
+        format!(
+            "{node} leads {leads} and votes in {}, and the drain has stalled: {why}",
+            self.votes
+        )
     }
 }
 
@@ -131,30 +136,36 @@ mod tests {
     }
 
     /// Returns the number of seconds until unchanged progress counts as stalled.
-    fn patience(progress: &Progress) -> Option<u64> {
+    fn seconds_until_stalled(progress: &Progress) -> Option<u64> {
         let began = Instant::now();
-        let mut pace = Pace { seen: None, since: began };
+        let mut detector = StallDetector { seen: None, since: began };
         (0..1_000).find(|second| {
             let now = began + Duration::from_secs(*second);
-            pace.see(progress, now);
-            pace.stands_still(progress, now)
+            detector.observe(progress, now);
+            detector.is_stalled(progress, now)
         })
     }
 
     #[test]
-    fn a_node_that_gives_nothing_away_is_waited_for_no_longer_whatever_it_leads() {
+    fn drain_without_progress_times_out() {
         let leads = seen(3, &[]);
-        assert_eq!((leads.leads, leads.votes, patience(&leads)), (2, 2, Some(11)));
-        let told = leads.rest("n3");
-        assert!(told.starts_with("n3 leads 2 groups and votes in 2, and the drain has stalled"), "{told}");
+        assert_eq!((leads.leads, leads.votes, seconds_until_stalled(&leads)), (2, 2, Some(11)));
+        let message = leads.stall_message("n3");
+        assert!(
+            message.starts_with("n3 leads 2 groups and votes in 2, and the drain has stalled"),
+            "{message}"
+        );
         let full = seen(1, &["meta: blocked: no node to take it", "shard 0: blocked: other"]);
-        assert_eq!(patience(&full), Some(11));
-        let told = full.rest("n3");
-        assert!(told.contains("leads nothing") && told.ends_with("to take it; other"), "{told}");
+        assert_eq!(seconds_until_stalled(&full), Some(11));
+        let message = full.stall_message("n3");
+        assert!(
+            message.contains("leads nothing") && message.ends_with("to take it; other"),
+            "{message}"
+        );
     }
 
     #[test]
-    fn a_name_counts_before_an_id() {
+    fn name_takes_precedence_over_id() {
         let group = json!({"leader": 2, "voters": [2]});
         let nodes = json!([{"node_id": 2, "name": "3"}, {"node_id": 3, "name": "2"}]);
         let cluster = json!({"nodes": nodes, "meta": group, "shards": [], "moves": []});
@@ -163,9 +174,12 @@ mod tests {
     }
 
     #[test]
-    fn what_is_being_moved_is_waited_for() {
-        assert_eq!(patience(&seen(3, &["shard 0: transfer to 1: n3 is draining"])), Some(121));
+    fn moves_in_progress_extend_the_timeout() {
+        assert_eq!(
+            seconds_until_stalled(&seen(3, &["shard 0: transfer to 1: n3 is draining"])),
+            Some(121)
+        );
         let late = "shard 0: blocked: n4 (node 4) has not caught up yet: n3 is draining";
-        assert_eq!(patience(&seen(1, &[late])), None);
+        assert_eq!(seconds_until_stalled(&seen(1, &[late])), None);
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use api::{Founded, response::TokenView};
+use api::{BootstrappedCluster, response::TokenView};
 use clap::Args;
 use reqwest::StatusCode;
 use serde_json::json;
@@ -18,8 +18,8 @@ use crate::cli::{
 };
 
 /// The time that a node may take after bootstrap to start serving the API.
-const PATIENCE: Duration = Duration::from_secs(60);
-const LOOK: Duration = Duration::from_millis(200);
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// `bellwether cluster init`.
 #[derive(Debug, Clone, Args)]
@@ -39,24 +39,26 @@ pub(super) async fn run(
 ) -> Result<Verdict, CliError> {
     let query: Query = if args.alone { vec![("alone", "true".to_owned())] } else { Query::new() };
     let mut json = client.post(&CLUSTER, &["init"], &query).await?.body;
-    let (founded, mut admin): (Founded, _) = (decode(&json)?, None);
+    let (created, mut admin): (BootstrappedCluster, _) = (decode(&json)?, None);
     if let Some(name) = &args.admin {
         let token = first_token(name, client).await?;
         json["token"] = json!(token);
         admin = Some((name.as_str(), token));
     }
-    output.show(&json, |_| vec![founded.name.clone()], |_| described(&founded, admin))?;
+    output.show(&json, |_| vec![created.name.clone()], |_| format_result(&created, admin))?;
     note("the other nodes will join automatically; see `bellwether cluster status`");
     Ok(Verdict::Good)
 }
 
-fn described(founded: &Founded, admin: Option<(&str, String)>) -> String {
-    let (name, node, shards) = (dash(&founded.name), dash(&founded.node), founded.shards);
+fn format_result(created: &BootstrappedCluster, admin: Option<(&str, String)>) -> String {
+    let (name, node, shards) = (dash(&created.name), dash(&created.node), created.shards);
     let mut text =
         format!("cluster {name} is created with {shards} shards; {node} is its first node\n");
     if let Some((admin, token)) = admin {
         let token = dash(&token);
-        text += &format!("admin token for {admin} (copy it now: it cannot be displayed again):\n{token}\n");
+        text += &format!(
+            "admin token for {admin} (copy it now: it cannot be displayed again):\n{token}\n"
+        );
     }
     text
 }
@@ -70,15 +72,15 @@ async fn first_token(name: &str, client: &Client) -> Result<String, CliError> {
             Err(error) => error,
         };
         let is_early = match &error {
-            CliError::Refused(refusal) => refusal.status == StatusCode::SERVICE_UNAVAILABLE,
+            CliError::Api(rejection) => rejection.status == StatusCode::SERVICE_UNAVAILABLE,
             other => matches!(other, CliError::Unreachable(_)),
         };
-        if !is_early || began.elapsed() > PATIENCE {
+        if !is_early || began.elapsed() > STARTUP_TIMEOUT {
             return Err(CliError::Failed(format!(
                 "the cluster was created, but the token was not: {error}\ncreate it with `bellwether token create --role admin NAME`"
             )));
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -88,10 +90,12 @@ mod tests {
     use crate::cli::rows::fixture;
 
     #[test]
-    fn people_read_what_was_founded_and_the_token_if_there_is_one() {
-        let founded = fixture(&json!({"name": "home", "node": "n1", "shards": 16}));
-        let text = described(&founded, None);
+    fn output_names_the_cluster_and_the_optional_token() {
+        let created = fixture(&json!({"name": "home", "node": "n1", "shards": 16}));
+        let text = format_result(&created, None);
         assert_eq!(text, "cluster home is created with 16 shards; n1 is its first node\n");
-        assert!(described(&founded, Some(("ann", "bw_a_b".to_owned()))).ends_with(":\nbw_a_b\n"));
+        assert!(
+            format_result(&created, Some(("ann", "bw_a_b".to_owned()))).ends_with(":\nbw_a_b\n")
+        );
     }
 }

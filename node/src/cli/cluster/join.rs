@@ -5,7 +5,7 @@ use std::time::Duration;
 use reqwest::StatusCode;
 use tokio::time::sleep;
 
-use super::ask;
+use super::fetch_cluster;
 use crate::cli::{
     client::Client,
     error::{CliError, Verdict},
@@ -13,29 +13,29 @@ use crate::cli::{
     rows::dash,
 };
 
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) async fn wait(client: &Client) -> Result<Verdict, CliError> {
-    let mut told = String::new();
+    let mut last_reason = String::new();
     loop {
-        match ask(client).await {
+        match fetch_cluster(client).await {
             Ok((cluster, _)) => {
                 let (node, name) = (cluster.node_id, dash(&cluster.name));
                 note(&format!("joined as node {node} of cluster {name}"));
                 return Ok(Verdict::Good);
             }
-            Err(CliError::Refused(refusal))
-                if refusal.status == StatusCode::SERVICE_UNAVAILABLE =>
+            Err(CliError::Api(rejection))
+                if rejection.status == StatusCode::SERVICE_UNAVAILABLE =>
             {
                 // The later lines (retry delay and request id) change on every request.
-                let why = refusal.detail.lines().next().unwrap_or_default();
-                if why != told {
+                let why = rejection.detail.lines().next().unwrap_or_default();
+                if why != last_reason {
                     note(why);
-                    told = why.to_owned();
+                    last_reason = why.to_owned();
                 }
             }
             Err(error) => return Err(error),
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
 }

@@ -6,7 +6,7 @@ use api::response::{ClusterNodeView, ClusterView};
 use model::NodeId;
 use tokio::time::sleep;
 
-use super::ask;
+use super::fetch_cluster;
 use crate::cli::{
     client::Client,
     error::{CliError, Verdict},
@@ -18,26 +18,26 @@ use crate::cli::{
 };
 
 /// The polling interval of `--watch`.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Prints the status once.
 pub(super) async fn show(client: &Client, output: &Output) -> Result<Verdict, CliError> {
-    let (cluster, json) = ask(client).await?;
+    let (cluster, json) = fetch_cluster(client).await?;
     output.show(
         &json,
         |_| names(&cluster.nodes, |node| &node.name),
-        |output| human(&cluster, output),
+        |output| format_status(&cluster, output),
     )?;
-    Ok(if is_well(&cluster) { Verdict::Good } else { Verdict::Bad })
+    Ok(if is_healthy(&cluster) { Verdict::Good } else { Verdict::Bad })
 }
 
 /// Prints the status whenever its text form changes.
 pub(super) async fn watch(client: &Client, output: &Output) -> Result<Verdict, CliError> {
     let mut shown = String::new();
     loop {
-        match ask(client).await {
+        match fetch_cluster(client).await {
             Ok((cluster, json)) => {
-                let seen = human(&cluster, output);
+                let seen = format_status(&cluster, output);
                 if seen != shown {
                     note(&format!("\n{}", now()));
                     output.show_one(&json, &cluster.name, |_| seen.clone())?;
@@ -53,63 +53,63 @@ pub(super) async fn watch(client: &Client, output: &Output) -> Result<Verdict, C
                 }
             }
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Returns true if every node is reachable and every group has a leader.
-fn is_well(cluster: &ClusterView) -> bool {
-    let answers = cluster.nodes.iter().all(|node| node.error.is_none());
+fn is_healthy(cluster: &ClusterView) -> bool {
+    let all_reachable = cluster.nodes.iter().all(|node| node.error.is_none());
     let led = cluster.shards.iter().all(|shard| shard.group.leader.is_some());
-    answers && led && cluster.meta.leader.is_some()
+    all_reachable && led && cluster.meta.leader.is_some()
 }
 
-fn human(cluster: &ClusterView, output: &Output) -> String {
-    let mut told = format!("Cluster {} ({})\n\n", dash(&cluster.name), dash(&cluster.id));
-    told.push_str(&output.table(&nodes(cluster)));
-    told.push('\n');
-    told.push_str(&output.table(&shards(cluster)));
+fn format_status(cluster: &ClusterView, output: &Output) -> String {
+    let mut summary = format!("Cluster {} ({})\n\n", dash(&cluster.name), dash(&cluster.id));
+    summary.push_str(&output.table(&nodes(cluster)));
+    summary.push('\n');
+    summary.push_str(&output.table(&shards(cluster)));
     let moves = moves(cluster);
     if !moves.is_empty() {
-        told.push_str("\nMoving:\n");
+        summary.push_str("\nMoving:\n");
         for (groups, what) in moves {
-            told.push_str(&format!("  {}: {what}\n", together(&groups)));
+            summary.push_str(&format!("  {}: {what}\n", format_groups(&groups)));
         }
     }
-    told.push_str(&turns(cluster));
-    told
+    summary.push_str(&format_restart_lock(cluster));
+    summary
 }
 
 /// Formats the holder of the restart lock and the nodes that wait for it.
-fn turns(cluster: &ClusterView) -> String {
+fn format_restart_lock(cluster: &ClusterView) -> String {
     let turns = &cluster.turns;
-    let mut told = String::new();
+    let mut summary = String::new();
     if let Some(node) = turns.node_id {
         let since = or_dash(turns.since.as_ref());
-        told += &format!("\n{} holds the restart lock since {since}\n", name_of(cluster, node));
+        summary += &format!("\n{} holds the restart lock since {since}\n", name_of(cluster, node));
     }
     let waiting = list(cluster, &turns.waiting);
     if waiting != "-" {
-        told += &format!("\nWaiting to be restarted: {waiting}\n");
+        summary += &format!("\nWaiting to be restarted: {waiting}\n");
     }
-    told
+    summary
 }
 
 /// Groups the replica moves by description, because many Raft groups often have the same move.
 fn moves(cluster: &ClusterView) -> Vec<(Vec<String>, String)> {
-    let mut told: Vec<(Vec<String>, String)> = Vec::new();
+    let mut summary: Vec<(Vec<String>, String)> = Vec::new();
     for line in cluster.moves.iter().map(|line| dash(line)) {
         let (group, what) = line.split_once(": ").unwrap_or((&line, ""));
-        match told.iter_mut().find(|(_, known)| known == what) {
+        match summary.iter_mut().find(|(_, known)| known == what) {
             Some((groups, _)) => groups.push(group.to_owned()),
-            None => told.push((vec![group.to_owned()], what.to_owned())),
+            None => summary.push((vec![group.to_owned()], what.to_owned())),
         }
     }
-    told
+    summary
 }
 
 /// Formats group names as `meta`, `shard 3` or `meta, shards 0,2`.
-fn together(groups: &[String]) -> String {
+fn format_groups(groups: &[String]) -> String {
     let numbers: Vec<&str> = groups.iter().filter_map(|name| name.strip_prefix("shard ")).collect();
     let shards = match numbers.len() {
         0 => None,
@@ -177,14 +177,14 @@ fn shards(cluster: &ClusterView) -> TableView {
         let voters = list(cluster, &group.voters);
         let changing = if group.changing { " (changing)" } else { "" };
         let leader = group.leader.map_or_else(|| "nobody".to_owned(), |id| name_of(cluster, id));
-        let told =
+        let summary =
             [leader, voters + changing, list(cluster, &group.learners), group.term.to_string()];
-        match rows.iter_mut().find(|(names, known, _)| *known == told && names[0] != "meta") {
+        match rows.iter_mut().find(|(names, known, _)| *known == summary && names[0] != "meta") {
             Some((names, _, count)) => {
                 names.push(name);
                 *count += resources;
             }
-            None => rows.push((vec![name], told, resources)),
+            None => rows.push((vec![name], summary, resources)),
         }
     }
     for (names, [leader, voters, learners, term], resources) in rows {
@@ -231,26 +231,28 @@ mod tests {
     }
 
     #[test]
-    fn nodes_and_shards_are_shown_and_what_is_being_moved() {
+    fn status_shows_nodes_shards_and_moves() {
         let output = Output { format: crate::cli::args::Format::Table, colour: false, width: None };
-        let told = human(&cluster(), &output);
-        let has = |line: &str| assert!(told.contains(line), "{line}\n{told}");
+        let summary = format_status(&cluster(), &output);
+        let has = |line: &str| assert!(summary.contains(line), "{line}\n{summary}");
         has("1     n1    up     -       a     0.1.0    2      3      1,234  2.5 GiB");
         has("2     n2    away");
         has("meta    n1      n1 n2   -         4     -\n");
         has("0,2     n1      n1 n2   -         4     20\n");
         has("1       nobody  n1 n2   -         4     10\n");
         has("Moving:\n  shard 1: add a learner\n  meta, shards 0,2: blocked: full\n");
-        has("\nn2 holds the restart lock since 2026-01-01T00:00:00Z\n\nWaiting to be restarted: n1\n");
+        has(
+            "\nn2 holds the restart lock since 2026-01-01T00:00:00Z\n\nWaiting to be restarted: n1\n",
+        );
     }
 
     #[test]
-    fn a_cluster_is_well_where_all_answer_and_lead() {
+    fn cluster_is_healthy_if_all_nodes_respond_and_all_shards_have_leaders() {
         let mut cluster = cluster();
-        assert!(!is_well(&cluster));
+        assert!(!is_healthy(&cluster));
         cluster.nodes[1].error = None;
-        assert!(!is_well(&cluster), "shard 1 has no leader");
+        assert!(!is_healthy(&cluster), "shard 1 has no leader");
         cluster.shards[1].group.leader = Some(NodeId(2));
-        assert!(is_well(&cluster));
+        assert!(is_healthy(&cluster));
     }
 }

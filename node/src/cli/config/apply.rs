@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::{
     PATH,
-    args::{ApplyArgs, HowToApply},
+    args::{ApplyArgs, ApplyOptions},
     changes, first_ids,
 };
 use crate::{
@@ -24,7 +24,7 @@ use crate::{
 };
 
 /// The maximum size of standard input, in bytes. It equals the size limit of a configuration.
-const LONGEST: u64 = 64 << 20;
+const MAX_STDIN_BYTES: u64 = 64 << 20;
 
 /// Applies the files as the cluster configuration.
 pub(crate) async fn apply(
@@ -39,28 +39,29 @@ pub(crate) async fn apply(
     let names: Vec<String> = args.files.iter().map(|file| file.display().to_string()).collect();
     let names: String = names.join(", ").chars().take(100).collect();
     query.push(("file", names));
-    let answer = client.apply(Method::PUT, (&PATH, &[]), &query, draft.document()).await.map_err(
-        |error| match error {
+    let response = client
+        .apply(Method::PUT, (&PATH, &[]), &query, draft.document())
+        .await
+        .map_err(|error| match error {
             // The node reports JSON pointers; map them to files and lines.
-            CliError::Refused(refusal)
-                if refusal.faults.iter().any(|fault| !fault.pointer.starts_with('?')) =>
+            CliError::Api(rejection)
+                if rejection.field_errors.iter().any(|fault| !fault.pointer.starts_with('?')) =>
             {
-                invalid(draft.locate(refusal.faults))
+                invalid(draft.locate(rejection.field_errors))
             }
             other => other,
-        },
-    )?;
-    told(&answer.body, output)
+        })?;
+    print_changes(&response.body, output)
 }
 
 pub(super) fn standard_input() -> std::io::Result<String> {
     let mut text = String::new();
-    std::io::stdin().take(LONGEST).read_to_string(&mut text)?;
+    std::io::stdin().take(MAX_STDIN_BYTES).read_to_string(&mut text)?;
     Ok(text)
 }
 
-fn as_query(how: HowToApply) -> Query {
-    let HowToApply { dry_run, allow_removals, replace_file, if_version } = how;
+fn as_query(how: ApplyOptions) -> Query {
+    let ApplyOptions { dry_run, allow_removals, replace_file, if_version } = how;
     let flags =
         [("dry_run", dry_run), ("allow_removals", allow_removals), ("replace_file", replace_file)];
     let flags =
@@ -69,7 +70,7 @@ fn as_query(how: HowToApply) -> Query {
 }
 
 /// Prints the changes that were applied, or that a dry run would apply.
-fn told(json: &Value, output: &Output) -> Result<Verdict, CliError> {
+fn print_changes(json: &Value, output: &Output) -> Result<Verdict, CliError> {
     let AppliedView { version, dry_run, added, changed, removed, unchanged, skipped } =
         decode(json)?;
     let mut page = changes(&added, &changed, &removed);
@@ -79,7 +80,9 @@ fn told(json: &Value, output: &Output) -> Result<Verdict, CliError> {
     output.show(json, |_| vec![version.to_string()], |_| page)?;
     if !skipped.first().is_empty() {
         let (count, ids) = (skipped.count(), first_ids(&skipped).join(", "));
-        note(&format!("{count} skipped, because they are declared outside this configuration: {ids}"));
+        note(&format!(
+            "{count} skipped, because they are declared outside this configuration: {ids}"
+        ));
     }
     if dry_run {
         note(&format!("nothing was changed; version {version} is active"));
@@ -92,15 +95,15 @@ fn told(json: &Value, output: &Output) -> Result<Verdict, CliError> {
 /// Lists the retained versions.
 pub(crate) async fn history(client: &Client, output: &Output) -> Result<Verdict, CliError> {
     let json = client.get(&PATH, &["history"], &Query::new()).await?.body;
-    let kept: Vec<VersionView> = decode(&json)?;
+    let retained: Vec<VersionView> = decode(&json)?;
     let mut table = TableView::new(&["VERSION", "AGE", "BY", "FROM"]);
-    for one in &kept {
+    for one in &retained {
         let by = dash(one.applied_by.as_deref().unwrap_or("a node's file"));
         table.row([&one.version.to_string(), &age(one.loaded_at, now()), &by, &dash(&one.file)]);
     }
-    let versions = kept.iter().map(|one| one.version.to_string());
+    let versions = retained.iter().map(|one| one.version.to_string());
     output.show(&json, |_| versions.collect(), |output| output.table(&table))?;
-    if kept.is_empty() {
+    if retained.is_empty() {
         note("no configuration has been applied yet");
     }
     Ok(Verdict::Good)
@@ -109,12 +112,12 @@ pub(crate) async fn history(client: &Client, output: &Output) -> Result<Verdict,
 /// Applies an earlier version again.
 pub(crate) async fn roll_back(
     version: Option<u64>,
-    how: HowToApply,
+    how: ApplyOptions,
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
     let mut query = as_query(how);
     query.extend(version.map(|version| ("version", version.to_string())));
     let path = (&PATH[..], &["rollback"][..]);
-    told(&client.apply(Method::POST, path, &query, &Value::Null).await?.body, output)
+    print_changes(&client.apply(Method::POST, path, &query, &Value::Null).await?.body, output)
 }

@@ -8,7 +8,9 @@ use clap::{Args, Subcommand};
 #[derive(Debug, Subcommand)]
 pub(crate) enum ConfigCommand {
     /// Print a starter configuration for this host's disks, listening services and containers
-    #[command(after_help = "Example:\n  bellwether config init > bellwether.yaml && bellwether run --config bellwether.yaml\n\nServices are read from /proc, without connecting to them. Containers are listed through the default Docker and Podman sockets, or the socket in DOCKER_HOST.")]
+    #[command(
+        after_help = "Example:\n  bellwether config init > bellwether.yaml && bellwether run --config bellwether.yaml\n\nServices are read from /proc, without connecting to them. Containers are listed through the default Docker and Podman sockets, or the socket in DOCKER_HOST."
+    )]
     Init {
         /// Directory for the node's state; a relative path starts at the configuration file
         #[arg(long, value_name = "DIR", default_value = "./data")]
@@ -19,19 +21,23 @@ pub(crate) enum ConfigCommand {
     Status,
     /// Apply files as the configuration of the whole cluster, through any node; resources that they no longer declare
     /// are removed
-    #[command(after_help = "Examples:\n  bellwether config apply resources.yaml --dry-run     show what would change\n  bellwether config apply resources.yaml\n  bellwether config apply shop.yaml web.yaml           merge and apply both files\n\nThe files may contain `resources`, `sources`, `templates` and `defaults`, in the same format as a node's file.")]
+    #[command(
+        after_help = "Examples:\n  bellwether config apply resources.yaml --dry-run     show what would change\n  bellwether config apply resources.yaml\n  bellwether config apply shop.yaml web.yaml           merge and apply both files\n\nThe files may contain `resources`, `sources`, `templates` and `defaults`, in the same format as a node's file."
+    )]
     Apply(ApplyArgs),
     /// List the retained configuration versions, newest first
     #[command(after_help = "Example:\n  bellwether config history")]
     History,
     /// Apply an earlier version of the cluster configuration as a new version
-    #[command(after_help = "Examples:\n  bellwether config rollback --dry-run     show what would change\n  bellwether config rollback 7")]
+    #[command(
+        after_help = "Examples:\n  bellwether config rollback --dry-run     show what would change\n  bellwether config rollback 7"
+    )]
     Rollback {
         /// Version to restore [default: the latest version that differs from the active one]
         #[arg(value_name = "VERSION")]
         version: Option<u64>,
         #[command(flatten)]
-        how: HowToApply,
+        how: ApplyOptions,
     },
     /// Compare a file with the active configuration; exits 1 if they differ. The node's environment and flag overrides
     /// do not count as differences
@@ -52,12 +58,12 @@ pub(crate) struct ApplyArgs {
     #[arg(value_name = "FILE", required = true)]
     pub(crate) files: Vec<PathBuf>,
     #[command(flatten)]
-    pub(crate) how: HowToApply,
+    pub(crate) how: ApplyOptions,
 }
 
 /// The flags that `apply` and `rollback` share.
 #[derive(Debug, Clone, Copy, Args)]
-pub(crate) struct HowToApply {
+pub(crate) struct ApplyOptions {
     /// Only show what would change
     #[arg(long)]
     pub(crate) dry_run: bool,

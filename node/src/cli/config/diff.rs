@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::{
     cli::{output::Output, text::printable},
-    config::{written_id, written_source_id},
+    config::{declared_id, declared_source_id},
 };
 
 /// One key or resource that differs.
@@ -103,8 +103,8 @@ fn without_resources(document: &Value) -> Value {
 
 fn by_id(document: &Value) -> BTreeMap<String, &Value> {
     let list = |name: &str| document[name].as_array().into_iter().flatten();
-    let resources = list("resources").map(|resource| (written_id(resource), resource));
-    let sources = list("sources").map(|source| (written_source_id(source), source));
+    let resources = list("resources").map(|resource| (declared_id(resource), resource));
+    let sources = list("sources").map(|source| (declared_source_id(source), source));
     resources.chain(sources).filter_map(|(id, value)| Some((id?.to_string(), value))).collect()
 }
 
@@ -116,7 +116,7 @@ mod tests {
     use crate::cli::args::Format;
 
     #[test]
-    fn what_a_file_would_change_is_listed_key_by_key() {
+    fn differences_are_listed_key_by_key() {
         let node = json!({"node": {"name": "n1", "zone": "a"}, "resources": [
             {"type": "HOST", "name": "n1", "check": {"host": {}}},
             {"type": "ENDPOINT", "name": "shop", "interval": "5s", "check": {"http": {"url": "x"}}}]});

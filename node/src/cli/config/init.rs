@@ -5,10 +5,10 @@
 mod comment;
 mod containers;
 mod disks;
-mod foreign;
 mod listeners;
 mod owners;
 mod ports;
+mod sanitize;
 mod services;
 mod write;
 
@@ -24,21 +24,21 @@ use containers::Containers;
 use listeners::Ports;
 use owners::Owners;
 use services::Services;
-use write::Found;
+use write::HostInventory;
 
 /// Prints the configuration. The output is a YAML file regardless of `--output`.
 pub(in crate::cli) fn run(data_dir: &str, output: &Output) -> Result<Verdict, CliError> {
-    let found = look();
+    let found = inspect_host();
     output.print(&found.file(data_dir))?;
     note(&found.summary());
     Ok(Verdict::Good)
 }
 
-fn look() -> Found {
+fn inspect_host() -> HostInventory {
     let disks = volumes();
     if !cfg!(target_os = "linux") {
         let services = Err("Services and containers can only be discovered on Linux.".to_owned());
-        return Found { disks, services, containers: Containers::default() };
+        return HostInventory { disks, services, containers: Containers::default() };
     }
     let containers = Containers::read();
     let services = match Ports::read() {
@@ -49,5 +49,5 @@ fn look() -> Found {
         }
         Err(error) => Err(format!("Cannot discover services: /proc/net/tcp: {error}")),
     };
-    Found { disks, services, containers }
+    HostInventory { disks, services, containers }
 }

@@ -16,14 +16,15 @@ use super::super::{
 
 const PATH: [&str; 4] = ["api", "v1", "coverage", "missed"];
 /// The maximum number of resources to request.
-const MOST: usize = 1_000;
+const MAX_RESOURCES: usize = 1_000;
 
 pub(super) async fn list(
     args: &CoverageArgs,
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    let mut query: Query = vec![("since", args.since.to_string()), ("limit", MOST.to_string())];
+    let mut query: Query =
+        vec![("since", args.since.to_string()), ("limit", MAX_RESOURCES.to_string())];
     query.extend(args.selector.clone().map(|selector| ("labels", selector)));
     let json = client.get(&PATH, &[], &query).await?.body;
     let missed: Vec<MissedView> = decode(&json)?;
@@ -37,8 +38,8 @@ pub(super) async fn list(
     )?;
     match missed.len() {
         0 => note(&format!("no checks were missed in the last {}", args.since)),
-        MOST => note(&format!(
-            "showing the {MOST} resources with the most missed checks; narrow the selection with -l"
+        MAX_RESOURCES => note(&format!(
+            "showing the {MAX_RESOURCES} resources with the most missed checks; narrow the selection with -l"
         )),
         _ => {}
     }
@@ -61,6 +62,6 @@ fn table(rows: &[MissedView]) -> TableView {
 fn reasons(missed: &BTreeMap<String, u64>) -> String {
     let mut counts: Vec<_> = missed.iter().map(|(reason, count)| (reason, *count)).collect();
     counts.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
-    let told = counts.iter().map(|(reason, n)| format!("{} {}", printable(reason), grouped(*n)));
-    told.collect::<Vec<_>>().join(", ")
+    let parts = counts.iter().map(|(reason, n)| format!("{} {}", printable(reason), grouped(*n)));
+    parts.collect::<Vec<_>>().join(", ")
 }

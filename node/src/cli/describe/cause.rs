@@ -7,18 +7,18 @@ use serde_json::{Value, json};
 
 use crate::cli::{
     client::{Client, Query, RESOURCES},
-    error::{CliError, Refusal},
+    error::{CliError, ErrorResponse},
     output::Output,
     rows::{Resource, dash, decode, decode_each},
-    text::{age, cut, grouped, now, printable},
+    text::{age, ellipsize, grouped, now, printable},
 };
 
 /// The maximum length of the chain of causes.
-const DEEPEST: usize = 16;
+const MAX_CAUSE_DEPTH: usize = 16;
 /// The maximum number of resources per health status that are scanned for affected ones.
-const MOST: usize = 20_000;
+const MAX_SCANNED: usize = 20_000;
 /// The maximum number of affected resources shown.
-const SHOWN: usize = 10;
+const MAX_SHOWN: usize = 10;
 
 /// The resources that one resource suppresses: their number, and the first few.
 #[derive(Deserialize)]
@@ -34,12 +34,14 @@ pub(super) async fn causes(resource: &Resource, client: &Client) -> Result<Vec<V
     let mut seen = vec![resource.resource_id.to_string()];
     let mut next = cause_of(resource).map(str::to_owned);
     while let Some(id) = next {
-        if seen.contains(&id) || seen.len() > DEEPEST {
+        if seen.contains(&id) || seen.len() > MAX_CAUSE_DEPTH {
             break;
         }
         let cause = match client.get(&RESOURCES, &[&id], &Query::new()).await {
-            Ok(answer) => answer.body,
-            Err(CliError::Refused(refusal)) => json!({"resource_id": id, "reason": told(refusal)}),
+            Ok(response) => response.body,
+            Err(CliError::Api(refusal)) => {
+                json!({"resource_id": id, "reason": lookup_error(refusal)})
+            }
             Err(error) => return Err(error),
         };
         next = cause_of(&decode(&cause)?).map(str::to_owned);
@@ -53,9 +55,9 @@ fn cause_of(resource: &Resource) -> Option<&str> {
     resource.suppressed_by.as_ref().map(|cause| &*cause.resource_id)
 }
 
-fn told(refusal: Refusal) -> String {
-    let is_gone = refusal.status == StatusCode::NOT_FOUND;
-    if is_gone { "no longer exists".to_owned() } else { refusal.detail }
+fn lookup_error(rejection: ErrorResponse) -> String {
+    let is_gone = rejection.status == StatusCode::NOT_FOUND;
+    if is_gone { "no longer exists".to_owned() } else { rejection.detail }
 }
 
 /// Fetches the number of affected resources and the first few of them. A healthy resource affects none.
@@ -67,7 +69,7 @@ pub(super) async fn consequences(resource: &Resource, client: &Client) -> Result
         }
     }
     let count = found.len();
-    found.truncate(SHOWN);
+    found.truncate(MAX_SHOWN);
     Ok(json!({"count": count, "resources": found}))
 }
 
@@ -79,10 +81,10 @@ async fn suppressed(
     let query: Query = [("health_status", status), ("limit", "5000"), ("partial", "allow")]
         .map(|(name, value)| (name, value.to_owned()))
         .into();
-    let rows = match client.list(&RESOURCES, &[], &query, MOST).await {
+    let rows = match client.list(&RESOURCES, &[], &query, MAX_SCANNED).await {
         Ok(rows) => rows,
         // The rest of the page is still useful.
-        Err(CliError::Refused(_)) => Vec::new(),
+        Err(CliError::Api(_)) => Vec::new(),
         Err(error) => return Err(error),
     };
     let rows = decode_each(rows)?.into_iter();
@@ -110,14 +112,19 @@ pub(super) fn page(output: &Output, consequences: &Consequences) -> String {
         return String::new();
     }
     let rows = &consequences.resources;
-    let room = output.width.map_or(usize::MAX, |width| width.saturating_sub(2));
+    let max_width = output.width.map_or(usize::MAX, |width| width.saturating_sub(2));
     let plain = Output { colour: false, ..*output };
-    let lines: String =
-        rows.iter().map(|row| format!("  {}\n", cut(&line(&plain, row), room))).collect();
+    let lines: String = rows
+        .iter()
+        .map(|row| format!("  {}\n", ellipsize(&line(&plain, row), max_width)))
+        .collect();
     let more = count.saturating_sub(rows.len() as u64);
     let more = if more > 0 { format!("  and {} more\n", grouped(more)) } else { String::new() };
-    let others =
-        if count == 1 { "1 other resource".to_owned() } else { format!("{} other resources", grouped(count)) };
+    let others = if count == 1 {
+        "1 other resource".to_owned()
+    } else {
+        format!("{} other resources", grouped(count))
+    };
     format!("\nCause of {others}\n{lines}{more}")
 }
 
@@ -151,18 +158,18 @@ mod tests {
                 let length = stream.read(&mut request).await.unwrap();
                 let request = String::from_utf8_lossy(&request[..length]).into_owned();
                 let path = request.split_whitespace().nth(1).unwrap();
-                let (status, body) = answer(&rows, path);
-                let answer = format!(
+                let (status, body) = mock_response(&rows, path);
+                let response = format!(
                     "HTTP/1.1 {status}\r\ncontent-length: {}\r\nconnection: close\r\n\r\n{body}",
                     body.len()
                 );
-                stream.write_all(answer.as_bytes()).await.unwrap();
+                stream.write_all(response.as_bytes()).await.unwrap();
             }
         });
         Client::new(base.parse().unwrap(), &Default::default()).unwrap()
     }
 
-    fn answer(rows: &[Value], path: &str) -> (&'static str, String) {
+    fn mock_response(rows: &[Value], path: &str) -> (&'static str, String) {
         if let Some((_, query)) = path.split_once("?health_status=") {
             let found = rows.iter().filter(|row| query.starts_with(text(row, "health_status")));
             return ("200 OK", found.cloned().collect::<Value>().to_string());
@@ -189,22 +196,30 @@ mod tests {
         };
         let found = causes(&fixture(&deployment), &client).await.unwrap();
         assert_eq!(lines(&found), ["pod:a UNKNOWN: pod:a fails", "node:a CRITICAL: node:a fails"]);
-        assert_eq!(causes(&fixture(&rows[2]), &client).await.unwrap().len(), 1, "a cycle terminates");
+        assert_eq!(
+            causes(&fixture(&rows[2]), &client).await.unwrap().len(),
+            1,
+            "a cycle terminates"
+        );
         let gone = causes(&fixture(&row("z", "WARNING", Some("none"))), &client).await.unwrap();
         assert_eq!(lines(&gone), ["none no longer exists"]);
     }
 
     #[tokio::test]
-    async fn a_cause_tells_how_many_follow_and_shows_the_first() {
+    async fn cause_shows_the_count_and_the_first_affected_resources() {
         let pods = (0..12).map(|n| row(&format!("pod:{n}"), "UNKNOWN", Some("node:a")));
         let other = row("pod:other", "UNKNOWN", Some("node:b"));
         let client = node(pods.chain([other]).collect()).await;
         let found =
             consequences(&fixture(&row("node:a", "CRITICAL", None)), &client).await.unwrap();
         let text = page(&OUTPUT, &fixture(&found));
-        assert!(text.starts_with("\nCause of 12 other resources\n  pod:0 UNKNOWN: pod:0 fails\n"), "{text}");
+        assert!(
+            text.starts_with("\nCause of 12 other resources\n  pod:0 UNKNOWN: pod:0 fails\n"),
+            "{text}"
+        );
         assert!(text.ends_with("  pod:9 UNKNOWN: pod:9 fails\n  and 2 more\n"), "{text}");
-        let well = consequences(&fixture(&row("node:a", "HEALTHY", None)), &client).await.unwrap();
-        assert_eq!(page(&OUTPUT, &fixture(&well)), "");
+        let healthy =
+            consequences(&fixture(&row("node:a", "HEALTHY", None)), &client).await.unwrap();
+        assert_eq!(page(&OUTPUT, &fixture(&healthy)), "");
     }
 }

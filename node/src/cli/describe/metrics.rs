@@ -6,14 +6,14 @@ use model::{kind::Metric, threshold::Threshold};
 use super::super::{
     quantity::Unit,
     rows::Resource,
-    text::{cut, printable},
+    text::{ellipsize, printable},
 };
 use crate::kinds::KINDS;
 
 /// 100 %. A value such as 99.97 % must not be rounded up to it.
-const ALL: f64 = 100.0;
+const FULL_PERCENT: f64 = 100.0;
 /// The minimum width of a description on a narrow terminal.
-const NARROWEST: usize = 10;
+const MIN_DESCRIPTION_WIDTH: usize = 10;
 
 /// Reads the metrics of one resource.
 pub(super) struct Reader<'a> {
@@ -61,9 +61,10 @@ impl<'a> Reader<'a> {
         let names = rows.iter().map(|(name, ..)| name.chars().count()).max().unwrap_or(0);
         let values = rows.iter().map(|(_, value, _)| value.chars().count()).max().unwrap_or(0);
         let used = "  ".len() * 3 + names + values;
-        let room = width.map_or(usize::MAX, |width| width.saturating_sub(used).max(NARROWEST));
+        let max_width =
+            width.map_or(usize::MAX, |width| width.saturating_sub(used).max(MIN_DESCRIPTION_WIDTH));
         let line = |(name, value, about): (String, String, &str)| {
-            let line = format!("  {name:names$}  {value:values$}  {}", cut(about, room));
+            let line = format!("  {name:names$}  {value:values$}  {}", ellipsize(about, max_width));
             line.trim_end().to_owned() + "\n"
         };
         rows.into_iter().map(line).collect()
@@ -71,7 +72,7 @@ impl<'a> Reader<'a> {
 
     /// Returns a metric's name, its value (precise enough to differ from its thresholds) and its description.
     fn row(&self, name: &str, value: f64) -> (String, String, &'static str) {
-        let thresholds = self.thresholds().filter(|(limit, _)| meets(limit, name));
+        let thresholds = self.thresholds().filter(|(limit, _)| matches_metric(limit, name));
         let limits = thresholds.flat_map(|(_, limit)| [limit.warning, limit.critical]).flatten();
         let numbers: Vec<f64> = std::iter::once(value).chain(limits).collect();
         let shown = self.show(name, &numbers).swap_remove(0);
@@ -89,7 +90,10 @@ impl<'a> Reader<'a> {
 
     /// The values of a metric, or of a family such as `disk_usage_percent:*`.
     pub(super) fn values(&self, limit: &str) -> impl Iterator<Item = f64> {
-        self.measured.iter().filter(move |(name, _)| meets(limit, name)).map(|(_, value)| *value)
+        self.measured
+            .iter()
+            .filter(move |(name, _)| matches_metric(limit, name))
+            .map(|(_, value)| *value)
     }
 
     /// Formats numbers in the unit of a metric or family, preserving their order.
@@ -97,14 +101,14 @@ impl<'a> Reader<'a> {
         let Some(unit) = self.unit(metric) else {
             return numbers.iter().map(f64::to_string).collect();
         };
-        let all = [numbers, &self.in_check, &[ALL]].concat();
+        let all = [numbers, &self.in_check, &[FULL_PERCENT]].concat();
         let mut shown = unit.show(&all);
         shown.truncate(numbers.len());
         shown
     }
 
     fn unit(&self, metric: &str) -> Option<&'static Unit> {
-        let declared = self.declared.iter().find(|known| meets(known.name, metric));
+        let declared = self.declared.iter().find(|known| matches_metric(known.name, metric));
         match declared {
             Some(metric) => Unit::declared(metric.unit),
             None => Unit::of_name(metric),
@@ -112,11 +116,11 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Returns true if `metric` equals `meant` or belongs to that family.
-fn meets(meant: &str, metric: &str) -> bool {
-    match meant.strip_suffix('*') {
+/// Returns true if `metric` equals `pattern` or belongs to that family.
+fn matches_metric(pattern: &str, metric: &str) -> bool {
+    match pattern.strip_suffix('*') {
         Some(family) => metric.starts_with(family),
-        None => metric == meant,
+        None => metric == pattern,
     }
 }
 
@@ -153,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn a_number_of_the_check_can_be_a_limit() {
+    fn numeric_check_setting_counts_as_a_limit() {
         let check = json!({"tls": {"address": "a:443", "min_days": 14}});
         let metrics = json!({"extra": {"certificate_expiry_days": 13.97}});
         assert!(page(&check, &metrics, None).contains("  13.97 days  "));

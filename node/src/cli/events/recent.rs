@@ -15,7 +15,7 @@ use super::super::{
 
 const PATH: [&str; 4] = ["api", "v1", "infrastructure", "events"];
 /// The maximum number of events per page.
-const PAGE: u32 = 1_000;
+const PAGE_SIZE: u32 = 1_000;
 
 /// The kind of an event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -46,15 +46,15 @@ pub(super) async fn list(
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    let most = usize::try_from(args.limit).unwrap_or(usize::MAX);
-    let one_more = args.limit.saturating_add(1).min(PAGE);
+    let max = usize::try_from(args.limit).unwrap_or(usize::MAX);
+    let one_more = args.limit.saturating_add(1).min(PAGE_SIZE);
     let mut query: Query = vec![("limit", one_more.to_string())];
     query.extend(args.since.map(|since| ("since", since.to_string())));
     query.extend(args.kind.map(|kind| ("type", kind.name().to_owned())));
     query.extend(args.selector.clone().map(|selector| ("labels", selector)));
-    let mut events = client.list(&PATH, &[], &query, most.saturating_add(1)).await?;
-    let is_cut = events.len() > most;
-    events.truncate(most);
+    let mut events = client.list(&PATH, &[], &query, max.saturating_add(1)).await?;
+    let is_cut = events.len() > max;
+    events.truncate(max);
     // The node returns the newest first; print it last.
     events.reverse();
     let json = Value::Array(events);

@@ -2,7 +2,7 @@
 
 use model::kind::Key;
 
-use super::{Measures, REQUIRED, Topic, absent, keys, says, topics};
+use super::{REQUIRED, Topic, TopicMetrics, default_text, key_description, keys, topics};
 
 const HEAD: &str = "# Checks, sources and sinks: keys and metrics
 
@@ -21,14 +21,14 @@ const SHARED: &str = "[Shared](#shared-by-several-kinds)";
 struct Row {
     name: String,
     default: Option<String>,
-    says: String,
+    description: String,
 }
 
 /// Renders the page.
 pub(crate) fn page() -> String {
     let topics: Vec<Topic> = topics().collect();
-    let all_keys = in_several(&topics.iter().map(|topic| of_keys(topic.keys)).collect::<Vec<_>>());
-    let all_metrics = in_several(&topics.iter().map(of_metrics).collect::<Vec<_>>());
+    let all_keys = shared_rows(&topics.iter().map(|topic| of_keys(topic.keys)).collect::<Vec<_>>());
+    let all_metrics = shared_rows(&topics.iter().map(of_metrics).collect::<Vec<_>>());
     let sections = topics.iter().map(|topic| section(topic, &all_keys, &all_metrics));
     let shared = [table(&all_keys), table(&all_metrics)].join("\n");
     HEAD.to_owned() + &shared + &sections.collect::<String>()
@@ -43,10 +43,10 @@ fn section(topic: &Topic, all_keys: &[Row], all_metrics: &[Row]) -> String {
             &format!("\n`{}:` in the node's configuration: {}\n\n", section.name, section.about);
         text += &rows(&of_keys(section.keys), all_keys, "keys");
     }
-    match topic.measures {
-        Measures::Nothing => {}
-        Measures::Anything => text += "\nIts metrics depend on each result.\n",
-        Measures::These(_) => {
+    match topic.metrics {
+        TopicMetrics::Nothing => {}
+        TopicMetrics::Dynamic => text += "\nIts metrics depend on each result.\n",
+        TopicMetrics::Declared(_) => {
             text += &("\n".to_owned() + &rows(&of_metrics(topic), all_metrics, "metrics"));
         }
     }
@@ -54,23 +54,26 @@ fn section(topic: &Topic, all_keys: &[Row], all_metrics: &[Row]) -> String {
 }
 
 fn of_keys(all: &'static [Key]) -> Vec<Row> {
-    let row =
-        |(name, key): (String, &Key)| Row { name, default: Some(absent(key)), says: says(key) };
+    let row = |(name, key): (String, &Key)| Row {
+        name,
+        default: Some(default_text(key)),
+        description: key_description(key),
+    };
     keys(all).into_iter().map(row).collect()
 }
 
 fn of_metrics(topic: &Topic) -> Vec<Row> {
-    let Measures::These(metrics) = topic.measures else { return Vec::new() };
+    let TopicMetrics::Declared(metrics) = topic.metrics else { return Vec::new() };
     let row = |metric: &model::kind::Metric| Row {
         name: metric.name.to_owned(),
         default: None,
-        says: metric.about.to_owned(),
+        description: metric.about.to_owned(),
     };
     metrics.iter().map(row).collect()
 }
 
 /// Returns the rows that occur in several tables. Required keys are excluded, so that each kind lists them.
-fn in_several(tables: &[Vec<Row>]) -> Vec<Row> {
+fn shared_rows(tables: &[Vec<Row>]) -> Vec<Row> {
     let mut found = Vec::new();
     for (n, table) in tables.iter().enumerate() {
         let optional = table.iter().filter(|row| row.default.as_deref() != Some(REQUIRED));
@@ -104,9 +107,9 @@ fn table(rows: &[Row]) -> String {
         true => "| key | default | meaning |\n|---|---|---|\n".to_owned(),
         false => "| metric | meaning |\n|---|---|\n".to_owned(),
     };
-    for Row { name, default, says } in rows {
+    for Row { name, default, description } in rows {
         let default = default.as_ref().map(|text| format!(" {} |", cell(text))).unwrap_or_default();
-        text += &format!("| `{name}` |{default} {} |\n", cell(says));
+        text += &format!("| `{name}` |{default} {} |\n", cell(description));
     }
     text
 }
@@ -118,7 +121,7 @@ pub(super) fn cell(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use model::kind::{Check, Kind, Metric, Takes};
+    use model::kind::{Check, Kind, Metric, ValueType};
 
     use super::{super::topic, *};
 
@@ -130,13 +133,13 @@ mod tests {
     }
 
     #[test]
-    fn a_source_has_a_section_that_says_where_it_is_declared() {
+    fn source_section_explains_where_to_declare_it() {
         #[derive(serde::Deserialize)]
         struct Flock {}
         impl Check for Flock {
             const NAME: &'static str = "flock";
             const ABOUT: &'static str = "Sheep.";
-            const KEYS: &'static [Key] = &[Key::new("meadow", Takes::Text(9), "Where.")];
+            const KEYS: &'static [Key] = &[Key::new("meadow", ValueType::Text(9), "Where.")];
             const METRICS: Option<&'static [Metric]> = None;
             const IS_SOURCE: bool = true;
         }
@@ -147,17 +150,17 @@ mod tests {
     }
 
     #[test]
-    fn what_several_kinds_have_alike_is_told_once() {
+    fn shared_rows_are_listed_once() {
         let row = |name: &str, default: &str| Row {
             name: name.to_owned(),
             default: Some(default.to_owned()),
-            says: "It.".to_owned(),
+            description: "It.".to_owned(),
         };
         let one =
             vec![row("url", REQUIRED), row("tls.ca", ""), row("a.every", ""), row("days", "")];
         let other =
             vec![row("url", REQUIRED), row("tls.ca", ""), row("days", "14"), row("b.every", "")];
-        let shared = in_several(&[one, other.clone()]);
+        let shared = shared_rows(&[one, other.clone()]);
         assert_eq!(shared, [row("tls.ca", "")]);
         let text = rows(&other, &shared, "keys");
         assert!(text.contains("| `url` | required | It. |\n| `days` | 14 | It. |\n"), "{text}");

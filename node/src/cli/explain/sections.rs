@@ -1,12 +1,12 @@
 //! The keys of the configuration file and of the Alertmanager file, as rows for `explain` and the reference page.
 
 use model::kind::{
-    Key, Takes,
+    Key, ValueType,
     schema::{DURATION, of_key, of_value},
 };
 use serde_json::Value;
 
-use super::{REQUIRED, absent, markdown::cell, plain, topics};
+use super::{REQUIRED, default_text, markdown::cell, plain, topics};
 use crate::config;
 
 /// The topic for the whole Alertmanager file.
@@ -77,18 +77,18 @@ pub(super) fn from_keys(keys: &[Key], prefix: &str) -> Vec<Row> {
     let mut rows = Vec::new();
     for key in keys {
         let path = format!("{prefix}{}", key.name);
-        let step = match key.takes {
-            Takes::List(..) => "[].",
-            Takes::Map(..) => ".*.",
+        let step = match key.value_type {
+            ValueType::List(..) => "[].",
+            ValueType::Map(..) => ".*.",
             _ => ".",
         };
-        let children = from_keys(key.takes.keys(), &format!("{path}{step}"));
+        let children = from_keys(key.value_type.keys(), &format!("{path}{step}"));
         let global = key.global.map(|name| format!(" If absent, `global.{name}` applies."));
         let help = format!("{}{}", key.about, global.unwrap_or_default());
         rows.push(Row {
             path,
-            value_type: type_name(&key.takes),
-            default: absent(key),
+            value_type: type_name(&key.value_type),
+            default: default_text(key),
             help,
             schema: of_key(key),
         });
@@ -131,18 +131,18 @@ fn from_schema(object: &Value, prefix: &str) -> Vec<Row> {
     rows
 }
 
-fn type_name(takes: &Takes) -> String {
-    match takes {
-        Takes::Size(min, max) => {
+fn type_name(value_type: &ValueType) -> String {
+    match value_type {
+        ValueType::Size(min, max) => {
             format!("size, {} to {}", model::size::format(*min), model::size::format(*max))
         }
-        Takes::Span(min, max) => format!("duration, {min} to {max}"),
-        Takes::File(_) => "path".to_owned(),
-        Takes::Template(_) => "template".to_owned(),
-        Takes::Shorthand(keys) => format!("{} or object", type_name(&keys[0].takes)),
-        Takes::List(_, item) => format!("list of {}", type_name(item)),
-        Takes::Map(_, item) => format!("map of {}", type_name(item)),
-        _ => schema_type(&of_value(takes)),
+        ValueType::Duration(min, max) => format!("duration, {min} to {max}"),
+        ValueType::File(_) => "path".to_owned(),
+        ValueType::Template(_) => "template".to_owned(),
+        ValueType::Shorthand(keys) => format!("{} or object", type_name(&keys[0].value_type)),
+        ValueType::List(_, item) => format!("list of {}", type_name(item)),
+        ValueType::Map(_, item) => format!("map of {}", type_name(item)),
+        _ => schema_type(&of_value(value_type)),
     }
 }
 
@@ -290,12 +290,14 @@ mod tests {
 
     #[test]
     fn a_repeated_object_refers_to_its_first_occurrence() {
-        const PAIR: Takes =
-            Takes::Object(&[Key::new("x", Takes::YesNo, "X."), Key::new("y", Takes::YesNo, "Y.")]);
+        const PAIR: ValueType = ValueType::Object(&[
+            Key::new("x", ValueType::Bool, "X."),
+            Key::new("y", ValueType::Bool, "Y."),
+        ]);
         let keys = [
             Key::new("a", PAIR, "A."),
             Key::new("b", PAIR, "B."),
-            Key::new("bb", Takes::YesNo, "C."),
+            Key::new("bb", ValueType::Bool, "C."),
         ];
         let rows = deduplicate(from_keys(&keys, ""));
         assert_eq!(paths(&rows), ["a", "a.x", "a.y", "b", "bb"]);

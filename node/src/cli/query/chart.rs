@@ -23,7 +23,7 @@ const COLOURS: [AnsiColor; 6] = [
     AnsiColor::Red,
 ];
 /// The maximum number of series drawn. Those with the highest values are chosen.
-const MOST: usize = 12;
+const MAX_SERIES: usize = 12;
 
 fn columns(width: usize) -> usize {
     width.clamp(64, 200) - AXIS - 2
@@ -109,7 +109,7 @@ impl Chart {
         if self.lines.is_empty() {
             return "There are no finite values to draw. For a histogram, use histogram_quantile(0.9, …).\n".to_owned();
         }
-        let (lines, columns) = (&self.lines[..self.lines.len().min(MOST)], columns(width));
+        let (lines, columns) = (&self.lines[..self.lines.len().min(MAX_SERIES)], columns(width));
         let (low, high) = extent(lines.iter().flat_map(|line| [line.range.0, line.range.1]));
         let (low, high) = if low < high {
             (low, high)
@@ -150,7 +150,7 @@ impl Chart {
         );
         let _ = writeln!(out, "  {:>9} {:>9} {:>9}", "MIN", "MAX", "LAST");
         for (number, line) in lines.iter().enumerate() {
-            let [least, most, last] =
+            let [min, max, last] =
                 [line.range.0, line.range.1, line.points[line.points.len() - 1].1].map(short);
             let name = if line.name == "{}" {
                 String::new()
@@ -159,15 +159,15 @@ impl Chart {
             };
             let _ = writeln!(
                 out,
-                "{} {least:>9} {most:>9} {last:>9}{name}",
+                "{} {min:>9} {max:>9} {last:>9}{name}",
                 output.styled("●", colour(number))
             );
         }
-        if self.lines.len() > MOST {
+        if self.lines.len() > MAX_SERIES {
             let _ = writeln!(
                 out,
                 "{} series with lower values are not shown; -o json has all of them.",
-                self.lines.len() - MOST
+                self.lines.len() - MAX_SERIES
             );
         }
         out
@@ -180,13 +180,13 @@ impl Chart {
             ((value - from) / (to - from)).clamp(0.0, 1.0) * (dots - 1) as f64
         };
         for (number, line) in lines.iter().enumerate().rev() {
-            let usual =
+            let sample_step =
                 line.points.windows(2).map(|two| two[1].0 - two[0].0).fold(f64::INFINITY, f64::min);
-            for (place_in_line, to) in line.points.iter().enumerate() {
+            for (index, to) in line.points.iter().enumerate() {
                 // A gap in the samples is drawn as a gap in the line.
-                let from = line.points[..place_in_line]
+                let from = line.points[..index]
                     .last()
-                    .filter(|before| to.0 - before.0 < 1.5 * usual)
+                    .filter(|before| to.0 - before.0 < 1.5 * sample_step)
                     .unwrap_or(to);
                 let [from, to] = [from, to].map(|(time, value)| {
                     (place(*time, self.span, 2 * columns), place(*value, (high, low), 4 * ROWS))

@@ -47,7 +47,7 @@ impl Rules {
     }
 
     /// Re-evaluates one stored transition.
-    pub(super) fn judge(&self, event: &EventView) -> Outcome {
+    pub(super) fn reevaluate(&self, event: &EventView) -> Outcome {
         let inputs = event.data.decided_from.clone().map(serde_json::from_value::<Inputs>);
         let Some(Ok(inputs)) = inputs else { return Outcome::Unreadable };
         if !self.candidate && inputs.generation.0 != self.generation {
@@ -115,22 +115,22 @@ mod tests {
     }
 
     #[test]
-    fn by_the_policy_in_force_all_is_as_it_was() {
+    fn current_policy_reproduces_the_transition() {
         let rules = Rules::of(&sent(85.0), None).unwrap();
-        assert_eq!(rules.judge(&warned(7)), Outcome::Same);
-        assert_eq!(rules.judge(&warned(6)), Outcome::Earlier);
+        assert_eq!(rules.reevaluate(&warned(7)), Outcome::Same);
+        assert_eq!(rules.reevaluate(&warned(6)), Outcome::Earlier);
         let mut other = warned(7);
         other.data.infrastructure_status.reason = "because".to_owned();
-        assert!(matches!(rules.judge(&other), Outcome::Differs(_)), "a reason counts, too");
+        assert!(matches!(rules.reevaluate(&other), Outcome::Differs(_)), "a reason counts, too");
     }
 
     #[test]
-    fn candidates_judge_transitions_of_every_declaration() {
+    fn candidate_thresholds_apply_to_transitions_of_every_generation() {
         let in_force = sent(85.0);
         let lax = Rules::of(&sent(95.0), None).unwrap().policy.thresholds;
         let rules = Rules::of(&in_force, Some(&lax)).unwrap();
         for generation in [6, 7] {
-            let Outcome::Differs(found) = rules.judge(&warned(generation)) else {
+            let Outcome::Differs(found) = rules.reevaluate(&warned(generation)) else {
                 panic!("it would stay healthy")
             };
             assert_eq!(found["decided"]["health_status"], "WARNING");
@@ -139,17 +139,17 @@ mod tests {
         }
         let stricter = Rules::of(&sent(90.0), None).unwrap().policy.thresholds;
         let rules = Rules::of(&in_force, Some(&stricter)).unwrap();
-        assert_eq!(rules.judge(&warned(7)), Outcome::Same, "only the reason differs");
+        assert_eq!(rules.reevaluate(&warned(7)), Outcome::Same, "only the reason differs");
     }
 
     #[test]
-    fn what_is_not_known_is_not_guessed() {
+    fn unknown_inputs_are_reported_as_unreadable() {
         let rules = Rules::of(&sent(85.0), None).unwrap();
         let mut newer = warned(7);
         newer.data.decided_from.as_mut().unwrap()["prior"]["mood"] = json!("good");
-        assert_eq!(rules.judge(&newer), Outcome::Unreadable);
+        assert_eq!(rules.reevaluate(&newer), Outcome::Unreadable);
         newer.data.decided_from = None;
-        assert_eq!(rules.judge(&newer), Outcome::Unreadable);
+        assert_eq!(rules.reevaluate(&newer), Outcome::Unreadable);
         assert!(Rules::of(&json!({"generation": 7}), None).is_none());
     }
 }

@@ -14,13 +14,13 @@ use crate::cli::{
     error::{CliError, Verdict},
     output::note,
     rows::or_dash,
-    sinks::look,
+    sinks::fetch_sink,
     text::{grouped, percent, printable},
 };
 
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The command gives up on a failing sink after this long without progress.
-const STANDSTILL: Duration = Duration::from_secs(60);
+const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The offsets that the sink must reach.
 #[derive(Debug, PartialEq, Eq)]
@@ -45,7 +45,7 @@ pub(super) async fn follow(
         ));
     };
     let verdict = tokio::select! {
-        verdict = until_level(name, changed, client) => verdict,
+        verdict = wait_until_caught_up(name, changed, client) => verdict,
         _ = ctrl_c() => Ok(Verdict::Bad),
     };
     if matches!(verdict, Ok(Verdict::Bad) | Err(CliError::Unreachable(_))) {
@@ -54,42 +54,42 @@ pub(super) async fn follow(
     verdict
 }
 
-async fn until_level(
+async fn wait_until_caught_up(
     name: &str,
     changed: &[SinkResetView],
     client: &Client,
 ) -> Result<Verdict, CliError> {
-    let (mut goal, mut told, mut trouble) = (None, None, None);
-    let (mut moved, mut was_level) = (Instant::now(), false);
+    let (mut goal, mut last_left, mut last_error) = (None, None, None);
+    let (mut moved, mut was_caught_up) = (Instant::now(), false);
     loop {
-        sleep(LOOK).await;
-        let sink = look(name, client).await?;
+        sleep(POLL_INTERVAL).await;
+        let sink = fetch_sink(name, client).await?;
         let sink = sink.ok_or_else(|| CliError::Failed("the sink no longer exists".to_owned()))?;
         let goal = goal.get_or_insert_with(|| Goal::of(&sink, changed));
         let left = goal.left(&sink);
-        if told != Some(left) {
-            (told, moved) = (Some(left), Instant::now());
+        if last_left != Some(left) {
+            (last_left, moved) = (Some(left), Instant::now());
             note(&goal.line(left));
         }
-        let found = trouble_of(name, &sink);
-        if let Some(found) = found.as_ref().filter(|_| found != trouble) {
+        let found = sink_error(name, &sink);
+        if let Some(found) = found.as_ref().filter(|_| found != last_error) {
             note(found);
         }
-        trouble = found;
+        last_error = found;
         // Require two polls in a row, because a follower may briefly report the cursor from before the reset.
-        if left == 0 && was_level {
+        if left == 0 && was_caught_up {
             note(&format!("{} has all events", printable(name)));
             return Ok(Verdict::Good);
         }
-        was_level = left == 0;
-        if trouble.is_some() && moved.elapsed() > STANDSTILL {
+        was_caught_up = left == 0;
+        if last_error.is_some() && moved.elapsed() > STALL_TIMEOUT {
             return Ok(Verdict::Bad);
         }
     }
 }
 
 /// Describes the state and the last error of an unhealthy sink.
-fn trouble_of(name: &str, sink: &SinkView) -> Option<String> {
+fn sink_error(name: &str, sink: &SinkView) -> Option<String> {
     let state = sink.state.as_deref().unwrap_or_default();
     let (name, error) = (printable(name), or_dash(sink.last_error.as_ref()));
     match state {
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_decided_meanwhile_is_no_part_of_the_replay() {
+    fn newer_events_are_not_part_of_the_replay() {
         let changed = [SinkResetView { shard: ShardId(0), cursor_offset: 10 }];
         let goal = Goal::of(&sink(&[(0, 12, 30), (1, 5, 7)]), &changed);
         assert_eq!((goal.total, goal.left(&sink(&[(0, 12, 30), (1, 5, 7)]))), (22, 20));
@@ -153,15 +153,12 @@ mod tests {
     }
 
     #[test]
-    fn a_sink_in_trouble_is_named_with_its_last_error() {
+    fn failing_sink_is_reported_with_its_last_error() {
         let mut sink = sink(&[]);
-        assert_eq!(trouble_of("pulsar", &sink).unwrap(), "pulsar is retrying: no broker");
+        assert_eq!(sink_error("pulsar", &sink).unwrap(), "pulsar is retrying: no broker");
         sink.state = Some("ok".to_owned());
-        assert_eq!(trouble_of("pulsar", &sink), None);
+        assert_eq!(sink_error("pulsar", &sink), None);
         sink.state = None;
-        assert_eq!(
-            trouble_of("pulsar", &sink).unwrap(),
-            "no reachable node runs the sink pulsar"
-        );
+        assert_eq!(sink_error("pulsar", &sink).unwrap(), "no reachable node runs the sink pulsar");
     }
 }

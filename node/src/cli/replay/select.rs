@@ -10,12 +10,12 @@ use crate::cli::{
     client::{Client, Query, RESOURCES},
     error::CliError,
     events::kind,
-    get::one,
+    get::fetch_resource,
     rows::{Resource, decode},
 };
 
 /// The maximum number of events per page.
-const PAGE: u64 = 1_000;
+const PAGE_SIZE: u64 = 1_000;
 
 /// Fetches the selected resources.
 ///
@@ -42,7 +42,7 @@ pub(super) async fn resources(
     ids.dedup();
     let mut rows = Vec::with_capacity(ids.len());
     for id in &ids {
-        rows.push(decode(&one(id, client).await?)?);
+        rows.push(decode(&fetch_resource(id, client).await?)?);
     }
     Ok(rows)
 }
@@ -67,15 +67,17 @@ pub(super) async fn history(
     }
     let query = vec![
         ("after", after.to_string()),
-        ("limit", limit.map_or(PAGE, u64::from).min(PAGE).to_string()),
+        ("limit", limit.map_or(PAGE_SIZE, u64::from).min(PAGE_SIZE).to_string()),
         ("decided_from", "true".to_owned()),
     ];
-    let most = limit.map_or(usize::MAX, |limit| usize::try_from(limit).unwrap_or(usize::MAX));
-    let Some(events) = found(client.list(&RESOURCES, &[id, "events"], &query, most).await)? else {
+    let max = limit.map_or(usize::MAX, |limit| usize::try_from(limit).unwrap_or(usize::MAX));
+    let Some(events) =
+        none_if_not_found(client.list(&RESOURCES, &[id, "events"], &query, max).await)?
+    else {
         return Ok(None);
     };
     // Fetch the policy last, so that no transition is from a later declaration than the policy.
-    let policy = found(client.get(&RESOURCES, &[id, "policy"], &Query::new()).await)?;
+    let policy = none_if_not_found(client.get(&RESOURCES, &[id, "policy"], &Query::new()).await)?;
     let mut events: Vec<EventView> = decode(&events.into())?;
     events.retain(|event| is_wanted(event, since));
     Ok(policy.map(|policy| (events, policy.body)))
@@ -87,10 +89,10 @@ fn is_wanted(event: &EventView, since: Option<WallTime>) -> bool {
 }
 
 /// Maps a 404 response to `None`.
-fn found<T>(answer: Result<T, CliError>) -> Result<Option<T>, CliError> {
-    match answer {
+fn none_if_not_found<T>(response: Result<T, CliError>) -> Result<Option<T>, CliError> {
+    match response {
         Ok(value) => Ok(Some(value)),
-        Err(CliError::Refused(refusal)) if refusal.status == StatusCode::NOT_FOUND => Ok(None),
+        Err(CliError::Api(rejection)) if rejection.status == StatusCode::NOT_FOUND => Ok(None),
         Err(error) => Err(error),
     }
 }

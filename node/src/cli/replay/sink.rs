@@ -10,7 +10,7 @@ use crate::cli::{
     client::Client,
     error::{CliError, Verdict},
     output::Output,
-    sinks::{acknowledged, look, reset},
+    sinks::{acknowledged, fetch_sink, reset},
     text::{grouped, printable},
 };
 
@@ -20,23 +20,23 @@ pub(super) async fn run(
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    let places = places(from)?;
-    let sink = look(name, client).await?;
+    let positions = start_positions(from)?;
+    let sink = fetch_sink(name, client).await?;
     if let Some(sink) = &sink {
-        passes_over_none(name, &places, sink)?;
+        check_skips_nothing(name, &positions, sink)?;
     }
-    match reset(name, &places, sink.filter(|_| !yes).as_ref(), client, output).await? {
+    match reset(name, &positions, sink.filter(|_| !yes).as_ref(), client, output).await? {
         None => Ok(Verdict::Bad),
         Some(changed) => follow(name, &changed, client).await,
     }
 }
 
 /// Validates `--from`: either `oldest` for all shards, or at most one offset per shard.
-fn places(from: &[ResetTo]) -> Result<Vec<ResetTo>, CliError> {
+fn start_positions(from: &[ResetTo]) -> Result<Vec<ResetTo>, CliError> {
     let refuse = |detail: String| Err(CliError::Usage(detail));
     let mut shards = BTreeSet::new();
-    for place in from {
-        match place {
+    for position in from {
+        match position {
             ResetTo::Latest => {
                 let remedy = "`bellwether sinks reset` skips events";
                 return refuse(format!("--from latest would send nothing; {remedy}"));
@@ -57,14 +57,14 @@ fn places(from: &[ResetTo]) -> Result<Vec<ResetTo>, CliError> {
 }
 
 /// Rejects a start offset beyond the sink's cursor, which would skip the events in between.
-fn passes_over_none(name: &str, places: &[ResetTo], sink: &SinkView) -> Result<(), CliError> {
-    for place in places {
-        let ResetTo::Next(shard, next) = place else { continue };
+fn check_skips_nothing(name: &str, positions: &[ResetTo], sink: &SinkView) -> Result<(), CliError> {
+    for position in positions {
+        let ResetTo::Next(shard, next) = position else { continue };
         let last = acknowledged(sink, *shard);
         if next.0 > last.saturating_add(1) {
             return Err(CliError::Failed(format!(
-                "--from {place}: {} has the events of shard {shard} up to {} only, and would never get those \
-                 in between; to skip them, use `bellwether sinks reset {} --to {place}`",
+                "--from {position}: {} has the events of shard {shard} up to {} only, and would never get those \
+                 in between; to skip them, use `bellwether sinks reset {} --to {position}`",
                 printable(name),
                 grouped(last),
                 printable(name)
@@ -82,15 +82,15 @@ mod tests {
     use crate::cli::rows::fixture;
 
     fn read(from: &[&str]) -> Result<Vec<ResetTo>, String> {
-        let from: Vec<ResetTo> = from.iter().map(|place| place.parse().unwrap()).collect();
-        places(&from).map_err(|error| {
+        let from: Vec<ResetTo> = from.iter().map(|position| position.parse().unwrap()).collect();
+        start_positions(&from).map_err(|error| {
             assert!(matches!(error, CliError::Usage(_)), "{error}");
             error.to_string()
         })
     }
 
     #[test]
-    fn a_beginning_is_the_oldest_or_one_place_in_each_shard() {
+    fn start_is_oldest_or_one_offset_per_shard() {
         assert_eq!(read(&[]), Ok(vec![ResetTo::Oldest]));
         assert_eq!(read(&["oldest"]), Ok(vec![ResetTo::Oldest]));
         assert_eq!(read(&["3:12", "4:7"]).unwrap().len(), 2);
@@ -100,12 +100,12 @@ mod tests {
     }
 
     #[test]
-    fn a_replay_passes_over_nothing() {
+    fn replay_never_skips_events() {
         let sink = json!({"name": "pulsar", "shards": [{"shard": 3, "cursor_offset": 1_200}]});
         let check =
-            |from: &str| passes_over_none("pulsar", &[from.parse().unwrap()], &fixture(&sink));
+            |from: &str| check_skips_nothing("pulsar", &[from.parse().unwrap()], &fixture(&sink));
         assert!(check("oldest").is_ok() && check("3:7").is_ok() && check("3:1201").is_ok());
-        let refused = check("3:1202").unwrap_err().to_string();
-        assert!(refused.contains("shard 3 up to 1,200 only"), "{refused}");
+        let rejected = check("3:1202").unwrap_err().to_string();
+        assert!(rejected.contains("shard 3 up to 1,200 only"), "{rejected}");
     }
 }

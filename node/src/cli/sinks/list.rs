@@ -21,7 +21,7 @@ pub(super) async fn run(client: &Client, output: &Output) -> Result<Verdict, Cli
         |_| names(&sinks, |sink| &sink.name),
         |output| output.table(&table(&sinks)),
     )?;
-    silent(&sinks).iter().for_each(|line| note(line));
+    unreachable_nodes(&sinks).iter().for_each(|line| note(line));
     let broken = sinks.iter().any(|sink| sink.state.as_deref() == Some("broken"));
     Ok(if broken { Verdict::Bad } else { Verdict::Good })
 }
@@ -30,14 +30,14 @@ fn table(sinks: &[SinkView]) -> TableView {
     let mut table =
         TableView::new(&["NAME", "KIND", "STATE", "BEHIND", "EVENTS/S", "SHARDS", "LAST ERROR"]);
     for sink in sinks {
-        let level = sink.shards.iter().filter(|shard| shard.cursor_offset == shard.head_offset);
+        let caught_up = sink.shards.iter().filter(|shard| shard.cursor_offset == shard.head_offset);
         table.row([
             &sink.name,
             &or_dash(sink.kind.as_ref()),
             &or_dash(sink.state.as_ref()),
             &grouped(sink.lag_events),
             &format!("{:.2}", sink.events_per_second),
-            &format!("{}/{} caught up", level.count(), sink.shards.len()),
+            &format!("{}/{} caught up", caught_up.count(), sink.shards.len()),
             &last_error(sink),
         ]);
     }
@@ -56,7 +56,7 @@ fn last_error(sink: &SinkView) -> String {
 }
 
 /// Returns a line for each node that did not report the state of its sinks.
-fn silent(sinks: &[SinkView]) -> Vec<String> {
+fn unreachable_nodes(sinks: &[SinkView]) -> Vec<String> {
     let nodes = sinks.iter().flat_map(|sink| &sink.nodes);
     let silent = nodes.filter(|on| on.state.is_none()).map(|on| {
         let (node, why) = (dash(&on.node), or_dash(on.last_error.as_ref()));
@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn the_node_in_trouble_is_named_with_the_error() {
+    fn failing_node_is_named_with_the_error() {
         let sinks = sinks();
         assert_eq!(last_error(&sinks[0]), "n2: no broker");
         assert_eq!(last_error(&sinks[1]), "-");
@@ -100,7 +100,10 @@ mod tests {
     }
 
     #[test]
-    fn who_is_silent_is_named_once() {
-        assert_eq!(silent(&sinks()), ["n3 did not report the state of its sinks: it is away"]);
+    fn unreachable_node_is_reported_once() {
+        assert_eq!(
+            unreachable_nodes(&sinks()),
+            ["n3 did not report the state of its sinks: it is away"]
+        );
     }
 }

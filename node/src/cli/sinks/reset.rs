@@ -6,10 +6,10 @@ use serde_json::Value;
 
 use super::{ResetArgs, SINKS};
 use crate::cli::{
-    ask::is_meant,
     client::{Client, Query},
     error::{CliError, Verdict},
     output::{Output, note},
+    prompt::confirm,
     rows::{decode, decode_each},
     table::TableView,
     text::{grouped, printable},
@@ -20,7 +20,7 @@ pub(super) async fn run(
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    let sink = look(&args.name, client).await?;
+    let sink = fetch_sink(&args.name, client).await?;
     match reset(&args.name, &[args.to], sink.filter(|_| !args.yes).as_ref(), client, output).await?
     {
         None => Ok(Verdict::Bad),
@@ -36,7 +36,7 @@ pub(super) async fn run(
 /// # Errors
 ///
 /// The request fails.
-pub(in crate::cli) async fn look(
+pub(in crate::cli) async fn fetch_sink(
     name: &str,
     client: &Client,
 ) -> Result<Option<SinkView>, CliError> {
@@ -44,7 +44,7 @@ pub(in crate::cli) async fn look(
     Ok(sinks.into_iter().find(|sink| sink.name == name))
 }
 
-/// Moves a sink's cursors and prints the new positions. If `asked` holds the sink's current state, prompts first and
+/// Moves a sink's cursors and prints the new positions. If `confirm_with` holds the sink's current state, prompts first and
 /// returns `None` if the user declines.
 ///
 /// # Errors
@@ -52,22 +52,22 @@ pub(in crate::cli) async fn look(
 /// The request fails. For an unknown sink, the node's error lists the existing ones.
 pub(in crate::cli) async fn reset(
     name: &str,
-    places: &[ResetTo],
-    asked: Option<&SinkView>,
+    positions: &[ResetTo],
+    confirm_with: Option<&SinkView>,
     client: &Client,
     output: &Output,
 ) -> Result<Option<Vec<SinkResetView>>, CliError> {
-    if let Some(sink) = asked {
-        let all: Vec<String> = places.iter().map(|to| consequence(name, *to, sink)).collect();
-        if !is_meant(&all.join("; "))? {
+    if let Some(sink) = confirm_with {
+        let all: Vec<String> = positions.iter().map(|to| consequence(name, *to, sink)).collect();
+        if !confirm(&all.join("; "))? {
             note("nothing was changed");
             return Ok(None);
         }
     }
     let mut all: (Vec<SinkResetView>, Vec<Value>) = Default::default();
-    for to in places {
+    for to in positions {
         match client.post(&SINKS, &[name, "reset"], &vec![("to", to.to_string())]).await {
-            Ok(answer) => all.extend(decode_each(decode(&answer.body)?)?),
+            Ok(response) => all.extend(decode_each(decode(&response.body)?)?),
             Err(error) => {
                 if !all.0.is_empty() {
                     let shards = numbers(&all.0).join(", ");
@@ -134,7 +134,7 @@ mod tests {
     use super::*;
     use crate::cli::rows::fixture;
 
-    fn said(to: &str) -> String {
+    fn prompt_for(to: &str) -> String {
         let shard = |shard, cursor| json!({"shard": shard, "cursor_offset": cursor});
         let sink =
             json!({"name": "pulsar", "lag_events": 1_234, "shards": [shard(0, 3), shard(1, 7)]});
@@ -142,12 +142,12 @@ mod tests {
     }
 
     #[test]
-    fn it_is_said_what_will_come_of_it() {
-        assert_eq!(said("oldest"), "all stored events will be sent to pulsar again");
-        assert_eq!(said("latest"), "1,234 events will never be sent to pulsar");
-        assert_eq!(said("1:8"), "shard 1 already continues with event 8 for pulsar");
-        assert_eq!(said("1:10"), "2 events of shard 1 will never be sent to pulsar");
-        assert_eq!(said("1:7"), "1 events of shard 1 will be sent to pulsar again");
-        assert_eq!(said("1:1"), "7 events of shard 1 will be sent to pulsar again");
+    fn prompt_describes_the_effect_of_the_reset() {
+        assert_eq!(prompt_for("oldest"), "all stored events will be sent to pulsar again");
+        assert_eq!(prompt_for("latest"), "1,234 events will never be sent to pulsar");
+        assert_eq!(prompt_for("1:8"), "shard 1 already continues with event 8 for pulsar");
+        assert_eq!(prompt_for("1:10"), "2 events of shard 1 will never be sent to pulsar");
+        assert_eq!(prompt_for("1:7"), "1 events of shard 1 will be sent to pulsar again");
+        assert_eq!(prompt_for("1:1"), "7 events of shard 1 will be sent to pulsar again");
     }
 }

@@ -8,8 +8,8 @@ use uuid::Uuid;
 
 use super::{
     findings::Report,
-    lives::range,
-    told::{ClusterLife, StreamId},
+    lifecycles::range,
+    parse::{ClusterIncarnation, StreamId},
 };
 use crate::cli::{
     client::{Client, Query},
@@ -22,7 +22,7 @@ use crate::cli::{
 
 /// The acknowledged offsets. Fetch them before reading any events.
 pub(super) struct Acknowledged {
-    cluster: ClusterLife,
+    cluster: ClusterIncarnation,
     /// The last acknowledged offset of each shard that has one.
     shards: BTreeMap<u64, u64>,
 }
@@ -34,29 +34,33 @@ impl Acknowledged {
     ///
     /// The request fails, or no sink matches.
     pub(super) async fn of(
-        is_meant: impl Fn(&SinkView) -> bool,
+        is_selected: impl Fn(&SinkView) -> bool,
         client: &Client,
     ) -> Result<Self, CliError> {
         let cluster = decode(&client.get(&CLUSTER, &[], &Query::new()).await?.body)?;
         let sinks: Vec<_> = decode(&client.get(&SINKS, &[], &Query::new()).await?.body)?;
-        Self::read(is_meant, &cluster, &sinks)
-            .ok_or_else(|| CliError::Failed(format!("no sink of {} writes to this destination", client.shown())))
+        Self::read(is_selected, &cluster, &sinks).ok_or_else(|| {
+            CliError::Failed(format!(
+                "no sink of {} writes to this destination",
+                client.display_url()
+            ))
+        })
     }
 
     fn read(
-        is_meant: impl Fn(&SinkView) -> bool,
+        is_selected: impl Fn(&SinkView) -> bool,
         cluster: &ClusterView,
         sinks: &[SinkView],
     ) -> Option<Self> {
         let id = Uuid::parse_str(&cluster.id).ok()?;
-        let cluster = ClusterLife { id, incarnation: cluster.incarnation };
-        let mut sinks = sinks.iter().filter(|sink| is_meant(sink)).peekable();
+        let cluster = ClusterIncarnation { id, incarnation: cluster.incarnation };
+        let mut sinks = sinks.iter().filter(|sink| is_selected(sink)).peekable();
         sinks.peek()?;
         let mut shards = BTreeMap::new();
         for shard in sinks.flat_map(|sink| &sink.shards) {
             let (number, offset) = (u64::from(shard.shard.0), shard.cursor_offset);
-            let least = shards.entry(number).or_insert(offset);
-            *least = offset.min(*least);
+            let min = shards.entry(number).or_insert(offset);
+            *min = offset.min(*min);
         }
         shards.retain(|_, offset| *offset > 0);
         Some(Self { cluster, shards })
@@ -64,7 +68,7 @@ impl Acknowledged {
 
     /// Reports each shard whose events end before the acknowledged offset. A shard without any events only gets a note:
     /// a broker drops messages that all subscriptions have consumed, and a file may have been started later.
-    pub(super) fn judge(&self, report: &mut Report) {
+    pub(super) fn check_ends(&self, report: &mut Report) {
         let is_ours = |stream: &StreamId| stream.cluster == self.cluster;
         if !report.ends.is_empty() && !report.ends.keys().any(is_ours) {
             note(
@@ -78,7 +82,7 @@ impl Acknowledged {
             let stream = StreamId { cluster: self.cluster, shard: *shard };
             match report.ends.get(&stream).copied() {
                 None => absent.push(shard.to_string()),
-                Some((last, at)) if last < *acknowledged => report.findings.report(at, || {
+                Some((last, line_ref)) if last < *acknowledged => report.findings.report(line_ref, || {
                     let missing = range(last + 1, *acknowledged);
                     format!(
                         "offset {missing} of shard {shard} is missing after this: it was acknowledged, or skipped by a reset"
@@ -101,7 +105,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::cli::{rows::fixture, verify::findings::At};
+    use crate::cli::{rows::fixture, verify::findings::LineRef};
 
     fn found(incarnation: u64, ends: &[(u64, u64)]) -> Vec<String> {
         let cluster = json!({"id": Uuid::from_u128(7).to_string(), "incarnation": 2});
@@ -117,18 +121,20 @@ mod tests {
         let (cluster, sinks): (_, Vec<_>) = (fixture(&cluster), fixture(&sinks));
         assert!(Acknowledged::read(|_| false, &cluster, &sinks).is_none());
         let mut report = Report::default();
-        let life = ClusterLife { id: Uuid::from_u128(7), incarnation };
+        let incarnation_id = ClusterIncarnation { id: Uuid::from_u128(7), incarnation };
         for (shard, last) in ends {
-            let at = At { file: 0, line: *last };
-            report.ends.insert(StreamId { cluster: life, shard: *shard }, (*last, at));
+            let line_ref = LineRef { file: 0, line: *last };
+            report
+                .ends
+                .insert(StreamId { cluster: incarnation_id, shard: *shard }, (*last, line_ref));
         }
         let is_meant = |sink: &SinkView| sink.kind.as_deref() == Some("pulsar");
-        Acknowledged::read(is_meant, &cluster, &sinks).unwrap().judge(&mut report);
+        Acknowledged::read(is_meant, &cluster, &sinks).unwrap().check_ends(&mut report);
         report.findings.first.into_iter().map(|(_, detail)| detail).collect()
     }
 
     #[test]
-    fn an_end_that_is_missing_is_found() {
+    fn missing_events_at_the_end_are_detected() {
         assert_eq!(found(2, &[(0, 9), (1, 6)]), [""; 0]);
         assert_eq!(
             found(2, &[(0, 7), (1, 4)]),

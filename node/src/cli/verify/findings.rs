@@ -7,17 +7,17 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{
+    parse::{Line, StreamId},
     streams::Totals,
-    told::{Line, StreamId},
 };
 use crate::cli::text::{grouped, printable};
 
 /// The maximum number of problems shown.
-const SHOWN: usize = 20;
+const MAX_SHOWN_PROBLEMS: usize = 20;
 
 /// A line of a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct At {
+pub(super) struct LineRef {
     /// The index of the file on the command line.
     pub(super) file: usize,
     /// The line number, starting at 1.
@@ -30,7 +30,7 @@ pub(super) struct Findings {
     /// The total number of problems.
     pub(super) count: u64,
     /// The first problems, with their locations.
-    pub(super) first: Vec<(At, String)>,
+    pub(super) first: Vec<(LineRef, String)>,
 }
 
 /// The statistics and problems of the verified files.
@@ -51,15 +51,15 @@ pub(super) struct Report {
     /// The time of the latest event.
     pub(super) last: Option<WallTime>,
     /// The last offset of each shard, and its location.
-    pub(super) ends: BTreeMap<StreamId, (u64, At)>,
+    pub(super) ends: BTreeMap<StreamId, (u64, LineRef)>,
     /// True if there were too many events to check all ids for uniqueness.
-    pub(super) ids_forgotten: bool,
+    pub(super) ids_evicted: bool,
     /// The problems.
     pub(super) findings: Findings,
 }
 
 #[derive(Serialize)]
-struct Offender<'a> {
+struct ProblemJson<'a> {
     file: String,
     line: u64,
     detail: &'a str,
@@ -67,10 +67,10 @@ struct Offender<'a> {
 
 impl Findings {
     /// Records a problem.
-    pub(super) fn report(&mut self, at: At, detail: impl FnOnce() -> String) {
+    pub(super) fn report(&mut self, line_ref: LineRef, detail: impl FnOnce() -> String) {
         self.count += 1;
-        if self.first.len() < SHOWN {
-            self.first.push((at, detail()));
+        if self.first.len() < MAX_SHOWN_PROBLEMS {
+            self.first.push((line_ref, detail()));
         }
     }
 
@@ -78,8 +78,8 @@ impl Findings {
     #[cfg(feature = "pulsar")]
     pub(super) fn extend(&mut self, others: Self) {
         self.count += others.count;
-        let room = SHOWN - self.first.len();
-        self.first.extend(others.first.into_iter().take(room));
+        let remaining = MAX_SHOWN_PROBLEMS - self.first.len();
+        self.first.extend(others.first.into_iter().take(remaining));
     }
 
     /// Returns true if there are no problems.
@@ -90,16 +90,16 @@ impl Findings {
 
 impl Report {
     /// Updates the last offset of the line's shard.
-    pub(super) fn reaches(&mut self, line: &Line) {
-        let (last, at) = (line.last_offset(), line.at());
-        let end = self.ends.entry(line.stream()).or_insert((last, at));
+    pub(super) fn record_end(&mut self, line: &Line) {
+        let (last, line_ref) = (line.last_offset(), line.at());
+        let end = self.ends.entry(line.stream()).or_insert((last, line_ref));
         if last > end.0 {
-            *end = (last, at);
+            *end = (last, line_ref);
         }
     }
 
     /// Extends the time range to include an event.
-    pub(super) fn saw(&mut self, time: WallTime) {
+    pub(super) fn record_time(&mut self, time: WallTime) {
         self.first = Some(self.first.map_or(time, |first| first.min(time)));
         self.last = Some(self.last.map_or(time, |last| last.max(time)));
     }
@@ -109,24 +109,28 @@ impl Report {
         // A file name may not be valid UTF-8.
         let name = |file: usize| self.files[file].display().to_string();
         let files: Vec<String> = (0..self.files.len()).map(name).collect();
-        let offenders: Vec<Offender<'_>> = self
+        let problems: Vec<ProblemJson<'_>> = self
             .findings
             .first
             .iter()
-            .map(|(at, detail)| Offender { file: name(at.file), line: at.line, detail })
+            .map(|(line_ref, detail)| ProblemJson {
+                file: name(line_ref.file),
+                line: line_ref.line,
+                detail,
+            })
             .collect();
         json!({
             "files": files, "events": self.events,
-            "repeats": self.totals.repeats, "sent_again": self.totals.again, "gaps": self.totals.gaps,
+            "repeats": self.totals.repeats, "sent_again": self.totals.resent, "gaps": self.totals.gaps,
             "lost_events": self.totals.lost, "deleted_events": self.totals.deleted, "shards": self.shards, "resources": self.resources,
             "first": self.first, "last": self.last,
-            "problems": self.findings.count, "first_problems": offenders,
+            "problems": self.findings.count, "first_problems": problems,
         })
     }
 
     /// Returns the locations of the first problems.
     pub(super) fn names(&self) -> Vec<String> {
-        self.findings.first.iter().map(|(at, _)| self.place(*at)).collect()
+        self.findings.first.iter().map(|(line_ref, _)| self.location(*line_ref)).collect()
     }
 
     /// Formats the report as text.
@@ -135,7 +139,9 @@ impl Report {
             .findings
             .first
             .iter()
-            .map(|(at, detail)| format!("{}: {}\n", self.place(*at), printable(detail)))
+            .map(|(line_ref, detail)| {
+                format!("{}: {}\n", self.location(*line_ref), printable(detail))
+            })
             .collect();
         let more = self.findings.count - self.findings.first.len() as u64;
         if more > 0 {
@@ -145,8 +151,8 @@ impl Report {
         text
     }
 
-    fn place(&self, at: At) -> String {
-        format!("{}:{}", self.files[at.file].display(), at.line)
+    fn location(&self, line_ref: LineRef) -> String {
+        format!("{}:{}", self.files[line_ref.file].display(), line_ref.line)
     }
 
     fn summary(&self) -> String {
@@ -158,7 +164,7 @@ impl Report {
             0 => String::new(),
             n => format!(", {} repeated in another file", grouped(n)),
         };
-        let again = match self.totals.again {
+        let again = match self.totals.resent {
             0 => String::new(),
             n => format!(", {} sent again", grouped(n)),
         };
@@ -167,7 +173,7 @@ impl Report {
             n => format!(", {} between them in deleted files", grouped(n)),
         };
         let gaps = gaps(self.totals);
-        let ids = match self.ids_forgotten {
+        let ids = match self.ids_evicted {
             true => "; ids were compared among recent events only",
             false => "",
         };

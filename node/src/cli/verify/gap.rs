@@ -7,8 +7,8 @@ use serde::Deserialize;
 use uuid::Uuid;
 
 use super::{
-    findings::At,
-    told::{ClusterLife, Number, StreamId},
+    findings::LineRef,
+    parse::{ClusterIncarnation, Number, StreamId},
 };
 
 /// The CloudEvents type of a gap, as sinks write it.
@@ -20,7 +20,7 @@ const GAP_TYPE: &str = "io.bellwether.infrastructure.gap.v1";
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Gap {
     /// The location of the line.
-    pub(super) at: At,
+    pub(super) at: LineRef,
     /// The stream that the offsets belong to.
     pub(super) stream: StreamId,
     /// The first lost offset.
@@ -65,13 +65,13 @@ impl Gap {
     /// # Errors
     ///
     /// The gap record is invalid.
-    pub(super) fn parse(line: &[u8], at: At) -> Option<Result<Self, String>> {
+    pub(super) fn parse(line: &[u8], line_ref: LineRef) -> Option<Result<Self, String>> {
         let Type { kind } = serde_json::from_slice(line).ok()?;
-        (kind == GAP_TYPE).then(|| read(line, at))
+        (kind == GAP_TYPE).then(|| read(line, line_ref))
     }
 }
 
-fn read(line: &[u8], at: At) -> Result<Gap, String> {
+fn read(line: &[u8], line_ref: LineRef) -> Result<Gap, String> {
     let raw: Raw<'_> =
         serde_json::from_slice(line).map_err(|e| format!("is not a valid gap event: {e}"))?;
     if raw.specversion != "1.0" {
@@ -91,7 +91,7 @@ fn read(line: &[u8], at: At) -> Result<Gap, String> {
         return Err(format!("is a gap from offset {} to {}, which is empty", from.0, to.0));
     }
     let time = WallTime::parse_rfc3339(&raw.time).ok_or("the time is not RFC 3339")?;
-    let cluster = ClusterLife { id: raw.clusterid, incarnation: raw.clusterincarnation.0 };
+    let cluster = ClusterIncarnation { id: raw.clusterid, incarnation: raw.clusterincarnation.0 };
     let stream = StreamId { cluster, shard: shard.0 };
-    Ok(Gap { at, stream, from: from.0, to: to.0, time })
+    Ok(Gap { at: line_ref, stream, from: from.0, to: to.0, time })
 }

@@ -6,13 +6,13 @@
 use std::{io, path::PathBuf};
 
 use super::{
-    findings::{At, Findings, Report},
-    firsts::Firsts,
-    lives::Lives,
+    findings::{Findings, LineRef, Report},
+    lifecycles::Lifecycles,
+    parse::Line,
     reader::{self, Lines},
     seen::SeenIds,
+    start_offsets::StartOffsets,
     streams::{Due, Streams},
-    told::Line,
 };
 
 /// The index of a file, and its read error.
@@ -22,7 +22,7 @@ pub(super) type Failure = (usize, io::Error);
 pub(super) struct Merge {
     files: Vec<Input>,
     streams: Streams,
-    lives: Lives,
+    lifecycles: Lifecycles,
     ids: SeenIds,
     report: Report,
 }
@@ -41,8 +41,8 @@ impl Merge {
         };
         Ok(Self {
             files: paths.iter().enumerate().map(open).collect::<Result<_, _>>()?,
-            streams: Streams::new(&Firsts::default(), paths.len()),
-            lives: Lives::default(),
+            streams: Streams::new(&StartOffsets::default(), paths.len()),
+            lifecycles: Lifecycles::default(),
             ids: SeenIds::default(),
             report: Report { files: paths.to_vec(), ..Report::default() },
         })
@@ -51,20 +51,20 @@ impl Merge {
     /// Verifies all files. With several files, a first pass finds the start offset of each shard.
     pub(super) fn run(mut self) -> Result<Report, Failure> {
         if self.files.len() > 1 {
-            let mut firsts = Firsts::default();
+            let mut start_offsets = StartOffsets::default();
             for (file, Input { lines, .. }) in self.files.iter_mut().enumerate() {
-                let read = firsts.read(file, &self.report.files[file], lines);
+                let read = start_offsets.read(file, &self.report.files[file], lines);
                 read.and_then(|()| lines.rewind()).map_err(|e| (file, e))?;
             }
-            self.streams = Streams::new(&firsts, self.files.len());
+            self.streams = Streams::new(&start_offsets, self.files.len());
         }
         for file in 0..self.files.len() {
             self.advance(file)?;
         }
         while let Some(file) = self.next_file() {
             if let Some(line) = self.files[file].head.take() {
-                self.report.reaches(&line);
-                let due = self.streams.take(line, &mut self.report.findings);
+                self.report.record_end(&line);
+                let due = self.streams.add_line(line, &mut self.report.findings);
                 self.deliver(due);
             }
             self.advance(file)?;
@@ -73,8 +73,8 @@ impl Merge {
         self.deliver(due);
         self.report.shards = self.streams.len();
         self.report.totals = self.streams.totals();
-        self.report.resources = self.lives.len();
-        self.report.ids_forgotten = self.ids.has_forgotten();
+        self.report.resources = self.lifecycles.len();
+        self.report.ids_evicted = self.ids.has_evicted();
         Ok(self.report)
     }
 
@@ -95,15 +95,15 @@ impl Merge {
     }
 
     fn deliver(&mut self, due: Vec<Due>) {
-        for Due { told, whole, lost_until } in due {
+        for Due { event, from_start, lost_until } in due {
             self.report.events += 1;
-            self.report.saw(told.time);
-            if !self.ids.insert(told.id) {
-                let subject = &told.subject;
+            self.report.record_time(event.time);
+            if !self.ids.insert(event.id) {
+                let subject = &event.subject;
                 let detail = || format!("{subject}: has the same id as an earlier event");
-                self.report.findings.report(told.at, detail);
+                self.report.findings.report(event.at, detail);
             }
-            self.lives.take(&told, whole, lost_until, &mut self.report.findings);
+            self.lifecycles.check_event(&event, from_start, lost_until, &mut self.report.findings);
         }
     }
 }
@@ -115,9 +115,9 @@ pub(super) fn next_line(
     mut findings: Option<&mut Findings>,
 ) -> io::Result<Option<Line>> {
     while let Some((number, line)) = lines.next()? {
-        let at = At { file, line: number };
+        let line_ref = LineRef { file, line: number };
         let wrong = match line {
-            reader::Line::Whole(text) => match Line::parse(text, at) {
+            reader::Line::Complete(text) => match Line::parse(text, line_ref) {
                 Ok(line) => return Ok(Some(line)),
                 Err(wrong) => wrong,
             },
@@ -127,7 +127,7 @@ pub(super) fn next_line(
             reader::Line::TooLong => "the line is longer than any event".to_owned(),
         };
         if let Some(findings) = findings.as_deref_mut() {
-            findings.report(at, || wrong);
+            findings.report(line_ref, || wrong);
         }
     }
     Ok(None)

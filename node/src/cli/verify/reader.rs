@@ -12,8 +12,8 @@ use std::{
 const MAX_LINE: usize = 1 << 20;
 const BUFFER: usize = 256 * 1024;
 /// The number of retries for an incomplete last line, which a node may still be writing.
-const LOOKS: usize = 10;
-const PAUSE: Duration = Duration::from_millis(20);
+const MAX_RETRIES: usize = 10;
+const RETRY_DELAY: Duration = Duration::from_millis(20);
 
 /// The lines of one file.
 pub(super) struct Lines {
@@ -25,7 +25,7 @@ pub(super) struct Lines {
 /// The result of reading a line.
 pub(super) enum Line<'a> {
     /// A complete line, without its newline.
-    Whole(&'a [u8]),
+    Complete(&'a [u8]),
     /// The last line, which has no newline.
     Torn,
     /// Longer than any event.
@@ -51,15 +51,15 @@ impl Lines {
             return Ok(None);
         }
         self.number += 1;
-        for _ in 0..LOOKS {
+        for _ in 0..MAX_RETRIES {
             if self.line.ends_with(b"\n") || self.line.len() > MAX_LINE {
                 break;
             }
-            sleep(PAUSE);
+            sleep(RETRY_DELAY);
             self.read()?;
         }
         let line = match self.line.split_last() {
-            Some((b'\n', line)) => Line::Whole(line),
+            Some((b'\n', line)) => Line::Complete(line),
             _ if self.line.len() > MAX_LINE => {
                 self.input.skip_until(b'\n')?;
                 Line::TooLong

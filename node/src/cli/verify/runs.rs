@@ -16,16 +16,16 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use super::{
-    findings::{At, Findings, Report},
-    lives::range,
-    told::{Line, StreamId},
+    findings::{Findings, LineRef, Report},
+    lifecycles::range,
+    parse::{Line, StreamId},
 };
 use crate::cli::offsets::Offsets;
 
 /// The maximum number of files per partition; all are open at once. More than two are rare.
-const MOST: usize = 16;
+const MAX_RUNS_PER_PARTITION: usize = 16;
 /// The number of most recent events per shard that duplicates are compared with.
-const REMEMBERED: usize = 100_000;
+const MAX_FINGERPRINTS: usize = 100_000;
 
 /// The temporary files of a topic, which are deleted on drop.
 pub(super) struct Runs {
@@ -34,10 +34,10 @@ pub(super) struct Runs {
     /// The number of messages read from the current partition.
     messages: u64,
     runs: Vec<Run>,
-    told: BTreeMap<StreamId, Told>,
-    again: u64,
+    streams: BTreeMap<StreamId, StreamState>,
+    duplicates: u64,
     /// Duplicates whose content differs from the original.
-    others: Findings,
+    conflicts: Findings,
 }
 
 /// One temporary file.
@@ -48,18 +48,18 @@ struct Run {
     lines: u64,
     last: BTreeMap<StreamId, u64>,
     /// Pairs of line and message number, recorded wherever the message numbers jump.
-    places: Vec<(u64, u64)>,
+    message_numbers: Vec<(u64, u64)>,
 }
 
 /// The offsets of a shard that were seen so far.
 #[derive(Default)]
-struct Told {
-    told: Offsets,
+struct StreamState {
+    seen: Offsets,
     /// Offsets that overtook an earlier offset and have not been repeated since.
     early: Offsets,
     /// The location and offset of the last late event.
-    late: Option<(At, u64)>,
-    /// The fingerprints of events by their offset, at most [`REMEMBERED`].
+    late: Option<(LineRef, u64)>,
+    /// The fingerprints of events by their offset, at most [`MAX_FINGERPRINTS`].
     fingerprints: BTreeMap<u64, u64>,
 }
 
@@ -70,9 +70,9 @@ impl Runs {
             partitions: Vec::new(),
             messages: 0,
             runs: Vec::new(),
-            told: BTreeMap::new(),
-            again: 0,
-            others: Findings::default(),
+            streams: BTreeMap::new(),
+            duplicates: 0,
+            conflicts: Findings::default(),
         })
     }
 
@@ -83,19 +83,20 @@ impl Runs {
     }
 
     /// Adds the next message, which is `None` if it is not a Bellwether event.
-    pub(super) fn take(&mut self, event: Option<&Value>) -> io::Result<()> {
+    pub(super) fn add_message(&mut self, event: Option<&Value>) -> io::Result<()> {
         self.messages += 1;
         let Some(event) = event else { return Ok(()) };
         let text = event.to_string();
-        let at = At { file: self.partitions.len().saturating_sub(1), line: self.messages };
-        let place = match Line::parse(text.as_bytes(), at) {
+        let line_ref =
+            LineRef { file: self.partitions.len().saturating_sub(1), line: self.messages };
+        let offsets = match Line::parse(text.as_bytes(), line_ref) {
             Ok(line) => {
-                let told = self.told.entry(line.stream()).or_default();
-                if !told.take(&line) {
-                    self.again += 1;
-                    if told.had_another(&line) {
+                let seen = self.streams.entry(line.stream()).or_default();
+                if !seen.record(&line) {
+                    self.duplicates += 1;
+                    if seen.conflicts_with_earlier(&line) {
                         let (shard, offset) = (line.stream().shard, line.last_offset());
-                        self.others.report(at, || {
+                        self.conflicts.report(line_ref, || {
                             format!(
                                 "differs from the earlier event at offset {offset} of shard {shard}"
                             )
@@ -108,11 +109,11 @@ impl Runs {
             // Store the invalid message anyway; verifying the files reports the error.
             Err(_) => None,
         };
-        let run = self.run_for(at.file, place)?;
-        if let Some((stream, _, last)) = place {
+        let run = self.run_for(line_ref.file, offsets)?;
+        if let Some((stream, _, last)) = offsets {
             run.last.insert(stream, last);
         }
-        run.write(&text, at.line)
+        run.write(&text, line_ref.line)
     }
 
     /// Flushes the files and returns their paths.
@@ -123,20 +124,20 @@ impl Runs {
 
     /// Converts the report on the files into a report on the topic, with partitions and message numbers instead of
     /// files and lines.
-    pub(super) fn judge(self, mut report: Report) -> Report {
-        for (at, _) in &mut report.findings.first {
-            *at = self.runs[at.file].place(at.line);
+    pub(super) fn map_to_topic(self, mut report: Report) -> Report {
+        for (line_ref, _) in &mut report.findings.first {
+            *line_ref = self.runs[line_ref.file].message_at(line_ref.line);
         }
-        for (_, at) in report.ends.values_mut() {
-            *at = self.runs[at.file].place(at.line);
+        for (_, line_ref) in report.ends.values_mut() {
+            *line_ref = self.runs[line_ref.file].message_at(line_ref.line);
         }
-        report.findings.extend(self.others);
+        report.findings.extend(self.conflicts);
         report.files = self.partitions.iter().map(PathBuf::from).collect();
-        report.totals.again = self.again;
-        for (stream, told) in &self.told {
-            if let (Some(early), Some((at, late))) = (told.early.first(), told.late) {
+        report.totals.resent = self.duplicates;
+        for (stream, seen) in &self.streams {
+            if let (Some(early), Some((line_ref, late))) = (seen.early.first(), seen.late) {
                 let (early, shard) = (range(*early.start(), *early.end()), stream.shard);
-                report.findings.report(at, || {
+                report.findings.report(line_ref, || {
                     format!(
                         "offset {early} of shard {shard} came before offset {late}, and not again after it"
                     )
@@ -150,64 +151,72 @@ impl Runs {
     fn run_for(
         &mut self,
         partition: usize,
-        place: Option<(StreamId, u64, u64)>,
+        offsets: Option<(StreamId, u64, u64)>,
     ) -> io::Result<&mut Run> {
         let own = || self.runs.iter().enumerate().filter(|(_, run)| run.partition == partition);
         let fitting = own().filter_map(|(n, run)| {
-            let last = place.and_then(|(stream, first, _)| Some((run.last.get(&stream)?, first)));
+            let last = offsets.and_then(|(stream, first, _)| Some((run.last.get(&stream)?, first)));
             let fits = last.is_none_or(|(last, first)| *last < first);
             fits.then_some((last.map(|(last, _)| *last), Reverse(n)))
         });
         let found = fitting.max().map(|(_, Reverse(n))| n);
-        let full = || own().nth(MOST - 1).map(|(n, _)| n);
-        let at = match found.or_else(full) {
-            Some(at) => at,
+        let full = || own().nth(MAX_RUNS_PER_PARTITION - 1).map(|(n, _)| n);
+        let line_ref = match found.or_else(full) {
+            Some(line_ref) => line_ref,
             None => {
                 let path = self.directory.path().join(format!("{}.jsonl", self.runs.len()));
                 self.runs.push(Run::new(partition, path)?);
                 self.runs.len() - 1
             }
         };
-        Ok(&mut self.runs[at])
+        Ok(&mut self.runs[line_ref])
     }
 }
 
 impl Run {
     fn new(partition: usize, path: PathBuf) -> io::Result<Self> {
         let file = BufWriter::new(File::create(&path)?);
-        Ok(Self { partition, path, file, lines: 0, last: BTreeMap::new(), places: Vec::new() })
+        Ok(Self {
+            partition,
+            path,
+            file,
+            lines: 0,
+            last: BTreeMap::new(),
+            message_numbers: Vec::new(),
+        })
     }
 
     fn write(&mut self, text: &str, message: u64) -> io::Result<()> {
         self.lines += 1;
-        if self.place(self.lines).line != message {
-            self.places.push((self.lines, message));
+        if self.message_at(self.lines).line != message {
+            self.message_numbers.push((self.lines, message));
         }
         writeln!(self.file, "{text}")
     }
 
     /// Maps a line to its partition and message number.
-    fn place(&self, line: u64) -> At {
-        let at = self.places.partition_point(|(from, _)| *from <= line);
-        let (from, message) = at.checked_sub(1).map_or((1, 1), |at| self.places[at]);
-        At { file: self.partition, line: message + (line - from) }
+    fn message_at(&self, line: u64) -> LineRef {
+        let line_ref = self.message_numbers.partition_point(|(from, _)| *from <= line);
+        let (from, message) =
+            line_ref.checked_sub(1).map_or((1, 1), |line_ref| self.message_numbers[line_ref]);
+        LineRef { file: self.partition, line: message + (line - from) }
     }
 }
 
-impl Told {
+impl StreamState {
     /// Records a line. Returns false if all its offsets were already seen.
-    fn take(&mut self, line: &Line) -> bool {
+    fn record(&mut self, line: &Line) -> bool {
         let (first, last) = (line.first_offset(), line.last_offset());
-        let highest = self.told.last().unwrap_or(0);
+        let highest = self.seen.last().unwrap_or(0);
         self.early.remove(first..=last);
-        let is_new = self.told.insert(first..=last);
+        let is_new = self.seen.insert(first..=last);
         if is_new && highest > last {
             self.early.insert(last + 1..=highest);
             self.late = Some((line.at(), last));
         }
         if let (true, Line::Event(event)) = (is_new, line) {
             self.fingerprints.insert(event.offset, event.fingerprint);
-            if self.fingerprints.len() > REMEMBERED {
+            if self.fingerprints.len() > MAX_FINGERPRINTS {
                 self.fingerprints.pop_first();
             }
         }
@@ -215,8 +224,8 @@ impl Told {
     }
 
     /// Returns true if an event differs from the earlier event at its offset (SEMANTICS 8).
-    fn had_another(&self, line: &Line) -> bool {
+    fn conflicts_with_earlier(&self, line: &Line) -> bool {
         let Line::Event(event) = line else { return false };
-        self.fingerprints.get(&event.offset).is_some_and(|told| *told != event.fingerprint)
+        self.fingerprints.get(&event.offset).is_some_and(|seen| *seen != event.fingerprint)
     }
 }

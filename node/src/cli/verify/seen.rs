@@ -9,22 +9,22 @@ const GENERATION: usize = 4_000_000;
 #[derive(Default)]
 pub(super) struct SeenIds {
     current: HashSet<u64>,
-    former: HashSet<u64>,
-    forgotten: bool,
+    previous: HashSet<u64>,
+    evicted: bool,
 }
 
 impl SeenIds {
     /// Adds an id. Returns false if it is already present.
     pub(super) fn insert(&mut self, id: u64) -> bool {
         if self.current.len() >= GENERATION {
-            self.forgotten |= !self.former.is_empty();
-            self.former = std::mem::take(&mut self.current);
+            self.evicted |= !self.previous.is_empty();
+            self.previous = std::mem::take(&mut self.current);
         }
-        !self.former.contains(&id) && self.current.insert(id)
+        !self.previous.contains(&id) && self.current.insert(id)
     }
 
     /// Returns true if any ids were evicted.
-    pub(super) fn has_forgotten(&self) -> bool {
-        self.forgotten
+    pub(super) fn has_evicted(&self) -> bool {
+        self.evicted
     }
 }

@@ -6,13 +6,13 @@ use std::{
 };
 
 use super::{
-    findings::{At, Findings},
+    findings::{Findings, LineRef},
     gap::Gap,
-    told::Told,
+    parse::ParsedEvent,
 };
 
 /// The number of recent offsets for which a duplicate in another file is compared by content.
-const REMEMBERED: usize = 4_096;
+const MAX_FINGERPRINTS: usize = 4_096;
 
 /// The reorder buffer of one shard.
 ///
@@ -24,7 +24,7 @@ pub(super) struct Stream {
     pub(super) next: u64,
     /// The last offset lost in a gap; 0 if there is none.
     pub(super) lost_until: u64,
-    waiting: BTreeMap<u64, Told>,
+    waiting: BTreeMap<u64, ParsedEvent>,
     /// Gaps that extend beyond `next`, by their first offset.
     gaps: BTreeMap<u64, Gap>,
     recent: VecDeque<u64>,
@@ -33,7 +33,7 @@ pub(super) struct Stream {
 /// The next item in offset order.
 pub(super) enum Passed {
     /// An event.
-    Event(Told),
+    Event(ParsedEvent),
     /// This many lost events.
     Lost(u64),
 }
@@ -52,28 +52,28 @@ impl Stream {
     }
 
     /// Returns the number of buffered lines.
-    pub(super) fn waits(&self) -> usize {
+    pub(super) fn buffered(&self) -> usize {
         self.waiting.len() + self.gaps.len()
     }
 
     /// Buffers an event. Returns false if another file already had this offset.
-    pub(super) fn take(&mut self, told: Told, findings: &mut Findings) -> bool {
-        let twin = match told.offset < self.next {
-            true => self.remembered(told.offset),
-            false => self.waiting.get(&told.offset).map(|twin| twin.fingerprint),
+    pub(super) fn add_event(&mut self, event: ParsedEvent, findings: &mut Findings) -> bool {
+        let twin = match event.offset < self.next {
+            true => self.remembered(event.offset),
+            false => self.waiting.get(&event.offset).map(|twin| twin.fingerprint),
         };
-        if twin.is_some_and(|twin| twin != told.fingerprint) {
-            findings.report(told.at, || differs(&told));
+        if twin.is_some_and(|twin| twin != event.fingerprint) {
+            findings.report(event.at, || differs(&event));
         }
-        if twin.is_some() || told.offset < self.next {
+        if twin.is_some() || event.offset < self.next {
             return false;
         }
-        self.waiting.insert(told.offset, told);
+        self.waiting.insert(event.offset, event);
         true
     }
 
     /// Buffers a gap. Returns false if it adds nothing new. A duplicate may have a different time.
-    pub(super) fn take_gap(&mut self, gap: Gap) -> bool {
+    pub(super) fn add_gap(&mut self, gap: Gap) -> bool {
         let known = self.gaps.get(&gap.from).is_some_and(|held| gap.to <= held.to);
         if known || gap.to < self.next {
             return false;
@@ -83,7 +83,7 @@ impl Stream {
     }
 
     /// Emits the next due item. An event takes precedence over a gap from another file that covers it.
-    pub(super) fn pass(&mut self) -> Option<Passed> {
+    pub(super) fn pop_due(&mut self) -> Option<Passed> {
         if let Some(told) = self.waiting.remove(&self.next) {
             self.remember(told.fingerprint);
             self.next += 1;
@@ -100,13 +100,13 @@ impl Stream {
 
     /// Skips to the first buffered line, and returns its location and the missing offsets. Call this only when nothing
     /// is due.
-    pub(super) fn skip_missing(&mut self) -> Option<(At, RangeInclusive<u64>)> {
+    pub(super) fn skip_missing(&mut self) -> Option<(LineRef, RangeInclusive<u64>)> {
         let event = self.waiting.first_key_value().map(|(offset, told)| (*offset, told.at));
         let gap = self.gaps.first_key_value().map(|(from, gap)| (*from, gap.at));
-        let (offset, at) = event.into_iter().chain(gap).min_by_key(|(offset, _)| *offset)?;
+        let (offset, line_ref) = event.into_iter().chain(gap).min_by_key(|(offset, _)| *offset)?;
         let missing = self.next..=offset - 1;
         self.skip_to(offset);
-        Some((at, missing))
+        Some((line_ref, missing))
     }
 
     /// Returns the gap that covers `next`, and drops gaps that end before it.
@@ -127,7 +127,7 @@ impl Stream {
 
     /// Records a fingerprint. `recent` covers only the latest contiguous run of events.
     fn remember(&mut self, fingerprint: u64) {
-        if self.recent.len() == REMEMBERED {
+        if self.recent.len() == MAX_FINGERPRINTS {
             self.recent.pop_front();
         }
         self.recent.push_back(fingerprint);
@@ -136,13 +136,13 @@ impl Stream {
     /// Returns the fingerprint of an emitted event, or `None` if it is too old.
     fn remembered(&self, offset: u64) -> Option<u64> {
         let back = usize::try_from(self.next - offset).ok()?;
-        self.recent.len().checked_sub(back).map(|at| self.recent[at])
+        self.recent.len().checked_sub(back).map(|line_ref| self.recent[line_ref])
     }
 }
 
-fn differs(told: &Told) -> String {
+fn differs(event: &ParsedEvent) -> String {
     format!(
         "differs from the event at offset {} of shard {} in another file",
-        told.offset, told.stream.shard
+        event.offset, event.stream.shard
     )
 }

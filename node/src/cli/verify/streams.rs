@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, HashMap};
 
 use super::{
     findings::Findings,
-    firsts::Firsts,
-    lives::range,
+    lifecycles::range,
+    parse::{Line, ParsedEvent, StreamId},
+    start_offsets::StartOffsets,
     stream::{Passed, Stream},
-    told::{Line, StreamId, Told},
 };
 
 /// The maximum number of buffered lines.
@@ -20,7 +20,7 @@ const MAX_WAITING: usize = if cfg!(test) { 1_000 } else { 100_000 };
 pub(super) struct Streams {
     streams: BTreeMap<StreamId, Stream>,
     /// The offset of each stream below which rotation may have deleted events.
-    behind_deleted: BTreeMap<StreamId, u64>,
+    deleted_bounds: BTreeMap<StreamId, u64>,
     /// The last offset of each stream in each file.
     in_file: HashMap<(usize, StreamId), u64>,
     waiting: usize,
@@ -40,27 +40,28 @@ pub(super) struct Totals {
     /// Events in files that a sink has deleted, while other files contain earlier events.
     pub(super) deleted: u64,
     /// Duplicate events in a topic.
-    pub(super) again: u64,
+    pub(super) resent: u64,
 }
 
 /// An event that is next in offset order.
 pub(super) struct Due {
     /// The event.
-    pub(super) told: Told,
+    pub(super) event: ParsedEvent,
     /// True if all offsets from 1 up to this event were present.
-    pub(super) whole: bool,
+    pub(super) from_start: bool,
     /// The last earlier offset that a gap covers; 0 if there is none.
     pub(super) lost_until: u64,
 }
 
 impl Streams {
-    /// `firsts` is empty if only one file is read.
-    pub(super) fn new(firsts: &Firsts, files: usize) -> Self {
-        let streams = firsts.lowest.iter().map(|(id, first)| (*id, Stream::new(*first))).collect();
+    /// `start_offsets` is empty if only one file is read.
+    pub(super) fn new(start_offsets: &StartOffsets, files: usize) -> Self {
+        let streams =
+            start_offsets.lowest.iter().map(|(id, first)| (*id, Stream::new(*first))).collect();
         let max_waiting = if files > 1 { MAX_WAITING } else { 0 };
         Self {
             streams,
-            behind_deleted: firsts.behind_deleted(),
+            deleted_bounds: start_offsets.deleted_bounds(),
             in_file: HashMap::new(),
             waiting: 0,
             max_waiting,
@@ -87,19 +88,19 @@ impl Streams {
     }
 
     /// Adds the next line of a file, and returns the events that became due.
-    pub(super) fn take(&mut self, line: Line, findings: &mut Findings) -> Vec<Due> {
+    pub(super) fn add_line(&mut self, line: Line, findings: &mut Findings) -> Vec<Due> {
         if !self.is_in_order(&line, findings) {
             return Vec::new();
         }
         let id = line.stream();
         let stream = self.streams.entry(id).or_insert_with(|| Stream::new(line.first_offset()));
-        let before = stream.waits();
+        let before = stream.buffered();
         let is_gap = matches!(line, Line::Gap(_));
         let is_new = match line {
-            Line::Event(told) => stream.take(told, findings),
-            Line::Gap(gap) => stream.take_gap(gap),
+            Line::Event(told) => stream.add_event(told, findings),
+            Line::Gap(gap) => stream.add_gap(gap),
         };
-        self.waiting = self.waiting + stream.waits() - before;
+        self.waiting = self.waiting + stream.buffered() - before;
         self.totals.repeats += u64::from(!is_new);
         self.totals.gaps += u64::from(is_new && is_gap);
         let mut due = self.drain(id);
@@ -144,32 +145,32 @@ impl Streams {
 
     fn drain(&mut self, id: StreamId) -> Vec<Due> {
         let Some(stream) = self.streams.get_mut(&id) else { return Vec::new() };
-        let (before, mut due) = (stream.waits(), Vec::new());
-        while let Some(passed) = stream.pass() {
+        let (before, mut due) = (stream.buffered(), Vec::new());
+        while let Some(passed) = stream.pop_due() {
             match passed {
                 Passed::Lost(events) => {
                     self.totals.lost = self.totals.lost.saturating_add(events);
                 }
-                Passed::Event(told) => {
+                Passed::Event(event) => {
                     let lost_until = stream.lost_until;
-                    let whole = stream.first == 1 && lost_until == 0;
-                    due.push(Due { told, whole, lost_until });
+                    let from_start = stream.first == 1 && lost_until == 0;
+                    due.push(Due { event, from_start, lost_until });
                 }
             }
         }
-        self.waiting = self.waiting + stream.waits() - before;
+        self.waiting = self.waiting + stream.buffered() - before;
         due
     }
 
     fn longest(&self) -> Option<StreamId> {
-        let waiting = self.streams.iter().filter(|(_, stream)| stream.waits() > 0);
-        waiting.max_by_key(|(_, stream)| stream.waits()).map(|(id, _)| *id)
+        let waiting = self.streams.iter().filter(|(_, stream)| stream.buffered() > 0);
+        waiting.max_by_key(|(_, stream)| stream.buffered()).map(|(id, _)| *id)
     }
 
     fn skip_missing(&mut self, id: StreamId, findings: &mut Findings) -> Vec<Due> {
         let Some(stream) = self.streams.get_mut(&id) else { return Vec::new() };
         let Some((at, missing)) = stream.skip_missing() else { return self.drain(id) };
-        if self.behind_deleted.get(&id).is_some_and(|highest| stream.next <= *highest) {
+        if self.deleted_bounds.get(&id).is_some_and(|highest| stream.next <= *highest) {
             stream.lost_until = *missing.end();
             self.totals.deleted += missing.end() - missing.start() + 1;
         } else {

@@ -57,7 +57,7 @@ impl History {
     }
 
     /// Two resources in two shards: one is removed and declared again.
-    fn sound() -> Self {
+    fn valid() -> Self {
         use EventKind::{Declared, Removed, StatusUpdated};
         use HealthStatus::{Critical, Healthy, Unknown};
         let mut history = Self::default();
@@ -93,15 +93,15 @@ fn shown(report: &Report) -> Vec<String> {
     first.map(|(at, detail)| format!("{}:{}: {detail}", at.file, at.line)).collect()
 }
 
-fn found(spoil: impl FnOnce(&mut History)) -> Vec<String> {
-    let mut history = History::sound();
-    spoil(&mut history);
+fn found(corrupt: impl FnOnce(&mut History)) -> Vec<String> {
+    let mut history = History::valid();
+    corrupt(&mut history);
     report_of(&[history.lines()]).1
 }
 
 #[test]
-fn a_sound_file_is_complete_and_in_order() {
-    let (report, shown) = report_of(&[History::sound().lines()]);
+fn valid_file_is_complete_and_in_order() {
+    let (report, shown) = report_of(&[History::valid().lines()]);
     assert_eq!(shown, [""; 0]);
     assert_eq!((report.events, report.shards, report.resources), (7, 2, 2));
     assert_eq!(
@@ -113,7 +113,7 @@ fn a_sound_file_is_complete_and_in_order() {
 
 #[test]
 fn a_torn_last_line_is_found() {
-    let mut lines = History::sound().lines();
+    let mut lines = History::valid().lines();
     lines.last_mut().unwrap().truncate(50);
     assert_eq!(
         report_of(&[lines]).1,
@@ -122,8 +122,8 @@ fn a_torn_last_line_is_found() {
 }
 
 #[test]
-fn malformed_empty_and_endless_lines_are_found() {
-    let mut lines = History::sound().lines();
+fn malformed_empty_and_overlong_lines_are_found() {
+    let mut lines = History::valid().lines();
     lines.push("{\"specversion\":\"1.0\"}\n".to_owned());
     lines.push("\n".to_owned());
     lines.push("x".repeat(2 << 20) + "\n");
@@ -137,7 +137,7 @@ fn malformed_empty_and_endless_lines_are_found() {
 }
 
 #[test]
-fn a_place_that_none_can_follow_is_none() {
+fn maximum_offset_or_sequence_is_rejected() {
     for field in ["offset", "sequence"] {
         let shown = found(|h| h.events[6][field] = u64::MAX.to_string().into());
         assert_eq!(shown.len(), 1, "{shown:?}");
@@ -183,7 +183,7 @@ fn swapped_and_repeated_lines_are_found() {
 }
 
 #[test]
-fn a_life_begins_with_its_declaration() {
+fn incarnation_starts_with_its_declaration() {
     let declared_late = found(|h| h.events[0]["sequence"] = "2".into());
     assert_eq!(declared_late[0], "0:1: a: was declared with sequence 2, not 1");
     let undeclared = found(|h| h.events[5]["type"] = h.events[2]["type"].clone());
@@ -193,8 +193,8 @@ fn a_life_begins_with_its_declaration() {
 }
 
 #[test]
-fn a_file_that_begins_later_may_begin_within_a_life() {
-    let mut history = History::sound();
+fn file_that_starts_later_may_start_mid_incarnation() {
+    let mut history = History::valid();
     history.events.drain(..2);
     assert_eq!(report_of(&[history.lines()]).1, [""; 0]);
     // Offset 1 is present, so the incarnation must be complete.
@@ -207,7 +207,7 @@ fn a_file_that_begins_later_may_begin_within_a_life() {
 }
 
 #[test]
-fn a_lost_transition_shows_in_what_was_before() {
+fn lost_transition_is_detected_by_previous_status() {
     let status = "/data/infrastructure_status/previous_status";
     let spoiled = |value: Value| found(|h| *h.events[6].pointer_mut(status).unwrap() = value);
     assert_eq!(
@@ -241,15 +241,15 @@ fn an_id_is_used_once() {
 
 #[test]
 fn semantics_12_clusters_that_share_a_file_have_offsets_of_their_own() {
-    let mut history = History::sound();
-    let mut founded_anew = History::sound();
-    for event in &mut founded_anew.events {
+    let mut history = History::valid();
+    let mut recreated = History::valid();
+    for event in &mut recreated.events {
         let (cluster, name) = (uuid::Uuid::from_u128(8), event["id"].to_string());
         event["clusterid"] = cluster.to_string().into();
         event["id"] = uuid::Uuid::new_v5(&cluster, name.as_bytes()).to_string().into();
         event["data"]["event_id"] = event["id"].clone();
     }
-    history.events.append(&mut founded_anew.events);
+    history.events.append(&mut recreated.events);
     let (report, shown) = report_of(&[history.lines()]);
     assert_eq!(shown, [""; 0]);
     assert_eq!((report.events, report.shards, report.resources), (14, 4, 4));
@@ -257,7 +257,7 @@ fn semantics_12_clusters_that_share_a_file_have_offsets_of_their_own() {
 
 #[test]
 fn semantics_11_the_files_of_several_nodes_are_one_history() {
-    let lines = History::sound().lines();
+    let lines = History::valid().lines();
     let pick =
         |wanted: &[usize]| -> Vec<String> { wanted.iter().map(|n| lines[*n].clone()).collect() };
     // One node led shard 0 first and last, the other in between, with one repeat.
@@ -273,7 +273,7 @@ fn semantics_11_the_files_of_several_nodes_are_one_history() {
 
 #[test]
 fn a_repeat_in_another_file_is_the_same_byte_for_byte() {
-    let lines = History::sound().lines();
+    let lines = History::valid().lines();
     let other = lines[2].replace("\"reason\":\"r\"", "\"reason\":\"s\"");
     let (_, shown) = report_of(&[lines, vec![other]]);
     assert_eq!(shown, ["1:1: differs from the event at offset 2 of shard 0 in another file"]);
@@ -281,7 +281,7 @@ fn a_repeat_in_another_file_is_the_same_byte_for_byte() {
 
 #[test]
 fn files_whose_clocks_disagree_are_still_put_in_order() {
-    let mut history = History::sound();
+    let mut history = History::valid();
     for event in history.events.iter_mut().skip(4) {
         event["time"] = "2020-01-01T00:00:00.000Z".into();
     }
@@ -291,7 +291,7 @@ fn files_whose_clocks_disagree_are_still_put_in_order() {
 }
 
 #[test]
-fn only_the_first_offenders_are_shown_and_all_are_counted() {
+fn only_the_first_problems_are_shown_and_all_are_counted() {
     let (report, shown) = report_of(&[vec!["x\n".to_owned(); 50]]);
     assert_eq!((report.findings.count, shown.len()), (50, 20));
     assert!(
@@ -320,7 +320,7 @@ fn a_file_that_is_far_ahead_waits_for_the_others() {
 
 /// The files of a node that led twice exist, but the oldest files of the leader in between were deleted.
 #[test]
-fn what_rotation_deleted_between_two_nodes_files_is_no_loss() {
+fn events_deleted_by_rotation_are_not_reported_as_lost() {
     use HealthStatus::{Healthy, Unknown};
     let mut history = History::default();
     history.push(0, "a", (1, 1), EventKind::Declared, (None, Unknown));

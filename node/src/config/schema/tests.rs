@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::config::{Config, Origins};
+use crate::config::{Config, ConfigInputs};
 
 /// Reserved keys that the decoders reject as unsupported.
-const LATER: [&str; 7] =
+const RESERVED_KEYS: [&str; 7] =
     ["retention", "alerts", "routes", "receivers", "kafka", "webhook", "runbook"];
 
 /// Returns the keys that the decoder lists as allowed in an unknown-key error.
@@ -18,14 +18,16 @@ fn decoder_keys(pointer: &str, document: &Value) -> BTreeSet<String> {
     let mut document = document.clone();
     document.pointer_mut(pointer).unwrap()["%%%%%%%%%%%%%%%%"] = json!(1);
     std::fs::write(&file, document.to_string()).unwrap();
-    let origins = Origins { file: Some(file), ..Origins::default() };
-    let problems = Config::load(&origins).unwrap_err().problems;
+    let config_inputs = ConfigInputs { file: Some(file), ..ConfigInputs::default() };
+    let problems = Config::load(&config_inputs).unwrap_err().problems;
     let unknown = problems.iter().find_map(|p| p.detail.split_once("`; allowed are "));
     let (_, allowed) = unknown.unwrap_or_else(|| panic!("{pointer}: {problems:?}"));
     allowed
         .split(", ")
         .filter(|key| {
-            pointer == "/history" || (pointer, *key) == ("", "alerts") || !LATER.contains(key)
+            pointer == "/history"
+                || (pointer, *key) == ("", "alerts")
+                || !RESERVED_KEYS.contains(key)
         })
         .map(str::to_owned)
         .collect()
@@ -105,7 +107,7 @@ fn the_schema_has_exactly_the_keys_of_every_check() {
 
 #[test]
 fn the_quick_start_is_valid_by_the_schema() {
-    let document = Config::load(&Origins::default()).unwrap().document;
+    let document = Config::load(&ConfigInputs::default()).unwrap().document;
     assert_eq!(violations(&schema(), &document, ""), [""; 0]);
     let mut broken = document;
     broken["node"]["naem"] = json!(1);
@@ -136,9 +138,9 @@ fn violations(schema: &Value, value: &Value, at: &str) -> Vec<String> {
         found.push(format!("{at}: is not {}", schema["type"]));
     }
     if let Some(object) = value.as_object() {
-        let least = schema["minProperties"].as_u64().unwrap_or(0);
-        let most = schema["maxProperties"].as_u64().unwrap_or(u64::MAX);
-        if !(least..=most).contains(&(object.len() as u64)) {
+        let min = schema["minProperties"].as_u64().unwrap_or(0);
+        let max = schema["maxProperties"].as_u64().unwrap_or(u64::MAX);
+        if !(min..=max).contains(&(object.len() as u64)) {
             found.push(format!("{at}: has {} properties", object.len()));
         }
         for required in schema["required"].as_array().into_iter().flatten() {

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn each_example_of_the_manual_is_a_configuration() {
+fn each_example_in_the_manual_is_valid() {
     let page = include_str!("../../../../docs/history.md");
     let examples: Vec<&str> =
         page.split("```yaml\n").skip(1).filter_map(|rest| rest.split("```").next()).collect();
@@ -14,7 +14,7 @@ fn each_example_of_the_manual_is_a_configuration() {
 }
 
 #[test]
-fn a_mistake_is_named_with_its_line() {
+fn errors_are_reported_with_their_line() {
     let text = "history:\n  disk: much\n  memory: 1 gb\n  read_url: http://ann:secret@mimir/\n  scrape_configs:\n    \
         - { job_name: a, relabel_configs: [{ action: hashmod, target_label: x, regex: '(' }] }\n    \
         - { job_name: a }\n";
@@ -40,7 +40,7 @@ fn all_sections_accept_the_same_durations_and_sizes() {
         resources: [{type: SERVICE, name: a, check: {push: {ttl: 2w}}}]\n";
     let files = Files::new(&[("b.yaml", text)]);
     let environment = vec![("BELLWETHER_NODE__DISK_RESERVE".into(), "1 gb".into())];
-    let config = Config::load(&Origins { environment, ..files.origins() }).unwrap();
+    let config = Config::load(&ConfigInputs { environment, ..files.origins() }).unwrap();
     assert_eq!(
         (config.node.memory_limit, config.node.disk_reserve),
         (Some(2 << 30), Some(1 << 30))

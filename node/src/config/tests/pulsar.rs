@@ -11,7 +11,7 @@ fn topic(config: &Config) -> PulsarTarget {
 }
 
 #[test]
-fn a_pulsar_sink_names_its_broker_and_topic_and_its_token_is_a_file() {
+fn pulsar_sink_has_a_broker_a_topic_and_a_token_file() {
     let files = Files::new(&[
         (
             "b.yaml",
@@ -32,7 +32,7 @@ fn a_pulsar_sink_names_its_broker_and_topic_and_its_token_is_a_file() {
 }
 
 #[test]
-fn a_pulsar_sink_may_come_over_tls_and_with_a_token_that_is_issued() {
+fn pulsar_sink_supports_tls_and_oauth2() {
     let files = Files::new(&[
         (
             "b.yaml",
@@ -58,7 +58,7 @@ fn a_pulsar_sink_may_come_over_tls_and_with_a_token_that_is_issued() {
 }
 
 #[test]
-fn what_is_wrong_with_the_way_to_pulsar_is_said_where_it_stands() {
+fn pulsar_tls_and_auth_errors_are_reported_at_their_key() {
     let files = Files::new(&[
         (
             "b.yaml",
@@ -86,7 +86,7 @@ fn what_is_wrong_with_the_way_to_pulsar_is_said_where_it_stands() {
 }
 
 #[test]
-fn what_is_wrong_with_a_pulsar_sink_is_said_where_it_stands() {
+fn pulsar_sink_errors_are_reported_at_their_key() {
     let files = Files::new(&[(
         "b.yaml",
         "sinks:\n\

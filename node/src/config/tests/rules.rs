@@ -11,7 +11,7 @@ fn read(text: &str) -> Result<Vec<Group>, String> {
     let (files, mut groups) = (Files::new(&[("r.yml", text)]), Vec::new());
     let problems =
         document(&files.0.path().join("r.yml"), &mut |root| groups = rules::decode(root, ""));
-    rules::tell_apart(&mut groups);
+    rules::deduplicate_origins(&mut groups);
     let lines: Vec<_> =
         problems.iter().map(|one| format!("{}: {}", one.line.unwrap(), one.detail)).collect();
     if lines.is_empty() { Ok(groups) } else { Err(lines.join("\n")) }
@@ -25,7 +25,7 @@ fn object(kind: &str, expr: &str) -> String {
 }
 
 #[test]
-fn prometheus_rule_objects_are_rule_files_alone_in_lists_and_in_streams() {
+fn prometheus_rule_objects_are_read_singly_in_lists_and_in_streams() {
     let (a, b) = (object("PrometheusRule", "a"), object("PrometheusRule", "b"));
     let service = "{apiVersion: v1, kind: Service, spec: {ports: []}, other: 1}";
     let list = format!("{{apiVersion: v1, kind: List, metadata: {{}}, items: [{a}, {b}]}}");

@@ -6,29 +6,29 @@ use model::NodeId;
 use net::Joining;
 use uuid::Uuid;
 
-use super::{FOUNDER, Network, RunError};
+use super::{BOOTSTRAP_NODE, Network, RunError};
 use crate::config::Config;
 
 /// The file that stores the join key. It remains after the node has joined.
-const KEY: &str = "JOIN";
+const JOIN_KEY_FILE: &str = "JOIN";
 
 /// Returns the request by which a member announces its address, or `None` for the bootstrap node.
 pub(super) fn announcement(network: &Network, config: &Config, node: NodeId) -> Option<Joining> {
-    let asked = was_let_in(&config.node.data_dir, node).then(|| request(network, config).ok());
-    asked.flatten().map(|asked| Joining { member: true, ..asked })
+    let joining = has_joined(&config.node.data_dir, node).then(|| request(network, config).ok());
+    joining.flatten().map(|joining| Joining { member: true, ..joining })
 }
 
 /// Returns true if the cluster knows this member's join key. The bootstrap node may have an unused key from when it was
 /// waiting.
-fn was_let_in(directory: &Path, node: NodeId) -> bool {
-    node != FOUNDER && directory.join(KEY).exists()
+fn has_joined(directory: &Path, node: NodeId) -> bool {
+    node != BOOTSTRAP_NODE && directory.join(JOIN_KEY_FILE).exists()
 }
 
 /// Builds the join request of a new node.
 pub(super) fn request(network: &Network, config: &Config) -> Result<Joining, RunError> {
     let directory = &config.node.data_dir;
-    let key =
-        key(directory).map_err(|source| RunError::Key { path: directory.join(KEY), source })?;
+    let key = key(directory)
+        .map_err(|source| RunError::Key { path: directory.join(JOIN_KEY_FILE), source })?;
     let (cluster_name, facts) = (config.cluster.name.clone(), network.facts());
     Ok(Joining { key, cluster_name, member: false, facts })
 }
@@ -36,7 +36,7 @@ pub(super) fn request(network: &Network, config: &Config) -> Result<Joining, Run
 /// Reads or creates the join key of a data directory. It is synced before use, because the cluster assigns a node id to
 /// it.
 fn key(directory: &Path) -> io::Result<String> {
-    let path = directory.join(KEY);
+    let path = directory.join(JOIN_KEY_FILE);
     match fs::read_to_string(&path) {
         Ok(text) if Uuid::parse_str(text.trim()).is_ok() => return Ok(text.trim().to_owned()),
         Ok(text) if !may_be_torn(&text) => {
@@ -48,7 +48,7 @@ fn key(directory: &Path) -> io::Result<String> {
     }
     raft::make_private(directory)?;
     let key = Uuid::new_v4().to_string();
-    raft::replace(&path, format!("{key}\n").as_bytes())?;
+    raft::replace_atomically(&path, format!("{key}\n").as_bytes())?;
     Ok(key)
 }
 
@@ -63,23 +63,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_directory_keeps_its_key() {
+    fn join_key_is_stable_for_a_directory() {
         let directory = tempfile::tempdir().unwrap();
         let first = key(directory.path()).unwrap();
         assert_eq!(key(directory.path()).unwrap(), first);
-        fs::write(directory.path().join(KEY), &first[..9]).unwrap();
+        fs::write(directory.path().join(JOIN_KEY_FILE), &first[..9]).unwrap();
         assert_ne!(key(directory.path()).unwrap(), first);
-        fs::write(directory.path().join(KEY), "dear diary").unwrap();
+        fs::write(directory.path().join(JOIN_KEY_FILE), "dear diary").unwrap();
         assert!(key(directory.path()).unwrap_err().to_string().contains("move it away"));
-        assert_eq!(fs::read_to_string(directory.path().join(KEY)).unwrap(), "dear diary");
+        assert_eq!(fs::read_to_string(directory.path().join(JOIN_KEY_FILE)).unwrap(), "dear diary");
     }
 
     #[test]
-    fn a_founder_that_has_waited_was_let_in_by_nobody() {
+    fn bootstrap_node_with_a_key_does_not_count_as_joined() {
         let directory = tempfile::tempdir().unwrap();
-        assert!(!was_let_in(directory.path(), NodeId(2)));
+        assert!(!has_joined(directory.path(), NodeId(2)));
         key(directory.path()).unwrap();
-        assert!(was_let_in(directory.path(), NodeId(2)));
-        assert!(!was_let_in(directory.path(), FOUNDER));
+        assert!(has_joined(directory.path(), NodeId(2)));
+        assert!(!has_joined(directory.path(), BOOTSTRAP_NODE));
     }
 }

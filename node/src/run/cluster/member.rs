@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use net::{
-    AddressBook, Credentials, Dialer, Joined, Joining, LinkState, Myself, Outcome, ask_to_join,
+    AddressBook, Credentials, Dialer, Joined, Joining, LinkState, LocalNode, Outcome, request_join,
 };
-use raft::{NodeFacts, Shards, placement::Policy};
+use raft::{NodeDescription, Shards, placement::Policy};
 use tokio::{task::JoinHandle, time::sleep};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, error, warn};
@@ -14,9 +14,9 @@ use tracing::{debug, error, warn};
 use super::{Network, host};
 
 /// The time to wait for incoming connections before announcing this node's address.
-const UNFOUND: Duration = Duration::from_secs(3);
+const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(3);
 /// The delay between attempts to register this node's metadata.
-const AGAIN: Duration = Duration::from_millis(500);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// The running background tasks of a member.
 pub(in crate::run) struct Member {
@@ -28,22 +28,22 @@ impl Member {
     /// Starts the tasks.
     pub(in crate::run) fn start(
         (network, shards): (Option<&Network>, &Shards),
-        (facts, joined, announcement): (NodeFacts, Option<&Joined>, Option<Joining>),
+        (facts, joined, announcement): (NodeDescription, Option<&Joined>, Option<Joining>),
         stop: &CancellationToken,
     ) -> Self {
         let stop = stop.child_token();
-        let describing = describe(shards.clone(), facts.clone());
+        let describing = register_metadata(shards.clone(), facts.clone());
         tokio::spawn(stop.clone().run_until_cancelled_owned(describing));
         let raising = shards.clone();
         let raising = async move { raising.raise_rules().await };
         tokio::spawn(stop.clone().run_until_cancelled_owned(raising));
-        let telling = shards.clone();
-        let telling = async move { telling.tell_trouble().await };
-        tokio::spawn(stop.clone().run_until_cancelled_owned(telling));
+        let reporting = shards.clone();
+        let reporting = async move { reporting.record_disk_full_periods().await };
+        tokio::spawn(stop.clone().run_until_cancelled_owned(reporting));
         let reconciling = network.map(|network| {
-            meet(network, shards, &facts.name, joined, &stop);
-            let showing = show_key(shards.clone(), network.credentials.clone());
-            tokio::spawn(stop.clone().run_until_cancelled_owned(showing));
+            connect_peers(network, shards, &facts.name, joined, &stop);
+            let registering = register_key(shards.clone(), network.credentials.clone());
+            tokio::spawn(stop.clone().run_until_cancelled_owned(registering));
             if let Some(joining) = announcement {
                 let announcing = announce(network.clone(), shards.clone(), joining);
                 tokio::spawn(stop.clone().run_until_cancelled_owned(announcing));
@@ -63,38 +63,44 @@ impl Member {
     }
 }
 
-fn meet(
+fn connect_peers(
     network: &Network,
     shards: &Shards,
     name: &str,
     joined: Option<&Joined>,
     stop: &CancellationToken,
 ) {
-    let book = AddressBook::default();
-    book.complete(joined.map(|joined| joined.members.clone()).unwrap_or_default());
-    let myself = Myself {
+    let address_book = AddressBook::default();
+    address_book.add_reported(joined.map(|joined| joined.members.clone()).unwrap_or_default());
+    let local_node = LocalNode {
         cluster: shards.cluster().clone(),
         node: shards.node_id(),
         name: name.to_owned(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
     };
-    network.links.lend(host::host(shards, name, network.replaces));
-    network.links.introduce(myself.clone());
-    Dialer::start(&network.links, &network.credentials, &book, myself, network.seeds.clone());
-    let keeping = keep(book, shards.clone());
-    tokio::spawn(stop.clone().run_until_cancelled_owned(keeping));
+    network.links.register_host(host::host(shards, name, network.replace_lost));
+    network.links.set_local_node(local_node.clone());
+    Dialer::start(
+        &network.links,
+        &network.credentials,
+        &address_book,
+        local_node,
+        network.seeds.clone(),
+    );
+    let syncing = sync_address_book(address_book, shards.clone());
+    tokio::spawn(stop.clone().run_until_cancelled_owned(syncing));
 }
 
 /// Copies the members from `meta` into the address book. An empty list comes from a newly created replica and is
 /// ignored.
-async fn keep(book: AddressBook, shards: Shards) {
+async fn sync_address_book(address_book: AddressBook, shards: Shards) {
     let mut applied = shards.meta_applied();
     loop {
         applied.borrow_and_update();
         let members = host::members(&shards);
         if !members.is_empty() {
             let last = shards.nodes().last().map_or(shards.node_id(), |(last, _)| *last);
-            book.replace(members, last);
+            address_book.replace(members, last);
         }
         if applied.changed().await.is_err() {
             return;
@@ -106,9 +112,9 @@ async fn keep(book: AddressBook, shards: Shards) {
 /// because peers dial the address that they know. The repeated join request carries the address, and also reveals
 /// whether the node was removed.
 async fn announce(network: Network, shards: Shards, joining: Joining) {
-    let mut told = String::new();
+    let mut last_error = String::new();
     loop {
-        sleep(UNFOUND).await;
+        sleep(ANNOUNCE_INTERVAL).await;
         let connected = |node| matches!(network.links.state(node), LinkState::Connected { .. });
         let nodes = shards.nodes();
         let is_known = nodes
@@ -118,12 +124,12 @@ async fn announce(network: Network, shards: Shards, joining: Joining) {
             continue;
         }
         for seed in &network.seeds {
-            let answer = ask_to_join(&network.credentials, seed, joining.clone()).await;
-            if let Ok(Outcome::Refused(why)) = answer
-                && why != told
+            let response = request_join(&network.credentials, seed, joining.clone()).await;
+            if let Ok(Outcome::Rejected(why)) = response
+                && why != last_error
             {
                 error!("the cluster no longer accepts this node: {why}");
-                told = why;
+                last_error = why;
             }
         }
     }
@@ -131,27 +137,27 @@ async fn announce(network: Network, shards: Shards, joining: Joining) {
 
 /// Registers the key of this node's certificate whenever it changes, so that the key is rejected if the node is
 /// removed.
-async fn show_key(shards: Shards, credentials: Credentials) {
+async fn register_key(shards: Shards, credentials: Credentials) {
     loop {
-        if let Err(why) = shards.show_key(credentials.key()).await {
+        if let Err(why) = shards.register_key(credentials.key()).await {
             debug!(%why, "cannot register this node's certificate with the cluster yet");
         }
-        sleep(UNFOUND).await;
+        sleep(ANNOUNCE_INTERVAL).await;
     }
 }
 
 /// Registers this node's metadata with the cluster, retrying until it is stored or rejected.
-async fn describe(shards: Shards, facts: NodeFacts) {
+async fn register_metadata(shards: Shards, facts: NodeDescription) {
     loop {
         match shards.describe_self(facts.clone()).await {
             Ok(Ok(())) => return,
-            Ok(Err(refusal)) => {
-                error!("the cluster rejected this node's configuration: {refusal}");
+            Ok(Err(rejection)) => {
+                error!("the cluster rejected this node's configuration: {rejection}");
                 return;
             }
             Err(why @ raft::ProposeError::DiskFull { .. }) => warn!("{why}"),
             Err(why) => debug!(%why, "cannot register this node's address with the cluster yet"),
         }
-        sleep(AGAIN).await;
+        sleep(RETRY_DELAY).await;
     }
 }

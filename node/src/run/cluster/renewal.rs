@@ -7,31 +7,31 @@ use tokio::time::{Instant, sleep};
 use tracing::{error, info, warn};
 
 /// The interval for polling the certificate files.
-const LOOK: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_secs(10);
 const DAY: Duration = Duration::from_secs(86_400);
 /// A daily warning is logged when fewer days than this remain.
-const DUE: u64 = 14;
+const EXPIRY_WARNING_DAYS: u64 = 14;
 
 /// Reloads this node's credentials when they change, and closes connections to peers whose certificates are no longer
 /// valid. Runs until dropped.
-pub(super) async fn keep_fresh(links: Links, credentials: Credentials, name: String) {
-    let (mut told, mut reminded) = (String::new(), None);
+pub(super) async fn watch_certificate(links: Links, credentials: Credentials, name: String) {
+    let (mut last_error, mut reminded) = (String::new(), None);
     loop {
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
         match credentials.reload(&name) {
             Ok(true) => {
                 info!("this node's certificate was renewed");
                 links.renew();
-                told.clear();
+                last_error.clear();
             }
-            Ok(false) => told.clear(),
-            Err(why) if why.to_string() != told => {
+            Ok(false) => last_error.clear(),
+            Err(why) if why.to_string() != last_error => {
                 error!("this node's certificate could not be renewed: {why}");
-                told = why.to_string();
+                last_error = why.to_string();
             }
             Err(_) => {}
         }
-        links.judge(&credentials);
+        links.revalidate_certificates(&credentials);
         if let Some(days) = due(credentials.expires(), SystemTime::now())
             && reminded.is_none_or(|at: Instant| at.elapsed() >= DAY)
         {
@@ -49,7 +49,7 @@ pub(super) async fn keep_fresh(links: Links, credentials: Credentials, name: Str
 fn due(expires: SystemTime, now: SystemTime) -> Option<u64> {
     let left = expires.duration_since(now).unwrap_or_default();
     let days = left.as_secs() / DAY.as_secs();
-    (days < DUE).then_some(days)
+    (days < EXPIRY_WARNING_DAYS).then_some(days)
 }
 
 #[cfg(test)]

@@ -10,9 +10,11 @@ use std::{
     time::Duration,
 };
 
-use api::{Certificates, Founded, Hosts, WaitingHooks, serve_waiting, serve_waiting_locally};
+use api::{
+    BootstrappedCluster, Certificates, Hosts, WaitingHooks, serve_waiting, serve_waiting_locally,
+};
 use futures_util::future::{FutureExt, join_all, pending, ready};
-use net::{DialError, Host, Joined, Outcome, Standing, ask_standing, ask_to_join};
+use net::{DialError, Host, Joined, Outcome, Standing, query_membership, request_join};
 use tokio::{net::TcpListener, sync::oneshot, time::sleep};
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
@@ -20,16 +22,16 @@ use tracing::{info, warn};
 use super::{Network, RunError, join::request};
 use crate::{
     config::Config,
-    run::{local, names},
+    run::{admin_socket, names},
 };
 
 /// The delay between rounds of requests.
-const AGAIN: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// The outcome of waiting.
-pub(in crate::run) enum Waited {
+pub(in crate::run) enum WaitOutcome {
     /// No join is needed: the directory belongs to a member, or this node bootstraps the cluster.
-    Nothing,
+    NotNeeded,
     /// The cluster admitted this node.
     Joined(Joined),
     /// The node received a stop signal.
@@ -42,23 +44,23 @@ struct Waiting {
     cluster: String,
     shards: u32,
     seeds: Vec<String>,
-    founding: AtomicBool,
+    bootstrapping: AtomicBool,
     /// The latest responses of the peers, for the status message.
-    said: Mutex<String>,
-    founded: Mutex<Option<oneshot::Sender<()>>>,
+    last_responses: Mutex<String>,
+    bootstrapped: Mutex<Option<oneshot::Sender<()>>>,
 }
 
 /// Clears the bootstrap flag on drop unless the bootstrap succeeded, because the client may disconnect before the peers
 /// respond.
-struct Attempt<'a> {
-    founding: &'a AtomicBool,
+struct BootstrapGuard<'a> {
+    bootstrapping: &'a AtomicBool,
     done: bool,
 }
 
-impl Drop for Attempt<'_> {
+impl Drop for BootstrapGuard<'_> {
     fn drop(&mut self) {
         if !self.done {
-            self.founding.store(false, Ordering::SeqCst);
+            self.bootstrapping.store(false, Ordering::SeqCst);
         }
     }
 }
@@ -68,32 +70,32 @@ pub(super) async fn wait(
     config: &Config,
     (http, tls): (TcpListener, Option<Certificates>),
     stop: impl Future<Output = ()>,
-) -> Result<Waited, RunError> {
-    let (founded, told) = oneshot::channel();
+) -> Result<WaitOutcome, RunError> {
+    let (bootstrapped, notified) = oneshot::channel();
     let waiting = Arc::new(Waiting {
         name: config.node.name.clone(),
         cluster: config.cluster.name.clone(),
         shards: config.cluster.shards,
         seeds: network.seeds.clone(),
-        founding: AtomicBool::new(false),
-        said: Mutex::new("no peer has responded yet".to_owned()),
-        founded: Mutex::new(Some(founded)),
+        bootstrapping: AtomicBool::new(false),
+        last_responses: Mutex::new("no peer has responded yet".to_owned()),
+        bootstrapped: Mutex::new(Some(bootstrapped)),
     });
-    network.links.lend(waiting.host());
-    let (guarded, ended) = (config.auth.is_some(), CancellationToken::new());
+    network.links.register_host(waiting.host());
+    let (requires_auth, ended) = (config.auth.is_some(), CancellationToken::new());
     let hooks = waiting.hooks(network, names::hosts(config));
-    let hooks = WaitingHooks { tls, guarded, ..hooks };
-    let own = guarded.then(|| local::listen(&config.node.data_dir)).flatten();
+    let hooks = WaitingHooks { tls, requires_auth, ..hooks };
+    let own = requires_auth.then(|| admin_socket::listen(&config.node.data_dir)).flatten();
     let own = own.map(|own| tokio::spawn(serve_waiting_locally(own, hooks.clone(), ended.clone())));
     let api = tokio::spawn(serve_waiting(http, hooks, ended.clone()));
-    waiting.greet(config);
-    let waited = tokio::select! {
+    waiting.log_waiting(config);
+    let wait_outcome = tokio::select! {
         // A successful join takes precedence over bootstrapping.
         biased;
-        joined = waiting.join(network, config) => joined.map(Waited::Joined),
-        _ = told => Ok(Waited::Nothing),
-        () = stop => Ok(Waited::Stopped),
-        never = waiting.found_unasked(&network.credentials, config) => match never {},
+        joined = waiting.join(network, config) => joined.map(WaitOutcome::Joined),
+        _ = notified => Ok(WaitOutcome::NotNeeded),
+        () = stop => Ok(WaitOutcome::Stopped),
+        never = waiting.auto_bootstrap(&network.credentials, config) => match never {},
     };
     ended.cancel();
     // Wait for requests in flight. A listener error no longer matters.
@@ -101,13 +103,13 @@ pub(super) async fn wait(
     if let Some(own) = own {
         let _ = own.await;
     }
-    waited
+    wait_outcome
 }
 
 impl Waiting {
-    fn greet(&self, config: &Config) {
+    fn log_waiting(&self, config: &Config) {
         let (server, admin) = if config.auth.is_some() {
-            let own = local::path(&config.node.data_dir);
+            let own = admin_socket::path(&config.node.data_dir);
             (format!("unix:{}", own.display()), " --admin NAME")
         } else {
             (format!("{}://{}", config.listen.scheme(), config.listen.http), "")
@@ -126,28 +128,31 @@ impl Waiting {
         let refusal = || "it is not a member of a cluster yet".to_owned();
         Host {
             name: self.name.clone(),
-            answer: Arc::new(move |_, _, _| ready(Err(refusal())).boxed()),
+            handle_call: Arc::new(move |_, _, _| ready(Err(refusal())).boxed()),
             admit: Arc::new(move |_, _, _| Err(refusal())),
-            bar: Arc::new(|_| None),
-            reached: Arc::new(|_| {}),
+            ban_reason: Arc::new(|_| None),
+            on_reachable: Arc::new(|_| {}),
             join: Arc::new(|_, _| ready(Outcome::Waiting).boxed()),
             standing: Arc::new(move || Standing::Waiting {
-                founding: waiting.founding.load(Ordering::SeqCst),
+                founding: waiting.bootstrapping.load(Ordering::SeqCst),
             }),
         }
     }
 
     fn hooks(self: &Arc<Self>, network: &Network, hosts: Hosts) -> WaitingHooks {
-        let (telling, founding) = (Arc::clone(self), Arc::clone(self));
+        let (reporting, founding) = (Arc::clone(self), Arc::clone(self));
         let credentials = network.credentials.clone();
         WaitingHooks {
             hosts,
             tls: None,
-            guarded: false,
-            reason: Arc::new(move || telling.reason()),
-            found: Arc::new(move |alone| {
+            requires_auth: false,
+            reason: Arc::new(move || reporting.reason()),
+            bootstrap: Arc::new(move |alone| {
                 let (waiting, credentials) = (Arc::clone(&founding), credentials.clone());
-                async move { waiting.found(waiting.nobody_else(&credentials, alone)).await }.boxed()
+                async move {
+                    waiting.bootstrap(waiting.check_no_cluster_exists(&credentials, alone)).await
+                }
+                .boxed()
             }),
         }
     }
@@ -159,65 +164,66 @@ impl Waiting {
             self.name,
             self.cluster,
             self.seeds.join(", "),
-            self.said.lock().unwrap_or_else(PoisonError::into_inner)
+            self.last_responses.lock().unwrap_or_else(PoisonError::into_inner)
         )
     }
 
     /// Bootstraps the cluster, unless a peer belongs to one or is bootstrapping. The flag is set before the peers are
     /// queried, so two concurrent attempts see each other and both fail.
-    async fn found(
+    async fn bootstrap(
         &self,
-        asking: impl Future<Output = Result<Vec<String>, String>>,
-    ) -> Result<Founded, String> {
-        if self.founding.swap(true, Ordering::SeqCst) {
+        peer_check: impl Future<Output = Result<Vec<String>, String>>,
+    ) -> Result<BootstrappedCluster, String> {
+        if self.bootstrapping.swap(true, Ordering::SeqCst) {
             return Err("this node is already creating the cluster".to_owned());
         }
-        let mut attempt = Attempt { founding: &self.founding, done: false };
-        let silent_peers = asking.await?;
-        let founded = self.founded.lock().unwrap_or_else(PoisonError::into_inner).take();
-        let told = founded.and_then(|founded| founded.send(()).ok());
-        told.ok_or_else(|| "this node is already joining a cluster".to_owned())?;
-        attempt.done = true;
+        let mut bootstrap_guard =
+            BootstrapGuard { bootstrapping: &self.bootstrapping, done: false };
+        let silent_peers = peer_check.await?;
+        let bootstrapped = self.bootstrapped.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let notified = bootstrapped.and_then(|bootstrapped| bootstrapped.send(()).ok());
+        notified.ok_or_else(|| "this node is already joining a cluster".to_owned())?;
+        bootstrap_guard.done = true;
         let (name, node) = (self.cluster.clone(), self.name.clone());
-        Ok(Founded { name, node, shards: self.shards, silent_peers })
+        Ok(BootstrappedCluster { name, node, shards: self.shards, silent_peers })
     }
 
     /// Bootstraps the cluster if this node is `cluster.founder`. All peers must respond first: an unreachable one may
     /// belong to a cluster that this node lost with its disk. Never returns.
-    async fn found_unasked(&self, credentials: &net::Credentials, config: &Config) -> Infallible {
+    async fn auto_bootstrap(&self, credentials: &net::Credentials, config: &Config) -> Infallible {
         let founder = config.cluster.founder.as_ref();
         let is_founder = founder.is_some_and(|founder| founder.eq_ignore_ascii_case(&self.name));
         if !is_founder {
             return pending().await;
         }
-        let mut told = String::new();
+        let mut notified = String::new();
         loop {
-            match self.found(self.nobody_else(credentials, false)).await {
+            match self.bootstrap(self.check_no_cluster_exists(credentials, false)).await {
                 Ok(_) => return pending().await,
-                Err(why) if why != told => {
+                Err(why) if why != notified => {
                     info!("this node is cluster.founder, but cannot create the cluster yet: {why}");
-                    told = why;
+                    notified = why;
                 }
                 Err(_) => {}
             }
-            sleep(AGAIN).await;
+            sleep(RETRY_DELAY).await;
         }
     }
 
     /// Checks that no peer belongs to a cluster, and returns the errors of unreachable peers. Unreachable peers are an
     /// error unless `alone` is set.
-    async fn nobody_else(
+    async fn check_no_cluster_exists(
         &self,
         credentials: &net::Credentials,
         alone: bool,
     ) -> Result<Vec<String>, String> {
-        let asked = self
+        let requests = self
             .seeds
             .iter()
-            .map(|seed| async move { (seed.clone(), ask_standing(credentials, seed).await) });
-        let mut silent = Vec::new();
-        for (seed, answer) in join_all(asked).await {
-            match answer {
+            .map(|seed| async move { (seed.clone(), query_membership(credentials, seed).await) });
+        let mut unreachable_peers = Vec::new();
+        for (seed, response) in join_all(requests).await {
+            match response {
                 Ok((_, Standing::Waiting { founding: false })) => {}
                 // The peer list includes this node itself.
                 Ok((name, Standing::Waiting { .. })) if name.eq_ignore_ascii_case(&self.name) => {}
@@ -232,57 +238,57 @@ impl Waiting {
                         there.cluster.name, there.cluster.id
                     ));
                 }
-                Err(error) => silent.push(error.to_string()),
+                Err(error) => unreachable_peers.push(error.to_string()),
             }
         }
-        if silent.is_empty() || alone {
-            return Ok(silent);
+        if unreachable_peers.is_empty() || alone {
+            return Ok(unreachable_peers);
         }
         Err(format!(
             "{} of {} peers are unreachable and may belong to a cluster: {}; start them, or create the cluster \
              without them: bellwether cluster init --alone",
-            silent.len(),
+            unreachable_peers.len(),
             self.seeds.len(),
-            silent.join("; ")
+            unreachable_peers.join("; ")
         ))
     }
 
     /// Sends the join request to each peer in turn, until one admits this node.
     async fn join(&self, network: &Network, config: &Config) -> Result<Joined, RunError> {
         let request = request(network, config)?;
-        let mut told = String::new();
+        let mut notified = String::new();
         loop {
-            let mut said = Vec::new();
+            let mut responses = Vec::new();
             for seed in &self.seeds {
-                match ask_to_join(&network.credentials, seed, request.clone()).await {
-                    Ok(Outcome::Joined(joined)) => return fitting(joined, config),
-                    answered => said.extend(words(seed, answered)),
+                match request_join(&network.credentials, seed, request.clone()).await {
+                    Ok(Outcome::Joined(joined)) => return check_shard_count(joined, config),
+                    outcome => responses.extend(describe_response(seed, outcome)),
                 }
             }
-            let said = said.join("; ");
-            if said != told {
-                warn!("the cluster has not admitted this node yet: {said}");
-                told.clone_from(&said);
+            let responses = responses.join("; ");
+            if responses != notified {
+                warn!("the cluster has not admitted this node yet: {responses}");
+                notified.clone_from(&responses);
             }
-            *self.said.lock().unwrap_or_else(PoisonError::into_inner) = said;
-            sleep(AGAIN).await;
+            *self.last_responses.lock().unwrap_or_else(PoisonError::into_inner) = responses;
+            sleep(RETRY_DELAY).await;
         }
     }
 }
 
 /// Formats a peer's response for the status message.
-fn words(seed: &str, answered: Result<Outcome, DialError>) -> Option<String> {
-    match answered {
+fn describe_response(seed: &str, outcome: Result<Outcome, DialError>) -> Option<String> {
+    match outcome {
         Ok(Outcome::Joined(_)) => None,
         Ok(Outcome::Waiting) => Some(format!("{seed} is waiting, too")),
-        Ok(Outcome::Later(why)) => Some(format!("{seed}: {why}")),
-        Ok(Outcome::Refused(why)) => Some(format!("{seed} rejected the request: {why}")),
+        Ok(Outcome::RetryLater(why)) => Some(format!("{seed}: {why}")),
+        Ok(Outcome::Rejected(why)) => Some(format!("{seed} rejected the request: {why}")),
         Err(error) => Some(error.to_string()),
     }
 }
 
 /// The number of shards is fixed, so a mismatch means that this node is configured for another cluster.
-fn fitting(joined: Joined, config: &Config) -> Result<Joined, RunError> {
+fn check_shard_count(joined: Joined, config: &Config) -> Result<Joined, RunError> {
     let (there, here) = (joined.shards, config.cluster.shards);
     if there == here {
         return Ok(joined);
@@ -298,19 +304,19 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn who_leaves_before_the_peers_have_answered_keeps_nobody_from_founding() {
-        let (founded, told) = oneshot::channel();
+    async fn cancelled_bootstrap_does_not_block_a_later_one() {
+        let (bootstrapped, notified) = oneshot::channel();
         let waiting = Waiting {
             name: "n1".to_owned(),
             cluster: "home".to_owned(),
             shards: 16,
             seeds: Vec::new(),
-            founding: AtomicBool::new(false),
-            said: Mutex::default(),
-            founded: Mutex::new(Some(founded)),
+            bootstrapping: AtomicBool::new(false),
+            last_responses: Mutex::default(),
+            bootstrapped: Mutex::new(Some(bootstrapped)),
         };
-        assert!(waiting.found(pending()).now_or_never().is_none());
-        assert!(waiting.found(ready(Ok(Vec::new()))).await.is_ok());
-        assert_eq!((told.await, waiting.founding.into_inner()), (Ok(()), true));
+        assert!(waiting.bootstrap(pending()).now_or_never().is_none());
+        assert!(waiting.bootstrap(ready(Ok(Vec::new()))).await.is_ok());
+        assert_eq!((notified.await, waiting.bootstrapping.into_inner()), (Ok(()), true));
     }
 }

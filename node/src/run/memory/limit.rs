@@ -12,7 +12,7 @@ const UNLIMITED: u64 = 1 << 60;
 const ROOT: &str = "/sys/fs/cgroup";
 
 /// Returns the lowest limit of the cgroup and its ancestors, in bytes.
-pub(super) fn of_control_group() -> Option<u64> {
+pub(super) fn cgroup_limit() -> Option<u64> {
     let membership = fs::read_to_string("/proc/self/cgroup").ok()?;
     let files = files(&membership, Path::new(ROOT));
     files.iter().filter_map(|file| parse(&fs::read_to_string(file).ok()?)).min()
@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn limits_are_read_and_none_is_none() {
+    fn limits_are_parsed_and_unlimited_is_none() {
         assert_eq!(parse("536870912\n"), Some(512 << 20));
         assert_eq!(parse("max\n"), None);
         assert_eq!(parse("9223372036854771712\n"), None);

@@ -3,16 +3,16 @@
 use api::{ConfigChanges, ResourceIds};
 
 /// The maximum number of ids logged for each kind of change.
-const LOGGED: usize = 20;
+const MAX_LOGGED_IDS: usize = 20;
 
 /// Formats the changes, such as `2 added (host:a, host:b), none changed, 1 removed (host:c)`.
-pub(super) fn told(changes: &ConfigChanges) -> String {
+pub(super) fn summarize(changes: &ConfigChanges) -> String {
     let part = |ids: &ResourceIds, what: &str| match ids.count() {
         0 => format!("none {what}"),
         count => {
-            let shown = ids.first().iter().take(LOGGED).map(ToString::to_string);
+            let shown = ids.first().iter().take(MAX_LOGGED_IDS).map(ToString::to_string);
             let shown = shown.collect::<Vec<_>>().join(", ");
-            let more = if count > LOGGED { ", …" } else { "" };
+            let more = if count > MAX_LOGGED_IDS { ", …" } else { "" };
             format!("{count} {what} ({shown}{more})")
         }
     };

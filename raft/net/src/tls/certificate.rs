@@ -2,7 +2,7 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use raft::{KeyDigest, Shown};
+use raft::{CertIdentity, KeyDigest};
 use rustls::pki_types::{CertificateDer, UnixTime};
 use sha2::{Digest, Sha256};
 use x509_parser::{
@@ -22,7 +22,7 @@ pub fn names_of(chain: &[CertificateDer<'_>]) -> Vec<String> {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Certificate {
     pub(crate) chain: Vec<CertificateDer<'static>>,
-    pub(crate) shown: Shown,
+    pub(crate) identity: CertIdentity,
 }
 
 impl Certificate {
@@ -30,7 +30,7 @@ impl Certificate {
     pub(crate) fn of(chain: &[CertificateDer<'_>]) -> Self {
         let key = chain.first().and_then(key).unwrap_or_default();
         let chain: Vec<_> = chain.iter().map(|one| one.clone().into_owned()).collect();
-        Self { shown: Shown { names: names_of(&chain), key }, chain }
+        Self { identity: CertIdentity { names: names_of(&chain), key }, chain }
     }
 }
 

@@ -14,7 +14,7 @@ use tracing::warn;
 use super::{TlsError, TlsFiles};
 
 /// Permission bits for the group and for others.
-const OTHERS: u32 = 0o077;
+const GROUP_AND_OTHER_BITS: u32 = 0o077;
 
 /// The bytes of the files, retained so that a reload can detect changes.
 #[derive(PartialEq, Eq)]
@@ -44,7 +44,7 @@ impl Contents {
     }
 
     pub(super) fn key(&self, path: &Path) -> Result<PrivateKeyDer<'static>, TlsError> {
-        warn_of_readers(path);
+        warn_if_permissive(path);
         PrivateKeyDer::from_pem_slice(&self.key).map_err(|error| match error {
             PemError::NoItemsFound => TlsError::NoKey { path: path.to_owned() },
             _ => TlsError::Malformed { path: path.to_owned() },
@@ -67,9 +67,9 @@ fn certificates(pem: &[u8], path: &Path) -> Result<Vec<CertificateDer<'static>>,
 
 /// Warns if other users can access the key. This is not an error, because containers often mount secrets with
 /// permissive default modes.
-fn warn_of_readers(path: &Path) {
+fn warn_if_permissive(path: &Path) {
     let mode = fs::metadata(path).map_or(0, |found| found.permissions().mode() & 0o777);
-    if mode & OTHERS != 0 {
+    if mode & GROUP_AND_OTHER_BITS != 0 {
         let (path, mode) = (path.display(), format!("{mode:o}"));
         warn!(%path, mode, "other users of this machine can access the private key; run chmod 600 on it");
     }

@@ -51,7 +51,7 @@ pub enum TlsError {
     #[error(
         "the certificate in {cert} is not signed by a CA in {ca}; issue it with this cluster's ca.pem and ca.key"
     )]
-    ForeignAuthority {
+    UntrustedCa {
         /// The certificate's file.
         cert: PathBuf,
         /// The CA file.
@@ -92,7 +92,7 @@ pub enum TlsError {
     #[error(
         "the certificate in {cert} has no DNS name; issue a new one with this node's name as its DNS name"
     )]
-    Nameless {
+    NoDnsName {
         /// The certificate's file.
         cert: PathBuf,
     },

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::SystemTime};
 
-use raft::{KeyDigest, Shown};
+use raft::{CertIdentity, KeyDigest};
 use rustls::{
     CertificateError, ClientConfig, Error, InconsistentKeys, RootCertStore, ServerConfig,
     client::{Resumption, danger::ServerCertVerifier},
@@ -15,11 +15,11 @@ use rustls::{
 
 use super::{
     TlsError, TlsFiles,
-    authority::Authority,
     certificate::{Certificate, day, expires},
     contents::Contents,
+    server_verifier::ClusterServerVerifier,
 };
-use crate::hello::carries;
+use crate::hello::contains_name;
 
 /// The ALPN protocol (RFC 7301): HTTP/2.
 const PROTOCOL: &[u8] = b"h2";
@@ -30,45 +30,46 @@ pub(super) struct Identity {
     pub(super) names: Vec<String>,
     pub(super) key: KeyDigest,
     pub(super) expires: SystemTime,
-    judges: Judges,
+    verifiers: Verifiers,
     pub(super) server: Arc<ServerConfig>,
     pub(super) client: Arc<ClientConfig>,
 }
 
 /// The verifiers for peer certificates.
-struct Judges {
-    of_clients: Arc<dyn ClientCertVerifier>,
-    of_servers: Arc<Authority>,
+struct Verifiers {
+    client: Arc<dyn ClientCertVerifier>,
+    server: Arc<ClusterServerVerifier>,
 }
 
 impl Identity {
     pub(super) fn build(files: &TlsFiles, contents: Contents) -> Result<Self, TlsError> {
         // Pass the provider explicitly, so that no process-wide default is needed.
         let provider = Arc::new(aws_lc_rs::default_provider());
-        let judges = Judges::new(contents.roots(&files.ca)?, &provider);
-        let shown = shown(files, &contents, &provider)?;
-        let Shown { names, key } = Certificate::of(&shown.cert).shown;
+        let verifiers = Verifiers::new(contents.roots(&files.ca)?, &provider);
+        let own_key = certified_key(files, &contents, &provider)?;
+        let CertIdentity { names, key } = Certificate::of(&own_key.cert).identity;
         if names.is_empty() {
-            return Err(TlsError::Nameless { cert: files.cert.clone() });
+            return Err(TlsError::NoDnsName { cert: files.cert.clone() });
         }
         let malformed = || TlsError::Malformed { path: files.cert.clone() };
-        let expires = shown.cert.first().and_then(expires).ok_or_else(malformed)?;
-        judges.judge(&shown.cert).map_err(|error| unacceptable(error, files))?;
-        let resolver = Arc::new(SingleCertAndKey::from(shown));
-        let (of_clients, of_servers) = (judges.of_clients.clone(), judges.of_servers.clone());
-        let server = Arc::new(server(&provider, of_clients, Arc::clone(&resolver)));
-        let client = Arc::new(client(&provider, of_servers, resolver));
-        Ok(Self { contents, names, key, expires, judges, server, client })
+        let expires = own_key.cert.first().and_then(expires).ok_or_else(malformed)?;
+        verifiers.verify_chain(&own_key.cert).map_err(|error| unacceptable(error, files))?;
+        let resolver = Arc::new(SingleCertAndKey::from(own_key));
+        let (client_verifier, server_verifier) =
+            (verifiers.client.clone(), verifiers.server.clone());
+        let server = Arc::new(server(&provider, client_verifier, Arc::clone(&resolver)));
+        let client = Arc::new(client(&provider, server_verifier, resolver));
+        Ok(Self { contents, names, key, expires, verifiers, server, client })
     }
 
     /// Verifies a peer's certificate chain.
-    pub(super) fn judge(&self, chain: &[CertificateDer<'_>]) -> Result<(), Error> {
-        self.judges.judge(chain)
+    pub(super) fn verify_chain(&self, chain: &[CertificateDer<'_>]) -> Result<(), Error> {
+        self.verifiers.verify_chain(chain)
     }
 
     /// Checks that the certificate is for the node called `name`.
     pub(super) fn check_name(&self, files: &TlsFiles, name: &str) -> Result<(), TlsError> {
-        if carries(&self.names, name) {
+        if contains_name(&self.names, name) {
             return Ok(());
         }
         let (cert, carried) = (files.cert.clone(), self.names.join(", "));
@@ -76,26 +77,30 @@ impl Identity {
     }
 }
 
-impl Judges {
+impl Verifiers {
     fn new(roots: RootCertStore, provider: &Arc<CryptoProvider>) -> Self {
         let roots = Arc::new(roots);
-        let of_clients =
+        let client_verifier =
             WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(provider));
-        let of_clients = of_clients.build().expect("there are roots, and no revocation lists");
-        Self { of_clients, of_servers: Arc::new(Authority::new(roots, provider)) }
+        let client_verifier =
+            client_verifier.build().expect("there are roots, and no revocation lists");
+        Self {
+            client: client_verifier,
+            server: Arc::new(ClusterServerVerifier::new(roots, provider)),
+        }
     }
 
     /// Verifies a chain for both server and client use.
-    fn judge(&self, chain: &[CertificateDer<'_>]) -> Result<(), Error> {
-        let (leaf, others) = chain.split_first().ok_or(Error::NoCertificatesPresented)?;
+    fn verify_chain(&self, chain: &[CertificateDer<'_>]) -> Result<(), Error> {
+        let (leaf, intermediates) = chain.split_first().ok_or(Error::NoCertificatesPresented)?;
         let now = UnixTime::now();
-        self.of_servers.judge(leaf, others, now)?;
-        self.of_clients.verify_client_cert(leaf, others, now).map(|_| ())
+        self.server.verify_chain(leaf, intermediates, now)?;
+        self.client.verify_client_cert(leaf, intermediates, now).map(|_| ())
     }
 }
 
 /// Loads the certificate and its key, and checks that they match.
-fn shown(
+fn certified_key(
     files: &TlsFiles,
     contents: &Contents,
     provider: &CryptoProvider,
@@ -124,7 +129,7 @@ fn unacceptable(error: Error, files: &TlsFiles) -> TlsError {
         // `BadSignature` occurs if another CA has the same name.
         Error::InvalidCertificate(
             CertificateError::UnknownIssuer | CertificateError::BadSignature,
-        ) => TlsError::ForeignAuthority { cert, ca: files.ca.clone() },
+        ) => TlsError::UntrustedCa { cert, ca: files.ca.clone() },
         Error::InvalidCertificate(
             CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. },
         ) => TlsError::WrongUsage { cert },
@@ -135,13 +140,13 @@ fn unacceptable(error: Error, files: &TlsFiles) -> TlsError {
 fn server(
     provider: &Arc<CryptoProvider>,
     verifier: Arc<dyn ClientCertVerifier>,
-    shown: Arc<SingleCertAndKey>,
+    own_key: Arc<SingleCertAndKey>,
 ) -> ServerConfig {
     let mut config = ServerConfig::builder_with_provider(Arc::clone(provider))
         .with_protocol_versions(&[&TLS13])
         .expect("the provider supports TLS 1.3")
         .with_client_cert_verifier(verifier)
-        .with_cert_resolver(shown);
+        .with_cert_resolver(own_key);
     config.alpn_protocols = vec![PROTOCOL.to_vec()];
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
@@ -151,14 +156,14 @@ fn server(
 fn client(
     provider: &Arc<CryptoProvider>,
     verifier: Arc<dyn ServerCertVerifier>,
-    shown: Arc<SingleCertAndKey>,
+    own_key: Arc<SingleCertAndKey>,
 ) -> ClientConfig {
     let mut config = ClientConfig::builder_with_provider(Arc::clone(provider))
         .with_protocol_versions(&[&TLS13])
         .expect("the provider supports TLS 1.3")
         .dangerous()
         .with_custom_certificate_verifier(verifier)
-        .with_client_cert_resolver(shown);
+        .with_client_cert_resolver(own_key);
     config.alpn_protocols = vec![PROTOCOL.to_vec()];
     config.resumption = Resumption::disabled();
     config.enable_sni = false;

@@ -9,7 +9,8 @@ use super::{
 };
 use crate::{
     command::{
-        Asked, Audited, DeclareOutcome, Deed, Precondition, Refusal, Registration, Removal, Token,
+        AuditRecord, Audited, AuditedAction, DeclareOutcome, Precondition, Registration, Rejection,
+        Removal, Token,
     },
     state::AuditLine,
     store::keys::Kind,
@@ -23,27 +24,28 @@ pub(super) fn token(id: &str, digest: [u8; 32]) -> Token {
         role: Role::Viewer,
         within: Selector::default(),
         expires_at: None,
-        made_at: WallTime(0),
+        created_at: WallTime(0),
         is_session: false,
     }
 }
 
-fn by(within: &str, asked: Asked) -> Command {
-    let deed = Deed { text: r#"{"who":"ann"}"#.to_owned(), within: within.parse().unwrap() };
-    Command::Audited(Box::new(Audited { deed, asked }))
+fn by(within: &str, action: AuditedAction) -> Command {
+    let audit =
+        AuditRecord { text: r#"{"who":"ann"}"#.to_owned(), within: within.parse().unwrap() };
+    Command::Audited(Box::new(Audited { record: audit, action }))
 }
 
 /// Declares a resource of a team.
-fn declare(id: &str, team: &str) -> Asked {
+fn declare(id: &str, team: &str) -> AuditedAction {
     let labels = [("team", team.into())].into_iter().collect();
     let spec = model::ResourceSpec { labels, ..spec(id) };
     let (owner, precondition) = (Owner::Api, Precondition::None);
-    Asked::Register(Box::new(Registration { spec, owner, precondition }))
+    AuditedAction::Register(Box::new(Registration { spec, owner, precondition }))
 }
 
-fn remove(id: &str) -> Asked {
+fn remove(id: &str) -> AuditedAction {
     let (owner, precondition) = (Owner::Api, Precondition::None);
-    Asked::Remove(Removal { id: id.parse().unwrap(), owner, precondition })
+    AuditedAction::Remove(Removal { id: id.parse().unwrap(), owner, precondition })
 }
 
 fn lines(log: &Harness) -> Vec<AuditLine> {
@@ -52,7 +54,7 @@ fn lines(log: &Harness) -> Vec<AuditLine> {
 
 #[test]
 fn each_entry_names_the_digest_of_the_one_before() {
-    let mut log = Harness::founded();
+    let mut log = Harness::bootstrapped();
     log.apply(by("", declare("a", "shop")));
     log.reload();
     log.apply(by("", declare("a", "web")));
@@ -71,44 +73,52 @@ fn each_entry_names_the_digest_of_the_one_before() {
 }
 
 #[test]
-fn what_changes_nothing_is_not_written_down() {
-    let mut log = Harness::founded();
+fn requests_without_effect_are_not_audited() {
+    let mut log = Harness::bootstrapped();
     log.apply(by("", declare("a", "shop")));
     let again = log.apply(by("", declare("a", "shop")));
     assert!(matches!(again, Reply::Declared { outcome: DeclareOutcome::Unchanged, .. }));
-    assert_eq!(log.apply(by("", remove("b"))), Reply::Refused(Refusal::NotFound));
+    assert_eq!(log.apply(by("", remove("b"))), Reply::Rejected(Rejection::NotFound));
     assert_eq!(lines(&log).len(), 1);
 }
 
 #[test]
-fn nobody_changes_what_lies_beyond_their_reach_nor_moves_it_there() {
-    let mut log = Harness::founded();
+fn a_caller_cannot_change_or_move_resources_outside_its_scope() {
+    let mut log = Harness::bootstrapped();
     log.apply(by("", declare("a", "web")));
-    let beyond = Reply::Refused(Refusal::OutOfReach("team=shop".to_owned()));
-    assert_eq!(log.apply(by("team=shop", declare("a", "shop"))), beyond, "the resource belongs to another team");
-    assert_eq!(log.apply(by("team=shop", declare("b", "web"))), beyond, "the resource would belong to another team");
-    assert_eq!(log.apply(by("team=shop", remove("a"))), Reply::Refused(Refusal::NotFound));
+    let beyond = Reply::Rejected(Rejection::OutOfScope("team=shop".to_owned()));
+    assert_eq!(
+        log.apply(by("team=shop", declare("a", "shop"))),
+        beyond,
+        "the resource belongs to another team"
+    );
+    assert_eq!(
+        log.apply(by("team=shop", declare("b", "web"))),
+        beyond,
+        "the resource would belong to another team"
+    );
+    assert_eq!(log.apply(by("team=shop", remove("a"))), Reply::Rejected(Rejection::NotFound));
     assert!(matches!(log.apply(by("team=shop", declare("b", "shop"))), Reply::Declared { .. }));
     assert!(matches!(log.apply(by("team=shop", remove("b"))), Reply::Removed { .. }));
     assert_eq!(lines(&log).len(), 3);
 }
 
 #[test]
-fn a_token_is_known_until_it_is_revoked_or_over() {
+fn a_token_is_stored_until_it_is_revoked_or_expires() {
     let mut meta = Harness::meta();
-    let add = |token: Token| by("", Asked::AddToken(Box::new(token)));
+    let add = |token: Token| by("", AuditedAction::AddToken(Box::new(token)));
     let over = Token { expires_at: Some(WallTime(0)), ..token("old", [1; 32]) };
     assert_eq!(meta.apply(add(over)), Reply::Done);
     assert_eq!(meta.apply(add(token("a", [2; 32]))), Reply::Done);
     assert_eq!(meta.apply(add(token("a", [2; 32]))), Reply::Done, "a retry succeeds");
-    assert_eq!(meta.apply(add(token("a", [3; 32]))), Reply::Refused(Refusal::KeyReused));
+    assert_eq!(meta.apply(add(token("a", [3; 32]))), Reply::Rejected(Rejection::KeyReused));
     meta.reload();
     assert_eq!(meta.state.tokens.keys().collect::<Vec<_>>(), ["a"]);
-    let revoke = || by("", Asked::RevokeToken("a".to_owned()));
+    let revoke = || by("", AuditedAction::RevokeToken("a".to_owned()));
     assert_eq!(meta.apply(revoke()), Reply::Done);
-    assert_eq!(meta.apply(revoke()), Reply::Refused(Refusal::NotFound));
+    assert_eq!(meta.apply(revoke()), Reply::Rejected(Rejection::NotFound));
     meta.reload();
     assert!(meta.state.tokens.is_empty());
-    let elsewhere = Harness::founded().apply(add(token("a", [2; 32])));
-    assert_eq!(elsewhere, Reply::Refused(Refusal::WrongGroup), "shards store no tokens");
+    let elsewhere = Harness::bootstrapped().apply(add(token("a", [2; 32])));
+    assert_eq!(elsewhere, Reply::Rejected(Rejection::WrongGroup), "shards store no tokens");
 }

@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use super::harness::{Harness, Script, any_script};
 use crate::{
     command::Command,
-    node::query::{Change, ChangePage, page},
+    groups::query::{Change, ChangePage, page},
     state::ChangeKind,
 };
 
@@ -21,7 +21,7 @@ fn read(log: &Harness, after: Position, limit: usize) -> Option<ChangePage> {
 struct Watcher {
     at: Position,
     rows: BTreeMap<ResourceId, Arc<Resource>>,
-    told: Vec<Change>,
+    received: Vec<Change>,
 }
 
 impl Watcher {
@@ -38,7 +38,7 @@ impl Watcher {
                 ChangeKind::Removed => self.rows.remove(&id),
                 _ => self.rows.insert(id, Arc::clone(&change.row.resource)),
             };
-            self.told.push(change);
+            self.received.push(change);
         }
         prop_assert!(page.upto >= last);
         self.at = page.upto;
@@ -52,7 +52,7 @@ impl Watcher {
 
     /// Returns the changes that are never coalesced.
     fn recorded(&self) -> Vec<(Position, ChangeKind)> {
-        let recorded = self.told.iter().filter(|change| change.kind != ChangeKind::Updated);
+        let recorded = self.received.iter().filter(|change| change.kind != ChangeKind::Updated);
         recorded.map(|change| (change.position, change.kind)).collect()
     }
 }
@@ -61,14 +61,14 @@ impl Watcher {
 fn shown(rows: &BTreeMap<ResourceId, Arc<Resource>>) -> Vec<Resource> {
     let shown = rows.values().map(|row| {
         let mut row = Resource::clone(row);
-        row.state.health.judge_by(model::health::RULES);
+        row.state.health.set_rules(model::health::RULES);
         row
     });
     shown.collect()
 }
 
 fn watched(script: &Script, limits: &[usize], pause: usize) -> Result<(), TestCaseError> {
-    let mut log = Harness::founded();
+    let mut log = Harness::bootstrapped();
     let mut watcher = Watcher::default();
     let mut limits = limits.iter().copied().cycle();
     for (number, step) in script.steps().iter().enumerate() {
@@ -90,7 +90,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(128))]
 
     #[test]
-    fn semantics_13_pages_of_any_size_lose_and_repeat_nothing_while_the_shard_goes_on(
+    fn semantics_13_paging_during_writes_loses_and_repeats_nothing(
         script in any_script(),
         limits in prop::collection::vec(1usize..6, 1..8),
         pause in 1usize..9,
@@ -99,25 +99,25 @@ proptest! {
     }
 
     #[test]
-    fn semantics_13_pages_of_a_shard_at_rest_are_one_list_cut_up(
+    fn semantics_13_pages_of_an_idle_shard_concatenate_to_the_full_list(
         script in any_script(),
         limit in 1usize..9,
     ) {
-        let mut log = Harness::founded();
+        let mut log = Harness::bootstrapped();
         for step in script.steps() {
             log.step(step);
         }
         let (mut paged, mut at_once) = (Watcher::default(), Watcher::default());
         paged.read_all(&log, limit)?;
         at_once.read_all(&log, 100_000)?;
-        prop_assert_eq!(paged.told, at_once.told);
+        prop_assert_eq!(paged.received, at_once.received);
         prop_assert_eq!(paged.at, at_once.at);
     }
 }
 
 #[test]
-fn semantics_13_a_cursor_older_than_the_kept_floor_is_gone() {
-    let mut log = Harness::founded();
+fn semantics_13_a_cursor_older_than_retention_is_gone() {
+    let mut log = Harness::bootstrapped();
     log.declare("a");
     log.at(1_000).result("a", Outcome::passed());
     assert!(read(&log, Position::default(), 10).is_some());
@@ -137,8 +137,8 @@ fn semantics_13_a_cursor_older_than_the_kept_floor_is_gone() {
 }
 
 #[test]
-fn a_page_of_nothing_holds_one_change_and_comes_to_an_end() {
-    let mut log = Harness::founded();
+fn a_limit_of_zero_returns_one_change_and_makes_progress() {
+    let mut log = Harness::bootstrapped();
     log.declare("a");
     let page = read(&log, Position::default(), 0).unwrap();
     assert_eq!((page.changes.len(), page.more), (1, true));

@@ -6,7 +6,7 @@ use super::{
     extreme::Any,
     harness::{self, Harness},
 };
-use crate::command::{Applied, Command, ConfigDocument, Refusal, Reply};
+use crate::command::{ApplyConfigStep, Command, ConfigDocument, Rejection, Reply};
 
 impl Any {
     /// Generates the `config apply` equivalent of a file configuration command.
@@ -14,20 +14,20 @@ impl Any {
         let kind = self.pick(&[10, 11, 12]);
         let step = match self.command(kind, log) {
             Command::SetConfig(document) => {
-                Applied::Document { document: *document, by: self.text() }
+                ApplyConfigStep::Document { document: *document, by: self.text() }
             }
             Command::StageConfig { version, part, specs } => {
-                Applied::Stage { version, part, specs }
+                ApplyConfigStep::Stage { version, part, specs }
             }
-            Command::AdoptConfig { version, parts } => Applied::Adopt { version, parts },
+            Command::AdoptConfig { version, parts } => ApplyConfigStep::Adopt { version, parts },
             other => panic!("expected a configuration command, got {other:?}"),
         };
-        Command::Applied(Box::new(step))
+        Command::ApplyConfig(Box::new(step))
     }
 }
 
-fn apply(log: &mut Harness, step: Applied) -> Reply {
-    log.apply(Command::Applied(Box::new(step)))
+fn apply(log: &mut Harness, step: ApplyConfigStep) -> Reply {
+    log.apply(Command::ApplyConfig(Box::new(step)))
 }
 
 fn owner(log: &Harness, id: &str) -> Owner {
@@ -35,38 +35,38 @@ fn owner(log: &Harness, id: &str) -> Owner {
 }
 
 #[test]
-fn semantics_28_what_is_applied_takes_the_place_of_a_file_and_may_name_less() {
-    let mut log = Harness::founded();
+fn semantics_28_an_applied_configuration_replaces_a_file_and_may_be_empty() {
+    let mut log = Harness::bootstrapped();
     let specs = || vec![harness::spec("a")];
     log.apply(Command::StageConfig { version: 1, part: 0, specs: specs() });
     log.apply(Command::AdoptConfig { version: 1, parts: 1 });
     assert_eq!(owner(&log, "a"), Owner::Config);
     // Parts staged for a file do not count for an applied configuration with the same version.
     log.apply(Command::StageConfig { version: 2, part: 0, specs: vec![harness::spec("file")] });
-    let refused = apply(&mut log, Applied::Adopt { version: 2, parts: 1 });
-    assert_eq!(refused, Reply::Refused(Refusal::NotStaged(2)));
-    apply(&mut log, Applied::Stage { version: 2, part: 0, specs: specs() });
+    let refused = apply(&mut log, ApplyConfigStep::Adopt { version: 2, parts: 1 });
+    assert_eq!(refused, Reply::Rejected(Rejection::NotStaged(2)));
+    apply(&mut log, ApplyConfigStep::Stage { version: 2, part: 0, specs: specs() });
     log.reload();
-    assert_eq!(apply(&mut log, Applied::Adopt { version: 2, parts: 1 }), Reply::Version(2));
+    assert_eq!(apply(&mut log, ApplyConfigStep::Adopt { version: 2, parts: 1 }), Reply::Version(2));
     assert_eq!(owner(&log, "a"), Owner::Applied);
     assert_eq!(log.state.resources.len(), 1);
     assert!(log.state.staged.is_empty());
     let none: Vec<ResourceSpec> = Vec::new();
-    apply(&mut log, Applied::Stage { version: 3, part: 0, specs: none });
-    apply(&mut log, Applied::Adopt { version: 3, parts: 0 });
+    apply(&mut log, ApplyConfigStep::Stage { version: 3, part: 0, specs: none });
+    apply(&mut log, ApplyConfigStep::Adopt { version: 3, parts: 0 });
     assert!(log.state.resources.is_empty());
 }
 
 #[test]
-fn semantics_19_of_two_that_apply_at_once_the_second_is_refused() {
+fn semantics_19_the_second_of_two_concurrent_applies_is_rejected() {
     let mut log = Harness::meta();
     let document = |digest: &str| {
         let (digest, document, origin) = (digest.to_owned(), "{}".to_owned(), String::new());
         let document = ConfigDocument { replaces: 0, digest, document, origin };
-        Applied::Document { document, by: "ann".to_owned() }
+        ApplyConfigStep::Document { document, by: "ann".to_owned() }
     };
     assert_eq!(apply(&mut log, document("one")), Reply::Version(1));
-    assert_eq!(apply(&mut log, document("other")), Reply::Refused(Refusal::Version(1)));
+    assert_eq!(apply(&mut log, document("other")), Reply::Rejected(Rejection::Version(1)));
     log.reload();
     let stored = log.state.config.clone().unwrap();
     assert_eq!(
@@ -76,10 +76,10 @@ fn semantics_19_of_two_that_apply_at_once_the_second_is_refused() {
 }
 
 #[test]
-fn a_version_that_meta_never_gave_refuses_none_that_follow() {
+fn an_impossible_version_does_not_block_later_versions() {
     let adopt = |version| Command::AdoptConfig { version, parts: 0 };
-    let mut log = Harness::founded();
-    assert!(matches!(log.apply(adopt(u64::MAX)), Reply::Refused(_)));
+    let mut log = Harness::bootstrapped();
+    assert!(matches!(log.apply(adopt(u64::MAX)), Reply::Rejected(_)));
     assert_eq!(log.apply(adopt(1)), Reply::Version(1), "also under rules version 1");
     // Rules version 1 accepts every other number.
     assert_eq!(log.apply(adopt(u64::MAX - 1)), Reply::Version(u64::MAX - 1));
@@ -91,9 +91,9 @@ fn a_version_that_meta_never_gave_refuses_none_that_follow() {
     log.apply(Command::RaiseRules(model::health::RULES));
     log.reload();
     assert_eq!(log.apply(adopt(2)), Reply::Version(2));
-    assert!(matches!(log.apply(adopt(u64::MAX - 1)), Reply::Refused(_)));
+    assert!(matches!(log.apply(adopt(u64::MAX - 1)), Reply::Rejected(_)));
     assert_eq!((log.apply(adopt(1)), log.apply(adopt(3))), (Reply::Version(2), Reply::Version(3)));
     log.apply(window(5));
     assert_eq!(log.state.maintenance["w"].version, 5);
-    assert!(matches!(log.apply(window(u64::MAX)), Reply::Refused(_)));
+    assert!(matches!(log.apply(window(u64::MAX)), Reply::Rejected(_)));
 }

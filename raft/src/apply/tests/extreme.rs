@@ -3,11 +3,11 @@
 use model::{
     CheckSpec, Incarnation, Metrics, Miss, NodeId, Offset, Outcome, Owner, ResourceId,
     ResourceSpec, ResourceType, WallTime,
-    check::Runs,
+    check::RunsOn,
     delivery::Change,
     event::ClusterIdentity,
     maintenance::Maintenance,
-    sighting::{Fault, Sighting},
+    observation::{Fault, SourceObservation},
     spec::Flapping,
     threshold::{Direction, Threshold},
 };
@@ -17,9 +17,10 @@ use serde_json::json;
 use super::{audit::token, *};
 use crate::{
     command::{
-        Asked, Audited, ConfigDocument, Deed, FeedSight, Feeding, Finding, Founding, KeyDigest,
-        NodeFacts, NodeRun, NodeStanding, ParentSight, Precondition, Push, Registration, Removal,
-        Report, Shown, SinkAdvance, SinkChange, Stamp, Token, TurnChange,
+        AuditRecord, Audited, AuditedAction, BootstrapParams, CertIdentity, ConfigDocument,
+        FeedStatus, KeyDigest, NodeDescription, NodeRun, NodeStanding, ParentStatus, Precondition,
+        Push, Registration, Removal, Report, RestartLockChange, SinkAdvance, SinkChange,
+        SourceBatch, SourceUpdate, Stamp, Token,
     },
     fixture,
 };
@@ -29,7 +30,7 @@ const KINDS: u8 = 34;
 
 fn kind(command: &Command) -> u8 {
     match command {
-        Command::Found(_) => 0,
+        Command::Bootstrap(_) => 0,
         Command::TermStarted => 1,
         Command::Tick => 2,
         Command::Register(_) => 3,
@@ -44,25 +45,25 @@ fn kind(command: &Command) -> u8 {
         Command::AdoptConfig { .. } => 12,
         Command::AdmitNode { .. } => 13,
         Command::DescribeNode { .. } => 14,
-        Command::StandNode { .. } => 15,
+        Command::SetNodeState { .. } => 15,
         Command::ChangeSink(_) => 16,
         Command::RaiseRules(_) => 17,
-        Command::Troubled { .. } => 18,
-        Command::LetIn { .. } => 19,
-        Command::ShowKey { .. } => 20,
+        Command::RecordOutage { .. } => 18,
+        Command::JoinNode { .. } => 19,
+        Command::RegisterNodeKey { .. } => 20,
         Command::AllowNode { .. } => 21,
         Command::StartSource(_) => 22,
         Command::Feed(_) => 23,
         Command::DropSource(_) => 24,
         Command::Parents(_) => 25,
         Command::Audited(_) => 26,
-        Command::AdoptWithin { .. } => 27,
-        Command::Applied(_) => 28,
-        Command::Turn(_) => 29,
+        Command::AdoptScopedMaintenance { .. } => 27,
+        Command::ApplyConfig(_) => 28,
+        Command::RestartLock(_) => 29,
         Command::ReplaceNode { .. } => 30,
         Command::Samples(_) => 31,
         Command::Forwarded { .. } => 32,
-        Command::Book(_) => 33,
+        Command::Kv(_) => 33,
     }
 }
 
@@ -70,8 +71,8 @@ fn kind(command: &Command) -> u8 {
 pub(super) struct Any(StdRng);
 
 impl Any {
-    fn below(&mut self, most: usize) -> usize {
-        self.0.random_range(0..most)
+    fn below(&mut self, max: usize) -> usize {
+        self.0.random_range(0..max)
     }
 
     pub(super) fn pick<T: Clone>(&mut self, of: &[T]) -> T {
@@ -163,8 +164,8 @@ impl Any {
     fn spec(&mut self) -> ResourceSpec {
         let mut spec = fixture::spec(self.id().as_str());
         let (ttl, node) = (self.millis(), self.text());
-        let push = CheckSpec::new("push", &json!({ "ttl": ttl }), Runs::Reported(ttl));
-        let host = CheckSpec::new("host", &json!({ "node": node }), Runs::On(node));
+        let push = CheckSpec::new("push", &json!({ "ttl": ttl }), RunsOn::Reported(ttl));
+        let host = CheckSpec::new("host", &json!({ "node": node }), RunsOn::On(node));
         spec.check = self.pick(&[push, host, spec.check.clone()]);
         spec.resource_type = self.pick(ResourceType::ALL);
         (spec.name, spec.namespace) = (self.text(), self.maybe(Self::text));
@@ -233,8 +234,12 @@ impl Any {
         Report { resource, incarnation, generation, term, epoch, slot, body }
     }
 
-    fn facts(&mut self) -> Box<NodeFacts> {
-        Box::new(NodeFacts { name: self.text(), region: self.text(), ..NodeFacts::default() })
+    fn facts(&mut self) -> Box<NodeDescription> {
+        Box::new(NodeDescription {
+            name: self.text(),
+            region: self.text(),
+            ..NodeDescription::default()
+        })
     }
 
     fn key(&mut self) -> KeyDigest {
@@ -253,7 +258,7 @@ impl Any {
             0 => {
                 let (id, incarnation) = (uuid::Uuid::from_u128(1), self.number());
                 let cluster = ClusterIdentity { id, incarnation, name: self.text() };
-                Command::Found(Founding { cluster, shards: self.small() })
+                Command::Bootstrap(BootstrapParams { cluster, shards: self.small() })
             }
             1 => Command::TermStarted,
             2 => Command::Tick,
@@ -301,7 +306,7 @@ impl Any {
             },
             13 => Command::AdmitNode { key: self.text(), facts: self.facts() },
             14 => Command::DescribeNode { node: NodeId(self.number()), facts: self.facts() },
-            15 => Command::StandNode {
+            15 => Command::SetNodeState {
                 node: NodeId(self.number()),
                 standing: self.pick(&[
                     NodeStanding::Active,
@@ -316,42 +321,47 @@ impl Any {
                 change: self.sink(),
             }),
             17 => Command::RaiseRules(self.small()),
-            18 => Command::Troubled { resource: self.id(), reason: self.text() },
+            18 => Command::RecordOutage { resource: self.id(), reason: self.text() },
             19 => {
-                let shown = Shown { names: vec![self.text(), self.text()], key: self.key() };
-                Command::LetIn { key: self.text(), facts: self.facts(), shown }
+                let cert_identity =
+                    CertIdentity { names: vec![self.text(), self.text()], key: self.key() };
+                Command::JoinNode { key: self.text(), facts: self.facts(), shown: cert_identity }
             }
-            20 => Command::ShowKey { node: NodeId(self.number()), key: self.key() },
+            20 => Command::RegisterNodeKey { node: NodeId(self.number()), key: self.key() },
             21 => Command::AllowNode { node: NodeId(self.number()) },
             22 => Command::StartSource(self.id()),
-            23 => Command::Feed(Box::new(Feeding {
+            23 => Command::Feed(Box::new(SourceBatch {
                 source: self.id(),
                 epoch: self.number(),
                 number: self.number(),
-                findings: (0..self.below(4)).map(|_| self.finding()).collect(),
-                feeds: vec![FeedSight { feed: self.text(), blind: self.maybe(Self::text) }],
+                updates: (0..self.below(4)).map(|_| self.finding()).collect(),
+                feeds: vec![FeedStatus { feed: self.text(), error: self.maybe(Self::text) }],
             })),
             24 => Command::DropSource(self.id()),
             25 => {
                 let down = self.maybe(|any| Revision(any.number()));
-                Command::Parents(vec![ParentSight { parent: self.id(), down }])
+                Command::Parents(vec![ParentStatus { parent: self.id(), down }])
             }
             28 => self.applied(log),
             27 => {
                 let within = self.pick(&["team=shop", "!team"]).parse().unwrap();
                 let (name, version, window) = (self.text(), self.number(), self.window().into());
-                Command::AdoptWithin { name, version, window, within }
+                Command::AdoptScopedMaintenance { name, version, window, within }
             }
             29 => {
                 let run = NodeRun { node: NodeId(self.number()), since: self.wall() };
-                let end = TurnChange::End(run.node);
-                Command::Turn(self.pick(&[TurnChange::Wait(run), TurnChange::Give(run), end]))
+                let end = RestartLockChange::Release(run.node);
+                Command::RestartLock(self.pick(&[
+                    RestartLockChange::Wait(run),
+                    RestartLockChange::Grant(run),
+                    end,
+                ]))
             }
-            33 => Command::Book(Box::new(crate::BookChange {
+            33 => Command::Kv(Box::new(crate::KvChange {
                 term: None,
-                open: vec![(self.text(), Some([1].into())), (self.text(), None)],
-                filed: vec![(self.text(), [].into())],
-                forget_before: Some(self.text()),
+                active: vec![(self.text(), Some([1].into())), (self.text(), None)],
+                archived: vec![(self.text(), [].into())],
+                delete_archived_before: Some(self.text()),
             })),
             31 => Command::Samples(self.text().into_bytes().into()),
             32 => Command::Forwarded { receiver: self.text(), upto: vec![self.number()] },
@@ -361,37 +371,37 @@ impl Any {
             }
             _ => {
                 let within = self.pick(&["", "team=shop", "!team"]).parse().unwrap();
-                let deed = Deed { text: self.text(), within };
-                Command::Audited(Box::new(Audited { deed, asked: self.asked(log) }))
+                let audit = AuditRecord { text: self.text(), within };
+                Command::Audited(Box::new(Audited { record: audit, action: self.asked(log) }))
             }
         }
     }
 
-    fn asked(&mut self, log: &Harness) -> Asked {
+    fn asked(&mut self, log: &Harness) -> AuditedAction {
         let kind = self.pick(&[3, 4, 8, 15, 16, 21, 26, 26, 26, 29, 30]);
         match (kind != 26).then(|| self.command(kind, log)) {
-            Some(Command::Register(registration)) => Asked::Register(registration),
-            Some(Command::Remove(removal)) => Asked::Remove(removal),
+            Some(Command::Register(registration)) => AuditedAction::Register(registration),
+            Some(Command::Remove(removal)) => AuditedAction::Remove(removal),
             Some(Command::SetMaintenance { name, window }) => {
-                Asked::SetMaintenance { name, window }
+                AuditedAction::SetMaintenance { name, window }
             }
-            Some(Command::StandNode { node, standing, left }) => {
-                Asked::StandNode { node, standing, left }
+            Some(Command::SetNodeState { node, standing, left }) => {
+                AuditedAction::SetNodeState { node, standing, left }
             }
-            Some(Command::AllowNode { node }) => Asked::AllowNode { node },
-            Some(Command::ChangeSink(change)) => Asked::ChangeSink(change),
-            Some(Command::Turn(change)) => Asked::Turn(change),
-            Some(Command::ReplaceNode { node, left }) => Asked::ReplaceNode { node, left },
-            _ if self.below(3) == 0 => Asked::RevokeToken(self.text()),
-            _ if self.below(3) == 0 => Asked::Elsewhere,
-            _ => Asked::AddToken(Box::new(Token {
+            Some(Command::AllowNode { node }) => AuditedAction::AllowNode { node },
+            Some(Command::ChangeSink(change)) => AuditedAction::ChangeSink(change),
+            Some(Command::RestartLock(change)) => AuditedAction::RestartLock(change),
+            Some(Command::ReplaceNode { node, left }) => AuditedAction::ReplaceNode { node, left },
+            _ if self.below(3) == 0 => AuditedAction::RevokeToken(self.text()),
+            _ if self.below(3) == 0 => AuditedAction::External,
+            _ => AuditedAction::AddToken(Box::new(Token {
                 expires_at: self.maybe(Self::wall),
                 ..token(&self.text(), self.key().0)
             })),
         }
     }
 
-    fn sighting(&mut self) -> Sighting {
+    fn sighting(&mut self) -> SourceObservation {
         let faults = (0..self.below(3)).map(|_| {
             let fault = Fault::new(&self.text(), self.text()).lasting(self.millis());
             let fault = fault.then(self.millis(), self.pick(&HealthStatus::ALL));
@@ -399,20 +409,20 @@ impl Any {
             if self.below(2) == 0 { fault } else { fault.because(self.id()) }
         });
         let faults = faults.collect();
-        Sighting { note: self.text(), faults, metrics: self.metrics() }
+        SourceObservation { note: self.text(), faults, metrics: self.metrics() }
     }
 
-    fn finding(&mut self) -> Finding {
+    fn finding(&mut self) -> SourceUpdate {
         match self.below(4) {
-            0 => Finding::Gone(self.id()),
-            1 => Finding::Seen(self.id(), self.sighting()),
+            0 => SourceUpdate::Gone(self.id()),
+            1 => SourceUpdate::Seen(self.id(), self.sighting()),
             _ => {
                 let (object, feed) = (self.text(), self.text());
                 let feed = (feed.as_str(), Some(object.as_str()));
                 let id = self.id();
                 let spec = ResourceSpec::of_object(id, ResourceType::Workload, "w", feed);
                 let spec = ResourceSpec { depends_on: vec![self.id()], ..spec };
-                Finding::Declared(Box::new(spec), self.sighting())
+                SourceUpdate::Declared(Box::new(spec), self.sighting())
             }
         }
     }
@@ -441,7 +451,7 @@ impl Any {
 /// Applies a log on two replicas, one of which restarts occasionally.
 fn history(seed: u64) {
     let mut any = Any(StdRng::seed_from_u64(seed));
-    let new = if seed.is_multiple_of(4) { Harness::meta } else { Harness::founded };
+    let new = if seed.is_multiple_of(4) { Harness::meta } else { Harness::bootstrapped };
     let (mut one, mut other) = (new(), new());
     for _ in 0..60 {
         let entry = any.entry(&one);
@@ -455,7 +465,7 @@ fn history(seed: u64) {
 }
 
 #[test]
-fn no_command_in_the_log_ends_a_replica_whatever_it_says() {
+fn no_command_in_the_log_crashes_a_replica() {
     let first = fixture::seed();
     for seed in (0..400).map(|n| first.wrapping_add(n)) {
         let held = std::panic::catch_unwind(|| history(seed));
@@ -465,7 +475,7 @@ fn no_command_in_the_log_ends_a_replica_whatever_it_says() {
 
 #[test]
 fn a_leader_whose_clocks_are_far_ahead_does_not_stop_time_or_pushes() {
-    let mut log = Harness::founded();
+    let mut log = Harness::bootstrapped();
     log.apply(Command::RaiseRules(model::health::RULES));
     log.declare_push("a");
     let stamp = |elapsed, wall| Stamp {

@@ -4,11 +4,11 @@ use model::{
     HealthStatus, Millis, ResourceId, ResourceSpec, ResourceType, Revision,
     event::EventKind,
     health::RULES,
-    sighting::{Fault, Sighting},
+    observation::{Fault, SourceObservation},
 };
 
 use super::{Command, Harness};
-use crate::command::{FeedSight, Feeding, Finding, ParentSight, Refusal, Reply};
+use crate::command::{FeedStatus, ParentStatus, Rejection, Reply, SourceBatch, SourceUpdate};
 
 const MINUTE: u64 = 60_000;
 
@@ -31,22 +31,27 @@ impl Source {
         this
     }
 
-    fn send(&mut self, log: &mut Harness, findings: Vec<Finding>, blind: Option<&str>) -> Reply {
+    fn send(
+        &mut self,
+        log: &mut Harness,
+        findings: Vec<SourceUpdate>,
+        blind: Option<&str>,
+    ) -> Reply {
         let reply = log.apply(self.batch(findings, blind));
         self.number += 1;
         reply
     }
 
-    fn batch(&self, findings: Vec<Finding>, blind: Option<&str>) -> Command {
+    fn batch(&self, updates: Vec<SourceUpdate>, blind: Option<&str>) -> Command {
         let feeds =
-            vec![FeedSight { feed: "pods".to_owned(), blind: blind.map(ToOwned::to_owned) }];
+            vec![FeedStatus { feed: "pods".to_owned(), error: blind.map(ToOwned::to_owned) }];
         let (epoch, number) = (self.epoch, self.number);
-        Command::Feed(Box::new(Feeding { source: source(), epoch, number, findings, feeds }))
+        Command::Feed(Box::new(SourceBatch { source: source(), epoch, number, updates, feeds }))
     }
 }
 
-fn today() -> Harness {
-    let mut log = Harness::founded();
+fn with_current_rules() -> Harness {
+    let mut log = Harness::bootstrapped();
     log.apply(Command::RaiseRules(RULES));
     log
 }
@@ -57,26 +62,26 @@ fn pod(name: &str, object: &str) -> Box<ResourceSpec> {
     Box::new(ResourceSpec { depends_on: vec!["node:n1".parse().unwrap()], ..spec })
 }
 
-fn pending() -> Sighting {
+fn pending() -> SourceObservation {
     let fault = Fault::new("scheduled", "no node has room").warning(Millis(10 * MINUTE));
-    Sighting::default().with(fault)
+    SourceObservation::default().with(fault)
 }
 
-fn found(name: &str, sighting: Sighting) -> Finding {
-    Finding::Declared(pod(name, "u1"), sighting)
+fn discovered(name: &str, source_observation: SourceObservation) -> SourceUpdate {
+    SourceUpdate::Declared(pod(name, "u1"), source_observation)
 }
 
-fn told(log: &Harness, id: &str) -> Vec<(EventKind, HealthStatus)> {
+fn events_of(log: &Harness, id: &str) -> Vec<(EventKind, HealthStatus)> {
     let its = log.events().into_iter().filter(|event| event.resource_id.as_str() == id);
     its.map(|event| (event.kind, event.status)).collect()
 }
 
 #[test]
-fn semantics_20_what_is_well_is_found_in_one_event_and_then_costs_nothing() {
-    let mut log = today();
+fn semantics_20_a_healthy_resource_produces_one_event_and_no_further_writes() {
+    let mut log = with_current_rules();
     let mut source = Source::start(&mut log);
-    source.send(&mut log, vec![found("a", Sighting::well("running"))], None);
-    assert_eq!(told(&log, "pod:a"), [(EventKind::Declared, HealthStatus::Healthy)]);
+    source.send(&mut log, vec![discovered("a", SourceObservation::healthy("running"))], None);
+    assert_eq!(events_of(&log, "pod:a"), [(EventKind::Declared, HealthStatus::Healthy)]);
     let revision = log.resource("pod:a").revision();
     for at in [5_000, 60_000, 110_000] {
         log.at(at);
@@ -88,10 +93,10 @@ fn semantics_20_what_is_well_is_found_in_one_event_and_then_costs_nothing() {
 }
 
 #[test]
-fn semantics_20_a_fault_counts_once_its_source_says_that_it_lasts_also_after_a_takeover() {
-    let mut log = today();
+fn semantics_20_a_fault_escalates_when_the_source_confirms_it_even_after_failover() {
+    let mut log = with_current_rules();
     let mut source = Source::start(&mut log);
-    source.send(&mut log, vec![found("a", pending())], None);
+    source.send(&mut log, vec![discovered("a", pending())], None);
     log.at(5 * MINUTE);
     source.send(&mut log, Vec::new(), None);
     log.reload();
@@ -107,39 +112,47 @@ fn semantics_20_a_fault_counts_once_its_source_says_that_it_lasts_also_after_a_t
 }
 
 #[test]
-fn semantics_20_a_former_start_is_refused_and_a_repeat_does_nothing() {
-    let mut log = today();
+fn semantics_20_an_old_epoch_is_rejected_and_a_duplicate_batch_is_ignored() {
+    let mut log = with_current_rules();
     let mut old = Source::start(&mut log);
     let mut new = Source::start(&mut log);
-    let refused = Reply::Refused(Refusal::SourceReplaced);
-    assert_eq!(old.send(&mut log, vec![found("a", Sighting::default())], None), refused);
-    let batch = new.batch(vec![found("a", Sighting::default())], None);
+    let refused = Reply::Rejected(Rejection::SourceReplaced);
+    assert_eq!(
+        old.send(&mut log, vec![discovered("a", SourceObservation::default())], None),
+        refused
+    );
+    let batch = new.batch(vec![discovered("a", SourceObservation::default())], None);
     log.apply(batch.clone());
     new.number += 1;
-    new.send(&mut log, vec![Finding::Gone("pod:a".parse().unwrap())], None);
+    new.send(&mut log, vec![SourceUpdate::Gone("pod:a".parse().unwrap())], None);
     log.apply(batch);
     assert!(!log.state.resources.contains_key("pod:a"), "the late duplicate is ignored");
 }
 
 #[test]
-fn semantics_20_what_somebody_else_owns_stays_and_a_new_object_is_a_new_resource() {
-    let mut log = today();
+fn semantics_20_other_owners_are_skipped_and_a_new_object_is_a_new_incarnation() {
+    let mut log = with_current_rules();
     log.declare("pod:mine");
     let mut source = Source::start(&mut log);
-    let findings = vec![found("mine", pending()), found("a", Sighting::default())];
+    let findings =
+        vec![discovered("mine", pending()), discovered("a", SourceObservation::default())];
     let reply = source.send(&mut log, findings, None);
     let Reply::Fed { skipped, .. } = reply else { panic!("{reply:?}") };
     assert_eq!(skipped, ["pod:mine".parse().unwrap()]);
-    let former = log.resource("pod:a").identity.incarnation;
-    source.send(&mut log, vec![Finding::Declared(pod("a", "u2"), Sighting::default())], None);
-    assert_ne!(log.resource("pod:a").identity.incarnation, former);
+    let previous = log.resource("pod:a").identity.incarnation;
+    source.send(
+        &mut log,
+        vec![SourceUpdate::Declared(pod("a", "u2"), SourceObservation::default())],
+        None,
+    );
+    assert_ne!(log.resource("pod:a").identity.incarnation, previous);
 }
 
 #[test]
-fn semantics_20_a_blind_feed_makes_its_resources_unknown_once_and_sight_brings_them_back() {
-    let mut log = today();
+fn semantics_20_a_failing_feed_makes_its_resources_unknown_once_until_it_recovers() {
+    let mut log = with_current_rules();
     let mut source = Source::start(&mut log);
-    source.send(&mut log, vec![found("a", Sighting::default())], None);
+    source.send(&mut log, vec![discovered("a", SourceObservation::default())], None);
     for at in [10_000, 20_000] {
         log.at(at);
         source.send(&mut log, Vec::new(), Some("pods is forbidden"));
@@ -149,7 +162,7 @@ fn semantics_20_a_blind_feed_makes_its_resources_unknown_once_and_sight_brings_t
     log.reload();
     log.at(30_000);
     source.send(&mut log, Vec::new(), None);
-    let statuses: Vec<_> = told(&log, "pod:a").into_iter().map(|(_, status)| status).collect();
+    let statuses: Vec<_> = events_of(&log, "pod:a").into_iter().map(|(_, status)| status).collect();
     use HealthStatus::{Healthy, Unknown};
     assert_eq!(statuses, [Healthy, Unknown, Healthy]);
     // The source stops sending batches.
@@ -161,35 +174,39 @@ fn semantics_20_a_blind_feed_makes_its_resources_unknown_once_and_sight_brings_t
 }
 
 #[test]
-fn a_source_that_is_no_more_leaves_nothing() {
-    let mut log = today();
+fn dropping_a_source_removes_all_its_state() {
+    let mut log = with_current_rules();
     let mut source = Source::start(&mut log);
-    source.send(&mut log, vec![found("a", Sighting::default())], None);
+    source.send(&mut log, vec![discovered("a", SourceObservation::default())], None);
     log.apply(Command::DropSource(self::source()));
     assert!(log.state.resources.is_empty() && log.state.sources.is_empty());
     log.reload();
 }
 
 #[test]
-fn semantics_5_a_resource_follows_from_its_parent_in_whatever_order_they_fail() {
-    let mut log = today();
+fn semantics_5_a_resource_is_suppressed_by_its_parent_whichever_fails_first() {
+    let mut log = with_current_rules();
     let mut source = Source::start(&mut log);
     let down = Fault::new("ready", "not ready").warning(Millis(0));
-    let bad = Sighting::default().with(down);
+    let bad = SourceObservation::default().with(down);
     source.send(
         &mut log,
-        vec![found("early", bad.clone()), found("late", Sighting::default())],
+        vec![discovered("early", bad.clone()), discovered("late", SourceObservation::default())],
         None,
     );
     assert_eq!(log.resource("pod:early").state.suppressed_by, None);
     let parent: ResourceId = "node:n1".parse().unwrap();
-    let sight = |down| Command::Parents(vec![ParentSight { parent: parent.clone(), down }]);
+    let sight = |down| Command::Parents(vec![ParentStatus { parent: parent.clone(), down }]);
     log.apply(sight(Some(Revision(7))));
-    source.send(&mut log, vec![Finding::Seen("pod:late".parse().unwrap(), bad)], None);
+    source.send(&mut log, vec![SourceUpdate::Seen("pod:late".parse().unwrap(), bad)], None);
     let cause = Some((parent.clone(), Revision(7)));
     assert_eq!(log.resource("pod:early").state.suppressed_by, cause);
     assert_eq!(log.resource("pod:late").state.suppressed_by, cause);
-    assert_eq!(log.events().last().unwrap().suppressed_by, cause, "the transition names the parent too");
+    assert_eq!(
+        log.events().last().unwrap().suppressed_by,
+        cause,
+        "the transition names the parent too"
+    );
     log.reload();
     log.apply(sight(None));
     assert_eq!(log.resource("pod:early").state.suppressed_by, None);

@@ -5,7 +5,7 @@ use std::{ops::ControlFlow, sync::Arc};
 use model::{
     CheckSpec, HealthStatus, Millis, Miss, NodeId, Offset, Outcome, Owner, Policy, Resource,
     ResourceSpec, ResourceType, Revision, ShardTime, Term, WallTime,
-    check::Runs,
+    check::RunsOn,
     coverage::{Coverage, EpochSpan},
     delivery::Change,
     event::{ClusterIdentity, Event},
@@ -17,8 +17,8 @@ use serde_json::json;
 
 use crate::{
     command::{
-        Command, Founding, Precondition, Proposal, Push, Registration, Removal, Reply, Report,
-        ReportBody, SinkChange, Stamp,
+        BootstrapParams, Command, Precondition, Proposal, Push, Registration, Removal, Reply,
+        Report, ReportBody, SinkChange, Stamp,
     },
     state::{OutboxRecord, State, load},
     store::{
@@ -38,7 +38,7 @@ pub(super) struct Harness {
 }
 
 impl Harness {
-    pub(super) fn founded() -> Self {
+    pub(super) fn bootstrapped() -> Self {
         Self::of_group(1)
     }
 
@@ -58,7 +58,7 @@ impl Harness {
         log.new_term(0);
         let cluster =
             ClusterIdentity { id: uuid::Uuid::from_u128(1), incarnation: 1, name: "t".to_owned() };
-        log.apply(Command::Found(Founding { cluster, shards: 1 }));
+        log.apply(Command::Bootstrap(BootstrapParams { cluster, shards: 1 }));
         log
     }
 
@@ -118,7 +118,7 @@ impl Harness {
 
     pub(super) fn declare_push(&mut self, id: &str) {
         let ttl = Millis::from_secs(1);
-        let check = CheckSpec::new("push", &json!({ "ttl": ttl }), Runs::Reported(ttl));
+        let check = CheckSpec::new("push", &json!({ "ttl": ttl }), RunsOn::Reported(ttl));
         self.register(ResourceSpec { check, ..spec(id) });
     }
 
@@ -199,9 +199,9 @@ impl Harness {
     pub(super) fn runs(&self, id: &str) -> Vec<Run> {
         let from = self.keys.resource(Kind::Run, &id.parse().unwrap());
         let to = crate::store::keys::after(&from);
-        let mut runs: Vec<Run> = self.records((from, to));
-        runs.extend(self.resource(id).state.ledger.open().copied());
-        runs
+        let mut runs_on: Vec<Run> = self.records((from, to));
+        runs_on.extend(self.resource(id).state.ledger.open().copied());
+        runs_on
     }
 
     pub(super) fn coverage(&self, id: &str) -> Option<Coverage> {
@@ -296,7 +296,7 @@ pub(super) fn spec(id: &str) -> ResourceSpec {
         labels: [("team", "shop".into())].into_iter().collect(),
         region: None,
         depends_on: Vec::new(),
-        check: CheckSpec::new("tcp", &json!({"address": "127.0.0.1:1"}), Runs::Anywhere),
+        check: CheckSpec::new("tcp", &json!({"address": "127.0.0.1:1"}), RunsOn::Anywhere),
         interval: Millis::from_secs(1),
         timeout: Millis::from_secs(1),
         description: None,
@@ -379,7 +379,7 @@ pub(super) fn any_script() -> impl Strategy<Value = Script> {
 }
 
 pub(super) fn run(script: &Script) -> Harness {
-    let mut log = Harness::founded();
+    let mut log = Harness::bootstrapped();
     for step in script.steps() {
         log.step(step);
     }

@@ -5,19 +5,19 @@ use model::{HealthStatus, NodeId, WallTime};
 use super::*;
 use crate::{
     command::{Proposal, Stamp},
-    state::{JournalEntry, Reading},
+    state::{JournalEntry, ResourceUpdate},
     store::keys::Keys,
 };
 
-fn readings(log: &Harness) -> Vec<Reading> {
+fn readings(log: &Harness) -> Vec<ResourceUpdate> {
     let entries: Vec<JournalEntry> = log.records((Keys::journal(1, 0), Keys::journal(2, 0)));
     entries.into_iter().flat_map(|entry| entry.readings).collect()
 }
 
 #[test]
-fn a_quiet_resource_is_noted_again_without_its_metrics_once_it_is_unknown() {
-    let mut log = Harness::founded();
-    log.state.keeps_journal = true;
+fn an_idle_unknown_resource_is_journaled_again_without_metrics() {
+    let mut log = Harness::bootstrapped();
+    log.state.journal_enabled = true;
     log.declare_push("a");
     log.push("a", 3);
     let observed = readings(&log).pop().unwrap();
@@ -33,23 +33,27 @@ fn a_quiet_resource_is_noted_again_without_its_metrics_once_it_is_unknown() {
         log.entry(&Proposal { stamp, envelopes: [Command::Tick.into()].into() });
         readings(&log).split_off(before)
     };
-    assert!(pass(60_000)[0].before.is_some(), "becoming stale ends the series of the previous status");
+    assert!(
+        pass(60_000)[0].before.is_some(),
+        "becoming stale ends the series of the previous status"
+    );
     assert_eq!(pass(80_000), []);
-    let [Reading { before: None, now: Some(again), measured: None }] = &pass(100_000)[..] else {
+    let [ResourceUpdate { before: None, now: Some(again), measured: None }] = &pass(100_000)[..]
+    else {
         panic!("the resource was not journaled again")
     };
     assert_eq!(again.status, HealthStatus::Unknown);
 }
 
 #[test]
-fn the_journal_changes_nothing_that_replicas_share() {
-    let shared = [false, true].map(|keeps_journal| {
-        let mut log = Harness::founded();
-        log.state.keeps_journal = keeps_journal;
+fn the_journal_does_not_affect_replicated_state() {
+    let shared = [false, true].map(|journal_enabled| {
+        let mut log = Harness::bootstrapped();
+        log.state.journal_enabled = journal_enabled;
         log.declare_push("a");
         log.push("a", 3);
         log.remove("a");
-        assert_eq!(readings(&log).last().is_some_and(|last| last.now.is_none()), keeps_journal);
+        assert_eq!(readings(&log).last().is_some_and(|last| last.now.is_none()), journal_enabled);
         let (from, to) = log.keys.everything();
         log.bytes().into_iter().filter(|(key, _)| (&from..&to).contains(&key)).collect::<Vec<_>>()
     });

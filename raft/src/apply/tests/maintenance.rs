@@ -3,7 +3,7 @@
 use model::{WallTime, maintenance::Maintenance};
 
 use super::*;
-use crate::apply::maintenance::MOST;
+use crate::apply::maintenance::MAX_WINDOWS;
 
 fn window(name: &str, ends_at: i64) -> Maintenance {
     Maintenance {
@@ -21,13 +21,13 @@ fn set(meta: &mut Harness, name: &str, window: Option<Maintenance>) -> Reply {
 }
 
 #[test]
-fn semantics_18_windows_that_are_over_or_deleted_make_room_and_others_never_go() {
+fn semantics_18_only_ended_or_deleted_windows_are_evicted() {
     const LONG: i64 = i64::MAX / 2;
     let mut meta = Harness::meta();
     set(&mut meta, "deleted", Some(window("deleted", LONG)));
     set(&mut meta, "deleted", None);
     set(&mut meta, "over", Some(window("over", 1)));
-    for number in 2..MOST {
+    for number in 2..MAX_WINDOWS {
         let name = format!("w{number}");
         assert!(matches!(set(&mut meta, &name, Some(window(&name, LONG))), Reply::Version(_)));
     }
@@ -35,10 +35,10 @@ fn semantics_18_windows_that_are_over_or_deleted_make_room_and_others_never_go()
         assert!(matches!(set(&mut meta, name, Some(window(name, LONG))), Reply::Version(_)));
     }
     let full = set(&mut meta, "three", Some(window("three", LONG)));
-    assert!(matches!(full, Reply::Refused(Refusal::Full(_))), "{full:?}");
+    assert!(matches!(full, Reply::Rejected(Rejection::LimitReached(_))), "{full:?}");
     meta.reload();
     let held = &meta.state.meta_maintenance;
-    assert_eq!(held.len(), MOST);
+    assert_eq!(held.len(), MAX_WINDOWS);
     assert!(!held.contains_key("deleted") && !held.contains_key("over"));
 }
 
@@ -50,9 +50,9 @@ fn adopt(log: &mut Harness, name: &str, version: u64, (covers, starts_at): (&[&s
 }
 
 #[test]
-fn semantics_18_a_replica_that_was_restarted_decides_in_the_order_of_others() {
+fn semantics_18_a_restarted_replica_evaluates_in_the_same_order() {
     let decided = |restarted: bool| {
-        let mut log = Harness::founded();
+        let mut log = Harness::bootstrapped();
         for id in ["a", "b"] {
             log.declare(id);
         }
@@ -73,8 +73,8 @@ fn semantics_18_a_replica_that_was_restarted_decides_in_the_order_of_others() {
 }
 
 #[test]
-fn semantics_18_a_window_covers_what_its_author_reaches_and_that_as_long_as_they_do() {
-    let mut log = Harness::founded();
+fn semantics_18_a_window_covers_resources_only_while_they_are_in_its_scope() {
+    let mut log = Harness::bootstrapped();
     let belongs = |log: &mut Harness, team: &str| {
         log.redeclare("a", |spec| spec.labels = [("team", Box::from(team))].into_iter().collect());
         log.resource("a").status() == HealthStatus::Maintenance
@@ -83,7 +83,7 @@ fn semantics_18_a_window_covers_what_its_author_reaches_and_that_as_long_as_they
     assert!(!belongs(&mut log, "shop"));
     let (name, window) = ("w".to_owned(), Box::new(window("w", i64::MAX / 2)));
     let within = "team=shop".parse().unwrap();
-    log.apply(Command::AdoptWithin { name, version: 1, window, within });
+    log.apply(Command::AdoptScopedMaintenance { name, version: 1, window, within });
     assert_eq!(log.resource("a").status(), HealthStatus::Maintenance);
     log.reload();
     assert!(!belongs(&mut log, "web"));

@@ -3,11 +3,11 @@
 use model::{HealthStatus, Metrics, Millis, Outcome, Owner, Revision, WallTime, health::RULES};
 
 use super::{Command, Harness};
-use crate::command::{ParentSight, Precondition, Removal, ReportBody};
+use crate::command::{ParentStatus, Precondition, Removal, ReportBody};
 
 /// Sets up a resource that fails while its parent is down. The parent recovers after 10 s.
 fn left_behind() -> Harness {
-    let mut log = Harness::founded();
+    let mut log = Harness::bootstrapped();
     log.apply(Command::RaiseRules(RULES));
     log.declare("db");
     log.redeclare("db", |spec| {
@@ -25,18 +25,18 @@ fn left_behind() -> Harness {
 
 fn parent(log: &mut Harness, down: Option<Revision>) {
     let parent = "router".parse().unwrap();
-    log.apply(Command::Parents(vec![ParentSight { parent, down }]));
+    log.apply(Command::Parents(vec![ParentStatus { parent, down }]));
 }
 
-fn check(log: &mut Harness, second: u64, is_well: bool) {
-    let outcome = if is_well { Outcome::passed() } else { Outcome::critical("refused") };
+fn check(log: &mut Harness, second: u64, is_healthy: bool) {
+    let outcome = if is_healthy { Outcome::passed() } else { Outcome::critical("refused") };
     let body =
         ReportBody::Result { outcome, metrics: Metrics::default(), observed_at: WallTime(0) };
     log.at(second * 1_000).report("db", body);
 }
 
 #[test]
-fn semantics_5_who_does_not_recover_with_its_parent_is_told_for_itself_once() {
+fn semantics_5_a_resource_that_does_not_recover_with_its_parent_gets_one_event() {
     let mut log = left_behind();
     let before = log.events().len();
     for second in [20, 40, 69] {
@@ -48,15 +48,18 @@ fn semantics_5_who_does_not_recover_with_its_parent_is_told_for_itself_once() {
         check(&mut log, second, false);
         log.reload();
     }
-    let told = log.events().split_off(before);
-    assert_eq!(told.len(), 1, "{told:?}");
-    assert_eq!((told[0].status, told[0].suppressed_by.as_ref()), (HealthStatus::Critical, None));
-    assert_eq!(told[0].reason, "did not recover with what it depends on: refused");
-    assert!(log.state.unpaged.is_empty());
+    let events = log.events().split_off(before);
+    assert_eq!(events.len(), 1, "{events:?}");
+    assert_eq!(
+        (events[0].status, events[0].suppressed_by.as_ref()),
+        (HealthStatus::Critical, None)
+    );
+    assert_eq!(events[0].reason, "did not recover with what it depends on: refused");
+    assert!(log.state.suppressed.is_empty());
 }
 
 #[test]
-fn semantics_5_who_recovers_in_time_or_follows_again_is_not_told() {
+fn semantics_5_a_resource_that_recovers_or_is_suppressed_again_gets_no_event() {
     let mut log = left_behind();
     check(&mut log, 30, true);
     let recovered = log.events().len();
@@ -74,6 +77,6 @@ fn semantics_5_who_recovers_in_time_or_follows_again_is_not_told() {
         owner: Owner::Api,
         precondition: Precondition::None,
     }));
-    assert!(log.state.unpaged.is_empty());
+    assert!(log.state.suppressed.is_empty());
     log.reload();
 }

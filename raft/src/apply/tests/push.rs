@@ -2,9 +2,9 @@
 
 use model::{
     CheckSpec, HealthStatus, Metrics, Millis, Miss, Outcome,
-    check::Runs,
+    check::RunsOn,
     health::{PUSH_RULES, RULES},
-    slots::Ended,
+    slots::SlotResult,
     threshold::{Direction, Threshold},
 };
 use serde_json::json;
@@ -19,13 +19,13 @@ const DAY: u64 = 24 * HOUR;
 fn set_ttl(log: &mut Harness, ttl: u64) {
     let ttl = Millis(ttl);
     log.redeclare("job", |spec| {
-        spec.check = CheckSpec::new("push", &json!({ "ttl": ttl }), Runs::Reported(ttl));
+        spec.check = CheckSpec::new("push", &json!({ "ttl": ttl }), RunsOn::Reported(ttl));
         spec.policy.stale_after = ttl;
     });
 }
 
 fn job(rules: u32, ttl: u64) -> Harness {
-    let mut log = Harness::founded();
+    let mut log = Harness::bootstrapped();
     log.apply(Command::RaiseRules(rules));
     log.declare_push("job");
     set_ttl(&mut log, ttl);
@@ -62,7 +62,11 @@ fn semantics_2_weekly_failovers_neither_restart_nor_shorten_a_ttl_of_90_days() {
         assert!(!is_overdue(&mut log, 6 * DAY - 1));
         assert!(is_overdue(&mut log, 6 * DAY + MINUTE));
         assert_eq!(log.status("job"), HealthStatus::Unknown);
-        let end = if has_reported { "; the last report was ok" } else { "; this check has never reported" };
+        let end = if has_reported {
+            "; the last report was ok"
+        } else {
+            "; this check has never reported"
+        };
         assert_eq!(reason(&log), format!("no report for 90d{end}"));
     }
 }
@@ -130,7 +134,7 @@ fn the_reason_of_an_overdue_job_keeps_its_last_report() {
 fn a_push_check_that_replaces_a_probe_has_never_reported() {
     // After 2 s the probe's result still holds; after 9 s the resource is already UNKNOWN.
     for replaced_at in [2_000, 9_000] {
-        let mut log = Harness::founded();
+        let mut log = Harness::bootstrapped();
         log.apply(Command::RaiseRules(RULES));
         log.declare("job");
         log.at(1_000).result("job", Outcome::critical("refused"));
@@ -146,7 +150,7 @@ fn semantics_7_coverage_counts_one_scheduled_report_per_90_days() {
     let mut log = job(RULES, 90 * DAY);
     report(&mut log, 90 * DAY - MINUTE, Outcome::passed(), Metrics::default());
     log.at(181 * DAY).report("job", ReportBody::CaughtUp { reason: Miss::NoReport });
-    let runs = log.runs("job").into_iter().filter(|run| run.epoch == 1);
-    let runs: Vec<_> = runs.map(|run| (run.to - run.from, run.ended)).collect();
-    assert_eq!(runs, [(1, Ended::Ok), (1, Ended::Missed(Miss::NoReport))]);
+    let runs_on = log.runs("job").into_iter().filter(|run| run.epoch == 1);
+    let runs_on: Vec<_> = runs_on.map(|run| (run.to - run.from, run.ended)).collect();
+    assert_eq!(runs_on, [(1, SlotResult::Ok), (1, SlotResult::Missed(Miss::NoReport))]);
 }

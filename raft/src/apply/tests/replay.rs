@@ -10,7 +10,7 @@ use model::{
 use super::*;
 use crate::state::OutboxRecord;
 
-fn again(record: &OutboxRecord, policy: &Policy) -> Option<Decision> {
+fn replay(record: &OutboxRecord, policy: &Policy) -> Option<Decision> {
     let from = record.event.decided_from.as_deref()?;
     Some(Inputs::of(record.at, from).decide(policy))
 }
@@ -20,8 +20,8 @@ fn as_stored(record: &OutboxRecord) -> Decision {
 }
 
 #[test]
-fn semantics_3_the_moment_is_stored_that_hold_times_and_flapping_count_in() {
-    let mut log = Harness::founded();
+fn semantics_3_the_shard_time_for_hold_times_and_flapping_is_stored() {
+    let mut log = Harness::bootstrapped();
     log.declare("a");
     let limit = Threshold {
         warning: Some(85.0),
@@ -43,26 +43,26 @@ fn semantics_3_the_moment_is_stored_that_hold_times_and_flapping_count_in() {
         log.at(second * 1_000).report("a", body);
     }
     let decided: Vec<OutboxRecord> =
-        log.outbox().into_iter().filter(|record| again(record, &policy).is_some()).collect();
+        log.outbox().into_iter().filter(|record| replay(record, &policy).is_some()).collect();
     let warned = &decided[1];
     assert_eq!((warned.at, warned.event.status), (ShardTime(4_000), HealthStatus::Warning));
     for record in &decided {
-        assert_eq!(again(record, &policy), Some(as_stored(record)));
+        assert_eq!(replay(record, &policy), Some(as_stored(record)));
     }
     let early = OutboxRecord { at: ShardTime(3_999), ..warned.clone() };
-    assert_eq!(again(&early, &policy).unwrap().status, HealthStatus::Healthy);
+    assert_eq!(replay(&early, &policy).unwrap().status, HealthStatus::Healthy);
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn semantics_3_every_stored_transition_is_decided_again_as_it_was(script in any_script()) {
+    fn semantics_3_every_stored_transition_replays_to_the_same_decision(script in any_script()) {
         let policy = harness::spec("a").policy;
         for record in run(&script).outbox() {
             let is_transition = record.event.kind == model::event::EventKind::StatusUpdated;
-            prop_assert_eq!(again(&record, &policy).is_some(), is_transition);
-            if let Some(decision) = again(&record, &policy) {
+            prop_assert_eq!(replay(&record, &policy).is_some(), is_transition);
+            if let Some(decision) = replay(&record, &policy) {
                 prop_assert_eq!(decision, as_stored(&record));
             }
         }

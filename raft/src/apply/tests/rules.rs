@@ -2,7 +2,7 @@
 
 use model::{
     CheckSpec, HealthStatus, Metrics, Millis, Miss, Outcome, ShardId, WallTime,
-    check::Runs,
+    check::RunsOn,
     cursor::Position,
     event::EventKind,
     health::RULES,
@@ -12,16 +12,16 @@ use model::{
 use serde_json::json;
 
 use super::{Command, Harness};
-use crate::{command::ReportBody, node::query::page, state::ChangeKind};
+use crate::{command::ReportBody, groups::query::page, state::ChangeKind};
 
-fn today() -> Harness {
-    let mut log = Harness::founded();
+fn with_current_rules() -> Harness {
+    let mut log = Harness::bootstrapped();
     log.apply(Command::RaiseRules(RULES));
     log
 }
 
 /// Returns the status and reason of every status event.
-fn told(log: &Harness) -> Vec<(HealthStatus, String)> {
+fn status_events(log: &Harness) -> Vec<(HealthStatus, String)> {
     let events = log.events().into_iter().filter(|event| event.kind == EventKind::StatusUpdated);
     events.map(|event| (event.status, event.reason)).collect()
 }
@@ -37,30 +37,30 @@ fn measured(log: &mut Harness, at: u64, metrics: Metrics) {
 }
 
 #[test]
-fn semantics_3_what_was_decided_before_the_rules_were_raised_stays_and_they_never_fall() {
-    let mut log = Harness::founded();
+fn semantics_3_raising_the_rules_leaves_past_decisions_and_cannot_be_undone() {
+    let mut log = Harness::bootstrapped();
     log.declare_push("p");
     log.at(9_000).apply(Command::Tick);
-    assert_eq!(told(&log), [], "rules version 1 publishes no event");
+    assert_eq!(status_events(&log), [], "rules version 1 publishes no event");
     log.apply(Command::RaiseRules(RULES));
     log.apply(Command::RaiseRules(1));
     assert_eq!(log.state.head.rules_version, RULES);
     log.reload();
     log.at(20_000).apply(Command::Tick);
-    assert_eq!(told(&log).len(), 1, "a check that never reported now gets an event");
+    assert_eq!(status_events(&log).len(), 1, "a check that never reported now gets an event");
 }
 
 #[test]
-fn what_never_reported_is_told_once_when_its_time_is_over() {
-    let mut log = today();
+fn a_check_that_never_reported_gets_one_event_when_it_expires() {
+    let mut log = with_current_rules();
     log.declare_push("p");
     log.at(2_900).apply(Command::Tick);
-    assert_eq!(told(&log), []);
+    assert_eq!(status_events(&log), []);
     for at in [3_100, 9_000, 60_000] {
         log.at(at).apply(Command::Tick);
     }
     assert_eq!(
-        told(&log),
+        status_events(&log),
         [(HealthStatus::Unknown, "no report for 3s; this check has never reported".to_owned())]
     );
     log.push("p", 1);
@@ -68,24 +68,24 @@ fn what_never_reported_is_told_once_when_its_time_is_over() {
 }
 
 #[test]
-fn a_host_check_for_a_node_that_is_not_there_says_so() {
-    let mut log = today();
+fn a_host_check_for_an_absent_node_names_the_node() {
+    let mut log = with_current_rules();
     log.declare("a");
     log.redeclare("a", |spec| {
-        spec.check = CheckSpec::new("host", &json!({"node": "n9"}), Runs::On("n9".to_owned()));
+        spec.check = CheckSpec::new("host", &json!({"node": "n9"}), RunsOn::On("n9".to_owned()));
     });
     log.at(1_000).report("a", ReportBody::Missed { reason: Miss::NoProber });
     let reason = log.resource("a").state.health.reason();
     assert!(reason.starts_with("not checked yet: node n9"), "{reason}");
     log.at(9_000).apply(Command::Tick);
-    let (status, reason) = told(&log).remove(0);
+    let (status, reason) = status_events(&log).remove(0);
     assert_eq!(status, HealthStatus::Unknown);
     assert!(reason.starts_with("no result for 3s: node n9"), "{reason}");
 }
 
 #[test]
 fn two_checks_a_moment_apart_are_one_failure() {
-    let mut log = today();
+    let mut log = with_current_rules();
     log.declare("a");
     log.redeclare("a", |spec| {
         (spec.interval, spec.policy.failures) = (Millis(10_000), 2);
@@ -105,8 +105,8 @@ fn two_checks_a_moment_apart_are_one_failure() {
 }
 
 #[test]
-fn after_a_maintenance_a_fresh_check_judges() {
-    let mut log = today();
+fn the_first_check_after_maintenance_sets_the_status() {
+    let mut log = with_current_rules();
     log.declare("a");
     log.at(1_000).result("a", Outcome::passed());
     let window = Maintenance {
@@ -126,14 +126,14 @@ fn after_a_maintenance_a_fresh_check_judges() {
     assert_eq!(log.status("a"), HealthStatus::Maintenance, "the last check ran during maintenance");
     assert!(log.resource("a").state.health.reason().contains("the next check decides"));
     log.at(6_500).result("a", Outcome::passed());
-    let statuses: Vec<_> = told(&log).into_iter().map(|(status, _)| status).collect();
+    let statuses: Vec<_> = status_events(&log).into_iter().map(|(status, _)| status).collect();
     use HealthStatus::{Healthy, Maintenance as Covered};
     assert_eq!(statuses, [Healthy, Covered, Healthy], "no CRITICAL event is published");
 }
 
 #[test]
-fn an_hourly_check_runs_soon_after_a_maintenance_and_its_actor_hears_of_it() {
-    let mut log = today();
+fn an_hourly_check_is_rescheduled_after_maintenance_and_its_actor_is_notified() {
+    let mut log = with_current_rules();
     log.declare("a");
     log.redeclare("a", |spec| spec.interval = Millis::from_secs(3_600));
     let name = "m".to_owned();
@@ -158,33 +158,29 @@ fn an_hourly_check_runs_soon_after_a_maintenance_and_its_actor_hears_of_it() {
     let declared = page.changes.iter().filter(|change| change.kind == ChangeKind::Declared);
     let heard: Vec<u32> =
         declared.map(|change| change.row.resource.state.ledger.epoch().number).collect();
-    assert_eq!(
-        heard.last(),
-        Some(&ledger.epoch().number),
-        "watchers get the new schedule"
-    );
+    assert_eq!(heard.last(), Some(&ledger.epoch().number), "watchers get the new schedule");
 }
 
 #[test]
-fn a_limit_that_is_declared_no_more_is_no_news() {
-    let mut log = today();
+fn removing_one_of_two_exceeded_thresholds_publishes_no_event() {
+    let mut log = with_current_rules();
     log.declare("a");
     let limit = above(Some(80.0), None);
     log.redeclare("a", |spec| {
         spec.policy.thresholds = ["cpu", "load"].map(|name| (name.to_owned(), limit)).into();
     });
     measured(&mut log, 1_000, Metrics::default().with("cpu", 85.0).with("load", 85.0));
-    let before = told(&log);
+    let before = status_events(&log);
     assert_eq!(before.last().map(|(status, _)| *status), Some(HealthStatus::Warning));
     log.redeclare("a", |spec| {
         spec.policy.thresholds.remove("cpu");
     });
-    assert_eq!(told(&log), before);
+    assert_eq!(status_events(&log), before);
 }
 
 #[test]
-fn a_second_problem_is_told_with_both_named() {
-    let mut log = today();
+fn a_second_problem_publishes_an_event_that_names_both() {
+    let mut log = with_current_rules();
     log.declare("a");
     log.redeclare("a", |spec| {
         let limit = above(Some(80.0), Some(90.0));
@@ -197,7 +193,7 @@ fn a_second_problem_is_told_with_both_named() {
     measured(&mut log, 2_000, disks(96.0, 30.0));
     measured(&mut log, 3_000, disks(96.0, 85.0));
     measured(&mut log, 4_000, disks(20.0, 85.0));
-    let told = told(&log);
+    let told = status_events(&log);
     let told: Vec<_> =
         told.iter().map(|(status, reason)| (status.as_str(), reason.as_str())).collect();
     assert_eq!(
@@ -211,8 +207,8 @@ fn a_second_problem_is_told_with_both_named() {
 }
 
 #[test]
-fn a_level_whose_metric_is_gone_ends_after_the_time_of_silence() {
-    let mut log = today();
+fn a_threshold_whose_metric_is_missing_clears_after_stale_after() {
+    let mut log = with_current_rules();
     log.declare("a");
     log.redeclare("a", |spec| {
         let limit = above(Some(80.0), None);
@@ -229,15 +225,15 @@ fn a_level_whose_metric_is_gone_ends_after_the_time_of_silence() {
 }
 
 #[test]
-fn trouble_that_could_not_be_written_is_told_and_the_next_check_judges() {
-    let mut log = today();
+fn an_unrecorded_outage_is_published_and_the_next_check_sets_the_status() {
+    let mut log = with_current_rules();
     log.declare("a");
     log.at(1_000).result("a", Outcome::passed());
     let (resource, reason) = ("a".parse().unwrap(), "the disk was full".to_owned());
-    log.at(60_000).apply(Command::Troubled { resource, reason });
+    log.at(60_000).apply(Command::RecordOutage { resource, reason });
     log.at(61_000).apply(Command::Tick);
     assert_eq!(
-        told(&log).last().unwrap(),
+        status_events(&log).last().unwrap(),
         &(HealthStatus::Critical, "the disk was full".to_owned())
     );
     log.at(62_000).result("a", Outcome::passed());
@@ -246,7 +242,7 @@ fn trouble_that_could_not_be_written_is_told_and_the_next_check_judges() {
 
 #[test]
 fn a_changed_declaration_is_an_event_of_its_own() {
-    let mut log = today();
+    let mut log = with_current_rules();
     log.declare("a");
     log.redeclare("a", |spec| spec.name = "another".to_owned());
     log.redeclare("a", |_| ());

@@ -2,15 +2,15 @@
 
 use model::{
     Offset,
-    delivery::{Change, Outdated},
+    delivery::{Change, StaleSession},
 };
 
 use super::*;
 use crate::{command::SinkAdvance, state::SinkCursor, store::record::Record};
 
 /// A shard with three events.
-fn founded() -> Harness {
-    let mut log = Harness::founded();
+fn with_three_events() -> Harness {
+    let mut log = Harness::bootstrapped();
     for id in ["a", "b", "c"] {
         log.declare(id);
     }
@@ -18,7 +18,7 @@ fn founded() -> Harness {
     log
 }
 
-fn tell(session: u64, offset: u64) -> Change<String> {
+fn ack(session: u64, offset: u64) -> Change<String> {
     Change::Tell { session, offset: Offset(offset), position: Some(format!("m{offset}")) }
 }
 
@@ -30,41 +30,45 @@ fn taken(reply: Reply) -> SinkCursor {
 }
 
 fn outdated(session: u64) -> Reply {
-    Reply::Refused(Refusal::SinkOutdated(Outdated(session)))
+    Reply::Rejected(Rejection::SinkOutdated(StaleSession(session)))
 }
 
 #[test]
-fn semantics_10_only_the_session_that_began_last_moves_the_cursor() {
-    let mut log = founded();
+fn semantics_10_only_the_latest_session_moves_the_cursor() {
+    let mut log = with_three_events();
     let first = taken(log.sink("file", 0, Change::Take { after: 0 }));
     assert_eq!((first.session, first.offset), (1, Offset(0)));
-    assert_eq!(taken(log.sink("file", 0, tell(1, 2))).offset, Offset(2));
+    assert_eq!(taken(log.sink("file", 0, ack(1, 2))).offset, Offset(2));
     let second = taken(log.sink("file", 0, Change::Take { after: 1 }));
     assert_eq!((second.session, second.offset.0), (2, 2));
-    assert_eq!(log.sink("file", 0, tell(1, 3)), outdated(1));
+    assert_eq!(log.sink("file", 0, ack(1, 3)), outdated(1));
     assert_eq!(log.sink("file", 0, Change::Take { after: 1 }), outdated(1));
-    let back = taken(log.sink("file", 0, tell(2, 1)));
-    assert_eq!((back.offset.0, back.position.as_deref()), (1, Some("m1")), "the sink has lost an event");
+    let back = taken(log.sink("file", 0, ack(2, 1)));
+    assert_eq!(
+        (back.offset.0, back.position.as_deref()),
+        (1, Some("m1")),
+        "the sink has lost an event"
+    );
     let kept = log.state.sinks["file"].clone();
     log.reload();
     assert_eq!(log.state.sinks["file"], kept);
 }
 
 #[test]
-fn semantics_9_a_new_sink_begins_where_its_first_publisher_says() {
-    let mut log = founded();
+fn semantics_9_a_new_sink_starts_at_the_offset_of_its_first_publisher() {
+    let mut log = with_three_events();
     assert_eq!(taken(log.sink("late", 2, Change::Take { after: 0 })).offset, Offset(2));
     assert_eq!(taken(log.sink("late", 0, Change::Take { after: 1 })).offset, Offset(2));
     assert_eq!(taken(log.sink("far", 99, Change::Take { after: 0 })).offset, Offset(3));
-    assert_eq!(log.sink("none", 0, tell(7, 1)), outdated(7));
+    assert_eq!(log.sink("none", 0, ack(7, 1)), outdated(7));
     assert!(!log.state.sinks.contains_key("none"), "a rejected change creates no cursor");
 }
 
 #[test]
-fn nothing_is_acknowledged_that_was_never_decided() {
-    let mut log = founded();
+fn the_cursor_never_passes_the_last_event() {
+    let mut log = with_three_events();
     log.sink("file", 0, Change::Take { after: 0 });
-    assert_eq!(taken(log.sink("file", 0, tell(1, 99))).offset, Offset(3));
+    assert_eq!(taken(log.sink("file", 0, ack(1, 99))).offset, Offset(3));
     let reset = taken(log.sink("file", 0, Change::Reset { offset: Offset(99) }));
     assert_eq!((reset.epoch, reset.session, reset.offset), (1, 2, Offset(3)));
     assert_eq!(reset.position.as_deref(), Some("m99"), "the position is retained");
@@ -72,8 +76,9 @@ fn nothing_is_acknowledged_that_was_never_decided() {
 
 #[test]
 fn names_positions_and_sinks_are_bounded() {
-    let mut log = founded();
-    let full = |reply| assert!(matches!(reply, Reply::Refused(Refusal::Full(_))), "{reply:?}");
+    let mut log = with_three_events();
+    let full =
+        |reply| assert!(matches!(reply, Reply::Rejected(Rejection::LimitReached(_))), "{reply:?}");
     full(log.sink(&"n".repeat(1_025), 0, Change::Take { after: 0 }));
     log.sink("file", 0, Change::Take { after: 0 });
     let position = Some("p".repeat(1_025));
@@ -86,8 +91,8 @@ fn names_positions_and_sinks_are_bounded() {
 }
 
 #[test]
-fn what_a_version_without_sessions_has_logged_moves_forward_only() {
-    let mut log = founded();
+fn legacy_cursor_commands_move_forward_only() {
+    let mut log = with_three_events();
     let mut moved = |epoch, offset| {
         let (sink, position) = ("file".to_owned(), String::new());
         log.apply(Command::SinkCursor(SinkAdvance { sink, epoch, offset, position }));
@@ -100,7 +105,7 @@ fn what_a_version_without_sessions_has_logged_moves_forward_only() {
 }
 
 #[test]
-fn a_cursor_that_a_version_without_sessions_has_stored_is_read() {
+fn a_legacy_cursor_without_a_session_is_migrated() {
     let stored = |position: &str| {
         let bytes = postcard::to_allocvec(&(4_u64, Offset(7), position)).unwrap();
         SinkCursor::migrate(1, &bytes).unwrap()
@@ -113,13 +118,17 @@ fn a_cursor_that_a_version_without_sessions_has_stored_is_read() {
 }
 
 #[test]
-fn a_reset_reaches_back_to_what_is_kept_and_ends_the_session() {
-    let mut log = founded();
+fn a_reset_is_clamped_to_retention_and_ends_the_session() {
+    let mut log = with_three_events();
     log.sink("file", 0, Change::Take { after: 0 });
-    log.sink("file", 0, tell(1, 3));
+    log.sink("file", 0, ack(1, 3));
     let all = taken(log.sink("file", 0, Change::Reset { offset: Offset(0) }));
     assert_eq!((all.epoch, all.offset), (1, Offset(0)));
-    assert_eq!(log.sink("file", 0, tell(1, 3)), outdated(1), "the publisher must start a new session");
+    assert_eq!(
+        log.sink("file", 0, ack(1, 3)),
+        outdated(1),
+        "the publisher must start a new session"
+    );
     // Retention has deleted the first event.
     log.state.head.outbox_floor = Offset(2);
     let kept = taken(log.sink("file", 0, Change::Reset { offset: Offset(0) }));
@@ -127,8 +136,8 @@ fn a_reset_reaches_back_to_what_is_kept_and_ends_the_session() {
 }
 
 #[test]
-fn a_sink_is_reset_after_its_highest_epoch() {
-    let mut log = Harness::founded();
+fn a_sink_can_be_reset_at_the_maximum_epoch() {
+    let mut log = Harness::bootstrapped();
     let (sink, position) = ("s".to_owned(), String::new());
     log.apply(Command::SinkCursor(SinkAdvance { sink, epoch: u64::MAX, offset: 0, position }));
     let Reply::Sink(cursor) = log.sink("s", 0, Change::Reset { offset: Offset(0) }) else {

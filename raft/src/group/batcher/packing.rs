@@ -7,12 +7,12 @@ use crate::command::Command;
 
 /// Maximum entry size, unless a single command is larger. An entry is replicated in one message, and one that exceeds
 /// the transport's limit would block the group.
-const MOST_BYTES: usize = 1 << 20;
+const MAX_ENTRY_BYTES: usize = 1 << 20;
 
 /// Takes the longest prefix that fits into an entry, at least one command. A resource is not modified again in the
 /// entry that declares it, because the log index identifies both the generation and the row returned to the writer
 /// (SEMANTICS 14).
-pub(super) fn fitting(waiting: &mut Vec<Pending>) -> Vec<Pending> {
+pub(super) fn take_batch(waiting: &mut Vec<Pending>) -> Vec<Pending> {
     let (mut size, mut declared) = (0, BTreeSet::new());
     let fits = waiting.iter().take_while(|pending| {
         size += pending.size;
@@ -20,10 +20,12 @@ pub(super) fn fitting(waiting: &mut Vec<Pending>) -> Vec<Pending> {
             Command::Register(registration) => declared.insert(&registration.spec.id),
             Command::Push(push) => !declared.contains(&push.resource),
             Command::Observe(reports) => reports.iter().all(|r| !declared.contains(&r.resource)),
-            Command::AdoptMaintenance { .. } | Command::AdoptWithin { .. } => declared.is_empty(),
+            Command::AdoptMaintenance { .. } | Command::AdoptScopedMaintenance { .. } => {
+                declared.is_empty()
+            }
             _ => true,
         };
-        size <= MOST_BYTES && first
+        size <= MAX_ENTRY_BYTES && first
     });
     let rest = waiting.split_off(fits.count().max(1).min(waiting.len()));
     std::mem::replace(waiting, rest)
@@ -41,36 +43,36 @@ mod tests {
     };
 
     #[test]
-    fn an_entry_takes_what_fits_and_never_nothing() {
+    fn an_entry_takes_what_fits_and_at_least_one_command() {
         let sizes = [600 << 10, 500 << 10, 10, 3 << 20, 20];
         let pending =
-            |size| Pending { envelope: Command::Tick.into(), size, answer: oneshot::channel().0 };
+            |size| Pending { envelope: Command::Tick.into(), size, reply_tx: oneshot::channel().0 };
         let mut waiting: Vec<Pending> = sizes.map(pending).into();
         let mut packed = Vec::new();
         while !waiting.is_empty() {
-            packed.push(fitting(&mut waiting).iter().map(|p| p.size).collect::<Vec<_>>());
+            packed.push(take_batch(&mut waiting).iter().map(|p| p.size).collect::<Vec<_>>());
         }
         let expected: [&[usize]; 4] = [&[600 << 10], &[500 << 10, 10], &[3 << 20], &[20]];
         assert_eq!(packed, expected);
     }
 
     #[test]
-    fn semantics_14_two_declarations_of_a_resource_are_told_apart() {
+    fn semantics_14_two_declarations_of_a_resource_go_into_separate_entries() {
         let declared = |id| {
             let envelope = register(spec(id)).into();
-            Pending { envelope, size: 1, answer: oneshot::channel().0 }
+            Pending { envelope, size: 1, reply_tx: oneshot::channel().0 }
         };
         let mut waiting: Vec<Pending> = ["a", "b", "a", "c", "a"].map(declared).into();
-        let sizes = [2, 2, 1].map(|_| fitting(&mut waiting).len());
+        let sizes = [2, 2, 1].map(|_| take_batch(&mut waiting).len());
         assert_eq!((sizes, waiting.len()), ([2, 2, 1], 0));
     }
 
     #[test]
-    fn semantics_14_a_row_that_was_answered_is_not_changed_under_its_tag() {
+    fn semantics_14_a_returned_row_does_not_change_under_the_same_etag() {
         let of = |command: Command| Pending {
             envelope: command.into(),
             size: 1,
-            answer: oneshot::channel().0,
+            reply_tx: oneshot::channel().0,
         };
         let push = |id: &str| {
             let (resource, observed_at) = (id.parse().unwrap(), WallTime(1));
@@ -96,7 +98,7 @@ mod tests {
         ]
         .map(of)
         .into();
-        let sizes = [3, 2, 2].map(|_| fitting(&mut waiting).len());
+        let sizes = [3, 2, 2].map(|_| take_batch(&mut waiting).len());
         assert_eq!((sizes, waiting.len()), ([3, 2, 2], 0));
     }
 }

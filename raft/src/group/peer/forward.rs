@@ -18,25 +18,25 @@ use crate::{
     base::error::{ProposeError, ReadError},
     bug,
     command::Envelope,
-    group::{Group, Role, batcher::Answer, read_index},
+    group::{Group, Role, batcher::Committed, read_index},
 };
 
 /// Total time that a read waits for a leader and for the replica to catch up.
-const READ_PATIENCE: Duration = Duration::from_secs(2);
+const READ_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout of one read-index request. A frozen leader never responds.
-const READ_ATTEMPT: Duration = Duration::from_millis(500);
+const READ_INDEX_TIMEOUT: Duration = Duration::from_millis(500);
 /// Time that a write waits for a leader to be known.
-const WRITE_PATIENCE: Duration = Duration::from_secs(2);
+const LEADER_WAIT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout of a forwarded write. Longer than the leader's own commit timeout.
-const WRITE_DEADLINE: Duration = Duration::from_secs(12);
+const FORWARD_TIMEOUT: Duration = Duration::from_secs(12);
 /// Grace period for the response of a replaced leader.
-const LAST_WORDS: Duration = Duration::from_millis(250);
+const OLD_LEADER_GRACE: Duration = Duration::from_millis(250);
 /// Time that a forwarded write waits for a newly elected leader to open its term.
-const OPENING: Duration = Duration::from_millis(250);
-const AGAIN: Duration = Duration::from_millis(20);
+const TERM_OPEN_TIMEOUT: Duration = Duration::from_millis(250);
+const RETRY_DELAY: Duration = Duration::from_millis(20);
 
 /// Waits for a role change, at most for `pause`.
-async fn moved(role: &mut watch::Receiver<Role>, pause: Duration) {
+async fn wait_for_role_change(role: &mut watch::Receiver<Role>, pause: Duration) {
     if let Ok(Err(_)) = timeout(pause, role.changed()).await {
         // The sender is gone, so just sleep.
         sleep(pause).await;
@@ -44,21 +44,21 @@ async fn moved(role: &mut watch::Receiver<Role>, pause: Duration) {
 }
 
 /// The result of one attempt at a read barrier.
-enum Level {
-    Now,
+enum BarrierOutcome {
+    CaughtUp,
     /// A retry may succeed.
-    NotYet,
+    Retry,
     /// Consensus has stopped on this node.
-    Never,
+    Stopped,
 }
 
 impl Group {
     /// Proposes locally if this node is the leader, otherwise forwards to the leader.
-    pub(crate) async fn propose_anywhere(
+    pub(crate) async fn propose_or_forward(
         &self,
         envelope: Envelope,
-    ) -> Result<Answer, ProposeError> {
-        let until = Instant::now() + self.scale(WRITE_PATIENCE);
+    ) -> Result<Committed, ProposeError> {
+        let until = Instant::now() + self.scale(LEADER_WAIT_TIMEOUT);
         let mut role = self.role();
         let mut may_be_done = false;
         loop {
@@ -71,27 +71,27 @@ impl Group {
             match attempt {
                 // Not applied, so a retry is safe.
                 Err(ProposeError::NotLeader { .. }) if Instant::now() < until => {
-                    moved(&mut role, self.scale(AGAIN)).await;
+                    wait_for_role_change(&mut role, self.scale(RETRY_DELAY)).await;
                 }
                 // A request with an idempotency key is applied at most once, so a retry is safe.
                 Err(ProposeError::Unknown(_))
                     if envelope.request.is_some() && Instant::now() < until =>
                 {
                     may_be_done = true;
-                    moved(&mut role, self.scale(AGAIN)).await;
+                    wait_for_role_change(&mut role, self.scale(RETRY_DELAY)).await;
                 }
                 // A later error does not rule out that the earlier attempt was applied.
                 Err(_) if may_be_done => return Err(ProposeError::Unknown(self.shard)),
-                answered => return answered,
+                result => return result,
             }
         }
     }
 
     /// Proposes on behalf of another node. A newly elected leader first waits for its term to open.
-    pub(super) async fn propose_for(&self, envelope: Envelope) -> Result<Answer, ProposeError> {
-        if self.takes_itself_for_the_leader() {
+    pub(super) async fn propose_for(&self, envelope: Envelope) -> Result<Committed, ProposeError> {
+        if self.is_raft_leader() {
             let mut role = self.role();
-            let _ = timeout(self.scale(OPENING), role.wait_for(Role::is_leader)).await;
+            let _ = timeout(self.scale(TERM_OPEN_TIMEOUT), role.wait_for(Role::is_leader)).await;
         }
         self.propose(envelope).await
     }
@@ -100,15 +100,15 @@ impl Group {
         &self,
         leader: Option<NodeId>,
         envelope: Envelope,
-    ) -> Result<Answer, ProposeError> {
-        let nobody = ProposeError::NotLeader { shard: self.shard, leader };
-        let Some(node) = leader else { return Err(nobody) };
+    ) -> Result<Committed, ProposeError> {
+        let not_leader = ProposeError::NotLeader { shard: self.shard, leader };
+        let Some(node) = leader else { return Err(not_leader) };
         let request = Request::Propose(envelope);
         let peer = self.peers.to(node);
-        let asked = Box::pin(peer.call(&request, self.scale(WRITE_DEADLINE)));
-        match select(asked, Box::pin(self.replaced(node))).await {
-            Either::Left((Ok(Response::Proposed(answered)), _)) => answered,
-            Either::Left((Err(PeerError::Unreachable { .. }), _)) => Err(nobody),
+        let call = Box::pin(peer.call(&request, self.scale(FORWARD_TIMEOUT)));
+        match select(call, Box::pin(self.replaced(node))).await {
+            Either::Left((Ok(Response::Proposed(result)), _)) => result,
+            Either::Left((Err(PeerError::Unreachable { .. }), _)) => Err(not_leader),
             Either::Left(_) | Either::Right(_) => Err(ProposeError::Unknown(self.shard)),
         }
     }
@@ -117,14 +117,14 @@ impl Group {
     /// never respond.
     async fn replaced(&self, leader: NodeId) {
         loop {
-            sleep(self.scale(LAST_WORDS)).await;
+            sleep(self.scale(OLD_LEADER_GRACE)).await;
             match self.role_now() {
                 Role::Follower { leader: None } => {}
                 Role::Follower { leader: Some(now) } if now == leader => {}
                 Role::Follower { .. } | Role::Leader(_) => break,
             }
         }
-        sleep(self.scale(LAST_WORDS)).await;
+        sleep(self.scale(OLD_LEADER_GRACE)).await;
     }
 
     /// Waits until this replica has applied everything that was acknowledged before the call.
@@ -132,46 +132,47 @@ impl Group {
         let unavailable = || ReadError::Unavailable(vec![self.shard]);
         let confirmed = async {
             loop {
-                match self.level().await {
-                    Level::Now => return Ok(()),
-                    Level::NotYet => sleep(self.scale(AGAIN)).await,
-                    Level::Never => return Err(unavailable()),
+                match self.try_barrier().await {
+                    BarrierOutcome::CaughtUp => return Ok(()),
+                    BarrierOutcome::Retry => sleep(self.scale(RETRY_DELAY)).await,
+                    BarrierOutcome::Stopped => return Err(unavailable()),
                 }
             }
         };
-        timeout(self.scale(READ_PATIENCE), confirmed).await.unwrap_or_else(|_| Err(unavailable()))
+        timeout(self.scale(READ_TIMEOUT), confirmed).await.unwrap_or_else(|_| Err(unavailable()))
     }
 
-    async fn level(&self) -> Level {
-        if bug!("bug-deposed-reads") && self.takes_itself_for_the_leader() {
-            return Level::Now;
+    async fn try_barrier(&self) -> BarrierOutcome {
+        if bug!("bug-deposed-reads") && self.is_raft_leader() {
+            return BarrierOutcome::CaughtUp;
         }
         let leader = match self.role_now() {
-            Role::Leader(_) => return self.level_as_leader().await,
+            Role::Leader(_) => return self.try_barrier_as_leader().await,
             Role::Follower { leader: Some(leader) } => leader,
-            Role::Follower { leader: None } => return Level::NotYet,
+            Role::Follower { leader: None } => return BarrierOutcome::Retry,
         };
-        match self.peers.to(leader).call(&Request::ReadIndex, self.scale(READ_ATTEMPT)).await {
+        match self.peers.to(leader).call(&Request::ReadIndex, self.scale(READ_INDEX_TIMEOUT)).await
+        {
             Ok(Response::ReadAt(index)) => {
                 let mut applied = self.replica.applied();
                 let reached = applied.wait_for(|applied| applied.0 >= index).await;
-                if reached.is_ok() { Level::Now } else { Level::Never }
+                if reached.is_ok() { BarrierOutcome::CaughtUp } else { BarrierOutcome::Stopped }
             }
-            Ok(_) | Err(_) => Level::NotYet,
+            Ok(_) | Err(_) => BarrierOutcome::Retry,
         }
     }
 
     /// Returns true if openraft considers this node the leader, which can persist long after the others have elected a
     /// new one.
-    fn takes_itself_for_the_leader(&self) -> bool {
+    fn is_raft_leader(&self) -> bool {
         self.raft.server_metrics().borrow_watched().state == ServerState::Leader
     }
 
-    async fn level_as_leader(&self) -> Level {
+    async fn try_barrier_as_leader(&self) -> BarrierOutcome {
         match self.raft.ensure_linearizable(read_index(&self.peers.slowdown)).await {
-            Ok(_) => Level::Now,
-            Err(RaftError::Fatal(_)) => Level::Never,
-            Err(RaftError::APIError(_)) => Level::NotYet,
+            Ok(_) => BarrierOutcome::CaughtUp,
+            Err(RaftError::Fatal(_)) => BarrierOutcome::Stopped,
+            Err(RaftError::APIError(_)) => BarrierOutcome::Retry,
         }
     }
 }

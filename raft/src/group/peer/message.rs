@@ -1,23 +1,23 @@
 //! The wire format between replicas: a version, the length, and the postcard-encoded message.
 //!
 //! openraft's types are not stable across its versions, so the messages use our stored types. Trailing fields and new
-//! messages can be added without a new version ([`model::grow`]). An unknown version is rejected with an error that
+//! messages can be added without a new version ([`model::schema_evolution`]). An unknown version is rejected with an error that
 //! names both versions.
 
-use model::grow;
+use model::schema_evolution;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{
     base::error::ProposeError,
     command::Envelope,
-    group::batcher::Answer,
-    store::types::{Applied, LogEntry, StoredLogId, StoredVote},
+    group::batcher::Committed,
+    store::types::{AppliedState, LogEntry, StoredLogId, StoredVote},
 };
 
 /// The protocol version. Version 1, used by Bellwether 0.1.0, was not extensible.
 const VERSION: u8 = 2;
 /// Size of the header: version and length.
-const HEAD: usize = 5;
+const HEADER_BYTES: usize = 5;
 
 /// A request from one replica to another.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -25,7 +25,7 @@ pub(crate) enum Request {
     Append(Append),
     Vote(Ballot),
     PreVote(Ballot),
-    Piece(Piece),
+    SnapshotChunk(SnapshotChunk),
     Transfer(Transfer),
     /// Requests the index that must be applied before a linearizable read. Only the leader can serve it.
     ReadIndex,
@@ -41,14 +41,14 @@ pub(crate) struct Append {
     pub(crate) entries: Vec<LogEntry>,
     pub(crate) committed: Option<StoredLogId>,
     /// Milliseconds since the leader's last quorum response.
-    pub(crate) unheard: u32,
+    pub(crate) quorum_age_ms: u32,
     /// The factor by which the leader stretches its heartbeat interval, in percent; 0 from version 0.2.0.
     pub(crate) slowdown: u32,
 }
 
 impl Append {
     /// Returns true if the entries are contiguous after `previous` and their terms do not exceed the leader's.
-    pub(crate) fn is_whole(&self) -> bool {
+    pub(crate) fn is_contiguous(&self) -> bool {
         let (mut index, mut term) = match self.previous {
             None => (0, 0),
             Some(last) => (last.index.saturating_add(1), last.term),
@@ -73,10 +73,10 @@ pub(crate) struct Ballot {
 
 /// A chunk of a snapshot.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Piece {
+pub(crate) struct SnapshotChunk {
     pub(crate) vote: StoredVote,
     /// The snapshot's metadata: last log id and membership.
-    pub(crate) applied: Applied,
+    pub(crate) applied: AppliedState,
     /// The snapshot's total size in bytes.
     pub(crate) total: u64,
     /// The offset of this chunk.
@@ -107,7 +107,7 @@ pub(crate) enum Response {
     Installed(StoredVote),
     Transferred(Result<(), NotTransferred>),
     ReadAt(u64),
-    Proposed(Result<Answer, ProposeError>),
+    Proposed(Result<Committed, ProposeError>),
 }
 
 /// The result of an append.
@@ -128,14 +128,14 @@ pub(crate) enum NotTransferred {
 
 /// Failure to decode a message. Other code matches on the texts.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Unreadable {
+pub(crate) enum DecodeError {
     #[error(
         "the peer speaks version {0} of the protocol between nodes, this node speaks {VERSION}: they cannot work \
          side by side. Stop all nodes of the cluster, then start them all with the newer version of Bellwether"
     )]
     Version(u8),
     #[error("the peer sent {0} bytes that are no message of the protocol between nodes")]
-    Shape(usize),
+    Malformed(usize),
 }
 
 pub(crate) fn encode<M: Serialize>(message: &M, size_hint: usize) -> Vec<u8> {
@@ -143,22 +143,22 @@ pub(crate) fn encode<M: Serialize>(message: &M, size_hint: usize) -> Vec<u8> {
     start.extend([VERSION, 0, 0, 0, 0]);
     let mut bytes =
         postcard::to_extend(message, start).expect("messages are plain data of known length");
-    let length = u32::try_from(bytes.len() - HEAD).expect("messages are far below 4 GiB");
-    bytes[1..HEAD].copy_from_slice(&length.to_le_bytes());
+    let length = u32::try_from(bytes.len() - HEADER_BYTES).expect("messages are far below 4 GiB");
+    bytes[1..HEADER_BYTES].copy_from_slice(&length.to_le_bytes());
     bytes
 }
 
-pub(crate) fn decode<M: DeserializeOwned>(bytes: &[u8]) -> Result<M, Unreadable> {
-    let shape = || Unreadable::Shape(bytes.len());
+pub(crate) fn decode<M: DeserializeOwned>(bytes: &[u8]) -> Result<M, DecodeError> {
+    let shape = || DecodeError::Malformed(bytes.len());
     let (version, body) = bytes.split_first().ok_or_else(shape)?;
     if *version != VERSION {
-        return Err(Unreadable::Version(*version));
+        return Err(DecodeError::Version(*version));
     }
     let (length, body) = body.split_first_chunk().ok_or_else(shape)?;
     if u32::from_le_bytes(*length) as usize != body.len() {
         return Err(shape());
     }
-    grow::read(body).map_err(|_| shape())
+    schema_evolution::read(body).map_err(|_| shape())
 }
 
 #[cfg(test)]
@@ -171,11 +171,17 @@ mod tests {
     fn piece(bytes: Vec<u8>) -> Request {
         let vote = StoredVote { term: 3, node: 1, committed: true };
         let total = bytes.len() as u64;
-        Request::Piece(Piece { vote, applied: Applied::default(), total, offset: 0, bytes })
+        Request::SnapshotChunk(SnapshotChunk {
+            vote,
+            applied: AppliedState::default(),
+            total,
+            offset: 0,
+            bytes,
+        })
     }
 
     #[test]
-    fn entries_follow_one_another_and_what_was_before() {
+    fn entries_must_be_contiguous() {
         let entry =
             |(term, index)| LogEntry { id: StoredLogId { term, index }, payload: Payload::Blank };
         let of = |previous: Option<(u64, u64)>, entries: &[(u64, u64)]| Append {
@@ -183,12 +189,12 @@ mod tests {
             previous: previous.map(|(term, index)| StoredLogId { term, index }),
             entries: entries.iter().copied().map(entry).collect(),
             committed: None,
-            unheard: 0,
+            quorum_age_ms: 0,
             slowdown: 0,
         };
-        assert!(of(None, &[]).is_whole() && of(Some((1, 9)), &[]).is_whole());
-        assert!(of(None, &[(1, 0), (1, 1)]).is_whole());
-        assert!(of(Some((1, 9)), &[(1, 10), (3, 11)]).is_whole());
+        assert!(of(None, &[]).is_contiguous() && of(Some((1, 9)), &[]).is_contiguous());
+        assert!(of(None, &[(1, 0), (1, 1)]).is_contiguous());
+        assert!(of(Some((1, 9)), &[(1, 10), (3, 11)]).is_contiguous());
         for (previous, entries) in [
             (None, vec![(1, 1)]),
             (Some((1, 9)), vec![(1, 9)]),
@@ -196,23 +202,23 @@ mod tests {
             (Some((2, 9)), vec![(1, 10)]),
             (Some((2, 9)), vec![(4, 10)]),
         ] {
-            assert!(!of(previous, &entries).is_whole(), "{previous:?} {entries:?}");
+            assert!(!of(previous, &entries).is_contiguous(), "{previous:?} {entries:?}");
         }
     }
 
     #[test]
-    fn another_version_is_named_with_ours() {
+    fn a_version_mismatch_names_both_versions() {
         let mut bytes = encode(&piece(vec![1]), 0);
         bytes[0] = 9;
         let error = decode::<Request>(&bytes).unwrap_err();
-        assert_eq!(error, Unreadable::Version(9));
+        assert_eq!(error, DecodeError::Version(9));
         assert!(error.to_string().contains("version 9") && error.to_string().contains("speaks 2"));
-        assert_eq!(decode::<Request>(&[]), Err(Unreadable::Shape(0)));
+        assert_eq!(decode::<Request>(&[]), Err(DecodeError::Malformed(0)));
     }
 
     proptest! {
         #[test]
-        fn a_message_comes_back_whole_or_not_at_all(bytes: Vec<u8>, cut in 0usize..64) {
+        fn a_message_round_trips_and_a_wrong_length_is_rejected(bytes: Vec<u8>, cut in 0usize..64) {
             let message = piece(bytes);
             let encoded = encode(&message, 0);
             prop_assert_eq!(decode::<Request>(&encoded).unwrap(), message);
@@ -223,7 +229,7 @@ mod tests {
         }
 
         #[test]
-        fn arbitrary_bytes_are_refused_without_a_panic(bytes: Vec<u8>) {
+        fn arbitrary_bytes_are_rejected_without_a_panic(bytes: Vec<u8>) {
             let _ = decode::<Request>(&bytes);
             let _ = decode::<Response>(&bytes);
         }

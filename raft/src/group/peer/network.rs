@@ -17,44 +17,44 @@ use openraft::{
 use tokio::time::{Instant, timeout};
 
 use super::{
-    Call, Haste, PeerError, PeerTransport,
-    bounds::{Doubts, near},
+    Call, PeerError, PeerTransport, Priority,
+    bounds::{RejectionLog, check_term},
     message::{
         Append, Appended, Ballot, NotTransferred, Request, Response, Transfer, decode, encode,
     },
-    snapshot::{self, Pieces, Sending},
+    snapshot::{self, ChunkLocks, OutgoingSnapshots},
 };
 use crate::{
     base::timing::RPC_TIMEOUT,
     group::{
-        beat::Beats,
-        silence::Silence,
+        heartbeat::HeartbeatTick,
+        heartbeat_gate::HeartbeatGate,
         slowdown::{Factor, Slowdown},
     },
     store::{
         snapshot::{Snapshot, SnapshotBytes},
-        types::{LEAP, LeaderId, LogEntry, StoredLogId, StoredVote, TypeConfig},
+        types::{LeaderId, LogEntry, MAX_TERM_JUMP, StoredLogId, StoredVote, TypeConfig},
     },
 };
 
 /// Timeout of requests that wait for the other side's disk, which may be slow without being gone.
 const DISK_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum size of the entries in one call. The rest follows in the next.
-const MOST_ENTRY_BYTES: usize = 512 << 10;
+const MAX_APPEND_BYTES: usize = 512 << 10;
 /// Minimum assumed throughput in bytes per second, which extends the timeout of large appends. A dead connection is
 /// detected long before that timeout.
-const SLOWEST: usize = 32 << 10;
+const MIN_BYTES_PER_SECOND: usize = 32 << 10;
 
 /// Opens connections for one group.
 #[derive(Clone)]
 pub(crate) struct Peers {
     pub(crate) group: u64,
     pub(crate) transport: Arc<dyn PeerTransport>,
-    pub(crate) beats: Beats,
-    pub(crate) pieces: Pieces,
-    pub(crate) sending: Sending,
-    pub(crate) silence: Silence,
-    pub(crate) doubts: Doubts,
+    pub(crate) heartbeat_tick: HeartbeatTick,
+    pub(crate) chunk_locks: ChunkLocks,
+    pub(crate) sending: OutgoingSnapshots,
+    pub(crate) gate: HeartbeatGate,
+    pub(crate) rejections: RejectionLog,
     pub(crate) slowdown: Slowdown,
 }
 
@@ -64,13 +64,13 @@ pub(crate) struct Peer {
     group: u64,
     pub(super) node: NodeId,
     transport: Arc<dyn PeerTransport>,
-    pub(super) pieces: Pieces,
-    sending: Sending,
-    silence: Silence,
-    doubts: Doubts,
+    pub(super) chunk_locks: ChunkLocks,
+    sending: OutgoingSnapshots,
+    gate: HeartbeatGate,
+    rejections: RejectionLog,
     slowdown: Slowdown,
     /// The heartbeat tick, if this client sends only heartbeats.
-    beats: Option<Beats>,
+    heartbeat_tick: Option<HeartbeatTick>,
     /// True if this client sends snapshots.
     snapshots: bool,
 }
@@ -78,19 +78,20 @@ pub(crate) struct Peer {
 impl Peers {
     /// Returns a client for one node.
     pub(super) fn to(&self, node: NodeId) -> Peer {
-        let (transport, silence) = (Arc::clone(&self.transport), self.silence.clone());
-        let doubts = self.doubts.clone();
-        let (group, pieces, sending) = (self.group, self.pieces.clone(), self.sending.clone());
+        let (transport, silence) = (Arc::clone(&self.transport), self.gate.clone());
+        let rejections = self.rejections.clone();
+        let (group, chunk_locks, outgoing_snapshots) =
+            (self.group, self.chunk_locks.clone(), self.sending.clone());
         Peer {
             group,
             node,
             transport,
-            pieces,
-            sending,
-            silence,
-            doubts,
+            chunk_locks,
+            sending: outgoing_snapshots,
+            gate: silence,
+            rejections,
             slowdown: self.slowdown.clone(),
-            beats: None,
+            heartbeat_tick: None,
             snapshots: false,
         }
     }
@@ -104,7 +105,7 @@ impl RaftNetworkFactory<TypeConfig> for Peers {
     }
 
     async fn new_heartbeat_client(&mut self, target: u64, _node: &BasicNode) -> Peer {
-        Peer { beats: Some(self.beats.clone()), ..self.to(NodeId(target)) }
+        Peer { heartbeat_tick: Some(self.heartbeat_tick.clone()), ..self.to(NodeId(target)) }
     }
 
     async fn new_snapshot_client(&mut self, target: u64, _node: &BasicNode) -> Peer {
@@ -124,28 +125,28 @@ impl Peer {
     ) -> Result<Response, PeerError> {
         let size = match request {
             Request::Append(append) => append.entries.len() * 512,
-            Request::Piece(piece) => piece.bytes.len(),
+            Request::SnapshotChunk(chunk) => chunk.bytes.len(),
             _ => 0,
         };
         let body = encode(request, size);
-        let call = Call { group: self.group, body, deadline, haste: self.haste(request) };
+        let call = Call { group: self.group, body, deadline, priority: self.priority(request) };
         self.decode(&self.transport.call(self.node, call).await?)
     }
 
     fn decode(&self, response: &[u8]) -> Result<Response, PeerError> {
         decode(response)
-            .map_err(|detail| PeerError::Refused { node: self.node, detail: detail.to_string() })
+            .map_err(|detail| PeerError::Rejected { node: self.node, detail: detail.to_string() })
     }
 
     /// Sends a heartbeat or a vote request, and measures the round trip. After the timeout the request
     /// goes on in the background: a late response shows that the peer is slow, not dead.
-    async fn ask_timed(
+    async fn request_timed(
         &self,
         request: &Request,
         wait: Factor,
     ) -> Result<Response, Unreachable<TypeConfig>> {
         let (body, deadline) = (encode(request, 0), Factor::MAX.scale(RPC_TIMEOUT));
-        let call = Call { group: self.group, body, deadline, haste: self.haste(request) };
+        let call = Call { group: self.group, body, deadline, priority: self.priority(request) };
         let (node, slowdown, began) = (self.node, self.slowdown.clone(), Instant::now());
         let mut sent = self.transport.call(node, call).inspect(move |response| {
             if response.is_ok() {
@@ -163,17 +164,19 @@ impl Peer {
     /// Batches the heartbeats of one tick. Heartbeats that confirm a read look the same and are slightly delayed if
     /// they coincide with a tick. Commit notifications use the client for entries and are never delayed, because a
     /// caller waits for them.
-    fn haste(&self, request: &Request) -> Haste {
+    fn priority(&self, request: &Request) -> Priority {
         match request {
-            Request::Piece(_) => Haste::Bulk,
-            Request::Append(_) if self.beats.as_ref().is_some_and(Beats::just_began) => {
-                Haste::Company
+            Request::SnapshotChunk(_) => Priority::Bulk,
+            Request::Append(_)
+                if self.heartbeat_tick.as_ref().is_some_and(HeartbeatTick::just_began) =>
+            {
+                Priority::Batched
             }
-            _ => Haste::Now,
+            _ => Priority::Immediate,
         }
     }
 
-    pub(super) async fn ask(
+    pub(super) async fn request(
         &self,
         request: &Request,
         deadline: Duration,
@@ -182,23 +185,23 @@ impl Peer {
     }
 
     /// Validates the vote in a response. openraft would adopt even an implausible term and continue from there.
-    fn believed<V: From<StoredVote>>(
+    fn checked_vote<V: From<StoredVote>>(
         &self,
         vote: StoredVote,
-        asked: &Vote<LeaderId>,
+        sent_vote: &Vote<LeaderId>,
     ) -> Result<V, Unreachable<TypeConfig>> {
-        let near = near(vote, asked.leader_id.term, LEAP);
+        let near = check_term(vote, sent_vote.leader_id.term, MAX_TERM_JUMP);
         near.map_err(|detail| {
-            self.doubts.tell(self.group, self.node, &detail);
-            unreachable(&PeerError::Refused { node: self.node, detail })
+            self.rejections.warn(self.group, self.node, &detail);
+            unreachable(&PeerError::Rejected { node: self.node, detail })
         })?;
         Ok(vote.into())
     }
 
     /// Builds the error for a response of the wrong type.
-    pub(super) fn confused(&self, response: &Response) -> Unreachable<TypeConfig> {
+    pub(super) fn unexpected_response(&self, response: &Response) -> Unreachable<TypeConfig> {
         let detail = format!("unexpected response: {response:?}");
-        unreachable(&PeerError::Refused { node: self.node, detail })
+        unreachable(&PeerError::Rejected { node: self.node, detail })
     }
 
     async fn ballot(
@@ -212,13 +215,13 @@ impl Peer {
             transfer: request.leadership_transfer,
         };
         // A late vote still counts, and waiting for it blocks nothing.
-        match self.ask_timed(&kind(ballot), Factor::MAX).await? {
+        match self.request_timed(&kind(ballot), Factor::MAX).await? {
             Response::Voted { vote, granted, last } => Ok(VoteResponse {
-                vote: self.believed(vote, &request.vote)?,
+                vote: self.checked_vote(vote, &request.vote)?,
                 vote_granted: granted,
                 last_log_id: last.map(Into::into),
             }),
-            other => Err(self.confused(&other).into()),
+            other => Err(self.unexpected_response(&other).into()),
         }
     }
 }
@@ -242,11 +245,13 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         request: AppendEntriesRequest<TypeConfig>,
         _option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
-        if self.silence.holds() {
-            return Err(Unreachable::new(&AnyError::error("this node's own disk is stalled")).into());
+        if self.gate.is_closed() {
+            return Err(
+                Unreachable::new(&AnyError::error("this node's own disk is stalled")).into()
+            );
         }
         let all = request.entries.len();
-        let (entries, size) = fitting(request.entries.iter().map(LogEntry::from));
+        let (entries, size) = take_batch(request.entries.iter().map(LogEntry::from));
         let sent = entries.last().map(|entry| entry.id).or(request.prev_log_id.map(Into::into));
         let cut = (entries.len() < all).then(|| entries.last().map(|entry| entry.id)).flatten();
         let append = Append {
@@ -254,15 +259,15 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             previous: request.prev_log_id.map(Into::into),
             entries,
             committed: request.leader_commit.map(Into::into),
-            unheard: self.silence.unheard(),
+            quorum_age_ms: self.gate.quorum_age_ms(),
             slowdown: self.slowdown.factor().percent(),
         };
         let append = Request::Append(append);
-        let response = if self.beats.is_some() {
-            self.ask_timed(&append, self.slowdown.factor()).await?
+        let response = if self.heartbeat_tick.is_some() {
+            self.request_timed(&append, self.slowdown.factor()).await?
         } else {
-            let sending = Duration::from_secs((size / SLOWEST) as u64);
-            self.ask(&append, self.slowdown.scale(DISK_TIMEOUT) + sending).await?
+            let outgoing_snapshots = Duration::from_secs((size / MIN_BYTES_PER_SECOND) as u64);
+            self.request(&append, self.slowdown.scale(DISK_TIMEOUT) + outgoing_snapshots).await?
         };
         match response {
             Response::Appended(Appended::All) => Ok(cut
@@ -274,9 +279,9 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             }
             Response::Appended(Appended::Conflict) => Ok(AppendEntriesResponse::Conflict),
             Response::Appended(Appended::HigherVote(vote)) => {
-                Ok(AppendEntriesResponse::HigherVote(self.believed(vote, &request.vote)?))
+                Ok(AppendEntriesResponse::HigherVote(self.checked_vote(vote, &request.vote)?))
             }
-            other => Err(self.confused(&other).into()),
+            other => Err(self.unexpected_response(&other).into()),
         }
     }
 
@@ -306,7 +311,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         let _under_way = self.sending.begin(snapshot.meta.last_log_id.map_or(0, |id| id.index));
         let sent = snapshot::send(self, (&vote).into(), snapshot);
         match select(Box::pin(sent), Box::pin(cancel)).await {
-            Either::Left((sent, _)) => Ok(SnapshotResponse::new(self.believed(sent?, &vote)?)),
+            Either::Left((sent, _)) => Ok(SnapshotResponse::new(self.checked_vote(sent?, &vote)?)),
             Either::Right((closed, _)) => Err(closed.into()),
         }
     }
@@ -321,20 +326,20 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             to: *request.to_node_id(),
             last: request.last_log_id().map(|id| (*id).into()),
         };
-        match self.ask(&Request::Transfer(transfer), self.slowdown.scale(DISK_TIMEOUT)).await? {
+        match self.request(&Request::Transfer(transfer), self.slowdown.scale(DISK_TIMEOUT)).await? {
             Response::Transferred(outcome) => Ok(outcome.map_err(|why| not_transferred(&why))),
-            other => Err(self.confused(&other).into()),
+            other => Err(self.unexpected_response(&other).into()),
         }
     }
 }
 
 /// Returns the longest prefix that fits into a call, at least one entry, and its size.
-fn fitting(entries: impl Iterator<Item = LogEntry>) -> (Vec<LogEntry>, usize) {
+fn take_batch(entries: impl Iterator<Item = LogEntry>) -> (Vec<LogEntry>, usize) {
     let mut all = 0;
     let mut fitting = Vec::new();
     for entry in entries {
         let size = entry.size();
-        if all + size > MOST_ENTRY_BYTES && !fitting.is_empty() {
+        if all + size > MAX_APPEND_BYTES && !fitting.is_empty() {
             break;
         }
         all += size;

@@ -13,57 +13,61 @@ use openraft::{
 use tokio::time::timeout;
 
 use super::{
-    MOST_BYTES,
-    arriving::Step,
-    bounds::{ahead, near},
-    forwarded,
+    MAX_CALL_BYTES, authorize,
+    bounds::{check_term, max_leader_term_jump},
     message::{
-        Append, Appended, Ballot, NotTransferred, Piece, Request, Response, Transfer, decode,
-        encode,
+        Append, Appended, Ballot, NotTransferred, Request, Response, SnapshotChunk, Transfer,
+        decode, encode,
     },
+    snapshot_receiver::Step,
 };
 use crate::{
-    group::{Group, elections::begin, read_index, slowdown::Factor},
+    group::{Group, elections::start_pre_vote, read_index, slowdown::Factor},
     state::check,
     store::{
         snapshot::Snapshot,
-        types::{LEAP, LogEntry, ServerMetrics, StoredLogId, StoredVote, TypeConfig},
+        types::{LogEntry, MAX_TERM_JUMP, ServerMetrics, StoredLogId, StoredVote, TypeConfig},
     },
 };
 
 /// Time that a snapshot's first chunk waits for its leader's heartbeat.
-const HEARD: Duration = Duration::from_secs(1);
+const HEARTBEAT_WAIT: Duration = Duration::from_secs(1);
 /// Maximum size of a snapshot chunk.
-const MOST_OF_A_PIECE: usize = 1 << 20;
+const MAX_CHUNK_BYTES: usize = 1 << 20;
 
 impl Group {
     /// Handles a call from another node. Forwarded commands are validated against `meta`.
     ///
     /// # Errors
     /// The request is undecodable or invalid, or consensus has stopped.
-    pub(crate) async fn answer(
+    pub(crate) async fn handle_request(
         &self,
         from: NodeId,
         body: &[u8],
         meta: &Self,
     ) -> Result<Vec<u8>, String> {
-        if body.len() > MOST_BYTES {
-            return Err(format!("the request has {} bytes; the limit is {MOST_BYTES}", body.len()));
+        if body.len() > MAX_CALL_BYTES {
+            return Err(format!(
+                "the request has {} bytes; the limit is {MAX_CALL_BYTES}",
+                body.len()
+            ));
         }
-        let request = decode(body).map_err(|unreadable| unreadable.to_string())?;
-        let doubt = |why: &String| self.peers.doubts.tell(self.peers.group, from, why);
-        self.can_be(from, &request).inspect_err(doubt)?;
+        let request = decode(body).map_err(|error| error.to_string())?;
+        let log_rejection = |why: &String| self.peers.rejections.warn(self.peers.group, from, why);
+        self.validate_request(from, &request).inspect_err(log_rejection)?;
         let response = match request {
             Request::Append(append) => self.append(append).await,
             Request::Vote(ballot) => self.vote(ballot).await,
             Request::PreVote(ballot) => self.pre_vote(ballot).await,
-            Request::Piece(piece) => self.piece(piece).await,
+            Request::SnapshotChunk(chunk) => self.snapshot_chunk(chunk).await,
             Request::Transfer(transfer) => self.hand_over(transfer).await,
             Request::ReadIndex => self.read_index().await,
             // Never forwarded again: two nodes that consider each other the leader would loop.
             Request::Propose(envelope) => {
-                forwarded::check(from, &envelope.command).inspect_err(doubt)?;
-                self.admits(&envelope, body.len(), meta).await.inspect_err(doubt)?;
+                authorize::check(from, &envelope.command).inspect_err(log_rejection)?;
+                self.validate_proposal(&envelope, body.len(), meta)
+                    .await
+                    .inspect_err(log_rejection)?;
                 Ok(Response::Proposed(self.propose_for(envelope).await))
             }
         };
@@ -71,10 +75,10 @@ impl Group {
     }
 
     /// Checks that a correct replica on the node `from` could send this request. openraft assumes it.
-    fn can_be(&self, from: NodeId, request: &Request) -> Result<(), String> {
+    fn validate_request(&self, from: NodeId, request: &Request) -> Result<(), String> {
         let (vote, leads) = match request {
             Request::Append(Append { vote, .. })
-            | Request::Piece(Piece { vote, .. })
+            | Request::SnapshotChunk(SnapshotChunk { vote, .. })
             | Request::Transfer(Transfer { vote, .. }) => (*vote, true),
             Request::Vote(ballot) | Request::PreVote(ballot) => (ballot.vote, false),
             Request::ReadIndex | Request::Propose(_) => return Ok(()),
@@ -84,11 +88,15 @@ impl Group {
             return Err(format!("the request has a vote that node {from} cannot have"));
         }
         let ours = self.raft.server_metrics().borrow_watched().vote.leader_id.term;
-        let most = if leads { ahead(self.log.last().map(StoredLogId::from)) } else { LEAP };
-        near(vote, ours, most)?;
+        let max = if leads {
+            max_leader_term_jump(self.log.last().map(StoredLogId::from))
+        } else {
+            MAX_TERM_JUMP
+        };
+        check_term(vote, ours, max)?;
         match request {
             Request::Append(append) => append.is_bounded(),
-            Request::Piece(piece) => piece.is_bounded(),
+            Request::SnapshotChunk(chunk) => chunk.is_bounded(),
             Request::Transfer(transfer) => transfer.is_bounded(),
             Request::Vote(ballot) | Request::PreVote(ballot) => ballot.is_bounded(),
             Request::ReadIndex | Request::Propose(_) => Ok(()),
@@ -98,16 +106,16 @@ impl Group {
     async fn vote(&self, ballot: Ballot) -> Result<Response, String> {
         if !ballot.transfer && self.has_lease() {
             // Rejected without a change of state.
-            let answer = self.raft.pre_vote(ballot.into()).await.map_err(|e| e.to_string())?;
-            return Ok(voted(&VoteResponse { vote_granted: false, ..answer }));
+            let response = self.raft.pre_vote(ballot.into()).await.map_err(|e| e.to_string())?;
+            return Ok(voted(&VoteResponse { vote_granted: false, ..response }));
         }
         // The flag makes openraft ignore its own, longer lease.
         let request = VoteRequest { leadership_transfer: true, ..ballot.into() };
-        let answer = self.raft.vote(request).await.map_err(|e| e.to_string())?;
-        if answer.vote_granted {
-            self.calls.voted();
+        let response = self.raft.vote(request).await.map_err(|e| e.to_string())?;
+        if response.vote_granted {
+            self.election_timer.on_vote();
         }
-        Ok(voted(&answer))
+        Ok(voted(&response))
     }
 
     /// Applies Raft's rule with our lease in place of openraft's.
@@ -116,8 +124,8 @@ impl Group {
         let (vote, last) = (request.vote, request.last_log_id);
         let ours = self.raft.pre_vote(request).await.map_err(|e| e.to_string())?;
         let (is_free, is_behind) = (!self.has_lease(), last < ours.last_log_id);
-        if is_free && is_behind && self.calls.challenged() {
-            begin(&self.raft);
+        if is_free && is_behind && self.election_timer.on_stale_candidate() {
+            start_pre_vote(&self.raft);
         }
         let vote_granted = is_free && !is_behind && vote >= ours.vote;
         Ok(voted(&VoteResponse { vote_granted, ..ours }))
@@ -130,21 +138,21 @@ impl Group {
     }
 
     async fn append(&self, append: Append) -> Result<Response, String> {
-        if !append.entries.iter().all(LogEntry::is_sound) {
+        if !append.entries.iter().all(LogEntry::is_valid) {
             return Err("an entry has an invalid membership".to_owned());
         }
-        if !append.is_whole() {
+        if !append.is_contiguous() {
             return Err("the entries are not contiguous".to_owned());
         }
         if !append.entries.is_empty() {
-            self.has_room()?;
-            if self.workers.sync.hangs() {
+            self.check_disk_space()?;
+            if self.workers.sync.is_stalled() {
                 // Each retry would otherwise pile up in memory, waiting for the disk.
                 return Err("the disk of this node is stalled".to_owned());
             }
         }
         let (term, committed) = (append.vote.term, append.committed.map(|id| id.index));
-        let unheard = Duration::from_millis(append.unheard.into());
+        let unheard = Duration::from_millis(append.quorum_age_ms.into());
         let request = AppendEntriesRequest {
             vote: append.vote.into(),
             prev_log_id: append.previous.map(Into::into),
@@ -154,16 +162,17 @@ impl Group {
         let ours = self.raft.server_metrics().borrow_watched().vote.leader_id.term;
         if term >= ours {
             // Recorded before the append, which a slow disk delays.
-            self.calls.leader(NodeId(append.vote.node), Factor::from_percent(append.slowdown));
+            self.election_timer
+                .on_leader_message(NodeId(append.vote.node), Factor::from_percent(append.slowdown));
         }
-        let answer = self.raft.append_entries(request).await.map_err(|e| e.to_string())?;
+        let response = self.raft.append_entries(request).await.map_err(|e| e.to_string())?;
         if matches!(
-            answer,
+            response,
             AppendEntriesResponse::Success | AppendEntriesResponse::PartialSuccess(_)
         ) {
-            self.heard.lock().leader(committed, self.replica.revision().0, unheard);
+            self.contact.lock().on_leader_message(committed, self.replica.revision().0, unheard);
         }
-        Ok(Response::Appended(match answer {
+        Ok(Response::Appended(match response {
             AppendEntriesResponse::Success => Appended::All,
             AppendEntriesResponse::PartialSuccess(last) => Appended::UpTo(last.map(Into::into)),
             AppendEntriesResponse::Conflict => Appended::Conflict,
@@ -171,50 +180,52 @@ impl Group {
         }))
     }
 
-    async fn piece(&self, piece: Piece) -> Result<Response, String> {
-        if piece.bytes.len() > MOST_OF_A_PIECE {
-            return Err(format!("a snapshot chunk has at most {MOST_OF_A_PIECE} bytes"));
+    async fn snapshot_chunk(&self, chunk: SnapshotChunk) -> Result<Response, String> {
+        if chunk.bytes.len() > MAX_CHUNK_BYTES {
+            return Err(format!("a snapshot chunk has at most {MAX_CHUNK_BYTES} bytes"));
         }
-        self.is_led_by(piece.vote).await?;
-        let turn = self.arriving.turn()?;
-        self.acceptable(&piece)?;
-        self.has_room()?;
-        let leader = NodeId(piece.vote.node);
-        let refused = |why: &String| self.peers.doubts.tell(self.peers.group, leader, why);
-        let (whole, reserved) = match self.arriving.take(&piece).inspect_err(refused)? {
-            Step::Have(bytes) => return Ok(Response::Received(bytes)),
-            Step::Whole(bytes, reserved) => (bytes, reserved),
-        };
+        self.check_leader(chunk.vote).await?;
+        let turn = self.snapshot_receiver.chunk_lock()?;
+        self.validate_snapshot(&chunk)?;
+        self.check_disk_space()?;
+        let leader = NodeId(chunk.vote.node);
+        let log_rejection =
+            |why: &String| self.peers.rejections.warn(self.peers.group, leader, why);
+        let (whole, reserved) =
+            match self.snapshot_receiver.add_chunk(&chunk).inspect_err(log_rejection)? {
+                Step::Received(bytes) => return Ok(Response::Received(bytes)),
+                Step::Complete(bytes, reserved) => (bytes, reserved),
+            };
         // Validate before installing: a failed installation is fatal, and a peer's data must not crash this node.
-        let (keys, most) = (self.replica.keys, self.arriving.limit());
+        let (keys, max) = (self.replica.keys, self.snapshot_receiver.limit());
         // The check continues if the caller gives up, so it owns the lock that excludes other chunks.
-        let checking = move || check(keys, &whole, most).map(|()| (whole, reserved, turn));
-        let checked = self.workers.applier.beside(checking).await;
+        let checking = move || check(keys, &whole, max).map(|()| (whole, reserved, turn));
+        let checked = self.workers.applier.run_blocking(checking).await;
         let checked = checked.flatten().map_err(|damaged| damaged.to_string());
-        let (whole, _reserved, _turn) = checked.inspect_err(refused)?;
+        let (whole, _reserved, _turn) = checked.inspect_err(log_rejection)?;
         let _installing = self.workers.sync.installing();
-        let snapshot = Snapshot { meta: piece.applied.described(), snapshot: whole };
-        let installed = self.raft.install_full_snapshot(piece.vote.into(), snapshot).await;
+        let snapshot = Snapshot { meta: chunk.applied.snapshot_meta(), snapshot: whole };
+        let installed = self.raft.install_full_snapshot(chunk.vote.into(), snapshot).await;
         let vote = installed.map_err(|e| e.to_string())?.vote;
         Ok(Response::Installed((&vote).into()))
     }
 
-    fn has_room(&self) -> Result<(), String> {
-        match &self.room {
-            Some(room) if room.is_exhausted() => Err("the disk of this node is full".to_owned()),
+    fn check_disk_space(&self) -> Result<(), String> {
+        match &self.disk_space {
+            Some(space) if space.is_exhausted() => Err("the disk of this node is full".to_owned()),
             _ => Ok(()),
         }
     }
 
     /// Checks that the vote is the current leader's, briefly waiting for that leader's first heartbeat. Snapshots from
     /// other nodes are not stored.
-    async fn is_led_by(&self, leader: StoredVote) -> Result<(), String> {
+    async fn check_leader(&self, leader: StoredVote) -> Result<(), String> {
         let mut seen = self.raft.server_metrics();
         let ours = |seen: &ServerMetrics| StoredVote::from(&seen.borrow_watched().vote);
         if ours(&seen) != leader {
-            let _early = self.arriving.early()?;
+            let _early = self.snapshot_receiver.early_lock()?;
             let heard = async { while ours(&seen) != leader && seen.changed().await.is_ok() {} };
-            let _ = timeout(HEARD, heard).await;
+            let _ = timeout(HEARTBEAT_WAIT, heard).await;
         }
         let now = ours(&self.raft.server_metrics());
         (now == leader).then_some(()).ok_or_else(|| {
@@ -226,13 +237,13 @@ impl Group {
     }
 
     /// Checks the properties of a snapshot that openraft assumes.
-    fn acceptable(&self, piece: &Piece) -> Result<(), String> {
-        let members = &piece.applied.members;
-        let sound = members.are_none() || members.are_valid();
-        if !sound || piece.applied.last.is_none_or(|last| last.term > piece.vote.term) {
+    fn validate_snapshot(&self, chunk: &SnapshotChunk) -> Result<(), String> {
+        let members = &chunk.applied.members;
+        let is_valid = members.are_none() || members.are_valid();
+        if !is_valid || chunk.applied.last.is_none_or(|last| last.term > chunk.vote.term) {
             return Err("the snapshot has an invalid membership or log id".to_owned());
         }
-        let (theirs, ours) = (piece.applied.last, self.replica.last());
+        let (theirs, ours) = (chunk.applied.last, self.replica.last());
         if theirs.zip(ours).is_some_and(|(t, o)| t.term > o.term && t.index <= o.index) {
             return Err("the snapshot conflicts with this replica's applied state".to_owned());
         }
@@ -242,8 +253,9 @@ impl Group {
     async fn hand_over(&self, transfer: Transfer) -> Result<Response, String> {
         let last = transfer.last.map(Into::into);
         let request = TransferLeaderRequest::new(transfer.vote.into(), transfer.to, last);
-        let answer = self.raft.handle_transfer_leader(request).await.map_err(|e| e.to_string())?;
-        Ok(Response::Transferred(answer.map_err(|why| not_transferred(&why))))
+        let response =
+            self.raft.handle_transfer_leader(request).await.map_err(|e| e.to_string())?;
+        Ok(Response::Transferred(response.map_err(|why| not_transferred(&why))))
     }
 }
 
@@ -257,11 +269,11 @@ impl From<Ballot> for VoteRequest<TypeConfig> {
     }
 }
 
-fn voted(answer: &VoteResponse<TypeConfig>) -> Response {
+fn voted(response: &VoteResponse<TypeConfig>) -> Response {
     Response::Voted {
-        vote: (&answer.vote).into(),
-        granted: answer.vote_granted,
-        last: answer.last_log_id.map(StoredLogId::from),
+        vote: (&response.vote).into(),
+        granted: response.vote_granted,
+        last: response.last_log_id.map(StoredLogId::from),
     }
 }
 

@@ -13,69 +13,69 @@ use tokio::{
 
 use super::{
     PeerError,
-    arriving::MOST,
-    message::{Piece, Request, Response},
+    message::{Request, Response, SnapshotChunk},
     network::{Peer, unreachable},
+    snapshot_receiver::MAX_SNAPSHOT_BYTES,
 };
 use crate::store::{
     snapshot::Snapshot,
-    types::{Applied, StoredVote, TypeConfig},
+    types::{AppliedState, StoredVote, TypeConfig},
 };
 
-/// Range of the chunk size. It adapts so that a chunk takes about `PACE`, and a heartbeat queued behind it arrives in
+/// Range of the chunk size. It adapts so that a chunk takes about `TARGET_CHUNK_TIME`, and a heartbeat queued behind it arrives in
 /// time on slow and fast links alike.
-const PIECES: std::ops::RangeInclusive<usize> = 8 << 10..=512 << 10;
-const PACE: Duration = Duration::from_millis(100);
+const CHUNK_BYTES: std::ops::RangeInclusive<usize> = 8 << 10..=512 << 10;
+const TARGET_CHUNK_TIME: Duration = Duration::from_millis(100);
 /// Timeout of a chunk.
-const PATIENCE: Duration = Duration::from_secs(5);
+const CHUNK_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout of the last chunk, which includes validation and installation, plus one second per MiB. With too short a
 /// timeout the snapshot would be resent forever.
-const LAST_PATIENCE: Duration = Duration::from_secs(60);
+const INSTALL_TIMEOUT: Duration = Duration::from_secs(60);
 /// Maximum number of consecutive chunks without progress.
-const ATTEMPTS: u32 = 5;
-const AGAIN: Duration = Duration::from_millis(200);
+const MAX_ATTEMPTS: u32 = 5;
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// Upper bound of the timeout of any call.
-pub const LONGEST_CALL: Duration = patience(MOST, true);
+pub const MAX_CALL_TIMEOUT: Duration = chunk_timeout(MAX_SNAPSHOT_BYTES, true);
 
 /// One lock per node, so that all groups together send it one chunk at a time. Waiting for the lock does not count as
 /// link latency.
 #[derive(Clone, Default)]
-pub(crate) struct Pieces(Arc<Mutex<BTreeMap<NodeId, Arc<Turn>>>>);
+pub(crate) struct ChunkLocks(Arc<Mutex<BTreeMap<NodeId, Arc<ChunkLock>>>>);
 
-type Turn = tokio::sync::Mutex<()>;
+type ChunkLock = tokio::sync::Mutex<()>;
 
-impl Pieces {
-    async fn turn(&self, node: NodeId) -> OwnedMutexGuard<()> {
-        let turn = Arc::clone(self.0.lock().entry(node).or_default());
-        turn.lock_owned().await
+impl ChunkLocks {
+    async fn acquire(&self, node: NodeId) -> OwnedMutexGuard<()> {
+        let guard = Arc::clone(self.0.lock().entry(node).or_default());
+        guard.lock_owned().await
     }
 }
 
 /// Maximum number of log entries retained for a snapshot in transit.
-const KEPT: u64 = 1_000_000;
+const MAX_RETAINED_ENTRIES: u64 = 1_000_000;
 
 /// The last indexes of a group's snapshots in transit. The entries after them must still exist when the snapshots
 /// arrive.
 #[derive(Clone, Default)]
-pub(crate) struct Sending(Arc<Mutex<Vec<u64>>>);
+pub(crate) struct OutgoingSnapshots(Arc<Mutex<Vec<u64>>>);
 
 /// Guard of a snapshot in transit.
-pub(super) struct Sent<'a>(&'a Sending, u64);
+pub(super) struct OutgoingSnapshot<'a>(&'a OutgoingSnapshots, u64);
 
-impl Sending {
-    pub(super) fn begin(&self, index: u64) -> Sent<'_> {
+impl OutgoingSnapshots {
+    pub(super) fn begin(&self, index: u64) -> OutgoingSnapshot<'_> {
         self.0.lock().push(index);
-        Sent(self, index)
+        OutgoingSnapshot(self, index)
     }
 
     /// Returns true if the log may be purged up to `applied`.
-    pub(crate) fn spares(&self, applied: u64) -> bool {
+    pub(crate) fn allows_purge(&self, applied_state: u64) -> bool {
         let oldest = self.0.lock().iter().min().copied();
-        oldest.is_none_or(|index| applied.saturating_sub(index) > KEPT)
+        oldest.is_none_or(|index| applied_state.saturating_sub(index) > MAX_RETAINED_ENTRIES)
     }
 }
 
-impl Drop for Sent<'_> {
+impl Drop for OutgoingSnapshot<'_> {
     fn drop(&mut self) {
         let mut indexes = self.0.0.lock();
         if let Some(place) = indexes.iter().position(|index| *index == self.1) {
@@ -90,60 +90,67 @@ pub(super) async fn send(
     vote: StoredVote,
     snapshot: Snapshot,
 ) -> Result<StoredVote, Unreachable<TypeConfig>> {
-    let applied = Applied::of(&snapshot.meta);
+    let applied_state = AppliedState::of(&snapshot.meta);
     let whole = snapshot.snapshot;
     let total = whole.len() as u64;
-    let (mut offset, mut futile) = (0, 0);
+    let (mut offset, mut attempts) = (0, 0);
     // `quickest` estimates the round-trip time, which even the smallest chunk takes.
-    let (mut size, mut quickest) = (*PIECES.start(), Duration::MAX);
+    let (mut size, mut quickest) = (*CHUNK_BYTES.start(), Duration::MAX);
     loop {
         let from = usize::try_from(offset).unwrap_or(usize::MAX).min(whole.len());
         let bytes = whole[from..(from + size).min(whole.len())].to_vec();
         let is_last = from + size >= whole.len();
-        let piece = Piece { vote, applied: applied.clone(), total, offset, bytes };
+        let chunk = SnapshotChunk { vote, applied: applied_state.clone(), total, offset, bytes };
         // The last chunk includes validation and installation, which other groups need not wait for.
-        let turn = if is_last { None } else { Some(peer.pieces.turn(peer.node).await) };
-        let sent = Instant::now();
-        let answer = peer.call(&Request::Piece(piece), patience(total, is_last)).await;
-        drop(turn);
-        if answer.is_ok() {
-            let took = sent.elapsed();
+        let guard = if is_last { None } else { Some(peer.chunk_locks.acquire(peer.node).await) };
+        let outgoing_snapshot = Instant::now();
+        let response =
+            peer.call(&Request::SnapshotChunk(chunk), chunk_timeout(total, is_last)).await;
+        drop(guard);
+        if response.is_ok() {
+            let took = outgoing_snapshot.elapsed();
             quickest = quickest.min(took);
             size = next_size(size, took - quickest);
         }
-        futile += 1;
-        match answer {
+        attempts += 1;
+        match response {
             Ok(Response::Installed(vote)) => return Ok(vote),
             // The count can decrease if the receiver has restarted.
-            Ok(Response::Received(have)) if have < total && futile <= ATTEMPTS => {
+            Ok(Response::Received(have)) if have < total && attempts <= MAX_ATTEMPTS => {
                 if have > offset {
-                    futile = 0;
+                    attempts = 0;
                 }
                 offset = have;
             }
-            Ok(other) => return Err(peer.confused(&other)),
+            Ok(other) => return Err(peer.unexpected_response(&other)),
             // A rejection is permanent, so do not retry it.
-            Err(error) if futile > ATTEMPTS || matches!(error, PeerError::Refused { .. }) => {
+            Err(error)
+                if attempts > MAX_ATTEMPTS || matches!(error, PeerError::Rejected { .. }) =>
+            {
                 return Err(unreachable(&error));
             }
-            Err(_) => sleep(AGAIN).await,
+            Err(_) => sleep(RETRY_DELAY).await,
         }
     }
 }
 
-const fn patience(total: u64, is_last: bool) -> Duration {
-    if is_last { Duration::from_secs(LAST_PATIENCE.as_secs() + (total >> 20)) } else { PATIENCE }
+const fn chunk_timeout(total: u64, is_last: bool) -> Duration {
+    if is_last {
+        Duration::from_secs(INSTALL_TIMEOUT.as_secs() + (total >> 20))
+    } else {
+        CHUNK_TIMEOUT
+    }
 }
 
 fn next_size(size: usize, took: Duration) -> usize {
-    let next = if took < PACE / 2 {
+    let next = if took < TARGET_CHUNK_TIME / 2 {
         size * 2
-    } else if took > PACE {
+    } else if took > TARGET_CHUNK_TIME {
         size / 2
     } else {
         size
     };
-    next.clamp(*PIECES.start(), *PIECES.end())
+    next.clamp(*CHUNK_BYTES.start(), *CHUNK_BYTES.end())
 }
 
 #[cfg(test)]
@@ -154,15 +161,15 @@ mod tests {
     use super::*;
     use crate::{
         group::{
-            beat::Beats,
+            heartbeat::HeartbeatTick,
+            heartbeat_gate::HeartbeatGate,
             peer::{
-                Call, Doubts, PeerTransport, Peers,
+                Call, PeerTransport, Peers, RejectionLog,
                 message::{decode, encode},
             },
-            silence::Silence,
             slowdown::Slowdown,
         },
-        store::snapshot::described,
+        store::snapshot::metadata_only,
     };
 
     const LEADER: StoredVote = StoredVote { term: 1, node: 1, committed: true };
@@ -176,9 +183,11 @@ mod tests {
 
     impl PeerTransport for Slow {
         fn call(&self, node: NodeId, call: Call) -> BoxFuture<'static, Result<Vec<u8>, PeerError>> {
-            let Ok(Request::Piece(piece)) = decode(&call.body) else { panic!("expected a snapshot chunk") };
-            let have = piece.offset + piece.bytes.len() as u64;
-            let is_last = have == piece.total;
+            let Ok(Request::SnapshotChunk(chunk)) = decode(&call.body) else {
+                panic!("expected a snapshot chunk")
+            };
+            let have = chunk.offset + chunk.bytes.len() as u64;
+            let is_last = have == chunk.total;
             *self.last.lock() += u32::from(is_last);
             let (takes, deadline) =
                 (if is_last { self.takes } else { Duration::ZERO }, call.deadline);
@@ -199,37 +208,45 @@ mod tests {
         let peers = Peers {
             group: 1,
             transport: Arc::<Slow>::clone(&slow) as Arc<dyn PeerTransport>,
-            beats: Beats::default(),
-            pieces: Pieces::default(),
-            sending: Sending::default(),
-            silence: Silence::default(),
-            doubts: Doubts::default(),
+            heartbeat_tick: HeartbeatTick::default(),
+            chunk_locks: ChunkLocks::default(),
+            sending: OutgoingSnapshots::default(),
+            gate: HeartbeatGate::default(),
+            rejections: RejectionLog::default(),
             slowdown: Slowdown::start(),
         };
-        let snapshot = Snapshot { snapshot: vec![0; mib << 20], ..described(&Applied::default()) };
+        let snapshot =
+            Snapshot { snapshot: vec![0; mib << 20], ..metadata_only(&AppliedState::default()) };
         let done = send(&peers.to(NodeId(2)), LEADER, snapshot).await;
         let last = *slow.last.lock();
         (done.is_ok(), last)
     }
 
     #[tokio::test(start_paused = true)]
-    async fn the_larger_a_snapshot_the_longer_its_installation_is_waited_for() {
+    async fn the_install_timeout_grows_with_the_snapshot_size() {
         let second = Duration::from_secs(1);
-        assert_eq!(sent(0, LAST_PATIENCE - second).await, (true, 1));
-        assert_eq!(sent(64, LAST_PATIENCE + 63 * second).await, (true, 1));
-        assert_eq!(sent(0, LAST_PATIENCE + second).await, (false, ATTEMPTS + 1), "retries are bounded");
-        assert!(patience(MOST, true) <= LONGEST_CALL, "the transport does not time out first");
+        assert_eq!(sent(0, INSTALL_TIMEOUT - second).await, (true, 1));
+        assert_eq!(sent(64, INSTALL_TIMEOUT + 63 * second).await, (true, 1));
+        assert_eq!(
+            sent(0, INSTALL_TIMEOUT + second).await,
+            (false, MAX_ATTEMPTS + 1),
+            "retries are bounded"
+        );
+        assert!(
+            chunk_timeout(MAX_SNAPSHOT_BYTES, true) <= MAX_CALL_TIMEOUT,
+            "the transport does not time out first"
+        );
     }
 
     #[test]
-    fn entries_behind_a_snapshot_on_its_way_are_kept_within_bounds() {
-        let sending = Sending::default();
-        assert!(sending.spares(50));
-        let (first, second) = (sending.begin(10), sending.begin(30));
+    fn entries_after_a_snapshot_in_transit_are_retained_up_to_a_limit() {
+        let outgoing_snapshots = OutgoingSnapshots::default();
+        assert!(outgoing_snapshots.allows_purge(50));
+        let (first, second) = (outgoing_snapshots.begin(10), outgoing_snapshots.begin(30));
         drop(first);
-        assert!(!sending.spares(50));
-        assert!(sending.spares(31 + KEPT), "retention is bounded");
+        assert!(!outgoing_snapshots.allows_purge(50));
+        assert!(outgoing_snapshots.allows_purge(31 + MAX_RETAINED_ENTRIES), "retention is bounded");
         drop(second);
-        assert!(sending.spares(50));
+        assert!(outgoing_snapshots.allows_purge(50));
     }
 }

@@ -3,14 +3,14 @@
 use model::{NodeId, ShardId};
 use openraft::type_config::async_runtime::watch::WatchReceiver;
 
-use super::message::{Append, Ballot, Piece, Request, Response, Transfer, decode, encode};
+use super::message::{Append, Ballot, Request, Response, SnapshotChunk, Transfer, decode, encode};
 use crate::{
     command::Command,
     fixture::{registration, spec},
-    node::query::Consistency,
+    groups::query::Consistency,
     shards::Shards,
     simulation::{Cluster, run},
-    store::types::{Applied, LEAP, StoredLogId, StoredVote},
+    store::types::{AppliedState, MAX_TERM_JUMP, StoredLogId, StoredVote},
 };
 
 const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
@@ -21,23 +21,27 @@ const FAULTY: NodeId = NODES[2];
 const SHARD: ShardId = ShardId(0);
 
 /// Sends a request as the faulty node.
-async fn say(cluster: &Cluster, to: NodeId, request: &Request) -> Result<Response, String> {
-    tell(cluster, (FAULTY, to), request).await
+async fn send_as_faulty(
+    cluster: &Cluster,
+    to: NodeId,
+    request: &Request,
+) -> Result<Response, String> {
+    send_from(cluster, (FAULTY, to), request).await
 }
 
-async fn tell(
+async fn send_from(
     cluster: &Cluster,
     (from, to): (NodeId, NodeId),
     request: &Request,
 ) -> Result<Response, String> {
     let (body, group) = (encode(request, 0), Shards::group_number(SHARD));
-    let answer = cluster.node(to).answer_peer(from, group, &body).await?;
-    Ok(decode(&answer).unwrap())
+    let response = cluster.node(to).handle_peer_request(from, group, &body).await?;
+    Ok(decode(&response).unwrap())
 }
 
-async fn refused(cluster: &Cluster, to: NodeId, request: &Request, why: &str) {
-    let answer = say(cluster, to, request).await;
-    assert!(answer.as_ref().is_err_and(|text| text.contains(why)), "{request:?}: {answer:?}");
+async fn assert_rejected(cluster: &Cluster, to: NodeId, request: &Request, why: &str) {
+    let response = send_as_faulty(cluster, to, request).await;
+    assert!(response.as_ref().is_err_and(|text| text.contains(why)), "{request:?}: {response:?}");
 }
 
 fn term(cluster: &Cluster, node: NodeId) -> u64 {
@@ -54,7 +58,7 @@ fn term(cluster: &Cluster, node: NodeId) -> u64 {
 }
 
 /// Checks that the group accepts writes before and after a failover, and that all replicas are equal.
-async fn goes_on(cluster: &Cluster) {
+async fn assert_still_works(cluster: &Cluster) {
     let declare = async |node, id| {
         cluster.node(node).declare(registration(spec(id)), Some(id.to_owned())).await.unwrap();
     };
@@ -68,8 +72,14 @@ async fn goes_on(cluster: &Cluster) {
 }
 
 fn piece(vote: StoredVote, total: u64, last: StoredLogId) -> Request {
-    let applied = Applied { last: Some(last), ..Applied::default() };
-    Request::Piece(Piece { vote, applied, total, offset: 0, bytes: vec![0; 9] })
+    let applied_state = AppliedState { last: Some(last), ..AppliedState::default() };
+    Request::SnapshotChunk(SnapshotChunk {
+        vote,
+        applied: applied_state,
+        total,
+        offset: 0,
+        bytes: vec![0; 9],
+    })
 }
 
 /// Returns every kind of request that contains a term or a log id.
@@ -83,7 +93,7 @@ fn all(term: u64, last: StoredLogId) -> Vec<Request> {
             previous,
             entries,
             committed,
-            unheard: u32::MAX,
+            quorum_age_ms: u32::MAX,
             slowdown: u32::MAX,
         })
     };
@@ -98,58 +108,58 @@ fn all(term: u64, last: StoredLogId) -> Vec<Request> {
 }
 
 #[test]
-fn a_term_that_no_elections_lead_to_is_refused_and_the_group_goes_on() {
+fn an_implausible_term_is_rejected_and_the_group_keeps_working() {
     run(1, async {
         let cluster = Cluster::of(&NODES, 1).await;
         for far in [u64::MAX, u64::MAX - 1, 1 << 62, 1 << 40] {
             for request in all(far, StoredLogId { term: 1, index: 1 }) {
                 for to in [LEADER, FOLLOWER] {
-                    refused(&cluster, to, &request, "implausible term jump").await;
+                    assert_rejected(&cluster, to, &request, "implausible term jump").await;
                 }
             }
         }
         let next = term(&cluster, FOLLOWER) + 1;
         for request in all(next, StoredLogId { term: 1, index: u64::MAX }) {
-            refused(&cluster, FOLLOWER, &request, "impossible log id").await;
+            assert_rejected(&cluster, FOLLOWER, &request, "impossible log id").await;
         }
-        goes_on(&cluster).await;
+        assert_still_works(&cluster).await;
         cluster.close().await;
     });
 }
 
 #[test]
-fn nobody_votes_or_leads_in_the_name_of_another() {
+fn a_node_cannot_vote_or_lead_under_another_id() {
     run(1, async {
         let cluster = Cluster::of(&NODES, 1).await;
         let of = |node: NodeId| StoredVote { term: 9, node: node.0, committed: false };
         for node in [LEADER, FOLLOWER, NodeId(9)] {
             let ballot = Ballot { vote: of(node), last: None, transfer: true };
-            refused(&cluster, FOLLOWER, &Request::Vote(ballot), "node 3 cannot have").await;
+            assert_rejected(&cluster, FOLLOWER, &Request::Vote(ballot), "node 3 cannot have").await;
         }
-        goes_on(&cluster).await;
+        assert_still_works(&cluster).await;
         cluster.close().await;
     });
 }
 
 #[test]
-fn a_term_at_the_edge_leaves_nobody_behind() {
+fn all_replicas_follow_the_largest_allowed_term_jump() {
     run(1, async {
         let cluster = Cluster::of(&NODES, 1).await;
-        let edge = term(&cluster, FOLLOWER) + LEAP;
+        let edge = term(&cluster, FOLLOWER) + MAX_TERM_JUMP;
         let vote = StoredVote { term: edge, node: FAULTY.0, committed: false };
         let last = Some(StoredLogId { term: edge, index: 1 << 20 });
         let ballot = Ballot { vote, last, transfer: true };
-        let voted = say(&cluster, FOLLOWER, &Request::Vote(ballot)).await.unwrap();
+        let voted = send_as_faulty(&cluster, FOLLOWER, &Request::Vote(ballot)).await.unwrap();
         assert!(matches!(voted, Response::Voted { granted: true, .. }), "{voted:?}");
         cluster.settle().await;
-        goes_on(&cluster).await;
+        assert_still_works(&cluster).await;
         assert!(term(&cluster, LEADER) > edge);
         cluster.close().await;
     });
 }
 
 #[test]
-fn what_meta_never_gave_and_what_only_leaders_propose_is_refused() {
+fn unknown_versions_and_leader_only_commands_are_rejected() {
     run(1, async {
         let cluster = Cluster::of(&NODES, 1).await;
         let (name, window) = ("w".to_owned(), None);
@@ -168,10 +178,10 @@ fn what_meta_never_gave_and_what_only_leaders_propose_is_refused() {
         ] {
             // Sent as the bootstrap node, the only one that may load a configuration file.
             let request = Request::Propose(command.into());
-            let answer = tell(&cluster, (LEADER, FOLLOWER), &request).await;
+            let response = send_from(&cluster, (LEADER, FOLLOWER), &request).await;
             assert!(
-                answer.as_ref().is_err_and(|text| text.contains(why)),
-                "{request:?}: {answer:?}"
+                response.as_ref().is_err_and(|text| text.contains(why)),
+                "{request:?}: {response:?}"
             );
         }
         let (founder, other) = (cluster.node(LEADER), cluster.node(FOLLOWER));
@@ -179,22 +189,28 @@ fn what_meta_never_gave_and_what_only_leaders_propose_is_refused() {
         assert_eq!(loaded.unwrap().version, 1);
         let found = other.get(&"declared".parse().unwrap(), Consistency::Linearizable).await;
         assert!(found.unwrap().value.is_some(), "the configuration is visible on another node");
-        goes_on(&cluster).await;
+        assert_still_works(&cluster).await;
         cluster.close().await;
     });
 }
 
 #[test]
-fn pieces_of_a_snapshot_are_kept_of_the_leader_alone() {
+fn snapshot_chunks_are_accepted_only_from_the_leader() {
     run(1, async {
         let cluster = Cluster::of(&NODES, 1).await;
         let last = StoredLogId { term: 1, index: 1 << 20 };
         let now = term(&cluster, FOLLOWER);
         for term in [now, now + 1] {
             let vote = StoredVote { term, node: FAULTY.0, committed: true };
-            refused(&cluster, FOLLOWER, &piece(vote, 8 << 30, last), "not this replica's leader").await;
+            assert_rejected(
+                &cluster,
+                FOLLOWER,
+                &piece(vote, 8 << 30, last),
+                "not this replica's leader",
+            )
+            .await;
         }
-        goes_on(&cluster).await;
+        assert_still_works(&cluster).await;
         cluster.close().await;
     });
 }

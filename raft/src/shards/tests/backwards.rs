@@ -42,7 +42,7 @@ fn holds(shards: &Shards, id: &str) -> bool {
 }
 
 #[tokio::test]
-async fn semantics_26_a_log_that_went_backwards_is_refused_until_the_loss_is_accepted() {
+async fn semantics_26_a_rolled_back_log_is_rejected_until_the_loss_is_accepted() {
     let directory = tempfile::tempdir().unwrap();
     let (path, clock) = (directory.path(), Arc::new(ManualClock::default()));
     went_back(path, &clock).await;
@@ -57,19 +57,19 @@ async fn semantics_26_a_log_that_went_backwards_is_refused_until_the_loss_is_acc
     let accepting = Options { accept_data_loss: true, ..on_disk(path, 1, &clock) };
     let shards = Shards::open(accepting).await.unwrap();
     assert!(holds(&shards, "a") && !holds(&shards, "b"));
-    let life = shards.cluster().incarnation;
-    assert!(life > 1, "ids of lost events are not used again");
+    let incarnation = shards.cluster().incarnation;
+    assert!(incarnation > 1, "ids of lost events are not used again");
     declare(&shards, "c").await.unwrap();
     shards.close().await;
     drop(shards);
     let shards = Shards::open(on_disk(path, 1, &clock)).await.unwrap();
     assert!(holds(&shards, "a") && holds(&shards, "c"));
-    assert_eq!(shards.cluster().incarnation, life, "the incarnation is stable");
+    assert_eq!(shards.cluster().incarnation, incarnation, "the incarnation is stable");
     shards.close().await;
 }
 
 #[tokio::test]
-async fn semantics_26_an_emptied_database_is_refused() {
+async fn semantics_26_an_emptied_database_is_rejected() {
     let directory = tempfile::tempdir().unwrap();
     let (path, clock) = (directory.path(), Arc::new(ManualClock::default()));
     went_back(path, &clock).await;
@@ -81,7 +81,7 @@ async fn semantics_26_an_emptied_database_is_refused() {
 /// This happens after a crash between installing a snapshot and purging the log, or before writing an entry that others
 /// had committed.
 #[tokio::test]
-async fn semantics_26_a_state_that_goes_further_than_its_log_is_no_loss() {
+async fn semantics_26_state_ahead_of_its_log_is_not_data_loss() {
     let directory = tempfile::tempdir().unwrap();
     let (path, clock) = (directory.path(), Arc::new(ManualClock::default()));
     let shards = Shards::open(on_disk(path, 1, &clock)).await.unwrap();
@@ -108,7 +108,7 @@ async fn semantics_26_a_state_that_goes_further_than_its_log_is_no_loss() {
 }
 
 #[tokio::test]
-async fn a_loss_is_not_accepted_on_a_node_that_others_vote_with() {
+async fn data_loss_cannot_be_accepted_if_there_are_other_voters() {
     let directory = tempfile::tempdir().unwrap();
     let (path, clock) = (directory.path(), Arc::new(ManualClock::default()));
     went_back(path, &clock).await;
@@ -129,7 +129,7 @@ async fn a_loss_is_not_accepted_on_a_node_that_others_vote_with() {
     drop(disk);
     let accepting = Options { accept_data_loss: true, ..on_disk(path, 1, &clock) };
     let refused = Shards::open(accepting).await.err().unwrap();
-    assert!(matches!(refused, OpenError::NotAlone { other: NodeId(2), .. }), "{refused}");
+    assert!(matches!(refused, OpenError::NotSoleVoter { other: NodeId(2), .. }), "{refused}");
     assert_eq!(
         Identity::read(path).unwrap().unwrap().cluster_incarnation,
         1,

@@ -7,11 +7,11 @@ use crate::{
     base::error::ReadError,
     command::SinkChange,
     fixture::stored,
-    node::query::Consistency,
+    groups::query::Consistency,
     store::{
         disk::Space,
         keys::{Keys, Kind},
-        record::show,
+        record::format_key,
     },
 };
 
@@ -22,10 +22,10 @@ fn keys() -> Keys {
 }
 
 /// A shard with at least one record of each kind that a shard stores.
-async fn lived(disk: &Arc<MemoryDisk>, clock: &Arc<ManualClock>) -> Shards {
+async fn populated(disk: &Arc<MemoryDisk>, clock: &Arc<ManualClock>) -> Shards {
     let shared: Arc<dyn Disk> = Arc::<MemoryDisk>::clone(disk);
     let shards = Shards::open(in_memory(1, shared, clock)).await.unwrap();
-    live(&shards, clock, 2).await;
+    populate(&shards, clock, 2).await;
     let slower = model::ResourceSpec { interval: Millis::from_secs(2), ..spec("r1") };
     shards.declare(registration(slower), None).await.unwrap();
     let begins = Change::Take { after: 0 };
@@ -54,9 +54,9 @@ fn last_of(disk: &MemoryDisk, space: Space, kind: Kind) -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn damage_in_any_kind_of_record_is_found_when_the_node_starts() {
+async fn corruption_in_any_kind_of_record_is_detected_at_startup() {
     let (disk, clock) = (Arc::new(MemoryDisk::new()), Arc::new(ManualClock::default()));
-    let shards = lived(&disk, &clock).await;
+    let shards = populated(&disk, &clock).await;
     shards.groups().group(SHARD).raft.trigger().snapshot().await.unwrap();
     restart::purge(shards.groups().group(SHARD)).await;
     declare(&shards, "after-the-purge").await.unwrap();
@@ -86,30 +86,30 @@ async fn damage_in_any_kind_of_record_is_found_when_the_node_starts() {
         let Some(OpenError::Corrupt(detail)) = reopened.as_ref().err() else {
             panic!("{kind:?}: {:?}", reopened.err());
         };
-        assert!(detail.contains(&show(&key)), "{kind:?}: {detail}");
+        assert!(detail.contains(&format_key(&key)), "{kind:?}: {detail}");
         assert!(disk.flip_bit(space, &key, bit), "the bit is flipped back");
     }
     let shards = Shards::open(in_memory(1, disk, &clock)).await.unwrap();
     shards.close().await;
 }
 
-fn names(key: &[u8], answer: Result<(), ReadError>) {
-    match answer {
-        Err(ReadError::Corrupt(detail)) => assert!(detail.contains(&show(key)), "{detail}"),
-        other => panic!("{}: {other:?}", show(key)),
+fn names(key: &[u8], result: Result<(), ReadError>) {
+    match result {
+        Err(ReadError::Corrupt(detail)) => assert!(detail.contains(&format_key(key)), "{detail}"),
+        other => panic!("{}: {other:?}", format_key(key)),
     }
 }
 
 #[tokio::test]
-async fn damage_under_a_running_node_fails_the_read_that_touches_it() {
+async fn corruption_at_run_time_fails_the_read_that_touches_it() {
     let (disk, clock) = (Arc::new(MemoryDisk::new()), Arc::new(ManualClock::default()));
-    let shards = lived(&disk, &clock).await;
+    let shards = populated(&disk, &clock).await;
     let id: ResourceId = "r1".parse().unwrap();
     let past = Millis::from_secs(3_600);
     for kind in [Kind::Outbox, Kind::EventIndex, Kind::Change, Kind::Run, Kind::Epoch] {
         let key = last_of(&disk, Space::State, kind);
         assert!(disk.flip_bit(Space::State, &key, 21));
-        let answer = match kind {
+        let result = match kind {
             Kind::Outbox => shards.outbox(SHARD, Offset(0), 1_000).await.map(|_| ()),
             Kind::EventIndex => {
                 shards.events(&id, Sequence(0), 1_000, Consistency::Stale).await.map(|_| ())
@@ -117,7 +117,7 @@ async fn damage_under_a_running_node_fails_the_read_that_touches_it() {
             Kind::Change => shards.changes(SHARD, Position::default(), 1_000).map(|_| ()),
             _ => shards.coverage(past, None).await.map(|_| ()),
         };
-        names(&key, answer);
+        names(&key, result);
         disk.flip_bit(Space::State, &key, 21);
     }
     let key = last_of(&disk, Space::State, Kind::Outbox);

@@ -4,11 +4,11 @@ use model::{HealthStatus, maintenance::Maintenance};
 
 use super::*;
 use crate::{
-    command::{Applied, ConfigDocument, Envelope, Refusal},
+    command::{ApplyConfigStep, ConfigDocument, Envelope, Rejection},
     fixture::stored,
-    node::config::{Application, NewConfig},
+    groups::config::{ConfigApplyParams, NewConfig},
     store::{
-        disk::{CutDisk, Space},
+        disk::{PowerCutDisk, Space},
         keys::Kind,
     },
 };
@@ -69,7 +69,7 @@ async fn catch_up(shards: &Shards) {
 }
 
 #[tokio::test]
-async fn semantics_18_a_repeat_brings_the_first_window_to_the_shards_whatever_comes_with_it() {
+async fn semantics_18_a_retry_distributes_the_first_window_even_if_its_own_differs() {
     let shards = open(2).await;
     let first = window(&shards);
     let other = Maintenance { reason: "other".to_owned(), ..first.clone() };
@@ -88,7 +88,7 @@ async fn semantics_18_a_repeat_brings_the_first_window_to_the_shards_whatever_co
 }
 
 #[tokio::test]
-async fn semantics_18_shards_that_lack_a_window_are_named_and_take_it_over_from_meta() {
+async fn semantics_18_shards_missing_a_window_are_reported_and_catch_up_from_meta() {
     let shards = open(3).await;
     declare(&shards, "web").await.unwrap();
     let window = window(&shards);
@@ -123,10 +123,10 @@ async fn semantics_18_a_deletion_that_a_shard_missed_ends_the_window_and_it_stay
 }
 
 #[tokio::test]
-async fn a_window_that_never_was_cannot_be_deleted() {
+async fn deleting_an_unknown_window_fails() {
     let shards = open(1).await;
     let refused = shards.set_maintenance("upgrade", None, None).await.unwrap();
-    assert_eq!(refused, Err(Refusal::NotFound));
+    assert_eq!(refused, Err(Rejection::NotFound));
     assert_eq!(shards.maintenance().await.unwrap().value, []);
     shards.close().await;
 }
@@ -148,7 +148,7 @@ async fn semantics_19_loading_again_finishes_what_a_crash_has_interrupted() {
 }
 
 #[tokio::test]
-async fn semantics_19_of_two_who_load_at_once_one_is_in_force_as_a_whole() {
+async fn semantics_19_one_of_two_concurrent_loads_wins_completely() {
     let shards = open(3).await;
     let (one, two) = (["a", "b", "c"].map(spec), ["c", "d", "e"].map(spec));
     let (first, second) = tokio::join!(
@@ -165,26 +165,27 @@ async fn semantics_19_of_two_who_load_at_once_one_is_in_force_as_a_whole() {
 }
 
 #[tokio::test]
-async fn semantics_19_what_was_applied_half_way_is_known_and_finished() {
+async fn semantics_19_a_partly_applied_configuration_is_detected_and_completed() {
     let shards = open(3).await;
     let specs = ["a", "b", "c", "d"].map(spec);
     let new = NewConfig { digest: "d1", document: "{}", file: "shop.yaml", resources: &specs };
     let (digest, document, origin) = ("d1".to_owned(), "{}".to_owned(), "shop.yaml".to_owned());
     let document = ConfigDocument { replaces: 0, digest, document, origin };
-    let step = Applied::Document { document, by: "ann".to_owned() };
+    let step = ApplyConfigStep::Document { document, by: "ann".to_owned() };
     assert!(!shards.has_unfinished_config());
     // The node that got the request commits to `meta` and then stops.
     let meta = shards.groups().meta();
-    meta.propose(Command::Applied(Box::new(step)).into()).await.unwrap();
-    assert!(shards.has_unfinished_config() && shards.is_configured_by_people());
-    let finished = shards.apply_config(new, Application { by: "ann", replaces: 1 }).await;
+    meta.propose(Command::ApplyConfig(Box::new(step)).into()).await.unwrap();
+    assert!(shards.has_unfinished_config() && shards.uses_applied_config());
+    let finished = shards.apply_config(new, ConfigApplyParams { by: "ann", replaces: 1 }).await;
     let finished = finished.unwrap().unwrap();
     assert_eq!((finished.version, finished.changed), (1, false));
-    assert!(!shards.has_unfinished_config() && shards.is_configured_by_people());
+    assert!(!shards.has_unfinished_config() && shards.uses_applied_config());
     assert_eq!(declared(&shards), ["a", "b", "c", "d"]);
     // A request based on an outdated version changes nothing.
     let late = NewConfig { digest: "d2", resources: &specs[..1], ..new };
-    let late = shards.apply_config(late, Application { by: "bob", replaces: 0 }).await.unwrap();
+    let late =
+        shards.apply_config(late, ConfigApplyParams { by: "bob", replaces: 0 }).await.unwrap();
     assert_eq!((late, declared(&shards).len()), (Err(1), 4));
     let kept = shards.config_history().await.unwrap();
     assert_eq!((kept.len(), kept[0].applied_by.as_deref()), (1, Some("ann")));
@@ -194,11 +195,11 @@ async fn semantics_19_what_was_applied_half_way_is_known_and_finished() {
 }
 
 #[tokio::test]
-async fn semantics_19_a_document_that_replaces_another_version_is_refused() {
+async fn semantics_19_a_document_based_on_another_version_is_rejected() {
     let shards = open(1).await;
     assert_eq!(commit_in_meta_alone(&shards, 0, "d1").await, Reply::Version(1));
     let late = commit_in_meta_alone(&shards, 0, "d2").await;
-    assert_eq!(late, Reply::Refused(Refusal::Version(1)));
+    assert_eq!(late, Reply::Rejected(Rejection::Version(1)));
     assert_eq!(shards.config().await.unwrap().value.digest, "d1");
     shards.close().await;
 }
@@ -212,7 +213,7 @@ async fn semantics_19_a_version_with_a_missing_part_is_not_adopted_and_parts_sur
     let adopt = || Command::AdoptConfig { version: 1, parts: 2 };
     shards.propose(ShardId(0), part(0, "a")).await.unwrap();
     let reply = shards.propose(ShardId(0), adopt()).await.unwrap().reply;
-    assert_eq!(reply, Reply::Refused(Refusal::NotStaged(1)));
+    assert_eq!(reply, Reply::Rejected(Rejection::NotStaged(1)));
     assert_eq!(declared(&shards), [""; 0]);
     shards.close().await;
     drop(shards);
@@ -224,7 +225,7 @@ async fn semantics_19_a_version_with_a_missing_part_is_not_adopted_and_parts_sur
 }
 
 #[tokio::test]
-async fn the_last_twenty_configurations_are_kept_and_the_newest_is_in_force_after_a_restart() {
+async fn the_last_twenty_configurations_are_retained_and_the_newest_survives_a_restart() {
     let directory = tempfile::tempdir().unwrap();
     let (path, clock) = (directory.path(), Arc::new(ManualClock::default()));
     let shards = Shards::open(on_disk(path, 1, &clock)).await.unwrap();
@@ -245,15 +246,15 @@ async fn the_last_twenty_configurations_are_kept_and_the_newest_is_in_force_afte
 
 /// Older versions accepted any command from another node, so their logs can contain this.
 #[tokio::test]
-async fn semantics_19_a_log_with_the_highest_version_is_applied_again_and_the_next_is_adopted() {
+async fn semantics_19_a_log_with_the_maximum_version_replays_and_the_next_is_adopted() {
     let (memory, clock) = (Arc::new(MemoryDisk::new()), Arc::new(ManualClock::default()));
-    let power = CutDisk::over(&memory);
-    let disk: Arc<dyn Disk> = Arc::<CutDisk>::clone(&power);
+    let power = PowerCutDisk::over(&memory);
+    let disk: Arc<dyn Disk> = Arc::<PowerCutDisk>::clone(&power);
     let options = Options { fatal: Arc::new(|_| {}), ..in_memory(1, disk, &clock) };
     let shards = Shards::open(options).await.unwrap();
     let highest = Command::AdoptConfig { version: u64::MAX, parts: 0 };
     let answer = shards.groups().group(ShardId(0)).propose(highest.into()).await.unwrap();
-    assert!(matches!(answer.reply, Reply::Refused(_)), "{answer:?}");
+    assert!(matches!(answer.reply, Reply::Rejected(_)), "{answer:?}");
     // The applied state is lost, but the log is not.
     power.cut();
     let shards = Shards::open(in_memory(1, memory, &clock)).await.unwrap();

@@ -5,27 +5,27 @@ use std::{
     time::Duration,
 };
 
-use model::{CheckSpec, HealthStatus, Miss, ResourceSpec, check::Runs};
+use model::{CheckSpec, HealthStatus, Miss, ResourceSpec, check::RunsOn};
 use serde_json::json;
 
 use super::*;
 use crate::{
-    node::query::{Consistency, ListQuery},
+    groups::query::{Consistency, ListQuery},
     state::Filter,
-    store::room::Extent,
+    store::disk_space::FsSpace,
 };
 
 /// Simulates a file system of 1,000 MiB with `free` MiB available.
 fn gauged(free: &Arc<AtomicU64>, clock: &Arc<ManualClock>) -> Options {
     let free = Arc::clone(free);
-    let measured = move || Ok(Extent { free: free.load(SeqCst) << 20, total: 1_000 << 20 });
+    let measured = move || Ok(FsSpace { free: free.load(SeqCst) << 20, total: 1_000 << 20 });
     let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
     Options { disk_gauge: Some(Arc::new(measured)), ..in_memory(1, disk, clock) }
 }
 
 async fn until(shards: &Shards, full: bool) {
     for _ in 0..500 {
-        if shards.disk_room().unwrap().full == full {
+        if shards.disk_usage().unwrap().full == full {
             return;
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
@@ -34,7 +34,7 @@ async fn until(shards: &Shards, full: bool) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_full_disk_refuses_writes_keeps_reads_and_recovers() {
+async fn a_full_disk_rejects_writes_serves_reads_and_recovers() {
     let (free, clock) = (Arc::new(AtomicU64::new(500)), Arc::default());
     let shards = Shards::open(gauged(&free, &clock)).await.unwrap();
     declare(&shards, "a").await.unwrap();
@@ -52,34 +52,38 @@ async fn a_full_disk_refuses_writes_keeps_reads_and_recovers() {
 
 /// The status shown while the node cannot write becomes an event afterwards.
 #[tokio::test(flavor = "multi_thread")]
-async fn while_its_disk_is_full_a_node_says_so_in_every_answer() {
+async fn every_read_reports_a_full_disk() {
     let (free, clock) = (Arc::new(AtomicU64::new(500)), Arc::default());
     let shards = Shards::open(gauged(&free, &clock)).await.unwrap();
     declare(&shards, "a").await.unwrap();
-    let check = CheckSpec::new("host", &json!({"node": "n1"}), Runs::On("n1".to_owned()));
+    let check = CheckSpec::new("host", &json!({"node": "n1"}), RunsOn::On("n1".to_owned()));
     let host = ResourceSpec { check, ..spec("h") };
     shards.declare(registration(host), None).await.unwrap();
     let shown =
         async || shards.list(&ListQuery { limit: 9, ..ListQuery::default() }).await.unwrap();
-    let told = shown().await;
-    assert!(told.served.stale_since.is_none());
-    assert!(told.value.rows.iter().all(|row| row.stale_since.is_none()));
+    let page = shown().await;
+    assert!(page.served.stale_since.is_none());
+    assert!(page.value.rows.iter().all(|row| row.stale_since.is_none()));
 
-    let telling = tokio::spawn({
+    let recorder = tokio::spawn({
         let shards = shards.clone();
-        async move { shards.tell_trouble().await }
+        async move { shards.record_disk_full_periods().await }
     });
     free.store(1, SeqCst);
     until(&shards, true).await;
     tokio::time::sleep(Duration::from_secs(1)).await;
-    let told = shown().await;
-    assert!(told.served.stale_since.is_some());
-    let [one, host] = &told.value.rows[..] else { panic!("{told:?}") };
+    let page = shown().await;
+    assert!(page.served.stale_since.is_some());
+    let [one, host] = &page.value.rows[..] else { panic!("{page:?}") };
     assert!(one.stale_since.is_some() && one.resource.status() == HealthStatus::Unknown);
     assert_eq!(host.resource.status(), HealthStatus::Critical);
     let critical = Filter { health_status: [HealthStatus::Critical].into(), ..Filter::default() };
-    let asked = ListQuery { filter: critical, limit: 9, ..ListQuery::default() };
-    assert_eq!(shards.list(&asked).await.unwrap().value.rows.len(), 1, "a filter for CRITICAL finds the host");
+    let query = ListQuery { filter: critical, limit: 9, ..ListQuery::default() };
+    assert_eq!(
+        shards.list(&query).await.unwrap().value.rows.len(),
+        1,
+        "a filter for CRITICAL finds the host"
+    );
 
     free.store(500, SeqCst);
     until(&shards, false).await;
@@ -89,7 +93,7 @@ async fn while_its_disk_is_full_a_node_says_so_in_every_answer() {
         let row = applied().await.value.unwrap();
         if row.resource.status() == HealthStatus::Critical {
             assert!(row.resource.state.health.reason().contains("no check results were recorded"));
-            telling.abort();
+            recorder.abort();
             return shards.close().await;
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
@@ -121,7 +125,7 @@ async fn slots_that_could_not_be_recorded_are_missed_for_overload() {
 }
 
 #[tokio::test]
-async fn a_disk_without_room_is_not_opened() {
+async fn a_node_does_not_start_on_a_full_disk() {
     let (free, clock) = (Arc::new(AtomicU64::new(1)), Arc::default());
     let refused = Shards::open(gauged(&free, &clock)).await.err().unwrap();
     assert!(matches!(refused, OpenError::DiskFull { .. }), "{refused}");

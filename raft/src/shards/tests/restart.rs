@@ -8,12 +8,12 @@ use openraft::{async_runtime::WatchReceiver as _, storage::RaftLogStorage};
 use super::*;
 use crate::{
     group::Group,
-    node::query::{ChangePage, Consistency, CoverageReport, ListQuery},
+    groups::query::{ChangePage, Consistency, CoverageReport, ListQuery},
     store::{
         disk::{Batch, Space},
         keys::{Keys, Kind},
         record::encode,
-        snapshot::replacing,
+        snapshot::install_batch,
         types::StoredVote,
     },
 };
@@ -64,7 +64,7 @@ async fn everything_is_served_after_a_snapshot_a_purge_and_a_restart() {
     let directory = tempfile::tempdir().unwrap();
     let (path, clock) = (directory.path(), Arc::new(ManualClock::default()));
     let shards = Shards::open(on_disk(path, 2, &clock)).await.unwrap();
-    live(&shards, &clock, 40).await;
+    populate(&shards, &clock, 40).await;
     for group in &shards.groups().all {
         purge(group).await;
     }
@@ -94,7 +94,7 @@ async fn everything_is_served_after_a_snapshot_a_purge_and_a_restart() {
 
 /// Older versions accepted such a vote from any node, after which no election can succeed.
 #[tokio::test]
-async fn a_stored_vote_for_a_term_that_no_elections_lead_to_is_taken_back() {
+async fn a_stored_vote_with_an_implausible_term_is_reset() {
     let (disk, clock) = (Arc::new(MemoryDisk::new()), Arc::new(ManualClock::default()));
     let open = || Shards::open(in_memory(1, Arc::<MemoryDisk>::clone(&disk), &clock));
     for (round, term) in [u64::MAX, u64::MAX - 1, 1 << 40].into_iter().enumerate() {
@@ -117,17 +117,17 @@ async fn a_stored_vote_for_a_term_that_no_elections_lead_to_is_taken_back() {
 
 /// Snapshots contain only metadata during startup, but never afterwards.
 #[tokio::test]
-async fn a_group_that_runs_hands_out_whole_snapshots_after_a_fresh_start_and_a_restart() {
+async fn a_running_group_returns_complete_snapshots_after_a_fresh_start_and_a_restart() {
     let directory = tempfile::tempdir().unwrap();
     let (path, clock) = (directory.path(), Arc::new(ManualClock::default()));
     for start in 0..3 {
         let shards = Shards::open(on_disk(path, 2, &clock)).await.unwrap();
         if start == 0 {
-            live(&shards, &clock, 10).await;
+            populate(&shards, &clock, 10).await;
         }
         for group in &shards.groups().all {
             let snapshot = group.raft.get_snapshot().await.unwrap().expect("something is applied");
-            let content = replacing(group.replica.keys, &snapshot.snapshot).unwrap();
+            let content = install_batch(group.replica.keys, &snapshot.snapshot).unwrap();
             assert!(content.0.len() > 1, "start {start}");
         }
         shards.close().await;

@@ -24,9 +24,7 @@ impl Cause {
     /// Appends the first sync error to a write error. Waits for a sync in progress, which may be the cause.
     pub(super) fn explain(&self, error: io::Error) -> io::Error {
         match &*self.0.lock() {
-            Some(first) => {
-                io::Error::new(error.kind(), format!("{error} Caused by: {first}"))
-            }
+            Some(first) => io::Error::new(error.kind(), format!("{error} Caused by: {first}")),
             None => error,
         }
     }
@@ -39,7 +37,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_write_that_fails_during_a_failing_sync_names_what_the_sync_met() {
+    fn a_write_that_fails_during_a_failing_sync_includes_the_sync_error() {
         let cause = Cause::default();
         let alone = cause.explain(io::Error::other("Seen error."));
         assert_eq!(alone.to_string(), "Seen error.");

@@ -19,7 +19,11 @@ pub(super) fn check(directory: &Path) -> io::Result<()> {
     if manifest.is_some_and(|manifest| directory.join(manifest).is_file()) {
         return Ok(());
     }
-    let what = format!("{} names {:?}, which is not an existing manifest", current.display(), name.trim_end());
+    let what = format!(
+        "{} names {:?}, which is not an existing manifest",
+        current.display(),
+        name.trim_end()
+    );
     Err(io::Error::new(io::ErrorKind::InvalidData, what))
 }
 
@@ -29,25 +33,25 @@ mod tests {
     use crate::store::disk::RocksDisk;
 
     #[test]
-    fn no_bit_of_the_pointer_flips_without_an_error_that_names_it() {
+    fn any_flipped_bit_in_current_is_an_error_that_names_the_file() {
         let directory = tempfile::tempdir().unwrap();
         drop(RocksDisk::open(directory.path()).unwrap());
         let current = directory.path().join(CURRENT);
-        let sound = fs::read(&current).unwrap();
-        for bit in 0..sound.len() * 8 {
-            let mut bytes = sound.clone();
+        let intact = fs::read(&current).unwrap();
+        for bit in 0..intact.len() * 8 {
+            let mut bytes = intact.clone();
             bytes[bit / 8] ^= 1 << (bit % 8);
             fs::write(&current, &bytes).unwrap();
             let refused = RocksDisk::open(directory.path()).err().unwrap();
             assert_eq!(refused.kind(), io::ErrorKind::InvalidData, "bit {bit}: {refused}");
             assert!(refused.to_string().contains("CURRENT names"), "bit {bit}: {refused}");
         }
-        fs::write(&current, &sound).unwrap();
+        fs::write(&current, &intact).unwrap();
         assert!(RocksDisk::open(directory.path()).is_ok());
     }
 
     #[test]
-    fn a_fresh_directory_has_no_pointer() {
+    fn a_new_directory_needs_no_current_file() {
         check(tempfile::tempdir().unwrap().path()).unwrap();
     }
 }

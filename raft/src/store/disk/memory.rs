@@ -20,20 +20,20 @@ pub struct MemoryDisk {
 }
 
 /// Number of batches after which a flush happens automatically, as with a full memtable.
-const TABLE: usize = 300;
+const BATCHES_PER_FLUSH: usize = 300;
 
 #[derive(Debug, Default)]
 struct Content {
     keys: Rows,
     /// The unflushed batches, in order.
-    recent: Vec<(Fate, Batch)>,
+    recent: Vec<(Durability, Batch)>,
     /// The flushed rows.
     durable: Rows,
 }
 
 /// The durability of an unflushed batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Fate {
+enum Durability {
     /// Logged but not synced: a crash may lose it.
     Unsynced,
     /// Synced to the write-ahead log: it survives a crash.
@@ -43,15 +43,15 @@ enum Fate {
 }
 
 impl Content {
-    fn write(&mut self, fate: Fate, batch: &Batch) {
+    fn write(&mut self, durability: Durability, batch: &Batch) {
         apply(&mut self.keys, batch);
-        self.recent.push((fate, batch.clone()));
+        self.recent.push((durability, batch.clone()));
     }
 
     fn sync(&mut self) {
-        for (fate, _) in &mut self.recent {
-            if *fate == Fate::Unsynced {
-                *fate = Fate::Synced;
+        for (durability, _) in &mut self.recent {
+            if *durability == Durability::Unsynced {
+                *durability = Durability::Synced;
             }
         }
     }
@@ -63,15 +63,15 @@ impl Content {
         }
     }
 
-    /// Simulates a crash in which the first `luck` unsynced batches survive anyway.
-    fn crash(&mut self, mut luck: u64) {
-        for (fate, batch) in self.recent.drain(..) {
-            let there = match fate {
-                Fate::Synced => true,
-                Fate::Unlogged => false,
-                Fate::Unsynced => {
-                    let lucky = luck > 0;
-                    luck = luck.saturating_sub(1);
+    /// Simulates a crash in which the first `surviving` unsynced batches survive anyway.
+    fn crash(&mut self, mut surviving: u64) {
+        for (durability, batch) in self.recent.drain(..) {
+            let there = match durability {
+                Durability::Synced => true,
+                Durability::Unlogged => false,
+                Durability::Unsynced => {
+                    let lucky = surviving > 0;
+                    surviving = surviving.saturating_sub(1);
                     lucky
                 }
             };
@@ -97,7 +97,7 @@ impl MemoryDisk {
 
     /// Like `crash`, but the first `batches` unsynced batches survive: a write may become durable at any time before
     /// its sync.
-    pub fn crash_with_luck(&self, batches: u64) {
+    pub fn crash_keeping(&self, batches: u64) {
         self.content.write().crash(batches);
     }
 
@@ -188,14 +188,14 @@ impl View for MemoryDisk {
 
 impl Disk for MemoryDisk {
     fn write(&self, batch: &Batch) -> io::Result<()> {
-        self.content.write().write(Fate::Unsynced, batch);
+        self.content.write().write(Durability::Unsynced, batch);
         Ok(())
     }
 
     fn write_applied(&self, batch: &Batch) -> io::Result<()> {
         let mut content = self.content.write();
-        content.write(Fate::Unlogged, batch);
-        if content.recent.len() >= TABLE {
+        content.write(Durability::Unlogged, batch);
+        if content.recent.len() >= BATCHES_PER_FLUSH {
             content.flush();
         }
         Ok(())

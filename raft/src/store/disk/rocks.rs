@@ -32,8 +32,9 @@ impl RocksDisk {
         let families = [LOG, STATE]
             .map(|name| ColumnFamilyDescriptor::new(name, family_options(name, &cache)));
         current::check(path)?;
-        torn::mend(path)?;
-        let db = DB::open_cf_descriptors(&database_options(), path, families).map_err(other)?;
+        torn::repair(path)?;
+        let db =
+            DB::open_cf_descriptors(&database_options(), path, families).map_err(to_io_error)?;
         Ok(Self { db, cause: Cause::default() })
     }
 
@@ -57,7 +58,7 @@ impl RocksDisk {
             }
         }
         let written = self.db.write_opt(writes, options);
-        written.map_err(|error| self.cause.explain(other(error)))
+        written.map_err(|error| self.cause.explain(to_io_error(error)))
     }
 }
 
@@ -99,7 +100,7 @@ fn family_options(name: &str, cache: &Cache) -> Options {
 }
 
 /// Converts a RocksDB error. Corruption gets its own kind, because its remedy differs from that of an I/O error.
-fn other(error: rocksdb::Error) -> io::Error {
+fn to_io_error(error: rocksdb::Error) -> io::Error {
     match error.kind() {
         rocksdb::ErrorKind::Corruption => {
             io::Error::new(io::ErrorKind::InvalidData, error.into_string())
@@ -113,7 +114,7 @@ fn scan_rows<'a>(
     visit: Visit<'_>,
 ) -> io::Result<()> {
     for row in rows {
-        let (key, mut value) = row.map_err(other)?;
+        let (key, mut value) = row.map_err(to_io_error)?;
         corrupt(&mut value);
         if visit(&key, &value) == ControlFlow::Break(()) {
             break;
@@ -132,14 +133,14 @@ fn corrupt(value: &mut [u8]) {
     }
 }
 
-fn reading() -> ReadOptions {
+fn read_options() -> ReadOptions {
     let mut options = ReadOptions::default();
     options.set_verify_checksums(!bug!("bug-bad-checksum"));
     options
 }
 
 fn bounded(from: &[u8], to: &[u8]) -> ReadOptions {
-    let mut options = reading();
+    let mut options = read_options();
     options.set_iterate_lower_bound(from);
     options.set_iterate_upper_bound(to);
     options
@@ -149,13 +150,14 @@ fn last_row(
     mut rows: DBRawIteratorWithThreadMode<'_, DB>,
 ) -> io::Result<Option<(Vec<u8>, Vec<u8>)>> {
     rows.seek_to_last();
-    rows.status().map_err(other)?;
+    rows.status().map_err(to_io_error)?;
     Ok(rows.item().map(|(key, value)| (key.to_vec(), value.to_vec())))
 }
 
 impl View for RocksDisk {
     fn get(&self, space: Space, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
-        let mut found = self.db.get_cf_opt(self.family(space), key, &reading()).map_err(other)?;
+        let mut found =
+            self.db.get_cf_opt(self.family(space), key, &read_options()).map_err(to_io_error)?;
         corrupt(found.as_deref_mut().unwrap_or_default());
         Ok(found)
     }
@@ -178,8 +180,8 @@ struct RocksView<'a> {
 
 impl View for RocksView<'_> {
     fn get(&self, space: Space, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
-        let found = self.snapshot.get_cf_opt(self.disk.family(space), key, reading());
-        let mut found = found.map_err(other)?;
+        let found = self.snapshot.get_cf_opt(self.disk.family(space), key, read_options());
+        let mut found = found.map_err(to_io_error)?;
         corrupt(found.as_deref_mut().unwrap_or_default());
         Ok(found)
     }
@@ -209,11 +211,11 @@ impl Disk for RocksDisk {
     }
 
     fn flush_applied(&self) -> io::Result<()> {
-        self.db.flush_cf(self.family(Space::State)).map_err(other)
+        self.db.flush_cf(self.family(Space::State)).map_err(to_io_error)
     }
 
     fn sync(&self) -> io::Result<()> {
-        self.cause.of_sync(|| self.db.flush_wal(true).map_err(other))
+        self.cause.of_sync(|| self.db.flush_wal(true).map_err(to_io_error))
     }
 
     fn unflushed(&self) -> u64 {
@@ -233,7 +235,7 @@ impl Disk for RocksDisk {
 
     fn flush(&self) -> io::Result<()> {
         let families = [Space::Log, Space::State].map(|space| self.family(space));
-        families.into_iter().try_for_each(|family| self.db.flush_cf(family)).map_err(other)
+        families.into_iter().try_for_each(|family| self.db.flush_cf(family)).map_err(to_io_error)
     }
 
     fn view(&self) -> Box<dyn View + '_> {

@@ -78,7 +78,7 @@ fn copy_files(from: &Path, to: &Path) {
     }
 }
 
-fn what_is_applied_is_lost_and_the_log_is_not(killed: &dyn Killed) {
+fn crash_loses_applied_state_but_not_the_log(killed: &dyn Killed) {
     killed.disk().write(&put(Space::Log, 1)).unwrap();
     killed.disk().sync().unwrap();
     killed.disk().write_applied(&put(Space::State, 1)).unwrap();
@@ -88,7 +88,7 @@ fn what_is_applied_is_lost_and_the_log_is_not(killed: &dyn Killed) {
     assert!(!has(after.as_ref(), Space::State, 1));
 }
 
-fn what_is_written_out_is_there_with_the_log_it_came_of(killed: &dyn Killed) {
+fn flushed_state_survives_with_its_log(killed: &dyn Killed) {
     killed.disk().write(&put(Space::Log, 1)).unwrap();
     killed.disk().write_applied(&put(Space::State, 1)).unwrap();
     killed.disk().flush_applied().unwrap();
@@ -100,7 +100,7 @@ fn what_is_written_out_is_there_with_the_log_it_came_of(killed: &dyn Killed) {
 }
 
 /// Mimics a snapshot installation between two applied writes.
-fn what_is_logged_of_the_state_survives_between_what_is_not(killed: &dyn Killed) {
+fn logged_state_survives_between_unlogged_writes(killed: &dyn Killed) {
     killed.disk().write_applied(&put(Space::State, 1)).unwrap();
     let mut replaced = put(Space::State, 2);
     replaced.0.insert(0, Write::DeleteRange(Space::State, vec![0], vec![255]));
@@ -111,24 +111,24 @@ fn what_is_logged_of_the_state_survives_between_what_is_not(killed: &dyn Killed)
     assert_eq!([1, 2, 3].map(|key| has(after.as_ref(), Space::State, key)), [false, true, false]);
 }
 
-fn all_hold(new: impl Fn() -> Box<dyn Killed>) {
-    what_is_applied_is_lost_and_the_log_is_not(new().as_ref());
-    what_is_written_out_is_there_with_the_log_it_came_of(new().as_ref());
-    what_is_logged_of_the_state_survives_between_what_is_not(new().as_ref());
+fn check_all(new: impl Fn() -> Box<dyn Killed>) {
+    crash_loses_applied_state_but_not_the_log(new().as_ref());
+    flushed_state_survives_with_its_log(new().as_ref());
+    logged_state_survives_between_unlogged_writes(new().as_ref());
 }
 
 #[test]
-fn a_crash_leaves_what_the_log_can_complete_in_memory() {
-    all_hold(|| Box::new(InMemory(MemoryDisk::new())));
+fn memory_disk_is_recoverable_from_its_log_after_a_crash() {
+    check_all(|| Box::new(InMemory(MemoryDisk::new())));
 }
 
 #[test]
-fn a_crash_leaves_what_the_log_can_complete_on_rocksdb() {
-    all_hold(|| Box::new(OnRocks::new()));
+fn rocksdb_is_recoverable_from_its_log_after_a_crash() {
+    check_all(|| Box::new(OnRocks::new()));
 }
 
 #[test]
-fn a_store_that_is_closed_writes_out_what_was_applied() {
+fn closing_the_store_flushes_applied_state() {
     let directory = tempfile::tempdir().unwrap();
     let disk = RocksDisk::open(directory.path()).unwrap();
     disk.write_applied(&put(Space::State, 1)).unwrap();

@@ -28,7 +28,7 @@ const KINDS: RangeInclusive<u8> = 1..=4;
 const SECTOR: u64 = 512;
 
 /// Repairs the logs and manifests of a closed database.
-pub(super) fn mend(directory: &Path) -> io::Result<()> {
+pub(super) fn repair(directory: &Path) -> io::Result<()> {
     let files = match fs::read_dir(directory) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         files => files?,
@@ -40,7 +40,7 @@ pub(super) fn mend(directory: &Path) -> io::Result<()> {
         |path: &&PathBuf| is_log(path) && fs::metadata(path).is_ok_and(|file| file.len() > 0);
     let newest = paths.iter().filter(holds).max_by_key(|path| (path.as_os_str().len(), *path));
     for path in paths.iter().filter(|path| is_log(path) || is_manifest(path)) {
-        mend_file(path, Some(path) == newest)?;
+        repair_file(path, Some(path) == newest)?;
     }
     Ok(())
 }
@@ -53,12 +53,12 @@ fn is_manifest(path: &Path) -> bool {
     path.file_name().unwrap_or_default().to_string_lossy().starts_with("MANIFEST-")
 }
 
-fn mend_file(path: &Path, is_newest: bool) -> io::Result<()> {
+fn repair_file(path: &Path, is_newest: bool) -> io::Result<()> {
     let mut len = fs::metadata(path)?.len();
     let mut ending = read_through(path, len)?;
     if let Ending::Torn(at) | Ending::Damaged(at) = ending
         && let Some(end) = match written_until(path, at, len)? {
-            None if is_newest && lacks_sectors(path, at)? => Some(at),
+            None if is_newest && has_unwritten_sector(path, at)? => Some(at),
             end => end,
         }
     {
@@ -70,7 +70,7 @@ fn mend_file(path: &Path, is_newest: bool) -> io::Result<()> {
         ending = read_through(path, len)?;
     }
     match ending {
-        Ending::Whole | Ending::Torn(_) => Ok(()),
+        Ending::Complete | Ending::Torn(_) => Ok(()),
         Ending::Damaged(at) => {
             let what = format!("{}: the record at byte {at} is damaged", path.display());
             Err(io::Error::new(io::ErrorKind::InvalidData, what))
@@ -87,7 +87,7 @@ fn written_until(path: &Path, whole: u64, len: u64) -> io::Result<Option<u64>> {
 }
 
 /// Returns true if a sector of the record at `at` was never written, regardless of what follows.
-fn lacks_sectors(path: &Path, at: u64) -> io::Result<bool> {
+fn has_unwritten_sector(path: &Path, at: u64) -> io::Result<bool> {
     let mut file = File::open(path)?;
     file.seek(SeekFrom::Start(at))?;
     let mut block = Vec::new();
@@ -122,7 +122,7 @@ fn zeros_from(mut file: &File, len: u64) -> io::Result<u64> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Ending {
     /// With a complete record.
-    Whole,
+    Complete,
     /// Within a record.
     Torn(u64),
     /// With an invalid record, regardless of what follows.
@@ -141,41 +141,41 @@ fn read_through(path: &Path, len: u64) -> io::Result<Ending> {
             continue;
         }
         match record(&mut reader, left - HEADER)? {
-            Found::Whole(length) => at += length,
-            Found::Torn => return Ok(Ending::Torn(at)),
-            Found::Damaged => return Ok(Ending::Damaged(at)),
+            RecordCheck::Complete(length) => at += length,
+            RecordCheck::Torn => return Ok(Ending::Torn(at)),
+            RecordCheck::Damaged => return Ok(Ending::Damaged(at)),
         }
     }
-    Ok(Ending::Whole)
+    Ok(Ending::Complete)
 }
 
-enum Found {
+enum RecordCheck {
     /// A valid record of this length, including its header.
-    Whole(u64),
+    Complete(u64),
     Torn,
     Damaged,
 }
 
-/// Reads the next record, whose body has at most `room` bytes.
-fn record(reader: &mut impl Read, room: u64) -> io::Result<Found> {
+/// Reads the next record, whose body has at most `max_length` bytes.
+fn record(reader: &mut impl Read, max_length: u64) -> io::Result<RecordCheck> {
     let mut header = Vec::new();
     reader.take(HEADER).read_to_end(&mut header)?;
-    let [c0, c1, c2, c3, l0, l1, kind] = header[..] else { return Ok(Found::Torn) };
+    let [c0, c1, c2, c3, l0, l1, kind] = header[..] else { return Ok(RecordCheck::Torn) };
     let length = u64::from(u16::from_le_bytes([l0, l1]));
-    if length > room || !KINDS.contains(&kind) {
-        return Ok(Found::Damaged);
+    if length > max_length || !KINDS.contains(&kind) {
+        return Ok(RecordCheck::Damaged);
     }
     let mut body = Vec::new();
     reader.take(length).read_to_end(&mut body)?;
     let stored = u32::from_le_bytes([c0, c1, c2, c3]);
-    let sound = |body| stored == masked(crc32c::crc32c_append(crc32c::crc32c(&[kind]), body));
+    let intact = |body| stored == masked(crc32c::crc32c_append(crc32c::crc32c(&[kind]), body));
     if (body.len() as u64) < length {
         // A complete record with a flipped bit in its length can appear to extend past the end of the file.
         let mut lengths = (0..16).filter_map(|bit| usize::try_from(length ^ (1 << bit)).ok());
-        let damaged = lengths.any(|length| body.get(..length).is_some_and(sound));
-        return Ok(if damaged { Found::Damaged } else { Found::Torn });
+        let damaged = lengths.any(|length| body.get(..length).is_some_and(intact));
+        return Ok(if damaged { RecordCheck::Damaged } else { RecordCheck::Torn });
     }
-    Ok(if sound(&body) { Found::Whole(HEADER + length) } else { Found::Damaged })
+    Ok(if intact(&body) { RecordCheck::Complete(HEADER + length) } else { RecordCheck::Damaged })
 }
 
 /// Masks a checksum as RocksDB stores it (`util/crc32c.h`).
@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn a_last_record_that_was_not_written_to_its_end_is_as_if_it_never_was() {
+    fn a_partly_written_last_record_is_discarded() {
         for written_of_it in [0, 3, 7, 20, 4_000, 19_000] {
             let (directory, log, before) = written();
             unwritten_from(&log, before + written_of_it);
@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_across_blocks_that_ends_in_zeros_is_taken_back_too() {
+    fn a_multi_block_record_that_ends_in_zeros_is_discarded() {
         let directory = tempfile::tempdir().unwrap();
         let disk = RocksDisk::open(directory.path()).unwrap();
         put(&disk, b"small", 100);
@@ -252,22 +252,22 @@ mod tests {
     }
 
     #[test]
-    fn a_last_write_of_which_the_device_had_done_the_end_first_is_taken_back() {
+    fn a_last_record_with_sectors_written_out_of_order_is_discarded() {
         let (directory, log, before) = written();
-        let sound = fs::read(&log).unwrap();
+        let intact = fs::read(&log).unwrap();
         let sectors = usize::try_from(before.next_multiple_of(SECTOR)).unwrap();
         for hole in [usize::try_from(before).unwrap()..sectors, sectors..sectors + 4_096] {
-            let mut bytes = sound.clone();
+            let mut bytes = intact.clone();
             bytes[hole.clone()].fill(0);
             fs::write(&log, bytes).unwrap();
-            mend(directory.path()).unwrap();
+            repair(directory.path()).unwrap();
             assert_eq!(fs::metadata(&log).unwrap().len(), before, "{hole:?}");
         }
         assert_eq!(lengths(directory.path()), [Some(100), None]);
     }
 
     #[test]
-    fn a_hole_in_a_log_that_is_not_the_last_is_damage() {
+    fn a_hole_in_an_older_log_is_corruption() {
         let (directory, log, before) = written();
         let mut bytes = fs::read(&log).unwrap();
         let hole = usize::try_from(before.next_multiple_of(SECTOR)).unwrap();
@@ -275,7 +275,7 @@ mod tests {
         fs::write(&log, bytes).unwrap();
         let next = directory.path().join("999999.log");
         fs::write(&next, record_of(1, b"more")).unwrap();
-        assert_eq!(mend(directory.path()).unwrap_err().kind(), io::ErrorKind::InvalidData);
+        assert_eq!(repair(directory.path()).unwrap_err().kind(), io::ErrorKind::InvalidData);
     }
 
     fn record_of(kind: u8, body: &[u8]) -> Vec<u8> {
@@ -284,46 +284,46 @@ mod tests {
         [&sum.to_le_bytes()[..], &length, &[kind], body].concat()
     }
 
-    fn mended(bytes: &[u8]) -> io::Result<Vec<u8>> {
+    fn repaired(bytes: &[u8]) -> io::Result<Vec<u8>> {
         let directory = tempfile::tempdir().unwrap();
         let log = directory.path().join("000004.log");
         fs::write(&log, bytes).unwrap();
-        mend(directory.path()).map(|()| fs::read(&log).unwrap())
+        repair(directory.path()).map(|()| fs::read(&log).unwrap())
     }
 
     #[test]
-    fn whole_records_are_kept_whatever_they_end_in() {
+    fn complete_records_survive_even_if_they_end_in_zeros() {
         let record = record_of(1, &[0; 3_000]);
-        assert_eq!(mended(&record).unwrap(), record);
+        assert_eq!(repaired(&record).unwrap(), record);
         for zeros in [1, 10, 5_000] {
             let followed = [&record[..], &vec![0; zeros]].concat();
-            assert_eq!(mended(&followed).unwrap(), record, "{zeros}");
+            assert_eq!(repaired(&followed).unwrap(), record, "{zeros}");
         }
     }
 
     #[test]
-    fn zeros_that_are_not_a_sectors_are_damage() {
+    fn zeros_that_do_not_fill_a_sector_are_corruption() {
         let mut record = record_of(1, &[7; 3_000]);
         let len = record.len();
         record[len - 5..].fill(0);
-        let refused = mended(&record).unwrap_err().to_string();
+        let refused = repaired(&record).unwrap_err().to_string();
         assert!(refused.contains("000004.log: the record at byte 0"), "{refused}");
     }
 
     #[test]
-    fn no_bit_of_a_synced_record_flips_without_an_error_that_names_the_file() {
+    fn any_flipped_bit_in_a_synced_record_is_an_error_that_names_the_file() {
         let (first, last) = (record_of(1, b"first"), record_of(1, &[7; 600]));
-        let sound = [first.clone(), last].concat();
+        let intact = [first.clone(), last].concat();
         for bit in 0..first.len() * 8 {
-            let mut bytes = sound.clone();
+            let mut bytes = intact.clone();
             bytes[bit / 8] ^= 1 << (bit % 8);
-            let refused = mended(&bytes).unwrap_err().to_string();
+            let refused = repaired(&bytes).unwrap_err().to_string();
             assert!(refused.contains("000004.log: the record at byte 0"), "bit {bit}: {refused}");
         }
     }
 
     #[test]
-    fn a_kind_that_rocksdb_would_read_for_ever_is_refused() {
+    fn a_record_type_that_would_hang_rocksdb_is_rejected() {
         let (directory, log, before) = written();
         let kind = usize::try_from(before).unwrap() + 6;
         let mut bytes = fs::read(&log).unwrap();
@@ -336,10 +336,10 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_mended_where_there_is_nothing() {
-        mend(Path::new("/nowhere/at/all")).unwrap();
+    fn a_missing_directory_or_an_empty_log_needs_no_repair() {
+        repair(Path::new("/nowhere/at/all")).unwrap();
         let empty = tempfile::tempdir().unwrap();
         fs::write(empty.path().join("000004.log"), "").unwrap();
-        mend(empty.path()).unwrap();
+        repair(empty.path()).unwrap();
     }
 }

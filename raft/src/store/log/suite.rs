@@ -16,8 +16,8 @@ use crate::{
     store::{
         disk::{Disk, Fatal, MemoryDisk, RocksDisk, Space},
         keys::{Keys, Kind},
-        record::show,
-        shorten::Shortener,
+        log_purge::LogPurger,
+        record::format_key,
         sync::SyncQueue,
         types::{Entry, LeaderId, LogEntry, Payload, StoredLogId, TypeConfig, log_id},
     },
@@ -26,13 +26,13 @@ use crate::{
 /// Resources that must outlive the store.
 struct Guard {
     sync: SyncQueue,
-    shortener: Shortener,
+    purger: LogPurger,
     _directory: Option<tempfile::TempDir>,
 }
 
 impl Drop for Guard {
     fn drop(&mut self) {
-        self.shortener.close();
+        self.purger.close();
         self.sync.close();
     }
 }
@@ -57,17 +57,17 @@ impl StoreBuilder<TypeConfig, LogStore, Machine, Guard> for OnRocks {
 fn built(disk: Arc<dyn Disk>, directory: Option<tempfile::TempDir>) -> (Guard, LogStore, Machine) {
     let fatal: Fatal = Arc::new(|why| panic!("{why}"));
     let sync = SyncQueue::start(Arc::clone(&disk), Arc::clone(&fatal)).unwrap();
-    let shortener = Shortener::start(Arc::clone(&disk), sync.clone()).unwrap();
-    let guard = Guard { sync, shortener, _directory: directory };
+    let purger = LogPurger::start(Arc::clone(&disk), sync.clone()).unwrap();
+    let guard = Guard { sync, purger, _directory: directory };
     let log = opened(&disk, &guard);
     let machine = Machine::new(Replica::load(1, disk, fatal).unwrap());
     (guard, log, machine)
 }
 
 fn opened(disk: &Arc<dyn Disk>, guard: &Guard) -> LogStore {
-    let (sync, shortener) = (guard.sync.clone(), guard.shortener.clone());
+    let (sync, purger) = (guard.sync.clone(), guard.purger.clone());
     let clock = Arc::new(ManualClock::default());
-    LogStore::open(1, Arc::clone(disk), sync, shortener, clock, None).unwrap()
+    LogStore::open(1, Arc::clone(disk), sync, purger, clock, None).unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -90,7 +90,7 @@ async fn indexes(log: &mut LogStore) -> Vec<u64> {
 }
 
 #[tokio::test]
-async fn truncating_beyond_the_end_raises_nothing() {
+async fn truncating_beyond_the_end_does_not_advance_the_log() {
     let (_guard, mut log, _) = built(Arc::new(MemoryDisk::new()), None);
     log.truncate_after(Some(log_id(3, 9))).await.unwrap();
     assert_eq!(log.last(), None);
@@ -104,7 +104,7 @@ async fn truncating_beyond_the_end_raises_nothing() {
 }
 
 #[tokio::test]
-async fn a_power_cut_keeps_what_was_acknowledged_across_a_truncation() {
+async fn acknowledged_entries_survive_a_power_cut_after_a_truncation() {
     let disk = Arc::new(MemoryDisk::new());
     let (guard, mut log, _) = built(Arc::<MemoryDisk>::clone(&disk), None);
     log.blocking_append((1..=9).map(|index| blank(1, index))).await.unwrap();
@@ -128,12 +128,12 @@ async fn a_damaged_entry_is_named_and_not_served() {
     assert!(disk.flip_bit(Space::Log, &key, 9));
     let mut log = opened(&(disk as Arc<dyn Disk>), &guard);
     let error = log.try_get_log_entries(1..6).await.unwrap_err().to_string();
-    assert!(error.contains(&show(&key)), "{error}");
+    assert!(error.contains(&format_key(&key)), "{error}");
     assert_eq!(log.try_get_log_entries(4..6).await.unwrap().len(), 2);
 }
 
 #[tokio::test]
-async fn entries_that_wait_for_their_sync_are_read_behind_those_on_the_disk() {
+async fn unsynced_entries_are_read_after_those_on_disk() {
     let disk = Arc::new(MemoryDisk::new());
     let (guard, mut log, _) = built(Arc::<MemoryDisk>::clone(&disk), None);
     log.blocking_append((1..=3).map(|index| blank(1, index))).await.unwrap();

@@ -8,16 +8,16 @@ use std::{
 use openraft::EntryPayload;
 
 use crate::{
-    command::{Applied, Command, ConfigDocument},
+    command::{ApplyConfigStep, Command, ConfigDocument},
     store::types::{Entry, LogId},
 };
 
 /// Maximum number of cached entries. Entries that are not durable yet are never evicted.
-const KEPT: usize = 256;
+const MAX_ENTRIES: usize = 256;
 /// Maximum total weight, roughly in commands. Entry sizes differ by a factor of a thousand.
-const KEPT_WEIGHT: usize = 1_024;
+const MAX_WEIGHT: usize = 1_024;
 /// Number of receive times retained: enough for all entries that can still be truncated, plus one.
-const RECEIPTS: usize = 1_024;
+const MAX_RECEIVE_TIMES: usize = 1_024;
 /// Bytes of a document that count as a weight of one.
 const DOCUMENT_UNIT: usize = 512;
 
@@ -44,7 +44,7 @@ impl Tail {
     pub(super) fn push(&mut self, entry: Entry, now: u64) {
         if matches!(entry.payload, EntryPayload::Normal(_)) {
             self.received.insert(entry.log_id.index, now);
-            while self.received.len() > RECEIPTS {
+            while self.received.len() > MAX_RECEIVE_TIMES {
                 self.received.pop_first();
             }
         }
@@ -98,7 +98,7 @@ impl Tail {
 
     fn evict(&mut self) {
         let Some(durable) = self.durable else { return };
-        while self.entries.len() > KEPT || self.weight > KEPT_WEIGHT {
+        while self.entries.len() > MAX_ENTRIES || self.weight > MAX_WEIGHT {
             let first = self.entries.first_entry().filter(|first| *first.key() <= durable.index);
             let Some(first) = first else { return };
             self.weight -= weight(&first.remove());
@@ -119,10 +119,10 @@ fn weight(entry: &Entry) -> usize {
         Command::StageConfig { specs, .. } => specs.len(),
         Command::SetConfig(document) => of_document(document),
         Command::Samples(batch) => batch.len() / DOCUMENT_UNIT,
-        Command::Applied(step) => match &**step {
-            Applied::Document { document, .. } => of_document(document),
-            Applied::Stage { specs, .. } => specs.len(),
-            Applied::Adopt { .. } => 0,
+        Command::ApplyConfig(step) => match &**step {
+            ApplyConfigStep::Document { document, .. } => of_document(document),
+            ApplyConfigStep::Stage { specs, .. } => specs.len(),
+            ApplyConfigStep::Adopt { .. } => 0,
         },
         _ => 0,
     };

@@ -11,21 +11,21 @@ use super::{Keys, Kind, read_vote};
 use crate::store::{
     disk::{Batch, Disk, Space},
     record::encode,
-    types::{LEAP, LogId, StoredVote},
+    types::{LogId, MAX_TERM_JUMP, StoredVote},
 };
 
 /// Number of terms to skip. It exceeds the elections possible since the last entry, so this replica never votes twice
 /// in a term.
-const PASSED_OVER: u64 = 1 << 20;
+const SKIPPED_TERMS: u64 = 1 << 20;
 
 /// Verifies the vote against the last log id, and resets an implausible one.
-pub(super) fn mend(disk: &dyn Disk, keys: Keys, last: Option<LogId>) -> io::Result<()> {
+pub(super) fn repair(disk: &dyn Disk, keys: Keys, last: Option<LogId>) -> io::Result<()> {
     let Some(vote) = read_vote(disk, keys)?.as_ref().map(StoredVote::from) else { return Ok(()) };
     let began = last.map_or(0, |id| id.leader_id.term);
-    if vote.term <= began.saturating_add(LEAP) {
+    if vote.term <= began.saturating_add(MAX_TERM_JUMP) {
         return Ok(());
     }
-    let term = began.saturating_add(PASSED_OVER);
+    let term = began.saturating_add(SKIPPED_TERMS);
     let group = keys.group();
     warn!(
         group,

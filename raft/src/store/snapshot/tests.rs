@@ -12,7 +12,7 @@ use openraft::storage::RaftStateMachine;
 use super::*;
 use crate::{
     command::{
-        Command, Envelope, Founding, Proposal, Reply, Report, ReportBody, SinkChange, Stamp,
+        BootstrapParams, Command, Envelope, Proposal, Reply, Report, ReportBody, SinkChange, Stamp,
     },
     fixture::{Stored, register, spec, stored},
     group::{
@@ -21,15 +21,15 @@ use crate::{
     },
     state::check,
     store::{
-        disk::{CutDisk, Disk, MemoryDisk},
-        record::{seal, show},
+        disk::{Disk, MemoryDisk, PowerCutDisk},
+        record::{format_key, seal},
         types::{Entry, LogEntry, Payload, StoredLogId},
     },
 };
 
 struct Node {
     memory: Arc<MemoryDisk>,
-    power: Arc<CutDisk>,
+    power: Arc<PowerCutDisk>,
     replica: Arc<Replica>,
     machine: Machine,
 }
@@ -40,8 +40,8 @@ impl Node {
     }
 
     fn over(group: u64, memory: Arc<MemoryDisk>) -> Self {
-        let power = CutDisk::over(&memory);
-        let disk: Arc<dyn Disk> = Arc::<CutDisk>::clone(&power);
+        let power = PowerCutDisk::over(&memory);
+        let disk: Arc<dyn Disk> = Arc::<PowerCutDisk>::clone(&power);
         let replica = Replica::load(group, disk, Arc::new(|_| {})).unwrap();
         let machine = Machine::new(Arc::clone(&replica));
         Self { memory, power, replica, machine }
@@ -80,7 +80,7 @@ impl Node {
     }
 }
 
-fn asked(request: &str, command: Command) -> Envelope {
+fn with_request_id(request: &str, command: Command) -> Envelope {
     Envelope { request: Some(request.to_owned()), command }
 }
 
@@ -97,14 +97,15 @@ fn window() -> Command {
 }
 
 /// Creates a group with records of many kinds.
-async fn lived(group: u64) -> Node {
+async fn populated(group: u64) -> Node {
     let mut node = Node::fresh(group);
     let cluster =
         ClusterIdentity { id: uuid::Uuid::from_u128(1), incarnation: 1, name: "t".to_owned() };
-    let founding = Command::Found(Founding { cluster, shards: 1 });
+    let bootstrap_params = Command::Bootstrap(BootstrapParams { cluster, shards: 1 });
     node.apply(1, vec![Command::TermStarted.into()]).await;
-    node.apply(2, vec![founding.into()]).await;
-    let declared = ["z", "a", "b"].map(|id| asked(&format!("key-{id}"), register(spec(id))));
+    node.apply(2, vec![bootstrap_params.into()]).await;
+    let declared =
+        ["z", "a", "b"].map(|id| with_request_id(&format!("key-{id}"), register(spec(id))));
     node.apply(3, declared.to_vec()).await;
     for index in 4..9 {
         let report = report(&node, index);
@@ -136,8 +137,8 @@ fn report(node: &Node, index: u64) -> Report {
 }
 
 #[tokio::test]
-async fn an_installed_snapshot_is_the_state_that_was_packed() {
-    let mut node = lived(1).await;
+async fn an_installed_snapshot_equals_the_source_state() {
+    let mut node = populated(1).await;
     let snapshot = node.snapshot().await;
     let mut other = Node::fresh(1);
     // The previous state must be replaced completely.
@@ -150,7 +151,9 @@ async fn an_installed_snapshot_is_the_state_that_was_packed() {
         let key = node.replica.keys.text(Kind::Request, "key-z");
         node.replica.state.read().requests.get("key-z", &key).unwrap()
     };
-    let Some(Reply::Declared { resource, .. }) = asked(&node) else { panic!("expected the reply to a declaration") };
+    let Some(Reply::Declared { resource, .. }) = asked(&node) else {
+        panic!("expected the reply to a declaration")
+    };
     assert_eq!(resource.id().as_str(), "z");
     assert_eq!(asked(&other), asked(&node));
     assert_eq!(other.replica.revision().0, 9);
@@ -161,9 +164,9 @@ async fn an_installed_snapshot_is_the_state_that_was_packed() {
 }
 
 #[tokio::test]
-async fn a_snapshot_of_another_group_is_refused() {
-    let snapshot = lived(2).await.snapshot().await;
-    let mut node = lived(1).await;
+async fn a_snapshot_of_another_group_is_rejected() {
+    let snapshot = populated(2).await.snapshot().await;
+    let mut node = populated(1).await;
     let before = node.content();
     let error = node.install(&snapshot).await.unwrap_err().to_string();
     assert!(error.contains("group 1"), "{error}");
@@ -171,12 +174,12 @@ async fn a_snapshot_of_another_group_is_refused() {
 }
 
 #[tokio::test]
-async fn a_description_without_content_cannot_be_installed() {
-    let mut source = lived(1).await;
+async fn a_metadata_only_snapshot_cannot_be_installed() {
+    let mut source = populated(1).await;
     let (mut machine, starting) =
         Machine::starting(Arc::clone(&source.replica), Applier::start().unwrap());
     let described = machine.get_current_snapshot().await.unwrap().unwrap();
-    starting.over();
+    starting.finish();
     let whole = machine.get_current_snapshot().await.unwrap().unwrap();
     assert!(described.snapshot.is_empty() && !whole.snapshot.is_empty());
     assert_eq!(described.meta, source.snapshot().await.meta);
@@ -188,19 +191,19 @@ async fn a_description_without_content_cannot_be_installed() {
 }
 
 #[tokio::test]
-async fn a_damaged_snapshot_is_refused_and_leaves_what_was() {
-    let good = lived(1).await.snapshot().await;
+async fn a_damaged_snapshot_is_rejected_and_the_state_is_unchanged() {
+    let good = populated(1).await.snapshot().await;
     let mut node = Node::fresh(1);
     node.apply(1, vec![Command::TermStarted.into()]).await;
     let before = node.content();
-    let (size, plain) = (good.snapshot.len(), unpack(&good.snapshot, MOST).unwrap());
+    let (size, plain) = (good.snapshot.len(), unpack(&good.snapshot, MAX_UNPACKED_BYTES).unwrap());
     for at in (0..size).step_by(size / 60 + 1) {
         let mut flipped = good.clone();
         flipped.snapshot[at] ^= 1 << (at % 8);
         let mut cut = good.clone();
         cut.snapshot.truncate(at);
         for (what, damaged) in [("flipped", flipped), ("cut", cut)] {
-            if unpack(&damaged.snapshot, MOST).is_ok_and(|same| same == plain) {
+            if unpack(&damaged.snapshot, MAX_UNPACKED_BYTES).is_ok_and(|same| same == plain) {
                 // This bit of the frame does not affect the data.
                 continue;
             }
@@ -212,31 +215,32 @@ async fn a_damaged_snapshot_is_refused_and_leaves_what_was() {
 }
 
 #[tokio::test]
-async fn a_snapshot_whose_records_are_not_understood_is_found_out_before_it_is_installed() {
-    let mut node = lived(1).await;
+async fn undecodable_records_are_detected_before_installation() {
+    let mut node = populated(1).await;
     let keys = node.replica.keys;
-    check(keys, &node.snapshot().await.snapshot, MOST).unwrap();
+    check(keys, &node.snapshot().await.snapshot, MAX_UNPACKED_BYTES).unwrap();
     // The checksum is valid, as from a newer or faulty leader.
     let key = keys.text(Kind::Sink, "file");
     let mut other = Batch::default();
     other.put(Space::State, key.clone(), seal(&key, vec![1, 0xff]));
     node.memory.write(&other).unwrap();
-    let error = check(keys, &node.snapshot().await.snapshot, MOST).unwrap_err().to_string();
-    assert!(error.contains(&show(&key)), "{error}");
+    let error =
+        check(keys, &node.snapshot().await.snapshot, MAX_UNPACKED_BYTES).unwrap_err().to_string();
+    assert!(error.contains(&format_key(&key)), "{error}");
 }
 
 #[tokio::test]
-async fn a_damaged_record_does_not_travel_in_a_snapshot() {
-    let mut node = lived(1).await;
+async fn a_damaged_record_fails_the_snapshot() {
+    let mut node = populated(1).await;
     let key = node.replica.keys.number(Kind::Outbox, 1);
     assert!(node.memory.flip_bit(Space::State, &key, 77));
     let error = node.machine.get_current_snapshot().await.err().unwrap().to_string();
-    assert!(error.contains(&show(&key)), "{error}");
+    assert!(error.contains(&format_key(&key)), "{error}");
 }
 
 #[tokio::test]
-async fn a_power_cut_during_an_installation_leaves_the_former_state_or_the_new_one() {
-    let mut source = lived(1).await;
+async fn a_power_cut_during_installation_leaves_the_old_or_the_new_state() {
+    let mut source = populated(1).await;
     let snapshot = source.snapshot().await;
     for operations in 1..=3 {
         let mut node = Node::fresh(1);

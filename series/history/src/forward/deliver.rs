@@ -12,33 +12,33 @@ use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 use wire::remote_write::Message;
 
-use crate::{Shared, Unavailable, endpoint, settings::Receiver};
+use crate::{Shared, Unavailable, endpoint, settings::RemoteWriteTarget};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(30), Duration::from_secs(5));
 /// After this many consecutive rejections, a rejected part of a message is dropped instead of split further.
-const SPLITS: usize = 256;
-const QUIET: Duration = Duration::from_secs(60);
+const MAX_SPLITS: usize = 256;
+const MAX_PAUSE: Duration = Duration::from_secs(60);
 
-pub(super) struct Courier<'a> {
+pub(super) struct RemoteWriter<'a> {
     shared: &'a Shared,
-    receiver: &'a Receiver,
+    receiver: &'a RemoteWriteTarget,
     /// True if the receiver may already have part of the message, which it then rejects as out of order.
-    pub(super) is_repeating: bool,
+    pub(super) is_resending: bool,
     warned_at: Option<Instant>,
 }
 
-enum Verdict {
-    Taken,
+enum SendOutcome {
+    Accepted,
     /// The receiver rejects something in the message.
-    Refused(String),
+    Rejected(String),
     /// Retryable failure of the receiver, the network or the credentials.
-    Later(String, Option<Duration>),
+    Retry(String, Option<Duration>),
 }
 
-impl<'a> Courier<'a> {
-    pub(super) fn new(shared: &'a Shared, receiver: &'a Receiver) -> Self {
-        Self { shared, receiver, is_repeating: true, warned_at: None }
+impl<'a> RemoteWriter<'a> {
+    pub(super) fn new(shared: &'a Shared, receiver: &'a RemoteWriteTarget) -> Self {
+        Self { shared, receiver, is_resending: true, warned_at: None }
     }
 
     /// Sends a message. A rejected one is resent in halves, because Prometheus drops a whole message for one bad
@@ -50,21 +50,18 @@ impl<'a> Courier<'a> {
     pub(super) async fn deliver(&mut self, message: &Message) -> Result<(), Unavailable> {
         let (mut waiting, mut splits) = (vec![(0, message.entries())], 0);
         while let Some((from, to)) = waiting.pop() {
-            match self.insist(message.part(from..to)).await? {
+            match self.send_with_retries(message.part(from..to)).await? {
                 None => {
                     self.shared.counts.sent.fetch_add((to - from) as u64, Relaxed);
                     splits = 0;
                 }
-                Some(_) if to - from > 1 && (self.is_repeating || splits < SPLITS) => {
+                Some(_) if to - from > 1 && (self.is_resending || splits < MAX_SPLITS) => {
                     waiting.extend([(from.midpoint(to), to), (from, from.midpoint(to))]);
                     splits += 1;
                 }
                 Some(why) => {
-                    self.shared.counts.unwanted.fetch_add((to - from) as u64, Relaxed);
-                    self.warn(
-                        "the remote write receiver rejected samples; dropping them",
-                        &why,
-                    );
+                    self.shared.counts.rejected_by_receiver.fetch_add((to - from) as u64, Relaxed);
+                    self.warn("the remote write receiver rejected samples; dropping them", &why);
                 }
             }
         }
@@ -72,62 +69,64 @@ impl<'a> Courier<'a> {
     }
 
     /// Retries until the body is accepted or rejected. Returns the reason for a rejection.
-    async fn insist(&mut self, body: Vec<u8>) -> Result<Option<String>, Unavailable> {
+    async fn send_with_retries(&mut self, body: Vec<u8>) -> Result<Option<String>, Unavailable> {
         let mut backoff = BACKOFF;
         while self.shared.shards.leads_meta() {
             match self.send(body.clone()).await {
-                Verdict::Taken if backoff.is_at_max() => {
+                SendOutcome::Accepted if backoff.is_at_max() => {
                     info!(receiver = self.receiver.name, "remote write has resumed");
                 }
-                Verdict::Taken => {}
-                Verdict::Refused(why) => return Ok(Some(why)),
-                Verdict::Later(why, asked) => {
-                    self.is_repeating = true;
+                SendOutcome::Accepted => {}
+                SendOutcome::Rejected(why) => return Ok(Some(why)),
+                SendOutcome::Retry(why, requested_delay) => {
+                    self.is_resending = true;
                     self.shared.counts.failed_sends.fetch_add(1, Relaxed);
                     self.warn("remote write has failed; the samples stay queued", &why);
                     let pause = backoff.next_delay();
-                    sleep(asked.unwrap_or(pause).clamp(pause, QUIET)).await;
+                    sleep(requested_delay.unwrap_or(pause).clamp(pause, MAX_PAUSE)).await;
                     continue;
                 }
             }
             return Ok(None);
         }
-        Err(Unavailable("this node is no longer the leader; another node takes over sending".to_owned()))
+        Err(Unavailable(
+            "this node is no longer the leader; another node takes over sending".to_owned(),
+        ))
     }
 
-    async fn send(&self, body: Vec<u8>) -> Verdict {
+    async fn send(&self, body: Vec<u8>) -> SendOutcome {
         let endpoint = &self.receiver.endpoint;
         let request = match endpoint.request(Method::POST, endpoint.url.clone()).await {
             Ok(request) => request
                 .header(CONTENT_TYPE, "application/x-protobuf")
                 .header(CONTENT_ENCODING, "snappy"),
-            Err(why) => return Verdict::Later(why, None),
+            Err(why) => return SendOutcome::Retry(why, None),
         };
-        let answer = match request
+        let response = match request
             .header("X-Prometheus-Remote-Write-Version", "0.1.0")
             .timeout(TIMEOUT)
             .body(body)
             .send()
             .await
         {
-            Ok(answer) if answer.status().is_success() => return Verdict::Taken,
-            Ok(answer) => answer,
-            Err(error) => return Verdict::Later(describe_chain(error), None),
+            Ok(response) if response.status().is_success() => return SendOutcome::Accepted,
+            Ok(response) => response,
+            Err(error) => return SendOutcome::Retry(describe_chain(error), None),
         };
-        let asked = retry_after(&answer, self.shared.shards.now());
-        let status = answer.status();
-        let why = endpoint::refusal(answer).await;
+        let requested_delay = retry_after(&response, self.shared.shards.now());
+        let status = response.status();
+        let why = endpoint::describe_error(response).await;
         match status {
             StatusCode::BAD_REQUEST
             | StatusCode::CONFLICT
             | StatusCode::PAYLOAD_TOO_LARGE
-            | StatusCode::UNPROCESSABLE_ENTITY => Verdict::Refused(why),
-            _ => Verdict::Later(why, asked),
+            | StatusCode::UNPROCESSABLE_ENTITY => SendOutcome::Rejected(why),
+            _ => SendOutcome::Retry(why, requested_delay),
         }
     }
 
     fn warn(&mut self, what: &str, why: &str) {
-        if self.warned_at.is_none_or(|at| at.elapsed() > QUIET) {
+        if self.warned_at.is_none_or(|at| at.elapsed() > MAX_PAUSE) {
             self.warned_at = Some(Instant::now());
             warn!(receiver = self.receiver.name, why, "{what}");
         }

@@ -13,7 +13,7 @@ use crate::{Endpoint, Settings};
 
 const FILE: &str = "__meta_filepath";
 /// Maximum size of a targets file.
-const LONGEST: u64 = 16 << 20;
+const MAX_FILE_BYTES: u64 = 16 << 20;
 
 #[derive(Debug, Clone)]
 pub(crate) enum Discovery {
@@ -87,7 +87,7 @@ fn files(
 ) -> (Vec<Labels>, Result<(), String>) {
     let read = |path: &Path| -> Result<Vec<Labels>, String> {
         let size = path.metadata().map_err(|error| error.to_string())?.len();
-        let bytes = if size > LONGEST {
+        let bytes = if size > MAX_FILE_BYTES {
             Err("it is longer than 16 MiB".to_owned())
         } else {
             std::fs::read(path).map_err(|error| error.to_string())

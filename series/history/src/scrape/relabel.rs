@@ -68,7 +68,7 @@ impl Relabel {
 
 impl Step {
     /// Expands `template` with the capture groups matched in `text`. Returns `None` if the pattern does not match.
-    fn filled(&self, template: &str, text: &str) -> Option<String> {
+    fn expand(&self, template: &str, text: &str) -> Option<String> {
         let mut filled = String::new();
         self.pattern.captures(text)?.expand(template, &mut filled);
         Some(filled)
@@ -87,8 +87,8 @@ impl Step {
                 return (get(&self.target) == text) == (self.action == Action::KeepEqual);
             }
             Action::Replace => self
-                .filled(&self.target, &text)
-                .zip(self.filled(&self.replacement, &text))
+                .expand(&self.target, &text)
+                .zip(self.expand(&self.replacement, &text))
                 .into_iter()
                 .collect(),
             Action::Lowercase => set(text.to_lowercase()),
@@ -99,7 +99,7 @@ impl Step {
             Action::LabelMap => all
                 .iter()
                 .filter_map(|(name, value)| {
-                    Some((self.filled(&self.replacement, name)?, value.clone()))
+                    Some((self.expand(&self.replacement, name)?, value.clone()))
                 })
                 .collect(),
             Action::LabelDrop | Action::LabelKeep => {

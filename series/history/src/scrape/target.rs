@@ -19,7 +19,7 @@ pub(super) struct Target {
 impl Target {
     /// Returns `None` if relabeling drops the target.
     pub(super) fn of(job: &Job, found: &Labels) -> Option<Self> {
-        let all = job.relabel.labels(Labels::of(job.defaults.iter().chain(found.iter())).lend())?;
+        let all = job.relabel.labels(Labels::of(job.defaults.iter().chain(found.iter())).view())?;
         let address = Some(all.get(ADDRESS)).filter(|address| !address.is_empty())?;
         let mut params: BTreeMap<&str, Vec<&str>> = job
             .params

@@ -2,16 +2,16 @@
 
 use std::path::PathBuf;
 
-use model::kind::{Form, Key, PATH, Table, Takes};
+use model::kind::{CustomType, Key, PATH, Table, ValueType};
 use reqwest::header::HeaderMap;
 use serde_json::{Value, json};
 use url::Url;
 
-use super::{LABELS, Reading, labels};
-use crate::{Endpoint, endpoint::Access};
+use super::{LABELS, SettingsContext, labels};
+use crate::{Endpoint, endpoint::HttpAccess};
 
 /// Validated by [`url`].
-pub(super) const HTTP_URL: Takes = Takes::Own(&Form {
+pub(super) const HTTP_URL: ValueType = ValueType::Custom(&CustomType {
     read: |value| url(value).map(|_| value.clone()),
     schema: || json!({"title": "URL", "type": "string"}),
 });
@@ -19,16 +19,20 @@ pub(super) const HTTP_URL: Takes = Takes::Own(&Form {
 pub(super) const URL: Key = Key::new("url", HTTP_URL, "URL of the server.").required();
 pub(super) const BASIC_AUTH: Key = Key::new(
     "basic_auth",
-    Takes::Object(&[
-        Key::new("username", Takes::Text(1_024), "User name.").required(),
+    ValueType::Object(&[
+        Key::new("username", ValueType::Text(1_024), "User name.").required(),
         Key::new("password_file", PATH, "File that contains the password.").required(),
     ]),
     "HTTP basic authentication.",
 );
 pub(super) const AUTHORIZATION: Key = Key::new(
     "authorization",
-    Takes::Object(&[
-        Key::new("type", Takes::OneOf("authorization type", &["Bearer"]), "Authentication scheme."),
+    ValueType::Object(&[
+        Key::new(
+            "type",
+            ValueType::OneOf("authorization type", &["Bearer"]),
+            "Authentication scheme.",
+        ),
         Key::new(
             "credentials_file",
             PATH,
@@ -41,13 +45,13 @@ pub(super) const BEARER_TOKEN_FILE: Key =
     Key::new("bearer_token_file", PATH, "Short for `authorization.credentials_file`.");
 pub(super) const TLS_CONFIG: Key = Key::new(
     "tls_config",
-    Takes::Object(&[
+    ValueType::Object(&[
         Key::new(
             "ca_file",
             PATH,
             "CA certificates (PEM) used to verify the server instead of the system's.",
         ),
-        Key::new("insecure_skip_verify", Takes::YesNo, "Accept any server certificate.")
+        Key::new("insecure_skip_verify", ValueType::Bool, "Accept any server certificate.")
             .defaults_to("false"),
     ]),
     "TLS settings.",
@@ -71,8 +75,8 @@ pub(super) fn url(value: &Value) -> Result<Url, String> {
     }
 }
 
-fn file(table: &Table<'_>, key: &str, reading: &Reading<'_>) -> Option<PathBuf> {
-    table.get::<String>(key).map(|written| (reading.place)(&table.at(key), &written))
+fn file(table: &Table<'_>, key: &str, context: &SettingsContext<'_>) -> Option<PathBuf> {
+    table.get::<String>(key).map(|written| (context.resolve_path)(&table.at(key), &written))
 }
 
 fn headers(value: &Value) -> Result<HeaderMap, String> {
@@ -89,20 +93,20 @@ fn headers(value: &Value) -> Result<HeaderMap, String> {
         .map(HeaderMap::from_iter)
 }
 
-pub(super) fn access(table: &Table<'_>, reading: &Reading<'_>) -> Access {
+pub(super) fn access(table: &Table<'_>, context: &SettingsContext<'_>) -> HttpAccess {
     let (basic, tls) = (table.section("basic_auth"), table.section("tls_config"));
-    let token = file(&table.section("authorization"), "credentials_file", reading);
-    Access {
-        bearer_token_file: file(table, "bearer_token_file", reading).or(token),
-        basic_auth: basic.get("username").zip(file(&basic, "password_file", reading)),
-        ca_file: file(&tls, "ca_file", reading),
+    let token = file(&table.section("authorization"), "credentials_file", context);
+    HttpAccess {
+        bearer_token_file: file(table, "bearer_token_file", context).or(token),
+        basic_auth: basic.get("username").zip(file(&basic, "password_file", context)),
+        ca_file: file(&tls, "ca_file", context),
         insecure_skip_verify: tls.value("insecure_skip_verify"),
         headers: table.parse("headers", headers).unwrap_or_default(),
-        ..Access::default()
+        ..HttpAccess::default()
     }
 }
 
-pub(super) fn endpoint(table: &Table<'_>, reading: &Reading<'_>) -> Option<Endpoint> {
-    let access = access(table, reading);
-    Some(Endpoint { url: table.parse("url", url)?, access })
+pub(super) fn endpoint(table: &Table<'_>, context: &SettingsContext<'_>) -> Option<Endpoint> {
+    let http_access = access(table, context);
+    Some(Endpoint { url: table.parse("url", url)?, access: http_access })
 }

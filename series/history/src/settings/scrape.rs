@@ -5,12 +5,12 @@ use std::{collections::BTreeMap, path::Path};
 use model::{
     Millis,
     decode::word,
-    kind::{Form, Key, SCALAR, SCALARS, Table, Takes},
+    kind::{CustomType, Key, SCALAR, SCALARS, Table, ValueType},
 };
 use serde_json::{Value, json};
 use series::Labels;
 
-use super::{DAY, LABELS, MAX_COUNT, MAX_ENTRIES, Reading, access, labels};
+use super::{DAY, LABELS, MAX_COUNT, MAX_ENTRIES, SettingsContext, access, labels};
 use crate::{
     Endpoint,
     scrape::{
@@ -20,39 +20,47 @@ use crate::{
 };
 
 /// Directory of a pod's service account credentials.
-const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+const SERVICE_ACCOUNT_DIR: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 pub(super) const JOB: &[Key] = &[
-    Key::new("job_name", Takes::Text(200), "Name of the job, and the value of the `job` label.")
-        .required(),
-    Key::new("scrape_interval", Takes::Span(Millis(100), DAY), "Time between scrapes.")
+    Key::new(
+        "job_name",
+        ValueType::Text(200),
+        "Name of the job, and the value of the `job` label.",
+    )
+    .required(),
+    Key::new("scrape_interval", ValueType::Duration(Millis(100), DAY), "Time between scrapes.")
         .defaults_to("1m"),
     Key::new(
         "scrape_timeout",
-        Takes::Span(Millis(1), DAY),
+        ValueType::Duration(Millis(1), DAY),
         "Timeout of one scrape, at most `scrape_interval`.",
     )
     .defaults_to("10s"),
-    Key::new("scheme", Takes::OneOf("scheme", &["http", "https"]), "URL scheme of the targets.")
-        .defaults_to("http"),
-    Key::new("metrics_path", Takes::Text(2_048), "URL path of the metrics.")
+    Key::new(
+        "scheme",
+        ValueType::OneOf("scheme", &["http", "https"]),
+        "URL scheme of the targets.",
+    )
+    .defaults_to("http"),
+    Key::new("metrics_path", ValueType::Text(2_048), "URL path of the metrics.")
         .defaults_to("/metrics"),
     Key::new(
         "params",
-        Takes::Map(usize::MAX, &SCALARS),
+        ValueType::Map(usize::MAX, &SCALARS),
         "URL query parameters, each with a list of values.",
     ),
     Key::new(
         "honor_labels",
-        Takes::YesNo,
+        ValueType::Bool,
         "Prefer scraped labels to the target's labels if they conflict.",
     )
     .defaults_to("false"),
-    Key::new("honor_timestamps", Takes::YesNo, "Use the timestamps that the target exposes.")
+    Key::new("honor_timestamps", ValueType::Bool, "Use the timestamps that the target exposes.")
         .defaults_to("true"),
     Key::new(
         "sample_limit",
-        Takes::Whole(0, MAX_COUNT),
+        ValueType::Integer(0, MAX_COUNT),
         "A scrape with more samples fails. 0 means no limit.",
     )
     .defaults_to("0"),
@@ -63,22 +71,22 @@ pub(super) const JOB: &[Key] = &[
     access::HEADERS,
     Key::new(
         "static_configs",
-        Takes::List(MAX_ENTRIES, &Takes::Object(STATIC)),
+        ValueType::List(MAX_ENTRIES, &ValueType::Object(STATIC)),
         "Targets with fixed addresses.",
     ),
     Key::new(
         "file_sd_configs",
-        Takes::List(MAX_ENTRIES, &Takes::Object(FILES)),
+        ValueType::List(MAX_ENTRIES, &ValueType::Object(FILES)),
         "Targets discovered from files.",
     ),
     Key::new(
         "dns_sd_configs",
-        Takes::List(MAX_ENTRIES, &Takes::Object(DNS)),
+        ValueType::List(MAX_ENTRIES, &ValueType::Object(DNS)),
         "Targets discovered from DNS.",
     ),
     Key::new(
         "kubernetes_sd_configs",
-        Takes::List(MAX_ENTRIES, &Takes::Object(KUBERNETES)),
+        ValueType::List(MAX_ENTRIES, &ValueType::Object(KUBERNETES)),
         "Targets discovered from Kubernetes.",
     ),
     Key::new("relabel_configs", RELABEL, "Relabeling steps that change or drop targets."),
@@ -99,17 +107,17 @@ const FILES: &[Key] =
 
 const DNS: &[Key] = &[
     Key::new("names", SCALARS, "Fully qualified domain names to query.").required(),
-    Key::new("type", Takes::OneOf("record type", &["SRV", "A", "AAAA"]), "DNS record type.")
+    Key::new("type", ValueType::OneOf("record type", &["SRV", "A", "AAAA"]), "DNS record type.")
         .defaults_to("SRV"),
     Key::new(
         "port",
-        Takes::Whole(1, 65_535),
+        ValueType::Integer(1, 65_535),
         "Port of the targets. Required for A and AAAA records.",
     ),
 ];
 
 const KUBERNETES: &[Key] = &[
-    Key::new("role", Takes::OneOf("role", &["pod"]), "Kind of object to discover.").required(),
+    Key::new("role", ValueType::OneOf("role", &["pod"]), "Kind of object to discover.").required(),
     Key::new(
         "api_server",
         access::HTTP_URL,
@@ -117,12 +125,12 @@ const KUBERNETES: &[Key] = &[
     ),
     Key::new(
         "namespaces",
-        Takes::Object(&[Key::new("names", SCALARS, "Namespace names.")]),
+        ValueType::Object(&[Key::new("names", SCALARS, "Namespace names.")]),
         "Namespaces to search. Defaults to all.",
     ),
     Key::new(
         "annotated",
-        Takes::YesNo,
+        ValueType::Bool,
         "Select targets by the annotations prometheus.io/scrape, port, path and scheme.",
     )
     .defaults_to("false"),
@@ -133,9 +141,9 @@ const KUBERNETES: &[Key] = &[
     access::HEADERS,
 ];
 
-pub(super) const RELABEL: Takes = Takes::List(MAX_ENTRIES, &Takes::Object(STEP));
+pub(super) const RELABEL: ValueType = ValueType::List(MAX_ENTRIES, &ValueType::Object(STEP));
 const STEP: &[Key] = &[
-    Key::new("action", Takes::Own(&ACTION), "Relabeling action.").defaults_to("replace"),
+    Key::new("action", ValueType::Custom(&ACTION), "Relabeling action.").defaults_to("replace"),
     Key::new(
         "source_labels",
         SCALARS,
@@ -144,13 +152,13 @@ const STEP: &[Key] = &[
     Key::new("separator", SCALAR, "Separator between the joined values.").defaults_to(";"),
     Key::new("regex", SCALAR, "Regular expression that must match the whole value.")
         .defaults_to("(.*)"),
-    Key::new("target_label", Takes::Text(1_024), "Label that the action sets or compares."),
+    Key::new("target_label", ValueType::Text(1_024), "Label that the action sets or compares."),
     Key::new("replacement", SCALAR, "New value, which may refer to capture groups.")
         .defaults_to("$1"),
-    Key::new("modulus", Takes::Whole(1, MAX_COUNT), "Modulus for the action `hashmod`."),
+    Key::new("modulus", ValueType::Integer(1, MAX_COUNT), "Modulus for the action `hashmod`."),
 ];
 
-const ACTION: Form = Form {
+const ACTION: CustomType = CustomType {
     read: |value| action(value).map(|_| value.clone()),
     schema: || json!({"enum": Action::ALL.map(|(name, _)| name)}),
 };
@@ -162,7 +170,7 @@ fn action(value: &Value) -> Result<Action, String> {
     found.map(|(_, action)| action).ok_or_else(|| format!("expected one of {}", names()))
 }
 
-pub(super) fn job(table: &Table<'_>, reading: &Reading<'_>) -> Option<Job> {
+pub(super) fn job(table: &Table<'_>, context: &SettingsContext<'_>) -> Option<Job> {
     let name: Option<String> = table.get("job_name");
     let interval: Millis = table.value("scrape_interval");
     if let Some(timeout) =
@@ -190,15 +198,15 @@ pub(super) fn job(table: &Table<'_>, reading: &Reading<'_>) -> Option<Job> {
         honor_labels: table.value("honor_labels"),
         honor_timestamps: table.value("honor_timestamps"),
         sample_limit: table.get("sample_limit").filter(|limit| *limit > 0).unwrap_or(usize::MAX),
-        access: access::access(table, reading),
-        discoveries: discoveries(table, reading),
+        access: access::access(table, context),
+        discoveries: discoveries(table, context),
         relabel: relabel(table, "relabel_configs"),
         metric_relabel: relabel(table, "metric_relabel_configs"),
     };
     name.map(|_| job)
 }
 
-fn discoveries(table: &Table<'_>, reading: &Reading<'_>) -> Vec<Discovery> {
+fn discoveries(table: &Table<'_>, context: &SettingsContext<'_>) -> Vec<Discovery> {
     let listed = table.each("static_configs", |one| {
         let labels = labels(&one.value("labels")).ok()?;
         Some(Discovery::Static(Discovery::labeled(&one.value::<Vec<String>>("targets"), &labels)))
@@ -206,13 +214,13 @@ fn discoveries(table: &Table<'_>, reading: &Reading<'_>) -> Vec<Discovery> {
     let files = table.each("file_sd_configs", |one| {
         let pattern = |written: &String| {
             Discovery::Files(
-                (reading.place)(&one.at("files"), written).to_string_lossy().into_owned(),
+                (context.resolve_path)(&one.at("files"), written).to_string_lossy().into_owned(),
             )
         };
         Some(one.get::<Vec<String>>("files")?.iter().map(pattern).collect())
     });
     let names = table.each("dns_sd_configs", dns);
-    let pods = table.each("kubernetes_sd_configs", |one| pods(one, reading));
+    let pods = table.each("kubernetes_sd_configs", |one| pods(one, context));
     [listed, pods].into_iter().chain(files).chain(names).flatten().collect()
 }
 
@@ -229,12 +237,14 @@ fn dns(table: &Table<'_>) -> Option<Vec<Discovery>> {
     Some(table.get::<Vec<String>>("names")?.into_iter().map(discovery).collect())
 }
 
-fn pods(table: &Table<'_>, reading: &Reading<'_>) -> Option<Discovery> {
+fn pods(table: &Table<'_>, context: &SettingsContext<'_>) -> Option<Discovery> {
     let (url, mut access) =
-        (table.parse("api_server", access::url), access::access(table, reading));
+        (table.parse("api_server", access::url), access::access(table, context));
     if url.is_none() {
-        access.bearer_token_file.get_or_insert_with(|| Path::new(ACCOUNT).join("token"));
-        access.ca_file.get_or_insert_with(|| Path::new(ACCOUNT).join("ca.crt"));
+        access
+            .bearer_token_file
+            .get_or_insert_with(|| Path::new(SERVICE_ACCOUNT_DIR).join("token"));
+        access.ca_file.get_or_insert_with(|| Path::new(SERVICE_ACCOUNT_DIR).join("ca.crt"));
     }
     let url = url.or_else(|| "https://kubernetes.default.svc".parse().ok())?;
     Some(Discovery::Pods {

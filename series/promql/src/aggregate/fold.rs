@@ -10,23 +10,23 @@ use super::{Groups, group};
 use crate::{
     Result, Steps,
     engine::{Engine, Sink},
-    histogram::Total,
-    number::{self, SHRINK, Spread, Sum},
+    histogram::HistogramSum,
+    number::{self, SHRINK, Sum, Variance},
     row::{Row, Value},
 };
 
 /// Aggregation state of a group at one step.
 #[derive(Debug, Clone, Default)]
-struct Cell {
+struct Accumulator {
     count: f64,
     sum: Sum,
     /// The minimum or maximum, or the sum of the scaled-down values.
     other: f64,
-    spread: Spread,
-    histograms: Option<Box<Total>>,
+    spread: Variance,
+    histograms: Option<Box<HistogramSum>>,
 }
 
-impl Cell {
+impl Accumulator {
     fn add(&mut self, operator: TokenId, value: f64) {
         self.count += 1.0;
         match operator {
@@ -63,43 +63,55 @@ impl Engine<'_> {
             if row.is_empty() {
                 return Ok(());
             }
-            let (nameless, cells) = groups.of(group(aggregate, &row.labels), || {
-                self.hold(256 + steps.count() * size_of::<Cell>())?;
-                Ok((false, vec![Cell::default(); steps.count()]))
+            let (drop_name, cells) = groups.get_or_insert(group(aggregate, &row.labels), || {
+                self.reserve(256 + steps.count() * size_of::<Accumulator>())?;
+                Ok((false, vec![Accumulator::default(); steps.count()]))
             })?;
-            *nameless |= row.nameless;
-            for (step, cell) in cells.iter_mut().enumerate() {
+            *drop_name |= row.drop_name;
+            for (step, accumulator) in cells.iter_mut().enumerate() {
                 match (row.float(step), row.histogram(step), operator) {
-                    (Some(value), ..) => cell.add(operator, value),
+                    (Some(value), ..) => accumulator.add(operator, value),
                     (_, None, _) => {}
-                    (_, Some(_), T_COUNT | T_GROUP) => cell.add(operator, 0.0),
+                    (_, Some(_), T_COUNT | T_GROUP) => accumulator.add(operator, 0.0),
                     (_, Some(found), T_SUM | T_AVG) => {
-                        self.hold(if cell.histograms.is_none() { found.size() } else { 0 })?;
-                        cell.histograms.get_or_insert_default().add(found, &self.notes);
+                        self.reserve(if accumulator.histograms.is_none() {
+                            found.size()
+                        } else {
+                            0
+                        })?;
+                        accumulator
+                            .histograms
+                            .get_or_insert_default()
+                            .add(found, &self.annotations);
                     }
                     (_, Some(_), _) => self.ignored_histogram(aggregate),
                 }
             }
             Ok(())
         })?;
-        for (labels, (nameless, cells)) in groups.all {
-            let mut row = Row::empty(labels, nameless, steps.count());
-            for (step, cell) in cells.into_iter().enumerate() {
-                row.set(step, self.folded(cell, operator, &row.labels));
+        for (labels, (drop_name, cells)) in groups.all {
+            let mut row = Row::empty(labels, drop_name, steps.count());
+            for (step, accumulator) in cells.into_iter().enumerate() {
+                row.set(step, self.folded(accumulator, operator, &row.labels));
             }
             sink(row)?;
         }
         Ok(())
     }
 
-    fn folded(&self, mut cell: Cell, operator: TokenId, labels: &Labels) -> Option<Value> {
-        match (cell.histograms.take(), cell.count > 0.0) {
-            (None, has_floats) => has_floats.then(|| Value::Float(cell.float(operator))),
-            (Some(total), false) => {
-                total.finish(operator == T_AVG, labels, &self.notes).map(Value::from)
+    fn folded(
+        &self,
+        mut accumulator: Accumulator,
+        operator: TokenId,
+        labels: &Labels,
+    ) -> Option<Value> {
+        match (accumulator.histograms.take(), accumulator.count > 0.0) {
+            (None, has_floats) => has_floats.then(|| Value::Float(accumulator.float(operator))),
+            (Some(histogram_sum), false) => {
+                histogram_sum.finish(operator == T_AVG, labels, &self.annotations).map(Value::from)
             }
             (Some(_), true) => {
-                self.notes.warn("encountered a mix of histograms and floats for aggregation");
+                self.annotations.warn("encountered a mix of histograms and floats for aggregation");
                 None
             }
         }

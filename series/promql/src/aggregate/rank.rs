@@ -33,7 +33,7 @@ impl Engine<'_> {
             self.ignored_histogram(aggregate);
         }
         for (labels, mut rows) in Groups::by(rows, |labels| group(aggregate, labels))?.all {
-            self.in_time()?;
+            self.check_deadline()?;
             match operator {
                 T_QUANTILE => rows = vec![quantile(labels, &rows, parameter)],
                 T_LIMIT_RATIO => rows.iter_mut().for_each(|row| limit_ratio(row, parameter)),
@@ -46,17 +46,20 @@ impl Engine<'_> {
     }
 
     fn check(&self, aggregate: &AggregateExpr, value: f64) -> Result {
-        let refused = |why: &str| Err(Error::Execution(why.to_owned()));
+        let rejected = |why: &str| Err(Error::Execution(why.to_owned()));
         match aggregate.op.id() {
-            T_QUANTILE => self.notes.check_quantile(value),
-            T_LIMIT_RATIO if value.is_nan() => return refused("Ratio value is NaN"),
-            T_LIMIT_RATIO if value.abs() > 1.0 => self.notes.warn(format_args!(
+            T_QUANTILE => self.annotations.check_quantile(value),
+            T_LIMIT_RATIO if value.is_nan() => return rejected("Ratio value is NaN"),
+            T_LIMIT_RATIO if value.abs() > 1.0 => self.annotations.warn(format_args!(
                 "ratio value should be between -1 and 1, got {value}, capping to {}",
                 value.signum()
             )),
-            _ if value.is_nan() => return refused("Parameter value is NaN"),
+            _ if value.is_nan() => return rejected("Parameter value is NaN"),
             _ if value >= i64::MAX as f64 => {
-                return refused(&format!("Scalar value {} overflows int64", number::text(value)));
+                return rejected(&format!(
+                    "Scalar value {} overflows int64",
+                    number::format_value(value)
+                ));
             }
             _ => {}
         }
@@ -65,7 +68,7 @@ impl Engine<'_> {
 }
 
 fn quantile(labels: Labels, rows: &[Row], shares: &[f64]) -> Row {
-    let mut found = Row::empty(labels, rows.iter().any(|row| row.nameless), shares.len());
+    let mut found = Row::empty(labels, rows.iter().any(|row| row.drop_name), shares.len());
     for (step, share) in shares.iter().enumerate() {
         let mut values: Vec<f64> = rows.iter().filter_map(|row| row.float(step)).collect();
         if !values.is_empty() {
@@ -78,10 +81,11 @@ fn quantile(labels: Labels, rows: &[Row], shares: &[f64]) -> Row {
 /// A positive ratio takes series from one end of the hash range, and a negative one from the other, so `r` and `r - 1`
 /// are complementary.
 fn limit_ratio(row: &mut Row, ratios: &[f64]) {
-    let place = (BuildHasherDefault::<DefaultHasher>::default().hash_one(&row.labels) >> 11) as f64
+    let position = (BuildHasherDefault::<DefaultHasher>::default().hash_one(&row.labels) >> 11)
+        as f64
         / (1_u64 << 53) as f64;
     row.retain(|step| {
-        if ratios[step] >= 0.0 { place < ratios[step] } else { place >= 1.0 + ratios[step] }
+        if ratios[step] >= 0.0 { position < ratios[step] } else { position >= 1.0 + ratios[step] }
     });
 }
 
@@ -101,14 +105,18 @@ fn top(rows: &mut [Row], counts: &[f64], descending: bool) {
     for (step, count) in counts.iter().enumerate() {
         ranked.clear();
         ranked.extend(
-            rows.iter().enumerate().filter_map(|(place, row)| Some((row.float(step)?, place))),
+            rows.iter()
+                .enumerate()
+                .filter_map(|(position, row)| Some((row.float(step)?, position))),
         );
         if (*count as usize) < ranked.len() {
             let order = |one: &(f64, usize), other: &(f64, usize)| {
                 nan_last(one.0, other.0, descending).then(one.1.cmp(&other.1))
             };
             ranked.select_nth_unstable_by(*count as usize, order);
-            ranked[*count as usize..].iter().for_each(|(_, place)| rows[*place].set(step, None));
+            ranked[*count as usize..]
+                .iter()
+                .for_each(|(_, position)| rows[*position].set(step, None));
         }
     }
     if counts.len() == 1 {

@@ -13,7 +13,7 @@ use crate::{
     Error, Result, Steps,
     aggregate::{Groups, key},
     engine::{Engine, Sink},
-    row::{Row, Value, is_of_metric},
+    row::{Row, Value, is_metadata_label},
 };
 
 fn signature(binary: &BinaryExpr, labels: &Labels) -> Labels {
@@ -37,8 +37,11 @@ struct Pairing<'a> {
 impl Pairing<'_> {
     fn labels(&self, many: &Labels, one: &Labels) -> Labels {
         let is_arithmetic = !self.binary.op.is_comparison_operator();
-        let labels =
-            if is_arithmetic { many.filter(|label| !is_of_metric(label)) } else { many.clone() };
+        let labels = if is_arithmetic {
+            many.filter(|label| !is_metadata_label(label))
+        } else {
+            many.clone()
+        };
         let matching =
             self.binary.modifier.as_ref().and_then(|modifier| modifier.matching.as_ref());
         match (self.copied, matching) {
@@ -60,8 +63,8 @@ impl Engine<'_> {
             if operator == T_LOR { (&binary.lhs, &binary.rhs) } else { (&binary.rhs, &binary.lhs) };
         let mut present = Groups::default();
         self.vector(first, steps, &mut |row| {
-            let new = || self.hold(256 + steps.count()).map(|()| vec![false; steps.count()]);
-            let at = present.of(signature(binary, &row.labels), new)?;
+            let new = || self.reserve(256 + steps.count()).map(|()| vec![false; steps.count()]);
+            let at = present.get_or_insert(signature(binary, &row.labels), new)?;
             at.iter_mut().enumerate().for_each(|(step, is_there)| *is_there |= row.has(step));
             if operator == T_LOR { sink(row) } else { Ok(()) }
         })?;
@@ -95,7 +98,7 @@ impl Engine<'_> {
         }
         let [many, ones] = sides;
         let ones = Groups::by(ones, |labels| signature(binary, labels))?;
-        only_one(&ones, &many, is_swapped)?;
+        check_one_side_unique(&ones, &many, is_swapped)?;
         let filler = |signature: &Labels, value: f64, others: &[&Row]| {
             let mut row = Row::of(signature.clone(), false, vec![value; steps.count()]);
             row.retain(|step| others.iter().all(|other| !other.has(step)));
@@ -103,7 +106,7 @@ impl Engine<'_> {
         };
         let mut partners: HashMap<Labels, Vec<&Row>> = HashMap::new();
         for row in &many {
-            self.in_time()?;
+            self.check_deadline()?;
             let signature = signature(binary, &row.labels);
             let found: Vec<&Row> = ones.find(&signature).into_iter().flatten().collect();
             let filled = fills[1].map(|value| filler(&signature, value, &found));
@@ -132,9 +135,9 @@ impl Engine<'_> {
         one: &Row,
     ) -> Result<Row> {
         let (binary, steps) = (pairing.binary, many.floats.len());
-        let nameless = if drops_name(binary) { binary.return_bool() } else { many.nameless };
-        let mut row = Row::empty(pairing.labels(&many.labels, &one.labels), nameless, steps);
-        self.hold(256 + steps)?;
+        let drop_name = if drops_name(binary) { binary.return_bool() } else { many.drop_name };
+        let mut row = Row::empty(pairing.labels(&many.labels, &one.labels), drop_name, steps);
+        self.reserve(256 + steps)?;
         let (key, rule) = match pairing.copied {
             Some(_) => (&row.labels, "grouping labels must ensure unique matches"),
             None => (signature, "many-to-one matching must be explicit (group_left/group_right)"),
@@ -145,7 +148,7 @@ impl Engine<'_> {
             let (left, right): (Value, Value) =
                 if pairing.is_swapped { (one, many) } else { (many, one) };
             let outcome = self.between(binary, &left, &right);
-            if !matches!(outcome, Outcome::Nothing) && std::mem::replace(is_taken, true) {
+            if !matches!(outcome, Outcome::Undefined) && std::mem::replace(is_taken, true) {
                 return Err(Error::Execution(format!("multiple matches for labels: {rule}")));
             }
             self.put(&mut row, step, outcome.value(binary, left))?;
@@ -155,7 +158,7 @@ impl Engine<'_> {
 }
 
 /// Checks that no two series of the "one" side share a signature at a step where the other side has a value.
-fn only_one(ones: &Groups<Vec<Row>>, many: &[Row], is_swapped: bool) -> Result {
+fn check_one_side_unique(ones: &Groups<Vec<Row>>, many: &[Row], is_swapped: bool) -> Result {
     for (signature, rows) in ones.all.iter().filter(|(_, rows)| rows.len() > 1) {
         for step in 0..rows[0].floats.len() {
             let mut there = rows.iter().filter(|row| row.has(step));

@@ -1,38 +1,38 @@
 //! Functions that measure the change of a series over a window.
 
-use series::{Histogram, Reset};
+use series::{Histogram, ResetHint};
 
 use super::over_time::Window;
-use crate::{histogram, notes::Notes, number::seconds, row::Value};
+use crate::{annotations::Annotations, histogram, number::seconds, row::Value};
 
 /// Adds an annotation if the name does not look like a counter's.
-pub(super) fn doubt(name: &str, notes: &Notes) {
+pub(super) fn check_counter_name(name: &str, annotations: &Annotations) {
     if !name.is_empty()
         && !["_total", "_sum", "_count", "_bucket"].iter().any(|end| name.ends_with(end))
     {
-        notes.inform(format_args!("metric might not be a counter, name does not end in _total/_sum/_count/_bucket: {name:?}"));
+        annotations.info(format_args!("metric might not be a counter, name does not end in _total/_sum/_count/_bucket: {name:?}"));
     }
 }
 
 /// `rate`, `increase` and `delta`.
 pub(super) fn change(window: &Window<'_>, is_counter: bool, per_second: bool) -> Option<Value> {
-    window.of_one_kind()?;
-    let stretched = |span: (i64, i64), count: usize, first: f64, grown: f64| {
-        let to_zero = (is_counter && grown > 0.0 && first >= 0.0).then(|| first / grown);
-        stretch(window, span, count, to_zero)
+    window.check_unmixed()?;
+    let extrapolate = |span: (i64, i64), count: usize, first: f64, increase: f64| {
+        let to_zero = (is_counter && increase > 0.0 && first >= 0.0).then(|| first / increase);
+        extrapolation_factor(window, span, count, to_zero)
             / if per_second { seconds(window.end - window.start) } else { 1.0 }
     };
     match (window.values, window.histograms) {
         (values @ [first, .., last], _) => {
             let falls = values.windows(2).filter(|two| is_counter && two[1] < two[0]);
-            let grown = falls.fold(last - first, |grown, two| grown + two[0]);
+            let increase = falls.fold(last - first, |increase, two| increase + two[0]);
             let span = (window.times[0], window.times[values.len() - 1]);
-            Some(Value::Float(grown * stretched(span, values.len(), *first, grown)))
+            Some(Value::Float(increase * extrapolate(span, values.len(), *first, increase)))
         }
         (_, all @ [(from, first), .., (to, _)]) => {
-            let grown = growth(window, is_counter)?;
-            let factor = stretched((*from, *to), all.len(), first.count, grown.count);
-            Some(histogram::scaled(&grown, factor).into())
+            let increase = histogram_increase(window, is_counter)?;
+            let factor = extrapolate((*from, *to), all.len(), first.count, increase.count);
+            Some(histogram::scaled(&increase, factor).into())
         }
         _ => None,
     }
@@ -40,7 +40,7 @@ pub(super) fn change(window: &Window<'_>, is_counter: bool, per_second: bool) ->
 
 /// Returns the extrapolation factor. The sampled span extends to a window edge if that is about one interval away, and
 /// otherwise by half an interval. It never extends to before a counter was zero, which was `to_zero` spans ago.
-fn stretch(
+fn extrapolation_factor(
     window: &Window<'_>,
     (first, last): (i64, i64),
     count: usize,
@@ -56,8 +56,8 @@ fn stretch(
 }
 
 fn check_kind(window: &Window<'_>, is_counter: bool, found: &Histogram) {
-    if (found.reset == Reset::Gauge) == is_counter {
-        window.notes.is_no(if is_counter { "counter" } else { "gauge" }, window.labels);
+    if (found.reset == ResetHint::Gauge) == is_counter {
+        window.annotations.wrong_type(if is_counter { "counter" } else { "gauge" }, window.labels);
     }
 }
 
@@ -67,39 +67,39 @@ fn combined(
     other: &Histogram,
     sign: f64,
 ) -> Option<Histogram> {
-    let found = histogram::combined(one, other, sign, window.notes);
+    let found = histogram::combined(one, other, sign, window.annotations);
     if found.is_none() {
-        window.notes.mixed_schemas(window.labels);
+        window.annotations.mixed_schemas(window.labels);
     }
-    found.map(|found| Histogram { reset: Reset::Gauge, ..found })
+    found.map(|found| Histogram { reset: ResetHint::Gauge, ..found })
 }
 
 /// Returns the increase from the first histogram to the last.
-fn growth(window: &Window<'_>, is_counter: bool) -> Option<Histogram> {
+fn histogram_increase(window: &Window<'_>, is_counter: bool) -> Option<Histogram> {
     let all: Vec<&Histogram> = window.histograms.iter().map(|(_, found)| &**found).collect();
     let (first, second, last) = (all[0], all[1], all[all.len() - 1]);
     if !is_counter {
-        let grown = combined(window, last, first, -1.0)?;
+        let increase = combined(window, last, first, -1.0)?;
         [first, last].into_iter().for_each(|found| check_kind(window, false, found));
-        return Some(grown);
+        return Some(increase);
     }
     all.iter().for_each(|found| check_kind(window, true, found));
     // After a reset, the first histogram is ignored, including its bucket layout.
     let nothing =
         Histogram { schema: second.schema, bounds: second.bounds.clone(), ..Histogram::default() };
-    let mut grown = combined(
+    let mut increase = combined(
         window,
         last,
         if histogram::was_reset(first, second) { &nothing } else { first },
         -1.0,
     )?;
     for two in all[1..].windows(2) {
-        grown.coarsen(if two[0].is_custom() { grown.schema } else { two[0].schema });
+        increase.coarsen(if two[0].is_custom() { increase.schema } else { two[0].schema });
         if histogram::was_reset(two[0], two[1]) {
-            grown = combined(window, &grown, two[0], 1.0)?;
+            increase = combined(window, &increase, two[0], 1.0)?;
         }
     }
-    Some(grown)
+    Some(increase)
 }
 
 /// `irate` and `idelta`.
@@ -112,15 +112,15 @@ pub(super) fn last_change(window: &Window<'_>, is_rate: bool) -> Option<Value> {
         }
         (Value::Histogram(before), Value::Histogram(now)) => {
             [&before, &now].into_iter().for_each(|found| check_kind(window, is_rate, found));
-            let grown = if is_rate && histogram::was_reset(&before, &now) {
-                Histogram { reset: Reset::Gauge, ..(*now).clone() }
+            let increase = if is_rate && histogram::was_reset(&before, &now) {
+                Histogram { reset: ResetHint::Gauge, ..(*now).clone() }
             } else {
                 combined(window, &now, &before, -1.0)?
             };
-            Some(histogram::divided(&grown, span).into())
+            Some(histogram::divided(&increase, span).into())
         }
         _ => {
-            window.notes.mixed_kinds(window.labels);
+            window.annotations.mixed_kinds(window.labels);
             None
         }
     }

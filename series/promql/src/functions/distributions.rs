@@ -15,7 +15,7 @@ use crate::{
 
 /// The statistic to compute at each step.
 #[derive(Clone, Copy)]
-enum Asked<'a> {
+enum Statistic<'a> {
     Quantile(&'a [f64]),
     Fraction(&'a [f64], &'a [f64]),
 }
@@ -26,24 +26,24 @@ impl Engine<'_> {
         let vector =
             call.args.args.iter().find(|argument| argument.value_type() == ValueType::Vector);
         let rows = self.collect(vector.ok_or_else(|| unsupported(call))?, steps)?;
-        let asked: Vec<Asked<'_>> = match call.func.name {
-            "histogram_fraction" => vec![Asked::Fraction(&parameters[0], &parameters[1])],
-            _ => parameters.iter().map(|shares| Asked::Quantile(shares)).collect(),
+        let statistic: Vec<Statistic<'_>> = match call.func.name {
+            "histogram_fraction" => vec![Statistic::Fraction(&parameters[0], &parameters[1])],
+            _ => parameters.iter().map(|shares| Statistic::Quantile(shares)).collect(),
         };
         if call.func.name != "histogram_fraction" {
-            parameters.iter().flatten().for_each(|share| self.notes.check_quantile(*share));
+            parameters.iter().flatten().for_each(|share| self.annotations.check_quantile(*share));
         }
         for (labels, rows) in Groups::by(rows, |labels| labels.filter(|label| label != "le"))?.all {
-            self.in_time()?;
-            for asked in &asked {
-                for mut row in self.estimate(*asked, &labels, &rows) {
-                    if let ("histogram_quantiles", Asked::Quantile(shares)) =
-                        (call.func.name, asked)
+            self.check_deadline()?;
+            for statistic in &statistic {
+                for mut row in self.estimate(*statistic, &labels, &rows) {
+                    if let ("histogram_quantiles", Statistic::Quantile(shares)) =
+                        (call.func.name, statistic)
                     {
                         let share = if shares[0].fract() == 0.0 {
                             format!("{:.1}", shares[0])
                         } else {
-                            number::text(shares[0])
+                            number::format_value(shares[0])
                         };
                         row.labels = row.labels.with(text(&call.args.args[1]), &share);
                     }
@@ -56,7 +56,7 @@ impl Engine<'_> {
 
     /// For series that differ only in `le`, returns one row for the classic histogram and one for each native
     /// histogram.
-    fn estimate(&self, asked: Asked<'_>, labels: &Labels, rows: &[Row]) -> Vec<Row> {
+    fn estimate(&self, statistic: Statistic<'_>, labels: &Labels, rows: &[Row]) -> Vec<Row> {
         let (steps, bounded) = (rows[0].floats.len(), self.by_bound(rows));
         let natives: Vec<&Row> = rows.iter().filter(|row| !row.histograms.is_empty()).collect();
         let all = natives.iter().map(|row| &row.labels).chain([labels]);
@@ -70,18 +70,19 @@ impl Engine<'_> {
             let clash = natives.iter().position(|row| {
                 !buckets.is_empty() && row.labels == *labels && row.histogram(step).is_some()
             });
-            for (place, native) in
-                natives.iter().enumerate().filter(|(place, _)| Some(*place) != clash)
+            for (index, native) in
+                natives.iter().enumerate().filter(|(index, _)| Some(*index) != clash)
             {
                 if let Some(histogram) = native.histogram(step) {
-                    found[place].floats[step] = self.of_native(asked, step, histogram);
+                    found[index].floats[step] = self.of_native(statistic, step, histogram);
                 }
             }
             if clash.is_some() {
                 let name = labels.name();
-                self.notes.warn(format_args!("vector contains a mix of classic and native histograms for metric name {name:?}"));
+                self.annotations.warn(format_args!("vector contains a mix of classic and native histograms for metric name {name:?}"));
             } else if !buckets.is_empty() {
-                found[natives.len()].floats[step] = self.of_classic(asked, step, &buckets, labels);
+                found[natives.len()].floats[step] =
+                    self.of_classic(statistic, step, &buckets, labels);
             }
         }
         found
@@ -94,7 +95,7 @@ impl Engine<'_> {
             let (written, name) = (row.labels.get("le"), row.labels.name());
             let upper = written.parse::<f64>().ok().filter(|upper| !upper.is_nan());
             if upper.is_none() {
-                self.notes.warn(format_args!(
+                self.annotations.warn(format_args!(
                     "bucket label \"le\" is missing or has a malformed value of {written:?} for metric name {name:?}"
                 ));
             }
@@ -105,35 +106,37 @@ impl Engine<'_> {
         bounded
     }
 
-    fn of_native(&self, asked: Asked<'_>, step: usize, found: &Histogram) -> f64 {
+    fn of_native(&self, statistic: Statistic<'_>, step: usize, found: &Histogram) -> f64 {
         if found.sum.is_nan()
             && histogram::buckets(found).iter().map(|bucket| bucket.count).sum::<f64>()
                 < found.count
         {
-            self.notes.inform(
+            self.annotations.info(
                 "input to the histogram function has NaN observations, which lie in no bucket",
             );
         }
-        match asked {
-            Asked::Quantile(shares) => histogram::quantile(shares[step], found),
-            Asked::Fraction(lower, upper) => histogram::fraction((lower[step], upper[step]), found),
+        match statistic {
+            Statistic::Quantile(shares) => histogram::quantile(shares[step], found),
+            Statistic::Fraction(lower, upper) => {
+                histogram::fraction((lower[step], upper[step]), found)
+            }
         }
     }
 
     fn of_classic(
         &self,
-        asked: Asked<'_>,
+        statistic: Statistic<'_>,
         step: usize,
         buckets: &[(f64, f64)],
         labels: &Labels,
     ) -> f64 {
         let classic = Classic::of(buckets);
-        match asked {
-            Asked::Fraction(lower, upper) => classic.map(|classic| classic.fraction((lower[step], upper[step]))),
-            Asked::Quantile(shares) => number::beyond(shares[step]).or_else(|| {
+        match statistic {
+            Statistic::Fraction(lower, upper) => classic.map(|classic| classic.fraction((lower[step], upper[step]))),
+            Statistic::Quantile(shares) => number::out_of_range_quantile(shares[step]).or_else(|| {
                 if classic.as_ref()?.was_repaired {
                     let name = labels.name();
-                    self.notes.inform(format_args!("input to histogram_quantile needed to be fixed for monotonicity for metric name {name:?}"));
+                    self.annotations.info(format_args!("input to histogram_quantile needed to be fixed for monotonicity for metric name {name:?}"));
                 }
                 Some(classic?.quantile(shares[step]))
             }),

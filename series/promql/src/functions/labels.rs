@@ -13,48 +13,48 @@ use crate::{
 };
 
 /// Maximum length of a label value that a function produces.
-const LONGEST: usize = 64 << 10;
+const MAX_LABEL_BYTES: usize = 64 << 10;
 
 impl Engine<'_> {
     pub(super) fn relabel(&self, call: &Call, steps: Steps, sink: Sink<'_>) -> Result {
         let (name, words) =
             (call.func.name, call.args.args[1..].iter().map(|word| text(word)).collect::<Vec<_>>());
-        let refused = |why: String| Error::Execution(format!("{why} in {name}()"));
+        let rejected = |why: String| Error::Execution(format!("{why} in {name}()"));
         if words[0].is_empty() {
-            return Err(refused("invalid destination label name".to_owned()));
+            return Err(rejected("invalid destination label name".to_owned()));
         }
         let pattern = (name == "label_replace")
             .then(|| series::pattern(words[3]))
             .transpose()
-            .map_err(refused)?;
+            .map_err(rejected)?;
         let mut rows = self.collect(&call.args.args[0], steps)?;
         for row in &mut rows {
-            self.in_time()?;
+            self.check_deadline()?;
             let mut value = String::new();
             if let Some(pattern) = &pattern {
                 let source = row.labels.get(words[2]);
                 let Some(found) = pattern.captures(source) else { continue };
-                self.hold(words[1].matches('$').count() * source.len())?;
+                self.reserve(words[1].matches('$').count() * source.len())?;
                 found.expand(words[1], &mut value);
             } else {
                 let parts: Vec<&str> =
                     words[2..].iter().map(|source| row.labels.get(source)).collect();
-                self.hold(parts.iter().map(|part| part.len() + words[1].len()).sum())?;
+                self.reserve(parts.iter().map(|part| part.len() + words[1].len()).sum())?;
                 value = parts.join(words[1]);
             }
-            if value.len() > LONGEST {
-                return Err(refused("a label would be longer than 64 KiB".to_owned()));
+            if value.len() > MAX_LABEL_BYTES {
+                return Err(rejected("a label would be longer than 64 KiB".to_owned()));
             }
-            self.hold(value.len())?;
+            self.reserve(value.len())?;
             row.labels = row.labels.with(words[0], &value);
-            row.nameless &= words[0] != NAME;
+            row.drop_name &= words[0] != NAME;
         }
         row::join_equal(rows)?.into_iter().try_for_each(sink)
     }
 
     pub(super) fn sort(&self, call: &Call, steps: Steps, sink: Sink<'_>) -> Result {
-        if self.whole.step > 0 {
-            self.notes.warn(
+        if self.query_steps.step > 0 {
+            self.annotations.warn(
                 "sort is ineffective for range queries since results are always ordered by labels",
             );
         }

@@ -8,10 +8,10 @@ use series::{Histogram, Labels};
 use super::{counters, unsupported};
 use crate::{
     Error, Result, Steps,
+    annotations::Annotations,
     engine::{Engine, Sink},
-    histogram::Total,
-    notes::Notes,
-    number::{self, SHRINK, Spread, Sum, seconds},
+    histogram::HistogramSum,
+    number::{self, SHRINK, Sum, Variance, seconds},
     row::{Row, Value},
 };
 
@@ -26,7 +26,7 @@ pub(super) struct Window<'a> {
     now: i64,
     parameters: [f64; 2],
     pub(super) labels: &'a Labels,
-    pub(super) notes: &'a Notes,
+    pub(super) annotations: &'a Annotations,
 }
 
 type Function = fn(&Window<'_>) -> Option<Value>;
@@ -67,14 +67,14 @@ fn function(name: &str) -> Option<Function> {
         "mad_over_time" => |window| window.of_floats(1, median_deviation),
         "quantile_over_time" => |window| {
             window.of_floats(1, |values| {
-                window.notes.check_quantile(window.parameters[0]);
+                window.annotations.check_quantile(window.parameters[0]);
                 number::quantile(window.parameters[0], &mut values.to_vec())
             })
         },
-        "deriv" => |window| window.of_floats(2, |_| line(window, window.times[0]).0),
+        "deriv" => |window| window.of_floats(2, |_| linear_regression(window, window.times[0]).0),
         "predict_linear" => |window| {
             window.of_floats(2, |_| {
-                let (slope, intercept) = line(window, window.now);
+                let (slope, intercept) = linear_regression(window, window.now);
                 slope * window.parameters[0] + intercept
             })
         },
@@ -104,14 +104,14 @@ impl Engine<'_> {
                 "invalid smoothing or trend factor: expected a value between 0 and 1".to_owned(),
             ));
         }
-        let mut doubted = String::new();
-        self.ranges(matrix, steps, &mut |labels, nameless, samples, gaze| {
+        let mut checked_name = String::new();
+        self.ranges(matrix, steps, &mut |labels, drop_name, samples, lookback| {
             let keeps_name = matches!(name, "first_over_time" | "last_over_time");
-            let mut row = Row::empty(labels.clone(), nameless || !keeps_name, steps.count());
+            let mut row = Row::empty(labels.clone(), drop_name || !keeps_name, steps.count());
             let (mut floats, mut histograms, mut work) = (0..0, 0..0, 0);
             for step in 0..steps.count() {
-                let end = gaze.ends.time(step);
-                let start = end - gaze.width;
+                let end = lookback.ends.time(step);
+                let start = end - lookback.width;
                 slide(&mut floats, &samples.times, |time| *time, (start, end));
                 slide(&mut histograms, &samples.histograms, |(time, _)| *time, (start, end));
                 if floats.is_empty() && histograms.is_empty() {
@@ -125,24 +125,24 @@ impl Engine<'_> {
                     end,
                     now: steps.time(step),
                     parameters: [0, 1]
-                        .map(|place| parameters.get(place).map_or(0.0, |values| values[step])),
+                        .map(|index| parameters.get(index).map_or(0.0, |values| values[step])),
                     labels: &labels,
-                    notes: &self.notes,
+                    annotations: &self.annotations,
                 };
                 self.put(&mut row, step, function(&window))?;
                 // Wide windows over many steps are slow even for one series, so check the deadline here too.
                 work += floats.len() + 100 * histograms.len();
                 if work > 1 << 20 {
-                    work = self.in_time().map(|()| 0)?;
+                    work = self.check_deadline().map(|()| 0)?;
                 }
             }
             if matches!(name, "rate" | "increase")
                 && row.histograms.is_empty()
-                && doubted != labels.name()
+                && checked_name != labels.name()
                 && !row.is_empty()
             {
-                labels.name().clone_into(&mut doubted);
-                counters::doubt(&doubted, &self.notes);
+                labels.name().clone_into(&mut checked_name);
+                counters::check_counter_name(&checked_name, &self.annotations);
             }
             sink(row)
         })
@@ -190,27 +190,30 @@ impl Window<'_> {
     fn of_floats(&self, fewest: usize, function: impl FnOnce(&[f64]) -> f64) -> Option<Value> {
         if !self.values.is_empty() && !self.histograms.is_empty() {
             let name = self.labels.name();
-            self.notes.inform(format_args!("ignored histograms in a range containing both floats and histograms for metric name {name:?}"));
+            self.annotations.info(format_args!("ignored histograms in a range containing both floats and histograms for metric name {name:?}"));
         }
         (self.values.len() >= fewest).then(|| Value::Float(function(self.values)))
     }
 
     /// Returns `None` and adds a warning if the window has both floats and histograms.
-    pub(super) fn of_one_kind(&self) -> Option<()> {
+    pub(super) fn check_unmixed(&self) -> Option<()> {
         let is_mixed = !self.values.is_empty() && !self.histograms.is_empty();
         if is_mixed {
-            self.notes.mixed_kinds(self.labels);
+            self.annotations.mixed_kinds(self.labels);
         }
         (!is_mixed).then_some(())
     }
 }
 
 fn total(window: &Window<'_>, is_mean: bool) -> Option<Value> {
-    window.of_one_kind()?;
+    window.check_unmixed()?;
     if window.values.is_empty() {
-        let mut total = Total::default();
-        window.histograms.iter().for_each(|(_, found)| total.add(found, window.notes));
-        return total.finish(is_mean, window.labels, window.notes).map(Value::from);
+        let mut histogram_sum = HistogramSum::default();
+        window
+            .histograms
+            .iter()
+            .for_each(|(_, found)| histogram_sum.add(found, window.annotations));
+        return histogram_sum.finish(is_mean, window.labels, window.annotations).map(Value::from);
     }
     let values = || window.values.iter().copied();
     let (sum, shrunk) = (Sum::of(values()), || Sum::of(values().map(|value| value * SHRINK)));
@@ -229,9 +232,9 @@ fn time_of_extreme(window: &Window<'_>, sign: f64) -> f64 {
 }
 
 fn variance(values: &[f64]) -> f64 {
-    let mut spread = Spread::default();
-    values.iter().zip(1_u32..).for_each(|(value, count)| spread.add(*value, count.into()));
-    spread.variance(values.len() as f64)
+    let mut variance = Variance::default();
+    values.iter().zip(1_u32..).for_each(|(value, count)| variance.add(*value, count.into()));
+    variance.variance(values.len() as f64)
 }
 
 fn median_deviation(values: &[f64]) -> f64 {
@@ -245,7 +248,7 @@ fn median_deviation(values: &[f64]) -> f64 {
 }
 
 /// Returns the slope per second and the value at `origin`, by least squares.
-fn line(window: &Window<'_>, origin: i64) -> (f64, f64) {
+fn linear_regression(window: &Window<'_>, origin: i64) -> (f64, f64) {
     let (first, count) = (window.values[0], window.values.len() as f64);
     if window.values.iter().all(|value| *value == first) {
         return if first.is_infinite() { (f64::NAN, f64::NAN) } else { (0.0, first) };

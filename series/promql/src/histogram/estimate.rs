@@ -3,7 +3,7 @@
 use series::Histogram;
 
 use super::bound;
-use crate::number::{Sum, beyond};
+use crate::number::{Sum, out_of_range_quantile};
 
 /// A bucket with its bounds.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -112,7 +112,7 @@ fn value_at_rank(buckets: &[Bucket], rank: f64, is_custom: bool, from_above: boo
 }
 
 pub(crate) fn quantile(share: f64, histogram: &Histogram) -> f64 {
-    beyond(share).unwrap_or_else(|| {
+    out_of_range_quantile(share).unwrap_or_else(|| {
         let (all, has_nan) = (likely_buckets(histogram), histogram.sum.is_nan());
         let from_above = share >= 0.5 && !has_nan;
         let counted =

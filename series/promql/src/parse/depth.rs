@@ -123,7 +123,7 @@ mod tests {
     fn any_text_has_an_estimate() {
         let pieces = ["(", ")", "{", "}", "'", "\\", "ä", "=", "!", "-", "^", " or ", "a", ","];
         for number in 0..pieces.len().pow(4) {
-            let piece = |place| pieces[number / pieces.len().pow(place) % pieces.len()];
+            let piece = |index| pieces[number / pieces.len().pow(index) % pieces.len()];
             assert!(estimate(&[0, 1, 2, 3].map(piece).concat()) <= 4);
         }
     }

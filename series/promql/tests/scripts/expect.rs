@@ -1,6 +1,6 @@
 //! Expected results of a script's `eval` commands.
 
-use bellwether_promql::{Answer, Error, Outcome, Series, Steps};
+use bellwether_promql::{Error, QueryResult, QueryValue, Series, Steps};
 use series::{Datum, Histogram, Labels};
 
 use crate::notation;
@@ -40,26 +40,27 @@ impl<'a> Expected<'a> {
     pub(crate) fn check(
         &self,
         steps: Steps,
-        ask: impl Fn(Steps) -> Result<Outcome, Error>,
+        run_query: impl Fn(Steps) -> Result<QueryResult, Error>,
     ) -> Result<(), String> {
-        let outcome = match (ask(steps), self.clause("fail")) {
-            (Err(error), Some(words)) => return says(&[error.to_string()], words),
+        let query_result = match (run_query(steps), self.clause("fail")) {
+            (Err(error), Some(words)) => return expect_message(&[error.to_string()], words),
             (Err(error), None) => return Err(error.to_string()),
             (Ok(_), Some(_)) => return Err("expected an error".to_owned()),
-            (Ok(outcome), None) => outcome,
+            (Ok(query_result), None) => query_result,
         };
         for (clause, words) in &self.clauses {
-            let notes = if clause.ends_with("warn") { &outcome.warnings } else { &outcome.infos };
+            let annotations =
+                if clause.ends_with("warn") { &query_result.warnings } else { &query_result.infos };
             match *clause {
-                "warn" | "info" => says(notes, words)?,
-                "no_warn" | "no_info" if !notes.is_empty() => {
-                    return Err(format!("unexpected annotations {notes:?}"));
+                "warn" | "info" => expect_message(annotations, words)?,
+                "no_warn" | "no_info" if !annotations.is_empty() => {
+                    return Err(format!("unexpected annotations {annotations:?}"));
                 }
                 _ => {}
             }
         }
-        let found = match outcome.answer {
-            Answer::Text(text) => {
+        let found = match query_result.value {
+            QueryValue::Text(text) => {
                 let expected = self.clause("string").map(|quoted| &quoted[1..quoted.len() - 1]);
                 return if expected == Some(&*text) {
                     Ok(())
@@ -67,10 +68,12 @@ impl<'a> Expected<'a> {
                     Err(format!("got {text:?}"))
                 };
             }
-            Answer::Scalar(value) => {
+            QueryValue::Scalar(value) => {
                 vec![(Labels::default(), vec![(steps.start, Datum::Float(value))])]
             }
-            Answer::Vector(all) | Answer::Matrix(all) => all.into_iter().map(points).collect(),
+            QueryValue::Vector(all) | QueryValue::Matrix(all) => {
+                all.into_iter().map(points).collect()
+            }
         };
         self.compare(found, steps)
     }
@@ -78,7 +81,7 @@ impl<'a> Expected<'a> {
     fn compare(&self, mut found: Vec<(Labels, Points)>, mut steps: Steps) -> Result<(), String> {
         if let Some(range) = self.clause("range") {
             let words: Vec<&str> = range.split_whitespace().collect();
-            let [start, end, step] = [2, 4, 6].map(|place| notation::millis(words[place]));
+            let [start, end, step] = [2, 4, 6].map(|index| notation::millis(words[index]));
             steps = Steps { start, end, step };
         }
         let timed = |values: &[Option<Datum>]| -> Points {
@@ -106,7 +109,7 @@ impl<'a> Expected<'a> {
     }
 }
 
-fn says(said: &[String], words: &str) -> Result<(), String> {
+fn expect_message(messages: &[String], words: &str) -> Result<(), String> {
     let is_meant = |text: &String| match words.split_once(':') {
         Some(("msg", words)) => text == words.trim(),
         Some((_, pattern)) => {
@@ -114,7 +117,11 @@ fn says(said: &[String], words: &str) -> Result<(), String> {
         }
         None => true,
     };
-    if said.iter().any(is_meant) { Ok(()) } else { Err(format!("got {said:?}, expected {words:?}")) }
+    if messages.iter().any(is_meant) {
+        Ok(())
+    } else {
+        Err(format!("got {messages:?}, expected {words:?}"))
+    }
 }
 
 fn points(Series { labels, samples }: Series) -> (Labels, Points) {
@@ -157,7 +164,7 @@ fn same(found: &Datum, expected: &Datum) -> bool {
         (Datum::Float(found), Datum::Float(expected)) => close(found, expected),
         (Datum::Histogram(found), Datum::Histogram(expected)) => {
             let hint_fits =
-                expected.reset == series::Reset::Unknown || expected.reset == found.reset;
+                expected.reset == series::ResetHint::Unknown || expected.reset == found.reset;
             hint_fits && pairwise(&numbers(found), &numbers(expected), close)
         }
         _ => false,

@@ -10,15 +10,16 @@ use std::{
     time::{Duration, Instant},
 };
 
-use bellwether_promql::{Bounds, Error, Outcome, Query, STACK, Steps, evaluate};
+use bellwether_promql::{Error, Query, QueryLimits, QueryResult, STACK_SIZE, Steps, evaluate};
 use series::{Batch, Store};
 
 use expect::Expected;
 
-fn ask(store: &Store, text: &str, steps: Steps) -> Result<Outcome, Error> {
+fn run_query(store: &Store, text: &str, steps: Steps) -> Result<QueryResult, Error> {
     let deadline = Instant::now() + Duration::from_secs(60);
-    let bounds = Bounds { bytes: 64 << 20, deadline, cancelled: Arc::default(), lookback: 300_000 };
-    evaluate(store, &Query::parse(text)?, steps, &bounds)
+    let query_limits =
+        QueryLimits { bytes: 64 << 20, deadline, cancelled: Arc::default(), lookback: 300_000 };
+    evaluate(store, &Query::parse(text)?, steps, &query_limits)
 }
 
 /// Parses the steps and the query of an `eval` command.
@@ -71,14 +72,14 @@ fn run(path: &Path) -> (usize, Vec<String>) {
                 store.append(&batch);
                 // Exercises both blocks and the head.
                 if number % 2 == 0 {
-                    store.seal().unwrap();
+                    store.flush().unwrap();
                 }
             }
             _ => {
                 let (steps, query) = command(rest);
                 count += 1;
-                let verdict =
-                    Expected::read(word, &body).check(steps, |steps| ask(&store, query, steps));
+                let verdict = Expected::read(word, &body)
+                    .check(steps, |steps| run_query(&store, query, steps));
                 failures.extend(
                     verdict.err().map(|why| format!("{}:{number}: {query}: {why}", path.display())),
                 );
@@ -90,11 +91,11 @@ fn run(path: &Path) -> (usize, Vec<String>) {
 
 #[test]
 #[expect(clippy::print_stdout, reason = "the pass counts are the purpose of this output")]
-fn every_evaluation_of_every_script_gives_what_it_expects() {
+fn all_script_evaluations_return_the_expected_results() {
     let ours = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scripts");
-    let folder = std::env::var_os("PROMQL_SCRIPTS").map_or(ours, Into::into);
+    let directory = std::env::var_os("PROMQL_SCRIPTS").map_or(ours, Into::into);
     let mut paths: Vec<_> =
-        fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
+        fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()).collect();
     paths.retain(|path| path.extension().is_some_and(|extension| extension == "test"));
     paths.sort();
     let (mut all, mut failed) = (0, Vec::new());
@@ -111,7 +112,7 @@ fn every_evaluation_of_every_script_gives_what_it_expects() {
 }
 
 #[test]
-fn queries_that_are_made_to_exhaust_the_node_end_with_their_reason() {
+fn resource_exhausting_queries_fail_with_a_reason() {
     let check = || {
         let directory = tempfile::tempdir().unwrap();
         let (store, mut batch) = (Store::open(directory.path()).unwrap(), Batch::default());
@@ -129,14 +130,14 @@ fn queries_that_are_made_to_exhaust_the_node_end_with_their_reason() {
             ("{a=~'.*'}".to_owned(), "non-empty matcher"),
             (doubling, "longer than 64 KiB"),
         ] {
-            let error = ask(&store, &query, Steps::at(5_000)).unwrap_err().to_string();
+            let error = run_query(&store, &query, Steps::at(5_000)).unwrap_err().to_string();
             assert!(error.contains(reason), "{reason}: {error}");
         }
         for far in
             ["up offset 100y", "up @ 1e15 offset -4000000000y", "rate(up[4000000000y] @ -1e15)"]
         {
-            assert!(ask(&store, far, Steps::at(5_000)).is_ok(), "{far}");
+            assert!(run_query(&store, far, Steps::at(5_000)).is_ok(), "{far}");
         }
     };
-    std::thread::Builder::new().stack_size(STACK).spawn(check).unwrap().join().unwrap();
+    std::thread::Builder::new().stack_size(STACK_SIZE).spawn(check).unwrap().join().unwrap();
 }

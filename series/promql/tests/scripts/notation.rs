@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use series::{Batch, Buckets, CUSTOM_SCHEMA, Datum, Histogram, Labels, NAME, Reset, STALE};
+use series::{Batch, Buckets, CUSTOM_SCHEMA, Datum, Histogram, Labels, NAME, ResetHint, STALE};
 
 pub(crate) fn millis(text: &str) -> i64 {
     if let Ok(seconds) = text.parse::<f64>() {
@@ -67,11 +67,11 @@ fn expanded(word: &str) -> Vec<Option<Datum>> {
             })
             .collect();
     }
-    let is_sign = |(place, found): &(usize, char)| {
-        *place > 0 && "+-".contains(*found) && !word[..*place].ends_with(['e', 'E'])
+    let is_sign = |(index, found): &(usize, char)| {
+        *index > 0 && "+-".contains(*found) && !word[..*index].ends_with(['e', 'E'])
     };
     let (first, step) =
-        word.char_indices().find(is_sign).map_or((word, "0"), |(place, _)| word.split_at(place));
+        word.char_indices().find(is_sign).map_or((word, "0"), |(index, _)| word.split_at(index));
     let (first, step) = (
         if first == "stale" { STALE } else { first.parse().unwrap() },
         step.replace("+-", "-").parse::<f64>().unwrap(),
@@ -125,10 +125,10 @@ fn histogram(text: &str) -> Histogram {
         negative: side("n_buckets", "n_offset"),
         bounds: list("custom_values"),
         reset: match fields.get("counter_reset_hint").copied() {
-            Some("gauge") => Reset::Gauge,
-            Some("reset") => Reset::Yes,
-            Some("not_reset") => Reset::No,
-            _ => Reset::Unknown,
+            Some("gauge") => ResetHint::Gauge,
+            Some("reset") => ResetHint::Yes,
+            Some("not_reset") => ResetHint::No,
+            _ => ResetHint::Unknown,
         },
     }
 }
@@ -142,7 +142,7 @@ pub(crate) fn load(lines: &[&str], interval: i64, with_custom: bool, batch: &mut
     for (labels, values) in lines.iter().map(|line| series(line)) {
         for (time, datum) in (0..).map(|step| step * interval).zip(values) {
             let Some(datum) = datum else { continue };
-            batch.push(labels.lend(), time, &datum);
+            batch.push(labels.view(), time, &datum);
             let (Some((name, suffix)), Datum::Float(value)) =
                 (labels.name().rsplit_once('_'), datum)
             else {
@@ -179,6 +179,6 @@ pub(crate) fn load(lines: &[&str], interval: i64, with_custom: bool, batch: &mut
             bounds,
             ..Histogram::default()
         };
-        batch.push(labels.lend(), time, &Datum::Histogram(Box::new(histogram)));
+        batch.push(labels.view(), time, &Datum::Histogram(Box::new(histogram)));
     }
 }

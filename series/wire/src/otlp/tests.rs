@@ -44,5 +44,5 @@ fn a_request_in_json_becomes_the_series_that_prometheus_would_make() {
             r#"target_info{host_name="h1", job="shop/cart"} 1 5"#,
         ]
     );
-    assert!(decoded.admission.complaint().unwrap().contains("delta temporality"));
+    assert!(decoded.admission.rejection_message().unwrap().contains("delta temporality"));
 }

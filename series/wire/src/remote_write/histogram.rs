@@ -1,12 +1,12 @@
 //! Wire format of native histograms, with buckets in spans and integer counts as deltas.
 
 use prost::Message;
-use series::{Buckets, Datum, Histogram, Reset, STALE, is_stale};
+use series::{Buckets, Datum, Histogram, ResetHint, STALE, is_stale};
 
-use crate::Fault;
+use crate::DecodeError;
 
-const LONGEST: usize = 1 << 20;
-const HINTS: [Reset; 4] = [Reset::Unknown, Reset::Yes, Reset::No, Reset::Gauge];
+const MAX_HISTOGRAM_BYTES: usize = 1 << 20;
+const HINTS: [ResetHint; 4] = [ResetHint::Unknown, ResetHint::Yes, ResetHint::No, ResetHint::Gauge];
 
 #[derive(Message)]
 struct Span {
@@ -17,7 +17,7 @@ struct Span {
 }
 
 #[derive(Message)]
-struct Sent {
+struct WireHistogram {
     #[prost(uint64, optional, tag = "1")]
     count_int: Option<u64>,
     #[prost(double, optional, tag = "2")]
@@ -52,39 +52,47 @@ struct Sent {
     custom_values: Vec<f64>,
 }
 
-pub(super) fn read(message: &[u8]) -> Result<(i64, Datum), Fault> {
-    if message.len() > LONGEST {
-        return Err(Fault::malformed("a histogram is longer than 1 MiB"));
+pub(super) fn read(message: &[u8]) -> Result<(i64, Datum), DecodeError> {
+    if message.len() > MAX_HISTOGRAM_BYTES {
+        return Err(DecodeError::malformed("a histogram is longer than 1 MiB"));
     }
-    let sent = Sent::decode(message).map_err(Fault::malformed)?;
-    if is_stale(sent.sum) {
-        return Ok((sent.timestamp, Datum::Float(STALE)));
+    let wire_histogram = WireHistogram::decode(message).map_err(DecodeError::malformed)?;
+    if is_stale(wire_histogram.sum) {
+        return Ok((wire_histogram.timestamp, Datum::Float(STALE)));
     }
     let either = |whole: Option<u64>, float: Option<f64>| {
         float.or(whole.map(|count| count as f64)).unwrap_or(0.0)
     };
     let mut histogram = Histogram {
-        schema: sent.schema,
-        zero_threshold: sent.zero_threshold,
-        zero_count: either(sent.zero_count_int, sent.zero_count_float),
-        count: either(sent.count_int, sent.count_float),
-        sum: sent.sum,
-        positive: buckets(&sent.positive_spans, &sent.positive_deltas, &sent.positive_counts)?,
-        negative: buckets(&sent.negative_spans, &sent.negative_deltas, &sent.negative_counts)?,
-        bounds: sent.custom_values,
-        reset: HINTS.get(sent.reset_hint as usize).copied().unwrap_or_default(),
+        schema: wire_histogram.schema,
+        zero_threshold: wire_histogram.zero_threshold,
+        zero_count: either(wire_histogram.zero_count_int, wire_histogram.zero_count_float),
+        count: either(wire_histogram.count_int, wire_histogram.count_float),
+        sum: wire_histogram.sum,
+        positive: buckets(
+            &wire_histogram.positive_spans,
+            &wire_histogram.positive_deltas,
+            &wire_histogram.positive_counts,
+        )?,
+        negative: buckets(
+            &wire_histogram.negative_spans,
+            &wire_histogram.negative_deltas,
+            &wire_histogram.negative_counts,
+        )?,
+        bounds: wire_histogram.custom_values,
+        reset: HINTS.get(wire_histogram.reset_hint as usize).copied().unwrap_or_default(),
     };
     if (9..=52).contains(&histogram.schema) {
         histogram.coarsen(8);
     }
-    Ok((sent.timestamp, Datum::Histogram(Box::new(histogram))))
+    Ok((wire_histogram.timestamp, Datum::Histogram(Box::new(histogram))))
 }
 
-fn buckets(spans: &[Span], deltas: &[i64], counts: &[f64]) -> Result<Buckets, Fault> {
+fn buckets(spans: &[Span], deltas: &[i64], counts: &[f64]) -> Result<Buckets, DecodeError> {
     if spans.iter().map(|span| u64::from(span.length)).sum::<u64>()
         != (deltas.len() + counts.len()) as u64
     {
-        return Err(Fault::malformed("the spans of a histogram do not match its buckets"));
+        return Err(DecodeError::malformed("the spans of a histogram do not match its buckets"));
     }
     let (mut next, mut count) = (0_i32, 0_i64);
     let indexes = spans.iter().flat_map(|span| {
@@ -114,7 +122,7 @@ fn spans(buckets: &Buckets) -> Vec<Span> {
 
 pub(super) fn write(time: i64, histogram: &Histogram) -> Vec<u8> {
     let counts = |buckets: &Buckets| buckets.iter().map(|(_, count)| *count).collect();
-    let sent = Sent {
+    let wire_histogram = WireHistogram {
         count_float: Some(histogram.count),
         sum: histogram.sum,
         schema: histogram.schema,
@@ -127,7 +135,7 @@ pub(super) fn write(time: i64, histogram: &Histogram) -> Vec<u8> {
         reset_hint: histogram.reset as u32,
         timestamp: time,
         custom_values: histogram.bounds.clone(),
-        ..Sent::default()
+        ..WireHistogram::default()
     };
-    sent.encode_to_vec()
+    wire_histogram.encode_to_vec()
 }

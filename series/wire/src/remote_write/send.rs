@@ -44,18 +44,20 @@ impl Message {
             Datum::Float(value) => put_float(series, inner, time, *value),
             Datum::Histogram(found) => put_bytes(series, 4, &histogram::write(time, found)),
             Datum::Exemplar(exemplar) => {
-                put_labels(inner, &mut Vec::new(), exemplar.labels.lend());
+                put_labels(inner, &mut Vec::new(), exemplar.labels.view());
                 double::encode(2, &exemplar.value, inner);
                 int64::encode(3, &time, inner);
                 put_bytes(series, 3, inner);
             }
-            Datum::Metadata(about) => {
+            Datum::Metadata(metadata) => {
                 uint32::encode(
                     1,
-                    &(TYPES.iter().position(|kind| *kind == about.kind).unwrap_or(0) as u32),
+                    &(TYPES.iter().position(|kind| *kind == metadata.kind).unwrap_or(0) as u32),
                     inner,
                 );
-                for (number, text) in [(2, labels.get(NAME)), (4, &about.help), (5, &about.unit)] {
+                for (number, text) in
+                    [(2, labels.get(NAME)), (4, &metadata.help), (5, &metadata.unit)]
+                {
                     put_bytes(inner, number, text.as_bytes());
                 }
                 return put_bytes(bytes, 3, inner);

@@ -12,7 +12,7 @@ fn nested(number: u32, bytes: &[u8]) -> Vec<u8> {
 /// A sample of 1 at 5 ms.
 const SAMPLE: [u8; 11] = [9, 0, 0, 0, 0, 0, 0, 0xf0, 0x3f, 16, 5];
 
-fn second(references: &[u8]) -> Vec<u8> {
+fn v2_message(references: &[u8]) -> Vec<u8> {
     let symbols =
         ["", NAME, "up", "job", "node"].map(|symbol| nested(4, symbol.as_bytes())).concat();
     [symbols, nested(5, &[nested(1, references), nested(2, &SAMPLE)].concat())].concat()
@@ -42,74 +42,74 @@ fn every_kind(labels: &Labels) -> (Vec<Entry<'_>>, Message) {
         ),
     ];
     let mut message = Message::default();
-    given.iter().for_each(|(time, datum)| message.push(labels.lend(), *time, datum));
-    (given.map(|(time, datum)| Entry { labels: labels.lend(), time, datum }).into(), message)
+    given.iter().for_each(|(time, datum)| message.push(labels.view(), *time, datum));
+    (given.map(|(time, datum)| Entry { labels: labels.view(), time, datum }).into(), message)
 }
 
 #[test]
-fn what_is_sent_reads_back() {
+fn encoded_message_round_trips() {
     let labels = Labels::of([(NAME, "up")]);
     let (given, mut message) = every_kind(&labels);
     assert_eq!(
-        decode(Version::One, &message.body()).unwrap().batch.entries().collect::<Vec<_>>(),
+        decode(Version::V1, &message.body()).unwrap().batch.entries().collect::<Vec<_>>(),
         given
     );
-    message.push(labels.lend(), 9, &Datum::Float(STALE));
-    let decoded = decode(Version::One, &message.body()).unwrap();
+    message.push(labels.view(), 9, &Datum::Float(STALE));
+    let decoded = decode(Version::V1, &message.body()).unwrap();
     assert!(
         matches!(decoded.batch.entries().last().unwrap().datum, Datum::Float(value) if series::is_stale(value))
     );
 }
 
 #[test]
-fn the_second_version_names_labels_by_symbols() {
-    let decoded = read(Version::Two, &second(&[3, 4, 1, 2])).unwrap();
+fn version_2_refers_to_labels_by_symbol() {
+    let decoded = read(Version::V2, &v2_message(&[3, 4, 1, 2])).unwrap();
     let entry = decoded.batch.entries().next().unwrap();
     assert_eq!((entry.labels.to_string(), entry.time), (r#"up{job="node"}"#.to_owned(), 5));
-    let twice = read(Version::Two, &second(&[1, 2, 3, 4, 3, 2])).unwrap();
+    let twice = read(Version::V2, &v2_message(&[1, 2, 3, 4, 3, 2])).unwrap();
     assert!(
         twice.batch.is_empty()
-            && twice.admission.complaint().unwrap().contains("job occurs twice")
+            && twice.admission.rejection_message().unwrap().contains("job occurs twice")
     );
     for (references, why) in [(&[1, 9][..], "symbol"), (&[1], "no value")] {
         assert!(
-            read(Version::Two, &second(references))
+            read(Version::V2, &v2_message(references))
                 .unwrap()
                 .admission
-                .complaint()
+                .rejection_message()
                 .unwrap()
                 .contains(why),
             "{why}"
         );
     }
-    assert!(read(Version::One, &second(&[])).unwrap_err().to_string().contains("2.0"));
+    assert!(read(Version::V1, &v2_message(&[])).unwrap_err().to_string().contains("2.0"));
 }
 
 #[test]
 fn a_body_that_claims_gigabytes_is_not_unpacked() {
     assert_eq!(
-        decode(Version::One, &[0xff, 0xff, 0xff, 0xff, 0x07, 0]).unwrap_err(),
-        Fault::TooLarge(MOST_BYTES)
+        decode(Version::V1, &[0xff, 0xff, 0xff, 0xff, 0x07, 0]).unwrap_err(),
+        DecodeError::TooLarge(MAX_BODY_BYTES)
     );
 }
 
 #[test]
-fn no_changed_byte_and_no_cut_makes_the_reader_panic() {
+fn mutated_or_truncated_input_never_panics() {
     let first = snap::raw::Decoder::new()
         .decompress_vec(&every_kind(&Labels::of([(NAME, "up")])).1.body())
         .unwrap();
-    let mut refused = 0;
-    for (version, message) in [(Version::One, first), (Version::Two, second(&[1, 2]))] {
-        for (place, byte) in
-            (0..message.len()).flat_map(|place| (0..=255).map(move |byte| (place, byte)))
+    let mut rejected = 0;
+    for (version, message) in [(Version::V1, first), (Version::V2, v2_message(&[1, 2]))] {
+        for (index, byte) in
+            (0..message.len()).flat_map(|index| (0..=255).map(move |byte| (index, byte)))
         {
             let mut changed = message.clone();
-            changed[place] = byte;
-            refused += [&changed[..], &changed[..=place]]
+            changed[index] = byte;
+            rejected += [&changed[..], &changed[..=index]]
                 .iter()
                 .filter(|bytes| read(version, bytes).is_err())
                 .count();
         }
     }
-    assert!(refused > 1_000, "{refused}");
+    assert!(rejected > 1_000, "{rejected}");
 }

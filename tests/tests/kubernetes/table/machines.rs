@@ -3,7 +3,7 @@
 use bellwether_tests::kubernetes::objects::{self, IMAGE};
 use serde_json::{Value, json};
 
-use super::{Row, SPACE, ago, condition, owner};
+use super::{NAMESPACE, Row, ago, condition, owner};
 
 pub(super) fn rows() -> impl Iterator<Item = Row> {
     [nodes(), pods_that_wait(), pods_that_ran()].into_iter().flatten()
@@ -42,7 +42,7 @@ fn nodes() -> Vec<Row> {
 }
 
 fn pod(name: &str, status: Value) -> Row {
-    Row::of(objects::pod(SPACE, name, "well"), status)
+    Row::of(objects::pod(NAMESPACE, name, "well"), status)
 }
 
 /// The status of a pod that has been unready for 11 minutes, with its container in this state.
@@ -94,7 +94,8 @@ fn crashed(reason: &str, exit: u8, restarts: u8) -> Value {
 fn pods_that_ran() -> Vec<Row> {
     let evicted = || json!({"phase": "Failed", "reason": "Evicted", "message": "low on disk"});
     vec![
-        pod("crashing", crashed("Error", 1, 7)).is("WARNING", "CrashLoopBackOff: exit code 1, 7 restarts"),
+        pod("crashing", crashed("Error", 1, 7))
+            .is("WARNING", "CrashLoopBackOff: exit code 1, 7 restarts"),
         pod("starving", crashed("OOMKilled", 137, 2)).is("WARNING", "repeatedly OOMKilled"),
         pod("closed", unready("Running", &running()))
             .with("spec.readinessGates", json!([{"conditionType": "example.org/balancer"}]))

@@ -3,7 +3,7 @@
 use bellwether_tests::kubernetes::objects::{self, IMAGE, namespace, stateful_set};
 use serde_json::{Value, json};
 
-use super::{Row, SPACE, ago, condition, object, owner};
+use super::{NAMESPACE, Row, ago, condition, object, owner};
 
 pub(super) fn rows() -> impl Iterator<Item = Row> {
     [replicated(), jobs(), services(), claims(), autoscalers(), namespaces()].into_iter().flatten()
@@ -16,25 +16,26 @@ fn replicas(ready: u32, conditions: &[Value]) -> Value {
 
 fn replicated() -> Vec<Row> {
     let deployment = |name, (ready, wanted), said| {
-        Row::of(objects::deployment(SPACE, name, wanted), replicas(ready, &[said]))
+        Row::of(objects::deployment(NAMESPACE, name, wanted), replicas(ready, &[said]))
     };
-    let lacking = |minutes| condition("Available", "False", "MinimumReplicasUnavailable", minutes);
+    let unavailable =
+        |minutes| condition("Available", "False", "MinimumReplicasUnavailable", minutes);
     let stuck = || condition("Progressing", "False", "ProgressDeadlineExceeded", 1);
     let mut refused = condition("ReplicaFailure", "True", "FailedCreate", 3);
     refused["message"] = "pods \"a\" is forbidden: exceeded quota: small".into();
     let mut agent = object("apps/v1", "DaemonSet", "agent");
     for key in ["selector", "template"] {
-        agent["spec"][key] = objects::deployment(SPACE, "agent", 1)["spec"][key].take();
+        agent["spec"][key] = objects::deployment(NAMESPACE, "agent", 1)["spec"][key].take();
     }
     let missing =
         json!({"observedGeneration": 1, "desiredNumberScheduled": 12, "numberUnavailable": 12});
     vec![
-        deployment("few", (2, 5), lacking(11)).is("WARNING", "2 of 5 available"),
-        deployment("none", (0, 1), lacking(3)).is("CRITICAL", "0 of 1 available"),
+        deployment("few", (2, 5), unavailable(11)).is("WARNING", "2 of 5 available"),
+        deployment("none", (0, 1), unavailable(3)).is("CRITICAL", "0 of 1 available"),
         deployment("stuck", (1, 1), stuck()).is("WARNING", "rollout stuck"),
         deployment("paused", (1, 1), stuck()).with("spec.paused", true).is("HEALTHY", "paused"),
         deployment("refused", (1, 2), refused).is("WARNING", "exceeded quota: small"),
-        Row::of(stateful_set(SPACE, "db", 3), replicas(2, &[])).will_be("WARNING", "2 of 3"),
+        Row::of(stateful_set(NAMESPACE, "db", 3), replicas(2, &[])).will_be("WARNING", "2 of 3"),
         Row::of(agent, missing).will_be("WARNING", "pod unavailable on"),
     ]
 }
@@ -43,12 +44,15 @@ fn jobs() -> Vec<Row> {
     let failed = |name| {
         let said =
             ["FailureTarget", "Failed"].map(|it| condition(it, "True", "BackoffLimitExceeded", 1));
-        Row::of(objects::job(SPACE, name, IMAGE), json!({"startTime": ago(2), "conditions": said}))
+        Row::of(
+            objects::job(NAMESPACE, name, IMAGE),
+            json!({"startTime": ago(2), "conditions": said}),
+        )
     };
     let cron = |name, minutes| {
         Row::of(object("batch/v1", "CronJob", name), json!({"lastScheduleTime": ago(minutes)}))
             .with("spec", json!({"schedule": "0 * * * *", "timeZone": "Etc/UTC"}))
-            .with("spec.jobTemplate.spec", objects::job(SPACE, name, IMAGE)["spec"].take())
+            .with("spec.jobTemplate.spec", objects::job(NAMESPACE, name, IMAGE)["spec"].take())
     };
     vec![
         failed("report").is("WARNING", "BackoffLimitExceeded"),
@@ -97,13 +101,13 @@ fn claims() -> Vec<Row> {
 }
 
 fn autoscalers() -> Vec<Row> {
-    let at_ten = |name, least: u32| {
+    let at_ten = |name, min_replicas: u32| {
         let status =
             json!({"currentReplicas": 10, "desiredReplicas": 10, "lastScaleTime": ago(16)});
         let target = json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": "paused"});
         Row::of(object("autoscaling/v2", "HorizontalPodAutoscaler", name), status).with(
             "spec",
-            json!({"scaleTargetRef": target, "minReplicas": least, "maxReplicas": 10}),
+            json!({"scaleTargetRef": target, "minReplicas": min_replicas, "maxReplicas": 10}),
         )
     };
     vec![

@@ -12,11 +12,11 @@ use tokio::{
 
 use super::*;
 use crate::testing::{
-    certificates::{Authority, serve_tls},
+    certificates::{TestCa, serve_tls},
     serve,
 };
 
-const FOLDER: &str = "/usr/lib/nagios/plugins";
+const PLUGIN_DIR: &str = "/usr/lib/nagios/plugins";
 
 /// Columns: expected state, program and arguments, a substring of the output, and a metric with its value if known.
 const CASES: &str = "\
@@ -82,7 +82,7 @@ async fn peer_of(program: &str) -> u16 {
         "check_nntp" => tcp("200 ready\r\n", &[]).await,
         "check_nntps" => tls("200 ready\r\n").await,
         "check_nt" => tcp("", &["86400"]).await,
-        "check_ntp_peer" => udp(lone_clock).await,
+        "check_ntp_peer" => udp(unsynchronized_clock).await,
         "check_ntp_time" => udp(clock).await,
         "check_nwstat" => tcp("", &["7\r\n", "7\r\n"]).await,
         "check_overcr" => tcp("", &["UPTIME 3 2\n"]).await,
@@ -111,21 +111,25 @@ const UPS: [&str; 5] = [
 ];
 
 /// Sends a greeting, replies to each request with the next response, and closes after the last.
-async fn tcp(greeting: impl AsRef<[u8]>, answers: &[&'static str]) -> u16 {
+async fn tcp(greeting: impl AsRef<[u8]>, responses: &[&'static str]) -> u16 {
     let greeting: Arc<[u8]> = greeting.as_ref().into();
-    let answers = Arc::new(Mutex::new(answers.to_vec()));
-    serve(move |stream| talk(stream, Arc::clone(&greeting), Arc::clone(&answers))).await.port()
+    let responses = Arc::new(Mutex::new(responses.to_vec()));
+    serve(move |stream| talk(stream, Arc::clone(&greeting), Arc::clone(&responses))).await.port()
 }
 
-async fn talk(mut stream: TcpStream, greeting: Arc<[u8]>, answers: Arc<Mutex<Vec<&'static str>>>) {
+async fn talk(
+    mut stream: TcpStream,
+    greeting: Arc<[u8]>,
+    responses: Arc<Mutex<Vec<&'static str>>>,
+) {
     let _ = stream.write_all(&greeting).await;
-    let mut heard = [0; 4_096];
-    while !answers.lock().await.is_empty() {
-        if stream.read(&mut heard).await.unwrap_or_default() == 0 {
+    let mut buffer = [0; 4_096];
+    while !responses.lock().await.is_empty() {
+        if stream.read(&mut buffer).await.unwrap_or_default() == 0 {
             return;
         }
-        let answer = answers.lock().await.remove(0);
-        let _ = stream.write_all(answer.as_bytes()).await;
+        let response = responses.lock().await.remove(0);
+        let _ = stream.write_all(response.as_bytes()).await;
     }
     let _ = stream.shutdown().await;
     let _ = copy(&mut stream, &mut sink()).await;
@@ -133,7 +137,7 @@ async fn talk(mut stream: TcpStream, greeting: Arc<[u8]>, answers: Arc<Mutex<Vec
 
 /// Sends a greeting over TLS and discards all input.
 async fn tls(greeting: &'static str) -> u16 {
-    let issued = Authority::new().issue_for_days("localhost", 30);
+    let issued = TestCa::new().issue_for_days("localhost", 30);
     let address = serve_tls(issued, move |mut session| async move {
         let _ = session.write_all(greeting.as_bytes()).await;
         let _ = copy(&mut session, &mut sink()).await;
@@ -141,13 +145,13 @@ async fn tls(greeting: &'static str) -> u16 {
     address.await.port()
 }
 
-async fn udp(answer: fn(&[u8]) -> Vec<u8>) -> u16 {
+async fn udp(response: fn(&[u8]) -> Vec<u8>) -> u16 {
     let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     let port = socket.local_addr().unwrap().port();
     tokio::spawn(async move {
-        let mut heard = [0; 4_096];
-        while let Ok((length, from)) = socket.recv_from(&mut heard).await {
-            let _ = socket.send_to(&answer(&heard[..length]), from).await;
+        let mut buffer = [0; 4_096];
+        while let Ok((length, from)) = socket.recv_from(&mut buffer).await {
+            let _ = socket.send_to(&response(&buffer[..length]), from).await;
         }
     });
     port
@@ -161,19 +165,19 @@ fn now() -> [u8; 8] {
 }
 
 /// Builds the response of a synchronized NTP server (RFC 5905).
-fn clock(asked: &[u8]) -> Vec<u8> {
+fn clock(request: &[u8]) -> Vec<u8> {
     let head = [0x24, 2, 6, 0xec, 0, 0, 0, 0, 0, 0, 0, 1, b'L', b'O', b'C', b'L'];
-    [&head[..], &now(), &asked[40..48], &now(), &now()].concat()
+    [&head[..], &now(), &request[40..48], &now(), &now()].concat()
 }
 
 /// Builds the response of an unsynchronized NTP server to a control message.
-fn lone_clock(asked: &[u8]) -> Vec<u8> {
-    [&[asked[0], asked[1] | 0x80], &asked[2..4], &[0, 0], &asked[6..8], &[0; 4]].concat()
+fn unsynchronized_clock(request: &[u8]) -> Vec<u8> {
+    [&[request[0], request[1] | 0x80], &request[2..4], &[0, 0], &request[6..8], &[0; 4]].concat()
 }
 
 /// Creates the files that plugins read.
 fn files() -> TempDir {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
     let traffic = format!("{now} 1000 2000 1500 2500\n").repeat(2);
     for (name, content) in [
@@ -181,19 +185,19 @@ fn files() -> TempDir {
         ("status", format!("[{now}] LOG\n")),
         ("mrtg", format!("{now} 1000 2000\n{traffic}")),
     ] {
-        fs::write(folder.path().join(name), content).unwrap();
+        fs::write(dir.path().join(name), content).unwrap();
     }
-    folder
+    dir
 }
 
 /// Splits a probe result into state, output and metrics.
-fn parts(finding: Finding) -> (&'static str, String, Metrics) {
-    match finding {
-        Finding::Missed { detail, .. } => ("unknown", detail, Metrics::default()),
-        Finding::Concluded { outcome: Outcome::Passed { message }, metrics } => {
+fn parts(result: ProbeResult) -> (&'static str, String, Metrics) {
+    match result {
+        ProbeResult::Missed { detail, .. } => ("unknown", detail, Metrics::default()),
+        ProbeResult::Concluded { outcome: Outcome::Passed { message }, metrics } => {
             ("ok", message, metrics)
         }
-        Finding::Concluded { outcome: Outcome::Failed { severity, reason }, metrics } => {
+        ProbeResult::Concluded { outcome: Outcome::Failed { severity, reason }, metrics } => {
             let verdict = if severity == Severity::Warning { "warning" } else { "critical" };
             (verdict, reason, metrics)
         }
@@ -202,7 +206,7 @@ fn parts(finding: Finding) -> (&'static str, String, Metrics) {
 
 #[tokio::test]
 async fn debians_plugins_work() {
-    if !Path::new(FOLDER).join("check_dummy").exists() {
+    if !Path::new(PLUGIN_DIR).join("check_dummy").exists() {
         let why = "install the package monitoring-plugins-basic";
         let _ = writeln!(std::io::stderr(), "skipped: debians_plugins_work: {why}");
         return;
@@ -217,15 +221,15 @@ async fn debians_plugins_work() {
         let args = args.replace("PORT", &peer_of(program).await.to_string());
         let args = args.replace("FILES", &files.path().display().to_string());
         let args: Vec<&str> = args.split_whitespace().collect();
-        let (found, said, metrics) =
-            parts(run(json!({"path": program}), &args, 4 * PATIENCE).await);
+        let (found, output, metrics) =
+            parts(run(json!({"path": program}), &args, 4 * TEST_TIMEOUT).await);
         let is_judged = verdict == "any" || found == verdict;
         let is_measured = match metric.split_once('=') {
             Some((name, value)) => metrics.get(name) == value.parse().ok(),
             None => metric.is_empty() || metrics.get(metric).is_some(),
         };
-        if !(is_judged && is_measured && said.contains(text)) {
-            wrong.push(format!("{case}: {found}: {said} {:?}", metrics.extra));
+        if !(is_judged && is_measured && output.contains(text)) {
+            wrong.push(format!("{case}: {found}: {output} {:?}", metrics.extra));
         }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");

@@ -2,8 +2,8 @@
 
 use kit::keys;
 use model::{
-    decode::{nearest, text, whole},
-    kind::{Absent, Findings, Form, Key, Takes},
+    decode::{as_unsigned, nearest, text},
+    kind::{Absent, CustomType, Key, KeyProblems, ValueType},
 };
 use serde_json::{Map, Value, json};
 use url::Url;
@@ -12,52 +12,56 @@ use super::{StatusRange, path};
 
 const METHODS: [&str; 5] = ["GET", "HEAD", "POST", "PUT", "OPTIONS"];
 /// Maximum size of a request body, in bytes.
-const MOST_SENT: usize = 64 * 1024;
+const MAX_REQUEST_BODY_BYTES: usize = 64 * 1024;
 
 pub(super) const KEYS: &[Key] = &[
-    Key::new("url", Takes::Url, "An http or https URL without a password.").required().target(),
-    Key::new("method", Takes::Own(&METHOD), "GET, HEAD, POST, PUT or OPTIONS.")
-        .or(Absent::Usual("\"GET\"")),
-    Key::new("headers", Takes::Headers, "Headers to send; a value can be `{ secret: NAME }`."),
-    Key::new("body", Takes::Body(MOST_SENT), "A body to send."),
+    Key::new("url", ValueType::Url, "An http or https URL without a password.").required().target(),
+    Key::new("method", ValueType::Custom(&METHOD), "GET, HEAD, POST, PUT or OPTIONS.")
+        .or(Absent::Implied("\"GET\"")),
+    Key::new("headers", ValueType::Headers, "Headers to send; a value can be `{ secret: NAME }`."),
+    Key::new("body", ValueType::Body(MAX_REQUEST_BODY_BYTES), "A body to send."),
     Key::new("bearer_token_file", FILE, "The file that holds a bearer token."),
     Key::new(
         "bearer_token_secret",
-        Takes::Secret,
+        ValueType::Secret,
         "The entry of `secrets:` that holds a bearer token.",
     ),
     Key::new("basic_auth", PASSWORD, "Credentials for the server."),
     Key::new(
         "status",
-        Takes::List(32, &Takes::Own(&STATUS)),
+        ValueType::List(32, &ValueType::Custom(&STATUS)),
         "Status codes that pass, such as 200 or \"200-299\".",
     )
-    .or(Absent::Usual("[\"200-299\"]")),
-    Key::new("body_contains", Takes::Text(1_000), "A string that the body must contain."),
-    Key::new("body_regex", Takes::Own(&PATTERN), "A regular expression that the body must match."),
+    .or(Absent::Implied("[\"200-299\"]")),
+    Key::new("body_contains", ValueType::Text(1_000), "A string that the body must contain."),
+    Key::new(
+        "body_regex",
+        ValueType::Custom(&PATTERN),
+        "A regular expression that the body must match.",
+    ),
     Key::new(
         "json_path",
-        Takes::Own(&PATH),
+        ValueType::Custom(&PATH),
         "A JSONPath (RFC 9535) to something that must exist in the JSON body.",
     ),
-    Key::new("equals", Takes::Any, "The value that `json_path` must match."),
+    Key::new("equals", ValueType::Any, "The value that `json_path` must match."),
     Key::new(
         "follow_redirects",
-        Takes::Whole(0, 20),
+        ValueType::Integer(0, 20),
         "How many redirects to follow. Secrets and `body` go to the declared server only.",
     )
-    .or(Absent::Usual("0")),
+    .or(Absent::Implied("0")),
     keys::VERIFY,
     keys::CA_FILE,
-    Key::new("min_days", Takes::Whole(0, keys::MAX_DAYS), keys::MIN_DAYS),
+    Key::new("min_days", ValueType::Integer(0, keys::MAX_DAYS), keys::MIN_DAYS),
     Key::new(
         "server_name",
-        Takes::Text(255),
+        ValueType::Text(255),
         "The name to send (SNI) and to verify; defaults to the `Host` header or the URL's host.",
     ),
     Key::new(
         "proxy_url",
-        Takes::Own(&PROXY),
+        ValueType::Custom(&PROXY),
         "An HTTP proxy, http://HOST:PORT. Errors of the proxy itself make the target UNKNOWN.",
     ),
     Key::new("proxy_auth", PASSWORD, "Credentials for the proxy."),
@@ -65,14 +69,18 @@ pub(super) const KEYS: &[Key] = &[
     keys::CLIENT_KEY_FILE,
 ];
 
-const FILE: Takes = Takes::File(model::kind::Holds::Anything);
-const PASSWORD: Takes = Takes::Object(&[
-    Key::new("username", Takes::Own(&USER), "The user name, without a colon.").required(),
+const FILE: ValueType = ValueType::File(model::kind::FileContent::Anything);
+const PASSWORD: ValueType = ValueType::Object(&[
+    Key::new("username", ValueType::Custom(&USER), "The user name, without a colon.").required(),
     Key::new("password_file", FILE, "The file that holds the password."),
-    Key::new("password_secret", Takes::Secret, "The entry of `secrets:` that holds the password."),
+    Key::new(
+        "password_secret",
+        ValueType::Secret,
+        "The entry of `secrets:` that holds the password.",
+    ),
 ]);
 
-const METHOD: Form = Form {
+const METHOD: CustomType = CustomType {
     read: |value| {
         let method = text(10)(value)?.to_ascii_uppercase();
         let known = METHODS.contains(&method.as_str());
@@ -84,11 +92,11 @@ const METHOD: Form = Form {
     schema: || json!({"type": "string", "examples": METHODS}),
 };
 
-const STATUS: Form = Form {
+const STATUS: CustomType = CustomType {
     read: |value| {
         let written = match value {
             Value::String(text) => Some(text.clone()),
-            number => whole(number).map(|code| code.to_string()),
+            number => as_unsigned(number).map(|code| code.to_string()),
         };
         let range = written.and_then(|written| StatusRange::try_from(written).ok());
         let range = range.ok_or("expected a status such as 200 or \"200-299\"")?;
@@ -100,7 +108,7 @@ const STATUS: Form = Form {
     },
 };
 
-const PATTERN: Form = Form {
+const PATTERN: CustomType = CustomType {
     read: |value| {
         let pattern = text(1_000)(value)?;
         let compiled = regex::RegexBuilder::new(&pattern).size_limit(1 << 20).build();
@@ -109,7 +117,7 @@ const PATTERN: Form = Form {
     schema: || json!({"type": "string", "minLength": 1, "maxLength": 1_000}),
 };
 
-const PATH: Form = Form {
+const PATH: CustomType = CustomType {
     read: |value| {
         let written = text(500)(value)?;
         path::parse(&written).map(|_| written.into())
@@ -117,7 +125,7 @@ const PATH: Form = Form {
     schema: || json!({"type": "string", "minLength": 1, "maxLength": 500}),
 };
 
-const PROXY: Form = Form {
+const PROXY: CustomType = CustomType {
     read: |value| {
         let text = text(300)(value)?;
         let url = Url::parse(&text).map_err(|error| format!("is not a URL: {error}"))?;
@@ -135,7 +143,7 @@ const PROXY: Form = Form {
     schema: || json!({"type": "string", "minLength": 1, "maxLength": 300}),
 };
 
-const USER: Form = Form {
+const USER: CustomType = CustomType {
     read: |value| {
         let name = value.as_str().ok_or("expected a string")?;
         if name.len() > 255 || name.contains(':') || name.chars().any(char::is_control) {
@@ -147,7 +155,7 @@ const USER: Form = Form {
 };
 
 /// Rejects combinations of keys that conflict.
-pub(super) fn refuse(document: &Map<String, Value>, found: &mut Findings) {
+pub(super) fn validate(document: &Map<String, Value>, found: &mut KeyProblems) {
     let has = |key: &str| document.contains_key(key);
     if has("bearer_token_file") && has("bearer_token_secret") {
         found.add("bearer_token_secret", "set this or bearer_token_file, not both");
@@ -170,7 +178,7 @@ pub(super) fn refuse(document: &Map<String, Value>, found: &mut Findings) {
     }
 }
 
-fn password(key: &str, auth: &Map<String, Value>, found: &mut Findings) {
+fn password(key: &str, auth: &Map<String, Value>, found: &mut KeyProblems) {
     match (auth.contains_key("password_file"), auth.contains_key("password_secret")) {
         (true, true) => found.add(key, "set password_file or password_secret, not both"),
         (false, false) => {
@@ -181,7 +189,7 @@ fn password(key: &str, auth: &Map<String, Value>, found: &mut Findings) {
 }
 
 /// Validates that an `Authorization` header comes from a secret and is set only once.
-fn authorization(document: &Map<String, Value>, is_authorized: bool, found: &mut Findings) {
+fn authorization(document: &Map<String, Value>, is_authorized: bool, found: &mut KeyProblems) {
     let headers = document.get("headers").and_then(Value::as_object);
     let named = |name: &str| name.eq_ignore_ascii_case("authorization");
     for (name, value) in headers.into_iter().flatten().filter(|(name, _)| named(name)) {
@@ -190,7 +198,8 @@ fn authorization(document: &Map<String, Value>, is_authorized: bool, found: &mut
                 `{ secret: NAME }` for the whole value";
             found.add(&format!("headers/{name}"), instead);
         } else if is_authorized {
-            let twice = "sets `Authorization`, as do basic_auth and bearer tokens; set only one of them";
+            let twice =
+                "sets `Authorization`, as do basic_auth and bearer tokens; set only one of them";
             found.add("headers", twice);
         }
     }

@@ -7,10 +7,10 @@ use serde_json::Value;
 use serde_json_path::JsonPath;
 
 /// Maximum nesting depth of brackets and parentheses.
-const DEEPEST: usize = 8;
+const MAX_DEPTH: usize = 8;
 /// Maximum number of additional selectors in brackets. Each may match everything again, which multiplies the cost of
 /// the rest of the path.
-const MOST_BESIDE: usize = 4;
+const MAX_EXTRA_SELECTORS: usize = 4;
 
 /// Parses a path.
 ///
@@ -25,7 +25,7 @@ pub(in crate::http) fn parse(text: &str) -> Result<JsonPath, String> {
 }
 
 /// Maximum number of values compared in one body: about one second of work.
-const MOST_COMPARED: usize = 100_000_000;
+const MAX_COMPARED_VALUES: usize = 100_000_000;
 
 /// Returns true if the path may compare too many values in this document: `..` visits a value once per ancestor, and a
 /// comparison traverses both operands.
@@ -36,10 +36,10 @@ pub(in crate::http) fn is_costly(path: &str, document: &Value) -> bool {
     if comparisons == 0 || !bare.contains("..") {
         return false;
     }
-    let (_, beside) = shape(&bare);
+    let (_, extra_selectors) = shape(&bare);
     // Sibling selectors may each match the same values.
-    let times = usize::saturating_mul(comparisons, 1 << beside);
-    let mut left = MOST_COMPARED / times;
+    let times = usize::saturating_mul(comparisons, 1 << extra_selectors);
+    let mut left = MAX_COMPARED_VALUES / times;
     weigh(document, 1, &mut left).is_none()
 }
 
@@ -56,17 +56,18 @@ fn weigh(value: &Value, depth: usize, left: &mut usize) -> Option<()> {
 /// Returns advice if the cost of the path could grow faster than the body size.
 fn too_costly(path: &str) -> Option<String> {
     let bare = without_quoted(path);
-    let (deepest, beside) = shape(&bare);
+    let (depth, extra_selectors) = shape(&bare);
     if bare.matches("..").count() > 1 {
         return Some("use `..` only once".to_owned());
     }
     if bare.matches('$').count() > 1 {
         return Some("start paths inside a filter with `@` instead of `$`".to_owned());
     }
-    if deepest > DEEPEST {
-        return Some(format!("nest brackets and parentheses at most {DEEPEST} deep"));
+    if depth > MAX_DEPTH {
+        return Some(format!("nest brackets and parentheses at most {MAX_DEPTH} deep"));
     }
-    (beside > MOST_BESIDE).then(|| format!("use at most {MOST_BESIDE} commas between selectors"))
+    (extra_selectors > MAX_EXTRA_SELECTORS)
+        .then(|| format!("use at most {MAX_EXTRA_SELECTORS} commas between selectors"))
 }
 
 /// Removes quoted names and strings, whose characters have no syntactic meaning.
@@ -88,19 +89,19 @@ fn without_quoted(path: &str) -> String {
 
 /// Returns the nesting depth and the number of additional selectors.
 fn shape(bare: &str) -> (usize, usize) {
-    let (mut open, mut deepest, mut beside) = (Vec::new(), 0, 0);
+    let (mut open, mut depth, mut extra_selectors) = (Vec::new(), 0, 0);
     for character in bare.chars() {
         match character {
             '[' | '(' => open.push(character),
             ']' | ')' => {
                 open.pop();
             }
-            ',' if open.last() == Some(&'[') => beside += 1,
+            ',' if open.last() == Some(&'[') => extra_selectors += 1,
             _ => {}
         }
-        deepest = deepest.max(open.len());
+        depth = depth.max(open.len());
     }
-    (deepest, beside)
+    (depth, extra_selectors)
 }
 
 #[cfg(test)]
@@ -108,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn paths_as_people_write_them_are_taken() {
+    fn typical_paths_are_accepted() {
         for path in [
             "$",
             "$..status",
@@ -122,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_compares_whole_bodies_again_and_again_is_costly() {
+    fn only_repeated_deep_comparisons_are_costly() {
         let deep = format!("{}{}0{}", "[".repeat(100), "0,".repeat(50_000), "]".repeat(100));
         let deep: Value = serde_json::from_str(&deep).unwrap();
         let flat = Value::Array(vec![Value::Null; 500_000]);
@@ -134,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn paths_that_could_take_for_ever_are_refused_before_they_are_parsed() {
+    fn expensive_paths_are_rejected_before_parsing() {
         for (path, remedy) in [
             ("$..*..*..*".to_owned(), "`..`"),
             ("$[?$[?$[?@==1]]]".to_owned(), "`@`"),
@@ -143,8 +144,8 @@ mod tests {
             (format!("${}{}", "[?@".repeat(100), "]".repeat(100)), "8 deep"),
             (format!("$[?{}", "(".repeat(490)), "8 deep"),
         ] {
-            let refused = parse(&path).unwrap_err();
-            assert!(refused.contains(remedy), "{refused}");
+            let error = parse(&path).unwrap_err();
+            assert!(error.contains(remedy), "{error}");
         }
     }
 }

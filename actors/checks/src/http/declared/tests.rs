@@ -24,7 +24,7 @@ fn read(origin: Origin, check: &Value) -> Result<(CheckSpec, Vec<Problem>), Vec<
     let declaration = json!({"type": "ENDPOINT", "name": "x", "check": check});
     let spec = decoder.decode(&declaration, "", None, &problems);
     let found = problems.into_vec().into_iter().map(|p| format!("{}: {}", p.pointer, p.detail));
-    spec.map(|spec| (spec.check.clone(), spec.concerns(KINDS))).ok_or_else(|| found.collect())
+    spec.map(|spec| (spec.check.clone(), spec.warnings(KINDS))).ok_or_else(|| found.collect())
 }
 
 fn http(keys: &Value) -> CheckSpec {
@@ -40,7 +40,7 @@ fn with(base: &Value, more: &Value) -> Value {
 }
 
 #[test]
-fn what_is_declared_is_shown_again() {
+fn check_round_trips_through_json() {
     for document in [
         json!({"http": {"url": "https://10.0.0.1/", "server_name": "shop.example",
             "headers": {"Accept": "text/html", "X-Api-Key": {"secret": "shop"}},
@@ -68,7 +68,7 @@ fn one_status_may_be_written_in_several_ways() {
 }
 
 #[test]
-fn what_means_the_same_has_one_form() {
+fn equivalent_checks_have_one_canonical_form() {
     let plain = http(&json!({"url": "https://a/", "client_cert_file": "me.pem"}));
     let both =
         json!({"url": "https://a/", "client_cert_file": "me.pem", "client_key_file": "me.pem"});
@@ -80,7 +80,7 @@ fn what_means_the_same_has_one_form() {
 }
 
 #[test]
-fn all_headers_that_are_wrong_are_told_at_once() {
+fn all_invalid_headers_are_reported_at_once() {
     let headers = json!({"Bad Name": "x", "Authorization": "Bearer y"});
     let problems = read(Origin::Config, &json!({"http": {"url": "http://a/", "headers": headers}}))
         .unwrap_err();
@@ -88,7 +88,7 @@ fn all_headers_that_are_wrong_are_told_at_once() {
 }
 
 #[test]
-fn what_cannot_be_used_together_or_by_this_client_is_refused() {
+fn conflicting_or_forbidden_keys_are_rejected() {
     let password = json!({"username": "me", "password_secret": "shop"});
     for (origin, more, wrong) in [
         (Origin::Config, json!({"basic_auth": {"username": "me"}}), "basic_auth"),
@@ -128,25 +128,25 @@ fn what_cannot_be_used_together_or_by_this_client_is_refused() {
 }
 
 #[test]
-fn only_the_operator_is_told_the_names_of_secrets() {
+fn secret_names_are_suggested_only_for_the_configuration_file() {
     for more in [
         json!({"bearer_token_secret": "shap"}),
         json!({"basic_auth": {"username": "me", "password_secret": "shap"}}),
         json!({"headers": {"X-Api-Key": {"secret": "shap"}}}),
     ] {
         let document = json!({"http": with(&json!({"url": "https://shop.example/"}), &more)});
-        for (origin, is_told) in [(Origin::Config, true), (Origin::Api, false)] {
+        for (origin, is_listed) in [(Origin::Config, true), (Origin::Api, false)] {
             let problems = read(origin, &document).unwrap_err();
             assert!(problems.len() == 1 && problems[0].contains("`shap`"), "{problems:?}");
-            assert_eq!(problems[0].contains("`shop`"), is_told, "{problems:?}");
+            assert_eq!(problems[0].contains("`shop`"), is_listed, "{problems:?}");
         }
     }
 }
 
 #[test]
-fn a_hidden_value_goes_to_no_other_server() {
+fn redacted_value_is_not_restored_for_another_server() {
     let key = json!({"X-Api-Key": "k3y"});
-    let former = http(&json!({"url": "https://shop.example/", "headers": key}));
+    let previous = http(&json!({"url": "https://shop.example/", "headers": key}));
     for (more, is_kept) in [
         (json!({"url": "https://shop.example/other"}), true),
         (json!({"url": "https://evil.example/"}), false),
@@ -157,8 +157,8 @@ fn a_hidden_value_goes_to_no_other_server() {
         (json!({"headers": {"X-Api-Key": "***", "Host": "evil.example"}}), false),
         (json!({"headers": {"X-Other-Key": "***"}}), false),
     ] {
-        let mut again = http(&with(&KINDS.shown(&former)["http"], &more));
-        let kept = KINDS.keep_hidden(&mut again, Some(&former));
+        let mut again = http(&with(&KINDS.redacted(&previous)["http"], &more));
+        let kept = KINDS.restore_redacted(&mut again, Some(&previous));
         assert_eq!(kept.is_ok(), is_kept, "{more}: {kept:?}");
     }
 }
@@ -172,7 +172,7 @@ fn wrong(check: &Value) -> Vec<String> {
 }
 
 #[test]
-fn what_never_works_is_found_at_its_key() {
+fn setting_that_never_works_gets_a_warning_at_its_key() {
     let site = "https://shop.example/";
     for (check, key) in [
         (json!({"url": "http://shop.example:99999/"}), "url"),
@@ -200,7 +200,7 @@ fn what_never_works_is_found_at_its_key() {
 }
 
 #[test]
-fn what_can_work_is_no_concern() {
+fn working_check_has_no_warnings() {
     for check in [
         json!({"http": {"url": "http://shop.example/", "min_days": 14, "follow_redirects": 1}}),
         json!({"http": {"url": "https://müller.example/", "status": ["200-399"], "follow_redirects": 1}}),

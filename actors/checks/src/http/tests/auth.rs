@@ -11,9 +11,9 @@ use tokio::{
 
 use super::check;
 use crate::testing::{
-    answering, assert_passed,
-    certificates::{Authority, serve_tls},
-    find, miss, read_head, reason, refusing, serve,
+    assert_passed,
+    certificates::{TestCa, serve_tls},
+    closed_port, miss, read_head, reason, run_check, serve, serve_response,
 };
 
 /// `jörg:geheim!` in UTF-8, and `me:secret`.
@@ -26,7 +26,7 @@ fn password(text: &str) -> tempfile::NamedTempFile {
 }
 
 #[tokio::test]
-async fn a_page_behind_basic_authentication_is_asked_with_name_and_password() {
+async fn basic_auth_sends_user_name_and_password() {
     let address = serve(|mut stream| async move {
         let head = read_head(&mut stream).await;
         let known = KNOWN.iter().any(|known| head.contains(&format!("authorization: {known}\r\n")));
@@ -37,10 +37,10 @@ async fn a_page_behind_basic_authentication_is_asked_with_name_and_password() {
     let with = |username: &str, file: &tempfile::NamedTempFile| {
         check(address, json!({"basic_auth": {"username": username, "password_file": file.path()}}))
     };
-    assert_passed(&find(with("jörg", &password("geheim!\n"))).await);
-    assert_passed(&find(with("me", &password("\u{feff}secret\r\n"))).await);
-    assert_eq!(reason(find(with("me", &password("secret "))).await), "status 401");
-    let (why, detail) = miss(find(with("me", &password("two\nlines"))).await);
+    assert_passed(&run_check(with("jörg", &password("geheim!\n"))).await);
+    assert_passed(&run_check(with("me", &password("\u{feff}secret\r\n"))).await);
+    assert_eq!(reason(run_check(with("me", &password("secret "))).await), "status 401");
+    let (why, detail) = miss(run_check(with("me", &password("two\nlines"))).await);
     assert_eq!(why, Miss::Secret);
     assert!(!detail.contains("lines"), "{detail}");
 }
@@ -72,39 +72,38 @@ async fn proxy(target: SocketAddr) -> SocketAddr {
 }
 
 #[tokio::test]
-async fn a_target_behind_a_proxy_is_asked_through_it() {
-    let authority = Authority::new();
-    let (file, secret) = (authority.file(), password("secret"));
-    let clear = answering("HTTP/1.1 204 No Content\r\n\r\n").await;
-    let secure =
-        serve_tls(authority.issue_for_days("shop.example", 99), |mut session| async move {
-            read_head(&mut session).await;
-            session.write_all(b"HTTP/1.1 204 No Content\r\n\r\n").await.ok();
-            session.shutdown().await.ok();
-        })
-        .await;
+async fn request_goes_through_the_proxy() {
+    let test_ca = TestCa::new();
+    let (file, secret) = (test_ca.file(), password("secret"));
+    let clear = serve_response("HTTP/1.1 204 No Content\r\n\r\n").await;
+    let secure = serve_tls(test_ca.issue_for_days("shop.example", 99), |mut session| async move {
+        read_head(&mut session).await;
+        session.write_all(b"HTTP/1.1 204 No Content\r\n\r\n").await.ok();
+        session.shutdown().await.ok();
+    })
+    .await;
     for (url, target) in [("http://shop.example/a?b", clear), ("https://shop.example/", secure)] {
         let mut http = json!({"url": url, "proxy_url": format!("http://{}", proxy(target).await)});
         if url.starts_with("https") {
             http["ca_file"] = json!(file.path());
         }
-        let (why, detail) = miss(find(json!({"http": http})).await);
+        let (why, detail) = miss(run_check(json!({"http": http})).await);
         assert_eq!(why, Miss::Permission);
         assert!(detail.contains("proxy_auth"), "{detail}");
         http["proxy_auth"] = json!({"username": "me", "password_file": secret.path()});
-        assert_passed(&find(json!({"http": http})).await);
+        assert_passed(&run_check(json!({"http": http})).await);
     }
 }
 
 #[tokio::test]
-async fn what_a_proxy_does_wrong_is_never_the_targets_failure() {
+async fn proxy_error_is_never_a_failure_of_the_target() {
     let through = |proxy: SocketAddr| json!({"http": {"url": "https://shop.example/", "proxy_url": format!("http://{proxy}")}});
-    let (why, detail) = miss(find(through(refusing().await)).await);
+    let (why, detail) = miss(run_check(through(closed_port().await)).await);
     assert_eq!(why, Miss::NoRoute);
     assert!(detail.starts_with("the proxy cannot be reached: connection refused"), "{detail}");
-    let strict = answering("HTTP/1.1 403 Forbidden\r\n\r\n").await;
-    assert_eq!(miss(find(through(strict)).await).0, Miss::Permission);
-    let cut_off = answering("HTTP/1.1 502 Bad Gateway\r\n\r\n").await;
-    let found = reason(find(through(cut_off)).await);
+    let strict = serve_response("HTTP/1.1 403 Forbidden\r\n\r\n").await;
+    assert_eq!(miss(run_check(through(strict)).await).0, Miss::Permission);
+    let cut_off = serve_response("HTTP/1.1 502 Bad Gateway\r\n\r\n").await;
+    let found = reason(run_check(through(cut_off)).await);
     assert_eq!(found, "the proxy cannot reach shop.example:443: status 502");
 }

@@ -6,17 +6,17 @@ use flate2::{Compression, write::GzEncoder};
 use serde_json::{Value, json};
 
 use super::check;
-use crate::testing::{answering, assert_passed, find, metric, reason, with_body};
+use crate::testing::{assert_passed, metric, reason, run_check, serve_response, with_body};
 
-async fn find_in(body: &str, asked: Value) -> kit::Finding {
-    let address = answering(with_body("200 OK", "", body)).await;
-    find(check(address, asked)).await
+async fn find_in(body: &str, keys: Value) -> kit::ProbeResult {
+    let address = serve_response(with_body("200 OK", "", body)).await;
+    run_check(check(address, keys)).await
 }
 
 #[tokio::test]
-async fn bodies_that_hold_what_is_asked_pass() {
+async fn matching_bodies_pass() {
     let json = r#"{"status": "up", "shards": [{"id": 1}, {"id": 2}], "load": 1.0}"#;
-    for asked in [
+    for keys in [
         json!({"body_contains": "up"}),
         json!({"body_regex": r#""id": \d\}"#}),
         json!({"json_path": "$.status"}),
@@ -25,14 +25,14 @@ async fn bodies_that_hold_what_is_asked_pass() {
         json!({"json_path": "$.shards[*].id", "equals": 2}),
         json!({"body_contains": "up", "json_path": "$.shards"}),
     ] {
-        assert_passed(&find_in(json, asked).await);
+        assert_passed(&find_in(json, keys).await);
     }
 }
 
 #[tokio::test]
-async fn bodies_that_lack_it_say_what_is_lacking() {
+async fn mismatch_reason_names_what_is_missing() {
     let json = r#"{"status": "down"}"#;
-    for (body, asked, expected) in [
+    for (body, keys, expected) in [
         (json, json!({"body_contains": "ok"}), r#"body does not contain "ok""#),
         (json, json!({"body_regex": "^up$"}), r#"body does not match "^up$""#),
         (json, json!({"json_path": "$.health"}), "$.health matches nothing"),
@@ -44,55 +44,56 @@ async fn bodies_that_lack_it_say_what_is_lacking() {
         ),
         ("", json!({"body_contains": "ok"}), r#"body does not contain "ok""#),
     ] {
-        assert_eq!(reason(find_in(body, asked).await), expected);
+        assert_eq!(reason(find_in(body, keys).await), expected);
     }
 }
 
 #[tokio::test]
 async fn a_body_of_one_mebibyte_is_read_and_one_byte_more_is_not() {
     let mut body = "x".repeat(1024 * 1024 - 2) + "ok";
-    let finding = find_in(&body, json!({"body_contains": "ok"})).await;
-    assert_passed(&finding);
-    assert_eq!(metric(&finding, "body_bytes"), Some(1_048_576.0));
+    let result = find_in(&body, json!({"body_contains": "ok"})).await;
+    assert_passed(&result);
+    assert_eq!(metric(&result, "body_bytes"), Some(1_048_576.0));
     body.push('!');
-    let finding = find_in(&body, json!({"body_contains": "ok"})).await;
-    assert_eq!(reason(finding), "body exceeds 1 MiB");
+    let result = find_in(&body, json!({"body_contains": "ok"})).await;
+    assert_eq!(reason(result), "body exceeds 1 MiB");
 }
 
 #[tokio::test]
-async fn chunks_are_put_together() {
+async fn chunked_body_is_reassembled() {
     let chunked =
         "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\no\r\n1\r\nk\r\n0\r\n\r\n";
-    let address = answering(chunked).await;
-    assert_passed(&find(check(address, json!({"body_contains": "ok"}))).await);
+    let address = serve_response(chunked).await;
+    assert_passed(&run_check(check(address, json!({"body_contains": "ok"}))).await);
 }
 
 #[tokio::test]
-async fn a_body_that_ends_with_the_connection_is_whole() {
-    let address = answering("HTTP/1.0 200 OK\r\n\r\nok").await;
-    assert_passed(&find(check(address, json!({"body_contains": "ok"}))).await);
+async fn body_that_ends_with_the_connection_is_complete() {
+    let address = serve_response("HTTP/1.0 200 OK\r\n\r\nok").await;
+    assert_passed(&run_check(check(address, json!({"body_contains": "ok"}))).await);
 }
 
 #[tokio::test]
-async fn a_body_that_is_compressed_although_nobody_asked_is_unpacked_and_judged() {
+async fn unrequested_compression_is_decoded_before_evaluation() {
     let packed = |text: &[u8]| {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
         encoder.write_all(text).and_then(|()| encoder.finish()).expect("writes to memory succeed")
     };
-    let answer = |body: Vec<u8>| {
+    let response = |body: Vec<u8>| {
         let length = body.len();
         let head = "HTTP/1.1 200 OK\r\nContent-Encoding: gzip\r\nContent-Length:";
         [format!("{head} {length}\r\n\r\n").into_bytes(), body].concat()
     };
-    let asked = json!({"body_contains": "ok"});
-    let finding = find(check(answering(answer(packed(b"all ok"))).await, asked.clone())).await;
-    assert_passed(&finding);
+    let keys = json!({"body_contains": "ok"});
+    let result =
+        run_check(check(serve_response(response(packed(b"all ok"))).await, keys.clone())).await;
+    assert_passed(&result);
     for (text, wrong) in [
         (b"sorry".to_vec(), r#"body does not contain "ok""#),
         (vec![b' '; 2 << 20], "body exceeds 1 MiB after decompression"),
     ] {
-        let address = answering(answer(packed(&text))).await;
-        assert_eq!(reason(find(check(address, asked.clone())).await), wrong);
+        let address = serve_response(response(packed(&text))).await;
+        assert_eq!(reason(run_check(check(address, keys.clone())).await), wrong);
     }
 }
 
@@ -105,19 +106,19 @@ async fn text_is_found_in_the_character_set_of_the_page() {
         ("", b"\xff\xfeG\0r\0\xf6\0\xdf\0e\0"),
     ] {
         let head = format!("HTTP/1.1 200 OK\r\n{head}\r\n").into_bytes();
-        let address = answering([&head, body].concat()).await;
-        let finding = find(check(address, json!({"body_contains": "Größe"}))).await;
-        assert_passed(&finding);
+        let address = serve_response([&head, body].concat()).await;
+        let result = run_check(check(address, json!({"body_contains": "Größe"}))).await;
+        assert_passed(&result);
     }
 }
 
 #[tokio::test]
-async fn json_behind_a_byte_order_mark_is_json() {
+async fn json_with_a_byte_order_mark_is_parsed() {
     for body in ["\u{feff}{\"status\":\"UP\"}", "{\"status\":\"UP\"}"] {
-        let asked = json!({"json_path": "$.status", "equals": "UP"});
-        assert_passed(&find_in(body, asked.clone()).await);
+        let keys = json!({"json_path": "$.status", "equals": "UP"});
+        assert_passed(&find_in(body, keys.clone()).await);
         let wide: Vec<u8> = body.encode_utf16().flat_map(u16::to_le_bytes).collect();
-        let address = answering([&b"HTTP/1.1 200 OK\r\n\r\n"[..], &wide].concat()).await;
-        assert_passed(&find(check(address, asked)).await);
+        let address = serve_response([&b"HTTP/1.1 200 OK\r\n\r\n"[..], &wide].concat()).await;
+        assert_passed(&run_check(check(address, keys)).await);
     }
 }

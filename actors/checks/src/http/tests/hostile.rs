@@ -7,7 +7,8 @@ use tokio::{io::AsyncWriteExt, time::sleep};
 
 use super::check;
 use crate::testing::{
-    BRIEF, answering, assert_passed, find, find_within, metric, probes, read_head, reason, serve,
+    BRIEF, assert_passed, metric, probes, read_head, reason, run_check, run_check_within, serve,
+    serve_response,
 };
 
 const HEAD: &[u8] = b"HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n";
@@ -37,14 +38,14 @@ async fn dripping(start: &'static [u8]) -> SocketAddr {
 #[tokio::test]
 async fn an_endless_body_ends_at_one_mebibyte() {
     let address = endless().await;
-    let finding = find(check(address, json!({"body_contains": "ok"}))).await;
-    assert_eq!(reason(finding), "body exceeds 1 MiB");
+    let result = run_check(check(address, json!({"body_contains": "ok"}))).await;
+    assert_eq!(reason(result), "body exceeds 1 MiB");
 }
 
 #[tokio::test]
-async fn an_endless_body_that_nobody_needs_holds_nobody_up() {
+async fn endless_body_without_assertions_does_not_delay_the_check() {
     let address = endless().await;
-    assert_passed(&find(check(address, json!({}))).await);
+    assert_passed(&run_check(check(address, json!({}))).await);
     let quiet = serve(|mut stream| async move {
         read_head(&mut stream).await;
         let events = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\n:\n\n\r\n";
@@ -53,29 +54,29 @@ async fn an_endless_body_that_nobody_needs_holds_nobody_up() {
     })
     .await;
     let began = std::time::Instant::now();
-    let finding = find(check(quiet, json!({}))).await;
-    assert_passed(&finding);
+    let result = run_check(check(quiet, json!({}))).await;
+    assert_passed(&result);
     assert!(began.elapsed() < Duration::from_secs(3), "{:?}", began.elapsed());
-    assert!(metric(&finding, "duration_ms").is_some_and(|ms| ms < 200.0), "{finding:?}");
+    assert!(metric(&result, "duration_ms").is_some_and(|ms| ms < 200.0), "{result:?}");
 }
 
 #[tokio::test]
-async fn a_body_that_stops_before_its_announced_length_fails_although_nobody_needs_it() {
+async fn truncated_body_fails_even_without_assertions() {
     let stops = serve(|mut stream| async move {
         read_head(&mut stream).await;
         stream.write_all(&[HEAD, b"12345"].concat()).await.ok();
         std::future::pending::<()>().await;
     })
     .await;
-    let reason = reason(find_within(&probes(), check(stops, json!({})), 2 * BRIEF).await);
+    let reason = reason(run_check_within(&probes(), check(stops, json!({})), 2 * BRIEF).await);
     assert_eq!(reason, format!("timed out in the body after 5 of 100 bytes ({stops})"));
 }
 
 #[tokio::test]
 async fn a_body_that_drips_ends_at_the_deadline() {
     let address = dripping(HEAD).await;
-    let asked = check(address, json!({"body_contains": "ok"}));
-    let reason = reason(find_within(&probes(), asked, BRIEF).await);
+    let keys = check(address, json!({"body_contains": "ok"}));
+    let reason = reason(run_check_within(&probes(), keys, BRIEF).await);
     assert!(reason.starts_with("timed out in the body after "), "{reason}");
     assert!(reason.ends_with(&format!(" bytes ({address})")), "{reason}");
 }
@@ -83,23 +84,23 @@ async fn a_body_that_drips_ends_at_the_deadline() {
 #[tokio::test]
 async fn a_head_that_drips_ends_at_the_deadline() {
     let address = dripping(b"HTTP/1.1 200 OK\r\nX-Slow: ").await;
-    let reason = reason(find_within(&probes(), check(address, json!({})), BRIEF).await);
+    let reason = reason(run_check_within(&probes(), check(address, json!({})), BRIEF).await);
     assert_eq!(reason, format!("timed out while waiting for the response ({address})"));
 }
 
 #[tokio::test]
-async fn a_server_that_never_answers_ends_at_the_deadline() {
+async fn server_that_never_responds_times_out() {
     let address = serve(|stream| async move {
         std::future::pending::<()>().await;
         drop(stream);
     })
     .await;
-    let reason = reason(find_within(&probes(), check(address, json!({})), BRIEF).await);
+    let reason = reason(run_check_within(&probes(), check(address, json!({})), BRIEF).await);
     assert_eq!(reason, format!("timed out while waiting for the response ({address})"));
 }
 
 #[tokio::test]
-async fn a_reset_is_reported_with_its_moment() {
+async fn reset_is_reported_with_its_phase() {
     for (sent, moment) in
         [(&b""[..], "while waiting for the response"), (HEAD, "in the body after 0 of 100 bytes")]
     {
@@ -111,13 +112,13 @@ async fn a_reset_is_reported_with_its_moment() {
             stream.set_zero_linger().expect("it is a TCP socket");
         })
         .await;
-        let finding = find(check(address, json!({"body_contains": "ok"}))).await;
-        assert_eq!(reason(finding), format!("connection reset by {address} {moment}"));
+        let result = run_check(check(address, json!({"body_contains": "ok"}))).await;
+        assert_eq!(reason(result), format!("connection reset by {address} {moment}"));
     }
 }
 
 #[tokio::test]
-async fn an_answer_that_breaks_off_is_reported_with_its_moment() {
+async fn truncated_response_is_reported_with_its_phase() {
     for (sent, moment) in [
         (&b"HTTP/1.1 200"[..], "while waiting for the response"),
         (HEAD, "in the body after 0 of 100 bytes"),
@@ -127,24 +128,24 @@ async fn an_answer_that_breaks_off_is_reported_with_its_moment() {
         ),
     ] {
         // With and without body assertions.
-        for asked in [json!({"body_contains": "ok"}), json!({})] {
-            let address = answering(sent).await;
-            let finding = find(check(address, asked)).await;
-            assert_eq!(reason(finding), format!("connection closed by {address} {moment}"));
+        for keys in [json!({"body_contains": "ok"}), json!({})] {
+            let address = serve_response(sent).await;
+            let result = run_check(check(address, keys)).await;
+            assert_eq!(reason(result), format!("connection closed by {address} {moment}"));
         }
     }
 }
 
 #[tokio::test]
-async fn answers_that_announce_the_real_one_are_passed_over() {
+async fn informational_responses_are_skipped() {
     let early = "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Early Hints\r\nLink: </a.css>\r\n\r\n";
     let address =
-        answering([early, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"].concat()).await;
-    assert_passed(&find(check(address, json!({"body_contains": "ok"}))).await);
+        serve_response([early, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"].concat()).await;
+    assert_passed(&run_check(check(address, json!({"body_contains": "ok"}))).await);
 }
 
 #[tokio::test]
-async fn what_is_not_http_is_malformed() {
+async fn non_http_response_is_malformed() {
     for answer in [
         "SSH-2.0-OpenSSH_9.9\r\n",
         "HTTP/9.9 200 OK\r\n\r\n",
@@ -155,8 +156,8 @@ async fn what_is_not_http_is_malformed() {
         "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nxyz\r\nok\r\n0\r\n\r\n",
         "\0\u{1}\u{2}\u{3}\r\n\r\n",
     ] {
-        let address = answering(answer).await;
-        let reason = reason(find(check(address, json!({"body_contains": "ok"}))).await);
+        let address = serve_response(answer).await;
+        let reason = reason(run_check(check(address, json!({"body_contains": "ok"}))).await);
         assert!(reason.starts_with("malformed HTTP response: "), "{answer:?}: {reason}");
     }
 }
@@ -166,8 +167,8 @@ async fn huge_heads_are_cut_off() {
     let one_long = format!("HTTP/1.1 200 OK\r\nX-Long: {}\r\n\r\n", "x".repeat(70_000));
     let many = format!("HTTP/1.1 200 OK\r\n{}\r\n", "X-More: x\r\n".repeat(101));
     for answer in [one_long, many] {
-        let address = answering(answer).await;
-        let reason = reason(find(check(address, json!({}))).await);
+        let address = serve_response(answer).await;
+        let reason = reason(run_check(check(address, json!({}))).await);
         assert_eq!(reason, "the response head exceeds 64 KiB or 100 headers");
     }
 }
@@ -180,13 +181,13 @@ async fn an_endless_head_is_cut_off() {
         while stream.write_all(b"X-More: and more of this\r\n").await.is_ok() {}
     })
     .await;
-    let reason = reason(find(check(address, json!({}))).await);
+    let reason = reason(run_check(check(address, json!({}))).await);
     assert_eq!(reason, "the response head exceeds 64 KiB or 100 headers");
 }
 
 #[tokio::test]
-async fn what_a_target_says_reaches_no_terminal_unclean() {
-    let address = answering("HTTP/1.1 302 Found\r\nLocation: x\u{1b}[31m://y\r\n\r\n").await;
-    let reason = reason(find(check(address, json!({"follow_redirects": 1}))).await);
+async fn text_from_the_target_is_sanitized() {
+    let address = serve_response("HTTP/1.1 302 Found\r\nLocation: x\u{1b}[31m://y\r\n\r\n").await;
+    let reason = reason(run_check(check(address, json!({"follow_redirects": 1}))).await);
     assert!(!reason.contains('\u{1b}') && reason.len() <= 300, "{reason}");
 }

@@ -7,7 +7,9 @@ use serde_json::json;
 use tokio::io::AsyncWriteExt;
 
 use super::check;
-use crate::testing::{answering, assert_passed, find, metric, miss, read_head, reason, serve};
+use crate::testing::{
+    assert_passed, metric, miss, read_head, reason, run_check, serve, serve_response,
+};
 
 /// Starts a server that redirects `/` to `/1`, that to `/2`, and so on up to `last`.
 async fn counting(last: u32) -> SocketAddr {
@@ -15,58 +17,61 @@ async fn counting(last: u32) -> SocketAddr {
         let head = read_head(&mut stream).await;
         let path = head.split(' ').nth(1).unwrap_or_default();
         let at: u32 = path.trim_start_matches('/').parse().unwrap_or(0);
-        let answer = if at >= last {
+        let response = if at >= last {
             "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok".to_owned()
         } else {
             format!("HTTP/1.1 302 Found\r\nLocation: {}\r\nContent-Length: 0\r\n\r\n", at + 1)
         };
-        stream.write_all(answer.as_bytes()).await.ok();
+        stream.write_all(response.as_bytes()).await.ok();
     })
     .await
 }
 
 async fn leading_to(location: &str) -> SocketAddr {
-    answering(format!("HTTP/1.1 302 Found\r\nLocation: {location}\r\n\r\n")).await
+    serve_response(format!("HTTP/1.1 302 Found\r\nLocation: {location}\r\n\r\n")).await
 }
 
 #[tokio::test]
 async fn redirects_are_followed_up_to_the_limit() {
     let address = counting(3).await;
-    let asked = json!({"follow_redirects": 3, "body_contains": "ok"});
-    let finding = find(check(address, asked)).await;
-    assert_passed(&finding);
-    assert_eq!(metric(&finding, "status_code"), Some(200.0));
+    let keys = json!({"follow_redirects": 3, "body_contains": "ok"});
+    let result = run_check(check(address, keys)).await;
+    assert_passed(&result);
+    assert_eq!(metric(&result, "status_code"), Some(200.0));
     assert_eq!(
-        reason(find(check(address, json!({"follow_redirects": 2}))).await),
+        reason(run_check(check(address, json!({"follow_redirects": 2}))).await),
         format!("more than 2 redirects, at http://{address}/2")
     );
 }
 
 #[tokio::test]
-async fn a_redirect_that_is_not_to_be_followed_is_an_answer() {
+async fn unfollowed_redirect_is_the_final_response() {
     let address = counting(1).await;
-    assert_eq!(reason(find(check(address, json!({}))).await), "status 302");
-    assert_passed(&find(check(address, json!({"status": [302]}))).await);
+    assert_eq!(reason(run_check(check(address, json!({}))).await), "status 302");
+    assert_passed(&run_check(check(address, json!({"status": [302]}))).await);
 }
 
 #[tokio::test]
 async fn a_loop_is_found_before_the_limit() {
     let address = leading_to("/").await;
     assert_eq!(
-        reason(find(check(address, json!({"follow_redirects": 20}))).await),
+        reason(run_check(check(address, json!({"follow_redirects": 20}))).await),
         format!("redirect loop at http://{address}/")
     );
 }
 
 #[tokio::test]
-async fn a_redirect_elsewhere_than_to_http_is_refused() {
+async fn redirect_to_a_non_http_url_fails() {
     for (location, expected) in [
         ("ftp://shop.example/", "redirect to ftp:, which is not http"),
         ("file:///etc/passwd", "redirect to file:, which is not http"),
         ("http://", "redirect to an invalid URL: http://"),
     ] {
         let address = leading_to(location).await;
-        assert_eq!(reason(find(check(address, json!({"follow_redirects": 3}))).await), expected);
+        assert_eq!(
+            reason(run_check(check(address, json!({"follow_redirects": 3}))).await),
+            expected
+        );
     }
 }
 
@@ -90,10 +95,10 @@ async fn another_server_gets_harmless_headers_and_no_secret() {
     let file = tempfile::NamedTempFile::new().expect("a temporary file");
     std::fs::write(file.path(), "s3cret").expect("it can be written");
     let address = leading_to(&format!("http://{other}/")).await;
-    let asked = json!({
+    let keys = json!({
         "follow_redirects": 1, "bearer_token_file": file.path(), "headers": {
             "X-Api-Key": "k3y", "Cookie": "c00kie=1", "Accept-Language": "de", "User-Agent": "me"}});
-    assert_passed(&find(check(address, asked)).await);
+    assert_passed(&run_check(check(address, keys)).await);
     let head = hears.recv().await.expect("the server got a request").to_lowercase();
     for secret in ["s3cret", "k3y", "c00kie"] {
         assert!(!head.contains(secret), "{head}");
@@ -108,9 +113,9 @@ async fn a_body_goes_to_no_other_server() {
         format!("HTTP/1.1 {status} Moved\r\nLocation: http://{other}/?key=k3y\r\n\r\n")
     };
     for (status, method) in [(307, "POST"), (308, "PUT"), (301, "PUT")] {
-        let address = answering(moved(status)).await;
-        let asked = json!({"method": method, "body": "passw0rd", "follow_redirects": 1});
-        let (why, detail) = miss(find(check(address, asked)).await);
+        let address = serve_response(moved(status)).await;
+        let keys = json!({"method": method, "body": "passw0rd", "follow_redirects": 1});
+        let (why, detail) = miss(run_check(check(address, keys)).await);
         assert_eq!(
             why,
             Miss::Permission,
@@ -125,9 +130,9 @@ async fn a_body_goes_to_no_other_server() {
     assert!(hears.try_recv().is_err(), "nothing is sent");
     // The redirect is followed if there is no body, or if the method changes to GET and drops it.
     for (status, body) in [(307, json!(null)), (303, json!("passw0rd"))] {
-        let address = answering(moved(status)).await;
-        let asked = json!({"method": "POST", "body": body, "follow_redirects": 1});
-        assert_passed(&find(check(address, asked)).await);
+        let address = serve_response(moved(status)).await;
+        let keys = json!({"method": "POST", "body": body, "follow_redirects": 1});
+        assert_passed(&run_check(check(address, keys)).await);
         let head = hears.recv().await.expect("the server got a request").to_lowercase();
         assert!(!head.contains("content-length: 8"), "{head}");
     }
@@ -137,12 +142,12 @@ async fn a_body_goes_to_no_other_server() {
 async fn welcoming(set: &'static str) -> SocketAddr {
     serve(move |mut stream| async move {
         let head = read_head(&mut stream).await.to_lowercase();
-        let answer = if head.contains("splash=1") {
+        let response = if head.contains("splash=1") {
             "HTTP/1.1 204 No Content\r\n\r\n".to_owned()
         } else {
             format!("HTTP/1.1 302 Found\r\nSet-Cookie: {set}\r\nLocation: /\r\nContent-Length: 0\r\n\r\n")
         };
-        stream.write_all(answer.as_bytes()).await.ok();
+        stream.write_all(response.as_bytes()).await.ok();
     })
     .await
 }
@@ -150,8 +155,8 @@ async fn welcoming(set: &'static str) -> SocketAddr {
 #[tokio::test]
 async fn cookies_last_for_the_redirects_of_one_check() {
     let address = welcoming("splash=1; path=/").await;
-    assert_passed(&find(check(address, json!({"follow_redirects": 5}))).await);
+    assert_passed(&run_check(check(address, json!({"follow_redirects": 5}))).await);
     let address = welcoming("splash=1; path=/elsewhere").await;
-    let found = reason(find(check(address, json!({"follow_redirects": 5}))).await);
+    let found = reason(run_check(check(address, json!({"follow_redirects": 5}))).await);
     assert_eq!(found, format!("redirect loop at http://{address}/"));
 }

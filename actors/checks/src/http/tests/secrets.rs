@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use client::{dns::Resolver, secrets::Secret};
-use kit::{Finding, Probes};
+use kit::{ProbeResult, Probes};
 use model::{Miss, spec::Origin};
 use serde_json::{Value, json};
 use tokio::{
@@ -13,7 +13,8 @@ use tokio::{
 
 use super::check;
 use crate::testing::{
-    KINDS, PATIENCE, answering, assert_passed, find_declared, miss, read_head, serve, shared_with,
+    KINDS, TEST_TIMEOUT, assert_passed, miss, read_head, run_check_from, serve, serve_response,
+    shared_with,
 };
 
 /// Builds a node whose secret `shop` is allowed for these origins.
@@ -39,8 +40,8 @@ async fn listening() -> (SocketAddr, UnboundedReceiver<String>) {
     (address, hears)
 }
 
-async fn found(node: &Probes, declared: Origin, check: Value) -> Finding {
-    find_declared(node, declared, check, PATIENCE).await
+async fn found(node: &Probes, declared: Origin, check: Value) -> ProbeResult {
+    run_check_from(node, declared, check, TEST_TIMEOUT).await
 }
 
 /// Returns every way to send a secret, with the header that it arrives in.
@@ -57,39 +58,39 @@ fn ways() -> [(Value, &'static str); 4] {
 }
 
 #[tokio::test]
-async fn semantics_28_a_secret_goes_to_no_server_of_a_clients_choice() {
+async fn semantics_28_api_check_cannot_send_a_secret_to_an_unlisted_server() {
     let file = tempfile::NamedTempFile::new().expect("a temporary file");
     let (address, mut hears) = listening().await;
     for (way, header) in ways() {
-        let asked = check(address, way);
+        let definition = check(address, way);
         for origins in [vec![], vec!["https://shop.example".to_owned()]] {
             let node = node(&file, &origins);
-            let (why, detail) = miss(found(&node, Origin::Api, asked.clone()).await);
+            let (why, detail) = miss(found(&node, Origin::Api, definition.clone()).await);
             assert_eq!(why, Miss::Secret);
             assert!(detail.contains("`secrets.shop.origins`"), "{detail}");
         }
         assert!(hears.try_recv().is_err(), "nothing is sent");
         let allowed = node(&file, &[format!("http://{address}")]);
-        assert_passed(&found(&allowed, Origin::Api, asked.clone()).await);
+        assert_passed(&found(&allowed, Origin::Api, definition.clone()).await);
         let head = hears.recv().await.expect("the server got a request").to_lowercase();
         assert!(head.contains(header), "{head}");
-        assert_passed(&found(&node(&file, &[]), Origin::Config, asked).await);
+        assert_passed(&found(&node(&file, &[]), Origin::Config, definition).await);
         hears.recv().await.expect("a check of the configuration needs no origins");
     }
 }
 
 #[tokio::test]
-async fn a_secret_that_has_origins_is_bound_to_them_whoever_declares_the_check() {
+async fn secret_origins_also_apply_to_configured_checks() {
     let file = tempfile::NamedTempFile::new().expect("a temporary file");
     let (address, mut hears) = listening().await;
     let node = node(&file, &["https://shop.example".to_owned()]);
-    let asked = check(address, json!({"bearer_token_secret": "shop"}));
-    assert_eq!(miss(found(&node, Origin::Config, asked).await).0, Miss::Secret);
+    let definition = check(address, json!({"bearer_token_secret": "shop"}));
+    assert_eq!(miss(found(&node, Origin::Config, definition).await).0, Miss::Secret);
     assert!(hears.try_recv().is_err(), "nothing is sent");
 }
 
 #[tokio::test]
-async fn nobody_on_the_way_gets_a_secret_that_is_not_for_him() {
+async fn secret_is_not_sent_if_an_unlisted_party_could_read_it() {
     let file = tempfile::NamedTempFile::new().expect("a temporary file");
     let (proxy, mut hears) = listening().await;
     let origins = ["http://shop.example".to_owned(), "https://shop.example".to_owned()];
@@ -113,15 +114,15 @@ async fn nobody_on_the_way_gets_a_secret_that_is_not_for_him() {
 }
 
 #[tokio::test]
-async fn a_secret_header_stays_at_home_whatever_its_name() {
+async fn secret_header_never_follows_a_redirect_to_another_server() {
     let file = tempfile::NamedTempFile::new().expect("a temporary file");
     let (other, mut hears) = listening().await;
     let answer = format!("HTTP/1.1 307 Moved\r\nLocation: http://{other}/\r\n\r\n");
-    let address = answering(answer).await;
+    let address = serve_response(answer).await;
     let node = node(&file, &[format!("http://{address}"), format!("http://{other}")]);
     let headers = json!({"User-Agent": {"secret": "shop"}, "X-Api-Key": {"secret": "shop"}});
-    let asked = check(address, json!({"follow_redirects": 1, "headers": headers}));
-    assert_passed(&found(&node, Origin::Api, asked).await);
+    let definition = check(address, json!({"follow_redirects": 1, "headers": headers}));
+    assert_passed(&found(&node, Origin::Api, definition).await);
     let head = hears.recv().await.expect("the server got a request");
     assert!(!head.contains("s3cret"), "{head}");
 }

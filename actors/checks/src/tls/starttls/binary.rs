@@ -2,7 +2,7 @@
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
-use super::Refusal;
+use super::UpgradeError;
 
 /// Maximum size of a greeting or an error message.
 const MAX_MESSAGE: usize = 16 * 1024;
@@ -18,7 +18,7 @@ const POSTGRESQL_REQUEST: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
 
 /// Capability flags of "Protocol::SSLRequest" in MySQL's documentation: protocol 4.1, TLS and 4.1 authentication. The
 /// request also specifies 16 MiB packets and UTF-8.
-const MYSQL_ABILITIES: u32 = 0x0200 | MYSQL_TLS | 0x8000;
+const MYSQL_CAPABILITIES: u32 = 0x0200 | MYSQL_TLS | 0x8000;
 const MYSQL_TLS: u32 = 0x0800;
 const MYSQL_UTF8: u8 = 33;
 const MYSQL_ERROR: u8 = 0xff;
@@ -26,20 +26,20 @@ const MYSQL_VERSION: u8 = 10;
 
 pub(super) async fn ldap(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
-) -> Result<(), Refusal> {
+) -> Result<(), UpgradeError> {
     stream.write_all(LDAP_REQUEST).await?;
     let (tag, length) = (stream.read_u8().await?, ldap_length(stream).await?);
     if tag != LDAP_SEQUENCE || length > MAX_MESSAGE {
-        return Err(Refusal::Said("the response is not LDAP".to_owned()));
+        return Err(UpgradeError::Protocol("the response is not LDAP".to_owned()));
     }
     let mut message = vec![0; length];
     stream.read_exact(&mut message).await?;
     match ldap_result(&message).await {
         Some(0) => Ok(()),
-        Some(code) => {
-            Err(Refusal::Said(format!("the server rejected the request with result {code} (RFC 4511)")))
-        }
-        None => Err(Refusal::Said("the response does not match the request".to_owned())),
+        Some(code) => Err(UpgradeError::Protocol(format!(
+            "the server rejected the request with result {code} (RFC 4511)"
+        ))),
+        None => Err(UpgradeError::Protocol("the response does not match the request".to_owned())),
     }
 }
 
@@ -76,52 +76,54 @@ async fn ldap_length(stream: &mut (impl AsyncRead + Unpin)) -> std::io::Result<u
 
 pub(super) async fn postgresql(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
-) -> Result<(), Refusal> {
+) -> Result<(), UpgradeError> {
     stream.write_all(&POSTGRESQL_REQUEST).await?;
     match stream.read_u8().await? {
         b'S' => Ok(()),
-        b'N' => Err(Refusal::Said("the server has TLS switched off (`ssl = off`)".to_owned())),
-        _ => Err(Refusal::Said("the response is not PostgreSQL's".to_owned())),
+        b'N' => {
+            Err(UpgradeError::Protocol("the server has TLS switched off (`ssl = off`)".to_owned()))
+        }
+        _ => Err(UpgradeError::Protocol("the response is not PostgreSQL's".to_owned())),
     }
 }
 
 pub(super) async fn mysql(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
-) -> Result<(), Refusal> {
+) -> Result<(), UpgradeError> {
     let head = stream.read_u32_le().await?;
     let (length, number) = ((head & 0x00ff_ffff) as usize, head >> 24);
     if number != 0 || length == 0 || length > MAX_MESSAGE {
-        return Err(Refusal::Said("the greeting is not MySQL's".to_owned()));
+        return Err(UpgradeError::Protocol("the greeting is not MySQL's".to_owned()));
     }
     let mut greeting = vec![0; length];
     stream.read_exact(&mut greeting).await?;
-    match mysql_abilities(&greeting)? {
-        abilities if u32::from(abilities) & MYSQL_TLS == 0 => {
-            Err(Refusal::Said("the server has TLS switched off".to_owned()))
+    match mysql_capabilities(&greeting)? {
+        capabilities if u32::from(capabilities) & MYSQL_TLS == 0 => {
+            Err(UpgradeError::Protocol("the server has TLS switched off".to_owned()))
         }
         _ => Ok(stream.write_all(&mysql_request()).await?),
     }
 }
 
 /// Returns the lower 16 capability flags from the server's greeting ("Protocol::HandshakeV10").
-fn mysql_abilities(greeting: &[u8]) -> Result<u16, Refusal> {
+fn mysql_capabilities(greeting: &[u8]) -> Result<u16, UpgradeError> {
     if let [MYSQL_ERROR, _, _, why @ ..] = greeting {
         let why = String::from_utf8_lossy(why);
-        return Err(Refusal::Said(format!("the server responded {why:?}")));
+        return Err(UpgradeError::Protocol(format!("the server responded {why:?}")));
     }
     let after_version = greeting.split(|byte| *byte == 0).next().map(|version| version.len() + 1);
     // Skip the connection id, the first part of the salt, and a filler byte.
     let at = after_version.unwrap_or_default() + 4 + 8 + 1;
-    let abilities = greeting.get(at..at + 2).and_then(|both| <[u8; 2]>::try_from(both).ok());
-    match abilities {
-        Some(abilities) if greeting[0] == MYSQL_VERSION => Ok(u16::from_le_bytes(abilities)),
-        _ => Err(Refusal::Said("the greeting is not MySQL's".to_owned())),
+    let capabilities = greeting.get(at..at + 2).and_then(|both| <[u8; 2]>::try_from(both).ok());
+    match capabilities {
+        Some(capabilities) if greeting[0] == MYSQL_VERSION => Ok(u16::from_le_bytes(capabilities)),
+        _ => Err(UpgradeError::Protocol("the greeting is not MySQL's".to_owned())),
     }
 }
 
 fn mysql_request() -> Vec<u8> {
     let mut request = vec![32, 0, 0, 1];
-    request.extend(MYSQL_ABILITIES.to_le_bytes());
+    request.extend(MYSQL_CAPABILITIES.to_le_bytes());
     request.extend((1_u32 << 24).to_le_bytes());
     request.push(MYSQL_UTF8);
     request.extend([0; 23]);

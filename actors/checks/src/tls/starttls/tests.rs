@@ -2,22 +2,22 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
-use kit::Finding;
+use kit::ProbeResult;
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::testing::{
     BRIEF,
-    certificates::{Authority, acceptor},
-    find, find_within, metric, probes, reason, serve,
+    certificates::{TestCa, acceptor},
+    metric, probes, reason, run_check, run_check_within, serve,
 };
 
 /// Pairs of bytes that the server sends and bytes that it then expects.
 type Script = &'static [(&'static [u8], &'static [u8])];
 
 /// Starts a server that runs its script and then accepts TLS.
-async fn server(authority: &Authority, script: Script) -> SocketAddr {
-    let rules = acceptor(authority.issue_for_days("mail.example", 3), None, &[]);
+async fn server(test_ca: &TestCa, script: Script) -> SocketAddr {
+    let rules = acceptor(test_ca.issue_for_days("mail.example", 3), None, &[]);
     let rules = Arc::new(rules);
     serve(move |mut stream| {
         let rules = Arc::clone(&rules);
@@ -38,12 +38,14 @@ async fn server(authority: &Authority, script: Script) -> SocketAddr {
     .await
 }
 
-async fn found(protocol: &str, script: Script) -> Finding {
-    let authority = Authority::new();
-    let file = authority.file();
-    let address = server(&authority, script).await.to_string();
-    find(json!({"tls": {"address": address, "server_name": "mail.example", "ca_file": file.path(),
-        "starttls": protocol}}))
+async fn found(protocol: &str, script: Script) -> ProbeResult {
+    let test_ca = TestCa::new();
+    let file = test_ca.file();
+    let address = server(&test_ca, script).await.to_string();
+    run_check(
+        json!({"tls": {"address": address, "server_name": "mail.example", "ca_file": file.path(),
+        "starttls": protocol}}),
+    )
     .await
 }
 
@@ -57,12 +59,12 @@ const IMAP: Script = &[
     (b"* CAPABILITY IMAP4rev1\r\na1 OK Begin TLS negotiation now\r\n", b""),
 ];
 const POP3: Script = &[(b"+OK POP3 ready\r\n", b"STLS\r\n"), (b"+OK Begin TLS\r\n", b"")];
-const LDAP_ASKED: &[u8] = b"\x30\x1d\x02\x01\x01\x77\x18\x80\x161.3.6.1.4.1.1466.20037";
+const LDAP_REQUEST: &[u8] = b"\x30\x1d\x02\x01\x01\x77\x18\x80\x161.3.6.1.4.1.1466.20037";
 const LDAP: Script =
-    &[(b"", LDAP_ASKED), (b"\x30\x0c\x02\x01\x01\x78\x07\x0a\x01\x00\x04\x00\x04\x00", b"")];
+    &[(b"", LDAP_REQUEST), (b"\x30\x0c\x02\x01\x01\x78\x07\x0a\x01\x00\x04\x00\x04\x00", b"")];
 /// Lengths in the long form, as Active Directory writes them.
 const ACTIVE_DIRECTORY: Script = &[
-    (b"", LDAP_ASKED),
+    (b"", LDAP_REQUEST),
     (b"\x30\x84\0\0\0\x10\x02\x01\x01\x78\x84\0\0\0\x07\x0a\x01\x00\x04\x00\x04\x00", b""),
 ];
 const POSTGRESQL: Script = &[(b"", b"\0\0\0\x08\x04\xd2\x16\x2f"), (b"S", b"")];
@@ -72,7 +74,7 @@ const MYSQL: Script = &[(
 )];
 
 #[tokio::test]
-async fn a_certificate_behind_starttls_is_watched_in_every_protocol() {
+async fn certificate_is_checked_after_starttls_in_every_protocol() {
     for (protocol, script) in [
         ("smtp", SMTP),
         ("imap", IMAP),
@@ -82,14 +84,14 @@ async fn a_certificate_behind_starttls_is_watched_in_every_protocol() {
         ("postgresql", POSTGRESQL),
         ("mysql", MYSQL),
     ] {
-        let finding = found(protocol, script).await;
-        assert!(metric(&finding, "certificate_expiry_days").is_some_and(|d| d > 2.0), "{protocol}");
-        let why = reason(finding);
+        let result = found(protocol, script).await;
+        assert!(metric(&result, "certificate_expiry_days").is_some_and(|d| d > 2.0), "{protocol}");
+        let why = reason(result);
         assert!(why.starts_with("certificate expires in 2 days"), "{protocol}: {why}");
     }
 }
 
-const REFUSALS: &[(&str, Script, &str)] = &[
+const REJECTIONS: &[(&str, Script, &str)] = &[
     (
         "smtp",
         &[(b"554 5.7.1 you are not welcome\r\n", b"")],
@@ -108,7 +110,7 @@ const REFUSALS: &[(&str, Script, &str)] = &[
     ("pop3", &[(b"-ERR busy\r\n", b"")], "STARTTLS: the server responded \"-ERR busy\""),
     (
         "ldap",
-        &[(b"", LDAP_ASKED), (b"\x30\x0c\x02\x01\x01\x78\x07\x0a\x01\x35\x04\x00\x04\x00", b"")],
+        &[(b"", LDAP_REQUEST), (b"\x30\x0c\x02\x01\x01\x78\x07\x0a\x01\x35\x04\x00\x04\x00", b"")],
         "STARTTLS: the server rejected the request with result 53 (RFC 4511)",
     ),
     (
@@ -116,29 +118,33 @@ const REFUSALS: &[(&str, Script, &str)] = &[
         &[(b"", b"\0\0\0\x08\x04\xd2\x16\x2f"), (b"N", b"")],
         "STARTTLS: the server has TLS switched off (`ssl = off`)",
     ),
-    ("mysql", &[(b"\x0a\0\0\0\xff\x69\x04Go away", b"")], "STARTTLS: the server responded \"Go away\""),
+    (
+        "mysql",
+        &[(b"\x0a\0\0\0\xff\x69\x04Go away", b"")],
+        "STARTTLS: the server responded \"Go away\"",
+    ),
 ];
 
 #[tokio::test]
-async fn a_server_that_refuses_is_quoted() {
-    for (protocol, script, expected) in REFUSALS {
+async fn rejection_by_the_server_is_quoted() {
+    for (protocol, script, expected) in REJECTIONS {
         assert_eq!(reason(found(protocol, script).await), *expected);
     }
 }
 
 #[tokio::test]
-async fn a_port_on_which_tls_speaks_from_the_start_says_what_to_do() {
+async fn starttls_on_an_implicit_tls_port_suggests_the_fix() {
     let silent = serve(|mut stream| async move {
         stream.read_u8().await.ok();
     })
     .await;
     let check = json!({"tls": {"address": silent.to_string(), "starttls": "smtp"}});
-    let why = reason(find_within(&probes(), check, BRIEF).await);
+    let why = reason(run_check_within(&probes(), check, BRIEF).await);
     assert!(why.contains("leave out starttls"), "{why}");
 }
 
 #[tokio::test]
-async fn what_a_server_says_in_clear_text_behind_its_consent_ends_the_check() {
+async fn plain_text_injected_after_the_upgrade_fails_the_check() {
     const INJECTED: Script = &[(b"+OK\r\n", b"STLS\r\n"), (b"+OK\r\n+OK more\r\n", b"")];
     assert_eq!(reason(found("pop3", INJECTED).await), "TLS: the response is not TLS");
 }

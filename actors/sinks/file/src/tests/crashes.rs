@@ -15,12 +15,12 @@ struct PowerCut {
 struct Power {
     syncs_left: u64,
     synced: u64,
-    dice: StdRng,
+    rng: StdRng,
 }
 
-impl Medium for PowerCut {
+impl Disk for PowerCut {
     fn write(&self, file: &mut File, bytes: &[u8]) -> io::Result<()> {
-        System.write(file, bytes)
+        SystemDisk.write(file, bytes)
     }
 
     fn sync(&self, file: &File) -> io::Result<()> {
@@ -28,11 +28,11 @@ impl Medium for PowerCut {
         let len = file.metadata()?.len();
         if power.syncs_left == 0 {
             let synced = power.synced;
-            let kept = power.dice.random_range(synced..=len);
+            let kept = power.rng.random_range(synced..=len);
             let mut bytes = fs::read(self.image.with_file_name("events.jsonl"))?;
             bytes.truncate(usize::try_from(kept).unwrap());
             // Blocks are written in any order, and an unwritten block reads as zeros.
-            let mut block = || power.dice.random_range(synced..=kept).next_multiple_of(512);
+            let mut block = || power.rng.random_range(synced..=kept).next_multiple_of(512);
             for at in (block()..block()).filter(|at| *at < kept) {
                 bytes[usize::try_from(at).unwrap()] = 0;
             }
@@ -51,7 +51,7 @@ impl Medium for PowerCut {
 async fn a_power_cut_loses_nothing_acknowledged_and_repeats_nothing() {
     for seed in 0..200 {
         let (before, acknowledged) = run_until_the_power_is_cut(seed).await;
-        let after = Place::new();
+        let after = SinkDir::new();
         fs::copy(before.directory.path().join("image"), after.path()).unwrap();
         let sink = after.open().await;
         let mut expected = Vec::new();
@@ -62,33 +62,33 @@ async fn a_power_cut_loses_nothing_acknowledged_and_repeats_nothing() {
             sink.append(&batch(shard, acknowledged + 1..=40)).await.unwrap();
             expected.extend(of_shard(shard.into(), 1..=40));
         }
-        let mut all = places(&after.path());
+        let mut all = positions(&after.path());
         all.sort_unstable();
         assert_eq!(all, expected, "seed {seed}");
     }
 }
 
 /// Returns the directory and the last acknowledged offset of each shard.
-async fn run_until_the_power_is_cut(seed: u64) -> (Place, [u64; 3]) {
-    let place = Place::new();
-    let mut dice = StdRng::seed_from_u64(seed);
-    let syncs_left = dice.random_range(1..12);
-    let state = Power { syncs_left, synced: 0, dice: StdRng::seed_from_u64(!seed) };
-    let image = place.directory.path().join("image");
-    let sink = place.open_on(Arc::new(PowerCut { image, state: Mutex::new(state) })).await;
+async fn run_until_the_power_is_cut(seed: u64) -> (SinkDir, [u64; 3]) {
+    let sink_dir = SinkDir::new();
+    let mut rng = StdRng::seed_from_u64(seed);
+    let syncs_left = rng.random_range(1..12);
+    let state = Power { syncs_left, synced: 0, rng: StdRng::seed_from_u64(!seed) };
+    let image = sink_dir.directory.path().join("image");
+    let sink = sink_dir.open_on(Arc::new(PowerCut { image, state: Mutex::new(state) })).await;
     let mut acknowledged = [0; 3];
     loop {
-        let sizes = [(); 3].map(|()| dice.random_range(1..4));
+        let sizes = [(); 3].map(|()| rng.random_range(1..4));
         let batches = [0, 1, 2].map(|shard: u32| {
             let next = acknowledged[shard as usize] + 1;
             batch(shard, next..next + sizes[shard as usize])
         });
         let [first, second, third] = &batches;
-        let answers = tokio::join!(sink.append(first), sink.append(second), sink.append(third));
-        for (shard, answer) in [answers.0, answers.1, answers.2].into_iter().enumerate() {
-            match answer {
+        let replies = tokio::join!(sink.append(first), sink.append(second), sink.append(third));
+        for (shard, reply) in [replies.0, replies.1, replies.2].into_iter().enumerate() {
+            match reply {
                 Ok(held) => acknowledged[shard] = held.offset.0,
-                Err(_) => return (place, acknowledged),
+                Err(_) => return (sink_dir, acknowledged),
             }
         }
     }

@@ -1,13 +1,13 @@
 //! Tests with Elastic Load Balancing API responses.
 
-use cloud::testing::assert_rows;
+use cloud::testing::assert_states;
 use model::HealthStatus::{Critical, Healthy, Unknown, Warning};
 
 use super::*;
 use crate::testing::{listed, query};
 
 /// Responses for a load balancer in `state` whose targets have the given states and reasons.
-fn answers(state: &str, targets: &[(&str, &str)]) -> Vec<(String, String)> {
+fn mock_responses(state: &str, targets: &[(&str, &str)]) -> Vec<(String, String)> {
     let balancer = format!(
         "<member><LoadBalancerArn>arn:lb</LoadBalancerArn><LoadBalancerName>shop</LoadBalancerName><State><Code>{state}</Code></State></member>"
     );
@@ -31,7 +31,7 @@ fn answers(state: &str, targets: &[(&str, &str)]) -> Vec<(String, String)> {
 }
 
 #[tokio::test]
-async fn each_row_of_a_target_has_its_health() {
+async fn target_states_map_to_health() {
     let rows = [
         ("healthy", "", Healthy),
         ("unhealthy", "Target.Timeout", Critical),
@@ -45,20 +45,22 @@ async fn each_row_of_a_target_has_its_health() {
         ("unhealthy", "Target.Bored", Unknown),
         ("quarantined", "", Unknown),
     ];
-    let listing =
-        listed("balancers", &answers("active", &rows.map(|(state, reason, _)| (state, reason))))
-            .await
-            .unwrap();
-    assert_rows(&listing.things[..1], [(Healthy, "1 of 11 targets are healthy")]);
-    assert_rows(&listing.things[1..], rows.map(|(.., status)| (status, "")));
-    let target = &listing.things[1];
+    let listing = listed(
+        "balancers",
+        &mock_responses("active", &rows.map(|(state, reason, _)| (state, reason))),
+    )
+    .await
+    .unwrap();
+    assert_states(&listing.resources[..1], [(Healthy, "1 of 11 targets are healthy")]);
+    assert_states(&listing.resources[1..], rows.map(|(.., status)| (status, "")));
+    let target = &listing.resources[1];
     let parents: Vec<&str> = target.depends_on.iter().map(|id| id.as_str()).collect();
     assert_eq!(parents, ["instance:123456789012:i-0", "balancer:123456789012:eu-west-1:shop"]);
     assert_eq!(target.tags, Some(vec![("env".to_owned(), "prod".to_owned())]));
 }
 
 #[tokio::test]
-async fn each_row_of_a_balancer_has_its_health() {
+async fn load_balancer_states_map_to_health() {
     let (well, down) = (("healthy", ""), ("unhealthy", "Target.Timeout"));
     for (state, targets, status, reason) in [
         ("active", &[well, down][..], Healthy, "1 of 2"),
@@ -74,15 +76,15 @@ async fn each_row_of_a_balancer_has_its_health() {
         ("failed", &[], Critical, "provisioning failed"),
         ("resting", &[well], Unknown, "\"resting\""),
     ] {
-        let listing = listed("balancers", &answers(state, targets)).await.unwrap();
-        assert_rows(&listing.things[..1], [(status, reason)]);
-        assert_eq!(listing.things[0].usage == Usage::Empty, targets.is_empty());
+        let listing = listed("balancers", &mock_responses(state, targets)).await.unwrap();
+        assert_states(&listing.resources[..1], [(status, reason)]);
+        assert_eq!(listing.resources[0].usage == Usage::Empty, targets.is_empty());
     }
 }
 
 #[tokio::test]
-async fn targets_that_cannot_be_asked_for_are_a_gap_and_not_an_empty_pool() {
-    let listing = listed("balancers", &answers("active", &[])[..3]).await.unwrap();
-    assert!(listing.gap.is_some() && listing.things[0].state.is_err());
-    assert_eq!(listing.things[0].usage, Usage::Used);
+async fn failed_target_health_call_gives_partial_listing_not_empty_pool() {
+    let listing = listed("balancers", &mock_responses("active", &[])[..3]).await.unwrap();
+    assert!(listing.partial_error.is_some() && listing.resources[0].state.is_err());
+    assert_eq!(listing.resources[0].usage, Usage::Used);
 }

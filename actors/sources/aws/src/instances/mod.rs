@@ -1,6 +1,6 @@
 //! EC2 instances.
 
-mod rows;
+mod health;
 #[cfg(test)]
 mod tests;
 
@@ -10,31 +10,33 @@ use aws_sdk_ec2::{
     Client,
     types::{Instance, InstanceStatus, SpotInstanceRequest},
 };
-use cloud::{Caller, Cause, Kind, Listing, Meter, State, Thing, Trouble, Usage};
+use cloud::{
+    CallError, Caller, CloudResource, ErrorClass, Kind, Listing, MetricTarget, State, Usage,
+};
 use model::{HealthStatus, WallTime};
 
 use crate::{
     session::Session,
-    wire::time,
-    zones::{self, EC2, Page, named, required},
+    transport::time,
+    zones::{self, EC2, Page, required, tags_and_name},
 };
 
-pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, Trouble> {
+pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, CallError> {
     let mut listing = Listing::default();
     let instances =
         zones::list(session, caller, &mut listing, |page| instances(session, caller, page)).await?;
     if instances.is_empty() {
         return Ok(listing);
     }
-    listing.now_for_health();
+    listing.mark_resources_listed();
     let statuses =
         zones::list(session, caller, &mut listing, |page| statuses(session, caller, page)).await;
-    let statuses = listing.part(statuses).unwrap_or_default();
+    let statuses = listing.record(statuses).unwrap_or_default();
     let statuses: HashMap<_, _> =
         statuses.iter().filter_map(|one| Some((one.instance_id()?, one))).collect();
     let has_spot = instances.iter().any(|instance| instance.spot_instance_request_id().is_some());
     let spot = if has_spot {
-        listing.part(zones::all(&|page| spot(session, caller, page), None).await)
+        listing.record(zones::all(&|page| spot(session, caller, page), None).await)
     } else {
         Ok(Vec::new())
     };
@@ -43,19 +45,21 @@ pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, 
             .filter_map(|one| Some((one.spot_instance_request_id()?, one)))
             .collect::<HashMap<_, _>>()
     });
-    let now = session.wire.http.clock.now();
+    let now = session.transport.http.clock.now();
     for instance in &instances {
         let id = required(instance.instance_id())?;
         let request = instance
             .spot_instance_request_id()
             .map(|id| spot.as_ref().map(|all| all.get(id).copied()));
-        let status = statuses.get(id).copied().ok_or_else(|| listing.gap.clone());
+        let status = statuses.get(id).copied().ok_or_else(|| listing.partial_error.clone());
         let state =
             state(instance, status, request.unwrap_or(Ok(None)).map_err(|why| (*why).clone()), now);
         // EC2 lists terminated instances for another hour.
-        let is_over = matches!(rows::phase(instance), "terminated")
+        let is_over = matches!(health::phase(instance), "terminated")
             && state.as_ref().is_ok_and(|state| state.status() == HealthStatus::Healthy);
-        listing.things.extend((!is_over).then(|| thing(&caller.account, id, instance, state)));
+        listing
+            .resources
+            .extend((!is_over).then(|| to_resource(&caller.account, id, instance, state)));
     }
     let times = statuses
         .values()
@@ -69,64 +73,72 @@ pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, 
 /// known.
 fn state(
     instance: &Instance,
-    status: Result<&InstanceStatus, Option<Trouble>>,
-    spot: Result<Option<&SpotInstanceRequest>, Trouble>,
+    status: Result<&InstanceStatus, Option<CallError>>,
+    spot: Result<Option<&SpotInstanceRequest>, CallError>,
     now: WallTime,
-) -> Result<State, Trouble> {
-    let life = rows::life(instance);
+) -> Result<State, CallError> {
+    let life = health::lifecycle(instance);
     let events = status
         .as_ref()
         .map_or(&[][..], |status| status.events())
         .iter()
-        .map(|event| rows::event(event, now));
+        .map(|event| health::event(event, now));
     let events = events.fold(State::default(), State::and);
-    if rows::phase(instance) != "running" {
+    if health::phase(instance) != "running" {
         return Ok(life.and(events));
     }
     let status = status.map_err(|why| {
-        why.unwrap_or_else(|| Trouble::new(Cause::Passing, "status checks are not reported"))
+        why.unwrap_or_else(|| {
+            CallError::new(ErrorClass::Transient, "status checks are not reported")
+        })
     })?;
-    let mut under_way = status.events().iter().map(|event| rows::event(event, now));
+    let mut under_way = status.events().iter().map(|event| health::event(event, now));
     // Status checks are expected to fail during a scheduled reboot.
     if let Some(maintenance) = under_way.find(|state| state.status() == HealthStatus::Maintenance) {
         return Ok(maintenance);
     }
-    let state = life.and(rows::checks(status)).and(events);
+    let state = life.and(health::checks(status)).and(events);
     match spot {
         Err(why) if state.status() == HealthStatus::Healthy => Err(why),
-        spot => Ok(state.and(spot.ok().flatten().map(rows::spot).unwrap_or_default())),
+        spot => Ok(state.and(spot.ok().flatten().map(health::spot).unwrap_or_default())),
     }
 }
 
-fn thing(account: &str, id: &str, instance: &Instance, state: Result<State, Trouble>) -> Thing {
-    let (tags, name) = named(instance.tags(), id);
-    let mut thing = Thing::new(Kind::Instance, Kind::Instance.id(account, id), &name, state);
+fn to_resource(
+    account: &str,
+    id: &str,
+    instance: &Instance,
+    state: Result<State, CallError>,
+) -> CloudResource {
+    let (tags, name) = tags_and_name(instance.tags(), id);
+    let mut resource =
+        CloudResource::new(Kind::Instance, Kind::Instance.id(account, id), &name, state);
     let zone = instance.placement().and_then(|place| place.availability_zone()).unwrap_or_default();
-    thing.fact("zone", zone);
-    thing.fact("size", instance.instance_type().map_or("", |size| size.as_str()));
-    thing.known_to_kubernetes_as(&format!("aws:///{zone}/{id}"));
+    resource.add_attribute("zone", zone);
+    resource.add_attribute("size", instance.instance_type().map_or("", |size| size.as_str()));
+    resource.set_provider_id(&format!("aws:///{zone}/{id}"));
     let volumes =
         instance.block_device_mappings().iter().filter_map(|device| device.ebs()?.volume_id());
-    thing.depends_on = volumes.map(|volume| Kind::Volume.id(account, volume)).collect();
-    thing.depends_on.sort();
-    let runs = rows::phase(instance) == "running";
-    thing.meter = runs.then(|| Meter {
+    resource.depends_on = volumes.map(|volume| Kind::Volume.id(account, volume)).collect();
+    resource.depends_on.sort();
+    let runs = health::phase(instance) == "running";
+    resource.metric_target = runs.then(|| MetricTarget {
         class: "instance",
         handle: id.to_owned(),
         has_peak: true,
-        ..Meter::default()
+        ..MetricTarget::default()
     });
-    thing.usage = if runs { Usage::Used } else { Usage::Stopped };
-    (thing.tags, thing.billed_as) = (Some(tags), Some(id.to_owned()));
-    thing
+    resource.usage = if runs { Usage::Used } else { Usage::Stopped };
+    (resource.tags, resource.billed_as) = (Some(tags), Some(id.to_owned()));
+    resource
 }
 
 async fn instances(
     session: &Session,
     caller: &Caller,
     (token, zone): Page,
-) -> Result<(Vec<Instance>, Option<String>), Trouble> {
-    let ask = |config: &_| {
+) -> Result<(Vec<Instance>, Option<String>), CallError> {
+    let request = |config: &_| {
         Client::new(config)
             .describe_instances()
             .max_results(1_000)
@@ -134,7 +146,7 @@ async fn instances(
             .set_filters(zone.clone())
             .send()
     };
-    let page = session.call(caller, (EC2, "DescribeInstances"), ask).await?;
+    let page = session.call(caller, (EC2, "DescribeInstances"), request).await?;
     let found =
         page.reservations.into_iter().flatten().filter_map(|reservation| reservation.instances);
     Ok((found.flatten().collect(), page.next_token))
@@ -144,12 +156,12 @@ async fn statuses(
     session: &Session,
     caller: &Caller,
     (token, zone): Page,
-) -> Result<(Vec<InstanceStatus>, Option<String>), Trouble> {
-    let ask = |config: &_| {
-        let ask = Client::new(config).describe_instance_status().include_all_instances(true);
-        ask.max_results(1_000).set_next_token(token.clone()).set_filters(zone.clone()).send()
+) -> Result<(Vec<InstanceStatus>, Option<String>), CallError> {
+    let request = |config: &_| {
+        let request = Client::new(config).describe_instance_status().include_all_instances(true);
+        request.max_results(1_000).set_next_token(token.clone()).set_filters(zone.clone()).send()
     };
-    let page = session.call(caller, (EC2, "DescribeInstanceStatus"), ask).await?;
+    let page = session.call(caller, (EC2, "DescribeInstanceStatus"), request).await?;
     Ok((page.instance_statuses.unwrap_or_default(), page.next_token))
 }
 
@@ -157,14 +169,14 @@ async fn spot(
     session: &Session,
     caller: &Caller,
     (token, _): Page,
-) -> Result<(Vec<SpotInstanceRequest>, Option<String>), Trouble> {
-    let ask = |config: &_| {
+) -> Result<(Vec<SpotInstanceRequest>, Option<String>), CallError> {
+    let request = |config: &_| {
         Client::new(config)
             .describe_spot_instance_requests()
             .max_results(1_000)
             .set_next_token(token.clone())
             .send()
     };
-    let page = session.call(caller, (EC2, "DescribeSpotInstanceRequests"), ask).await?;
+    let page = session.call(caller, (EC2, "DescribeSpotInstanceRequests"), request).await?;
     Ok((page.spot_instance_requests.unwrap_or_default(), page.next_token))
 }

@@ -1,6 +1,6 @@
 //! Tests with EC2 API responses.
 
-use cloud::testing::{Answer, Server, assert_rows, http};
+use cloud::testing::{MockResponse, Server, assert_states, http};
 use model::{
     HealthStatus::{Critical, Healthy, Maintenance, Unknown, Warning},
     Millis,
@@ -9,7 +9,7 @@ use model::{
 use super::*;
 use crate::{
     declared::Role,
-    testing::{ACCOUNT, among, aws, ec2, error, list, listed, query},
+    testing::{ACCOUNT, aws, ec2, error, list, listed, query, respond},
 };
 
 fn instance(id: &str, state: &str, more: &str) -> String {
@@ -27,21 +27,21 @@ fn status(id: &str, [system, instance, volumes]: [&str; 3], events: &str) -> Str
     )
 }
 
-fn answers(instances: &str, statuses: &str) -> Vec<(String, String)> {
+fn mock_responses(instances: &str, statuses: &str) -> Vec<(String, String)> {
     vec![
         ec2("DescribeInstances", "reservationSet", instances),
         ec2("DescribeInstanceStatus", "instanceStatusSet", statuses),
     ]
 }
 
-fn one_well() -> Vec<(String, String)> {
-    answers(&instance("i-1", "running", ""), &status("i-1", OK, ""))
+fn one_healthy_instance() -> Vec<(String, String)> {
+    mock_responses(&instance("i-1", "running", ""), &status("i-1", OK, ""))
 }
 
 const OK: [&str; 3] = ["ok"; 3];
 
 #[tokio::test]
-async fn each_row_of_state_and_checks_has_its_health() {
+async fn instance_states_and_status_checks_map_to_health() {
     let rows = [
         ("running", "", OK, Healthy, "running"),
         ("running", "", ["impaired", "ok", "ok"], Critical, "system status check failed"),
@@ -73,12 +73,12 @@ async fn each_row_of_state_and_checks_has_its_health() {
         instances += &instance(&format!("i-{n}"), state, &why(code));
         statuses += &status(&format!("i-{n}"), *checks, "");
     }
-    let listing = listed("instances", &answers(&instances, &statuses)).await.unwrap();
-    assert_rows(&listing.things, rows.map(|(.., status, reason)| (status, reason)));
+    let listing = listed("instances", &mock_responses(&instances, &statuses)).await.unwrap();
+    assert_states(&listing.resources, rows.map(|(.., status, reason)| (status, reason)));
 }
 
 #[tokio::test]
-async fn scheduled_maintenance_warns_before_it_begins_and_excuses_failed_checks_while_it_lasts() {
+async fn scheduled_event_warns_beforehand_and_overrides_failed_checks_while_in_progress() {
     let (now, hour) = (http().clock.now(), Millis::from_secs(3_600));
     let failing = ["impaired", "impaired", "ok"];
     let rows = [
@@ -97,8 +97,8 @@ async fn scheduled_maintenance_warns_before_it_begins_and_excuses_failed_checks_
         instances += &instance(&format!("i-{n}"), "running", "");
         statuses += &status(&format!("i-{n}"), *checks, &event);
     }
-    let listing = listed("instances", &answers(&instances, &statuses)).await.unwrap();
-    assert_rows(&listing.things, rows.map(|(.., status, reason)| (status, reason)));
+    let listing = listed("instances", &mock_responses(&instances, &statuses)).await.unwrap();
+    assert_states(&listing.resources, rows.map(|(.., status, reason)| (status, reason)));
     assert_eq!(
         listing.due.map(|due| due.0 / 1_000),
         Some(now.plus(hour).0 / 1_000),
@@ -107,17 +107,18 @@ async fn scheduled_maintenance_warns_before_it_begins_and_excuses_failed_checks_
 }
 
 #[tokio::test]
-async fn a_spot_instance_that_is_taken_back_warns() {
+async fn spot_interruption_is_a_warning() {
     for (code, health) in [
         ("fulfilled", Healthy),
         ("marked-for-stop", Warning),
         ("instance-terminated-no-capacity", Warning),
     ] {
         let spot = "<spotInstanceRequestId>sir-1</spotInstanceRequestId>";
-        let mut answers = answers(&instance("i-1", "running", spot), &status("i-1", OK, ""));
+        let mut responses =
+            mock_responses(&instance("i-1", "running", spot), &status("i-1", OK, ""));
         let request = format!("<item>{spot}<status><code>{code}</code></status></item>");
-        answers.push(ec2("DescribeSpotInstanceRequests", "spotInstanceRequestSet", &request));
-        assert_rows(&listed("instances", &answers).await.unwrap().things, [(health, "")]);
+        responses.push(ec2("DescribeSpotInstanceRequests", "spotInstanceRequestSet", &request));
+        assert_states(&listed("instances", &responses).await.unwrap().resources, [(health, "")]);
     }
 }
 
@@ -125,56 +126,62 @@ async fn a_spot_instance_that_is_taken_back_warns() {
 async fn an_instance_has_its_name_volumes_and_provider_id() {
     let more = "<tagSet><item><key>Name</key><value>web &amp; shop</value></item></tagSet>\
         <blockDeviceMapping><item><ebs><volumeId>vol-7</volumeId></ebs></item></blockDeviceMapping>";
-    let listing =
-        listed("instances", &answers(&instance("i-1", "running", more), &status("i-1", OK, "")))
-            .await
-            .unwrap();
-    let thing = &listing.things[0];
+    let listing = listed(
+        "instances",
+        &mock_responses(&instance("i-1", "running", more), &status("i-1", OK, "")),
+    )
+    .await
+    .unwrap();
+    let resource = &listing.resources[0];
     assert_eq!(
-        (thing.id.as_str(), thing.name.as_str()),
+        (resource.id.as_str(), resource.name.as_str()),
         ("instance:123456789012:i-1", "web & shop")
     );
-    assert_eq!(thing.depends_on, [Kind::Volume.id(ACCOUNT, "vol-7")]);
-    assert!(thing.facts.contains(&("provider_id", "aws:///eu-west-1a/i-1".to_owned())));
+    assert_eq!(resource.depends_on, [Kind::Volume.id(ACCOUNT, "vol-7")]);
+    assert!(resource.attributes.contains(&("provider_id", "aws:///eu-west-1a/i-1".to_owned())));
 }
 
 #[tokio::test]
-async fn a_zone_that_fails_the_list_of_its_region_harms_no_other() {
-    let mut known = one_well();
+async fn failing_zone_does_not_affect_other_zones() {
+    let mut known = one_healthy_instance();
     let zones =
         "<item><zoneName>eu-west-1a</zoneName></item><item><zoneName>eu-west-1b</zoneName></item>";
     known.push(ec2("DescribeAvailabilityZones", "availabilityZoneInfo", zones));
     let server = Server::start(move |request| {
         let works =
             request.body.contains("eu-west-1a") || request.body.contains("AvailabilityZones");
-        if works { among(&known, request) } else { error(500, "InternalError") }
+        if works { respond(&known, request) } else { error(500, "InternalError") }
     });
     let listing = list(&aws(&server.await, Vec::new()), "instances").await.unwrap();
-    assert_rows(&listing.things, [(Healthy, "running")]);
+    assert_states(&listing.resources, [(Healthy, "running")]);
     assert!(
-        listing.gap.unwrap().to_string().starts_with("eu-west-1b: ec2: DescribeInstances: failed")
+        listing
+            .partial_error
+            .unwrap()
+            .to_string()
+            .starts_with("eu-west-1b: ec2: DescribeInstances: failed")
     );
 }
 
 #[tokio::test]
-async fn what_is_no_whole_list_is_an_error_and_never_a_shorter_one() {
-    let whole = one_well().swap_remove(0).1;
+async fn incomplete_response_is_an_error_not_a_shorter_list() {
+    let whole = one_healthy_instance().swap_remove(0).1;
     let endless = whole.replace("<requestId>", "<nextToken>again</nextToken><requestId>");
     let cases = [
-        (Answer::new(200, &whole[..whole.find("<item>").unwrap()]), "truncated"),
-        (Answer::new(200, ""), "truncated"),
-        (Answer::new(200, "<html>sign in to the network</html>"), "not from AWS"),
-        (Answer::new(200, endless), "does not terminate"),
-        (Answer::new(200, whole.replace("<instanceId>i-1</instanceId>", "")), "no id"),
+        (MockResponse::new(200, &whole[..whole.find("<item>").unwrap()]), "truncated"),
+        (MockResponse::new(200, ""), "truncated"),
+        (MockResponse::new(200, "<html>sign in to the network</html>"), "not from AWS"),
+        (MockResponse::new(200, endless), "does not terminate"),
+        (MockResponse::new(200, whole.replace("<instanceId>i-1</instanceId>", "")), "no id"),
         (error(200, "InternalError"), "failed (InternalError"),
         (error(503, "RequestLimitExceeded"), "throttled (RequestLimitExceeded"),
         (error(400, "RequestExpired"), "authentication failed"),
         (error(403, "UnauthorizedOperation"), "DescribeInstances: permission denied"),
         (error(401, "OptInRequired"), "rejected (OptInRequired"),
-        (Answer::new(502, "Bad Gateway"), "HTTP 502"),
+        (MockResponse::new(502, "Bad Gateway"), "HTTP 502"),
     ];
-    let tried = cases.map(async |(answer, expected)| {
-        let server = Server::start(move |_| answer.clone()).await;
+    let tried = cases.map(async |(response, expected)| {
+        let server = Server::start(move |_| response.clone()).await;
         let trouble = list(&aws(&server, Vec::new()), "instances").await.unwrap_err();
         assert!(trouble.to_string().contains(expected), "{trouble} does not contain {expected}");
     });
@@ -183,41 +190,41 @@ async fn what_is_no_whole_list_is_an_error_and_never_a_shorter_one() {
 
 #[tokio::test]
 async fn an_empty_page_with_a_token_is_not_the_last() {
-    let known = one_well();
+    let known = one_healthy_instance();
     let server = Server::start(move |request| {
         match request.body.contains("Instances&") && !request.body.contains("NextToken") {
-            true => Answer::new(200, ec2("DescribeInstances", "nextToken", "more").1),
-            false => among(&known, request),
+            true => MockResponse::new(200, ec2("DescribeInstances", "nextToken", "more").1),
+            false => respond(&known, request),
         }
     });
-    assert_rows(
-        &list(&aws(&server.await, Vec::new()), "instances").await.unwrap().things,
+    assert_states(
+        &list(&aws(&server.await, Vec::new()), "instances").await.unwrap().resources,
         [(Healthy, "")],
     );
 }
 
 #[tokio::test]
-async fn a_role_is_assumed_with_its_external_id_and_signs_by_the_clock_of_aws() {
+async fn role_is_assumed_with_external_id_and_signed_with_aws_time() {
     let keys = "<AccessKeyId>ASIAROLE</AccessKeyId><SecretAccessKey>s</SecretAccessKey><SessionToken>t</SessionToken>\
         <Expiration>2099-01-01T01:00:00Z</Expiration>";
-    let known = [one_well(), vec![query("AssumeRole", "Credentials", keys)]].concat();
+    let known = [one_healthy_instance(), vec![query("AssumeRole", "Credentials", keys)]].concat();
     let server = Server::start(move |request| {
         let key = if request.body.contains("ExternalId=sesame") { "AKIDOWN" } else { "ASIAROLE" };
         let is_timely =
             request.header("authorization").contains(&format!("{key}/20990101/eu-west-1/"));
-        let late = Answer::new(
+        let late = MockResponse::new(
             403,
             "<ErrorResponse><Error><Code>SignatureDoesNotMatch</Code></Error></ErrorResponse>",
         );
-        if is_timely { among(&known, request) } else { late }
+        if is_timely { respond(&known, request) } else { late }
             .with("date", "Thu, 01 Jan 2099 00:00:00 GMT")
     });
     let role = Role {
         role_arn: format!("arn:aws:iam::{ACCOUNT}:role/monitor"),
         external_id: Some("sesame".to_owned()),
     };
-    assert_rows(
-        &list(&aws(&server.await, vec![role]), "instances").await.unwrap().things,
+    assert_states(
+        &list(&aws(&server.await, vec![role]), "instances").await.unwrap().resources,
         [(Healthy, "running")],
     );
 }

@@ -6,8 +6,8 @@ mod tests;
 use std::collections::BTreeSet;
 
 use cloud::{
-    Caller, Kind, Listing, State, Thing, Trouble, Usage,
-    json::{items, last, number, text},
+    CallError, Caller, CloudResource, Kind, Listing, State, Usage,
+    json::{items, last_segment, number, text},
 };
 use futures_util::{FutureExt, StreamExt, stream};
 use model::{HealthStatus, Millis, ResourceId};
@@ -15,17 +15,17 @@ use serde_json::{Value, json};
 
 use crate::{
     graph::{self, type_of},
-    metrics::{PRICE, refused},
+    metrics::{PRICE, metric_error},
     provider::Azure,
-    session::{MANAGER, Session, managed},
+    session::{RESOURCE_MANAGER, Session, management_url},
 };
 
 const BALANCER: &str = "microsoft.network/loadbalancers";
 const GATEWAY: &str = "microsoft.network/applicationgateways";
 /// Maximum concurrent calls; each load balancer or gateway needs its own.
-const AT_ONCE: usize = 8;
+const MAX_CONCURRENT_CALLS: usize = 8;
 /// Query window. The metric has one data point per minute and arrives late.
-const LATELY: Millis = Millis::from_secs(600);
+const METRIC_WINDOW: Millis = Millis::from_secs(600);
 
 /// A backend of a load balancer or gateway.
 struct Target {
@@ -34,37 +34,37 @@ struct Target {
     state: State,
 }
 
-pub(crate) async fn list(azure: &Azure, caller: &Caller) -> Result<Listing, Trouble> {
+pub(crate) async fn list(azure: &Azure, caller: &Caller) -> Result<Listing, CallError> {
     let (session, mut listing) = (&azure.session, Listing::default());
     let mut rows =
         graph::rows(session, caller, &mut listing, "resources", &[BALANCER, GATEWAY]).await?;
     // Health queries are billed, so skip load balancers that are not monitored.
     rows.retain(|row| {
-        thing(row, Ok(State::default()))
-            .map_or(true, |thing| azure.settings.watches(&thing, &caller.account))
+        to_resource(row, Ok(State::default()))
+            .map_or(true, |resource| azure.settings.watches(&resource, &caller.account))
     });
-    let asked: Vec<_> = rows.iter().map(|row| targets(session, caller, row).boxed()).collect();
-    let answers: Vec<_> = stream::iter(asked).buffered(AT_ONCE).collect().await;
-    for (row, targets) in rows.iter().zip(answers) {
+    let calls: Vec<_> = rows.iter().map(|row| targets(session, caller, row).boxed()).collect();
+    let responses: Vec<_> = stream::iter(calls).buffered(MAX_CONCURRENT_CALLS).collect().await;
+    for (row, targets) in rows.iter().zip(responses) {
         listing.dollars +=
             if type_of(row) == BALANCER && unchecked(row).is_none() { PRICE } else { 0.0 };
-        let targets = listing.part(targets);
-        let balancer = thing(
+        let targets = listing.record(targets);
+        let balancer = to_resource(
             row,
             targets
                 .as_ref()
                 .map(|targets| {
-                    if is_spared(caller, row) {
-                        State::well("backend health is not queried in a dry run")
+                    if is_skipped_in_dry_run(caller, row) {
+                        State::healthy("backend health is not queried in a dry run")
                     } else {
                         state(row, targets)
                     }
                 })
-                .map_err(Trouble::clone),
+                .map_err(CallError::clone),
         )?;
         let targets: Vec<_> =
             targets.into_iter().flatten().map(|found| target(&balancer, found)).collect();
-        listing.things.extend(std::iter::once(balancer).chain(targets));
+        listing.resources.extend(std::iter::once(balancer).chain(targets));
     }
     Ok(listing)
 }
@@ -73,27 +73,36 @@ pub(crate) async fn list(azure: &Azure, caller: &Caller) -> Result<Listing, Trou
 fn unchecked(row: &Value) -> Option<&'static str> {
     match type_of(row).as_str() {
         GATEWAY => (row["properties"]["operationalState"] == "Stopped").then_some("stopped"),
-        _ if items(&row["properties"]["probes"]).is_empty() => Some("no health probes are configured"),
-        _ => (row["sku"]["name"] == "Basic").then_some("the Basic SKU does not report backend health"),
+        _ if items(&row["properties"]["probes"]).is_empty() => {
+            Some("no health probes are configured")
+        }
+        _ => (row["sku"]["name"] == "Basic")
+            .then_some("the Basic SKU does not report backend health"),
     }
 }
 
 /// Returns true if the query is skipped in a dry run, because it is billed.
-fn is_spared(caller: &Caller, row: &Value) -> bool {
-    caller.is_rehearsal() && type_of(row) == BALANCER
+fn is_skipped_in_dry_run(caller: &Caller, row: &Value) -> bool {
+    caller.is_dry_run() && type_of(row) == BALANCER
 }
 
-async fn targets(session: &Session, caller: &Caller, row: &Value) -> Result<Vec<Target>, Trouble> {
+async fn targets(
+    session: &Session,
+    caller: &Caller,
+    row: &Value,
+) -> Result<Vec<Target>, CallError> {
     let id = text(&row["id"]);
-    if unchecked(row).is_some() || is_spared(caller, row) {
+    if unchecked(row).is_some() || is_skipped_in_dry_run(caller, row) {
         return Ok(Vec::new());
     }
     if type_of(row) == GATEWAY {
-        let url = managed(&format!("{id}/backendhealth"), &[("api-version", "2025-07-01")]);
-        return behind_gateway(&session.call(caller, MANAGER, &url, Some(&json!({}))).await?);
+        let url = management_url(&format!("{id}/backendhealth"), &[("api-version", "2025-07-01")]);
+        return gateway_backends(
+            &session.call(caller, RESOURCE_MANAGER, &url, Some(&json!({}))).await?,
+        );
     }
-    let now = session.wire.http.clock.now();
-    let span = format!("{}/{now}", now.minus(LATELY));
+    let now = session.transport.http.clock.now();
+    let span = format!("{}/{now}", now.minus(METRIC_WINDOW));
     let query = [
         ("api-version", "2024-02-01"),
         ("metricnames", "DipAvailability"),
@@ -103,21 +112,21 @@ async fn targets(session: &Session, caller: &Caller, row: &Value) -> Result<Vec<
         ("$filter", "BackendIPAddress eq '*' and BackendPort eq '*'"),
         ("top", "1000"),
     ];
-    let url = managed(&format!("{id}/providers/Microsoft.Insights/metrics"), &query);
-    behind_balancer(&session.call(caller, MANAGER, &url, None).await?["value"][0])
+    let url = management_url(&format!("{id}/providers/Microsoft.Insights/metrics"), &query);
+    balancer_backends(&session.call(caller, RESOURCE_MANAGER, &url, None).await?["value"][0])
 }
 
-fn behind_balancer(metric: &Value) -> Result<Vec<Target>, Trouble> {
-    if let Some(trouble) =
-        refused(metric).or_else(|| metric.is_null().then(|| Trouble::garbled("the metric is missing")))
+fn balancer_backends(metric: &Value) -> Result<Vec<Target>, CallError> {
+    if let Some(error) = metric_error(metric)
+        .or_else(|| metric.is_null().then(|| CallError::invalid_response("the metric is missing")))
     {
-        return Err(trouble.at("DipAvailability"));
+        return Err(error.context("DipAvailability"));
     }
     let target = |series: &Value| {
         let newest =
             items(&series["data"]).iter().rev().find_map(|point| number(&point["average"]))?;
         let state = if newest > 0.0 {
-            State::well(format!("{newest:.0} % of health probes succeed"))
+            State::healthy(format!("{newest:.0} % of health probes succeed"))
         } else {
             State::critical("backend fails the load balancer's health probes")
         };
@@ -136,44 +145,48 @@ fn behind_balancer(metric: &Value) -> Result<Vec<Target>, Trouble> {
     Ok(items(&metric["timeseries"]).iter().filter_map(target).collect())
 }
 
-fn behind_gateway(health: &Value) -> Result<Vec<Target>, Trouble> {
+fn gateway_backends(health: &Value) -> Result<Vec<Target>, CallError> {
     let mut targets = Vec::new();
     for pool in health["backendAddressPools"]
         .as_array()
-        .ok_or_else(|| Trouble::garbled("no backend address pools"))?
+        .ok_or_else(|| CallError::invalid_response("no backend address pools"))?
     {
         for settings in items(&pool["backendHttpSettingsCollection"]) {
             let name = format!(
                 "{}:{}",
-                last(text(&pool["backendAddressPool"]["id"])),
-                last(text(&settings["backendHttpSettings"]["id"]))
+                last_segment(text(&pool["backendAddressPool"]["id"])),
+                last_segment(text(&settings["backendHttpSettings"]["id"]))
             );
             targets.extend(items(&settings["servers"]).iter().map(|server| Target {
                 pool: name.to_lowercase(),
                 address: text(&server["address"]).to_owned(),
-                state: server_row(server),
+                state: server_health(server),
             }));
         }
     }
     Ok(targets)
 }
 
-fn server_row(server: &Value) -> State {
+fn server_health(server: &Value) -> State {
     match text(&server["health"]) {
-        health @ ("Up" | "Healthy" | "Draining") => State::well(health.to_lowercase()),
+        health @ ("Up" | "Healthy" | "Draining") => State::healthy(health.to_lowercase()),
         "Down" | "Unhealthy" => State::critical(format!(
             "backend fails the application gateway's health probes: {}",
             text(&server["healthProbeLog"])
         )),
-        "Partial" => State::warning("backend fails some of the application gateway's health probes"),
-        "Unknown" => State::unknown("the application gateway reports the backend health as Unknown"),
-        other => State::strange("health", other),
+        "Partial" => {
+            State::warning("backend fails some of the application gateway's health probes")
+        }
+        "Unknown" => {
+            State::unknown("the application gateway reports the backend health as Unknown")
+        }
+        other => State::unrecognized("health", other),
     }
 }
 
 fn state(row: &Value, targets: &[Target]) -> State {
     if let Some(why) = unchecked(row) {
-        return State::well(why);
+        return State::healthy(why);
     }
     if targets.is_empty() {
         return State::unknown("Azure reports no health for any backend");
@@ -192,28 +205,32 @@ fn state(row: &Value, targets: &[Target]) -> State {
         State::of_pool(pool, serving(Some(pool)), count(Some(pool), &[HealthStatus::Critical]))
     };
     pools.map(of_pool).fold(
-        State::well(format!("{} of {} targets are healthy", serving(None), targets.len())),
+        State::healthy(format!("{} of {} targets are healthy", serving(None), targets.len())),
         State::and,
     )
 }
 
-fn thing(row: &Value, state: Result<State, Trouble>) -> Result<Thing, Trouble> {
-    let mut thing =
-        graph::thing(Kind::Balancer, (type_of(row) == GATEWAY).then_some("gateway"), row, state)?;
-    thing.usage = if items(&row["properties"]["backendAddressPools"]).is_empty() {
+fn to_resource(row: &Value, state: Result<State, CallError>) -> Result<CloudResource, CallError> {
+    let mut resource = graph::to_resource(
+        Kind::Balancer,
+        (type_of(row) == GATEWAY).then_some("gateway"),
+        row,
+        state,
+    )?;
+    resource.usage = if items(&row["properties"]["backendAddressPools"]).is_empty() {
         Usage::Empty
     } else {
         Usage::Used
     };
-    Ok(thing)
+    Ok(resource)
 }
 
-fn target(balancer: &Thing, Target { pool, address, state }: Target) -> Thing {
+fn target(balancer: &CloudResource, Target { pool, address, state }: Target) -> CloudResource {
     let names = ["target", balancer.id.as_str().trim_start_matches("balancer:"), &pool, &address];
     let id = ResourceId::from_natural(&names.join(":"));
-    let mut thing =
-        Thing::new(Kind::Target, id, &format!("{address} in {}", balancer.name), Ok(state));
-    (thing.region, thing.tags, thing.depends_on) =
+    let mut resource =
+        CloudResource::new(Kind::Target, id, &format!("{address} in {}", balancer.name), Ok(state));
+    (resource.region, resource.tags, resource.depends_on) =
         (balancer.region.clone(), balancer.tags.clone(), vec![balancer.id.clone()]);
-    thing
+    resource
 }

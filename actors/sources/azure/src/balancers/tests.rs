@@ -1,6 +1,6 @@
 //! Tests with Azure Monitor and Application Gateway responses.
 
-use cloud::testing::{Answer, assert_rows};
+use cloud::testing::{MockResponse, assert_states};
 use model::HealthStatus::{Critical, Healthy, Unknown};
 
 use super::*;
@@ -15,7 +15,10 @@ async fn probed(metric: Value) -> Listing {
     listed(
         "balancers",
         &[balancer],
-        &[("/providers/Microsoft.Insights/metrics", Answer::new(200, json!({"value": [metric]})))],
+        &[(
+            "/providers/Microsoft.Insights/metrics",
+            MockResponse::new(200, json!({"value": [metric]})),
+        )],
     )
     .await
 }
@@ -29,44 +32,51 @@ fn availability(percents: &[f64]) -> Value {
 }
 
 #[tokio::test]
-async fn each_row_of_a_balancer_has_its_health() {
+async fn load_balancer_states_map_to_health() {
     let listing = probed(availability(&[100.0, 0.0])).await;
-    assert_rows(&listing.things, [(Healthy, "1 of 2"), (Healthy, "100 %"), (Critical, "fails")]);
+    assert_states(
+        &listing.resources,
+        [(Healthy, "1 of 2"), (Healthy, "100 %"), (Critical, "fails")],
+    );
     assert_eq!(
-        (listing.things[2].id.as_str(), listing.dollars),
+        (listing.resources[2].id.as_str(), listing.dollars),
         ("target:sub:shop:front:port-443:10.0.0.1", PRICE)
     );
-    assert_rows(
-        &probed(availability(&[0.0])).await.things,
+    assert_states(
+        &probed(availability(&[0.0])).await.resources,
         [(Critical, "no healthy targets in port-443"), (Critical, "")],
     );
-    assert_rows(&probed(availability(&[])).await.things, [(Unknown, "no health for any backend")]);
+    assert_states(
+        &probed(availability(&[])).await.resources,
+        [(Unknown, "no health for any backend")],
+    );
 }
 
 #[tokio::test]
-async fn an_error_inside_a_success_is_a_gap() {
+async fn error_in_a_successful_response_gives_a_partial_listing() {
     let listing =
         probed(json!({"timeseries": [], "errorCode": "InvalidSamplingType", "errorMessage": "no"}))
             .await;
-    assert!(listing.gap.is_some());
-    assert_rows(&listing.things, [(Unknown, "InvalidSamplingType")]);
+    assert!(listing.partial_error.is_some());
+    assert_states(&listing.resources, [(Unknown, "InvalidSamplingType")]);
 }
 
 #[tokio::test]
-async fn a_gateway_answers_later_and_at_its_own_host_whatever_the_link_says() {
+async fn gateway_operation_is_polled_at_the_management_host_regardless_of_location() {
     let servers = json!([{"address": "10.0.0.1", "health": "Up"}, {"address": "10.0.0.2", "health": "Down", "healthProbeLog": "502"}]);
     let health = json!({"backendAddressPools": [{"backendAddressPool": {"id": "/x/web"}, "backendHttpSettingsCollection": [{"backendHttpSettings": {"id": "/x/https"}, "servers": servers}]}]});
-    let later = Answer::new(202, "")
+    let later = MockResponse::new(202, "")
         .with("location", "https://elsewhere.invalid/operationResults/7")
         .with("retry-after", "0");
-    let others = [("/backendhealth", later), ("/operationResults/7", Answer::new(200, health))];
-    let things = listed(
+    let others =
+        [("/backendhealth", later), ("/operationResults/7", MockResponse::new(200, health))];
+    let resources = listed(
         "balancers",
         &[row(GATEWAY, "door", json!({"operationalState": "Running"}))],
         &others,
     )
     .await
-    .things;
-    assert_rows(&things, [(Healthy, "1 of 2"), (Healthy, "up"), (Critical, "502")]);
-    assert_eq!(things[1].id.as_str(), "target:sub:shop:gateway:door:web:https:10.0.0.1");
+    .resources;
+    assert_states(&resources, [(Healthy, "1 of 2"), (Healthy, "up"), (Critical, "502")]);
+    assert_eq!(resources[1].id.as_str(), "target:sub:shop:gateway:door:web:https:10.0.0.1");
 }

@@ -1,22 +1,22 @@
 //! Virtual machines and scale sets.
 
-mod rows;
+mod health;
 #[cfg(test)]
 mod tests;
 
 use std::collections::HashMap;
 
 use cloud::{
-    Caller, Cause, Kind, Listing, State, Thing, Trouble, Usage,
+    CallError, Caller, CloudResource, ErrorClass, Kind, Listing, State, Usage,
     json::{items, text, time},
 };
 use model::HealthStatus;
 use serde_json::Value;
 
-use self::rows::Health;
+use self::health::Health;
 use crate::{
     graph::{self, type_of},
-    metrics::meter,
+    metrics::metric_target,
     session::Session,
 };
 
@@ -33,48 +33,48 @@ pub(crate) async fn add(
     caller: &Caller,
     listing: &mut Listing,
     rows: &[Value],
-) -> Result<(), Trouble> {
+) -> Result<(), CallError> {
     let sets: Vec<&Value> = rows.iter().filter(|row| type_of(row) == SET).collect();
     let members = if sets.is_empty() {
         Ok(Vec::new())
     } else {
         graph::rows(session, caller, listing, "computeresources", &[MEMBER]).await
     };
-    let members = listing.part(members);
+    let members = listing.record(members);
     let machines: Vec<&Value> =
         rows.iter().filter(|row| type_of(row) == MACHINE).chain(members.iter().flatten()).collect();
-    listing.now_for_health();
+    listing.mark_resources_listed();
     let reports = if machines.is_empty() {
         Ok(Vec::new())
     } else {
         graph::rows(session, caller, listing, "healthresources", &[STATUS, ANNOTATION]).await
     };
-    let reports = listing.part(reports);
-    let (health, now) = (reports.as_deref().map(by_machine), session.wire.http.clock.now());
+    let reports = listing.record(reports);
+    let (health, now) = (reports.as_deref().map(by_machine), session.transport.http.clock.now());
     let mut in_sets = HashMap::<String, Vec<(bool, Option<HealthStatus>)>>::new();
     for machine in machines {
         let health = health
             .as_ref()
             .map(|all| all.get(&text(&machine["id"]).to_lowercase()).copied().unwrap_or_default());
         let unreported = || {
-            listing.gap.clone().unwrap_or_else(|| {
-                Trouble::new(Cause::Passing, "Resource Health does not report this VM")
+            listing.partial_error.clone().unwrap_or_else(|| {
+                CallError::new(ErrorClass::Transient, "Resource Health does not report this VM")
             })
         };
         let state = health
             .ok()
-            .and_then(|health| rows::machine(machine, health, now))
+            .and_then(|health| health::machine(machine, health, now))
             .ok_or_else(unreported);
-        in_sets
-            .entry(set_of(machine))
-            .or_default()
-            .push((rows::power(machine) == "running", state.as_ref().ok().map(State::status)));
-        listing.things.push(thing(machine, state, &sets)?);
+        in_sets.entry(set_of(machine)).or_default().push((
+            health::power_state(machine) == "running",
+            state.as_ref().ok().map(State::status),
+        ));
+        listing.resources.push(to_resource(machine, state, &sets)?);
     }
     for set in sets {
         let own = in_sets.remove(&text(&set["id"]).to_lowercase()).unwrap_or_default();
-        let state = members.as_ref().map(|_| rows::set(set, &own)).map_err(Trouble::clone);
-        listing.things.push(graph::thing(Kind::Group, None, set, state)?);
+        let state = members.as_ref().map(|_| health::set(set, &own)).map_err(CallError::clone);
+        listing.resources.push(graph::to_resource(Kind::Group, None, set, state)?);
     }
     Ok(())
 }
@@ -83,13 +83,15 @@ pub(crate) async fn add(
 fn by_machine(reports: &[Value]) -> HashMap<String, Health<'_>> {
     let mut all = HashMap::<String, Health<'_>>::new();
     for report in reports {
-        let (id, said) = (text(&report["id"]).to_lowercase(), &report["properties"]);
+        let (id, properties) = (text(&report["id"]).to_lowercase(), &report["properties"]);
         let of = id.split("/providers/microsoft.resourcehealth/").next().unwrap_or_default();
         let health = all.entry(of.to_owned()).or_default();
         let known =
             if type_of(report) == STATUS { &mut health.status } else { &mut health.annotation };
-        if known.is_none_or(|known| time(&known["occurredTime"]) <= time(&said["occurredTime"])) {
-            *known = Some(said);
+        if known
+            .is_none_or(|known| time(&known["occurredTime"]) <= time(&properties["occurredTime"]))
+        {
+            *known = Some(properties);
         }
     }
     all
@@ -104,37 +106,39 @@ fn set_of(machine: &Value) -> String {
     }
 }
 
-fn thing(
+fn to_resource(
     machine: &Value,
-    state: Result<State, Trouble>,
+    state: Result<State, CallError>,
     sets: &[&Value],
-) -> Result<Thing, Trouble> {
-    let (mut thing, properties) =
-        (graph::thing(Kind::Instance, None, machine, state)?, &machine["properties"]);
+) -> Result<CloudResource, CallError> {
+    let (mut resource, properties) =
+        (graph::to_resource(Kind::Instance, None, machine, state)?, &machine["properties"]);
     // VMs inherit the tags of their scale set, which may be the only ones they have.
     let own = set_of(machine);
     let set = sets.iter().find(|set| text(&set["id"]).eq_ignore_ascii_case(&own));
-    thing.tags = Some(
-        [set.map(|set| cloud::json::tags(&set["tags"])), thing.tags.take()]
+    resource.tags = Some(
+        [set.map(|set| cloud::json::tags(&set["tags"])), resource.tags.take()]
             .into_iter()
             .flatten()
             .flatten()
             .collect(),
     );
-    thing.fact("size", text(&properties["hardwareProfile"]["vmSize"]));
-    thing.known_to_kubernetes_as(&format!("azure://{}", text(&machine["id"])));
+    resource.add_attribute("size", text(&properties["hardwareProfile"]["vmSize"]));
+    resource.set_provider_id(&format!("azure://{}", text(&machine["id"])));
     let storage = &properties["storageProfile"];
     let disks = std::iter::once(&storage["osDisk"]).chain(items(&storage["dataDisks"]));
-    thing.depends_on = disks
+    resource.depends_on = disks
         .filter_map(|disk| graph::id(Kind::Volume, None, text(&disk["managedDisk"]["id"])))
         .collect();
-    thing.usage = match rows::power(machine) {
+    resource.usage = match health::power_state(machine) {
         "running" => Usage::Used,
-        "stopped" => Usage::Parked,
+        "stopped" => Usage::StoppedButBilled,
         _ => Usage::Stopped,
     };
     let class = if type_of(machine) == MEMBER { MEMBER } else { MACHINE };
-    thing.meter = (thing.usage == Usage::Used)
-        .then(|| cloud::Meter { has_peak: true, ..meter(class, machine, &thing) });
-    Ok(thing)
+    resource.metric_target = (resource.usage == Usage::Used).then(|| cloud::MetricTarget {
+        has_peak: true,
+        ..metric_target(class, machine, &resource)
+    });
+    Ok(resource)
 }

@@ -1,6 +1,6 @@
 //! Tests with Resource Graph rows for VMs and scale sets.
 
-use cloud::testing::assert_rows;
+use cloud::testing::assert_states;
 use model::HealthStatus::{Critical, Healthy, Maintenance, Unknown, Warning};
 use serde_json::json;
 
@@ -13,8 +13,8 @@ fn powered(power: &str) -> Value {
     json!({"provisioningState": "Failed", "extended": {"instanceView": {"powerState": {"code": format!("PowerState/{power}")}}}})
 }
 
-fn report(sort: &str, of: &Value, properties: Value) -> Value {
-    let mut report = json!({"id": format!("{}/providers/{sort}/current", text(&of["id"]).to_uppercase()), "name": "current", "type": sort});
+fn report(resource_type: &str, of: &Value, properties: Value) -> Value {
+    let mut report = json!({"id": format!("{}/providers/{resource_type}/current", text(&of["id"]).to_uppercase()), "name": "current", "type": resource_type});
     report["properties"] = properties;
     report
 }
@@ -24,7 +24,7 @@ fn status(of: &Value, availability: &str) -> Value {
 }
 
 #[tokio::test]
-async fn each_row_of_a_machine_has_its_health() {
+async fn vm_states_map_to_health() {
     let note = |name: &str, context: &str, category: &str, at: &str| {
         Some(
             json!({"annotationName": name, "context": context, "category": category, "reason": "the host", "occurredTime": at}),
@@ -104,18 +104,18 @@ async fn each_row_of_a_machine_has_its_health() {
         all.extend(annotation.clone().map(|said| report(ANNOTATION, &machine, said)));
         all.push(machine);
     }
-    let things = listed("resources", &all, &[]).await.things;
-    assert_rows(&things, rows.map(|(.., status, reason)| (status, reason)));
+    let resources = listed("resources", &all, &[]).await.resources;
+    assert_states(&resources, rows.map(|(.., status, reason)| (status, reason)));
     assert_eq!(
-        (things[0].id.as_str(), things[9].usage),
-        ("instance:sub:shop:web-0", Usage::Parked)
+        (resources[0].id.as_str(), resources[9].usage),
+        ("instance:sub:shop:web-0", Usage::StoppedButBilled)
     );
     let known = "azure:///subscriptions/sub/resourcegroups/shop/providers/microsoft.compute/virtualmachines/web-0";
-    assert!(things[0].facts.contains(&("provider_id", known.to_owned())));
+    assert!(resources[0].attributes.contains(&("provider_id", known.to_owned())));
 }
 
 #[tokio::test]
-async fn the_machines_of_a_uniform_set_are_found_and_judged_as_any() {
+async fn uniform_scale_set_vms_are_discovered_and_evaluated() {
     let mut set = row(SET, "pool", json!({}));
     (set["sku"], set["tags"]) = (json!({"capacity": 2}), json!({"env": "prod"}));
     let member = |n: u8| json!({"id": format!("{}/virtualMachines/{n}", text(&set["id"])), "name": format!("pool_{n}"), "type": MEMBER, "properties": powered("running")});
@@ -130,11 +130,11 @@ async fn the_machines_of_a_uniform_set_are_found_and_judged_as_any() {
             status(&member(0), first),
             status(&member(1), "Unavailable"),
         ];
-        let things = listed("resources", &all, &[]).await.things;
-        assert_rows(&things, rows);
+        let resources = listed("resources", &all, &[]).await.resources;
+        assert_states(&resources, rows);
         assert_eq!(
-            (things[1].id.as_str(), &things[1].tags),
-            ("instance:sub:shop:pool:1", &things[2].tags)
+            (resources[1].id.as_str(), &resources[1].tags),
+            ("instance:sub:shop:pool:1", &resources[2].tags)
         );
     }
 }

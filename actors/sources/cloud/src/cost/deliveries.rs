@@ -15,22 +15,22 @@ use model::{Millis, WallTime, cost::Day};
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt, path::Path};
 use tokio::{sync::mpsc, task::spawn_blocking};
 
-use super::{DAYS, Sheet, focus, sheet::within, text::Chunks};
-use crate::{Cause, Trouble};
+use super::{CostSheet, RETENTION_DAYS, focus, sheet::check_limits, text::Chunks};
+use crate::{CallError, ErrorClass};
 
 /// Maximum number of files under an export's path.
-const MOST_FILES: usize = 100_000;
+const MAX_FILES: usize = 100_000;
 /// A delivery unchanged for this long is complete regardless of its manifest: a copy may have been written in any
 /// order.
-const WRITING: Millis = Millis::from_secs(1_800);
+const WRITE_GRACE_PERIOD: Millis = Millis::from_secs(1_800);
 
 /// Cache of parsed deliveries, so that only changed ones are read again.
 #[derive(Debug, Default)]
-pub(super) struct Deliveries(Vec<(Vec<ObjectMeta>, Arc<Sheet>)>);
+pub(super) struct Deliveries(Vec<(Vec<ObjectMeta>, Arc<CostSheet>)>);
 
 /// Identifies the delivery that a file belongs to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Place {
+struct DeliveryKey {
     /// The path before the month's directory. Charges from different exports are summed.
     export: String,
     month: Option<Day>,
@@ -45,47 +45,50 @@ impl Deliveries {
         path: &Path,
         owner_tag: &str,
         now: WallTime,
-    ) -> Result<Vec<(String, Arc<Sheet>)>, Trouble> {
+    ) -> Result<Vec<(String, Arc<CostSheet>)>, CallError> {
         let today = Day::of(now);
         let files: Vec<ObjectMeta> = store
             .list(Some(path))
-            .take(MOST_FILES + 1)
+            .take(MAX_FILES + 1)
             .try_collect()
             .await
-            .map_err(|error| unreadable("cannot list the export", &error))?;
+            .map_err(|error| store_error("cannot list the export", &error))?;
         let (mut read, mut sheets, mut size) = (Vec::new(), Vec::new(), (0, 0));
-        for (place, parts) in chosen(files, now)? {
-            let sheet = match self.0.iter().find(|(known, _)| *known == parts) {
+        for (key, parts) in select_deliveries(files, now)? {
+            let cost_sheet = match self.0.iter().find(|(known, _)| *known == parts) {
                 Some((_, sheet)) => Arc::clone(sheet),
-                None => Arc::new(sheet(store, &parts, owner_tag, today).await?),
+                None => Arc::new(read_delivery(store, &parts, owner_tag, today).await?),
             };
-            size = (size.0 + sheet.size().0, size.1 + sheet.size().1);
-            within(size.0, size.1)?;
-            sheets.push((place.export, Arc::clone(&sheet)));
-            read.push((parts, sheet));
+            size = (size.0 + cost_sheet.size().0, size.1 + cost_sheet.size().1);
+            check_limits(size.0, size.1)?;
+            sheets.push((key.export, Arc::clone(&cost_sheet)));
+            read.push((parts, cost_sheet));
         }
         self.0 = read;
         Ok(sheets)
     }
 }
 
-fn chosen(files: Vec<ObjectMeta>, now: WallTime) -> Result<Vec<(Place, Vec<ObjectMeta>)>, Trouble> {
-    let refused = |text: &str| Err(Trouble::new(Cause::Refused, text));
-    if files.len() > MOST_FILES {
-        return refused(&format!(
-            "the export has more than {MOST_FILES} files; use the path of the export itself, not a parent directory"
+fn select_deliveries(
+    files: Vec<ObjectMeta>,
+    now: WallTime,
+) -> Result<Vec<(DeliveryKey, Vec<ObjectMeta>)>, CallError> {
+    let reject = |text: &str| Err(CallError::new(ErrorClass::Permanent, text));
+    if files.len() > MAX_FILES {
+        return reject(&format!(
+            "the export has more than {MAX_FILES} files; use the path of the export itself, not a parent directory"
         ));
     }
     let has_parquet = files.iter().any(|file| file.location.as_ref().ends_with(".parquet"));
     let manifests: Vec<_> = files.iter().filter_map(manifest).collect();
-    let mut all = BTreeMap::<Place, Vec<ObjectMeta>>::new();
+    let mut all = BTreeMap::<DeliveryKey, Vec<ObjectMeta>>::new();
     for file in files {
-        if let Some(place) = place(file.location.as_ref()) {
-            all.entry(place).or_default().push(file);
+        if let Some(key) = delivery_key(file.location.as_ref()) {
+            all.entry(key).or_default().push(file);
         }
     }
     if all.is_empty() {
-        return refused(if has_parquet {
+        return reject(if has_parquet {
             "Parquet exports are not supported; configure the export as CSV, with or without gzip"
         } else {
             "no .csv or .csv.gz file found; a new export can take up to a day to appear"
@@ -103,15 +106,15 @@ fn chosen(files: Vec<ObjectMeta>, now: WallTime) -> Result<Vec<(Place, Vec<Objec
     all.sort_by_key(|(_, parts)| parts.iter().map(|part| part.last_modified).max());
     all.reverse();
     let mut months = BTreeSet::new();
-    let mut counts = |place: &Place| {
-        place.month.is_none_or(|month| {
-            month.last_of_month() >= Day::of(now).plus(-DAYS)
-                && months.insert((place.export.clone(), month))
+    let mut counts = |key: &DeliveryKey| {
+        key.month.is_none_or(|month| {
+            month.last_of_month() >= Day::of(now).plus(-RETENTION_DAYS)
+                && months.insert((key.export.clone(), month))
         })
     };
-    all.retain(|(place, _)| counts(place));
-    if all.iter().any(|(place, parts)| is_under_way(place, parts, &manifests, now)) {
-        return Err(Trouble::new(Cause::Passing, "a delivery is still being written"));
+    all.retain(|(key, _)| counts(key));
+    if all.iter().any(|(key, parts)| is_being_written(key, parts, &manifests, now)) {
+        return Err(CallError::new(ErrorClass::Transient, "a delivery is still being written"));
     }
     Ok(all)
 }
@@ -123,31 +126,31 @@ fn manifest(file: &ObjectMeta) -> Option<(Day, WallTime)> {
         .split('/')
         .find_map(month)
         .filter(|_| path.to_lowercase().ends_with("manifest.json"))?;
-    Some((month, written(file)))
+    Some((month, modified_at(file)))
 }
 
-fn written(file: &ObjectMeta) -> WallTime {
+fn modified_at(file: &ObjectMeta) -> WallTime {
     WallTime(file.last_modified.timestamp_millis())
 }
 
 /// Returns true if the delivery is still being written. Providers write the manifest last; without this check, some of
 /// the parts would be taken for the whole month.
-fn is_under_way(
-    place: &Place,
+fn is_being_written(
+    key: &DeliveryKey,
     parts: &[ObjectMeta],
     manifests: &[(Day, WallTime)],
     now: WallTime,
 ) -> bool {
-    let Some((month, last)) = place.month.zip(parts.iter().map(written).max()) else {
+    let Some((month, last)) = key.month.zip(parts.iter().map(modified_at).max()) else {
         return false;
     };
     !manifests.is_empty()
-        && now.since(last) < WRITING
+        && now.since(last) < WRITE_GRACE_PERIOD
         && !manifests.iter().any(|(of, at)| *of == month && *at >= last)
 }
 
 /// Returns `None` if the path is not a billing file.
-fn place(path: &str) -> Option<Place> {
+fn delivery_key(path: &str) -> Option<DeliveryKey> {
     let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
     let name = name.to_lowercase();
     let stem = name.strip_suffix(".gz").unwrap_or(&name).strip_suffix(".csv")?;
@@ -157,15 +160,15 @@ fn place(path: &str) -> Option<Place> {
     }
     let folders: Vec<&str> = folder.split('/').collect();
     Some(match folders.iter().enumerate().find_map(|(depth, name)| Some((depth, month(name)?))) {
-        Some((depth, month)) => Place {
+        Some((depth, month)) => DeliveryKey {
             export: folders[..depth].join("/"),
             month: Some(month),
-            delivery: format!("{folder}/{}", whole(stem, true)),
+            delivery: format!("{folder}/{}", strip_part_number(stem, true)),
         },
-        None => Place {
+        None => DeliveryKey {
             export: String::new(),
             month: None,
-            delivery: format!("{folder}/{}", whole(stem, false)),
+            delivery: format!("{folder}/{}", strip_part_number(stem, false)),
         },
     })
 }
@@ -182,7 +185,7 @@ fn month(folder: &str) -> Option<Day> {
 
 /// Strips the part number from a file name: `bill-00001`, `part_0_0001`. Outside a month directory, other numbers may
 /// be dates or versions.
-fn whole(stem: &str, is_of_month: bool) -> &str {
+fn strip_part_number(stem: &str, is_of_month: bool) -> &str {
     let rest = stem.trim_end_matches(|c: char| c.is_ascii_digit());
     match &stem[rest.len()..] {
         _ if stem.starts_with("part_") => "part",
@@ -192,37 +195,39 @@ fn whole(stem: &str, is_of_month: bool) -> &str {
     }
 }
 
-async fn sheet(
+async fn read_delivery(
     store: &dyn ObjectStore,
     parts: &[ObjectMeta],
     owner_tag: &str,
     today: Day,
-) -> Result<Sheet, Trouble> {
-    let mut sheet = Sheet::new(today);
+) -> Result<CostSheet, CallError> {
+    let mut cost_sheet = CostSheet::new(today);
     for part in parts {
         let name = part.location.filename().unwrap_or_default();
         let mut body = store
             .get(&part.location)
             .await
-            .map_err(|error| unreadable(name, &error))?
+            .map_err(|error| store_error(name, &error))?
             .into_stream();
         let ((chunks, arriving), owner_tag) = (mpsc::channel(4), owner_tag.to_owned());
         let reading = spawn_blocking(move || {
-            focus::read(Chunks::new(arriving), &owner_tag, &mut sheet).map(|()| sheet)
+            focus::read(Chunks::new(arriving), &owner_tag, &mut cost_sheet).map(|()| cost_sheet)
         });
         while let Some(chunk) = body.next().await {
-            let chunk = chunk.map_err(|error| unreadable(name, &error))?;
+            let chunk = chunk.map_err(|error| store_error(name, &error))?;
             if chunks.send(chunk.to_vec()).await.is_err() {
                 break;
             }
         }
         drop(chunks);
-        let read = reading.await.map_err(|crash| Trouble::of(Cause::Passing, name, &crash))?;
-        sheet = read.map_err(|trouble| trouble.at(name))?;
+        let read = reading
+            .await
+            .map_err(|crash| CallError::from_error(ErrorClass::Transient, name, &crash))?;
+        cost_sheet = read.map_err(|trouble| trouble.context(name))?;
     }
-    Ok(sheet)
+    Ok(cost_sheet)
 }
 
-fn unreadable(what: &str, error: &object_store::Error) -> Trouble {
-    Trouble::of(Cause::Passing, what, error)
+fn store_error(what: &str, error: &object_store::Error) -> CallError {
+    CallError::from_error(ErrorClass::Transient, what, error)
 }

@@ -11,13 +11,13 @@ use csv::{ByteRecord, ReaderBuilder, Trim};
 use model::cost::Day;
 use serde_json::Value;
 
-use super::{Charge, Sheet, text};
-use crate::{Cause, Trouble, json};
+use super::{Charge, CostSheet, text};
+use crate::{CallError, ErrorClass, json};
 
 /// Maximum row size in bytes. Bounds the memory used by an unclosed quote.
-const LONGEST_ROW: u64 = 1 << 20;
+const MAX_ROW_BYTES: u64 = 1 << 20;
 /// Number of lines searched for the header.
-const ABOVE: usize = 20;
+const MAX_HEADER_LINE: usize = 20;
 const COLUMNS: [&str; 9] = [
     "ChargePeriodStart",
     "BillingCurrency",
@@ -34,30 +34,34 @@ const COLUMNS: [&str; 9] = [
 struct Layout {
     separator: u8,
     /// Index of each of [`COLUMNS`].
-    places: [Option<usize>; COLUMNS.len()],
+    indexes: [Option<usize>; COLUMNS.len()],
     fields: usize,
     lines: u64,
 }
 
 /// Adds the rows of a file to a sheet.
-pub(super) fn read(bytes: impl Read, owner_tag: &str, sheet: &mut Sheet) -> Result<(), Trouble> {
+pub(super) fn read(
+    bytes: impl Read,
+    owner_tag: &str,
+    cost_sheet: &mut CostSheet,
+) -> Result<(), CallError> {
     let broken = |error: &(dyn std::error::Error + 'static)| {
-        Trouble::of(Cause::Passing, "cannot be read", error)
+        CallError::from_error(ErrorClass::Transient, "cannot be read", error)
     };
-    let mut bytes = text::plain(bytes).map_err(|error| broken(&error))?;
+    let mut bytes = text::decode(bytes).map_err(|error| broken(&error))?;
     // AWS truncates the parts that a later delivery does not need.
     let Some(layout) = header(&mut bytes)? else { return Ok(()) };
-    let mut rows = reader(layout.separator).from_reader(bytes.take(LONGEST_ROW));
+    let mut rows = reader(layout.separator).from_reader(bytes.take(MAX_ROW_BYTES));
     let mut row = ByteRecord::new();
     while rows.read_byte_record(&mut row).map_err(|error| broken(&error))? {
         let line = layout.lines + row.position().map_or(0, csv::Position::line);
-        let here = |trouble: Trouble| trouble.at(format_args!("line {line}"));
+        let here = |trouble: CallError| trouble.context(format_args!("line {line}"));
         if rows.get_ref().limit() == 0 {
-            return Err(here(refused("the row exceeds 1 MiB; check for an unclosed quote")));
+            return Err(here(invalid("the row exceeds 1 MiB; check for an unclosed quote")));
         }
-        rows.get_mut().set_limit(LONGEST_ROW);
+        rows.get_mut().set_limit(MAX_ROW_BYTES);
         if row.iter().any(|field| !field.is_empty()) {
-            add(&row, &layout, owner_tag, sheet).map_err(here)?;
+            add(&row, &layout, owner_tag, cost_sheet).map_err(here)?;
         }
     }
     Ok(())
@@ -70,30 +74,31 @@ fn reader(separator: u8) -> ReaderBuilder {
 }
 
 /// Finds and parses the header. Returns `None` if the file is empty.
-fn header(bytes: &mut Box<dyn BufRead + '_>) -> Result<Option<Layout>, Trouble> {
+fn header(bytes: &mut Box<dyn BufRead + '_>) -> Result<Option<Layout>, CallError> {
     let mut has_text = false;
-    for lines in (1..).take(ABOVE) {
-        let line =
-            line(bytes).map_err(|error| Trouble::of(Cause::Passing, "cannot be read", &error))?;
+    for lines in (1..).take(MAX_HEADER_LINE) {
+        let line = line(bytes).map_err(|error| {
+            CallError::from_error(ErrorClass::Transient, "cannot be read", &error)
+        })?;
         has_text |= !line.trim_ascii().is_empty();
         let layouts = [b',', b';', b'\t', b'|']
             .into_iter()
             .filter_map(|separator| layout(&line, separator, lines));
         if let Some(layout) = layouts
-            .max_by_key(|layout| layout.places.iter().flatten().count())
-            .filter(|layout| layout.places[0].is_some())
+            .max_by_key(|layout| layout.indexes.iter().flatten().count())
+            .filter(|layout| layout.indexes[0].is_some())
         {
-            return match layout.places {
-                [_, None, ..] => Err(refused("missing column BillingCurrency")),
+            return match layout.indexes {
+                [_, None, ..] => Err(invalid("missing column BillingCurrency")),
                 [_, _, None, None, ..] => {
-                    Err(refused("missing column EffectiveCost or BilledCost"))
+                    Err(invalid("missing column EffectiveCost or BilledCost"))
                 }
                 _ => Ok(Some(layout)),
             };
         }
     }
     if has_text {
-        Err(refused("missing column ChargePeriodStart; export the bill in the FOCUS format"))
+        Err(invalid("missing column ChargePeriodStart; export the bill in the FOCUS format"))
     } else {
         Ok(None)
     }
@@ -102,7 +107,7 @@ fn header(bytes: &mut Box<dyn BufRead + '_>) -> Result<Option<Layout>, Trouble> 
 /// Reads one line, terminated by LF, CR or CRLF.
 fn line(bytes: &mut Box<dyn BufRead + '_>) -> std::io::Result<Vec<u8>> {
     let mut line = Vec::new();
-    for byte in bytes.by_ref().take(LONGEST_ROW).bytes() {
+    for byte in bytes.by_ref().take(MAX_ROW_BYTES).bytes() {
         match byte? {
             b'\n' => return Ok(line),
             b'\r' => break,
@@ -124,86 +129,86 @@ fn layout(line: &[u8], separator: u8, lines: u64) -> Option<Layout> {
             .map(u8::to_ascii_lowercase)
             .collect::<Vec<_>>()
     };
-    let places = COLUMNS
+    let indexes = COLUMNS
         .map(|column| names.iter().position(|name| letters(name) == letters(column.as_bytes())));
-    Some(Layout { separator, places, fields: names.len(), lines })
+    Some(Layout { separator, indexes, fields: names.len(), lines })
 }
 
 fn add(
     row: &ByteRecord,
     layout: &Layout,
     owner_tag: &str,
-    sheet: &mut Sheet,
-) -> Result<(), Trouble> {
+    cost_sheet: &mut CostSheet,
+) -> Result<(), CallError> {
     // Spreadsheets drop or add trailing empty fields.
     if row.iter().skip(layout.fields).any(|field| !field.is_empty()) {
-        return Err(refused(format!(
+        return Err(invalid(format!(
             "the row has {} fields, but the header has {}",
             row.len(),
             layout.fields
         )));
     }
-    let field = |place: Option<usize>| {
-        let field = text::field(place.and_then(|place| row.get(place)).unwrap_or_default());
+    let field = |index: Option<usize>| {
+        let field = text::field(index.and_then(|index| row.get(index)).unwrap_or_default());
         if field.eq_ignore_ascii_case("null") { Cow::Borrowed("") } else { field }
     };
     let [start, currency, effective, billed, period, resource, account, service, tags] =
-        layout.places.map(field);
+        layout.indexes.map(field);
     let (effective, billed) = (amount(&effective, layout)?, amount(&billed, layout)?);
-    sheet.add(Charge {
+    cost_sheet.add(Charge {
         period: (!period.is_empty()).then(|| day(&period)).transpose()?,
         day: day(&start)?,
         resource: &resource,
         owner: &owner(&tags, owner_tag)?,
         // Azure writes `/subscriptions/ID`.
-        account: json::last(&account),
+        account: json::last_segment(&account),
         service: &service,
         currency: &currency,
-        effective: effective.or(billed).ok_or_else(|| refused("the row has no cost"))?,
+        effective: effective.or(billed).ok_or_else(|| invalid("the row has no cost"))?,
         billed: billed.or(effective).unwrap_or_default(),
     })
 }
 
-fn day(written: &str) -> Result<Day, Trouble> {
-    let read = written.get(..10).and_then(|day| day.replace('/', "-").parse().ok());
+fn day(raw: &str) -> Result<Day, CallError> {
+    let read = raw.get(..10).and_then(|day| day.replace('/', "-").parse().ok());
     read.ok_or_else(|| {
-        refused(format!(
+        invalid(format!(
             "{:?} is not a valid date; expected the year first, as in 2026-12-01T00:00:00Z",
-            cut(written)
+            truncate(raw)
         ))
     })
 }
 
-fn amount(written: &str, layout: &Layout) -> Result<Option<f64>, Trouble> {
-    if written.is_empty() {
+fn amount(raw: &str, layout: &Layout) -> Result<Option<f64>, CallError> {
+    if raw.is_empty() {
         return Ok(None);
     }
     // In a comma-separated file, `1,234` is ambiguous. Files with other separators may use decimal commas.
-    let is_grouped = written.rsplit_once(',').is_some_and(|(whole, rest)| {
+    let is_grouped = raw.rsplit_once(',').is_some_and(|(whole, rest)| {
         rest.len() == 3 && !whole.trim_start_matches('-').starts_with('0')
     });
     let plain = if layout.separator == b';' || !is_grouped {
-        written.replacen(',', ".", 1)
+        raw.replacen(',', ".", 1)
     } else {
-        written.to_owned()
+        raw.to_owned()
     };
     let read = plain.parse::<f64>().ok().filter(|amount| amount.abs() < 1e15);
     read.map(Some).ok_or_else(|| {
-        refused(format!(
+        invalid(format!(
             "{:?} is not a valid amount; expected a number without thousands separators or currency, such as 1234.5",
-            cut(written)
+            truncate(raw)
         ))
     })
 }
 
 /// Extracts the owner tag. Tags are either a JSON object, in which AWS prefixes keys with `user:` or `user_`, or a list
 /// of key-value pairs.
-fn owner(tags: &str, wanted: &str) -> Result<String, Trouble> {
+fn owner(tags: &str, wanted: &str) -> Result<String, CallError> {
     if tags.is_empty() {
         return Ok(String::new());
     }
     let read: Value = serde_json::from_str(tags)
-        .map_err(|_| refused(format!("the tags {:?} are not valid JSON", cut(tags))))?;
+        .map_err(|_| invalid(format!("the tags {:?} are not valid JSON", truncate(tags))))?;
     let listed = json::items(&read).iter().map(|tag| (json::text(&tag["key"]), &tag["value"]));
     let mut all = read
         .as_object()
@@ -224,10 +229,10 @@ fn owner(tags: &str, wanted: &str) -> Result<String, Trouble> {
         .unwrap_or_default())
 }
 
-fn cut(text: &str) -> String {
+fn truncate(text: &str) -> String {
     text.chars().take(40).collect()
 }
 
-fn refused(text: impl AsRef<str>) -> Trouble {
-    Trouble::new(Cause::Refused, text)
+fn invalid(text: impl AsRef<str>) -> CallError {
+    CallError::new(ErrorClass::Permanent, text)
 }

@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, HashMap};
 
 use model::cost::Day;
 
-use super::DAYS;
-use crate::{Cause, Trouble};
+use super::RETENTION_DAYS;
+use crate::{CallError, ErrorClass};
 
 /// Maximum number of amounts (one per day and payer) in a delivery. This many take about 200 MB.
-const MOST_AMOUNTS: usize = 5_000_000;
-const MOST_PAYERS: usize = 1_000_000;
+const MAX_AMOUNTS: usize = 5_000_000;
+const MAX_PAYERS: usize = 1_000_000;
 /// Maximum length of a resource, owner, account or service name, in characters.
-const LONGEST: usize = 1_024;
+const MAX_NAME_CHARS: usize = 1_024;
 
 /// One row of a bill. An empty string means unknown.
 #[derive(Debug, Clone, Copy)]
@@ -47,24 +47,24 @@ pub(super) struct Payer {
 }
 
 /// The unit that a newer delivery replaces: a usage day within one billing period.
-pub(super) type Unit = (Day, Option<Day>);
+pub(super) type BillingDay = (Day, Option<Day>);
 
 /// Charges summed by day and payer.
 #[derive(Debug)]
-pub struct Sheet {
+pub struct CostSheet {
     earliest: Day,
     pub(super) payers: HashMap<Payer, usize>,
     /// Effective and billed cost by payer index.
-    pub(super) days: BTreeMap<Unit, HashMap<usize, (f64, f64)>>,
+    pub(super) days: BTreeMap<BillingDay, HashMap<usize, (f64, f64)>>,
     amounts: usize,
 }
 
-impl Sheet {
-    /// Creates an empty sheet that retains the [`DAYS`] days before `today`.
+impl CostSheet {
+    /// Creates an empty sheet that retains the [`RETENTION_DAYS`] days before `today`.
     #[must_use]
     pub fn new(today: Day) -> Self {
         Self {
-            earliest: today.plus(-DAYS),
+            earliest: today.plus(-RETENTION_DAYS),
             payers: HashMap::new(),
             days: BTreeMap::new(),
             amounts: 0,
@@ -76,13 +76,13 @@ impl Sheet {
     /// # Errors
     ///
     /// Fails if the sheet is full or the currency is invalid.
-    pub fn add(&mut self, charge: Charge<'_>) -> Result<(), Trouble> {
+    pub fn add(&mut self, charge: Charge<'_>) -> Result<(), CallError> {
         if charge.day < self.earliest {
             return Ok(());
         }
         if charge.currency.len() != 3 || !charge.currency.bytes().all(|c| c.is_ascii_alphabetic()) {
-            return Err(Trouble::new(
-                Cause::Refused,
+            return Err(CallError::new(
+                ErrorClass::Permanent,
                 format!(
                     "{:.20?} is not a valid currency; expected three letters, such as USD",
                     charge.currency
@@ -91,7 +91,7 @@ impl Sheet {
         }
         let [resource, owner, account, service] =
             [charge.resource, charge.owner, charge.account, charge.service]
-                .map(|text| text.chars().take(LONGEST).collect());
+                .map(|text| text.chars().take(MAX_NAME_CHARS).collect());
         let payer = Payer {
             resource,
             owner,
@@ -109,7 +109,7 @@ impl Sheet {
                 },
             );
         *sum = (sum.0 + charge.effective, sum.1 + charge.billed);
-        within(self.amounts, self.payers.len())
+        check_limits(self.amounts, self.payers.len())
     }
 
     /// Returns the number of amounts and of payers.
@@ -119,13 +119,13 @@ impl Sheet {
 }
 
 /// Fails if the counts exceed the limits of a source.
-pub(super) fn within(amounts: usize, payers: usize) -> Result<(), Trouble> {
-    if amounts <= MOST_AMOUNTS && payers <= MOST_PAYERS {
+pub(super) fn check_limits(amounts: usize, payers: usize) -> Result<(), CallError> {
+    if amounts <= MAX_AMOUNTS && payers <= MAX_PAYERS {
         return Ok(());
     }
     let text = format!(
-        "the export has more than {MOST_PAYERS} resources or {MOST_AMOUNTS} resource-days; split it among \
+        "the export has more than {MAX_PAYERS} resources or {MAX_AMOUNTS} resource-days; split it among \
          several sources"
     );
-    Err(Trouble::new(Cause::Refused, text))
+    Err(CallError::new(ErrorClass::Permanent, text))
 }

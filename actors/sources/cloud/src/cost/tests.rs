@@ -14,7 +14,7 @@ use model::{
 use serde_json::json;
 
 use super::*;
-use crate::{Usage, testing::assert_rows};
+use crate::{Usage, testing::assert_states};
 
 const HEADER: &str = "BillingPeriodStart,ChargePeriodStart,ResourceId,Tags,BilledCost,EffectiveCost,BillingCurrency\n";
 
@@ -36,15 +36,15 @@ fn row(day: u8, resource: &str, owner: &str, cost: f64) -> String {
     format!("2026-12-01T00:00:00Z,2026-12-{day:02}T00:00:00Z,{resource},{tags},0,{cost},EUR\n")
 }
 
-fn book_of(bytes: &[u8]) -> Result<Book, Trouble> {
-    let mut sheet = Sheet::new(today());
-    focus::read(bytes, "owner", &mut sheet)?;
-    Ok(Book::new(vec![(String::new(), Arc::new(sheet))], today(), str::to_lowercase))
+fn bill_of(bytes: &[u8]) -> Result<Bill, CallError> {
+    let mut cost_sheet = CostSheet::new(today());
+    focus::read(bytes, "owner", &mut cost_sheet)?;
+    Ok(Bill::new(vec![(String::new(), Arc::new(cost_sheet))], today(), str::to_lowercase))
 }
 
 /// Formats the day, resource, owner and cost of each line item.
-fn lines(book: &Book) -> Vec<String> {
-    let all = book.lines(day("2026-01-01")..=today());
+fn lines(bill: &Bill) -> Vec<String> {
+    let all = bill.lines(day("2026-01-01")..=today());
     let mut lines: Vec<_> = all
         .map(|line| {
             format!("{} {} {} {}", line.day, line.payer.resource, line.payer.owner, line.effective)
@@ -61,7 +61,7 @@ fn gzip(bytes: &[u8]) -> Vec<u8> {
 }
 
 /// Builds a bill from files written in the given order.
-async fn book_in(files: &[(&str, String)]) -> Result<Book, Trouble> {
+async fn bill_from_files(files: &[(&str, String)]) -> Result<Bill, CallError> {
     let (folder, now) =
         (tempfile::tempdir().unwrap(), WallTime::parse_rfc3339("2026-12-11T10:00:00Z").unwrap());
     for ((name, rows), second) in files.iter().zip(1..) {
@@ -82,11 +82,11 @@ async fn book_in(files: &[(&str, String)]) -> Result<Book, Trouble> {
     }
     let store = LocalFileSystem::new_with_prefix(folder.path()).unwrap();
     let sheets = Deliveries::default().read(&store, &Path::default(), "owner", now).await?;
-    Ok(Book::new(sheets, today(), str::to_lowercase))
+    Ok(Bill::new(sheets, today(), str::to_lowercase))
 }
 
 #[test]
-fn a_file_reads_the_same_however_it_was_saved() {
+fn encoding_separator_and_compression_do_not_change_the_result() {
     let plain = format!(
         "{HEADER}{}{}{}",
         row(1, "i-1", "Müller", 1.25),
@@ -119,7 +119,7 @@ fn a_file_reads_the_same_however_it_was_saved() {
     ];
     for (n, bytes) in saved.iter().enumerate() {
         assert_eq!(
-            lines(&book_of(bytes).unwrap()),
+            lines(&bill_of(bytes).unwrap()),
             ["2026-12-01 i-1 Müller 1.5", "2026-12-02   -3"],
             "{n}"
         );
@@ -127,12 +127,15 @@ fn a_file_reads_the_same_however_it_was_saved() {
 }
 
 #[test]
-fn a_file_that_cannot_be_read_is_refused_with_line_and_cause() {
+fn invalid_file_is_rejected_with_line_and_cause() {
     let good = format!("{HEADER}{}", row(1, "i-1", "", 1.0));
     let cases = [
         ("a,b\n1,2\n".to_owned(), "FOCUS format"),
         (good.replace("BillingCurrency", "x"), "missing column BillingCurrency"),
-        (good.replace("Z,2026-12-01", "Z,12/1/2026"), "line 2: \"12/1/2026T00:00:00Z\" is not a valid date"),
+        (
+            good.replace("Z,2026-12-01", "Z,12/1/2026"),
+            "line 2: \"12/1/2026T00:00:00Z\" is not a valid date",
+        ),
         (good.replace(",1,", ",\"1,234\","), "is not a valid amount"),
         (good.replace(",1,", ",NaN,"), "is not a valid amount"),
         (good.replace("EUR", ""), "is not a valid currency"),
@@ -141,20 +144,20 @@ fn a_file_that_cannot_be_read_is_refused_with_line_and_cause() {
         (good.replace("i-1", &format!("\"{}", "x".repeat(2 << 20))), "unclosed quote"),
     ];
     for (text, expected) in cases {
-        let trouble = book_of(text.as_bytes()).unwrap_err().to_string();
-        assert!(trouble.contains(expected), "{trouble} does not contain {expected}");
+        let error = bill_of(text.as_bytes()).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error} does not contain {expected}");
     }
     let packed = gzip(good.as_bytes());
-    assert!(book_of(&packed[..packed.len() - 9]).is_err(), "truncated archive");
+    assert!(bill_of(&packed[..packed.len() - 9]).is_err(), "truncated archive");
 }
 
 #[test]
-fn no_bytes_crash_the_reader() {
-    mutate::short("focus", 3_000, |bytes| drop(book_of(bytes)));
+fn arbitrary_input_does_not_panic() {
+    mutate::short("focus", 3_000, |bytes| drop(bill_of(bytes)));
 }
 
 #[tokio::test]
-async fn a_month_that_is_delivered_again_replaces_the_former_delivery() {
+async fn new_delivery_of_a_month_replaces_the_previous_one() {
     let november = "2026-11-01,2026-11-30,i-1,,0,5,EUR\n".to_owned();
     let correction = "2026-12-01,2026-11-30,i-1,,0,-1,EUR\n";
     let files = [
@@ -181,11 +184,11 @@ async fn a_month_that_is_delivered_again_replaces_the_former_delivery() {
         "2026-12-01 vm-1  4",
         "2026-12-01 vm-2  5",
     ];
-    assert_eq!(lines(&book_in(&files).await.unwrap()), expected);
+    assert_eq!(lines(&bill_from_files(&files).await.unwrap()), expected);
 }
 
 #[tokio::test]
-async fn a_delivery_counts_once_it_is_whole_and_each_of_its_parts_once() {
+async fn delivery_is_read_when_complete_and_each_part_once() {
     let part = |name, resource| (name, row(1, resource, "", 1.0));
     let mut files = vec![
         part("20261201-20261231/first/bill-1.csv", "a"),
@@ -193,22 +196,25 @@ async fn a_delivery_counts_once_it_is_whole_and_each_of_its_parts_once() {
         part("20261201-20261231/first/bill-2.csv", "b"),
         part("20261201-20261231/first/manifest.json", ""),
     ];
-    assert_eq!(lines(&book_in(&files).await.unwrap()), ["2026-12-01 a  1", "2026-12-01 b  1"]);
+    assert_eq!(
+        lines(&bill_from_files(&files).await.unwrap()),
+        ["2026-12-01 a  1", "2026-12-01 b  1"]
+    );
     files.push(part("20261201-20261231/again/bill-1.csv", "a"));
-    assert!(book_in(&files).await.unwrap_err().to_string().contains("being written"));
+    assert!(bill_from_files(&files).await.unwrap_err().to_string().contains("being written"));
 }
 
 #[tokio::test]
-async fn of_loose_files_the_newest_has_each_day_whole() {
+async fn newest_standalone_file_wins_for_each_day() {
     let files = [
         ("cost-20261202.csv", row(1, "a", "", 1.0) + &row(2, "a", "", 1.0) + &row(2, "b", "", 1.0)),
         ("cost-20261203.csv", row(2, "a", "", 7.0) + &row(3, "a", "", 0.5)),
     ];
-    let book = book_in(&files).await.unwrap();
-    assert_eq!(lines(&book), ["2026-12-01 a  1", "2026-12-02 a  7", "2026-12-03 a  0.5"]);
-    assert_eq!(book.per_day("a"), [("EUR".to_owned(), 7.0)], "the last day is still incomplete");
+    let bill = bill_from_files(&files).await.unwrap();
+    assert_eq!(lines(&bill), ["2026-12-01 a  1", "2026-12-02 a  7", "2026-12-03 a  0.5"]);
+    assert_eq!(bill.per_day("a"), [("EUR".to_owned(), 7.0)], "the last day is still incomplete");
     assert!(
-        book_in(&[("bill.snappy.parquet", String::new())])
+        bill_from_files(&[("bill.snappy.parquet", String::new())])
             .await
             .unwrap_err()
             .to_string()
@@ -217,7 +223,7 @@ async fn of_loose_files_the_newest_has_each_day_whole() {
 }
 
 #[test]
-fn a_budget_is_judged_by_what_is_spent_and_forecast_in_its_currency() {
+fn budget_health_follows_spend_and_forecast_in_its_currency() {
     // Ten complete days at 10 each, and part of the eleventh.
     let days: String = (1..=10)
         .map(|day| {
@@ -226,14 +232,14 @@ fn a_budget_is_judged_by_what_is_spent_and_forecast_in_its_currency() {
                 + &row(day, "i-3", "", 50.0)
         })
         .collect();
-    let book =
-        book_of(format!("{HEADER}{days}{}", row(11, "i-1", "shop", 2.0)).as_bytes()).unwrap();
+    let bill =
+        bill_of(format!("{HEADER}{days}{}", row(11, "i-1", "shop", 2.0)).as_bytes()).unwrap();
     let judged = |amount: f64, currency: &str, today| {
         let budget = serde_json::from_value(
             json!({"name": "shop", "amount": amount, "currency": currency, "owner": "Shop"}),
         )
         .unwrap();
-        budgets::thing("prod", &budget, &book, today)
+        budgets::to_resource("prod", &budget, &bill, today)
     };
     let all = [
         judged(400.0, "EUR", today()),
@@ -242,7 +248,7 @@ fn a_budget_is_judged_by_what_is_spent_and_forecast_in_its_currency() {
         judged(400.0, "USD", today()),
         judged(400.0, "EUR", day("2026-12-20")),
     ];
-    assert_rows(
+    assert_states(
         &all,
         [
             (Healthy, "102.00 of 400.00 EUR spent; forecast for the month: 310.00"),
@@ -255,9 +261,10 @@ fn a_budget_is_judged_by_what_is_spent_and_forecast_in_its_currency() {
 }
 
 #[test]
-fn waste_is_told_only_of_what_is_known_to_do_little() {
-    let finding =
-        |usage, peak, memory| questions::finding(usage, peak, memory).map(|(finding, _)| finding);
+fn waste_is_reported_only_for_known_low_usage() {
+    let finding = |usage, peak, memory| {
+        queries::classify_waste(usage, peak, memory).map(|(finding, _)| finding)
+    };
     assert_eq!(finding(Usage::Unattached, None, None), Some("unattached"));
     assert_eq!(finding(Usage::Used, Some(2.0), None), Some("idle"));
     assert_eq!(finding(Usage::Used, Some(20.0), Some(10.0)), Some("oversized"));

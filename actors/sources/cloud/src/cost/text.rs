@@ -29,7 +29,7 @@ impl Read for Chunks {
 }
 
 /// Decompresses gzip and converts UTF-16. Both are detected by their first bytes, since file names can be wrong.
-pub(super) fn plain<'a>(bytes: impl Read + 'a) -> io::Result<Box<dyn BufRead + 'a>> {
+pub(super) fn decode<'a>(bytes: impl Read + 'a) -> io::Result<Box<dyn BufRead + 'a>> {
     let (first, bytes) = peek(bytes)?;
     let bytes: Box<dyn Read> = if first.starts_with(&[0x1f, 0x8b]) {
         Box::new(MultiGzDecoder::new(bytes))

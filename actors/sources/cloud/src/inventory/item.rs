@@ -2,48 +2,48 @@
 
 use std::{sync::Arc, time::Duration};
 
-use kit::source::{Found, Look};
+use kit::source::{DiscoveredResource, ResourceLookup};
 use model::{HealthStatus, Metrics, Resource, ResourceSpec};
 use tokio::time::Instant;
 
-use crate::{State, Thing, Trouble, Usage, cost::PER_DAY, names};
+use crate::{CallError, CloudResource, State, Usage, cost::PER_DAY, names};
 
 /// A resource and its last known state.
 #[derive(Debug)]
-pub(crate) struct Item {
+pub(crate) struct TrackedResource {
     pub(crate) spec: Arc<ResourceSpec>,
     /// The state that the provider last reported.
     known: Option<State>,
     /// Status and reason inherited from a previous run, until this run has a state.
     inherited: Option<(HealthStatus, String)>,
     /// When the state was last reported, or when this run first learned of the resource.
-    heard: Instant,
+    reported_at: Instant,
     /// The reason why the resource has become UNKNOWN, if it has.
-    unheard: Option<String>,
+    unknown_reason: Option<String>,
     /// Number of consecutive complete listings without this resource.
     pub(super) missing: u32,
     /// Metrics that came with the listing.
-    own: Metrics,
+    listing_metrics: Metrics,
     /// Billable metrics, each with its expiry time.
     readings: Vec<(&'static str, f64, Instant)>,
     /// Daily cost inherited from a previous run, until this run has read the bill.
-    former_cost: Vec<(String, f64)>,
+    inherited_cost: Vec<(String, f64)>,
     pub(crate) billed_as: Option<String>,
     pub(crate) usage: Usage,
 }
 
-impl Item {
+impl TrackedResource {
     pub(super) fn new(spec: Arc<ResourceSpec>) -> Self {
         Self {
             spec,
             known: None,
             inherited: None,
-            heard: Instant::now(),
-            unheard: None,
+            reported_at: Instant::now(),
+            unknown_reason: None,
             missing: 0,
-            own: Metrics::default(),
+            listing_metrics: Metrics::default(),
             readings: Vec::new(),
-            former_cost: Vec::new(),
+            inherited_cost: Vec::new(),
             billed_as: None,
             usage: Usage::Used,
         }
@@ -62,58 +62,65 @@ impl Item {
         let cost = metrics
             .iter()
             .filter_map(|(name, value)| Some((name.strip_prefix(PER_DAY)?.to_owned(), value)));
-        self.former_cost = cost.collect();
+        self.inherited_cost = cost.collect();
         !self.readings.is_empty()
     }
 
     /// Updates the resource from a listing. Returns true if it may have changed.
-    pub(super) fn listed(&mut self, spec: ResourceSpec, thing: Thing, ttl: Duration) -> bool {
-        let mut is_news =
-            *self.spec != spec || self.own != thing.metrics || self.billed_as != thing.billed_as;
-        if is_news {
+    pub(super) fn listed(
+        &mut self,
+        spec: ResourceSpec,
+        resource: CloudResource,
+        ttl: Duration,
+    ) -> bool {
+        let mut has_changed = *self.spec != spec
+            || self.listing_metrics != resource.metrics
+            || self.billed_as != resource.billed_as;
+        if has_changed {
             self.spec = Arc::new(spec);
         }
-        (self.missing, self.own, self.billed_as, self.usage) =
-            (0, thing.metrics, thing.billed_as, thing.usage);
+        (self.missing, self.listing_metrics, self.billed_as, self.usage) =
+            (0, resource.metrics, resource.billed_as, resource.usage);
         let (readings, now) = (self.readings.len(), Instant::now());
         self.readings.retain(|(.., until)| *until > now && self.usage == Usage::Used);
-        is_news |= self.readings.len() < readings;
-        match thing.state {
+        has_changed |= self.readings.len() < readings;
+        match resource.state {
             Ok(state) => {
-                is_news |= self.unheard.take().is_some() || self.known.as_ref() != Some(&state);
-                (self.known, self.inherited, self.heard) = (Some(state), None, now);
-                is_news
+                has_changed |=
+                    self.unknown_reason.take().is_some() || self.known.as_ref() != Some(&state);
+                (self.known, self.inherited, self.reported_at) = (Some(state), None, now);
+                has_changed
             }
-            Err(trouble) => self.not_heard(&trouble, ttl) || is_news,
+            Err(error) => self.mark_unreported(&error, ttl) || has_changed,
         }
     }
 
     /// Records that the provider did not report the state. The last state stays valid for `ttl`. Returns true if the
     /// resource may have changed.
-    pub(super) fn not_heard(&mut self, why: &Trouble, ttl: Duration) -> bool {
+    pub(super) fn mark_unreported(&mut self, error: &CallError, ttl: Duration) -> bool {
         let before = self.known.as_ref().map(|state| (state.status(), state.reason()));
         let before =
             before.or(self.inherited.as_ref().map(|(status, reason)| (*status, reason.as_str())));
         let before = before.filter(|(status, _)| *status != HealthStatus::Unknown);
         // The error text may differ each time; keep the first.
-        if self.unheard.is_some() || before.is_some() && self.heard.elapsed() < ttl {
+        if self.unknown_reason.is_some() || before.is_some() && self.reported_at.elapsed() < ttl {
             return false;
         }
-        self.unheard = Some(match before {
-            Some((status, "")) => format!("{why}; last known state: {status}"),
-            Some((status, reason)) => format!("{why}; last known state: {status}: {reason}"),
-            None => why.to_string(),
+        self.unknown_reason = Some(match before {
+            Some((status, "")) => format!("{error}; last known state: {status}"),
+            Some((status, reason)) => format!("{error}; last known state: {status}: {reason}"),
+            None => error.to_string(),
         });
         true
     }
 
     /// Time since the provider last reported the state.
-    pub(super) fn silence(&self) -> Duration {
-        self.heard.elapsed()
+    pub(super) fn state_age(&self) -> Duration {
+        self.reported_at.elapsed()
     }
 
     /// Stores a queried metric; `None` removes it.
-    pub(super) fn read(&mut self, name: &'static str, value: Option<f64>, until: Instant) {
+    pub(super) fn set_reading(&mut self, name: &'static str, value: Option<f64>, until: Instant) {
         self.readings.retain(|(known, ..)| *known != name);
         self.readings.extend(value.map(|value| (name, value, until)));
     }
@@ -133,21 +140,27 @@ impl Item {
     }
 
     /// Returns the current view of the resource, with its daily cost by currency if the bill has been read.
-    pub(super) fn look(&self, cost: Option<&[(String, f64)]>) -> Look {
-        let mut sighting = match (&self.unheard, &self.known) {
-            (Some(why), _) => State::unknown(why).sighting(),
-            (None, Some(state)) => state.sighting(),
-            (None, None) => return Look::Unsure,
+    pub(super) fn view(&self, cost: Option<&[(String, f64)]>) -> ResourceLookup {
+        let mut sighting = match (&self.unknown_reason, &self.known) {
+            (Some(error), _) => State::unknown(error).to_observation(),
+            (None, Some(state)) => state.to_observation(),
+            (None, None) => return ResourceLookup::Unknown,
         };
-        sighting.metrics = self.own.clone();
+        sighting.metrics = self.listing_metrics.clone();
         // A stale value above a threshold would outrank UNKNOWN.
-        for (name, value, _) in self.readings.iter().filter(|_| self.unheard.is_none()) {
+        for (name, value, _) in self.readings.iter().filter(|_| self.unknown_reason.is_none()) {
             names::set(&mut sighting.metrics, name, *value);
         }
-        for (currency, amount) in cost.unwrap_or(&self.former_cost) {
+        for (currency, amount) in cost.unwrap_or(&self.inherited_cost) {
             sighting.metrics.set(&format!("{PER_DAY}{currency}"), *amount);
         }
         let spec = (*self.spec).clone();
-        Look::There(Box::new(Found { spec, sighting, again: None, early: None, machine: None }))
+        ResourceLookup::Present(Box::new(DiscoveredResource {
+            spec,
+            sighting,
+            recheck_after: None,
+            settle_time: None,
+            machine: None,
+        }))
     }
 }

@@ -5,7 +5,7 @@
 //! inherited.
 
 mod item;
-mod shelf;
+mod listing_state;
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -13,176 +13,190 @@ use std::{
     time::Duration,
 };
 
-use kit::source::{Feed, Look, Sight};
+use kit::source::{Feed, FeedState, ResourceLookup};
 use model::{Resource, ResourceId, ResourceSpec};
 use tokio::time::Instant;
 
-pub(crate) use self::{item::Item, shelf::Shelf};
-use crate::{Scope, Thing, Trouble, cost::Books};
+pub(crate) use self::{item::TrackedResource, listing_state::ListingState};
+use crate::{CallError, CloudResource, Scope, cost::BillingState};
 
 /// Number of consecutive complete listings that a resource must be missing from before it is removed.
-const MISSED: u32 = 2;
+const MISSES_BEFORE_REMOVAL: u32 = 2;
 /// If more than half of a listing's resources, and at least this many, vanish at once, the listing may have been
 /// silently truncated.
-const MANY: usize = 5;
+const MASS_REMOVAL_THRESHOLD: usize = 5;
 
 /// Resources, listings, accounts and billing data of a source.
 #[derive(Debug, Default)]
 pub(crate) struct Inventory {
-    pub(crate) items: HashMap<ResourceId, Item>,
-    pub(crate) shelves: BTreeMap<Scope, Shelf>,
+    pub(crate) items: HashMap<ResourceId, TrackedResource>,
+    pub(crate) listings: BTreeMap<Scope, ListingState>,
     retired: BTreeSet<String>,
     /// The accounts, once discovered, each with the result of the last discovery of its scopes.
-    pub(crate) accounts: Option<BTreeMap<String, Option<Result<(), Trouble>>>>,
+    pub(crate) accounts: Option<BTreeMap<String, Option<Result<(), CallError>>>>,
     /// The error of the last account discovery, if it failed.
-    pub(crate) no_accounts: Option<Trouble>,
-    pub(crate) books: Books,
+    pub(crate) accounts_error: Option<CallError>,
+    pub(crate) billing: BillingState,
     /// Resources whose changes have not been reported to the shards.
     pub(crate) changed: BTreeSet<ResourceId>,
-    pub(crate) has_turned: bool,
+    pub(crate) feeds_changed: bool,
 }
 
 impl Inventory {
     /// Applies a listing: its resources with their specs, its error if any, and whether it contains all resources.
-    pub(crate) fn take_in(
+    pub(crate) fn apply_listing(
         &mut self,
         scope: &Scope,
-        found: Vec<(ResourceSpec, Thing)>,
-        (trouble, has_all): (Option<Trouble>, bool),
+        found: Vec<(ResourceSpec, CloudResource)>,
+        (error, has_all): (Option<CallError>, bool),
         ttl: Duration,
     ) {
-        let gap = trouble.as_ref().filter(|_| !has_all);
-        let shelf = self.shelves.entry(scope.clone()).or_default();
-        let mut absent = std::mem::take(&mut shelf.members);
+        let gap = error.as_ref().filter(|_| !has_all);
+        let listing_state = self.listings.entry(scope.clone()).or_default();
+        let mut absent = std::mem::take(&mut listing_state.members);
         let known = absent.len();
-        for (spec, thing) in found {
+        for (spec, resource) in found {
             let id = spec.id.clone();
             absent.remove(&id);
-            let item =
-                self.items.entry(id.clone()).or_insert_with(|| Item::new(Arc::new(spec.clone())));
-            if item.listed(spec, thing, ttl) {
+            let tracked_resource = self
+                .items
+                .entry(id.clone())
+                .or_insert_with(|| TrackedResource::new(Arc::new(spec.clone())));
+            if tracked_resource.listed(spec, resource, ttl) {
                 self.changed.insert(id.clone());
             }
-            shelf.members.insert(id);
+            listing_state.members.insert(id);
         }
-        let is_suspect = absent.len() >= MANY && absent.len() * 2 > known;
+        let is_suspect = absent.len() >= MASS_REMOVAL_THRESHOLD && absent.len() * 2 > known;
         let feed = scope.to_string();
         for id in absent {
             // The resource may have moved to another listing.
-            let Some(item) =
-                self.items.get_mut(&id).filter(|item| item.spec.check.feed() == Some(&feed))
+            let Some(tracked_resource) = self
+                .items
+                .get_mut(&id)
+                .filter(|tracked_resource| tracked_resource.spec.check.feed() == Some(&feed))
             else {
                 continue;
             };
-            item.missing += u32::from(gap.is_none());
-            let is_gone =
-                gap.is_none() && item.missing >= MISSED && (!is_suspect || item.silence() >= ttl);
-            if is_gone || gap.is_some_and(|gap| item.not_heard(gap, ttl)) {
+            tracked_resource.missing += u32::from(gap.is_none());
+            let is_gone = gap.is_none()
+                && tracked_resource.missing >= MISSES_BEFORE_REMOVAL
+                && (!is_suspect || tracked_resource.state_age() >= ttl);
+            if is_gone || gap.is_some_and(|gap| tracked_resource.mark_unreported(gap, ttl)) {
                 self.changed.insert(id.clone());
             }
             if is_gone {
                 self.items.remove(&id);
             } else {
-                shelf.members.insert(id);
+                listing_state.members.insert(id);
             }
         }
-        shelf.answered = Some(Instant::now());
-        shelf.note(trouble);
-        self.has_turned |= !shelf.is_feed && !shelf.members.is_empty();
-        shelf.is_feed |= !shelf.members.is_empty();
+        listing_state.responded_at = Some(Instant::now());
+        listing_state.record_result(error);
+        self.feeds_changed |= !listing_state.is_feed && !listing_state.members.is_empty();
+        listing_state.is_feed |= !listing_state.members.is_empty();
     }
 
     /// Records a failed listing.
-    pub(crate) fn miss(&mut self, scope: &Scope, trouble: Trouble) {
-        self.shelves.entry(scope.clone()).or_default().note(Some(trouble));
+    pub(crate) fn record_failure(&mut self, scope: &Scope, error: CallError) {
+        self.listings.entry(scope.clone()).or_default().record_result(Some(error));
     }
 
     /// Inherits a resource from a previous run.
     pub(crate) fn inherit(&mut self, row: &Resource, scope: Scope, until: Instant) {
-        let shelf = self.shelves.entry(scope).or_default();
-        (shelf.is_feed, self.has_turned) = (true, true);
-        let item =
-            self.items.entry(row.id().clone()).or_insert_with(|| Item::new(Arc::clone(&row.spec)));
-        shelf.has_inherited_metrics |= item.inherit(row, until);
-        shelf.members.insert(row.id().clone());
+        let listing_state = self.listings.entry(scope).or_default();
+        (listing_state.is_feed, self.feeds_changed) = (true, true);
+        let tracked_resource = self
+            .items
+            .entry(row.id().clone())
+            .or_insert_with(|| TrackedResource::new(Arc::clone(&row.spec)));
+        listing_state.has_inherited_metrics |= tracked_resource.inherit(row, until);
+        listing_state.members.insert(row.id().clone());
     }
 
     /// Retires a feed of a previous run that is no longer configured. It is reported as healthy and empty, so its
     /// resources are removed.
     pub(crate) fn retire(&mut self, feed: &str) {
-        self.has_turned |= self.retired.insert(feed.to_owned());
+        self.feeds_changed |= self.retired.insert(feed.to_owned());
     }
 
     /// Records that a scope is no longer listed. Its resources stay and become UNKNOWN.
     pub(crate) fn withdraw(&mut self, scope: &Scope) {
-        if let Some(shelf) = self.shelves.get_mut(scope) {
-            (shelf.is_asked, shelf.trouble, shelf.unmeasured) = (false, None, None);
-            (shelf.meters, shelf.round) = (Arc::default(), (0, 0.0, Duration::MAX));
+        if let Some(listing_state) = self.listings.get_mut(scope) {
+            (listing_state.is_polled, listing_state.error, listing_state.metrics_error) =
+                (false, None, None);
+            (listing_state.meters, listing_state.round) = (Arc::default(), (0, 0.0, Duration::MAX));
         }
     }
 
     /// Stores a queried metric.
-    pub(crate) fn read(
+    pub(crate) fn set_reading(
         &mut self,
         id: &ResourceId,
         name: &'static str,
         value: Option<f64>,
         until: Instant,
     ) {
-        if let Some(item) = self.items.get_mut(id) {
-            item.read(name, value, until);
+        if let Some(tracked_resource) = self.items.get_mut(id) {
+            tracked_resource.set_reading(name, value, until);
             self.changed.insert(id.clone());
         }
     }
 
     /// Updates the status of each feed: a listing without a response for too long is unavailable.
-    pub(crate) fn look_at_sights(&mut self, ttl: Duration) {
-        for (scope, shelf) in self.shelves.iter_mut().filter(|(_, shelf)| shelf.is_feed) {
-            let unasked = || {
+    pub(crate) fn update_feed_statuses(&mut self, ttl: Duration) {
+        for (scope, listing_state) in
+            self.listings.iter_mut().filter(|(_, listing_state)| listing_state.is_feed)
+        {
+            let inactive_reason = || {
                 let account = self.accounts.as_ref().map(|all| all.get(&scope.account));
-                match (account, &self.no_accounts) {
-                    (Some(Some(Some(Err(trouble)))), _) | (None, Some(trouble)) => {
-                        trouble.to_string()
+                match (account, &self.accounts_error) {
+                    (Some(Some(Some(Err(error)))), _) | (None, Some(error)) => error.to_string(),
+                    (None | Some(Some(None)), _) => {
+                        "the cloud provider has not responded yet".to_owned()
                     }
-                    (None | Some(Some(None)), _) => "the cloud provider has not responded yet".to_owned(),
                     (Some(_), _) => format!(
                         "the cloud provider no longer offers {scope}; to remove its resources, list the \
                          remaining accounts and regions explicitly"
                     ),
                 }
             };
-            let sight = shelf.sight_now(scope, ttl, unasked);
-            self.has_turned |= sight != shelf.sight;
-            shelf.sight = sight;
+            let feed_state = listing_state.current_status(scope, ttl, inactive_reason);
+            self.feeds_changed |= feed_state != listing_state.status;
+            listing_state.status = feed_state;
         }
     }
 
     /// Returns true if the scope's account has any resources in its region.
     pub(crate) fn is_populated(&self, scope: &Scope) -> bool {
-        let from = self.shelves.range(Scope::new(&scope.account, &scope.region, "")..);
+        let from = self.listings.range(Scope::new(&scope.account, &scope.region, "")..);
         let mut beside = from.take_while(|(other, _)| {
             other.account == scope.account && other.region == scope.region
         });
-        beside.any(|(_, shelf)| !shelf.members.is_empty())
+        beside.any(|(_, listing_state)| !listing_state.members.is_empty())
     }
 
     /// Returns true until every listing has been attempted once.
-    pub(crate) fn is_opening(&self) -> bool {
-        let Some(accounts) = &self.accounts else { return self.no_accounts.is_none() };
-        accounts.values().any(Option::is_none) || self.shelves.values().any(Shelf::is_opening)
+    pub(crate) fn is_starting(&self) -> bool {
+        let Some(accounts) = &self.accounts else { return self.accounts_error.is_none() };
+        accounts.values().any(Option::is_none)
+            || self.listings.values().any(ListingState::is_starting)
     }
 
-    pub(crate) fn look(&self, id: &ResourceId) -> Look {
-        let Some(item) = self.items.get(id) else { return Look::Gone };
-        item.look(self.books.per_day(item.billed_as.as_deref()))
+    pub(crate) fn view(&self, id: &ResourceId) -> ResourceLookup {
+        let Some(tracked_resource) = self.items.get(id) else { return ResourceLookup::Gone };
+        tracked_resource.view(self.billing.per_day(tracked_resource.billed_as.as_deref()))
     }
 
     pub(crate) fn feeds(&self) -> Vec<Feed> {
-        let feeds = self.shelves.iter().filter(|(_, shelf)| shelf.is_feed);
+        let feeds = self.listings.iter().filter(|(_, listing_state)| listing_state.is_feed);
         let retired =
-            self.retired.iter().map(|name| Feed { name: name.clone(), sight: Sight::Sees });
+            self.retired.iter().map(|name| Feed { name: name.clone(), state: FeedState::Synced });
         feeds
-            .map(|(scope, shelf)| Feed { name: scope.to_string(), sight: shelf.sight.clone() })
+            .map(|(scope, listing_state)| Feed {
+                name: scope.to_string(),
+                state: listing_state.status.clone(),
+            })
             .chain(retired)
             .collect()
     }

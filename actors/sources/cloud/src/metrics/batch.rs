@@ -4,26 +4,26 @@ use std::collections::{BTreeMap, HashMap};
 
 use model::{Millis, ResourceId, WallTime, cost::rounded};
 
-use super::{Quote, names};
+use super::{CostEstimate, names};
 use crate::source::Cloud;
 
 const MINUTES_5: Millis = Millis::from_secs(300);
 const HOUR: Millis = Millis::from_secs(3_600);
 /// Data points younger than this may still change.
-const SETTLED: Millis = Millis::from_secs(120);
+const SETTLE_TIME: Millis = Millis::from_secs(120);
 /// Minimum number of hourly data points for a meaningful peak.
-const FEWEST_HOURS: usize = 72;
+const MIN_PEAK_HOURS: usize = 72;
 
 /// Defines how a Bellwether metric is derived from a provider's time series.
 #[derive(Debug, Clone, Copy)]
-pub struct Gauge {
-    /// The [`Meter`] classes that have this metric.
+pub struct MetricMapping {
+    /// The [`MetricTarget`] classes that have this metric.
     pub classes: &'static [&'static str],
     /// One of [`names`].
     pub metric: &'static str,
     /// The series to sum.
     pub series: &'static [Series],
-    /// Computes the metric from that sum and [`Meter::capacity`].
+    /// Computes the metric from that sum and [`MetricTarget::capacity`].
     pub value: fn(f64, Option<f64>) -> Option<f64>,
 }
 
@@ -38,8 +38,8 @@ pub struct Series {
 
 /// Identifies a resource in metric queries.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Meter {
-    /// Selects the [`Gauge`] entries that apply.
+pub struct MetricTarget {
+    /// Selects the [`MetricMapping`] entries that apply.
     pub class: &'static str,
     /// The resource's id in the provider's metrics API.
     pub handle: String,
@@ -53,9 +53,9 @@ pub struct Meter {
 
 /// One batch: each of the series for each of the resources.
 #[derive(Debug, Clone)]
-pub struct Asked {
+pub struct MetricQuery {
     /// The resources, all of one class and group.
-    pub meters: Vec<Meter>,
+    pub meters: Vec<MetricTarget>,
     /// Number of further resources of this class that are not monitored.
     pub unwatched: usize,
     /// The series.
@@ -68,7 +68,7 @@ pub struct Asked {
     pub step: Millis,
 }
 
-/// Data points by the resource index and series index in an [`Asked`].
+/// Data points by the resource index and series index in an [`MetricQuery`].
 pub type Points = HashMap<(usize, usize), Vec<f64>>;
 
 /// The statistic that a round collects.
@@ -82,23 +82,23 @@ pub(crate) enum Round {
 
 /// The resources of a listing that have metrics.
 #[derive(Debug, Default)]
-pub(crate) struct Meters {
-    watched: BTreeMap<(&'static str, String), Vec<(ResourceId, Meter)>>,
+pub(crate) struct MetricTargets {
+    watched: BTreeMap<(&'static str, String), Vec<(ResourceId, MetricTarget)>>,
     unwatched: BTreeMap<&'static str, usize>,
     /// Estimated cost of one round of each kind.
-    pub(crate) means: Quote,
-    pub(crate) peaks: Quote,
+    pub(crate) means: CostEstimate,
+    pub(crate) peaks: CostEstimate,
 }
 
 /// A query and the data needed to interpret its result.
 pub(super) struct Batch {
-    pub(super) asked: Asked,
+    pub(super) query: MetricQuery,
     ids: Vec<ResourceId>,
-    gauges: Vec<&'static Gauge>,
+    gauges: Vec<&'static MetricMapping>,
     round: Round,
 }
 
-impl Gauge {
+impl MetricMapping {
     /// Creates a metric that is the plain sum of its series.
     #[must_use]
     pub const fn new(
@@ -111,7 +111,7 @@ impl Gauge {
 
     /// Sets the conversion that is applied to the sum.
     #[must_use]
-    pub const fn by(self, value: fn(f64, Option<f64>) -> Option<f64>) -> Self {
+    pub const fn converted(self, value: fn(f64, Option<f64>) -> Option<f64>) -> Self {
         Self { value, ..self }
     }
 }
@@ -130,29 +130,31 @@ impl Series {
     }
 }
 
-impl Meters {
+impl MetricTargets {
     /// Adds a resource, with its id if it is monitored.
-    pub(crate) fn add(&mut self, meter: Option<Meter>, id: Option<&ResourceId>) {
-        match (meter, id) {
-            (Some(meter), Some(id)) => self
+    pub(crate) fn add(&mut self, metric_target: Option<MetricTarget>, id: Option<&ResourceId>) {
+        match (metric_target, id) {
+            (Some(metric_target), Some(id)) => self
                 .watched
-                .entry((meter.class, meter.group.clone()))
+                .entry((metric_target.class, metric_target.group.clone()))
                 .or_default()
-                .push((id.clone(), meter)),
-            (Some(meter), None) => *self.unwatched.entry(meter.class).or_default() += 1,
+                .push((id.clone(), metric_target)),
+            (Some(metric_target), None) => {
+                *self.unwatched.entry(metric_target.class).or_default() += 1;
+            }
             (None, _) => {}
         }
     }
 
     /// Fills in the estimated cost of each kind of round.
-    pub(crate) fn quoted(self, cloud: &Cloud) -> Self {
-        let quote = |round| {
+    pub(crate) fn with_estimates(self, cloud: &Cloud) -> Self {
+        let cost_estimate = |round| {
             self.batches(cloud, round, Millis(0))
                 .iter()
-                .map(|batch| cloud.provider.quote(&batch.asked))
+                .map(|batch| cloud.provider.estimate_cost(&batch.query))
                 .sum()
         };
-        Self { means: quote(Round::Means), peaks: quote(Round::Peaks), ..self }
+        Self { means: cost_estimate(Round::Means), peaks: cost_estimate(Round::Peaks), ..self }
     }
 
     /// Returns the batches for a round that runs once per `period`.
@@ -162,30 +164,47 @@ impl Meters {
         for ((class, _), all) in &self.watched {
             let gauges = gauges(cloud, class, round);
             let series: Vec<Series> =
-                gauges.iter().flat_map(|gauge| gauge.series).copied().collect();
-            let wanted: Vec<_> =
-                all.iter().filter(|(_, meter)| round == Round::Means || meter.has_peak).collect();
+                gauges.iter().flat_map(|metric_mapping| metric_mapping.series).copied().collect();
+            let wanted: Vec<_> = all
+                .iter()
+                .filter(|(_, metric_target)| round == Round::Means || metric_target.has_peak)
+                .collect();
             let unwatched = self.unwatched.get(class).copied().unwrap_or_default();
             for some in wanted
-                .chunks(cloud.provider.batch(series.len().max(1)).max(1))
+                .chunks(cloud.provider.batch_size(series.len().max(1)).max(1))
                 .filter(|_| !series.is_empty())
             {
-                let (ids, meters) = some.iter().copied().cloned().unzip();
-                let asked = Asked { meters, unwatched, series: series.clone(), from, to, step };
-                batches.push(Batch { asked, ids, gauges: gauges.clone(), round });
+                let (ids, metric_targets) = some.iter().copied().cloned().unzip();
+                let query = MetricQuery {
+                    meters: metric_targets,
+                    unwatched,
+                    series: series.clone(),
+                    from,
+                    to,
+                    step,
+                };
+                batches.push(Batch { query, ids, gauges: gauges.clone(), round });
             }
         }
         batches
     }
 }
 
-fn gauges(cloud: &Cloud, class: &str, round: Round) -> Vec<&'static Gauge> {
+fn gauges(cloud: &Cloud, class: &str, round: Round) -> Vec<&'static MetricMapping> {
     let is_wanted = |metric| cloud.settings.metrics.wants(metric);
-    let of_class = cloud.provider.gauges().iter().filter(|gauge| gauge.classes.contains(&class));
+    let of_class = cloud
+        .provider
+        .metric_mappings()
+        .iter()
+        .filter(|metric_mapping| metric_mapping.classes.contains(&class));
     match round {
-        Round::Means => of_class.filter(|gauge| is_wanted(gauge.metric)).collect(),
+        Round::Means => {
+            of_class.filter(|metric_mapping| is_wanted(metric_mapping.metric)).collect()
+        }
         Round::Peaks => of_class
-            .filter(|gauge| gauge.metric == names::CPU && is_wanted(names::CPU_PEAK))
+            .filter(|metric_mapping| {
+                metric_mapping.metric == names::CPU && is_wanted(names::CPU_PEAK)
+            })
             .collect(),
     }
 }
@@ -199,7 +218,7 @@ fn window(now: WallTime, round: Round, period: Millis) -> (WallTime, WallTime, M
         // The last step may not have arrived yet.
         Round::Means => (period.max(MINUTES_5.times(2)), MINUTES_5),
     };
-    let settled = now.minus(SETTLED);
+    let settled = now.minus(SETTLE_TIME);
     let to = settled.minus(Millis(settled.0.unsigned_abs() % step.0));
     (to.minus(step.times(span.0.div_ceil(step.0))), to, step)
 }
@@ -211,16 +230,21 @@ impl Batch {
         points: &Points,
     ) -> Vec<(&ResourceId, &'static str, Option<f64>)> {
         let mut readings = Vec::new();
-        for (place, (id, meter)) in self.ids.iter().zip(&self.asked.meters).enumerate() {
+        for (index, (id, metric_target)) in self.ids.iter().zip(&self.query.meters).enumerate() {
             let mut first = 0;
-            for gauge in &self.gauges {
-                let each = (first..first + gauge.series.len())
-                    .map(|series| self.reduce(points.get(&(place, series))?, series));
-                let value =
-                    each.sum::<Option<f64>>().and_then(|sum| (gauge.value)(sum, meter.capacity));
-                let name = if self.round == Round::Peaks { names::CPU_PEAK } else { gauge.metric };
+            for metric_mapping in &self.gauges {
+                let each = (first..first + metric_mapping.series.len())
+                    .map(|series| self.reduce(points.get(&(index, series))?, series));
+                let value = each
+                    .sum::<Option<f64>>()
+                    .and_then(|sum| (metric_mapping.value)(sum, metric_target.capacity));
+                let name = if self.round == Round::Peaks {
+                    names::CPU_PEAK
+                } else {
+                    metric_mapping.metric
+                };
                 readings.push((id, name, value.map(rounded).filter(|value| value.is_finite())));
-                first += gauge.series.len();
+                first += metric_mapping.series.len();
             }
         }
         readings
@@ -233,10 +257,10 @@ impl Batch {
                 .iter()
                 .copied()
                 .max_by(f64::total_cmp)
-                .filter(|_| points.len() >= FEWEST_HOURS);
+                .filter(|_| points.len() >= MIN_PEAK_HOURS);
         }
-        let seconds = if self.asked.series[series].is_sum {
-            self.asked.step.as_duration().as_secs_f64()
+        let seconds = if self.query.series[series].is_sum {
+            self.query.step.as_duration().as_secs_f64()
         } else {
             1.0
         };

@@ -17,48 +17,51 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;
 
-pub(crate) use self::{batch::Meters, plan::Plan};
+pub(crate) use self::{batch::MetricTargets, plan::Plan};
 use self::{batch::Round, plan::DAY};
 pub use self::{
-    batch::{Asked, Gauge, Meter, Points, Series},
-    plan::Quote,
+    batch::{MetricMapping, MetricQuery, MetricTarget, Points, Series},
+    plan::CostEstimate,
 };
 use crate::{
-    Cause, Scope, Trouble,
-    inventory::{Inventory, Shelf},
+    CallError, ErrorClass, Scope,
+    inventory::{Inventory, ListingState},
     source::Cloud,
-    watch::guarded,
+    watch::catch_panic,
 };
 
 /// A value stays valid for this many periods.
-const HOLDS: u32 = 3;
-const LOOK: Duration = Duration::from_secs(1);
+const VALID_PERIODS: u32 = 3;
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The plan needs all resources. A hanging listing delays the first round by at most this long.
-const FIRST_PLAN: Duration = Duration::from_secs(120);
+const FIRST_PLAN_TIMEOUT: Duration = Duration::from_secs(120);
 /// Maximum backoff for a failed batch, which is retried if it was free or the budget allows.
-const AGAIN: Duration = Duration::from_secs(300);
+const MAX_BACKOFF: Duration = Duration::from_secs(300);
 
 /// Tracks today's spend on metrics. The plan alone stays within the budget only while the resources do not change.
 #[derive(Debug, Default)]
-pub(crate) struct Purse(Mutex<Option<(Day, f64)>>);
+pub(crate) struct SpendTracker(Mutex<Option<(Day, f64)>>);
 
-impl Purse {
+impl SpendTracker {
     /// Returns true if `dollars` are left in addition to the plan's full daily cost.
-    fn can_spare(&self, cloud: &Cloud, dollars: f64) -> bool {
+    fn can_afford(&self, cloud: &Cloud, dollars: f64) -> bool {
         let planned = plan(cloud, &cloud.inventory.read()).daily.dollars;
         let spent = self.0.lock().map_or(0.0, |(_, spent)| spent);
         spent + planned + dollars <= cloud.settings.metrics.usd_per_day
     }
 
     /// Records spend, or fails if today's budget is exhausted. A negative amount is a refund.
-    fn pay(&self, cloud: &Cloud, dollars: f64) -> Result<(), Trouble> {
-        let (today, mut purse) = (Day::of(cloud.clock.now()), self.0.lock());
-        let spent =
-            purse.filter(|(day, _)| *day == today).map_or(0.0, |(_, spent)| spent) + dollars;
+    fn charge(&self, cloud: &Cloud, dollars: f64) -> Result<(), CallError> {
+        let (today, mut spend_tracker) = (Day::of(cloud.clock.now()), self.0.lock());
+        let spent = spend_tracker.filter(|(day, _)| *day == today).map_or(0.0, |(_, spent)| spent)
+            + dollars;
         if rounded(spent) > cloud.settings.metrics.usd_per_day {
-            return Err(Trouble::new(Cause::Refused, "today's budget (`metrics.usd_per_day`) is exhausted"));
+            return Err(CallError::new(
+                ErrorClass::Permanent,
+                "today's budget (`metrics.usd_per_day`) is exhausted",
+            ));
         }
-        *purse = Some((today, spent));
+        *spend_tracker = Some((today, spent));
         Ok(())
     }
 }
@@ -66,15 +69,18 @@ impl Purse {
 /// Computes the daily plan of a source from its current inventory.
 #[expect(clippy::cast_precision_loss, reason = "a round has few calls")]
 pub(crate) fn plan(cloud: &Cloud, inventory: &Inventory) -> Plan {
-    let shelves = || inventory.shelves.values();
-    let listings = shelves().map(|shelf| {
-        Quote { calls: shelf.round.0 as f64, dollars: shelf.round.1 }.daily(shelf.round.2)
+    let listing_states = || inventory.listings.values();
+    let listings = listing_states().map(|listing_state| {
+        CostEstimate { calls: listing_state.round.0 as f64, dollars: listing_state.round.1 }
+            .daily(listing_state.round.2)
     });
-    let (means, peaks) =
-        (shelves().map(|shelf| shelf.meters.means), shelves().map(|shelf| shelf.meters.peaks));
+    let (means, peaks) = (
+        listing_states().map(|listing_state| listing_state.meters.means),
+        listing_states().map(|listing_state| listing_state.meters.peaks),
+    );
     Plan::new(
         &cloud.settings.metrics,
-        listings.sum::<Quote>() + inventory.books.daily,
+        listings.sum::<CostEstimate>() + inventory.billing.daily,
         means.sum(),
         peaks.sum(),
     )
@@ -88,36 +94,41 @@ pub(crate) async fn run(cloud: &Arc<Cloud>) {
     );
     let mut has_planned = false;
     loop {
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
         let (mut inventory, now) = (cloud.inventory.write(), cloud.clock.now());
-        if cloud.is_rehearsal() || inventory.is_opening() && began.elapsed() < FIRST_PLAN {
+        if cloud.is_dry_run() || inventory.is_starting() && began.elapsed() < FIRST_PLAN_TIMEOUT {
             continue;
         }
         let plan = plan(cloud, &inventory);
-        if inventory.shelves.values().any(Shelf::works)
+        if inventory.listings.values().any(ListingState::is_available)
             && !std::mem::replace(&mut has_planned, true)
         {
-            let until = |name: &str| Instant::now() + inherited_life(cloud, &plan, name);
+            let until = |name: &str| Instant::now() + inherited_lifetime(cloud, &plan, name);
             inventory.items.values_mut().for_each(|item| item.expire(until));
         }
         let rounds = [(Round::Means, plan.period), (Round::Peaks, plan.has_peaks.then_some(DAY))];
-        for (scope, shelf) in inventory.shelves.iter().filter(|(_, shelf)| shelf.works()) {
+        for (scope, listing_state) in
+            inventory.listings.iter().filter(|(_, listing_state)| listing_state.is_available())
+        {
             for (round, period) in
                 rounds.into_iter().filter_map(|(round, period)| Some((round, period?)))
             {
-                let quote =
-                    if round == Round::Means { shelf.meters.means } else { shelf.meters.peaks };
-                if quote.calls == 0.0 {
+                let cost_estimate = if round == Round::Means {
+                    listing_state.meters.means
+                } else {
+                    listing_state.meters.peaks
+                };
+                if cost_estimate.calls == 0.0 {
                     continue;
                 }
-                let first = if shelf.has_inherited_metrics { now } else { WallTime(0) };
+                let first = if listing_state.has_inherited_metrics { now } else { WallTime(0) };
                 let (at, task) = last.entry((scope.clone(), round)).or_insert((first, None));
                 let number = |time: WallTime| time.0.unsigned_abs() / Millis::of(period).0;
                 if number(now) > number(*at) {
                     let read = read(
                         Arc::clone(cloud),
                         scope.clone(),
-                        Arc::clone(&shelf.meters),
+                        Arc::clone(&listing_state.meters),
                         round,
                         period,
                     );
@@ -132,47 +143,46 @@ pub(crate) async fn run(cloud: &Arc<Cloud>) {
 async fn read(
     cloud: Arc<Cloud>,
     scope: Scope,
-    meters: Arc<Meters>,
+    metric_targets: Arc<MetricTargets>,
     round: Round,
     period: Duration,
 ) {
-    let caller = cloud.gate.caller(&scope.account, &scope.region);
-    let mut batches = meters.batches(&cloud, round, Millis::of(period));
-    let mut backoff = Backoff::new(cloud.settings.refresh * 2, AGAIN);
+    let caller = cloud.limits.caller(&scope.account, &scope.region);
+    let mut batches = metric_targets.batches(&cloud, round, Millis::of(period));
+    let mut backoff = Backoff::new(cloud.settings.refresh * 2, MAX_BACKOFF);
     loop {
-        let (mut failed, mut trouble) = (Vec::new(), None::<Trouble>);
+        let (mut failed, mut error) = (Vec::new(), None::<CallError>);
         for batch in batches {
-            let quote = cloud.provider.quote(&batch.asked);
+            let cost_estimate = cloud.provider.estimate_cost(&batch.query);
             let measured = async {
-                cloud.purse.pay(&cloud, quote.dollars)?;
-                cloud.provider.measure(&caller, &batch.asked).await
+                cloud.spend.charge(&cloud, cost_estimate.dollars)?;
+                cloud.provider.query_metrics(&caller, &batch.query).await
             };
-            match guarded(measured).await {
+            match catch_panic(measured).await {
                 Ok(points) => {
                     let (until, mut inventory) =
-                        (Instant::now() + period * HOLDS, cloud.inventory.write());
-                    batch
-                        .readings(&points)
-                        .into_iter()
-                        .for_each(|(id, name, value)| inventory.read(id, name, value, until));
+                        (Instant::now() + period * VALID_PERIODS, cloud.inventory.write());
+                    batch.readings(&points).into_iter().for_each(|(id, name, value)| {
+                        inventory.set_reading(id, name, value, until);
+                    });
                 }
                 Err(why) => {
-                    let is_refunded = was_free(why.cause, quote)
-                        && cloud.purse.pay(&cloud, -quote.dollars).is_ok();
+                    let is_refunded = was_free(why.cause, cost_estimate)
+                        && cloud.spend.charge(&cloud, -cost_estimate.dollars).is_ok();
                     if is_refunded
-                        || why.cause != Cause::Refused
-                            && cloud.purse.can_spare(&cloud, quote.dollars)
+                        || why.cause != ErrorClass::Permanent
+                            && cloud.spend.can_afford(&cloud, cost_estimate.dollars)
                     {
                         failed.push(batch);
                     }
-                    trouble = Some(why.at(&scope.account));
+                    error = Some(why.context(&scope.account));
                 }
             }
         }
-        if let Some(shelf) =
-            cloud.inventory.write().shelves.get_mut(&scope).filter(|_| round == Round::Means)
+        if let Some(listing_state) =
+            cloud.inventory.write().listings.get_mut(&scope).filter(|_| round == Round::Means)
         {
-            shelf.unmeasured = trouble;
+            listing_state.metrics_error = error;
         }
         if failed.is_empty() {
             return;
@@ -184,16 +194,16 @@ async fn read(
 
 /// Returns true if the failed batch was certainly not billed. A lost response may have been, as were the calls of a
 /// batch that preceded a throttled one.
-fn was_free(cause: Cause, quote: Quote) -> bool {
-    match cause {
-        Cause::Credentials | Cause::Denied => true,
-        Cause::Throttled(_) => quote.calls <= 1.0,
-        Cause::Passing | Cause::Refused => false,
+fn was_free(error_class: ErrorClass, cost_estimate: CostEstimate) -> bool {
+    match error_class {
+        ErrorClass::Credentials | ErrorClass::Denied => true,
+        ErrorClass::Throttled(_) => cost_estimate.calls <= 1.0,
+        ErrorClass::Transient | ErrorClass::Permanent => false,
     }
 }
 
 /// Lifetime of a value inherited from a previous run, once the plan is known.
-fn inherited_life(cloud: &Cloud, plan: &Plan, name: &str) -> Duration {
+fn inherited_lifetime(cloud: &Cloud, plan: &Plan, name: &str) -> Duration {
     let period = if name == names::CPU_PEAK { plan.has_peaks.then_some(DAY) } else { plan.period };
-    period.filter(|_| cloud.settings.metrics.wants(name)).unwrap_or_default() * HOLDS
+    period.filter(|_| cloud.settings.metrics.wants(name)).unwrap_or_default() * VALID_PERIODS
 }

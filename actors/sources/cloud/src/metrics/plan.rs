@@ -2,17 +2,17 @@
 
 use std::{iter::Sum, ops::Add, time::Duration};
 
-use model::{Millis, cost::money};
+use model::{Millis, cost::format_money};
 
-use crate::declared::Metering;
+use crate::declared::MetricSettings;
 
 pub(super) const DAY: Duration = Duration::from_secs(86_400);
 /// Candidate periods in minutes. The steps are coarse so that a few more resources do not change the period.
-const LADDER: [u64; 12] = [1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720, 1_440];
+const PERIOD_MINUTES: [u64; 12] = [1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720, 1_440];
 
 /// A cost estimate.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
-pub struct Quote {
+pub struct CostEstimate {
     /// Number of API calls.
     pub calls: f64,
     /// US dollars at list prices, without free tiers.
@@ -27,25 +27,30 @@ pub(crate) struct Plan {
     /// True if peaks are read (once a day).
     pub(crate) has_peaks: bool,
     /// Total daily cost, including listings.
-    pub(crate) daily: Quote,
+    pub(crate) daily: CostEstimate,
     /// Cost of reading averages once a day, if even that exceeds the budget.
-    least: Option<f64>,
+    min_required_dollars: Option<f64>,
     /// Daily cost at the configured interval.
-    most: f64,
+    full_rate_dollars: f64,
 }
 
 impl Plan {
     /// Chooses the shortest period that fits the budget. `fixed` is a daily cost; `means` and `peaks` are costs per
     /// round.
-    pub(crate) fn new(wanted: &Metering, fixed: Quote, means: Quote, peaks: Quote) -> Self {
+    pub(crate) fn new(
+        wanted: &MetricSettings,
+        fixed: CostEstimate,
+        means: CostEstimate,
+        peaks: CostEstimate,
+    ) -> Self {
         if wanted.usd_per_day == 0.0 || means.calls + peaks.calls == 0.0 {
             return Self { daily: fixed, ..Self::default() };
         }
-        let fits = |quote: Quote| quote.dollars <= wanted.usd_per_day;
+        let fits = |cost_estimate: CostEstimate| cost_estimate.dollars <= wanted.usd_per_day;
         let has_peaks = peaks.calls > 0.0 && fits(fixed + peaks + means);
         let base = if has_peaks { fixed + peaks } else { fixed };
         let every = wanted.every.as_duration();
-        let longer = LADDER
+        let longer = PERIOD_MINUTES
             .into_iter()
             .map(|minutes| Duration::from_secs(minutes * 60))
             .filter(|period| *period > every);
@@ -55,14 +60,14 @@ impl Plan {
             period,
             has_peaks,
             daily: period.map_or(base, |period| base + means.daily(period)),
-            least: period.is_none().then(|| (fixed + means).dollars),
-            most: (fixed + peaks + means.daily(every)).dollars,
+            min_required_dollars: period.is_none().then(|| (fixed + means).dollars),
+            full_rate_dollars: (fixed + peaks + means.daily(every)).dollars,
         }
     }
 
     /// Returns a warning if the budget is too small to read any metrics.
-    pub(crate) fn complaint(&self) -> Option<String> {
-        let least = money(self.least? + 0.005);
+    pub(crate) fn budget_warning(&self) -> Option<String> {
+        let least = format_money(self.min_required_dollars? + 0.005);
         Some(format!(
             "metrics are not read: reading them once a day costs {least} USD; raise `metrics.usd_per_day`, or \
              set it to 0"
@@ -70,20 +75,20 @@ impl Plan {
     }
 
     /// Describes the plan in the status message of a healthy source.
-    pub(crate) fn told(&self, wanted: &Metering) -> String {
+    pub(crate) fn summary(&self, wanted: &MetricSettings) -> String {
         match self.period.map(Millis::of) {
             None => "no metrics are read".to_owned(),
             Some(period) if period == wanted.every => format!("metrics every {period}"),
             Some(period) => format!(
                 "metrics every {period} to stay within `metrics.usd_per_day`; every {} would cost {} USD a day",
                 wanted.every,
-                money(self.most)
+                format_money(self.full_rate_dollars)
             ),
         }
     }
 }
 
-impl Quote {
+impl CostEstimate {
     /// Scales the cost of one round to a day with one round per `period`.
     pub(crate) fn daily(self, period: Duration) -> Self {
         let times = DAY.as_secs_f64() / period.as_secs_f64();
@@ -91,7 +96,7 @@ impl Quote {
     }
 }
 
-impl Add for Quote {
+impl Add for CostEstimate {
     type Output = Self;
 
     fn add(self, other: Self) -> Self {
@@ -99,7 +104,7 @@ impl Add for Quote {
     }
 }
 
-impl Sum for Quote {
+impl Sum for CostEstimate {
     fn sum<I: Iterator<Item = Self>>(quotes: I) -> Self {
         quotes.fold(Self::default(), Add::add)
     }
@@ -111,14 +116,16 @@ mod tests {
 
     /// 10,000 instances with five series each, at one cent per thousand series.
     fn plan(usd_per_day: f64) -> Plan {
-        let wanted = Metering { usd_per_day, ..Metering::default() };
-        let (means, peaks) =
-            (Quote { calls: 100.0, dollars: 0.5 }, Quote { calls: 20.0, dollars: 0.1 });
-        Plan::new(&wanted, Quote::default(), means, peaks)
+        let wanted = MetricSettings { usd_per_day, ..MetricSettings::default() };
+        let (means, peaks) = (
+            CostEstimate { calls: 100.0, dollars: 0.5 },
+            CostEstimate { calls: 20.0, dollars: 0.1 },
+        );
+        Plan::new(&wanted, CostEstimate::default(), means, peaks)
     }
 
     #[test]
-    fn the_period_grows_until_the_budget_is_kept() {
+    fn period_grows_until_it_fits_the_budget() {
         for (budget, minutes, dollars) in
             [(200.0, 5, 144.1), (20.0, 60, 12.1), (1.0, 1_440, 0.6), (0.55, 1_440, 0.5)]
         {
@@ -127,14 +134,16 @@ mod tests {
             assert!((plan.daily.dollars - dollars).abs() < 1e-9, "{plan:?}");
         }
         assert!(
-            plan(20.0).told(&Metering::default()).ends_with("every 5m would cost 144.10 USD a day")
+            plan(20.0)
+                .summary(&MetricSettings::default())
+                .ends_with("every 5m would cost 144.10 USD a day")
         );
     }
 
     #[test]
-    fn a_budget_that_buys_nothing_is_told_unless_it_is_zero() {
-        assert_eq!((plan(0.1).period, plan(0.1).daily), (None, Quote::default()));
-        assert!(plan(0.1).complaint().unwrap().contains("costs 0.5"));
-        assert_eq!((plan(0.0).period, plan(0.0).complaint()), (None, None));
+    fn insufficient_budget_is_reported_unless_it_is_zero() {
+        assert_eq!((plan(0.1).period, plan(0.1).daily), (None, CostEstimate::default()));
+        assert!(plan(0.1).budget_warning().unwrap().contains("costs 0.5"));
+        assert_eq!((plan(0.0).period, plan(0.0).budget_warning()), (None, None));
     }
 }

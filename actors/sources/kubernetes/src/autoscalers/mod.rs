@@ -1,12 +1,13 @@
 //! HorizontalPodAutoscalers.
 
-mod rows;
+mod rules;
 
-use model::{ResourceType, WallTime, sighting::Sighting};
+use model::{ResourceType, WallTime, observation::SourceObservation};
 use serde::Deserialize;
 
 use crate::{
-    Judgement, Kind, Name, Object, Scope, Served, World, conditions::Conditions, kind::Faults,
+    ApiResource, ClusterState, Evaluation, Kind, Name, Object, Scope, conditions::Conditions,
+    kind::Faults,
 };
 
 /// The fields of a HorizontalPodAutoscaler that are used.
@@ -43,7 +44,7 @@ struct Status {
 }
 
 impl Kind for Autoscaler {
-    const SERVED: Served = Served {
+    const API_RESOURCE: ApiResource = ApiResource {
         group: "autoscaling",
         version: "v2",
         kind: "HorizontalPodAutoscaler",
@@ -55,7 +56,7 @@ impl Kind for Autoscaler {
 
     /// Depends on its scale target, which has no metrics while none of its pods runs. The target does not depend on the
     /// autoscaler.
-    fn parents(autoscaler: &Object<Self>, _world: &World) -> Vec<Name> {
+    fn parents(autoscaler: &Object<Self>, _world: &ClusterState) -> Vec<Name> {
         let Target { kind, name } = &autoscaler.spec.scale_target_ref;
         let prefix = match &**kind {
             "Deployment" => "deployment",
@@ -65,26 +66,31 @@ impl Kind for Autoscaler {
         vec![Name::new(prefix, autoscaler.name.namespace(), name)]
     }
 
-    fn faults(autoscaler: &Object<Self>, _world: &World, now: WallTime) -> Faults {
+    fn faults(autoscaler: &Object<Self>, _world: &ClusterState, now: WallTime) -> Faults {
         let faults = [
-            rows::at_maximum(autoscaler, now),
-            rows::cannot_scale(autoscaler, now),
-            rows::cannot_measure(autoscaler, now),
+            rules::at_maximum(autoscaler, now),
+            rules::cannot_scale(autoscaler, now),
+            rules::cannot_measure(autoscaler, now),
         ];
         (faults.into_iter().flatten().collect(), None)
     }
 
-    fn judge(autoscaler: &Object<Self>, world: &World, now: WallTime) -> Judgement {
-        let (faults, again) = autoscaler.faults(world, now);
-        let (min, max) = (autoscaler.least(), autoscaler.spec.max_replicas);
-        let note = format!("{} replicas (min {min}, max {max})", autoscaler.status.current_replicas);
-        (Sighting { faults, ..Sighting::well(note) }, again)
+    fn evaluate(
+        autoscaler: &Object<Self>,
+        cluster_state: &ClusterState,
+        now: WallTime,
+    ) -> Evaluation {
+        let (faults, recheck_after) = autoscaler.faults(cluster_state, now);
+        let (min, max) = (autoscaler.min_replicas(), autoscaler.spec.max_replicas);
+        let note =
+            format!("{} replicas (min {min}, max {max})", autoscaler.status.current_replicas);
+        (SourceObservation { faults, ..SourceObservation::healthy(note) }, recheck_after)
     }
 }
 
 impl Autoscaler {
     /// Returns `minReplicas`.
-    fn least(&self) -> u32 {
+    fn min_replicas(&self) -> u32 {
         self.spec.min_replicas.unwrap_or(1)
     }
 }

@@ -3,28 +3,28 @@
 use model::ResourceType;
 use serde::Deserialize;
 
-use crate::{Kind, Scope, Served};
+use crate::{ApiResource, Kind, Scope};
 
 /// The fields of a StorageClass that are used.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct StorageClass {
-    pub(super) volume_binding_mode: Binding,
+    pub(super) volume_binding_mode: BindingMode,
 }
 
 /// The volume binding mode.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
-pub(super) enum Binding {
+pub(super) enum BindingMode {
     /// Bind once a pod that uses the PVC is scheduled.
     #[serde(rename = "WaitForFirstConsumer")]
-    Late,
+    WaitForFirstConsumer,
     #[default]
     #[serde(other)]
     Immediate,
 }
 
 impl Kind for StorageClass {
-    const SERVED: Served = Served {
+    const API_RESOURCE: ApiResource = ApiResource {
         group: "storage.k8s.io",
         version: "v1",
         kind: "StorageClass",

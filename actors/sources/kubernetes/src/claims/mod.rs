@@ -1,16 +1,17 @@
 //! PersistentVolumeClaims (PVCs).
 
 mod class;
-mod rows;
+mod rules;
 
 use std::time::Duration;
 
-use model::{ResourceType, WallTime, sighting::Sighting};
+use model::{ResourceType, WallTime, observation::SourceObservation};
 use serde::Deserialize;
 
 pub(crate) use self::class::StorageClass;
 use crate::{
-    Judgement, Kind, Name, Object, Scope, Served, World, kind::Faults, object::nullable, volumes,
+    ApiResource, ClusterState, Evaluation, Kind, Name, Object, Scope, kind::Faults,
+    object::nullable, volumes,
 };
 
 /// Annotation that names the provisioner. It is set once provisioning has been requested.
@@ -18,7 +19,7 @@ const PROVISIONER: &str = "volume.kubernetes.io/storage-provisioner";
 /// Legacy annotation for the storage class, which predates `storageClassName`.
 const CLASS: &str = "volume.beta.kubernetes.io/storage-class";
 /// Re-evaluation interval for a Pending PVC while StorageClasses are not synced.
-const PAUSE: Duration = Duration::from_secs(60);
+const RECHECK_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The fields of a PVC that are used.
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -35,12 +36,12 @@ struct Spec {
     /// The PersistentVolume that is bound or requested.
     volume_name: Box<str>,
     #[serde(deserialize_with = "nullable")]
-    access_modes: Box<[Access]>,
+    access_modes: Box<[AccessMode]>,
 }
 
 /// An access mode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
-enum Access {
+enum AccessMode {
     #[serde(rename = "ReadOnlyMany")]
     ReadOnly,
     #[serde(other)]
@@ -110,7 +111,7 @@ impl Object<Claim> {
 }
 
 impl Kind for Claim {
-    const SERVED: Served = Served {
+    const API_RESOURCE: ApiResource = ApiResource {
         group: "",
         version: "v1",
         kind: "PersistentVolumeClaim",
@@ -119,35 +120,40 @@ impl Kind for Claim {
     };
     const PREFIX: &'static str = "pvc";
     const TYPE: Option<ResourceType> = Some(ResourceType::StorageVolume);
-    const NEEDS: &'static [&'static str] = &[volumes::FEED];
+    const REQUIRED_FEEDS: &'static [&'static str] = &[volumes::FEED];
 
-    fn keeps(annotation: &str) -> bool {
+    fn retains_annotation(annotation: &str) -> bool {
         [PROVISIONER, CLASS].contains(&annotation)
     }
 
-    fn slim(&mut self) {
+    fn drop_unused(&mut self) {
         if self.status.phase == Phase::Bound {
             self.spec.volume_name = Box::default();
         }
     }
 
-    fn refers(claim: &Object<Self>) -> Vec<Name> {
+    fn references(claim: &Object<Self>) -> Vec<Name> {
         claim.class().map(|class| Name::of::<StorageClass>(None, class)).into_iter().collect()
     }
 
-    fn faults(claim: &Object<Self>, world: &World, now: WallTime) -> Faults {
-        let faults = [rows::pending(claim, world, now), rows::lost(claim)];
-        let faults = faults.into_iter().flatten().chain(rows::unhealthy(claim, now));
-        let is_unsure = claim.status.phase == Phase::Pending && !world.sees::<StorageClass>();
-        (faults.chain(rows::full(claim, world)).collect(), is_unsure.then_some(PAUSE))
+    fn faults(claim: &Object<Self>, cluster_state: &ClusterState, now: WallTime) -> Faults {
+        let faults = [rules::pending(claim, cluster_state, now), rules::lost(claim)];
+        let faults = faults.into_iter().flatten().chain(rules::unhealthy(claim, now));
+        let is_unsure =
+            claim.status.phase == Phase::Pending && !cluster_state.is_synced::<StorageClass>();
+        (
+            faults.chain(rules::full(claim, cluster_state)).collect(),
+            is_unsure.then_some(RECHECK_INTERVAL),
+        )
     }
 
-    fn judge(claim: &Object<Self>, world: &World, now: WallTime) -> Judgement {
-        let (faults, again) = claim.faults(world, now);
-        let mut sighting = Sighting { faults, ..Sighting::well(claim.note()) };
-        if let Some(room) = world.rooms.of(&claim.name) {
-            room.show(&mut sighting.metrics);
+    fn evaluate(claim: &Object<Self>, cluster_state: &ClusterState, now: WallTime) -> Evaluation {
+        let (faults, recheck_after) = claim.faults(cluster_state, now);
+        let mut observation =
+            SourceObservation { faults, ..SourceObservation::healthy(claim.note()) };
+        if let Some(usage) = cluster_state.volume_usage.of(&claim.name) {
+            usage.add_to_metrics(&mut observation.metrics);
         }
-        (sighting, again)
+        (observation, recheck_after)
     }
 }

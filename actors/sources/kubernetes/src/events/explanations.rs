@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::{Millis, WallTime, outcome::clean};
+use model::{Millis, WallTime, outcome::sanitize};
 
 use super::Event;
 use crate::{
@@ -14,77 +14,78 @@ use crate::{
 };
 
 /// Maximum number of objects in the cache.
-const MOST_OBJECTS: usize = 4_000;
+const MAX_OBJECTS: usize = 4_000;
 /// Maximum number of messages per object.
-const MOST_WORDS: usize = 3;
+const MAX_MESSAGES: usize = 3;
 /// Events expire after this time, as they do in the cluster.
-const AGE: Millis = hours(1);
+const MAX_AGE: Millis = hours(1);
 /// A message that recurs within this time is still current and is not replaced.
-const HOLDS: Millis = minutes(10);
+const HOLD_TIME: Millis = minutes(10);
 
 /// Recent Event messages by object.
 #[derive(Debug, Default)]
 pub(crate) struct Explanations {
-    objects: BTreeMap<Name, Said>,
+    objects: BTreeMap<Name, ObjectEvents>,
     /// Index of the objects by the time of their last Event.
     by_age: BTreeSet<(WallTime, Name)>,
 }
 
 /// The recent Events of one object.
 #[derive(Debug, Default)]
-struct Said {
+struct ObjectEvents {
     last: WallTime,
-    words: Vec<Word>,
+    messages: Vec<EventMessage>,
 }
 
 #[derive(Debug)]
-struct Word {
-    about: Box<str>,
+struct EventMessage {
+    reason: Box<str>,
     message: Box<str>,
     at: WallTime,
 }
 
 impl Explanations {
     /// Records an Event. Returns its object if that has a new message.
-    pub(crate) fn take(&mut self, event: &Event, now: WallTime) -> Option<Name> {
+    pub(crate) fn record(&mut self, event: &Event, now: WallTime) -> Option<Name> {
         let at = event.at().map_or(now, |at| at.min(now));
-        if now.since(at) >= AGE {
+        if now.since(at) >= MAX_AGE {
             return None;
         }
         let name = event.object();
-        if !self.objects.contains_key(&name) && !self.has_room(at) {
+        if !self.objects.contains_key(&name) && !self.make_space(at) {
             return None;
         }
-        let said = self.objects.entry(name.clone()).or_default();
-        self.by_age.remove(&(said.last, name.clone()));
-        said.last = said.last.max(at);
-        self.by_age.insert((said.last, name.clone()));
-        said.take(event.about(), &clean(&event.message), at).then_some(name)
+        let events = self.objects.entry(name.clone()).or_default();
+        self.by_age.remove(&(events.last, name.clone()));
+        events.last = events.last.max(at);
+        self.by_age.insert((events.last, name.clone()));
+        events.record(event.effective_reason(), &sanitize(&event.message), at).then_some(name)
     }
 
     /// Evicts the oldest object if the cache is full, unless its messages are still current: in an Event storm, the
     /// first objects retain their messages instead of all objects losing them in turn.
-    fn has_room(&mut self, at: WallTime) -> bool {
-        if self.objects.len() < MOST_OBJECTS {
+    fn make_space(&mut self, at: WallTime) -> bool {
+        if self.objects.len() < MAX_OBJECTS {
             return true;
         }
-        let oldest = self.by_age.first().filter(|(last, _)| at.since(*last) >= HOLDS);
+        let oldest = self.by_age.first().filter(|(last, _)| at.since(*last) >= HOLD_TIME);
         let oldest = oldest.map(|(_, name)| name.clone());
         oldest.inspect(|name| self.forget(name)).is_some()
     }
 
-    /// See [`crate::World::explained`].
+    /// See [`crate::World::event_message`].
     pub(super) fn of(&self, name: &Name, about: &[&str]) -> Option<&str> {
-        let said = self.objects.get(name)?;
-        let is_current = |word: &&Word| said.last.since(word.at) < HOLDS;
-        let of =
-            |about: &&str| said.words.iter().filter(is_current).find(|word| &*word.about == *about);
-        about.iter().find_map(of).map(|word| &*word.message)
+        let events = self.objects.get(name)?;
+        let is_current = |entry: &&EventMessage| events.last.since(entry.at) < HOLD_TIME;
+        let of = |about: &&str| {
+            events.messages.iter().filter(is_current).find(|entry| &*entry.reason == *about)
+        };
+        about.iter().find_map(of).map(|entry| &*entry.message)
     }
 
     /// Removes expired entries.
-    pub(super) fn forget_old(&mut self, now: WallTime) {
-        while self.by_age.first().is_some_and(|(last, _)| now.since(*last) >= AGE)
+    pub(super) fn remove_expired(&mut self, now: WallTime) {
+        while self.by_age.first().is_some_and(|(last, _)| now.since(*last) >= MAX_AGE)
             && let Some((_, name)) = self.by_age.pop_first()
         {
             self.objects.remove(&name);
@@ -93,31 +94,31 @@ impl Explanations {
 
     /// Removes the Events of a deleted object, so that they are not attributed to a new one with the same name.
     pub(crate) fn forget(&mut self, name: &Name) {
-        if let Some(said) = self.objects.remove(name) {
-            self.by_age.remove(&(said.last, name.clone()));
+        if let Some(events) = self.objects.remove(name) {
+            self.by_age.remove(&(events.last, name.clone()));
         }
     }
 }
 
-impl Said {
+impl ObjectEvents {
     /// Records a message. Returns true if it is new.
-    fn take(&mut self, about: &str, message: &str, at: WallTime) -> bool {
-        let word = Word { about: about.into(), message: message.into(), at };
-        let full = self.words.len() >= MOST_WORDS;
-        let known = self.words.iter().position(|known| *known.about == *about);
-        let oldest = (0..self.words.len()).min_by_key(|place| self.words[*place].at);
-        let Some(place) = known.or(oldest.filter(|_| full)) else {
-            self.words.push(word);
+    fn record(&mut self, about: &str, message: &str, at: WallTime) -> bool {
+        let entry = EventMessage { reason: about.into(), message: message.into(), at };
+        let full = self.messages.len() >= MAX_MESSAGES;
+        let known = self.messages.iter().position(|known| *known.reason == *about);
+        let oldest = (0..self.messages.len()).min_by_key(|index| self.messages[*index].at);
+        let Some(index) = known.or(oldest.filter(|_| full)) else {
+            self.messages.push(entry);
             return true;
         };
-        let former = &mut self.words[place];
-        if former.message == word.message && known.is_some() {
-            former.at = former.at.max(at);
+        let previous = &mut self.messages[index];
+        if previous.message == entry.message && known.is_some() {
+            previous.at = previous.at.max(at);
             return false;
         }
-        let is_over = at.since(former.at) >= HOLDS;
+        let is_over = at.since(previous.at) >= HOLD_TIME;
         if is_over {
-            *former = word;
+            *previous = entry;
         }
         is_over
     }
@@ -130,13 +131,13 @@ mod tests {
     use super::*;
     use crate::testing::now;
 
-    fn said_at(name: &str, reason: &str, message: &str, at: WallTime) -> Event {
-        let sent = json!({
+    fn event_at(name: &str, reason: &str, message: &str, at: WallTime) -> Event {
+        let manifest = json!({
             "involvedObject": {"kind": "Pod", "namespace": "web", "name": name, "uid": "1"},
             "type": "Warning", "reason": reason, "message": message, "count": 3,
             "firstTimestamp": "2026-12-22T09:00:00Z", "lastTimestamp": at, "eventTime": null,
         });
-        serde_json::from_value(sent).unwrap()
+        serde_json::from_value(manifest).unwrap()
     }
 
     fn pod(name: &str) -> Name {
@@ -144,56 +145,64 @@ mod tests {
     }
 
     #[test]
-    fn fifty_thousand_events_are_neither_kept_nor_told() {
-        let mut kept = Explanations::default();
+    fn event_storm_is_bounded_in_memory_and_updates() {
+        let mut cache = Explanations::default();
         let of_one = (0..50_000).filter(|n| {
             let message = format!("Readiness probe failed: from port {n}");
-            kept.take(&said_at("shop", "Unhealthy", &message, now()), now()).is_some()
+            cache.record(&event_at("shop", "Unhealthy", &message, now()), now()).is_some()
         });
         assert_eq!(of_one.count(), 1, "a message that differs only in numbers is not a change");
         let later = now().plus(minutes(9));
         for n in 0..50_000 {
-            let long = said_at(&format!("job-{n}"), "FailedMount", &"x".repeat(5_000), later);
-            kept.take(&long, later);
+            let long = event_at(&format!("job-{n}"), "FailedMount", &"x".repeat(5_000), later);
+            cache.record(&long, later);
         }
-        assert_eq!((kept.objects.len(), kept.by_age.len()), (MOST_OBJECTS, MOST_OBJECTS));
-        let first = kept.of(&pod("shop"), &["Readiness probe failed"]);
-        assert_eq!(first, Some("Readiness probe failed: from port 0"), "the first object is not evicted");
-        let kept = kept.objects.values().flat_map(|said| &said.words);
-        assert!(kept.map(|word| word.message.len()).sum::<usize>() < 2_000_000);
+        assert_eq!((cache.objects.len(), cache.by_age.len()), (MAX_OBJECTS, MAX_OBJECTS));
+        let first = cache.of(&pod("shop"), &["Readiness probe failed"]);
+        assert_eq!(
+            first,
+            Some("Readiness probe failed: from port 0"),
+            "the first object is not evicted"
+        );
+        let cache = cache.objects.values().flat_map(|events| &events.messages);
+        assert!(cache.map(|entry| entry.message.len()).sum::<usize>() < 2_000_000);
     }
 
     #[test]
-    fn what_is_said_by_turns_does_not_change_by_turns() {
-        let mut kept = Explanations::default();
+    fn alternating_messages_do_not_flap() {
+        let mut cache = Explanations::default();
         let mut at = now();
         for _ in 0..10 {
             for message in ["secret \"db\" not found", "timed out waiting for the condition"] {
                 at = at.plus(minutes(2));
-                kept.take(&said_at("shop", "FailedMount", message, at), at);
-                let told = kept.of(&pod("shop"), &["FailedMount"]);
-                assert_eq!(told, Some("secret \"db\" not found"));
+                cache.record(&event_at("shop", "FailedMount", message, at), at);
+                let reported = cache.of(&pod("shop"), &["FailedMount"]);
+                assert_eq!(reported, Some("secret \"db\" not found"));
             }
         }
         // The first message has stopped recurring; the second has not.
         at = at.plus(minutes(9));
-        let news = kept.take(&said_at("shop", "FailedMount", "timed out", at), at);
+        let news = cache.record(&event_at("shop", "FailedMount", "timed out", at), at);
         assert_eq!(news, Some(pod("shop")));
-        assert_eq!(kept.of(&pod("shop"), &["FailedMount"]), Some("timed out"));
+        assert_eq!(cache.of(&pod("shop"), &["FailedMount"]), Some("timed out"));
     }
 
     #[test]
-    fn old_events_explain_nothing() {
-        let mut kept = Explanations::default();
-        let mount = said_at("shop", "FailedMount", "no such volume", now());
-        kept.take(&mount, now());
+    fn expired_events_are_not_used() {
+        let mut cache = Explanations::default();
+        let mount = event_at("shop", "FailedMount", "no such volume", now());
+        cache.record(&mount, now());
         let later = now().plus(minutes(20));
-        kept.take(&said_at("shop", "Unhealthy", "Liveness probe failed: 500", later), later);
+        cache.record(&event_at("shop", "Unhealthy", "Liveness probe failed: 500", later), later);
         let about = ["FailedMount", "Liveness probe failed"];
-        assert_eq!(kept.of(&pod("shop"), &about), Some("Liveness probe failed: 500"));
-        kept.forget_old(later.plus(minutes(61)));
-        assert_eq!(kept.of(&pod("shop"), &about), None);
-        assert_eq!(kept.take(&mount, later.plus(minutes(61))), None, "expired Events are ignored in a list, too");
-        assert!(kept.objects.is_empty() && kept.by_age.is_empty());
+        assert_eq!(cache.of(&pod("shop"), &about), Some("Liveness probe failed: 500"));
+        cache.remove_expired(later.plus(minutes(61)));
+        assert_eq!(cache.of(&pod("shop"), &about), None);
+        assert_eq!(
+            cache.record(&mount, later.plus(minutes(61))),
+            None,
+            "expired Events are ignored in a list, too"
+        );
+        assert!(cache.objects.is_empty() && cache.by_age.is_empty());
     }
 }

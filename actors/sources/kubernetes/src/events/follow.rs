@@ -5,7 +5,7 @@
 use std::{pin::pin, time::Duration};
 
 use futures_util::{TryStreamExt, future::BoxFuture};
-use kit::source::Sight;
+use kit::source::FeedState;
 use kube::core::{
     Request, WatchEvent,
     params::{ListParams, WatchParams},
@@ -15,42 +15,42 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::Event;
 use crate::{
     Kind, Object,
-    reasons::{self, Trouble},
+    api_error::{self, ApiError},
     session::{self, Session},
-    watch::{Page, Round, built},
+    watch::{Page, WatchContext, built},
 };
 
 /// Selects warnings, except `BackOff`: those are the most frequent and only repeat the pod's status.
-const CHOSEN: &str = "type!=Normal,reason!=BackOff";
+const FIELD_SELECTOR: &str = "type!=Normal,reason!=BackOff";
 /// Page size, page limit and time limit of the initial list.
-const PAGE: u32 = 500;
-const MOST_PAGES: usize = 20;
-const READING: Duration = Duration::from_secs(10);
+const PAGE_SIZE: u32 = 500;
+const MAX_PAGES: usize = 20;
+const LIST_TIME_LIMIT: Duration = Duration::from_secs(10);
 /// Timeout for a request.
-const ANSWER: Duration = Duration::from_secs(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// `timeoutSeconds` of a watch.
-const OPEN: u32 = 60;
-const LOST: Duration = Duration::from_secs(65);
+const WATCH_TIMEOUT_SECS: u32 = 60;
+const WATCH_DEADLINE: Duration = Duration::from_secs(65);
 /// Delay before resuming a watch that the API server has closed.
-const BREATH: Duration = Duration::from_secs(1);
+const RESUME_DELAY: Duration = Duration::from_secs(1);
 /// Delay before listing again after a failure, and the number of consecutive failures after which the error is
 /// reported.
-const PAUSE: Duration = Duration::from_secs(10);
-const MOST_FAILURES: u32 = 3;
+const RETRY_DELAY: Duration = Duration::from_secs(10);
+const MAX_FAILURES: u32 = 3;
 
 /// Watches the Events of one namespace or of all.
-struct Following<'a> {
-    round: Round<'a>,
+struct EventWatch<'a> {
+    round: WatchContext<'a>,
     namespace: Option<&'a str>,
     /// The resource version to resume from, after the initial list.
     version: Option<Box<str>>,
 }
 
 /// Returns one endless watch per configured namespace, or one for all.
-pub(crate) fn follow<'a>(round: &Round<'a>) -> Vec<BoxFuture<'a, ()>> {
-    let named = &round.cluster.settings.namespaces;
+pub(crate) fn follow<'a>(watch_context: &WatchContext<'a>) -> Vec<BoxFuture<'a, ()>> {
+    let named = &watch_context.cluster.settings.namespaces;
     let follow = |namespace| -> BoxFuture<'a, ()> {
-        Box::pin(Following { round: *round, namespace, version: None }.run())
+        Box::pin(EventWatch { round: *watch_context, namespace, version: None }.run())
     };
     if named.is_empty() {
         return vec![follow(None)];
@@ -58,102 +58,106 @@ pub(crate) fn follow<'a>(round: &Round<'a>) -> Vec<BoxFuture<'a, ()>> {
     named.iter().map(|namespace| follow(Some(namespace.as_str()))).collect()
 }
 
-impl Following<'_> {
+impl EventWatch<'_> {
     async fn run(mut self) {
         let mut sessions = self.round.cluster.sessions.subscribe();
-        let (mut failures, haste) = (0, self.round.cluster.haste);
+        let (mut failures, speedup) = (0, self.round.cluster.speedup);
         loop {
-            let session = session::answering(&mut sessions).await;
+            let session = session::wait_reachable(&mut sessions).await;
             let ended = tokio::select! {
                 biased;
-                () = session::silent(&mut sessions) => continue,
-                ended = self.go_on(&session) => ended,
+                () = session::wait_unreachable(&mut sessions) => continue,
+                ended = self.resume(&session) => ended,
             };
-            let Err(trouble) = ended else {
+            let Err(error) = ended else {
                 failures = 0;
-                sleep(BREATH / haste).await;
+                sleep(RESUME_DELAY / speedup).await;
                 continue;
             };
             self.version = None;
             failures += 1;
-            if failures >= MOST_FAILURES || matches!(trouble, Trouble::Forbidden(_)) {
-                self.turn(Sight::Blind(self.explain(&trouble)));
+            if failures >= MAX_FAILURES || matches!(error, ApiError::Forbidden(_)) {
+                self.set_status(FeedState::Failed(self.explain(&error)));
             }
-            sleep(PAUSE / haste).await;
+            sleep(RETRY_DELAY / speedup).await;
         }
     }
 
     /// Processes new Events until the API server closes the watch.
-    async fn go_on(&mut self, session: &Session) -> Result<(), Trouble> {
+    async fn resume(&mut self, session: &Session) -> Result<(), ApiError> {
         let version = match self.version.take() {
             Some(version) => version,
-            None => self.begin(session).await?,
+            None => self.initial_list(session).await?,
         };
-        let asked = WatchParams::default().fields(CHOSEN).timeout(OPEN);
-        let request = built(Request::new(self.path()).watch(&asked, &version))?;
+        let params = WatchParams::default().fields(FIELD_SELECTOR).timeout(WATCH_TIMEOUT_SECS);
+        let request = built(Request::new(self.path()).watch(&params, &version))?;
         self.version = Some(version);
-        let events = session.events(request, ANSWER / self.round.cluster.haste).await?;
-        self.turn(Sight::Sees);
-        let (mut events, end) = (pin!(events), Instant::now() + LOST / self.round.cluster.haste);
+        let events = session.events(request, REQUEST_TIMEOUT / self.round.cluster.speedup).await?;
+        self.set_status(FeedState::Synced);
+        let (mut events, end) =
+            (pin!(events), Instant::now() + WATCH_DEADLINE / self.round.cluster.speedup);
         // A watch that stays open longer has lost its connection.
         while let Ok(event) = timeout_at(end, events.try_next()).await {
             let Some(event) = event? else { break };
             self.version = Some(match event {
                 WatchEvent::Added(event) | WatchEvent::Modified(event) => {
-                    self.hear(&event);
+                    self.record(&event);
                     event.version
                 }
                 WatchEvent::Deleted(event) => event.version,
                 WatchEvent::Bookmark(mark) => mark.metadata.resource_version.into(),
-                WatchEvent::Error(status) => return Err(Trouble::of_status(&status)),
+                WatchEvent::Error(status) => return Err(ApiError::from_status(&status)),
             });
         }
-        let mut world = self.round.cluster.world.write();
+        let mut world = self.round.cluster.state.write();
         let now = world.now();
-        world.explanations.forget_old(now);
+        world.explanations.remove_expired(now);
         Ok(())
     }
 
     /// Lists a limited number of existing Events. Returns the resource version to watch from.
-    async fn begin(&self, session: &Session) -> Result<Box<str>, Trouble> {
-        let haste = self.round.cluster.haste;
-        let mut asked = ListParams::default().fields(CHOSEN).limit(PAGE);
-        let (mut read, until) = (0, Instant::now() + READING / haste);
+    async fn initial_list(&self, session: &Session) -> Result<Box<str>, ApiError> {
+        let speedup = self.round.cluster.speedup;
+        let mut params = ListParams::default().fields(FIELD_SELECTOR).limit(PAGE_SIZE);
+        let (mut read, until) = (0, Instant::now() + LIST_TIME_LIMIT / speedup);
         loop {
-            let request = built(Request::new(self.path()).list(&asked))?;
-            let page: Page<Event> = Page::ask(session, request, ANSWER / haste).await?;
-            page.items.iter().for_each(|event| self.hear(event));
+            let request = built(Request::new(self.path()).list(&params))?;
+            let page: Page<Event> =
+                Page::fetch(session, request, REQUEST_TIMEOUT / speedup).await?;
+            page.items.iter().for_each(|event| self.record(event));
             read += 1;
-            let rest = page.metadata.rest;
-            if rest.is_empty() || read >= MOST_PAGES || Instant::now() >= until {
+            let rest = page.metadata.continue_token;
+            if rest.is_empty() || read >= MAX_PAGES || Instant::now() >= until {
                 return Ok(page.metadata.resource_version);
             }
-            asked = asked.continue_token(&rest);
+            params = params.continue_token(&rest);
         }
     }
 
     fn path(&self) -> String {
-        Event::SERVED.path(self.namespace)
+        Event::API_RESOURCE.path(self.namespace)
     }
 
-    fn hear(&self, event: &Object<Event>) {
-        let mut world = self.round.cluster.world.write();
+    fn record(&self, event: &Object<Event>) {
+        let mut world = self.round.cluster.state.write();
         let now = world.now();
-        let news = world.explanations.take(event, now);
+        let changed = world.explanations.record(event, now);
         drop(world);
-        self.round.cluster.tell(self.round.listener, &news);
+        self.round.cluster.notify(self.round.listener, &changed);
     }
 
-    fn explain(&self, trouble: &Trouble) -> String {
-        match trouble {
-            Trouble::Forbidden(user) => reasons::lacking(&Event::SERVED, self.namespace, user),
+    fn explain(&self, error: &ApiError) -> String {
+        match error {
+            ApiError::Forbidden(user) => {
+                api_error::forbidden_message(&Event::API_RESOURCE, self.namespace, user)
+            }
             other => format!("events cannot be watched: {}", other.text()),
         }
     }
 
-    fn turn(&self, sight: Sight) {
-        let feed = Event::SERVED.plural;
-        self.round.cluster.world.write().sights.set(feed, self.namespace, sight);
+    fn set_status(&self, feed_state: FeedState) {
+        let feed = Event::API_RESOURCE.plural;
+        self.round.cluster.state.write().watches.set(feed, self.namespace, feed_state);
     }
 }
 
@@ -164,7 +168,7 @@ mod tests {
         atomic::{AtomicUsize, Ordering::Relaxed},
     };
 
-    use kit::{Finding, Probe};
+    use kit::{Probe, ProbeResult};
     use model::Outcome;
     use serde_json::{Value, json};
 
@@ -172,9 +176,9 @@ mod tests {
     use crate::{
         Name,
         clock::now,
-        probe::Overview,
+        probe::SourceProbe,
         source::Cluster,
-        testing::server::{Answer, Watched},
+        testing::server::{MockCluster, MockResponse},
     };
 
     const EVENTS: &str = "/api/v1/events?";
@@ -189,64 +193,69 @@ mod tests {
     }
 
     /// Responses of an API server without objects.
-    fn nothing(path: &str) -> Answer {
+    fn nothing(path: &str) -> MockResponse {
         match path {
-            "/livez" => Answer::Whole(200, "ok".to_owned()),
-            watch if watch.contains("watch=true") => Answer::Watch(Vec::new()),
-            _ => Answer::json(&json!({"metadata": {"resourceVersion": "1"}, "items": []})),
+            "/livez" => MockResponse::Body(200, "ok".to_owned()),
+            watch if watch.contains("watch=true") => MockResponse::Watch(Vec::new()),
+            _ => MockResponse::json(&json!({"metadata": {"resourceVersion": "1"}, "items": []})),
         }
     }
 
     #[tokio::test]
-    async fn events_without_end_are_read_in_part_and_followed_from_there() {
+    async fn endless_event_list_is_read_partly_and_then_watched() {
         let pages = Arc::new(AtomicUsize::new(0));
         let counted = Arc::clone(&pages);
-        let watched = Watched::at(move |path| match path {
+        let mock_cluster = MockCluster::at(move |path| match path {
             other if !other.starts_with(EVENTS) => nothing(other),
-            all if !all.contains("fieldSelector=type%21%3DNormal") => Answer::Silence,
+            all if !all.contains("fieldSelector=type%21%3DNormal") => MockResponse::Hang,
             watch if watch.contains("watch=true") && watch.contains("resourceVersion=11") => {
                 let event = event("FailedAttachVolume");
-                Answer::Watch(vec![json!({"type": "ADDED", "object": event})])
+                MockResponse::Watch(vec![json!({"type": "ADDED", "object": event})])
             }
             _ => {
                 counted.fetch_add(1, Relaxed);
                 let metadata = json!({"resourceVersion": "11", "continue": "more"});
-                Answer::json(&json!({"metadata": metadata, "items": [event("FailedMount")]}))
+                MockResponse::json(&json!({"metadata": metadata, "items": [event("FailedMount")]}))
             }
         });
         let pod = Name::new("pod", Some("web"), "shop-1");
-        let is_told = |cluster: &Cluster| {
-            let world = cluster.world.read();
-            let told = |about: &str| world.explained(&pod, &[about]) == Some("no such device");
-            told("FailedMount") && told("FailedAttachVolume")
+        let is_recorded = |cluster: &Cluster| {
+            let world = cluster.state.read();
+            let recorded =
+                |about: &str| world.event_message(&pod, &[about]) == Some("no such device");
+            recorded("FailedMount") && recorded("FailedAttachVolume")
         };
-        watched.await.until("told", is_told).await;
-        assert!(pages.load(Relaxed) <= MOST_PAGES);
+        mock_cluster.await.until("told", is_recorded).await;
+        assert!(pages.load(Relaxed) <= MAX_PAGES);
     }
 
     #[tokio::test]
-    async fn a_source_without_events_is_well_and_says_so() {
-        let watched = Watched::at(|path| match path {
+    async fn source_without_access_to_events_is_healthy_and_mentions_it() {
+        let mock_cluster = MockCluster::at(|path| match path {
             events if events.starts_with(EVENTS) => {
                 let message = "events is forbidden: User \"bw\" cannot list resource \"events\"";
-                Answer::refusal(403, message)
+                MockResponse::error(403, message)
             }
             metrics if metrics.starts_with("/apis/metrics.k8s.io") => {
-                Answer::json(&json!({"items": []}))
+                MockResponse::json(&json!({"items": []}))
             }
             other => nothing(other),
         });
-        let watched = watched.await;
+        let mock_cluster = mock_cluster.await;
         let sees = |cluster: &Cluster| {
-            let world = cluster.world.read();
-            let is_blind = matches!(world.sights.of("events"), Sight::Blind(_));
-            is_blind && world.sights.all().all(|feed| feed.sight == Sight::Sees)
+            let world = cluster.state.read();
+            let is_blind = matches!(world.watches.of("events"), FeedState::Failed(_));
+            is_blind && world.watches.all().all(|feed| feed.state == FeedState::Synced)
         };
-        watched.until("seen", sees).await;
-        let finding = Overview(Arc::clone(&watched.cluster)).run(Instant::now()).await;
-        let Finding::Concluded { outcome: Outcome::Passed { message }, .. } = finding else {
-            panic!("{finding:?}");
+        mock_cluster.until("seen", sees).await;
+        let probe_result = SourceProbe(Arc::clone(&mock_cluster.cluster)).run(Instant::now()).await;
+        let ProbeResult::Concluded { outcome: Outcome::Passed { message }, .. } = probe_result
+        else {
+            panic!("{probe_result:?}");
         };
-        assert!(message.contains("Events are unavailable: events are forbidden: bw needs"), "{message}");
+        assert!(
+            message.contains("Events are unavailable: events are forbidden: bw needs"),
+            "{message}"
+        );
     }
 }

@@ -10,7 +10,7 @@ use model::{ResourceType, WallTime};
 use serde::Deserialize;
 
 pub(crate) use self::{explanations::Explanations, follow::follow};
-use crate::{Kind, Name, Scope, Served, World};
+use crate::{ApiResource, ClusterState, Kind, Name, Scope};
 
 /// The fields of an Event that are used.
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -40,7 +40,7 @@ struct Series {
 }
 
 impl Kind for Event {
-    const SERVED: Served = Served {
+    const API_RESOURCE: ApiResource = ApiResource {
         group: "",
         version: "v1",
         kind: "Event",
@@ -54,7 +54,7 @@ impl Kind for Event {
 impl Event {
     fn object(&self) -> Name {
         let Involved { kind, namespace, name } = &self.involved_object;
-        Name::referred(kind, namespace.as_deref().filter(|name| !name.is_empty()), name)
+        Name::from_reference(kind, namespace.as_deref().filter(|name| !name.is_empty()), name)
     }
 
     /// Returns when the Event last occurred.
@@ -65,7 +65,7 @@ impl Event {
 
     /// Returns the Event's reason. For `Unhealthy`, which covers all probes, returns the message prefix, such as
     /// `Liveness probe failed`.
-    fn about(&self) -> &str {
+    fn effective_reason(&self) -> &str {
         match &*self.reason {
             "Unhealthy" => self.message.split(':').next().unwrap_or_default(),
             reason => reason,
@@ -73,12 +73,12 @@ impl Event {
     }
 }
 
-impl World {
+impl ClusterState {
     /// Returns a recent Event message for an object, to explain a fault that has no useful reason of its own. `about`
     /// lists Event reasons, such as `FailedMount`, in order of preference.
     ///
     /// The object is re-evaluated when there is a new message. Alternating messages do not cause flapping.
-    pub(crate) fn explained(&self, name: &Name, about: &[&str]) -> Option<&str> {
+    pub(crate) fn event_message(&self, name: &Name, about: &[&str]) -> Option<&str> {
         self.explanations.of(name, about)
     }
 }

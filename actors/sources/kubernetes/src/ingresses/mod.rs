@@ -1,11 +1,11 @@
 //! Ingresses. The API reports no health for them, so an Ingress is a resource only if it requests a check.
 
-use model::{ResourceType, WallTime, sighting::Sighting};
+use model::{ResourceType, WallTime, observation::SourceObservation};
 use serde::Deserialize;
 
 use crate::{
-    Judgement, Kind, Object, Scope, Served, World,
-    checked::{self, Address},
+    ApiResource, ClusterState, Evaluation, Kind, Object, Scope,
+    annotated_checks::{self, Address},
     object::nullable,
 };
 
@@ -38,7 +38,7 @@ impl Ingress {
 }
 
 impl Kind for Ingress {
-    const SERVED: Served = Served {
+    const API_RESOURCE: ApiResource = ApiResource {
         group: "networking.k8s.io",
         version: "v1",
         kind: "Ingress",
@@ -49,15 +49,16 @@ impl Kind for Ingress {
     const TYPE: Option<ResourceType> = Some(ResourceType::LoadBalancer);
 
     fn is_resource(ingress: &Object<Self>) -> bool {
-        checked::is_asked_for(ingress)
+        annotated_checks::is_requested(ingress)
     }
 
-    fn address(ingress: &Object<Self>, _world: &World) -> Result<Address, &'static str> {
-        let host = ingress.host().ok_or("requires an Ingress rule with a host that is not a wildcard")?;
+    fn address(ingress: &Object<Self>, _world: &ClusterState) -> Result<Address, &'static str> {
+        let host =
+            ingress.host().ok_or("requires an Ingress rule with a host that is not a wildcard")?;
         Ok(Address { host: host.to_owned(), port: None })
     }
 
-    fn judge(ingress: &Object<Self>, _world: &World, _now: WallTime) -> Judgement {
-        (Sighting::well(ingress.host().unwrap_or_default()), None)
+    fn evaluate(ingress: &Object<Self>, _world: &ClusterState, _now: WallTime) -> Evaluation {
+        (SourceObservation::healthy(ingress.host().unwrap_or_default()), None)
     }
 }

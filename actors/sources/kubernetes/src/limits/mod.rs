@@ -11,31 +11,31 @@ use std::{fmt::Display, str::FromStr};
 
 use model::{
     HealthStatus, Millis, WallTime,
+    observation::{Fault, Step},
     selector::Selector,
-    sighting::{Fault, Step},
     time::InvalidDuration,
 };
 use serde::{Deserialize, Deserializer, de};
 
-pub(crate) use self::keys::{LIMIT, MOST, refuse};
+pub(crate) use self::keys::{LIMIT, MAX_LIMITS, validate};
 use self::keys::{NEVER, RULES};
-use crate::{Kind, Object, World, kind::Faults};
+use crate::{ClusterState, Kind, Object, kind::Faults};
 
 /// See [`LIMIT`].
 #[derive(Debug, Clone, Deserialize)]
 struct Limit {
     rule: Box<str>,
-    #[serde(default, deserialize_with = "written")]
+    #[serde(default, deserialize_with = "from_string")]
     selector: Selector,
-    after: Option<Patience>,
-    critical_after: Option<Patience>,
+    after: Option<GracePeriod>,
+    critical_after: Option<GracePeriod>,
     percent: Option<u64>,
 }
 
 /// How long a fault may last.
 #[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(try_from = "String")]
-enum Patience {
+enum GracePeriod {
     Endless,
     For(Millis),
 }
@@ -44,7 +44,7 @@ enum Patience {
 #[derive(Debug, Clone, Default, Deserialize)]
 pub(crate) struct Limits(Vec<Limit>);
 
-impl TryFrom<String> for Patience {
+impl TryFrom<String> for GracePeriod {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, String> {
@@ -55,7 +55,7 @@ impl TryFrom<String> for Patience {
     }
 }
 
-fn written<'de, D: Deserializer<'de>, T: FromStr>(deserializer: D) -> Result<T, D::Error>
+fn from_string<'de, D: Deserializer<'de>, T: FromStr>(deserializer: D) -> Result<T, D::Error>
 where
     T::Err: Display,
 {
@@ -98,30 +98,31 @@ impl Limits {
 
 impl<K: Kind> Object<K> {
     /// Returns the object's own faults with the configured limits applied.
-    pub(crate) fn faults(&self, world: &World, now: WallTime) -> Faults {
-        let (faults, again) = K::faults(self, world, now);
-        let limited = faults.into_iter().filter_map(|fault| world.limits.apply(self, fault));
-        (limited.collect(), again)
+    pub(crate) fn faults(&self, cluster_state: &ClusterState, now: WallTime) -> Faults {
+        let (faults, recheck_after) = K::faults(self, cluster_state, now);
+        let limited =
+            faults.into_iter().filter_map(|fault| cluster_state.limits.apply(self, fault));
+        (limited.collect(), recheck_after)
     }
 }
 
-fn counts(step: &Step) -> bool {
+fn affects_health(step: &Step) -> bool {
     matches!(step.status, HealthStatus::Warning | HealthStatus::Critical)
 }
 
 /// Makes the fault take effect after `after`, and escalate no earlier.
-fn delay(steps: &mut Vec<Step>, after: Patience) {
-    let Patience::For(after) = after else { return steps.retain(|step| !counts(step)) };
-    let mut counting = steps.iter_mut().filter(|step| counts(step));
+fn delay(steps: &mut Vec<Step>, after: GracePeriod) {
+    let GracePeriod::For(after) = after else { return steps.retain(|step| !affects_health(step)) };
+    let mut counting = steps.iter_mut().filter(|step| affects_health(step));
     counting.next().into_iter().for_each(|first| first.after = after);
     counting.for_each(|step| step.after = step.after.max(after));
 }
 
 /// Makes the fault CRITICAL from `after` on.
-fn escalate(steps: &mut Vec<Step>, after: Patience) {
+fn escalate(steps: &mut Vec<Step>, after: GracePeriod) {
     steps.retain(|step| step.status != HealthStatus::Critical);
-    if let Patience::For(after) = after {
-        steps.retain(|step| !counts(step) || step.after < after);
+    if let GracePeriod::For(after) = after {
+        steps.retain(|step| !affects_health(step) || step.after < after);
         steps.push(Step { after, status: HealthStatus::Critical });
     }
 }

@@ -18,14 +18,14 @@ fn steps(declared: &Value) -> Vec<(Millis, HealthStatus)> {
         json!({"name": "n1", "labels": {"pool": "spot"}, "creationTimestamp": ago(hours(9))});
     let ready = json!({"type": "Ready", "status": "False", "lastTransitionTime": ago(minutes(1))});
     let node = json!({"metadata": metadata, "status": {"conditions": [ready]}});
-    let mut world = World::new("prod").with::<Node>(&node);
-    world.limits = limits(declared).expect("the limits are valid");
-    let faults = world.judged::<Node>(&Name::new("node", None, "n1")).0.faults;
+    let mut cluster_state = ClusterState::new("prod").with::<Node>(&node);
+    cluster_state.limits = limits(declared).expect("the limits are valid");
+    let faults = cluster_state.evaluated::<Node>(&Name::new("node", None, "n1")).0.faults;
     faults.iter().flat_map(|fault| &fault.steps).map(|step| (step.after, step.status)).collect()
 }
 
 #[test]
-fn a_limit_sets_when_a_fault_counts() {
+fn limit_sets_when_a_fault_affects_health() {
     use HealthStatus::{Critical, Warning};
     let usual = vec![(Millis(0), Warning), (minutes(5), Critical)];
     let ready = |rest: Value| {
@@ -50,23 +50,27 @@ fn a_limit_sets_when_a_fault_counts() {
 }
 
 #[test]
-fn what_pods_may_their_workload_may_too() {
+fn pod_limits_apply_to_faults_inherited_by_the_workload() {
     let owner =
         json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "db", "controller": true});
     let metadata = json!({"namespace": "web", "name": "db-0", "labels": {"team": "batch"}, "ownerReferences": [owner]});
     let set = json!({"metadata": {"namespace": "web", "name": "db"}, "spec": {"replicas": 0}});
-    let mut world =
-        World::new("prod").with::<StatefulSet>(&set).with::<Pod>(&json!({"metadata": metadata}));
+    let mut cluster_state = ClusterState::new("prod")
+        .with::<StatefulSet>(&set)
+        .with::<Pod>(&json!({"metadata": metadata}));
     let limit = json!([{"rule": "pod.scheduling", "selector": "team=batch", "after": "1h"}]);
-    world.limits = limits(&limit).expect("the limits are valid");
-    let of_pod = world.judged::<Pod>(&Name::new("pod", Some("web"), "db-0")).0.faults;
-    let of_set = world.judged::<StatefulSet>(&Name::new("statefulset", Some("web"), "db")).0.faults;
+    cluster_state.limits = limits(&limit).expect("the limits are valid");
+    let of_pod = cluster_state.evaluated::<Pod>(&Name::new("pod", Some("web"), "db-0")).0.faults;
+    let of_set = cluster_state
+        .evaluated::<StatefulSet>(&Name::new("statefulset", Some("web"), "db"))
+        .0
+        .faults;
     assert_eq!((&*of_pod[0].name, &*of_set[0].name), ("scheduling", "pods scheduling"));
     assert!([&of_pod, &of_set].iter().all(|faults| faults[0].steps[0].after == hours(1)));
 }
 
 #[test]
-fn a_limit_that_says_nothing_is_refused() {
+fn invalid_or_empty_limit_is_rejected() {
     let refusal = |limit: Value| limits(&json!([limit])).err().unwrap_or_default().join("\n");
     let unknown = refusal(json!({"rule": "pod.schedule", "after": "1h"}));
     assert!(

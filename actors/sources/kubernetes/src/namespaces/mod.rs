@@ -2,21 +2,21 @@
 
 use model::{
     Millis, ResourceType, WallTime,
-    sighting::{Fault, Sighting},
+    observation::{Fault, SourceObservation},
 };
 use serde::Deserialize;
 
 use crate::{
-    Judgement, Kind, Object, Scope, Served, World,
+    ApiResource, ClusterState, Evaluation, Kind, Object, Scope,
     conditions::Conditions,
     kind::Faults,
     quotas,
-    times::{lasted, minutes},
+    times::{elapsed_since, minutes},
     workloads::Rollup,
 };
 
 /// Conditions that block the deletion of a namespace, causes before their effects.
-const HELD: [&str; 5] = [
+const BLOCKING_CONDITIONS: [&str; 5] = [
     "NamespaceDeletionDiscoveryFailure",
     "NamespaceDeletionGroupVersionParsingFailure",
     "NamespaceDeletionContentFailure",
@@ -39,7 +39,7 @@ struct Status {
 }
 
 impl Kind for Namespace {
-    const SERVED: Served = Served {
+    const API_RESOURCE: ApiResource = ApiResource {
         group: "",
         version: "v1",
         kind: "Namespace",
@@ -50,20 +50,26 @@ impl Kind for Namespace {
     const TYPE: Option<ResourceType> = Some(ResourceType::Namespace);
 
     /// A namespace inherits the health of its workloads, but does not affect them.
-    fn stirs(_former: Option<&Object<Self>>, _now: Option<&Object<Self>>) -> bool {
+    fn affects_referrers(_former: Option<&Object<Self>>, _now: Option<&Object<Self>>) -> bool {
         false
     }
 
-    fn faults(namespace: &Object<Self>, _world: &World, now: WallTime) -> Faults {
+    fn faults(namespace: &Object<Self>, _world: &ClusterState, now: WallTime) -> Faults {
         (terminating(namespace, now).into_iter().collect(), None)
     }
 
-    fn judge(namespace: &Object<Self>, world: &World, now: WallTime) -> Judgement {
-        let Rollup { note, faults, again } = Rollup::of(&namespace.name, world, now);
-        let faults = namespace.faults(world, now).0.into_iter().chain(faults);
-        let notes = [Some(note), quotas::used_up(&namespace.name, world)].into_iter().flatten();
+    fn evaluate(
+        namespace: &Object<Self>,
+        cluster_state: &ClusterState,
+        now: WallTime,
+    ) -> Evaluation {
+        let Rollup { note, faults, recheck_after } =
+            Rollup::of(&namespace.name, cluster_state, now);
+        let faults = namespace.faults(cluster_state, now).0.into_iter().chain(faults);
+        let notes =
+            [Some(note), quotas::exhausted(&namespace.name, cluster_state)].into_iter().flatten();
         let note = notes.filter(|note| !note.is_empty()).collect::<Vec<_>>().join("; ");
-        (faults.fold(Sighting::well(note), Sighting::with), again)
+        (faults.fold(SourceObservation::healthy(note), SourceObservation::with), recheck_after)
     }
 }
 
@@ -73,10 +79,10 @@ fn terminating(namespace: &Object<Namespace>, now: WallTime) -> Option<Fault> {
         return None;
     }
     let conditions = &namespace.status.conditions;
-    let held = HELD.iter().find_map(|about| conditions.holding(about));
+    let held = BLOCKING_CONDITIONS.iter().find_map(|about| conditions.get_true(about));
     let reason =
         held.map_or("Terminating".to_owned(), |held| format!("Terminating: {}", held.text()));
-    let lasted: Millis = lasted(namespace.deleted, now);
+    let lasted: Millis = elapsed_since(namespace.deleted, now);
     Some(Fault::new("terminating", reason).warning(minutes(15)).lasting(lasted))
 }
 
@@ -88,8 +94,8 @@ mod tests {
     use crate::testing::{ago, faults};
 
     #[test]
-    fn a_namespace_that_does_not_go_says_what_holds_it() {
-        let sent = json!({
+    fn terminating_namespace_reports_what_blocks_deletion() {
+        let manifest = json!({
             "metadata": {"name": "old", "deletionTimestamp": ago(minutes(20))},
             "status": {"phase": "Terminating", "conditions": [
                 {"type": "NamespaceContentRemaining", "status": "True", "message": "pods. has 1 instances"},
@@ -99,7 +105,7 @@ mod tests {
         });
         let expected = Fault::new("terminating", "Terminating: metrics.k8s.io/v1beta1 is down");
         assert_eq!(
-            faults::<Namespace>(&sent),
+            faults::<Namespace>(&manifest),
             [expected.warning(minutes(15)).lasting(minutes(20))]
         );
         let active = json!({"metadata": {"name": "web"}, "status": {"phase": "Active"}});

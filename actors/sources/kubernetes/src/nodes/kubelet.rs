@@ -12,7 +12,7 @@ const PORT: u16 = 10_250;
 /// The first `InternalIP` address of a node.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(from = "Option<Vec<Address>>")]
-pub(crate) struct Within(Option<IpAddr>);
+pub(crate) struct InternalIp(Option<IpAddr>);
 
 #[derive(Deserialize)]
 struct Address {
@@ -21,10 +21,11 @@ struct Address {
     address: Box<str>,
 }
 
-impl From<Option<Vec<Address>>> for Within {
+impl From<Option<Vec<Address>>> for InternalIp {
     fn from(addresses: Option<Vec<Address>>) -> Self {
-        let mut within = addresses.into_iter().flatten().filter(|one| &*one.about == "InternalIP");
-        Self(within.next().and_then(|one| one.address.parse().ok()))
+        let mut internal_ip =
+            addresses.into_iter().flatten().filter(|one| &*one.about == "InternalIP");
+        Self(internal_ip.next().and_then(|one| one.address.parse().ok()))
     }
 }
 
@@ -57,7 +58,7 @@ mod tests {
     use crate::{nodes::Node, testing::object};
 
     #[test]
-    fn a_kubelet_listens_within_the_cluster() {
+    fn kubelet_address_uses_the_internal_ip() {
         let listens = |status: Value| {
             let node = object::<Node>(&json!({"metadata": {"name": "n1"}, "status": status}));
             node.status.kubelet().map(|address| address.to_string())

@@ -1,17 +1,17 @@
 //! Nodes.
 
-mod away;
 mod kubelet;
-mod rows;
+mod rules;
+mod unavailable;
 
-use model::{ResourceType, WallTime, selector::is_label_value, sighting::Sighting};
+use model::{ResourceType, WallTime, observation::SourceObservation, selector::is_label_value};
 use serde::Deserialize;
 
-pub(crate) use self::away::is_away;
-use self::kubelet::{Daemons, Within};
+use self::kubelet::{Daemons, InternalIp};
+pub(crate) use self::unavailable::is_unavailable;
 use crate::{
-    Judgement, Kind, Name, Object, Scope, Served, World,
-    cluster::{Counted, Voice},
+    ApiResource, ClusterState, Evaluation, Kind, Name, Object, Scope,
+    cluster::{Counted, KubeletContact},
     conditions::Conditions,
     kind::Faults,
     object::nullable,
@@ -53,7 +53,7 @@ pub(crate) struct Status {
     pub(crate) node_info: Info,
     /// CPU and memory available to pods.
     pub(crate) allocatable: Amount,
-    addresses: Within,
+    addresses: InternalIp,
     daemon_endpoints: Daemons,
 }
 
@@ -65,49 +65,57 @@ pub(crate) struct Info {
 }
 
 impl Kind for Node {
-    const SERVED: Served =
-        Served { group: "", version: "v1", kind: "Node", plural: "nodes", scope: Scope::Cluster };
+    const API_RESOURCE: ApiResource = ApiResource {
+        group: "",
+        version: "v1",
+        kind: "Node",
+        plural: "nodes",
+        scope: Scope::Cluster,
+    };
     const PREFIX: &'static str = "node";
     const TYPE: Option<ResourceType> = Some(ResourceType::KubernetesNode);
 
-    const IS_MEASURED: bool = true;
+    const HAS_USAGE_METRICS: bool = true;
 
-    fn machine(node: &Object<Self>) -> Option<String> {
+    fn provider_id(node: &Object<Self>) -> Option<String> {
         let id = &node.spec.provider_id;
         (!id.is_empty() && is_label_value(id)).then(|| id.to_lowercase())
     }
 
-    fn room(node: &Object<Self>) -> Amount {
+    fn capacity(node: &Object<Self>) -> Amount {
         node.status.allocatable
     }
 
     fn counted(node: &Object<Self>) -> Option<Counted> {
-        let is_ready = node.status.conditions.holding("Ready").is_some();
-        Some(Counted::Node(is_ready, rows::voice(node)))
+        let is_ready = node.status.conditions.get_true("Ready").is_some();
+        Some(Counted::Node(is_ready, rules::kubelet_contact(node)))
     }
 
-    fn faults(node: &Object<Self>, world: &World, now: WallTime) -> Faults {
-        let is_silent = matches!(rows::voice(node), Voice::Silent(_));
-        let deaf = world.deaf_until(now).filter(|_| is_silent);
-        let ready = rows::ready(node, now);
-        let ready = match deaf {
-            Some(_) => ready.map(|fault| rows::unheard(fault, world.id(&Name::cluster()))),
+    fn faults(node: &Object<Self>, cluster_state: &ClusterState, now: WallTime) -> Faults {
+        let is_unreachable = matches!(rules::kubelet_contact(node), KubeletContact::Unreachable(_));
+        let partitioned_until = cluster_state.partitioned_until(now).filter(|_| is_unreachable);
+        let ready = rules::ready(node, now);
+        let ready = match partitioned_until {
+            Some(_) => ready.map(|fault| {
+                rules::attributed_to_cluster(fault, cluster_state.id(&Name::cluster()))
+            }),
             None => ready,
         };
-        let faults = [ready, rows::cordoned(node, now), rows::leaving(node, now)];
-        let faults = faults.into_iter().flatten().chain(rows::pressures(node, now));
-        let again = deaf.filter(|until| *until < WallTime::MAX).map(|until| until.since(now));
-        (faults.collect(), again.map(|span| span.as_duration()))
+        let faults = [ready, rules::cordoned(node, now), rules::leaving(node, now)];
+        let faults = faults.into_iter().flatten().chain(rules::pressures(node, now));
+        let recheck_after =
+            partitioned_until.filter(|until| *until < WallTime::MAX).map(|until| until.since(now));
+        (faults.collect(), recheck_after.map(|span| span.as_duration()))
     }
 
-    fn judge(node: &Object<Self>, world: &World, now: WallTime) -> Judgement {
-        let (faults, again) = node.faults(world, now);
+    fn evaluate(node: &Object<Self>, cluster_state: &ClusterState, now: WallTime) -> Evaluation {
+        let (faults, recheck_after) = node.faults(cluster_state, now);
         let note = format!("kubelet {}", node.status.node_info.kubelet_version);
-        let mut sighting = Sighting { faults, ..Sighting::well(note) };
-        if world.sights.sees("pods") {
-            let running = world.tally.running_on(&node.name);
-            sighting.metrics.pod_count = u64::try_from(running).ok();
+        let mut observation = SourceObservation { faults, ..SourceObservation::healthy(note) };
+        if cluster_state.watches.is_synced("pods") {
+            let running = cluster_state.counts.running_on(&node.name);
+            observation.metrics.pod_count = u64::try_from(running).ok();
         }
-        (sighting, again)
+        (observation, recheck_after)
     }
 }

@@ -7,15 +7,15 @@ use crate::{
     usage::Amount,
 };
 
-/// This many restarts within `WINDOW` are a crash loop.
-pub(super) const RESTARTS: u32 = 3;
-const WINDOW: Millis = minutes(15);
+/// This many restarts within `CRASH_LOOP_WINDOW` are a crash loop.
+pub(super) const CRASH_LOOP_RESTARTS: u32 = 3;
+const CRASH_LOOP_WINDOW: Millis = minutes(15);
 /// A container that has run this long has recovered. The kubelet resets its back-off after the same time.
-const UP: Millis = minutes(10);
+const RECOVERY_TIME: Millis = minutes(10);
 /// Number of terminations retained: those of three restarts, plus one that has not been followed by a restart yet.
-const MOST_ENDS: usize = 4;
+const MAX_TERMINATIONS: usize = 4;
 /// A second OOM kill within this time raises a fault, which lasts for the same time.
-const STARVING: Millis = hours(1);
+const OOM_WINDOW: Millis = hours(1);
 
 /// Status and history of a container.
 #[derive(Debug, Clone)]
@@ -28,7 +28,7 @@ pub(super) struct Container {
     /// Its resource limits.
     pub(super) limits: Amount,
     /// Its last terminations, newest first.
-    pub(super) ends: Box<[End]>,
+    pub(super) terminations: Box<[Termination]>,
     /// True if it was in a crash loop at the last update.
     pub(super) is_looping: bool,
 }
@@ -48,13 +48,13 @@ pub(super) enum Role {
 #[derive(Debug, Clone)]
 pub(super) enum State {
     /// Running since this time.
-    Runs(Option<WallTime>),
+    Running(Option<WallTime>),
     /// Completed successfully.
-    Done,
+    Completed,
     /// Terminated in any other way.
-    Ended,
+    Terminated,
     /// Waiting to start or restart.
-    Waits(Box<Wait>),
+    Waiting(Box<Wait>),
 }
 
 /// Details of a waiting container.
@@ -63,21 +63,21 @@ pub(super) struct Wait {
     /// The kubelet's reason, such as `ContainerCreating`.
     pub(super) reason: Box<str>,
     /// The error message.
-    pub(super) why: Box<str>,
+    pub(super) message: Box<str>,
     /// The image, if it cannot be pulled.
     pub(super) image: Box<str>,
 }
 
 /// A termination of a container.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct End {
-    pub(super) began: Option<WallTime>,
+pub(super) struct Termination {
+    pub(super) started_at: Option<WallTime>,
     pub(super) at: WallTime,
-    pub(super) exit: i32,
+    pub(super) exit_code: i32,
     /// The error, if the container could not be started.
-    pub(super) why: Option<Box<str>>,
+    pub(super) start_error: Option<Box<str>>,
     /// True if the reason is `OOMKilled`.
-    pub(super) is_starved: bool,
+    pub(super) is_oom_killed: bool,
 }
 
 impl Wait {
@@ -95,83 +95,93 @@ impl Wait {
     }
 }
 
-impl End {
+impl Termination {
     /// Formats the termination for messages, such as `exit code 1`.
     pub(super) fn text(&self) -> String {
-        self.why.as_ref().map_or_else(|| format!("exit code {}", self.exit), ToString::to_string)
+        self.start_error
+            .as_ref()
+            .map_or_else(|| format!("exit code {}", self.exit_code), ToString::to_string)
     }
 }
 
 impl Container {
     /// Carries over the history of the previous version.
-    pub(super) fn remember(&mut self, former: &Self) {
-        let is_new = |end: &&End| self.ends.iter().all(|own| own.at != end.at);
-        let older = former.ends.iter().filter(is_new);
-        self.ends = self.ends.iter().chain(older).take(MOST_ENDS).cloned().collect();
-        let loops = self.is_looping || former.is_looping || self.restarts_often();
-        self.is_looping = loops && !self.was_up();
-        if let (State::Waits(wait), State::Waits(before)) = (&mut self.state, &former.state)
+    pub(super) fn carry_over(&mut self, previous: &Self) {
+        let is_new = |termination: &&Termination| {
+            self.terminations.iter().all(|own| own.at != termination.at)
+        };
+        let older = previous.terminations.iter().filter(is_new);
+        self.terminations =
+            self.terminations.iter().chain(older).take(MAX_TERMINATIONS).cloned().collect();
+        let loops = self.is_looping || previous.is_looping || self.restarts_often();
+        self.is_looping = loops && !self.had_recovered();
+        if let (State::Waiting(wait), State::Waiting(before)) = (&mut self.state, &previous.state)
             && wait.is_for_image()
-            && wait.why.is_empty()
+            && wait.message.is_empty()
         {
             // Older kubelets report the cause only briefly after a pull attempt.
-            wait.why.clone_from(&before.why);
+            wait.message.clone_from(&before.message);
         }
     }
 
     /// Returns the last termination, if the container is down because of it.
-    pub(super) fn crash(&self) -> Option<&End> {
+    pub(super) fn crash(&self) -> Option<&Termination> {
         let is_crash = match &self.state {
-            State::Ended => true,
-            State::Waits(wait) => &*wait.reason == "CrashLoopBackOff",
-            State::Runs(_) | State::Done => false,
+            State::Terminated => true,
+            State::Waiting(wait) => &*wait.reason == "CrashLoopBackOff",
+            State::Running(_) | State::Completed => false,
         };
-        self.ends.first().filter(|_| is_crash)
+        self.terminations.first().filter(|_| is_crash)
     }
 
-    pub(super) fn is_up(&self) -> bool {
-        matches!(self.state, State::Runs(_))
+    pub(super) fn is_running(&self) -> bool {
+        matches!(self.state, State::Running(_))
     }
 
     /// Returns true if the last terminated run was long enough to count as recovered.
-    pub(super) fn was_up(&self) -> bool {
-        let lasted = |end: &End| end.began.map_or(Millis(0), |began| end.at.since(began));
-        self.ends.first().is_some_and(|end| lasted(end) >= UP)
+    pub(super) fn had_recovered(&self) -> bool {
+        let lasted = |termination: &Termination| {
+            termination.started_at.map_or(Millis(0), |began| termination.at.since(began))
+        };
+        self.terminations.first().is_some_and(|termination| lasted(termination) >= RECOVERY_TIME)
     }
 
-    /// Returns true if the last three restarts were within [`WINDOW`].
+    /// Returns true if the last three restarts were within [`CRASH_LOOP_WINDOW`].
     fn restarts_often(&self) -> bool {
         // If the container is down, its last termination has not been followed by a restart.
-        let followed = self.ends.get(usize::from(!self.is_up())..).unwrap_or_default();
-        matches!(followed, [last, _, third, ..] if last.at.since(third.at) <= WINDOW)
+        let followed = self.terminations.get(usize::from(!self.is_running())..).unwrap_or_default();
+        matches!(followed, [last, _, third, ..] if last.at.since(third.at) <= CRASH_LOOP_WINDOW)
     }
 
     /// Returns true if the container is in a crash loop. Between crashes it runs and may even be ready.
-    pub(super) fn loops(&self, now: WallTime) -> bool {
+    pub(super) fn is_crash_looping(&self, now: WallTime) -> bool {
         let has_recovered = self.recovers_at().is_some_and(|at| at <= now);
-        self.is_looping && !matches!(self.state, State::Done) && !has_recovered
+        self.is_looping && !matches!(self.state, State::Completed) && !has_recovered
     }
 
     /// Returns when the crash loop will count as over if the container keeps running.
     pub(super) fn recovers_at(&self) -> Option<WallTime> {
         match self.state {
-            State::Runs(since) if self.is_looping => since.map(|since| since.plus(UP)),
+            State::Running(since) if self.is_looping => {
+                since.map(|since| since.plus(RECOVERY_TIME))
+            }
             _ => None,
         }
     }
 
     /// Returns when the fault for repeated OOM kills expires.
-    pub(super) fn starves_until(&self) -> Option<WallTime> {
-        let mut starved = self.ends.iter().filter(|end| end.is_starved);
-        let last = starved.next()?;
-        let runs = self.restarts + u32::from(!self.is_up());
-        let before = match starved.next() {
+    pub(super) fn oom_fault_until(&self) -> Option<WallTime> {
+        let mut oom_kills =
+            self.terminations.iter().filter(|termination| termination.is_oom_killed);
+        let last = oom_kills.next()?;
+        let runs = self.restarts + u32::from(!self.is_running());
+        let before = match oom_kills.next() {
             Some(before) => Some(before.at),
             // This watcher has not seen the previous termination; most likely it was an OOM kill, too.
-            None if self.ends.len() == 1 && runs >= 2 => last.began,
+            None if self.terminations.len() == 1 && runs >= 2 => last.started_at,
             None => None,
         };
-        let is_second = before.is_some_and(|before| last.at.since(before) <= STARVING);
-        is_second.then(|| last.at.plus(STARVING))
+        let is_second = before.is_some_and(|before| last.at.since(before) <= OOM_WINDOW);
+        is_second.then(|| last.at.plus(OOM_WINDOW))
     }
 }

@@ -3,40 +3,40 @@
 //! A pod is at most WARNING: its workload determines whether the service is affected.
 
 mod container;
-mod rows;
-mod sent;
-mod starts;
+mod container_rules;
+mod rules;
 #[cfg(test)]
 mod tests;
+mod wire;
 
 use std::time::Duration;
 
 use model::{
     Millis, ResourceType, Revision, WallTime,
-    sighting::{Cause, Fault, Sighting},
+    observation::{Cause, Fault, SourceObservation},
     spec::MAX_PARENTS,
 };
 use serde::Deserialize;
 
 use self::container::{Container, Role};
 use crate::{
-    Judgement, Kind, Name, Object, Scope, Served, World,
+    ApiResource, ClusterState, Evaluation, Kind, Name, Object, Scope,
     cluster::Counted,
     conditions::Conditions,
     kind::Faults,
     nodes::Node,
     usage::Amount,
-    workloads::{teller, workload_of},
+    workloads::{reporting_workload, workload_of},
 };
 
 /// Minimum age at which a pod becomes a resource; shorter-lived pods are only counted. Job pods get longer, since they
 /// are expected to finish.
-const SETTLES: Millis = Millis::from_secs(10);
-const SETTLES_OF_JOB: Millis = Millis::from_secs(60);
+const MIN_AGE: Millis = Millis::from_secs(10);
+const MIN_AGE_OF_JOB_POD: Millis = Millis::from_secs(60);
 
 /// The fields of a Pod that are used.
 #[derive(Debug, Clone, Default, Deserialize)]
-#[serde(from = "sent::Sent")]
+#[serde(from = "wire::WirePod")]
 pub(crate) struct Pod {
     /// The node, once the pod is scheduled.
     pub(crate) node: Option<Box<str>>,
@@ -78,93 +78,101 @@ enum Claim {
     /// A PVC referenced by name.
     Named(Box<str>),
     /// The PVC of a generic ephemeral volume, by volume name.
-    Own(Box<str>),
+    Ephemeral(Box<str>),
 }
 
 impl Kind for Pod {
-    const SERVED: Served =
-        Served { group: "", version: "v1", kind: "Pod", plural: "pods", scope: Scope::Namespaced };
+    const API_RESOURCE: ApiResource = ApiResource {
+        group: "",
+        version: "v1",
+        kind: "Pod",
+        plural: "pods",
+        scope: Scope::Namespaced,
+    };
     const PREFIX: &'static str = "pod";
     const TYPE: Option<ResourceType> = Some(ResourceType::KubernetesPod);
 
-    const IS_MEASURED: bool = true;
+    const HAS_USAGE_METRICS: bool = true;
 
-    fn room(pod: &Object<Self>) -> Amount {
-        let lasting = pod.containers.iter().filter(|one| one.role != Role::Init);
-        lasting.map(|one| one.limits).sum()
+    fn capacity(pod: &Object<Self>) -> Amount {
+        let long_running = pod.containers.iter().filter(|one| one.role != Role::Init);
+        long_running.map(|one| one.limits).sum()
     }
 
     fn counted(pod: &Object<Self>) -> Option<Counted> {
-        pod.at().filter(|_| pod.phase == Phase::Running).map(Counted::Runs)
+        pod.at().filter(|_| pod.phase == Phase::Running).map(Counted::RunningPod)
     }
 
-    fn remember(&mut self, former: &Self) {
-        self.was_gated = former.was_gated || former.is_gated();
+    fn carry_over(&mut self, previous: &Self) {
+        self.was_gated = previous.was_gated || previous.is_gated();
         for container in &mut self.containers {
-            let same = former.containers.iter().find(|one| one.name == container.name);
-            same.into_iter().for_each(|former| container.remember(former));
+            let same = previous.containers.iter().find(|one| one.name == container.name);
+            same.into_iter().for_each(|previous| container.carry_over(previous));
         }
     }
 
-    fn settles(pod: &Object<Self>) -> Millis {
+    fn min_age(pod: &Object<Self>) -> Millis {
         let is_of_job = pod.owner.as_ref().is_some_and(|owner| &*owner.kind == "Job");
-        if is_of_job { SETTLES_OF_JOB } else { SETTLES }
+        if is_of_job { MIN_AGE_OF_JOB_POD } else { MIN_AGE }
     }
 
-    fn refers(pod: &Object<Self>) -> Vec<Name> {
+    fn references(pod: &Object<Self>) -> Vec<Name> {
         pod.at().into_iter().chain(workload_of(pod)).chain(pod.claimed()).collect()
     }
 
-    fn parents(pod: &Object<Self>, _world: &World) -> Vec<Name> {
+    fn parents(pod: &Object<Self>, _world: &ClusterState) -> Vec<Name> {
         pod.at().into_iter().chain(pod.claimed()).take(MAX_PARENTS).collect()
     }
 
-    fn region<'a>(pod: &'a Object<Self>, world: &'a World) -> Option<&'a str> {
-        Node::region(world.get::<Node>(&pod.at()?)?, world)
+    fn region<'a>(pod: &'a Object<Self>, cluster_state: &'a ClusterState) -> Option<&'a str> {
+        Node::region(cluster_state.get::<Node>(&pod.at()?)?, cluster_state)
     }
 
-    fn faults(pod: &Object<Self>, world: &World, now: WallTime) -> Faults {
-        (faults(pod, world, now), pod.again(now))
+    fn faults(pod: &Object<Self>, cluster_state: &ClusterState, now: WallTime) -> Faults {
+        (faults(pod, cluster_state, now), pod.again(now))
     }
 
-    fn judge(pod: &Object<Self>, world: &World, now: WallTime) -> Judgement {
-        let (mut faults, again) = pod.faults(world, now);
-        let teller = teller(pod, world).map(|name| world.id(&name));
+    fn evaluate(pod: &Object<Self>, cluster_state: &ClusterState, now: WallTime) -> Evaluation {
+        let (mut faults, recheck_after) = pod.faults(cluster_state, now);
+        let workload = reporting_workload(pod, cluster_state).map(|name| cluster_state.id(&name));
         for fault in faults.iter_mut().filter(|fault| fault.because.is_none()) {
             fault.because =
-                teller.clone().map(|resource| Cause { resource, revision: Revision(0) });
+                workload.clone().map(|resource| Cause { resource, revision: Revision(0) });
         }
-        (Sighting { faults, ..Sighting::well(pod.note(now)) }, again)
+        (SourceObservation { faults, ..SourceObservation::healthy(pod.note(now)) }, recheck_after)
     }
 }
 
 /// Returns the pod's faults, omitting those that are only consequences of others.
-fn faults(pod: &Object<Pod>, world: &World, now: WallTime) -> Vec<Fault> {
-    let is_over = pod.is_over();
-    if !is_over && let Some(silent) = rows::unheard(pod, world) {
-        return vec![silent];
+fn faults(pod: &Object<Pod>, cluster_state: &ClusterState, now: WallTime) -> Vec<Fault> {
+    let is_terminal = pod.is_terminal();
+    if !is_terminal && let Some(unreachable) = rules::node_unreachable(pod, cluster_state) {
+        return vec![unreachable];
     }
     if pod.deleted.is_some() {
-        return rows::overdue(pod, now).into_iter().collect();
+        return rules::stuck_terminating(pod, now).into_iter().collect();
     }
-    if is_over {
-        return rows::failed(pod).into_iter().collect();
+    if is_terminal {
+        return rules::failed(pod).into_iter().collect();
     }
     let found = [
-        rows::unscheduled(pod, now),
-        starts::image(pod, now),
-        starts::config(pod, now),
-        starts::memory(pod, now),
-        starts::crash(pod, world, now),
+        rules::unscheduled(pod, now),
+        container_rules::image(pod, now),
+        container_rules::config(pod, now),
+        container_rules::memory(pod, now),
+        container_rules::crash(pod, cluster_state, now),
     ];
     let found: Vec<Fault> = found.into_iter().flatten().collect();
     // The mirror pod of a static pod may stay Pending although it is running.
-    let is_copy = pod.annotations.contains_key("kubernetes.io/config.mirror");
-    let is_to_start = pod.node.is_some() && !(is_copy && pod.phase == Phase::Pending);
+    let is_mirror = pod.annotations.contains_key("kubernetes.io/config.mirror");
+    let is_to_start = pod.node.is_some() && !(is_mirror && pod.phase == Phase::Pending);
     if !found.is_empty() || !is_to_start {
         return found;
     }
-    starts::init(pod, world, now).or_else(|| starts::ready(pod, world, now)).into_iter().collect()
+    container_rules::init(pod, cluster_state, now)
+        .or_else(|| container_rules::ready(pod, cluster_state, now))
+        .into_iter()
+        .collect()
 }
 
 impl Object<Pod> {
@@ -176,7 +184,7 @@ impl Object<Pod> {
 
     /// Returns the node that has the pod's volumes mounted, if any.
     pub(crate) fn mounts_on(&self) -> Option<Name> {
-        self.at().filter(|_| !self.is_over())
+        self.at().filter(|_| !self.is_terminal())
     }
 
     /// Returns the name of the pod's node.
@@ -189,7 +197,7 @@ impl Object<Pod> {
         self.claims.iter().map(|claim| {
             let name = match claim {
                 Claim::Named(name) => name.to_string(),
-                Claim::Own(volume) => format!("{}-{volume}", self.name.short()),
+                Claim::Ephemeral(volume) => format!("{}-{volume}", self.name.short()),
             };
             Name::new("pvc", self.name.namespace(), &name)
         })
@@ -203,13 +211,13 @@ impl Object<Pod> {
             Phase::Failed => self.failure(),
             phase => format!("{phase:?}"),
         };
-        let is_steady = !self.containers.iter().any(|one| one.loops(now));
+        let is_steady = !self.containers.iter().any(|one| one.is_crash_looping(now));
         let mut parts = vec![phase];
         if self.phase == Phase::Running && self.deleted.is_none() && is_steady {
-            let lasting = || self.containers.iter().filter(|one| one.role != Role::Init);
-            let ready = lasting().filter(|one| one.is_ready).count();
-            parts.push(format!("{ready} of {} ready", lasting().count()));
-            parts.push(restarts(lasting().map(|one| one.restarts).sum()));
+            let long_running = || self.containers.iter().filter(|one| one.role != Role::Init);
+            let ready = long_running().filter(|one| one.is_ready).count();
+            parts.push(format!("{ready} of {} ready", long_running().count()));
+            parts.push(restarts(long_running().map(|one| one.restarts).sum()));
         }
         parts.extend(self.node.as_ref().map(|node| format!("on node {node}")));
         parts.join(", ")
@@ -220,14 +228,14 @@ impl Object<Pod> {
         if let Some(end) = &self.end {
             return end.to_string();
         }
-        let mut ends = self.containers.iter().filter_map(|one| one.ends.first());
-        let end = ends.find(|end| end.exit != 0);
+        let mut ends = self.containers.iter().filter_map(|one| one.terminations.first());
+        let end = ends.find(|end| end.exit_code != 0);
         end.map_or("failed".to_owned(), |end| format!("failed: {}", end.text()))
     }
 
     /// Returns the delay after which the pod's health may change through time alone.
     fn again(&self, now: WallTime) -> Option<Duration> {
-        let of_container = |one: &Container| [one.recovers_at(), one.starves_until()];
+        let of_container = |one: &Container| [one.recovers_at(), one.oom_fault_until()];
         let times = self.containers.iter().flat_map(of_container).flatten().chain(self.deleted);
         times.filter(|at| *at > now).min().map(|at| at.since(now).as_duration())
     }
@@ -235,7 +243,7 @@ impl Object<Pod> {
 
 impl Pod {
     /// Returns true if the pod is in a terminal phase.
-    fn is_over(&self) -> bool {
+    fn is_terminal(&self) -> bool {
         matches!(self.phase, Phase::Succeeded | Phase::Failed)
     }
 

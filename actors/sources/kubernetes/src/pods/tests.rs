@@ -1,13 +1,13 @@
 //! Tests of pod health with objects in the API server's format.
 
-mod starts;
+mod containers;
 
 use model::HealthStatus;
 use serde_json::{Value, json};
 
 use super::*;
 use crate::{
-    testing::{ago, faults, judged, now, object},
+    testing::{ago, evaluated, faults, now, object},
     times::{hours, minutes},
 };
 
@@ -17,7 +17,7 @@ fn pod(changes: &[(&str, Value)]) -> Value {
         json!({"type": about, "status": "True", "lastProbeTime": null,
         "lastTransitionTime": ago(hours(24))})
     };
-    let mut sent = json!({
+    let mut manifest = json!({
         "apiVersion": "v1", "kind": "Pod",
         "metadata": {
             "name": "shop-1", "generateName": "shop-", "namespace": "web", "uid": "5f0e",
@@ -41,12 +41,12 @@ fn pod(changes: &[(&str, Value)]) -> Value {
     });
     for (pointer, value) in changes {
         let (parent, key) = pointer.rsplit_once('/').expect("the pointer is valid");
-        match (sent.pointer_mut(parent).expect("the parent exists"), key.parse::<usize>()) {
+        match (manifest.pointer_mut(parent).expect("the parent exists"), key.parse::<usize>()) {
             (list, Ok(place)) => list[place] = value.clone(),
             (object, Err(_)) => object[key] = value.clone(),
         }
     }
-    sent
+    manifest
 }
 
 /// Conditions of a pod that has not been ready for this long.
@@ -69,18 +69,18 @@ fn found(changes: &[(&str, Value)]) -> Vec<Fault> {
 }
 
 fn note(changes: &[(&str, Value)]) -> String {
-    judged::<Pod>(&pod(changes)).0.note
+    evaluated::<Pod>(&pod(changes)).0.note
 }
 
 #[test]
-fn a_pod_that_is_well_says_what_people_look_for() {
+fn healthy_pod_reports_phase_readiness_restarts_and_node() {
     assert_eq!(found(&[]), []);
     assert_eq!(note(&[]), "Running, 1 of 1 ready, 0 restarts, on node n1");
-    for (count, told) in
+    for (count, expected) in
         [(1, "1 restart"), (9, "9 restarts"), (57, "50+ restarts"), (312, "300+ restarts")]
     {
         let note = note(&[("/status/containerStatuses/0/restartCount", json!(count))]);
-        assert_eq!(note, format!("Running, 1 of 1 ready, {told}, on node n1"));
+        assert_eq!(note, format!("Running, 1 of 1 ready, {expected}, on node n1"));
     }
 }
 
@@ -95,12 +95,12 @@ fn a_pod_depends_on_its_node_and_its_claims() {
     let pod = object::<Pod>(&pod(&[("/spec/volumes", volumes), ("/metadata/labels", labels)]));
     let names = |names: Vec<Name>| names.iter().map(ToString::to_string).collect::<Vec<_>>();
     let parents = ["node:n1", "pvc:web:orders", "pvc:web:shop-1-scratch"];
-    assert_eq!(names(Pod::parents(&pod, &World::new("prod"))), parents);
-    assert!(names(Pod::refers(&pod)).contains(&"deployment:web:shop".to_owned()));
+    assert_eq!(names(Pod::parents(&pod, &ClusterState::new("prod"))), parents);
+    assert!(names(Pod::references(&pod)).contains(&"deployment:web:shop".to_owned()));
 }
 
 #[test]
-fn a_pod_that_no_node_takes_says_why() {
+fn unschedulable_pod_reports_the_scheduler_message() {
     let full = "0/3 nodes are available: 3 Insufficient cpu. preemption: 0/3 nodes are available: 3 No preemption victims found for incoming pod.";
     let changes = |reason: &str| {
         [
@@ -118,14 +118,15 @@ fn a_pod_that_no_node_takes_says_why() {
     // The condition was also False while the gate was present, which must not count.
     let mut freed = pod(&changes("Unschedulable"));
     freed["metadata"]["resourceVersion"] = json!("8");
-    let world =
-        World::new("prod").with::<Pod>(&pod(&changes("SchedulingGated"))).with::<Pod>(&freed);
-    let (sighting, _) = world.judged::<Pod>(&Name::new("pod", Some("web"), "shop-1"));
-    assert_eq!(sighting.faults, [expected]);
+    let cluster_state = ClusterState::new("prod")
+        .with::<Pod>(&pod(&changes("SchedulingGated")))
+        .with::<Pod>(&freed);
+    let (observation, _) = cluster_state.evaluated::<Pod>(&Name::new("pod", Some("web"), "shop-1"));
+    assert_eq!(observation.faults, [expected]);
 }
 
 #[test]
-fn a_pod_of_a_daemon_set_names_the_node_that_it_waits_for() {
+fn unscheduled_daemon_set_pod_names_its_node() {
     let terms =
         json!([{"matchFields": [{"key": "metadata.name", "operator": "In", "values": ["n7"]}]}]);
     let affinity = json!({"nodeAffinity":
@@ -136,11 +137,14 @@ fn a_pod_of_a_daemon_set_names_the_node_that_it_waits_for() {
         ("/spec/affinity", affinity),
         ("/status/conditions", conditions),
     ]);
-    assert_eq!(found[0].reason, "cannot be scheduled on node n7: 0/9 nodes are available: 1 Too many pods.");
+    assert_eq!(
+        found[0].reason,
+        "cannot be scheduled on node n7: 0/9 nodes are available: 1 Too many pods."
+    );
 }
 
 #[test]
-fn a_closed_gate_keeps_a_pod_from_being_ready() {
+fn unsatisfied_readiness_gate_is_reported() {
     let not = json!({"type": "Ready", "status": "False", "reason": "ReadinessGatesNotReady",
         "lastTransitionTime": ago(minutes(4))});
     let changes = [
@@ -148,26 +152,36 @@ fn a_closed_gate_keeps_a_pod_from_being_ready() {
         ("/status/conditions/3", not),
     ];
     let fault = |reason: &str| Fault::new("ready", reason).warning(minutes(10)).lasting(minutes(4));
-    assert_eq!(found(&changes), [fault("readiness gate target-health.elbv2.k8s.aws/web is not satisfied")]);
+    assert_eq!(
+        found(&changes),
+        [fault("readiness gate target-health.elbv2.k8s.aws/web is not satisfied")]
+    );
     assert_eq!(found(&changes[1..]), [fault("pod is not Ready although all its containers are")]);
 }
 
 #[test]
-fn a_pod_that_does_not_go_says_what_holds_it() {
+fn pod_stuck_in_terminating_reports_what_blocks_it() {
     let deleted = |at: String| ("/metadata/deletionTimestamp", json!(at));
     let held = [deleted(ago(minutes(2))), ("/metadata/finalizers", json!(["example.com/backup"]))];
     let fault =
         |reason: &str| Fault::new("deletion", reason).warning(minutes(10)).lasting(minutes(2));
-    assert_eq!(found(&held), [fault("stuck in Terminating: blocked by finalizer example.com/backup")]);
-    assert_eq!(found(&held[..1]), [fault("stuck in Terminating: the kubelet on node n1 has not stopped the pod")]);
+    assert_eq!(
+        found(&held),
+        [fault("stuck in Terminating: blocked by finalizer example.com/backup")]
+    );
+    assert_eq!(
+        found(&held[..1]),
+        [fault("stuck in Terminating: the kubelet on node n1 has not stopped the pod")]
+    );
     // During the grace period, containers are terminating and not ready.
     let due = deleted(now().plus(minutes(5)).to_string());
-    let (sighting, again) = judged::<Pod>(&pod(&[due, ("/status/conditions", unready(hours(1)))]));
-    assert_eq!((sighting.faults, again), (Vec::new(), Some(minutes(5).as_duration())));
+    let (observation, recheck_after) =
+        evaluated::<Pod>(&pod(&[due, ("/status/conditions", unready(hours(1)))]));
+    assert_eq!((observation.faults, recheck_after), (Vec::new(), Some(minutes(5).as_duration())));
 }
 
 #[test]
-fn an_evicted_pod_matters_if_nobody_makes_another_one() {
+fn evicted_pod_is_a_fault_only_without_a_controller() {
     let message = "The node was low on resource: ephemeral-storage. Threshold quantity: 1Gi, available: 900Mi. ";
     let evicted = [
         ("/status/phase", json!("Failed")),
@@ -190,7 +204,7 @@ fn an_evicted_pod_matters_if_nobody_makes_another_one() {
 }
 
 #[test]
-fn a_pod_that_was_chosen_for_disruption_is_evicted() {
+fn disruption_target_is_reported_as_evicted() {
     let target = json!({"type": "DisruptionTarget", "status": "True", "reason": "PreemptionByScheduler",
         "message": "default-scheduler: preempting to accommodate a higher priority pod"});
     let changes = [
@@ -203,7 +217,7 @@ fn a_pod_that_was_chosen_for_disruption_is_evicted() {
 }
 
 #[test]
-fn a_pod_that_has_done_its_work_is_well() {
+fn succeeded_pod_is_healthy() {
     let completed = json!({"type": "Ready", "status": "False", "reason": "PodCompleted",
         "lastTransitionTime": ago(hours(2))});
     let changes = [("/status/phase", json!("Succeeded")), ("/status/conditions/3", completed)];
@@ -211,7 +225,7 @@ fn a_pod_that_has_done_its_work_is_well() {
 }
 
 #[test]
-fn the_copy_of_a_static_pod_may_say_pending_while_it_runs() {
+fn pending_mirror_pod_is_healthy() {
     let changes = [
         ("/status/phase", json!("Pending")),
         ("/status/conditions", json!([])),
@@ -220,11 +234,15 @@ fn the_copy_of_a_static_pod_may_say_pending_while_it_runs() {
         ("/metadata/annotations", json!({"kubernetes.io/config.mirror": "a1b2"})),
     ];
     assert_eq!(found(&changes), []);
-    assert_eq!(found(&changes[..4])[0].reason, "init container prepare: not started", "only mirror pods are exempt");
+    assert_eq!(
+        found(&changes[..4])[0].reason,
+        "init container prepare: not started",
+        "only mirror pods are exempt"
+    );
 }
 
 #[test]
-fn nobody_knows_how_a_pod_on_a_silent_node_is() {
+fn pod_on_an_unreachable_node_is_unknown() {
     let node = |status: &str| {
         json!({"metadata": {"name": "n1", "resourceVersion": status,
         "labels": {"topology.kubernetes.io/region": "eu-1"}}, "status": {"conditions": [
@@ -237,24 +255,24 @@ fn nobody_knows_how_a_pod_on_a_silent_node_is() {
         ("/status/conditions", unready(minutes(118))),
         ("/metadata/deletionTimestamp", json!(ago(minutes(110)))),
     ]);
-    let world = World::new("prod").with::<Node>(&node("Unknown")).with::<Pod>(&left);
+    let cluster_state = ClusterState::new("prod").with::<Node>(&node("Unknown")).with::<Pod>(&left);
     let fault = Fault::new("node", "node n1 unreachable since 2026-12-22 10:02 UTC");
     let fault =
         fault.then(Millis(0), HealthStatus::Unknown).because("node:prod:n1".parse().unwrap());
-    assert_eq!(world.judged::<Pod>(&name).0.faults, [fault]);
-    assert_eq!(Pod::region(world.get::<Pod>(&name).unwrap(), &world), Some("eu-1"));
-    let done = World::new("prod")
+    assert_eq!(cluster_state.evaluated::<Pod>(&name).0.faults, [fault]);
+    assert_eq!(Pod::region(cluster_state.get::<Pod>(&name).unwrap(), &cluster_state), Some("eu-1"));
+    let done = ClusterState::new("prod")
         .with::<Node>(&node("Unknown"))
         .with::<Pod>(&pod(&[("/status/phase", json!("Succeeded"))]));
-    assert_eq!(done.judged::<Pod>(&name).0.faults, [], "a completed pod stays healthy");
-    let heard = World::new("prod").with::<Node>(&node("True")).with::<Pod>(&pod(&[]));
-    assert_eq!(heard.judged::<Pod>(&name).0.faults, []);
+    assert_eq!(done.evaluated::<Pod>(&name).0.faults, [], "a completed pod stays healthy");
+    let heard = ClusterState::new("prod").with::<Node>(&node("True")).with::<Pod>(&pod(&[]));
+    assert_eq!(heard.evaluated::<Pod>(&name).0.faults, []);
 }
 
 #[test]
-fn pods_of_jobs_may_be_done_before_they_are_resources() {
+fn job_pods_have_a_longer_minimum_age() {
     let owner = json!([{"kind": "Job", "name": "sum", "controller": true}]);
     let of_job = pod(&[("/metadata/ownerReferences", owner)]);
-    assert_eq!(Pod::settles(&object(&of_job)), SETTLES_OF_JOB);
-    assert_eq!(Pod::settles(&object(&pod(&[]))), SETTLES);
+    assert_eq!(Pod::min_age(&object(&of_job)), MIN_AGE_OF_JOB_POD);
+    assert_eq!(Pod::min_age(&object(&pod(&[]))), MIN_AGE);
 }

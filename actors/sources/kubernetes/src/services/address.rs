@@ -3,7 +3,7 @@
 use serde::Deserialize;
 
 use super::Service;
-use crate::{Object, World, checked::Address, object::nullable};
+use crate::{ClusterState, Object, annotated_checks::Address, object::nullable};
 
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
@@ -31,28 +31,33 @@ pub(super) struct Status {
 #[serde(default)]
 struct Balancer {
     #[serde(deserialize_with = "nullable")]
-    ingress: Vec<Entrance>,
+    ingress: Vec<LoadBalancerIngress>,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
-struct Entrance {
+struct LoadBalancerIngress {
     hostname: Option<String>,
     ip: Option<String>,
 }
 
 /// Returns the load balancer's address, or the Service's DNS name. Outside the cluster that name resolves to nothing or
 /// to another Service, which would cause false alerts.
-pub(super) fn of(service: &Object<Service>, world: &World) -> Result<Address, &'static str> {
-    let entrance = service.status.load_balancer.ingress.first();
-    let public = entrance.and_then(|entrance| entrance.hostname.as_ref().or(entrance.ip.as_ref()));
+pub(super) fn of(
+    service: &Object<Service>,
+    cluster_state: &ClusterState,
+) -> Result<Address, &'static str> {
+    let ingress = service.status.load_balancer.ingress.first();
+    let public = ingress.and_then(|ingress| ingress.hostname.as_ref().or(ingress.ip.as_ref()));
     let host = match (public, service.name.namespace()) {
         (Some(host), _) => host.clone(),
-        (None, Some(namespace)) if world.is_inside => {
+        (None, Some(namespace)) if cluster_state.is_inside => {
             format!("{}.{namespace}.svc", service.name.short())
         }
         _ => {
-            return Err("a Service needs a load balancer address to be checked from outside its cluster");
+            return Err(
+                "a Service needs a load balancer address to be checked from outside its cluster",
+            );
         }
     };
     let first = service.spec.ports.iter().find(|port| port.protocol == Protocol::Tcp);

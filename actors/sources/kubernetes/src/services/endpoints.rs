@@ -3,7 +3,7 @@
 use model::ResourceType;
 use serde::Deserialize;
 
-use crate::{Kind, Name, Object, Scope, Served, World};
+use crate::{ApiResource, ClusterState, Kind, Name, Object, Scope};
 
 /// Label that names the Service of an EndpointSlice.
 const SERVICE: &str = "kubernetes.io/service-name";
@@ -65,9 +65,9 @@ impl From<Option<Vec<Endpoint>>> for Endpoints {
 
 impl Endpoints {
     /// Counts the endpoints of a Service. A dual-stack Service lists each pod once per address family.
-    pub(super) fn of(service: &Name, world: &World) -> Self {
+    pub(super) fn of(service: &Name, cluster_state: &ClusterState) -> Self {
         let (mut six, mut others) = (Self::default(), Self::default());
-        for slice in world.referring::<EndpointSlice>(service) {
+        for slice in cluster_state.referring::<EndpointSlice>(service) {
             let sum = if slice.address_type == Family::V6 { &mut six } else { &mut others };
             sum.ready += slice.endpoints.ready;
             sum.all += slice.endpoints.all;
@@ -77,7 +77,7 @@ impl Endpoints {
 }
 
 impl Kind for EndpointSlice {
-    const SERVED: Served = Served {
+    const API_RESOURCE: ApiResource = ApiResource {
         group: "discovery.k8s.io",
         version: "v1",
         kind: "EndpointSlice",
@@ -87,7 +87,7 @@ impl Kind for EndpointSlice {
     const PREFIX: &'static str = "endpointslice";
     const TYPE: Option<ResourceType> = None;
 
-    fn refers(slice: &Object<Self>) -> Vec<Name> {
+    fn references(slice: &Object<Self>) -> Vec<Name> {
         let service = slice.labels.get(SERVICE);
         let name = service.map(|name| Name::new("service", slice.name.namespace(), name));
         name.into_iter().collect()

@@ -2,16 +2,16 @@
 
 mod address;
 mod endpoints;
-mod rows;
+mod rules;
 
-use model::{Labels, ResourceType, WallTime, sighting::Sighting};
+use model::{Labels, ResourceType, WallTime, observation::SourceObservation};
 use serde::Deserialize;
 
 pub(crate) use self::endpoints::EndpointSlice;
-use self::{endpoints::Endpoints, rows::Behind};
+use self::{endpoints::Endpoints, rules::Backends};
 use crate::{
-    Judgement, Kind, Name, Object, Scope, Served, World, checked::Address, kind::Faults,
-    object::nullable,
+    ApiResource, ClusterState, Evaluation, Kind, Name, Object, Scope, annotated_checks::Address,
+    kind::Faults, object::nullable,
 };
 
 /// The fields of a Service that are used.
@@ -62,7 +62,7 @@ enum ClusterIp {
 }
 
 impl Kind for Service {
-    const SERVED: Served = Served {
+    const API_RESOURCE: ApiResource = ApiResource {
         group: "",
         version: "v1",
         kind: "Service",
@@ -71,41 +71,44 @@ impl Kind for Service {
     };
     const PREFIX: &'static str = "service";
     const TYPE: Option<ResourceType> = Some(ResourceType::Service);
-    const NEEDS: &'static [&'static str] = &[EndpointSlice::SERVED.plural];
+    const REQUIRED_FEEDS: &'static [&'static str] = &[EndpointSlice::API_RESOURCE.plural];
 
-    fn slim(&mut self) {
+    fn drop_unused(&mut self) {
         // The API server allows a selector here, but it has no effect.
         if self.spec.routing == Routing::ExternalName {
             self.spec.selector = Labels::default();
         }
     }
 
-    fn selects(service: &Object<Self>) -> Option<&Labels> {
+    fn pod_selector(service: &Object<Self>) -> Option<&Labels> {
         Some(&service.spec.selector)
     }
 
     /// Only EndpointSlices refer to a Service, and they are not resources.
-    fn stirs(_former: Option<&Object<Self>>, _now: Option<&Object<Self>>) -> bool {
+    fn affects_referrers(_former: Option<&Object<Self>>, _now: Option<&Object<Self>>) -> bool {
         false
     }
 
     /// Depends on the workloads whose pods it selects.
-    fn parents(service: &Object<Self>, world: &World) -> Vec<Name> {
-        let makers = world.selection.makers(&service.name, &service.spec.selector);
-        makers.map(|(name, _)| name.clone()).collect()
+    fn parents(service: &Object<Self>, cluster_state: &ClusterState) -> Vec<Name> {
+        let workloads = cluster_state.selection.workloads(&service.name, &service.spec.selector);
+        workloads.map(|(name, _)| name.clone()).collect()
     }
 
-    fn address(service: &Object<Self>, world: &World) -> Result<Address, &'static str> {
-        address::of(service, world)
+    fn address(
+        service: &Object<Self>,
+        cluster_state: &ClusterState,
+    ) -> Result<Address, &'static str> {
+        address::of(service, cluster_state)
     }
 
-    fn faults(service: &Object<Self>, world: &World, _now: WallTime) -> Faults {
-        (rows::unready(service, &Behind::of(service, world)).into_iter().collect(), None)
+    fn faults(service: &Object<Self>, cluster_state: &ClusterState, _now: WallTime) -> Faults {
+        (rules::unready(service, &Backends::of(service, cluster_state)).into_iter().collect(), None)
     }
 
-    fn judge(service: &Object<Self>, world: &World, now: WallTime) -> Judgement {
-        let (faults, again) = service.faults(world, now);
-        let note = Behind::of(service, world).note(service);
-        (Sighting { faults, ..Sighting::well(note) }, again)
+    fn evaluate(service: &Object<Self>, cluster_state: &ClusterState, now: WallTime) -> Evaluation {
+        let (faults, recheck_after) = service.faults(cluster_state, now);
+        let note = Backends::of(service, cluster_state).note(service);
+        (SourceObservation { faults, ..SourceObservation::healthy(note) }, recheck_after)
     }
 }

@@ -3,7 +3,7 @@
 use std::{io, sync::Arc, time::Duration};
 
 use kit::{
-    Finding, Probe,
+    Probe, ProbeResult,
     source::{Listener, Source},
 };
 use model::{Outcome, ResourceId};
@@ -16,29 +16,29 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-use crate::{access::Access, probe::Overview, source::Cluster};
+use crate::{access::Access, probe::SourceProbe, source::Cluster};
 
 /// Timeout for waiting; long enough for a busy machine.
-const LIMIT: Duration = Duration::from_secs(30);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The mock response to one request.
-pub(crate) enum Answer {
+pub(crate) enum MockResponse {
     /// A status and a body.
-    Whole(u16, String),
+    Body(u16, String),
     /// These watch events; the connection then stays open.
     Watch(Vec<Value>),
     /// No response.
-    Silence,
+    Hang,
 }
 
-impl Answer {
+impl MockResponse {
     pub(crate) fn json(body: &Value) -> Self {
-        Self::Whole(200, body.to_string())
+        Self::Body(200, body.to_string())
     }
 
     /// An error `Status` in the API server's format.
-    pub(crate) fn refusal(code: u16, message: &str) -> Self {
-        Self::Whole(code, status(code, message).to_string())
+    pub(crate) fn error(code: u16, message: &str) -> Self {
+        Self::Body(code, status(code, message).to_string())
     }
 }
 
@@ -47,52 +47,55 @@ pub(crate) fn status(code: u16, message: &str) -> Value {
 }
 
 /// A source that watches a mock cluster until it is dropped.
-pub(crate) struct Watched {
+pub(crate) struct MockCluster {
     pub(crate) cluster: Arc<Cluster>,
-    news: Arc<News>,
+    news: Arc<ChangeSignal>,
     _parts: JoinSet<()>,
 }
 
 #[derive(Default)]
-struct News(Notify);
+struct ChangeSignal(Notify);
 
-impl Listener for News {
+impl Listener for ChangeSignal {
     fn changed(&self, _: ResourceId) {
         self.0.notify_one();
     }
 
-    fn turned(&self) {
+    fn feed_changed(&self) {
         self.0.notify_one();
     }
 }
 
-impl Watched {
-    /// Watches a mock API server that responds to each path with `answer`.
-    pub(crate) async fn at(answer: impl Fn(&str) -> Answer + Send + Sync + 'static) -> Self {
-        Self::by(|url| Access::Server { url, token: None, authority: None }, answer).await
+impl MockCluster {
+    /// Watches a mock API server that responds to each path with `response`.
+    pub(crate) async fn at(
+        response: impl Fn(&str) -> MockResponse + Send + Sync + 'static,
+    ) -> Self {
+        Self::by(|url| Access::Server { url, token: None, authority: None }, response).await
     }
 
     /// Like [`Self::at`], with custom access to the server's URL.
     pub(crate) async fn by(
         access: impl FnOnce(String) -> Access,
-        answer: impl Fn(&str) -> Answer + Send + Sync + 'static,
+        response: impl Fn(&str) -> MockResponse + Send + Sync + 'static,
     ) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a loopback port is free");
-        let access = access(format!("http://{}", listener.local_addr().expect("the listener is bound")));
-        let cluster = Cluster { haste: 20, ..Cluster::new("prod", access, Default::default()) };
-        let (cluster, news) = (Arc::new(cluster), Arc::new(News::default()));
+        let access =
+            access(format!("http://{}", listener.local_addr().expect("the listener is bound")));
+        let cluster = Cluster { speedup: 20, ..Cluster::new("prod", access, Default::default()) };
+        let (cluster, change_signal) = (Arc::new(cluster), Arc::new(ChangeSignal::default()));
         let mut parts = JoinSet::new();
-        parts.spawn(serve(listener, Arc::new(answer)));
-        let (watched, told) = (Arc::clone(&cluster), Arc::clone(&news));
-        parts.spawn(async move { watched.watch(&*told).await });
-        Self { cluster, news, _parts: parts }
+        parts.spawn(serve(listener, Arc::new(response)));
+        let (mock_cluster, signal) = (Arc::clone(&cluster), Arc::clone(&change_signal));
+        parts.spawn(async move { mock_cluster.watch(&*signal).await });
+        Self { cluster, news: change_signal, _parts: parts }
     }
 
     /// Returns the outcome of the source's own health check.
     pub(crate) async fn outcome(&self) -> Outcome {
-        let overview = Overview(Arc::clone(&self.cluster));
-        match overview.run(Instant::now()).await {
-            Finding::Concluded { outcome, .. } => outcome,
+        let source_probe = SourceProbe(Arc::clone(&self.cluster));
+        match source_probe.run(Instant::now()).await {
+            ProbeResult::Concluded { outcome, .. } => outcome,
             missed => panic!("{missed:?}"),
         }
     }
@@ -104,38 +107,38 @@ impl Watched {
                 self.news.0.notified().await;
             }
         };
-        timeout(LIMIT, wait).await.unwrap_or_else(|_| {
-            panic!("not {what}: {:?}, {:?}", self.cluster.feeds(), self.cluster.world.read())
+        timeout(WAIT_TIMEOUT, wait).await.unwrap_or_else(|_| {
+            panic!("not {what}: {:?}, {:?}", self.cluster.feeds(), self.cluster.state.read())
         });
     }
 }
 
-type Answers = Arc<dyn Fn(&str) -> Answer + Send + Sync>;
+type Handler = Arc<dyn Fn(&str) -> MockResponse + Send + Sync>;
 
-async fn serve(listener: TcpListener, answers: Answers) {
+async fn serve(listener: TcpListener, responses: Handler) {
     let mut connections = JoinSet::new();
     while let Ok((stream, _)) = listener.accept().await {
-        let answers = Arc::clone(&answers);
+        let responses = Arc::clone(&responses);
         // A client that disconnects must not fail the test.
-        connections.spawn(async move { drop(converse(stream, &*answers).await) });
+        connections.spawn(async move { drop(serve_connection(stream, &*responses).await) });
     }
 }
 
 /// Serves all requests of one connection.
-pub(crate) async fn converse(
+pub(crate) async fn serve_connection(
     stream: impl AsyncRead + AsyncWrite + Unpin,
-    answers: &(dyn Fn(&str) -> Answer + Send + Sync),
+    responses: &(dyn Fn(&str) -> MockResponse + Send + Sync),
 ) -> io::Result<()> {
     let mut stream = BufReader::new(stream);
-    while let Some(path) = question(&mut stream).await? {
-        match answers(&path) {
-            Answer::Whole(status, body) => {
+    while let Some(path) = read_request(&mut stream).await? {
+        match responses(&path) {
+            MockResponse::Body(status, body) => {
                 let length = body.len();
                 let head = format!("HTTP/1.1 {status} Played\r\ncontent-length: {length}\r\n\r\n");
                 stream.write_all(format!("{head}{body}").as_bytes()).await?;
                 stream.flush().await?;
             }
-            Answer::Watch(events) => {
+            MockResponse::Watch(events) => {
                 stream.write_all(b"HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n").await?;
                 for event in events {
                     let line = format!("{event}\n");
@@ -144,14 +147,14 @@ pub(crate) async fn converse(
                 }
                 stream.read_u8().await?;
             }
-            Answer::Silence => drop(stream.read_u8().await?),
+            MockResponse::Hang => drop(stream.read_u8().await?),
         }
     }
     Ok(())
 }
 
 /// Returns the path of the next request followed by its body; `None` at the end of the stream.
-async fn question(
+async fn read_request(
     stream: &mut BufReader<impl AsyncRead + AsyncWrite + Unpin>,
 ) -> io::Result<Option<String>> {
     let (mut path, mut length) = (None, 0);
@@ -160,8 +163,8 @@ async fn question(
         if stream.read_line(&mut line).await? == 0 {
             return Ok(None);
         }
-        if let Some(sent) = line.to_ascii_lowercase().strip_prefix("content-length: ") {
-            length = sent.trim().parse().map_err(io::Error::other)?;
+        if let Some(manifest) = line.to_ascii_lowercase().strip_prefix("content-length: ") {
+            length = manifest.trim().parse().map_err(io::Error::other)?;
         }
         if line == "\r\n" {
             let mut body = vec![0; length];

@@ -14,47 +14,47 @@ const MEBIBYTE: f64 = 1_048_576.0;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub(crate) struct Amount {
-    #[serde(deserialize_with = "thousandths")]
+    #[serde(deserialize_with = "millicores")]
     pub(crate) cpu: Option<u32>,
     #[serde(deserialize_with = "mebibytes")]
     pub(crate) memory: Option<u32>,
 }
 
 /// The resolution at which a value is reported.
-struct Grain {
+struct Resolution {
     /// Number of steps into which the limit is divided.
-    parts: u32,
+    steps: u32,
     /// Minimum step size.
-    least: u32,
+    min_step: u32,
 }
 
 /// CPU usage is noisy, so its steps are coarser.
-const CPU: Grain = Grain { parts: 20, least: 10 };
-const MEMORY: Grain = Grain { parts: 100, least: 1 };
+const CPU: Resolution = Resolution { steps: 20, min_step: 10 };
+const MEMORY: Resolution = Resolution { steps: 100, min_step: 1 };
 
 impl Amount {
-    /// Returns the value to report: `former`, unless the usage has moved by at least one step.
-    pub(crate) fn told(self, former: Self, room: Self) -> Self {
+    /// Returns the value to report: `previous`, unless the usage has moved by at least one step.
+    pub(crate) fn quantized(self, previous: Self, limit: Self) -> Self {
         Self {
-            cpu: CPU.told(self.cpu, former.cpu, room.cpu),
-            memory: MEMORY.told(self.memory, former.memory, room.memory),
+            cpu: CPU.quantize(self.cpu, previous.cpu, limit.cpu),
+            memory: MEMORY.quantize(self.memory, previous.memory, limit.memory),
         }
     }
 
     /// Adds the usage to `metrics`: in percent of the limit, or as an absolute value if there is none.
-    pub(crate) fn show(self, room: Self, metrics: &mut Metrics) {
-        let percent = |used, room: Option<u32>| {
-            let share = f64::from(used) / f64::from(room.filter(|room| *room > 0)?);
+    pub(crate) fn add_to_metrics(self, limit: Self, metrics: &mut Metrics) {
+        let percent = |used, limit: Option<u32>| {
+            let share = f64::from(used) / f64::from(limit.filter(|limit| *limit > 0)?);
             Some((share * 1e3).round() / 10.0)
         };
         if let Some(cpu) = self.cpu {
-            metrics.cpu_usage_percent = percent(cpu, room.cpu);
+            metrics.cpu_usage_percent = percent(cpu, limit.cpu);
             if metrics.cpu_usage_percent.is_none() {
                 metrics.set("cpu_usage_cores", f64::from(cpu) / 1e3);
             }
         }
         if let Some(memory) = self.memory {
-            metrics.memory_usage_percent = percent(memory, room.memory);
+            metrics.memory_usage_percent = percent(memory, limit.memory);
             if metrics.memory_usage_percent.is_none() {
                 metrics.set("memory_usage_bytes", f64::from(memory) * MEBIBYTE);
             }
@@ -62,17 +62,17 @@ impl Amount {
     }
 }
 
-impl Grain {
-    fn told(&self, now: Option<u32>, former: Option<u32>, room: Option<u32>) -> Option<u32> {
+impl Resolution {
+    fn quantize(&self, now: Option<u32>, previous: Option<u32>, limit: Option<u32>) -> Option<u32> {
         let now = now?;
-        let step = match room {
-            Some(room) => room / self.parts,
+        let step = match limit {
+            Some(limit) => limit / self.steps,
             // A power of two, about a tenth of the value.
             None => (now / 8).checked_ilog2().map_or(0, |power| 1 << power),
         };
-        let step = step.max(self.least);
-        let is_same = |former: &u32| former.abs_diff(now) < step;
-        former.filter(is_same).or_else(|| Some(now.saturating_add(step / 2) / step * step))
+        let step = step.max(self.min_step);
+        let is_same = |previous: &u32| previous.abs_diff(now) < step;
+        previous.filter(is_same).or_else(|| Some(now.saturating_add(step / 2) / step * step))
     }
 }
 
@@ -88,16 +88,16 @@ impl Sum for Amount {
     }
 }
 
-fn thousandths<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u32>, D::Error> {
-    deserializer.deserialize_any(Quantity).map(|cores| whole(cores? * 1e3))
+fn millicores<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u32>, D::Error> {
+    deserializer.deserialize_any(Quantity).map(|cores| round_to_u32(cores? * 1e3))
 }
 
 fn mebibytes<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u32>, D::Error> {
-    deserializer.deserialize_any(Quantity).map(|bytes| whole(bytes? / MEBIBYTE))
+    deserializer.deserialize_any(Quantity).map(|bytes| round_to_u32(bytes? / MEBIBYTE))
 }
 
 #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the value is clamped")]
-fn whole(amount: f64) -> Option<u32> {
+fn round_to_u32(amount: f64) -> Option<u32> {
     Some(amount.round().clamp(0.0, f64::from(u32::MAX)) as u32)
 }
 
@@ -176,22 +176,22 @@ mod tests {
     }
 
     #[test]
-    fn what_moves_by_less_than_a_step_is_no_news() {
-        let room = amount("4", "10Gi");
-        let told = amount("1010m", "5120Mi").told(Amount::default(), room);
-        assert_eq!(told, amount("1", "5100Mi"), "steps are 5% of the CPU and 1% of the memory");
-        assert_eq!(amount("1190m", "5200Mi").told(told, room), told);
+    fn change_of_less_than_a_step_is_not_reported() {
+        let limit = amount("4", "10Gi");
+        let reported = amount("1010m", "5120Mi").quantized(Amount::default(), limit);
+        assert_eq!(reported, amount("1", "5100Mi"), "steps are 5% of the CPU and 1% of the memory");
+        assert_eq!(amount("1190m", "5200Mi").quantized(reported, limit), reported);
         let moved = amount("1200m", "5202Mi");
-        assert_eq!(moved.told(told, room), moved);
-        let idle = amount("3m", "40Mi").told(Amount::default(), Amount::default());
-        assert_eq!(amount("9m", "42Mi").told(idle, Amount::default()), idle);
+        assert_eq!(moved.quantized(reported, limit), moved);
+        let idle = amount("3m", "40Mi").quantized(Amount::default(), Amount::default());
+        assert_eq!(amount("9m", "42Mi").quantized(idle, Amount::default()), idle);
     }
 
     #[test]
-    fn a_pod_without_a_limit_shows_what_it_uses() {
+    fn pod_without_a_limit_reports_absolute_usage() {
         let limits = [amount("1", "1Gi"), Amount { cpu: None, ..amount("1", "1Gi") }];
         let mut metrics = Metrics::default();
-        amount("500m", "512Mi").show(limits.into_iter().sum(), &mut metrics);
+        amount("500m", "512Mi").add_to_metrics(limits.into_iter().sum(), &mut metrics);
         let shown: Vec<_> = metrics.iter().collect();
         assert_eq!(shown, [("memory_usage_percent", 25.0), ("cpu_usage_cores", 0.5)]);
     }

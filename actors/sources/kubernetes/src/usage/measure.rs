@@ -11,20 +11,20 @@ use tokio::time::sleep;
 
 use super::Amount;
 use crate::{
-    Name, Served,
+    ApiResource, Name,
+    api_error::ApiError,
     kind::Scope,
-    kinds::Listed,
-    reasons::Trouble,
+    kinds::WatchedKind,
     session::{self, Session},
     source::Cluster,
-    watch::Round,
+    watch::WatchContext,
 };
 
 /// Poll interval, unless the source's interval is longer.
-const EVERY: Duration = Duration::from_secs(30);
-const ANSWER: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_secs(30);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// The last values are dropped after this many consecutive failures.
-const PATIENCE: u32 = 3;
+const MAX_FAILURES: u32 = 3;
 
 #[derive(Deserialize)]
 struct List {
@@ -51,67 +51,68 @@ struct Container {
     usage: Amount,
 }
 
-impl<'a> Round<'a> {
+impl<'a> WatchContext<'a> {
     /// Returns the usage polling task of a kind, if it has usage metrics.
-    pub(crate) fn measures<K: Listed>(&self) -> Option<BoxFuture<'a, ()>> {
-        K::IS_MEASURED.then(|| Box::pin(run::<K>(*self)) as _)
+    pub(crate) fn measures<K: WatchedKind>(&self) -> Option<BoxFuture<'a, ()>> {
+        K::HAS_USAGE_METRICS.then(|| Box::pin(run::<K>(*self)) as _)
     }
 }
 
-async fn run<K: Listed>(round: Round<'_>) {
-    let cluster = round.cluster;
+async fn run<K: WatchedKind>(watch_context: WatchContext<'_>) {
+    let cluster = watch_context.cluster;
     let mut sessions = cluster.sessions.subscribe();
     let mut failures = 0;
     loop {
-        let session = session::answering(&mut sessions).await;
+        let session = session::wait_reachable(&mut sessions).await;
         match read::<K>(cluster, &session).await {
             Ok(measured) => {
                 failures = 0;
-                cluster.world.write().unmeasured.remove(K::SERVED.plural);
-                take::<K>(round, &measured);
+                cluster.state.write().usage_errors.remove(K::API_RESOURCE.plural);
+                apply_usage::<K>(watch_context, &measured);
             }
-            Err(trouble) => {
+            Err(error) => {
                 failures += 1;
-                if failures >= PATIENCE || !matches!(trouble, Trouble::Theirs(_)) {
-                    cluster.world.write().unmeasured.insert(K::SERVED.plural, trouble);
-                    take::<K>(round, &BTreeMap::new());
+                if failures >= MAX_FAILURES || !matches!(error, ApiError::Remote(_)) {
+                    cluster.state.write().usage_errors.insert(K::API_RESOURCE.plural, error);
+                    apply_usage::<K>(watch_context, &BTreeMap::new());
                 }
             }
         }
-        sleep(cluster.settings.interval.max(EVERY) / cluster.haste).await;
+        sleep(cluster.settings.interval.max(POLL_INTERVAL) / cluster.speedup).await;
     }
 }
 
-fn take<K: Listed>(round: Round<'_>, measured: &BTreeMap<Name, Amount>) {
-    let changed = round.cluster.world.write().measure::<K>(measured);
-    round.cluster.tell(round.listener, &changed);
+fn apply_usage<K: WatchedKind>(watch_context: WatchContext<'_>, measured: &BTreeMap<Name, Amount>) {
+    let changed = watch_context.cluster.state.write().update_usage::<K>(measured);
+    watch_context.cluster.notify(watch_context.listener, &changed);
 }
 
-async fn read<K: Listed>(
+async fn read<K: WatchedKind>(
     cluster: &Cluster,
     session: &Session,
-) -> Result<BTreeMap<Name, Amount>, Trouble> {
-    let served = Served { group: "metrics.k8s.io", version: "v1beta1", ..K::SERVED };
+) -> Result<BTreeMap<Name, Amount>, ApiError> {
+    let api_resource =
+        ApiResource { group: "metrics.k8s.io", version: "v1beta1", ..K::API_RESOURCE };
     let namespaces = &cluster.settings.namespaces;
-    if served.scope != Scope::Namespaced || namespaces.is_empty() {
-        return list::<K>(cluster, session, &served.path(None)).await;
+    if api_resource.scope != Scope::Namespaced || namespaces.is_empty() {
+        return list::<K>(cluster, session, &api_resource.path(None)).await;
     }
     let mut measured = BTreeMap::new();
     for namespace in namespaces {
-        measured.extend(list::<K>(cluster, session, &served.path(Some(namespace))).await?);
+        measured.extend(list::<K>(cluster, session, &api_resource.path(Some(namespace))).await?);
     }
     Ok(measured)
 }
 
-async fn list<K: Listed>(
+async fn list<K: WatchedKind>(
     cluster: &Cluster,
     session: &Session,
     path: &str,
-) -> Result<BTreeMap<Name, Amount>, Trouble> {
+) -> Result<BTreeMap<Name, Amount>, ApiError> {
     let request = Request::get(path).body(Vec::new()).expect("the path is valid");
-    let text = session.ask(request, ANSWER / cluster.haste).await?;
+    let text = session.request_text(request, REQUEST_TIMEOUT / cluster.speedup).await?;
     let list: List = serde_json::from_str(&text)
-        .map_err(|error| Trouble::Theirs(format!("the response cannot be read: {error}")))?;
+        .map_err(|error| ApiError::Remote(format!("the response cannot be read: {error}")))?;
     let named = list.items.into_iter().map(|one| {
         let name = Name::of::<K>(one.metadata.namespace.as_deref(), &one.metadata.name);
         let sum = || one.containers.iter().map(|container| container.usage).sum();
@@ -127,52 +128,52 @@ mod tests {
         atomic::{AtomicBool, Ordering::SeqCst},
     };
 
-    use kit::source::{Look, Source};
+    use kit::source::{ResourceLookup, Source};
     use model::{Outcome, Severity};
     use serde_json::json;
 
     use crate::{
         source::Cluster,
-        testing::server::{Answer, Watched},
+        testing::server::{MockCluster, MockResponse},
     };
 
     /// Responses for a cluster with one node that uses half of its four cores while the metrics API is up.
-    fn answer(path: &str, is_down: bool) -> Answer {
+    fn respond(path: &str, is_down: bool) -> MockResponse {
         let metadata = json!({"name": "n1", "resourceVersion": "2"});
         match path {
             "/apis/metrics.k8s.io/v1beta1/nodes" if is_down => {
-                Answer::Whole(503, "service unavailable".to_owned())
+                MockResponse::Body(503, "service unavailable".to_owned())
             }
             "/apis/metrics.k8s.io/v1beta1/nodes" => {
                 let usage = json!({"cpu": "2010m", "memory": "4Gi"});
-                Answer::json(&json!({"items": [{"metadata": metadata, "usage": usage}]}))
+                MockResponse::json(&json!({"items": [{"metadata": metadata, "usage": usage}]}))
             }
-            watch if watch.contains("watch=true") => Answer::Watch(Vec::new()),
+            watch if watch.contains("watch=true") => MockResponse::Watch(Vec::new()),
             nodes if nodes.starts_with("/api/v1/nodes?") => {
                 let allocatable = json!({"cpu": "4", "memory": "16Gi"});
                 let node = json!({"metadata": metadata, "status": {"allocatable": allocatable}});
-                Answer::json(&json!({"metadata": {"resourceVersion": "5"}, "items": [node]}))
+                MockResponse::json(&json!({"metadata": {"resourceVersion": "5"}, "items": [node]}))
             }
-            _ => Answer::json(&json!({"metadata": {"resourceVersion": "5"}, "items": []})),
+            _ => MockResponse::json(&json!({"metadata": {"resourceVersion": "5"}, "items": []})),
         }
     }
 
     fn cpu(cluster: &Cluster) -> Option<f64> {
-        match cluster.look(&"node:prod:n1".parse().unwrap()) {
-            Look::There(found) => found.sighting.metrics.cpu_usage_percent,
-            Look::Checked(_) | Look::Gone | Look::Unsure => None,
+        match cluster.lookup(&"node:prod:n1".parse().unwrap()) {
+            ResourceLookup::Present(found) => found.sighting.metrics.cpu_usage_percent,
+            ResourceLookup::Checked(_) | ResourceLookup::Gone | ResourceLookup::Unknown => None,
         }
     }
 
     #[tokio::test]
-    async fn a_node_shows_its_share_and_nothing_once_nobody_measures_it() {
+    async fn node_usage_is_reported_until_the_metrics_api_fails() {
         let down = Arc::new(AtomicBool::new(false));
         let is_down = Arc::clone(&down);
-        let watched = Watched::at(move |path| answer(path, is_down.load(SeqCst))).await;
-        watched.until("measured", |cluster| cpu(cluster) == Some(50.0)).await;
+        let mock_cluster = MockCluster::at(move |path| respond(path, is_down.load(SeqCst))).await;
+        mock_cluster.until("measured", |cluster| cpu(cluster) == Some(50.0)).await;
         down.store(true, SeqCst);
-        watched.until("unmeasured", |cluster| cpu(cluster).is_none()).await;
-        let Outcome::Failed { severity: Severity::Warning, reason } = watched.outcome().await
+        mock_cluster.until("unmeasured", |cluster| cpu(cluster).is_none()).await;
+        let Outcome::Failed { severity: Severity::Warning, reason } = mock_cluster.outcome().await
         else {
             panic!("expected a warning");
         };

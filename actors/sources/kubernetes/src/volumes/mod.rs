@@ -4,80 +4,84 @@
 
 mod follow;
 mod kubelets;
-mod room;
 mod summary;
 #[cfg(test)]
 mod tests;
+mod volume_usage;
 
 use std::collections::BTreeMap;
 
-pub(crate) use self::{follow::follow, room::Room};
-use crate::{Name, World, claims::Claim, reasons::Trouble};
+pub(crate) use self::{follow::follow, volume_usage::VolumeUsage};
+use crate::{ClusterState, Name, api_error::ApiError, claims::Claim};
 
 /// A feed that PVCs require: otherwise a new watcher would report a full volume as healthy.
 pub(crate) const FEED: &str = "volumes";
 /// A value expires after this many rounds without an update. One round may not cover a large cluster.
-const PATIENCE: u32 = 5;
+const MAX_MISSED_ROUNDS: u32 = 5;
 
 /// The reported usage of all volumes.
 #[derive(Debug, Default)]
-pub(crate) struct Rooms {
+pub(crate) struct VolumeUsages {
     /// Usage by PVC, with the number of rounds since it was measured.
-    told: BTreeMap<Name, (Room, u32)>,
+    reported: BTreeMap<Name, (VolumeUsage, u32)>,
     /// The error if no kubelet has responded, and the number of such rounds.
-    silence: Option<(Trouble, u32)>,
+    failure: Option<(ApiError, u32)>,
 }
 
-impl Rooms {
-    pub(crate) fn of(&self, claim: &Name) -> Option<Room> {
-        self.told.get(claim).map(|(room, _)| *room)
+impl VolumeUsages {
+    pub(crate) fn of(&self, claim: &Name) -> Option<VolumeUsage> {
+        self.reported.get(claim).map(|(usage, _)| *usage)
     }
 
     pub(crate) fn forget(&mut self, claim: &Name) {
-        self.told.remove(claim);
+        self.reported.remove(claim);
     }
 
     /// Returns the error if volume usage is unavailable.
-    pub(crate) fn unknown(&self) -> Option<&Trouble> {
-        let (trouble, rounds) = self.silence.as_ref()?;
-        let may_pass = matches!(trouble, Trouble::Theirs(_)) && *rounds < PATIENCE;
-        (!may_pass).then_some(trouble)
+    pub(crate) fn error(&self) -> Option<&ApiError> {
+        let (error, rounds) = self.failure.as_ref()?;
+        let may_pass = matches!(error, ApiError::Remote(_)) && *rounds < MAX_MISSED_ROUNDS;
+        (!may_pass).then_some(error)
     }
 
     /// Applies new measurements. Returns the PVCs whose reported usage has changed.
-    fn measure(&mut self, measured: &BTreeMap<Name, Room>) -> Vec<Name> {
+    fn measure(&mut self, measured: &BTreeMap<Name, VolumeUsage>) -> Vec<Name> {
         let mut changed = Vec::new();
-        self.told.retain(|claim, (_, rounds)| {
+        self.reported.retain(|claim, (_, rounds)| {
             *rounds += 1;
-            let counts = *rounds < PATIENCE || measured.contains_key(claim);
+            let counts = *rounds < MAX_MISSED_ROUNDS || measured.contains_key(claim);
             if !counts {
                 changed.push(claim.clone());
             }
             counts
         });
-        for (claim, room) in measured {
-            let former = self.of(claim);
-            let told = room.told(former);
-            self.told.insert(claim.clone(), (told, 0));
-            if former != Some(told) {
+        for (claim, usage) in measured {
+            let previous = self.of(claim);
+            let reported = usage.quantized(previous);
+            self.reported.insert(claim.clone(), (reported, 0));
+            if previous != Some(reported) {
                 changed.push(claim.clone());
             }
         }
         changed
     }
 
-    fn fail(&mut self, trouble: Option<Trouble>) {
-        let rounds = self.silence.take().map_or(1, |(_, rounds)| rounds + 1);
-        self.silence = trouble.map(|trouble| (trouble, rounds));
+    fn fail(&mut self, error: Option<ApiError>) {
+        let rounds = self.failure.take().map_or(1, |(_, rounds)| rounds + 1);
+        self.failure = error.map(|error| (error, rounds));
     }
 }
 
-impl World {
+impl ClusterState {
     /// Applies the result of a round. Returns the PVCs whose reported usage has changed.
-    fn fill(&mut self, mut found: BTreeMap<Name, Room>, trouble: Option<Trouble>) -> Vec<Name> {
+    fn update_volume_usage(
+        &mut self,
+        mut found: BTreeMap<Name, VolumeUsage>,
+        error: Option<ApiError>,
+    ) -> Vec<Name> {
         // A kubelet reports the PVCs of all namespaces, including unwatched ones.
         found.retain(|claim, _| self.get::<Claim>(claim).is_some());
-        self.rooms.fail(trouble);
-        self.rooms.measure(&found)
+        self.volume_usage.fail(error);
+        self.volume_usage.measure(&found)
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
-use super::Room;
+use super::VolumeUsage;
 use crate::{Name, claims::Claim, object::nullable};
 
 #[derive(Deserialize)]
@@ -40,14 +40,17 @@ struct Reference {
 /// # Errors
 ///
 /// Fails if the response is not a stats summary.
-pub(super) fn read(answer: &[u8]) -> serde_json::Result<BTreeMap<Name, Room>> {
-    let summary: Summary = serde_json::from_slice(answer)?;
+pub(super) fn read(response: &[u8]) -> serde_json::Result<BTreeMap<Name, VolumeUsage>> {
+    let summary: Summary = serde_json::from_slice(response)?;
     let volumes = summary.pods.into_iter().flat_map(|pod| pod.volume);
     let of_claims = volumes.filter_map(|volume| {
         let Reference { name, namespace } = volume.pvc_ref?;
-        let room =
-            Room::measured(volume.used_bytes, volume.available_bytes, volume.capacity_bytes)?;
-        Some((Name::of::<Claim>(Some(&namespace), &name), room))
+        let usage = VolumeUsage::measured(
+            volume.used_bytes,
+            volume.available_bytes,
+            volume.capacity_bytes,
+        )?;
+        Some((Name::of::<Claim>(Some(&namespace), &name), usage))
     });
     Ok(of_claims.collect())
 }

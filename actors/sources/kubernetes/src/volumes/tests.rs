@@ -9,8 +9,8 @@ use std::{
     },
 };
 
-use kit::source::{Found, Look, Source};
-use model::{Outcome, sighting::Fault};
+use kit::source::{DiscoveredResource, ResourceLookup, Source};
+use model::{Outcome, observation::Fault};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -20,8 +20,8 @@ use crate::{
     source::Cluster,
     testing::{
         limits,
-        server::{Answer, Watched},
-        tls::secured,
+        server::{MockCluster, MockResponse},
+        tls::tls_server,
     },
     times::hours,
 };
@@ -51,15 +51,15 @@ fn summary() -> Value {
 }
 
 /// Responses of an API server with that node and its objects, which permits only the given node subresource.
-fn answer(path: &str, kubelet: SocketAddr, permitted: &str) -> Answer {
+fn respond(path: &str, kubelet: SocketAddr, permitted: &str) -> MockResponse {
     let metadata = |name: &str| json!({"name": name, "namespace": "web", "resourceVersion": "2"});
     let items = match path.split('?').next().unwrap_or_default() {
-        _ if path.contains("watch=true") => return Answer::Watch(Vec::new()),
+        _ if path.contains("watch=true") => return MockResponse::Watch(Vec::new()),
         review if review.starts_with("/apis/authorization.k8s.io/") => {
             let allowed = review.contains(&format!("\"subresource\":\"{permitted}\""));
-            return Answer::json(&json!({"status": {"allowed": allowed}}));
+            return MockResponse::json(&json!({"status": {"allowed": allowed}}));
         }
-        "/api/v1/nodes/n1/proxy/stats/summary" => return Answer::json(&summary()),
+        "/api/v1/nodes/n1/proxy/stats/summary" => return MockResponse::json(&summary()),
         "/api/v1/nodes" => {
             let addresses = json!([{"type": "InternalIP", "address": kubelet.ip()}]);
             let daemons = json!({"kubeletEndpoint": {"Port": kubelet.port()}});
@@ -77,7 +77,7 @@ fn answer(path: &str, kubelet: SocketAddr, permitted: &str) -> Answer {
         }
         _ => json!([]),
     };
-    Answer::json(&json!({"metadata": {"resourceVersion": "5"}, "items": items}))
+    MockResponse::json(&json!({"metadata": {"resourceVersion": "5"}, "items": items}))
 }
 
 /// Watches that cluster with the given CA certificate.
@@ -85,7 +85,7 @@ async fn watch(
     kubelet: SocketAddr,
     authority: &str,
     permitted: &'static str,
-) -> (Watched, TempDir) {
+) -> (MockCluster, TempDir) {
     let directory = tempfile::tempdir().expect("a temporary directory can be created");
     let [config, trusted] = ["config", "ca.pem"].map(|name| directory.path().join(name));
     fs::write(&trusted, authority).expect("the file can be written");
@@ -99,27 +99,28 @@ async fn watch(
         fs::write(&config, file.to_string()).expect("the file can be written");
         Access::File { path: Some(config.clone()), context: None }
     };
-    let watched = Watched::by(access, move |path| answer(path, kubelet, permitted)).await;
-    (watched, directory)
+    let mock_cluster = MockCluster::by(access, move |path| respond(path, kubelet, permitted)).await;
+    (mock_cluster, directory)
 }
 
-fn claim(cluster: &Cluster, name: &str) -> Option<Found> {
-    match cluster.look(&format!("pvc:prod:web:{name}").parse().unwrap()) {
-        Look::There(found) => Some(*found),
-        Look::Checked(_) | Look::Gone | Look::Unsure => None,
+fn claim(cluster: &Cluster, name: &str) -> Option<DiscoveredResource> {
+    match cluster.lookup(&format!("pvc:prod:web:{name}").parse().unwrap()) {
+        ResourceLookup::Present(found) => Some(*found),
+        ResourceLookup::Checked(_) | ResourceLookup::Gone | ResourceLookup::Unknown => None,
     }
 }
 
 #[tokio::test]
-async fn a_kubelet_says_how_full_volumes_are() {
-    let kubelet = secured("127.0.0.1", |path| match path {
-        "/stats/summary" => Answer::json(&summary()),
-        _ => Answer::refusal(404, "not found"),
+async fn volume_usage_comes_from_the_kubelet() {
+    let kubelet = tls_server("127.0.0.1", |path| match path {
+        "/stats/summary" => MockResponse::json(&summary()),
+        _ => MockResponse::error(404, "not found"),
     });
     let (address, authority, _tasks) = kubelet.await;
-    let (watched, _files) = watch(address, &authority, "stats").await;
-    watched.until("seen", |cluster| claim(cluster, "data").is_some()).await;
-    let [data, raw] = ["data", "raw"].map(|name| claim(&watched.cluster, name).unwrap().sighting);
+    let (mock_cluster, _files) = watch(address, &authority, "stats").await;
+    mock_cluster.until("seen", |cluster| claim(cluster, "data").is_some()).await;
+    let [data, raw] =
+        ["data", "raw"].map(|name| claim(&mock_cluster.cluster, name).unwrap().sighting);
     assert_eq!(data.faults, [Fault::new("filling", "91 % full").warning(hours(1))]);
     let metrics: Vec<_> = data.metrics.iter().collect();
     let (used, total) = (("disk_used_bytes", 9.1e9), ("disk_total_bytes", 1e10));
@@ -128,74 +129,84 @@ async fn a_kubelet_says_how_full_volumes_are() {
 }
 
 #[tokio::test]
-async fn a_kubelet_of_another_authority_gets_no_token() {
-    let asked = Arc::new(AtomicUsize::new(0));
-    let count = Arc::clone(&asked);
-    let stranger = secured("127.0.0.1", move |_| {
+async fn kubelet_with_an_untrusted_certificate_gets_no_token() {
+    let requests = Arc::new(AtomicUsize::new(0));
+    let count = Arc::clone(&requests);
+    let stranger = tls_server("127.0.0.1", move |_| {
         count.fetch_add(1, SeqCst);
-        Answer::json(&summary())
+        MockResponse::json(&summary())
     });
     let (address, _, _tasks) = stranger.await;
-    let (_, authority, _others) = secured("127.0.0.1", |_| Answer::Silence).await;
-    let (watched, _files) = watch(address, &authority, "stats").await;
-    watched.until("seen", |cluster| claim(cluster, "data").is_some()).await;
-    assert_eq!(claim(&watched.cluster, "data").unwrap().sighting.faults, []);
-    let Outcome::Passed { message } = watched.outcome().await else { panic!("the source is healthy otherwise") };
+    let (_, authority, _others) = tls_server("127.0.0.1", |_| MockResponse::Hang).await;
+    let (mock_cluster, _files) = watch(address, &authority, "stats").await;
+    mock_cluster.until("seen", |cluster| claim(cluster, "data").is_some()).await;
+    assert_eq!(claim(&mock_cluster.cluster, "data").unwrap().sighting.faults, []);
+    let Outcome::Passed { message } = mock_cluster.outcome().await else {
+        panic!("the source is healthy otherwise")
+    };
     assert!(message.contains("is not signed by the cluster CA"), "{message}");
-    assert_eq!(asked.load(SeqCst), 0);
+    assert_eq!(requests.load(SeqCst), 0);
 }
 
 #[tokio::test]
-async fn an_api_server_asks_kubelets_for_whoever_may_have_it_do_so() {
-    let (nobody, authority, tasks) = secured("127.0.0.1", |_| Answer::Silence).await;
+async fn kubelets_are_reached_through_the_api_server_if_proxy_is_permitted() {
+    let (closed, authority, tasks) = tls_server("127.0.0.1", |_| MockResponse::Hang).await;
     drop(tasks);
-    let (watched, _files) = watch(nobody, &authority, "proxy").await;
-    watched.until("seen", |cluster| claim(cluster, "data").is_some()).await;
-    assert_eq!(claim(&watched.cluster, "data").unwrap().sighting.faults.len(), 1);
+    let (mock_cluster, _files) = watch(closed, &authority, "proxy").await;
+    mock_cluster.until("seen", |cluster| claim(cluster, "data").is_some()).await;
+    assert_eq!(claim(&mock_cluster.cluster, "data").unwrap().sighting.faults.len(), 1);
 }
 
 #[tokio::test]
-async fn a_right_that_lacks_is_named() {
-    let (nobody, authority, tasks) = secured("127.0.0.1", |_| Answer::Silence).await;
+async fn missing_permission_is_reported() {
+    let (closed, authority, tasks) = tls_server("127.0.0.1", |_| MockResponse::Hang).await;
     drop(tasks);
-    let (watched, _files) = watch(nobody, &authority, "log").await;
-    watched.until("seen", |cluster| claim(cluster, "data").is_some()).await;
-    let Outcome::Passed { message } = watched.outcome().await else { panic!("the source is healthy otherwise") };
+    let (mock_cluster, _files) = watch(closed, &authority, "log").await;
+    mock_cluster.until("seen", |cluster| claim(cluster, "data").is_some()).await;
+    let Outcome::Passed { message } = mock_cluster.outcome().await else {
+        panic!("the source is healthy otherwise")
+    };
     assert!(message.contains("resources [nodes/stats], verbs [get]"), "{message}");
 }
 
 #[test]
-fn a_volume_may_be_as_full_as_people_say() {
+fn volume_threshold_can_be_overridden() {
     let claim = |app: &str| {
         let metadata = json!({"namespace": "web", "name": app, "labels": {"app": app}});
         json!({"metadata": metadata, "spec": {"accessModes": ["ReadWriteOnce"]}})
     };
     let (cache, shop) = (claim("cache"), claim("shop"));
-    let mut world = World::new("prod").with::<Claim>(&cache).with::<Claim>(&shop);
-    world.limits =
+    let mut cluster_state = ClusterState::new("prod").with::<Claim>(&cache).with::<Claim>(&shop);
+    cluster_state.limits =
         limits(&json!([{"rule": "pvc.filling", "selector": "app=cache", "percent": 97}])).unwrap();
-    let faults = |world: &World, name| {
-        let faults = world.judged::<Claim>(&Name::new("pvc", Some("web"), name)).0.faults;
+    let faults = |cluster_state: &ClusterState, name| {
+        let faults =
+            cluster_state.evaluated::<Claim>(&Name::new("pvc", Some("web"), name)).0.faults;
         faults.iter().map(|fault| &*fault.name).collect::<Vec<_>>().join(" ")
     };
     for (available, of_cache, of_shop) in
         [(20, "", ""), (4, "", "filling"), (2, "full filling", "full filling")]
     {
-        let room = Room::measured(100 - available, available, 100).unwrap();
-        let found = ["cache", "shop"].map(|name| (Name::new("pvc", Some("web"), name), room));
-        world.fill(found.into(), None);
-        assert_eq!([faults(&world, "cache"), faults(&world, "shop")], [of_cache, of_shop]);
+        let volume_usage = VolumeUsage::measured(100 - available, available, 100).unwrap();
+        let found =
+            ["cache", "shop"].map(|name| (Name::new("pvc", Some("web"), name), volume_usage));
+        cluster_state.update_volume_usage(found.into(), None);
+        assert_eq!(
+            [faults(&cluster_state, "cache"), faults(&cluster_state, "shop")],
+            [of_cache, of_shop]
+        );
     }
 }
 
 #[test]
-fn a_figure_outlasts_some_rounds_that_lack_it() {
-    let (mut rooms, claim) = (Rooms::default(), Name::new("pvc", Some("web"), "data"));
-    let room = Room::measured(91, 9, 100).expect("the volume has a file system");
-    let measured = BTreeMap::from([(claim.clone(), room)]);
-    let changes = [(); 2].map(|()| rooms.measure(&measured).len());
+fn usage_is_retained_for_some_missed_rounds() {
+    let (mut volume_usages, claim) =
+        (VolumeUsages::default(), Name::new("pvc", Some("web"), "data"));
+    let volume_usage = VolumeUsage::measured(91, 9, 100).expect("the volume has a file system");
+    let measured = BTreeMap::from([(claim.clone(), volume_usage)]);
+    let changes = [(); 2].map(|()| volume_usages.measure(&measured).len());
     assert_eq!(changes, [1, 0], "an unchanged value is not reported again");
     let none = BTreeMap::new();
-    assert!((1..PATIENCE).all(|_| rooms.measure(&none).is_empty()));
-    assert_eq!((rooms.measure(&none), rooms.of(&claim)), (vec![claim], None));
+    assert!((1..MAX_MISSED_ROUNDS).all(|_| volume_usages.measure(&none).is_empty()));
+    assert_eq!((volume_usages.measure(&none), volume_usages.of(&claim)), (vec![claim], None));
 }

@@ -2,23 +2,23 @@
 
 use std::time::Duration;
 
-use model::{Labels, Metrics, ResourceType, WallTime, sighting::Fault};
+use model::{Labels, Metrics, ResourceType, WallTime, observation::Fault};
 use serde::Deserialize;
 
 use super::{Faults, Workload, replicas::Replicas, template::Metadata};
 use crate::{
-    Judgement, Kind, Name, Object, Scope, Served, World,
-    nodes::{Node, is_away},
+    ApiResource, ClusterState, Evaluation, Kind, Name, Object, Scope,
+    nodes::{Node, is_unavailable},
     object::nullable,
     pods::Pod,
-    selection::Pods,
+    selection::PodTemplate,
     times::minutes,
 };
 
 /// Re-evaluation interval while pods are unavailable, because node changes do not trigger one.
-const AGAIN: Duration = Duration::from_secs(60);
+const RECHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// Maximum number of nodes named in the reason.
-const MOST_NAMED: usize = 3;
+const MAX_NAMED_NODES: usize = 3;
 /// Prefix of the taints that every DaemonSet tolerates.
 const TOLERATED: &str = "node.kubernetes.io/";
 
@@ -71,7 +71,7 @@ struct Status {
 }
 
 impl Kind for DaemonSet {
-    const SERVED: Served = Served {
+    const API_RESOURCE: ApiResource = ApiResource {
         group: "apps",
         version: "v1",
         kind: "DaemonSet",
@@ -81,38 +81,38 @@ impl Kind for DaemonSet {
     const PREFIX: &'static str = "daemonset";
     const TYPE: Option<ResourceType> = Some(ResourceType::Workload);
 
-    fn lags(set: &Object<Self>) -> bool {
+    fn is_status_stale(set: &Object<Self>) -> bool {
         set.status.observed_generation < set.generation
     }
 
-    fn refers(set: &Object<Self>) -> Vec<Name> {
+    fn references(set: &Object<Self>) -> Vec<Name> {
         super::namespace(set).into_iter().collect()
     }
 
     /// A DaemonSet changes with each of its possibly many pods, and does not affect them.
-    fn stirs(_former: Option<&Object<Self>>, _now: Option<&Object<Self>>) -> bool {
+    fn affects_referrers(_former: Option<&Object<Self>>, _now: Option<&Object<Self>>) -> bool {
         false
     }
 
-    fn makes(set: &Object<Self>) -> Option<Pods<'_>> {
+    fn pod_template(set: &Object<Self>) -> Option<PodTemplate<'_>> {
         set.spec.template.metadata.pods(set.status.desired_number_scheduled)
     }
 
-    fn faults(set: &Object<Self>, world: &World, now: WallTime) -> Faults {
-        super::faults(set, world, now)
+    fn faults(set: &Object<Self>, cluster_state: &ClusterState, now: WallTime) -> Faults {
+        super::faults(set, cluster_state, now)
     }
 
-    fn judge(set: &Object<Self>, world: &World, now: WallTime) -> Judgement {
-        super::judge(set, world, now)
+    fn evaluate(set: &Object<Self>, cluster_state: &ClusterState, now: WallTime) -> Evaluation {
+        super::judge(set, cluster_state, now)
     }
 }
 
 impl Workload for DaemonSet {
-    fn troubles(set: &Object<Self>, world: &World, _now: WallTime) -> Faults {
+    fn workload_faults(set: &Object<Self>, cluster_state: &ClusterState, _now: WallTime) -> Faults {
         if set.status.number_unavailable <= 0 {
             return Faults::default();
         }
-        (missing(set, world).into_iter().collect(), Some(AGAIN))
+        (missing(set, cluster_state).into_iter().collect(), Some(RECHECK_INTERVAL))
     }
 
     fn note(&self) -> String {
@@ -130,14 +130,14 @@ impl Workload for DaemonSet {
 impl DaemonSet {
     fn replicas(&self) -> Replicas {
         Replicas {
-            wanted: self.status.desired_number_scheduled,
+            desired: self.status.desired_number_scheduled,
             ready: self.status.number_ready,
             available: Some(self.status.number_available),
         }
     }
 
     /// Returns true if the node selector and tolerations allow a pod on this node.
-    fn wants(&self, node: &Object<Node>) -> bool {
+    fn is_eligible(&self, node: &Object<Node>) -> bool {
         let PodSpec { node_selector, tolerations } = &self.spec.template.spec;
         let tolerates = |taint: &str| {
             let mut keys = tolerations.iter().map(|toleration| &*toleration.key);
@@ -150,43 +150,49 @@ impl DaemonSet {
 
 /// Pods are unavailable on nodes that should run them. Nodes that are down, being removed or virtual count as desired,
 /// too, but are subtracted because nothing can be done there. Each step of a rollout has its own timer.
-fn missing(set: &Object<DaemonSet>, world: &World) -> Option<Fault> {
+fn missing(set: &Object<DaemonSet>, cluster_state: &ClusterState) -> Option<Fault> {
     let Status {
-        desired_number_scheduled: wanted,
+        desired_number_scheduled: desired,
         number_unavailable,
         updated_number_scheduled: updated,
         ..
     } = set.status;
     // A scan is cheaper than an index: there are few DaemonSets, and this runs only while pods are unavailable.
-    let away = world.all::<Node>().filter(|node| is_away(node) && set.wants(node)).count();
+    let away = cluster_state
+        .all::<Node>()
+        .filter(|node| is_unavailable(node) && set.is_eligible(node))
+        .count();
     let missing = number_unavailable - i32::try_from(away).unwrap_or(i32::MAX);
     if missing <= 0 {
         return None;
     }
-    let is_rolling = updated + number_unavailable < wanted;
+    let is_rolling = updated + number_unavailable < desired;
     let name =
         if is_rolling { format!("missing after {updated} updates") } else { "missing".to_owned() };
-    let reason = format!("pod unavailable on {missing} of {wanted} nodes{}", named(set, world));
+    let reason =
+        format!("pod unavailable on {missing} of {desired} nodes{}", named(set, cluster_state));
     Some(Fault::new(&name, reason).warning(minutes(15)))
 }
 
 /// Names the first few nodes on which the DaemonSet has a pod that is not ready.
-fn named(set: &Object<DaemonSet>, world: &World) -> String {
-    let lacking = world.referring::<Pod>(&set.name).filter_map(Object::is_missing_on);
+fn named(set: &Object<DaemonSet>, cluster_state: &ClusterState) -> String {
+    let affected = cluster_state.referring::<Pod>(&set.name).filter_map(Object::is_missing_on);
     let is_there = |name: &&str| {
-        world.get::<Node>(&Name::of::<Node>(None, name)).is_some_and(|node| !is_away(node))
+        cluster_state
+            .get::<Node>(&Name::of::<Node>(None, name))
+            .is_some_and(|node| !is_unavailable(node))
     };
-    let names: Vec<&str> = lacking.filter(is_there).take(MOST_NAMED).collect();
+    let names: Vec<&str> = affected.filter(is_there).take(MAX_NAMED_NODES).collect();
     if names.is_empty() { String::new() } else { format!(", such as {}", names.join(", ")) }
 }
 
 #[cfg(test)]
 mod tests {
-    use model::sighting::Sighting;
+    use model::observation::SourceObservation;
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::testing::{ago, judged};
+    use crate::testing::{ago, evaluated};
 
     /// A DaemonSet with `unavailable` of ten pods and these tolerations.
     fn set(unavailable: i32, tolerations: &Value) -> Value {
@@ -209,31 +215,39 @@ mod tests {
     }
 
     /// Evaluates the DaemonSet in a cluster with a ready, an unreachable and a virtual node.
-    fn among_nodes(sent: &Value) -> Sighting {
+    fn among_nodes(manifest: &Value) -> SourceObservation {
         let unreachable = json!([{"key": "node.kubernetes.io/unreachable", "effect": "NoExecute"}]);
         let fargate = json!([{"key": "eks.amazonaws.com/compute-type", "value": "fargate", "effect": "NoSchedule"}]);
         let compute = json!({"eks.amazonaws.com/compute-type": "fargate"});
-        let world = World::new("prod")
+        let cluster_state = ClusterState::new("prod")
             .with::<Node>(&node("n1", "True", &json!({}), &json!([])))
             .with::<Node>(&node("n2", "Unknown", &json!({}), &unreachable))
             .with::<Node>(&node("fargate-1", "True", &compute, &fargate))
-            .with::<DaemonSet>(sent);
-        world.judged::<DaemonSet>(&Name::new("daemonset", Some("kube-system"), "log")).0
+            .with::<DaemonSet>(manifest);
+        cluster_state.evaluated::<DaemonSet>(&Name::new("daemonset", Some("kube-system"), "log")).0
     }
 
     #[test]
     fn missing_pods_are_a_warning_after_a_while() {
-        let (sighting, again) = judged::<DaemonSet>(&set(2, &json!([])));
-        let expected = Fault::new("missing", "pod unavailable on 2 of 10 nodes").warning(minutes(15));
-        assert_eq!((sighting.faults, again), (vec![expected], Some(AGAIN)));
-        let (well, again) = judged::<DaemonSet>(&set(0, &json!([])));
-        assert_eq!((&*well.note, &*well.faults, again), ("10 of 10 available", &[][..], None));
+        let (observation, recheck_after) = evaluated::<DaemonSet>(&set(2, &json!([])));
+        let expected =
+            Fault::new("missing", "pod unavailable on 2 of 10 nodes").warning(minutes(15));
+        assert_eq!((observation.faults, recheck_after), (vec![expected], Some(RECHECK_INTERVAL)));
+        let (well, recheck_after) = evaluated::<DaemonSet>(&set(0, &json!([])));
+        assert_eq!(
+            (&*well.note, &*well.faults, recheck_after),
+            ("10 of 10 available", &[][..], None)
+        );
     }
 
     #[test]
-    fn nodes_that_are_away_lack_nothing_if_they_are_wanted() {
+    fn unavailable_eligible_nodes_are_not_counted() {
         let all = json!([{"operator": "Exists"}]);
-        assert_eq!(among_nodes(&set(2, &all)).faults, [], "the unreachable node and the virtual one");
+        assert_eq!(
+            among_nodes(&set(2, &all)).faults,
+            [],
+            "the unreachable node and the virtual one"
+        );
         assert_eq!(among_nodes(&set(3, &all)).faults[0].reason, "pod unavailable on 1 of 10 nodes");
         assert_eq!(among_nodes(&set(1, &json!([]))).faults, [], "the unreachable node");
         let own = among_nodes(&set(2, &json!([])));
@@ -244,11 +258,11 @@ mod tests {
     }
 
     #[test]
-    fn a_rollout_may_take_long_if_it_gets_on() {
+    fn progressing_rollout_restarts_the_timer() {
         let name = |updated| {
-            let mut sent = set(1, &json!([]));
-            sent["status"]["updatedNumberScheduled"] = json!(updated);
-            judged::<DaemonSet>(&sent).0.faults.remove(0).name
+            let mut manifest = set(1, &json!([]));
+            manifest["status"]["updatedNumberScheduled"] = json!(updated);
+            evaluated::<DaemonSet>(&manifest).0.faults.remove(0).name
         };
         assert_ne!(name(3), name(4));
         assert_eq!(&*name(10), "missing");
@@ -256,9 +270,12 @@ mod tests {
     }
 
     #[test]
-    fn a_set_that_no_node_wants_is_well() {
-        let sent = json!({"metadata": {"namespace": "gpu", "name": "driver"}, "status": {"desiredNumberScheduled": 0}});
-        let (sighting, _) = judged::<DaemonSet>(&sent);
-        assert_eq!((&*sighting.note, sighting.faults.is_empty()), ("no eligible nodes", true));
+    fn daemon_set_without_eligible_nodes_is_healthy() {
+        let manifest = json!({"metadata": {"namespace": "gpu", "name": "driver"}, "status": {"desiredNumberScheduled": 0}});
+        let (observation, _) = evaluated::<DaemonSet>(&manifest);
+        assert_eq!(
+            (&*observation.note, observation.faults.is_empty()),
+            ("no eligible nodes", true)
+        );
     }
 }

@@ -1,24 +1,24 @@
 //! Deployments.
 
-use model::{Metrics, Millis, ResourceType, WallTime, sighting::Fault};
+use model::{Metrics, Millis, ResourceType, WallTime, observation::Fault};
 use serde::Deserialize;
 
 use super::{
     Faults, Workload,
-    replicas::{self, PATIENCE, Replicas},
+    replicas::{self, OUTAGE_GRACE_PERIOD, Replicas},
     template::Template,
 };
 use crate::{
-    Judgement, Kind, Name, Object, Scope, Served, World,
-    conditions::{Condition, Conditions, Holds},
+    ApiResource, ClusterState, Evaluation, Kind, Name, Object, Scope,
+    conditions::{Condition, ConditionStatus, Conditions},
     quotas,
-    selection::Pods,
+    selection::PodTemplate,
 };
 
 /// Default of `progressDeadlineSeconds`.
-const DEADLINE: u32 = 600;
+const DEFAULT_PROGRESS_DEADLINE_SECS: u32 = 600;
 /// A condition that last changed within this time of the Deployment's creation has never changed.
-const AT_ONCE: Millis = Millis::from_secs(60);
+const CREATION_WINDOW: Millis = Millis::from_secs(60);
 
 /// The fields of a Deployment that are used.
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -42,12 +42,12 @@ struct Spec {
 #[serde(default)]
 struct Strategy {
     #[serde(rename = "type")]
-    way: Way,
+    way: StrategyType,
 }
 
 /// The deployment strategy type.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
-enum Way {
+enum StrategyType {
     /// Old pods are deleted before new ones are created.
     Recreate,
     #[default]
@@ -65,7 +65,7 @@ struct Status {
 }
 
 impl Kind for Deployment {
-    const SERVED: Served = Served {
+    const API_RESOURCE: ApiResource = ApiResource {
         group: "apps",
         version: "v1",
         kind: "Deployment",
@@ -75,35 +75,40 @@ impl Kind for Deployment {
     const PREFIX: &'static str = "deployment";
     const TYPE: Option<ResourceType> = Some(ResourceType::Workload);
 
-    fn lags(deployment: &Object<Self>) -> bool {
+    fn is_status_stale(deployment: &Object<Self>) -> bool {
         deployment.status.observed_generation < deployment.generation
     }
 
-    fn refers(deployment: &Object<Self>) -> Vec<Name> {
+    fn references(deployment: &Object<Self>) -> Vec<Name> {
         super::namespace(deployment).into_iter().collect()
     }
 
-    fn stirs(former: Option<&Object<Self>>, now: Option<&Object<Self>>) -> bool {
-        replicas::stirs(former, now, |one| one.replicas())
+    fn affects_referrers(previous: Option<&Object<Self>>, now: Option<&Object<Self>>) -> bool {
+        replicas::affects_referrers(previous, now, |one| one.replicas())
     }
 
-    fn makes(deployment: &Object<Self>) -> Option<Pods<'_>> {
-        deployment.spec.template.pods(deployment.replicas().wanted)
+    fn pod_template(deployment: &Object<Self>) -> Option<PodTemplate<'_>> {
+        deployment.spec.template.pods(deployment.replicas().desired)
     }
 
-    fn faults(deployment: &Object<Self>, world: &World, now: WallTime) -> Faults {
-        super::faults(deployment, world, now)
+    fn faults(deployment: &Object<Self>, cluster_state: &ClusterState, now: WallTime) -> Faults {
+        super::faults(deployment, cluster_state, now)
     }
 
-    fn judge(deployment: &Object<Self>, world: &World, now: WallTime) -> Judgement {
-        super::judge(deployment, world, now)
+    fn evaluate(
+        deployment: &Object<Self>,
+        cluster_state: &ClusterState,
+        now: WallTime,
+    ) -> Evaluation {
+        super::judge(deployment, cluster_state, now)
     }
 }
 
 impl Workload for Deployment {
-    fn troubles(deployment: &Object<Self>, _world: &World, now: WallTime) -> Faults {
-        let refused = quotas::refuses(&deployment.status.conditions, now);
-        let faults = [stuck(deployment, now), none(deployment, now), few(deployment, now), refused];
+    fn workload_faults(deployment: &Object<Self>, _world: &ClusterState, now: WallTime) -> Faults {
+        let quota_fault = quotas::blocked_by_quota(&deployment.status.conditions, now);
+        let faults =
+            [stuck(deployment, now), none(deployment, now), few(deployment, now), quota_fault];
         (faults.into_iter().flatten().collect(), None)
     }
 
@@ -120,7 +125,7 @@ impl Workload for Deployment {
 impl Deployment {
     fn replicas(&self) -> Replicas {
         Replicas {
-            wanted: self.spec.replicas.unwrap_or(1),
+            desired: self.spec.replicas.unwrap_or(1),
             ready: self.status.ready_replicas,
             available: Some(self.status.available_replicas),
         }
@@ -128,13 +133,13 @@ impl Deployment {
 
     /// Returns true if a rollout is in progress and not stalled.
     fn is_rolling(&self) -> bool {
-        let progress = self.status.conditions.holding("Progressing");
+        let progress = self.status.conditions.get_true("Progressing");
         progress.is_some_and(|progress| &*progress.reason != "NewReplicaSetAvailable")
     }
 
     /// Returns the reason if pod creation is being rejected (`ReplicaFailure`).
-    fn refusal(&self) -> Option<&str> {
-        let text = self.status.conditions.holding("ReplicaFailure")?.text();
+    fn replica_failure(&self) -> Option<&str> {
+        let text = self.status.conditions.get_true("ReplicaFailure")?.text();
         // Drop the pod name, which differs with each attempt.
         let of_pod = text.strip_prefix("pods \"").and_then(|text| text.split_once("\" is "));
         Some(of_pod.map_or(text, |(_, why)| why))
@@ -147,53 +152,57 @@ fn stuck(deployment: &Deployment, now: WallTime) -> Option<Fault> {
     let progress =
         deployment.status.conditions.get("Progressing").filter(|_| !deployment.spec.paused)?;
     let reason = match (progress.status, &*progress.reason) {
-        (Holds::True | Holds::Unknown, _) => return None,
-        (Holds::False, "ProgressDeadlineExceeded") => "rollout stuck: ProgressDeadlineExceeded".to_owned(),
-        (Holds::False, _) => format!("rollout stuck: {}", progress.text()),
+        (ConditionStatus::True | ConditionStatus::Unknown, _) => return None,
+        (ConditionStatus::False, "ProgressDeadlineExceeded") => {
+            "rollout stuck: ProgressDeadlineExceeded".to_owned()
+        }
+        (ConditionStatus::False, _) => format!("rollout stuck: {}", progress.text()),
     };
-    Some(Fault::new("rollout", reason).warning(Millis(0)).lasting(progress.lasted(now)))
+    Some(Fault::new("rollout", reason).warning(Millis(0)).lasting(progress.duration(now)))
 }
 
 /// Fewer replicas are available than desired. During a rollout, up to `maxUnavailable` may be missing.
 fn few(deployment: &Deployment, now: WallTime) -> Option<Fault> {
     let conditions = &deployment.status.conditions;
-    if deployment.is_rolling() && conditions.holding("Available").is_some() {
+    if deployment.is_rolling() && conditions.get_true("Available").is_some() {
         return None;
     }
-    let fault = deployment.replicas().few(deployment.refusal())?;
-    Some(fault.lasting(lacked(conditions.get("Available"), now)))
+    let fault = deployment.replicas().few(deployment.replica_failure())?;
+    Some(fault.lasting(false_for(conditions.get("Available"), now)))
 }
 
 /// No replica is available. If that is expected during a rollout, the grace period is the progress deadline.
 fn none(deployment: &Object<Deployment>, now: WallTime) -> Option<Fault> {
     let (spec, replicas) = (&deployment.spec, deployment.replicas());
-    let deadline = Millis::from_secs(spec.progress_deadline_seconds.unwrap_or(DEADLINE).into());
-    let patience = if is_starting(deployment) { deadline } else { PATIENCE };
-    let fault = replicas.none(deployment.refusal(), patience)?;
+    let deadline = Millis::from_secs(
+        spec.progress_deadline_seconds.unwrap_or(DEFAULT_PROGRESS_DEADLINE_SECS).into(),
+    );
+    let grace_period = if is_starting(deployment) { deadline } else { OUTAGE_GRACE_PERIOD };
+    let fault = replicas.none(deployment.replica_failure(), grace_period)?;
     // `Available` refers to the minimum number of replicas, so it dates the outage only if one replica is desired.
-    let available = deployment.status.conditions.get("Available").filter(|_| replicas.wanted == 1);
-    Some(fault.lasting(lacked(available, now)))
+    let available = deployment.status.conditions.get("Available").filter(|_| replicas.desired == 1);
+    Some(fault.lasting(false_for(available, now)))
 }
 
 /// Returns true if a rollout creates the first pods or replaces all pods at once.
 fn is_starting(deployment: &Object<Deployment>) -> bool {
     let is_first = |available: &Condition| {
         let since = available.since().zip(deployment.created);
-        since.is_some_and(|(since, made)| since.since(made) <= AT_ONCE)
+        since.is_some_and(|(since, made)| since.since(made) <= CREATION_WINDOW)
     };
     // With no replica available, the condition is True only if `maxUnavailable` allows that.
-    let may_lack_all =
-        |available: &Condition| available.status == Holds::True || is_first(available);
+    let allows_zero =
+        |available: &Condition| available.status == ConditionStatus::True || is_first(available);
     let available = deployment.status.conditions.get("Available");
     let is_meant =
-        deployment.spec.strategy.way == Way::Recreate || available.is_none_or(may_lack_all);
+        deployment.spec.strategy.way == StrategyType::Recreate || available.is_none_or(allows_zero);
     deployment.is_rolling() && is_meant
 }
 
 /// Returns how long a condition has been False.
-fn lacked(condition: Option<&Condition>, now: WallTime) -> Millis {
-    let lacking = condition.filter(|condition| condition.status == Holds::False);
-    lacking.map_or(Millis(0), |lacking| lacking.lasted(now))
+fn false_for(condition: Option<&Condition>, now: WallTime) -> Millis {
+    let unavailable = condition.filter(|condition| condition.status == ConditionStatus::False);
+    unavailable.map_or(Millis(0), |unavailable| unavailable.duration(now))
 }
 
 #[cfg(test)]
@@ -202,7 +211,7 @@ mod tests {
 
     use super::*;
     use crate::{
-        testing::{ago, faults, judged},
+        testing::{ago, evaluated, faults},
         times::{hours, minutes},
     };
 
@@ -213,7 +222,7 @@ mod tests {
 
     /// A Deployment created a day ago, with the given available and desired replicas.
     fn deployment(
-        (available, wanted): (i32, i32),
+        (available, desired): (i32, i32),
         conditions: &[(&str, &str, &str, Millis)],
     ) -> Value {
         let condition = |(about, status, reason, lasted): &(&str, &str, &str, Millis)| {
@@ -223,89 +232,90 @@ mod tests {
         let conditions: Vec<Value> = conditions.iter().map(condition).collect();
         let metadata = json!({"namespace": "web", "name": "shop", "generation": 4, "creationTimestamp": ago(hours(24))});
         json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata,
-            "spec": {"replicas": wanted, "strategy": {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": "25%"}}},
-            "status": {"observedGeneration": 4, "replicas": wanted, "readyReplicas": available,
+            "spec": {"replicas": desired, "strategy": {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": "25%"}}},
+            "status": {"observedGeneration": 4, "replicas": desired, "readyReplicas": available,
                 "availableReplicas": available, "conditions": conditions}})
     }
 
     #[test]
     fn too_few_replicas_are_a_warning_after_a_while() {
-        let lacking = ("Available", "False", "MinimumReplicasUnavailable", minutes(4));
+        let unavailable = ("Available", "False", "MinimumReplicasUnavailable", minutes(4));
         let expected =
             Fault::new("few", "2 of 5 available").warning(minutes(10)).lasting(minutes(4));
-        assert_eq!(faults::<Deployment>(&deployment((2, 5), &[lacking, DONE])), [expected]);
+        assert_eq!(faults::<Deployment>(&deployment((2, 5), &[unavailable, DONE])), [expected]);
     }
 
     #[test]
-    fn no_replica_is_an_outage_with_a_time_of_its_own() {
-        let lacking = ("Available", "False", "MinimumReplicasUnavailable", minutes(4));
+    fn no_available_replica_is_critical_with_its_own_timer() {
+        let unavailable = ("Available", "False", "MinimumReplicasUnavailable", minutes(4));
         let none =
-            |wanted| Fault::new("none", format!("0 of {wanted} available")).critical(minutes(2));
+            |desired| Fault::new("none", format!("0 of {desired} available")).critical(minutes(2));
         let few =
-            |wanted| Fault::new("few", format!("0 of {wanted} available")).warning(minutes(10));
-        let several = faults::<Deployment>(&deployment((0, 5), &[lacking, DONE]));
+            |desired| Fault::new("few", format!("0 of {desired} available")).warning(minutes(10));
+        let several = faults::<Deployment>(&deployment((0, 5), &[unavailable, DONE]));
         assert_eq!(several, [none(5), few(5).lasting(minutes(4))]);
-        let single = faults::<Deployment>(&deployment((0, 1), &[lacking, DONE]));
+        let single = faults::<Deployment>(&deployment((0, 1), &[unavailable, DONE]));
         assert_eq!(single, [none(1).lasting(minutes(4)), few(1).lasting(minutes(4))]);
     }
 
     #[test]
-    fn a_deployment_that_is_well_says_how_many_there_are() {
+    fn healthy_deployment_reports_its_replicas() {
         let surging = deployment((4, 3), &[("Available", "True", "", hours(1)), ROLLING]);
-        let (sighting, _) = judged::<Deployment>(&surging);
-        assert_eq!((&*sighting.note, &*sighting.faults), ("3 of 3 available", &[][..]));
+        let (observation, _) = evaluated::<Deployment>(&surging);
+        assert_eq!((&*observation.note, &*observation.faults), ("3 of 3 available", &[][..]));
         let counted = ["desired_replicas", "available_replicas", "ready_replicas"];
         assert_eq!(
-            counted.map(|name| sighting.metrics.get(name)),
+            counted.map(|name| observation.metrics.get(name)),
             [Some(3.0), Some(4.0), Some(4.0)]
         );
-        let (scaled, _) = judged::<Deployment>(&deployment((0, 0), &[DONE]));
+        let (scaled, _) = evaluated::<Deployment>(&deployment((0, 0), &[DONE]));
         assert_eq!((&*scaled.note, &*scaled.faults), ("scaled to 0", &[][..]));
     }
 
     #[test]
-    fn a_rollout_may_take_away_what_the_deployment_allows() {
+    fn rollout_may_use_max_unavailable() {
         let enough = ("Available", "True", "MinimumReplicasAvailable", hours(20));
         assert_eq!(faults::<Deployment>(&deployment((4, 5), &[enough, ROLLING])), []);
         assert_eq!(faults::<Deployment>(&deployment((4, 5), &[enough, DONE])).len(), 1);
-        let lacking = ("Available", "False", "MinimumReplicasUnavailable", minutes(1));
-        assert_eq!(faults::<Deployment>(&deployment((2, 5), &[lacking, ROLLING])).len(), 1);
+        let unavailable = ("Available", "False", "MinimumReplicasUnavailable", minutes(1));
+        assert_eq!(faults::<Deployment>(&deployment((2, 5), &[unavailable, ROLLING])).len(), 1);
     }
 
     #[test]
-    fn whatever_has_no_replica_by_intent_has_time_to_start() {
+    fn intentional_zero_availability_gets_the_progress_deadline() {
         let lacking = |lasted| ("Available", "False", "MinimumReplicasUnavailable", lasted);
-        let patience = |sent: &Value| faults::<Deployment>(sent)[0].steps[0].after;
-        let mut sent = deployment((0, 3), &[lacking(minutes(1)), ROLLING]);
-        assert_eq!(patience(&sent), minutes(2), "the old pods should still be available");
-        sent["spec"]["strategy"] = json!({"type": "Recreate"});
-        assert_eq!(patience(&sent), minutes(10));
-        sent["spec"]["progressDeadlineSeconds"] = json!(1_800);
-        assert_eq!(patience(&sent), minutes(30));
+        let grace_period = |manifest: &Value| faults::<Deployment>(manifest)[0].steps[0].after;
+        let mut manifest = deployment((0, 3), &[lacking(minutes(1)), ROLLING]);
+        assert_eq!(grace_period(&manifest), minutes(2), "the old pods should still be available");
+        manifest["spec"]["strategy"] = json!({"type": "Recreate"});
+        assert_eq!(grace_period(&manifest), minutes(10));
+        manifest["spec"]["progressDeadlineSeconds"] = json!(1_800);
+        assert_eq!(grace_period(&manifest), minutes(30));
         let new = deployment((0, 3), &[lacking(hours(24)), ROLLING]);
-        assert_eq!(patience(&new), minutes(10));
+        assert_eq!(grace_period(&new), minutes(10));
     }
 
     #[test]
-    fn a_rollout_that_does_not_get_on_is_told_at_once_unless_it_is_paused() {
+    fn stalled_rollout_warns_immediately_unless_paused() {
         let enough = ("Available", "True", "MinimumReplicasAvailable", hours(20));
         let stuck = ("Progressing", "False", "ProgressDeadlineExceeded", minutes(3));
-        let mut sent = deployment((3, 3), &[enough, stuck]);
-        let expected =
-            Fault::new("rollout", "rollout stuck: ProgressDeadlineExceeded").warning(Millis(0)).lasting(minutes(3));
-        assert_eq!(faults::<Deployment>(&sent), [expected]);
-        sent["spec"]["paused"] = json!(true);
-        let (paused, _) = judged::<Deployment>(&sent);
+        let mut manifest = deployment((3, 3), &[enough, stuck]);
+        let expected = Fault::new("rollout", "rollout stuck: ProgressDeadlineExceeded")
+            .warning(Millis(0))
+            .lasting(minutes(3));
+        assert_eq!(faults::<Deployment>(&manifest), [expected]);
+        manifest["spec"]["paused"] = json!(true);
+        let (paused, _) = evaluated::<Deployment>(&manifest);
         assert_eq!((&*paused.note, &*paused.faults), ("3 of 3 available, paused", &[][..]));
     }
 
     #[test]
-    fn a_deployment_that_is_refused_pods_says_why() {
-        let mut sent =
+    fn replica_failure_is_included_in_the_reason() {
+        let mut manifest =
             deployment((2, 3), &[("ReplicaFailure", "True", "FailedCreate", minutes(1)), DONE]);
         let why = "pods \"shop-7d9f5c-x2k4j\" is forbidden: exceeded quota: small, limited: pods=2";
-        sent["status"]["conditions"][0]["message"] = json!(why);
+        manifest["status"]["conditions"][0]["message"] = json!(why);
         let reason = "2 of 3 available: forbidden: exceeded quota: small, limited: pods=2";
-        assert_eq!(faults::<Deployment>(&sent)[0].reason, reason);
+        assert_eq!(faults::<Deployment>(&manifest)[0].reason, reason);
     }
 }

@@ -1,12 +1,12 @@
 //! Jobs. The Jobs of a CronJob are not resources: the CronJob reports on them, since its history would otherwise stay
 //! unhealthy forever.
 
-use model::{Millis, ResourceType, WallTime, sighting::Fault};
+use model::{Millis, ResourceType, WallTime, observation::Fault};
 use serde::Deserialize;
 
 use super::{CronJob, Faults, Workload, workload_of};
 use crate::{
-    Judgement, Kind, Name, Object, Scope, Served, World,
+    ApiResource, ClusterState, Evaluation, Kind, Name, Object, Scope,
     conditions::{Condition, Conditions},
     times::minutes,
 };
@@ -34,7 +34,7 @@ struct Status {
 }
 
 impl Kind for Job {
-    const SERVED: Served = Served {
+    const API_RESOURCE: ApiResource = ApiResource {
         group: "batch",
         version: "v1",
         kind: "Job",
@@ -48,27 +48,27 @@ impl Kind for Job {
         cron_job(job).is_none()
     }
 
-    fn settles(job: &Object<Self>) -> Millis {
+    fn min_age(job: &Object<Self>) -> Millis {
         if job.failed().is_some() { Millis(0) } else { minutes(1) }
     }
 
     /// Only failed Jobs refer to their namespace, since there may be thousands of others.
-    fn refers(job: &Object<Self>) -> Vec<Name> {
+    fn references(job: &Object<Self>) -> Vec<Name> {
         let namespace = || super::namespace(job).filter(|_| job.failed().is_some());
         cron_job(job).or_else(namespace).into_iter().collect()
     }
 
-    fn faults(job: &Object<Self>, world: &World, now: WallTime) -> Faults {
-        super::faults(job, world, now)
+    fn faults(job: &Object<Self>, cluster_state: &ClusterState, now: WallTime) -> Faults {
+        super::faults(job, cluster_state, now)
     }
 
-    fn judge(job: &Object<Self>, world: &World, now: WallTime) -> Judgement {
-        super::judge(job, world, now)
+    fn evaluate(job: &Object<Self>, cluster_state: &ClusterState, now: WallTime) -> Evaluation {
+        super::judge(job, cluster_state, now)
     }
 }
 
 impl Workload for Job {
-    fn troubles(job: &Object<Self>, _world: &World, now: WallTime) -> Faults {
+    fn workload_faults(job: &Object<Self>, _world: &ClusterState, now: WallTime) -> Faults {
         (failed(job, now).into_iter().collect(), None)
     }
 
@@ -77,7 +77,7 @@ impl Workload for Job {
         match spec.completions {
             _ if self.completed().is_some() => "completed".to_owned(),
             _ if spec.suspend => "suspended".to_owned(),
-            Some(wanted) if wanted > 1 => format!("{} of {wanted} completed", status.succeeded),
+            Some(desired) if desired > 1 => format!("{} of {desired} completed", status.succeeded),
             _ => "running".to_owned(),
         }
     }
@@ -86,12 +86,12 @@ impl Workload for Job {
 impl Job {
     /// Returns the `Failed` condition if it is True. Failed pods alone may just have been retried.
     pub(super) fn failed(&self) -> Option<&Condition> {
-        self.status.conditions.holding("Failed")
+        self.status.conditions.get_true("Failed")
     }
 
     /// Returns the `Complete` condition if it is True.
     pub(super) fn completed(&self) -> Option<&Condition> {
-        self.status.conditions.holding("Complete")
+        self.status.conditions.get_true("Complete")
     }
 }
 
@@ -102,7 +102,7 @@ fn cron_job(job: &Object<Job>) -> Option<Name> {
 /// The Job has failed.
 fn failed(job: &Job, now: WallTime) -> Option<Fault> {
     let failed = job.failed()?;
-    Some(Fault::new("failed", failed.text()).warning(Millis(0)).lasting(failed.lasted(now)))
+    Some(Fault::new("failed", failed.text()).warning(Millis(0)).lasting(failed.duration(now)))
 }
 
 #[cfg(test)]
@@ -110,7 +110,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::testing::{ago, judged, object};
+    use crate::testing::{ago, evaluated, object};
 
     const GAVE_UP: &str = "Job has reached the specified backoff limit";
 
@@ -124,11 +124,11 @@ mod tests {
     }
 
     #[test]
-    fn a_job_has_failed_once_it_says_so() {
-        let (sighting, _) = judged::<Job>(&job("Failed", "True"));
+    fn job_fails_only_with_the_failed_condition() {
+        let (observation, _) = evaluated::<Job>(&job("Failed", "True"));
         let expected = Fault::new("failed", GAVE_UP).warning(Millis(0)).lasting(minutes(5));
-        assert_eq!(sighting.faults, [expected]);
-        let (trying, _) = judged::<Job>(&job("Suspended", "False"));
+        assert_eq!(observation.faults, [expected]);
+        let (trying, _) = evaluated::<Job>(&job("Suspended", "False"));
         assert_eq!(
             (&*trying.note, &*trying.faults),
             ("1 of 3 completed", &[][..]),
@@ -137,21 +137,21 @@ mod tests {
     }
 
     #[test]
-    fn a_suspended_job_is_well() {
-        let mut sent = job("Suspended", "True");
-        sent["spec"]["suspend"] = json!(true);
-        let (sighting, _) = judged::<Job>(&sent);
-        assert_eq!((&*sighting.note, &*sighting.faults), ("suspended", &[][..]));
-        assert_eq!(judged::<Job>(&job("Complete", "True")).0.note, "completed");
+    fn suspended_job_is_healthy() {
+        let mut manifest = job("Suspended", "True");
+        manifest["spec"]["suspend"] = json!(true);
+        let (observation, _) = evaluated::<Job>(&manifest);
+        assert_eq!((&*observation.note, &*observation.faults), ("suspended", &[][..]));
+        assert_eq!(evaluated::<Job>(&job("Complete", "True")).0.note, "completed");
     }
 
     #[test]
-    fn a_job_of_a_cron_job_is_no_resource() {
-        let refers = |sent: &Value| {
-            let job = object::<Job>(sent);
+    fn job_of_a_cron_job_is_not_a_resource() {
+        let refers = |manifest: &Value| {
+            let job = object::<Job>(manifest);
             (
                 Job::is_resource(&job),
-                Job::refers(&job).iter().map(Name::to_string).collect::<Vec<_>>(),
+                Job::references(&job).iter().map(Name::to_string).collect::<Vec<_>>(),
             )
         };
         let mut failed = job("Failed", "True");

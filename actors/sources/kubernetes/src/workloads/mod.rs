@@ -12,21 +12,26 @@ mod rollup;
 mod statefulsets;
 mod template;
 
-use model::{Metrics, WallTime, sighting::Sighting};
+use model::{Metrics, WallTime, observation::SourceObservation};
 
-use self::pods::Troubles;
+use self::pods::PodFaults;
 pub(crate) use self::{
-    cronjobs::CronJob, daemonsets::DaemonSet, deployments::Deployment, jobs::Job, pods::teller,
-    rollup::Rollup, statefulsets::StatefulSet,
+    cronjobs::CronJob, daemonsets::DaemonSet, deployments::Deployment, jobs::Job,
+    pods::reporting_workload, rollup::Rollup, statefulsets::StatefulSet,
 };
 use crate::{
-    Judgement, Kind, Name, Object, World, kind::Faults, kinds::Listed, namespaces::Namespace,
+    ClusterState, Evaluation, Kind, Name, Object, kind::Faults, kinds::WatchedKind,
+    namespaces::Namespace,
 };
 
 /// A workload kind.
-trait Workload: Listed {
+trait Workload: WatchedKind {
     /// Returns the faults of a workload that is expected to run.
-    fn troubles(object: &Object<Self>, world: &World, now: WallTime) -> Faults;
+    fn workload_faults(
+        object: &Object<Self>,
+        cluster_state: &ClusterState,
+        now: WallTime,
+    ) -> Faults;
 
     /// Returns the status message for a healthy workload.
     fn note(&self) -> String;
@@ -38,20 +43,24 @@ trait Workload: Listed {
 }
 
 /// Returns a workload's own faults; none while it is terminating or its controller has not observed it yet.
-fn faults<K: Workload>(object: &Object<K>, world: &World, now: WallTime) -> Faults {
-    if object.deleted.is_some() || K::lags(object) {
+fn faults<K: Workload>(object: &Object<K>, cluster_state: &ClusterState, now: WallTime) -> Faults {
+    if object.deleted.is_some() || K::is_status_stale(object) {
         return Faults::default();
     }
-    K::troubles(object, world, now)
+    K::workload_faults(object, cluster_state, now)
 }
 
-fn judge<K: Workload>(object: &Object<K>, world: &World, now: WallTime) -> Judgement {
-    let (own, again) = object.faults(world, now);
-    let troubles = Troubles::of(&object.name, world, now);
-    let again = again.into_iter().chain(troubles.again).min();
-    let faults = troubles.told(own);
+fn judge<K: Workload>(
+    object: &Object<K>,
+    cluster_state: &ClusterState,
+    now: WallTime,
+) -> Evaluation {
+    let (own, recheck_after) = object.faults(cluster_state, now);
+    let pod_faults = PodFaults::of(&object.name, cluster_state, now);
+    let recheck_after = recheck_after.into_iter().chain(pod_faults.recheck_after).min();
+    let faults = pod_faults.merge(own);
     let note = if object.deleted.is_some() { "Terminating".to_owned() } else { object.note() };
-    (Sighting { note, faults, metrics: object.metrics() }, again)
+    (SourceObservation { note, faults, metrics: object.metrics() }, recheck_after)
 }
 
 fn namespace<K: Kind>(object: &Object<K>) -> Option<Name> {
@@ -105,34 +114,39 @@ mod tests {
     }
 
     #[test]
-    fn a_workload_counts_as_it_was_until_its_controller_has_seen_the_change() {
-        let sent = |generation, seen, wanted| {
+    fn previous_state_is_used_until_the_controller_observes_the_change() {
+        let manifest = |generation, seen, desired| {
             let status = json!({"observedGeneration": seen, "availableReplicas": 0});
             let version = format!("{generation}.{seen}");
             let metadata = json!({"namespace": "web", "name": "shop", "generation": generation,
                 "resourceVersion": version, "uid": "1"});
-            json!({"metadata": metadata, "spec": {"replicas": wanted}, "status": status})
+            json!({"metadata": metadata, "spec": {"replicas": desired}, "status": status})
         };
-        let mut world = World::new("prod").with::<Deployment>(&sent(1, 0, 3));
+        let mut cluster_state = ClusterState::new("prod").with::<Deployment>(&manifest(1, 0, 3));
         let name = Name::new("deployment", Some("web"), "shop");
-        assert_eq!(world.judged::<Deployment>(&name).0.faults, [], "the controller has not observed it yet");
-        for ((generation, seen, wanted), note, faults) in [
+        assert_eq!(
+            cluster_state.evaluated::<Deployment>(&name).0.faults,
+            [],
+            "the controller has not observed it yet"
+        );
+        for ((generation, seen, desired), note, faults) in [
             ((1, 1, 3), "0 of 3 available", 2),
             ((2, 1, 0), "0 of 3 available", 2),
             ((2, 2, 0), "scaled to 0", 0),
         ] {
-            world = world.with::<Deployment>(&sent(generation, seen, wanted));
-            let sighting = world.judged::<Deployment>(&name).0;
-            assert_eq!((&*sighting.note, sighting.faults.len()), (note, faults));
+            cluster_state = cluster_state.with::<Deployment>(&manifest(generation, seen, desired));
+            let observation = cluster_state.evaluated::<Deployment>(&name).0;
+            assert_eq!((&*observation.note, observation.faults.len()), (note, faults));
         }
     }
 
     #[test]
-    fn nothing_is_expected_of_a_workload_that_is_being_deleted() {
-        let sent = json!({"metadata": {"namespace": "web", "name": "shop", "deletionTimestamp": "2026-12-22T11:59:00Z"},
+    fn terminating_workload_has_no_faults() {
+        let manifest = json!({"metadata": {"namespace": "web", "name": "shop", "deletionTimestamp": "2026-12-22T11:59:00Z"},
             "spec": {"replicas": 3}, "status": {"availableReplicas": 0}});
-        let (sighting, _) = judge(&object::<Deployment>(&sent), &World::new("prod"), now());
-        assert_eq!(sighting.faults, []);
-        assert_eq!(sighting.note, "Terminating");
+        let (observation, _) =
+            judge(&object::<Deployment>(&manifest), &ClusterState::new("prod"), now());
+        assert_eq!(observation.faults, []);
+        assert_eq!(observation.note, "Terminating");
     }
 }

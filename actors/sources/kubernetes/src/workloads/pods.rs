@@ -6,38 +6,39 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use model::{ResourceId, WallTime, sighting::Fault};
+use model::{ResourceId, WallTime, observation::Fault};
 
 use super::{DaemonSet, Deployment, Job, StatefulSet, Workload, workload_of};
-use crate::{Kind, Name, Object, World, pods::Pod};
+use crate::{ClusterState, Kind, Name, Object, pods::Pod};
 
 /// The aggregated faults of a workload's pods.
 #[derive(Default)]
-pub(super) struct Troubles {
+pub(super) struct PodFaults {
     /// By fault name: the first occurrence and the number of affected pods.
     shared: BTreeMap<Box<str>, (Fault, usize)>,
     /// The first unreachable node that has pods of the workload.
-    lost_with: Option<ResourceId>,
+    unreachable_node: Option<ResourceId>,
     pods: usize,
     /// Delay after which the faults may change through time alone.
-    pub(super) again: Option<Duration>,
+    pub(super) recheck_after: Option<Duration>,
 }
 
-impl Troubles {
-    pub(super) fn of(workload: &Name, world: &World, now: WallTime) -> Self {
-        let mut troubles = Self::default();
-        for pod in world.referring::<Pod>(workload) {
-            troubles.pods += 1;
-            let (faults, again) = pod.faults(world, now);
-            troubles.again = troubles.again.into_iter().chain(again).min();
-            faults.into_iter().for_each(|fault| troubles.add(fault));
+impl PodFaults {
+    pub(super) fn of(workload: &Name, cluster_state: &ClusterState, now: WallTime) -> Self {
+        let mut pod_faults = Self::default();
+        for pod in cluster_state.referring::<Pod>(workload) {
+            pod_faults.pods += 1;
+            let (faults, recheck_after) = pod.faults(cluster_state, now);
+            pod_faults.recheck_after =
+                pod_faults.recheck_after.into_iter().chain(recheck_after).min();
+            faults.into_iter().for_each(|fault| pod_faults.add(fault));
         }
-        troubles
+        pod_faults
     }
 
     fn add(&mut self, fault: Fault) {
         if let Some(cause) = fault.because {
-            self.lost_with.get_or_insert(cause.resource);
+            self.unreachable_node.get_or_insert(cause.resource);
             return;
         }
         let (first, count) = self.shared.entry(fault.name.clone()).or_insert((fault.clone(), 0));
@@ -46,9 +47,9 @@ impl Troubles {
     }
 
     /// Merges the pods' faults with the workload's own.
-    pub(super) fn told(self, own: Vec<Fault>) -> Vec<Fault> {
-        let Self { shared, lost_with, pods, .. } = self;
-        let cause = lost_with.filter(|_| shared.is_empty());
+    pub(super) fn merge(self, own: Vec<Fault>) -> Vec<Fault> {
+        let Self { shared, unreachable_node, pods, .. } = self;
+        let cause = unreachable_node.filter(|_| shared.is_empty());
         let own = own.into_iter().map(|fault| match &cause {
             Some(node) => fault.because(node.clone()),
             None => fault,
@@ -62,25 +63,25 @@ impl Troubles {
 }
 
 /// Returns the workload that reports this pod's faults, if any.
-pub(crate) fn teller(pod: &Object<Pod>, world: &World) -> Option<Name> {
+pub(crate) fn reporting_workload(pod: &Object<Pod>, cluster_state: &ClusterState) -> Option<Name> {
     let name = workload_of(pod)?;
-    let tells = match name.prefix() {
-        Deployment::PREFIX => tells::<Deployment>(&name, world),
-        StatefulSet::PREFIX => tells::<StatefulSet>(&name, world),
-        DaemonSet::PREFIX => tells::<DaemonSet>(&name, world),
-        Job::PREFIX => tells::<Job>(&name, world),
+    let reports = match name.prefix() {
+        Deployment::PREFIX => reports_pod_faults::<Deployment>(&name, cluster_state),
+        StatefulSet::PREFIX => reports_pod_faults::<StatefulSet>(&name, cluster_state),
+        DaemonSet::PREFIX => reports_pod_faults::<DaemonSet>(&name, cluster_state),
+        Job::PREFIX => reports_pod_faults::<Job>(&name, cluster_state),
         _ => false,
     };
-    tells.then_some(name)
+    reports.then_some(name)
 }
 
-fn tells<K: Workload>(name: &Name, world: &World) -> bool {
-    world.sees::<K>() && world.get::<K>(name).is_some_and(K::is_resource)
+fn reports_pod_faults<K: Workload>(name: &Name, cluster_state: &ClusterState) -> bool {
+    cluster_state.is_synced::<K>() && cluster_state.get::<K>(name).is_some_and(K::is_resource)
 }
 
 #[cfg(test)]
 mod tests {
-    use kit::source::Sight;
+    use kit::source::FeedState;
     use serde_json::{Value, json};
 
     use super::*;
@@ -105,7 +106,7 @@ mod tests {
             "status": {"phase": "Running", "containerStatuses": [container]}})
     }
 
-    fn world(pods: &[Value]) -> World {
+    fn world(pods: &[Value]) -> ClusterState {
         let node = |name: &str, ready: &str| {
             let ready =
                 json!({"type": "Ready", "status": ready, "lastTransitionTime": ago(minutes(3))});
@@ -113,40 +114,47 @@ mod tests {
         };
         let set = json!({"metadata": {"namespace": "web", "name": "db"}, "spec": {"replicas": 3},
             "status": {"readyReplicas": 2}});
-        let mut world = World::new("prod")
+        let mut cluster_state = ClusterState::new("prod")
             .with::<Node>(&node("n1", "True"))
             .with::<Node>(&node("n2", "Unknown"))
             .with::<StatefulSet>(&set);
-        world.sights.set("statefulsets", None, Sight::Sees);
-        world.sights.set("nodes", None, Sight::Sees);
-        pods.iter().fold(world, |world, pod| world.with::<Pod>(pod))
+        cluster_state.watches.set("statefulsets", None, FeedState::Synced);
+        cluster_state.watches.set("nodes", None, FeedState::Synced);
+        pods.iter().fold(cluster_state, |cluster_state, pod| cluster_state.with::<Pod>(pod))
     }
 
-    fn causes(world: &World) -> Vec<(String, Option<String>)> {
+    fn causes(cluster_state: &ClusterState) -> Vec<(String, Option<String>)> {
         let set = Name::new("statefulset", Some("web"), "db");
-        let (sighting, _) =
-            StatefulSet::judge(world.get::<StatefulSet>(&set).unwrap(), world, now());
+        let (observation, _) = StatefulSet::evaluate(
+            cluster_state.get::<StatefulSet>(&set).unwrap(),
+            cluster_state,
+            now(),
+        );
         let cause = |fault: &Fault| Some(fault.because.as_ref()?.resource.to_string());
-        sighting.faults.iter().map(|fault| (fault.reason.clone(), cause(fault))).collect()
+        observation.faults.iter().map(|fault| (fault.reason.clone(), cause(fault))).collect()
     }
 
     #[test]
-    fn a_workload_tells_once_what_its_pods_suffer_from_and_they_follow() {
+    fn workload_reports_a_shared_pod_fault_once_and_is_its_cause() {
         let missing = || Some("ErrImagePull");
         let pods =
             [pod("db-0", "n1", missing()), pod("db-1", "n1", missing()), pod("db-2", "n1", None)];
-        let world = world(&pods);
-        let told = causes(&world);
-        assert_eq!(told.last(), Some(&("2 of 3 pods: cannot pull image db:9".to_owned(), None)));
-        let (sighting, _) = world.judged::<Pod>(&Name::new("pod", Some("web"), "db-0"));
-        let cause = sighting.faults[0].because.as_ref().map(|cause| cause.resource.as_str());
+        let cluster_state = world(&pods);
+        let reported = causes(&cluster_state);
+        assert_eq!(
+            reported.last(),
+            Some(&("2 of 3 pods: cannot pull image db:9".to_owned(), None))
+        );
+        let (observation, _) =
+            cluster_state.evaluated::<Pod>(&Name::new("pod", Some("web"), "db-0"));
+        let cause = observation.faults[0].because.as_ref().map(|cause| cause.resource.as_str());
         assert_eq!(cause, Some("statefulset:prod:web:db"));
     }
 
     #[test]
-    fn a_workload_that_lacks_what_its_node_has_taken_follows_from_the_node() {
-        let world = world(&[pod("db-0", "n1", None), pod("db-1", "n2", None)]);
+    fn replicas_lost_with_a_node_are_attributed_to_the_node() {
+        let cluster_state = world(&[pod("db-0", "n1", None), pod("db-1", "n2", None)]);
         let node = Some("node:prod:n2".to_owned());
-        assert_eq!(causes(&world), [("2 of 3 ready".to_owned(), node)]);
+        assert_eq!(causes(&cluster_state), [("2 of 3 ready".to_owned(), node)]);
     }
 }

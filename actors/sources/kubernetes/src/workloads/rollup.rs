@@ -4,11 +4,11 @@ use std::{cmp::Reverse, time::Duration};
 
 use model::{
     WallTime,
-    sighting::{Fault, MAX_FAULTS},
+    observation::{Fault, MAX_FAULTS},
 };
 
 use super::{CronJob, DaemonSet, Deployment, Job, StatefulSet, Workload};
-use crate::{Name, Object, World};
+use crate::{ClusterState, Name, Object};
 
 /// The summary of a namespace's workloads.
 #[derive(Debug, Default)]
@@ -18,69 +18,76 @@ pub(crate) struct Rollup {
     /// Their faults, worst first.
     pub(crate) faults: Vec<Fault>,
     /// Delay after which the faults may change through time alone.
-    pub(crate) again: Option<Duration>,
+    pub(crate) recheck_after: Option<Duration>,
 }
 
 /// Collects the faults of a namespace's workloads.
 #[derive(Default)]
-struct All<'a> {
+struct RollupBuilder<'a> {
     count: usize,
-    faults: Vec<(Fault, Of<'a>)>,
-    again: Option<Duration>,
+    faults: Vec<(Fault, FaultOwner<'a>)>,
+    recheck_after: Option<Duration>,
 }
 
 /// The workload that a fault belongs to.
-struct Of<'a> {
+struct FaultOwner<'a> {
     name: &'a Name,
     uid: &'a str,
 }
 
 impl Rollup {
-    pub(crate) fn of(namespace: &Name, world: &World, now: WallTime) -> Self {
-        let mut all = All::default();
-        all.add::<Deployment>(namespace, world, now);
-        all.add::<StatefulSet>(namespace, world, now);
-        all.add::<DaemonSet>(namespace, world, now);
-        all.add::<CronJob>(namespace, world, now);
-        let note = match all.count {
+    pub(crate) fn of(namespace: &Name, cluster_state: &ClusterState, now: WallTime) -> Self {
+        let mut rollup_builder = RollupBuilder::default();
+        rollup_builder.add::<Deployment>(namespace, cluster_state, now);
+        rollup_builder.add::<StatefulSet>(namespace, cluster_state, now);
+        rollup_builder.add::<DaemonSet>(namespace, cluster_state, now);
+        rollup_builder.add::<CronJob>(namespace, cluster_state, now);
+        let note = match rollup_builder.count {
             0 => "no workloads".to_owned(),
             1 => "1 workload".to_owned(),
             count => format!("{count} workloads"),
         };
-        all.add::<Job>(namespace, world, now);
+        rollup_builder.add::<Job>(namespace, cluster_state, now);
         // Sort by severity only, not by time: otherwise one fault could displace another and reset its timer.
-        all.faults
+        rollup_builder
+            .faults
             .sort_by_key(|(fault, _)| Reverse(fault.steps.iter().map(|step| step.status).max()));
-        let worst = all.faults.into_iter().take(MAX_FAULTS);
-        let faults = worst.map(|(fault, of)| of.taken_over(fault, world)).collect();
-        Self { note, faults, again: all.again }
+        let worst = rollup_builder.faults.into_iter().take(MAX_FAULTS);
+        let faults =
+            worst.map(|(fault, fault_owner)| fault_owner.inherit(fault, cluster_state)).collect();
+        Self { note, faults, recheck_after: rollup_builder.recheck_after }
     }
 }
 
-impl<'a> All<'a> {
-    fn add<K: Workload>(&mut self, namespace: &Name, world: &'a World, now: WallTime) {
-        for workload in world.referring::<K>(namespace) {
-            let (faults, again) = workload.faults(world, now);
+impl<'a> RollupBuilder<'a> {
+    fn add<K: Workload>(
+        &mut self,
+        namespace: &Name,
+        cluster_state: &'a ClusterState,
+        now: WallTime,
+    ) {
+        for workload in cluster_state.referring::<K>(namespace) {
+            let (faults, recheck_after) = workload.faults(cluster_state, now);
             self.count += 1;
-            self.again = self.again.into_iter().chain(again).min();
-            self.faults.extend(faults.into_iter().map(|fault| (fault, Of::from(workload))));
+            self.recheck_after = self.recheck_after.into_iter().chain(recheck_after).min();
+            self.faults.extend(faults.into_iter().map(|fault| (fault, FaultOwner::from(workload))));
         }
     }
 }
 
-impl<'a, K> From<&'a Object<K>> for Of<'a> {
+impl<'a, K> From<&'a Object<K>> for FaultOwner<'a> {
     fn from(object: &'a Object<K>) -> Self {
         Self { name: &object.name, uid: &object.uid }
     }
 }
 
-impl Of<'_> {
+impl FaultOwner<'_> {
     /// Converts the fault to one of the namespace. It is named by UID, because object names can be too long for a fault
     /// name.
-    fn taken_over(&self, fault: Fault, world: &World) -> Fault {
+    fn inherit(&self, fault: Fault, cluster_state: &ClusterState) -> Fault {
         let name = format!("{} {}", self.uid, fault.name).into();
         let reason = format!("{} {}: {}", self.name.prefix(), self.name.short(), fault.reason);
-        Fault { name, reason, ..fault }.because(world.id(self.name))
+        Fault { name, reason, ..fault }.because(cluster_state.id(self.name))
     }
 }
 
@@ -97,21 +104,22 @@ mod tests {
             "spec": {"replicas": 3}, "status": {"availableReplicas": available}})
     }
 
-    fn web() -> World {
-        World::new("prod")
+    fn web() -> ClusterState {
+        ClusterState::new("prod")
             .with::<Namespace>(&json!({"metadata": {"name": "web"}, "status": {"phase": "Active"}}))
     }
 
-    fn look(world: &World) -> (String, Vec<Fault>) {
-        let (sighting, _) = world.judged::<Namespace>(&Name::new("namespace", None, "web"));
-        (sighting.note, sighting.faults)
+    fn look(cluster_state: &ClusterState) -> (String, Vec<Fault>) {
+        let (observation, _) =
+            cluster_state.evaluated::<Namespace>(&Name::new("namespace", None, "web"));
+        (observation.note, observation.faults)
     }
 
     #[test]
     fn a_namespace_has_the_faults_of_its_workloads() {
         let failed = json!({"type": "Failed", "status": "True", "message": "gave up", "lastTransitionTime": ago(minutes(5))});
         let job = json!({"metadata": {"namespace": "web", "name": "migrate", "uid": "uid-job"}, "status": {"conditions": [failed]}});
-        let world = web()
+        let cluster_state = web()
             .with::<Deployment>(&deployment("web", "shop", 1))
             .with::<Deployment>(&deployment("web", "cart", 3))
             .with::<Deployment>(&deployment("other", "shop", 0))
@@ -127,16 +135,16 @@ mod tests {
         let gave_up = follows("uid-job failed", "job migrate: gave up", "job:prod:web:migrate");
         let gave_up = gave_up.warning(minutes(0)).lasting(minutes(5));
         assert_eq!(
-            look(&world),
+            look(&cluster_state),
             ("2 workloads".to_owned(), vec![short.warning(minutes(10)), gave_up])
         );
     }
 
     #[test]
-    fn of_many_faults_a_namespace_has_the_worst() {
+    fn namespace_retains_only_the_worst_faults() {
         let few = (0..30).map(|n| deployment("web", &format!("few-{n}"), 1));
-        let world = few.fold(web(), |world, sent| world.with::<Deployment>(&sent));
-        let (_, faults) = look(&world.with::<Deployment>(&deployment("web", "none", 0)));
+        let cluster_state = few.fold(web(), |world, manifest| world.with::<Deployment>(&manifest));
+        let (_, faults) = look(&cluster_state.with::<Deployment>(&deployment("web", "none", 0)));
         assert_eq!(faults.len(), MAX_FAULTS);
         assert_eq!(faults[0].reason, "deployment none: 0 of 3 available");
     }
@@ -145,8 +153,9 @@ mod tests {
     fn a_cron_job_that_misses_a_run_is_noticed_in_time() {
         let cron = json!({"metadata": {"namespace": "web", "name": "nightly", "creationTimestamp": ago(minutes(600))},
             "spec": {"schedule": "0 * * * *"}, "status": {"lastScheduleTime": ago(minutes(0))}});
-        let world = web().with::<CronJob>(&cron);
-        let (_, again) = world.judged::<Namespace>(&Name::new("namespace", None, "web"));
-        assert_eq!(again, Some(minutes(61).as_duration()));
+        let cluster_state = web().with::<CronJob>(&cron);
+        let (_, recheck_after) =
+            cluster_state.evaluated::<Namespace>(&Name::new("namespace", None, "web"));
+        assert_eq!(recheck_after, Some(minutes(61).as_duration()));
     }
 }

@@ -1,21 +1,21 @@
 //! StatefulSets.
 
-use model::{Metrics, Millis, ResourceType, WallTime, sighting::Fault};
+use model::{Metrics, Millis, ResourceType, WallTime, observation::Fault};
 use serde::Deserialize;
 
 use super::{
     Faults, Workload,
-    replicas::{self, PATIENCE, Replicas},
+    replicas::{self, OUTAGE_GRACE_PERIOD, Replicas},
     template::Template,
 };
 use crate::{
-    Judgement, Kind, Name, Object, Scope, Served, World,
-    selection::Pods,
-    times::{lasted, minutes},
+    ApiResource, ClusterState, Evaluation, Kind, Name, Object, Scope,
+    selection::PodTemplate,
+    times::{elapsed_since, minutes},
 };
 
 /// Grace period for a pod to start when no other replica can be running.
-const START: Millis = minutes(10);
+const STARTUP_GRACE_PERIOD: Millis = minutes(10);
 
 /// The fields of a StatefulSet that are used.
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -57,7 +57,7 @@ struct Status {
 }
 
 impl Kind for StatefulSet {
-    const SERVED: Served = Served {
+    const API_RESOURCE: ApiResource = ApiResource {
         group: "apps",
         version: "v1",
         kind: "StatefulSet",
@@ -67,33 +67,33 @@ impl Kind for StatefulSet {
     const PREFIX: &'static str = "statefulset";
     const TYPE: Option<ResourceType> = Some(ResourceType::Workload);
 
-    fn lags(set: &Object<Self>) -> bool {
+    fn is_status_stale(set: &Object<Self>) -> bool {
         set.status.observed_generation < set.generation
     }
 
-    fn refers(set: &Object<Self>) -> Vec<Name> {
+    fn references(set: &Object<Self>) -> Vec<Name> {
         super::namespace(set).into_iter().collect()
     }
 
-    fn stirs(former: Option<&Object<Self>>, now: Option<&Object<Self>>) -> bool {
-        replicas::stirs(former, now, |one| one.replicas())
+    fn affects_referrers(previous: Option<&Object<Self>>, now: Option<&Object<Self>>) -> bool {
+        replicas::affects_referrers(previous, now, |one| one.replicas())
     }
 
-    fn makes(set: &Object<Self>) -> Option<Pods<'_>> {
-        set.spec.template.pods(set.replicas().wanted)
+    fn pod_template(set: &Object<Self>) -> Option<PodTemplate<'_>> {
+        set.spec.template.pods(set.replicas().desired)
     }
 
-    fn faults(set: &Object<Self>, world: &World, now: WallTime) -> Faults {
-        super::faults(set, world, now)
+    fn faults(set: &Object<Self>, cluster_state: &ClusterState, now: WallTime) -> Faults {
+        super::faults(set, cluster_state, now)
     }
 
-    fn judge(set: &Object<Self>, world: &World, now: WallTime) -> Judgement {
-        super::judge(set, world, now)
+    fn evaluate(set: &Object<Self>, cluster_state: &ClusterState, now: WallTime) -> Evaluation {
+        super::judge(set, cluster_state, now)
     }
 }
 
 impl Workload for StatefulSet {
-    fn troubles(set: &Object<Self>, _world: &World, now: WallTime) -> Faults {
+    fn workload_faults(set: &Object<Self>, _world: &ClusterState, now: WallTime) -> Faults {
         (none(set, now).into_iter().chain(few(set)).collect(), None)
     }
 
@@ -108,8 +108,8 @@ impl Workload for StatefulSet {
 
 impl StatefulSet {
     fn replicas(&self) -> Replicas {
-        let wanted = self.spec.replicas.unwrap_or(1);
-        Replicas { wanted, ready: self.status.ready_replicas, available: None }
+        let desired = self.spec.replicas.unwrap_or(1);
+        Replicas { desired, ready: self.status.ready_replicas, available: None }
     }
 
     /// Returns the number of updated pods if a rollout is in progress. It ends when the update revision becomes
@@ -119,7 +119,7 @@ impl StatefulSet {
             &self.status;
         let rolling = self.spec.update_strategy.rolling_update.as_ref();
         let partition = rolling.map_or(0, |rolling| rolling.partition);
-        let goes_on = partition == 0 || *updated < self.replicas().wanted - partition;
+        let goes_on = partition == 0 || *updated < self.replicas().desired - partition;
         (current_revision != update_revision && goes_on).then_some(*updated)
     }
 }
@@ -136,9 +136,10 @@ fn few(set: &StatefulSet) -> Option<Fault> {
 
 /// No replica is ready. A new StatefulSet, and a single replica during a rollout, get time to start.
 fn none(set: &Object<StatefulSet>, now: WallTime) -> Option<Fault> {
-    let is_new = set.created.is_some() && lasted(set.created, now) < START;
-    let is_only = set.replicas().wanted == 1 && set.replaced().is_some();
-    set.replicas().none(None, if is_new || is_only { START } else { PATIENCE })
+    let is_new = set.created.is_some() && elapsed_since(set.created, now) < STARTUP_GRACE_PERIOD;
+    let is_only = set.replicas().desired == 1 && set.replaced().is_some();
+    set.replicas()
+        .none(None, if is_new || is_only { STARTUP_GRACE_PERIOD } else { OUTAGE_GRACE_PERIOD })
 }
 
 #[cfg(test)]
@@ -147,17 +148,17 @@ mod tests {
 
     use super::*;
     use crate::{
-        testing::{ago, faults, judged},
+        testing::{ago, evaluated, faults},
         times::hours,
     };
 
     /// A StatefulSet of this age, with the given ready and desired replicas.
-    fn set(age: Millis, (ready, wanted): (i32, i32)) -> Value {
+    fn set(age: Millis, (ready, desired): (i32, i32)) -> Value {
         json!({"apiVersion": "apps/v1", "kind": "StatefulSet",
             "metadata": {"namespace": "web", "name": "db", "generation": 2, "creationTimestamp": ago(age)},
-            "spec": {"replicas": wanted, "updateStrategy": {"type": "RollingUpdate", "rollingUpdate": {"partition": 0}}},
-            "status": {"observedGeneration": 2, "replicas": wanted, "readyReplicas": ready, "availableReplicas": ready,
-                "currentRevision": "db-a", "updateRevision": "db-a", "updatedReplicas": wanted}})
+            "spec": {"replicas": desired, "updateStrategy": {"type": "RollingUpdate", "rollingUpdate": {"partition": 0}}},
+            "status": {"observedGeneration": 2, "replicas": desired, "readyReplicas": ready, "availableReplicas": ready,
+                "currentRevision": "db-a", "updateRevision": "db-a", "updatedReplicas": desired}})
     }
 
     /// Modifies the StatefulSet to be in a rollout with this many updated pods and this partition.
@@ -174,27 +175,27 @@ mod tests {
         assert_eq!(faults::<StatefulSet>(&set(hours(9), (2, 3))), [few("2 of 3 ready")]);
         let none = Fault::new("none", "0 of 3 ready").critical(minutes(2));
         assert_eq!(faults::<StatefulSet>(&set(hours(9), (0, 3))), [none, few("0 of 3 ready")]);
-        let (well, _) = judged::<StatefulSet>(&set(hours(9), (3, 3)));
+        let (well, _) = evaluated::<StatefulSet>(&set(hours(9), (3, 3)));
         assert_eq!((&*well.note, &*well.faults), ("3 of 3 ready", &[][..]));
         assert_eq!(faults::<StatefulSet>(&set(hours(9), (0, 0))), []);
     }
 
     #[test]
-    fn each_pod_of_a_rollout_has_its_time() {
+    fn each_rollout_step_has_its_own_timer() {
         let name = |replaced, partition| {
-            let sent = rolling(set(hours(9), (4, 5)), replaced, partition);
-            faults::<StatefulSet>(&sent).remove(0).name
+            let manifest = rolling(set(hours(9), (4, 5)), replaced, partition);
+            faults::<StatefulSet>(&manifest).remove(0).name
         };
         assert_eq!((&*name(1, 0), &*name(2, 0)), ("few after 1 updates", "few after 2 updates"));
         assert_eq!(&*name(2, 3), "few", "the partition is reached, so the rollout is over");
     }
 
     #[test]
-    fn a_pod_has_time_to_start_if_there_can_be_no_other() {
-        let patience = |sent: &Value| faults::<StatefulSet>(sent)[0].steps[0].after;
-        assert_eq!(patience(&set(minutes(3), (0, 3))), START);
-        assert_eq!(patience(&rolling(set(hours(9), (0, 1)), 0, 0)), START);
-        assert_eq!(patience(&rolling(set(hours(9), (0, 1)), 1, 0)), START);
-        assert_eq!(patience(&rolling(set(hours(9), (0, 3)), 0, 0)), minutes(2));
+    fn first_or_only_replica_gets_time_to_start() {
+        let grace_period = |manifest: &Value| faults::<StatefulSet>(manifest)[0].steps[0].after;
+        assert_eq!(grace_period(&set(minutes(3), (0, 3))), STARTUP_GRACE_PERIOD);
+        assert_eq!(grace_period(&rolling(set(hours(9), (0, 1)), 0, 0)), STARTUP_GRACE_PERIOD);
+        assert_eq!(grace_period(&rolling(set(hours(9), (0, 1)), 1, 0)), STARTUP_GRACE_PERIOD);
+        assert_eq!(grace_period(&rolling(set(hours(9), (0, 3)), 0, 0)), minutes(2));
     }
 }

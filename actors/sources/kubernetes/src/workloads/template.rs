@@ -3,7 +3,7 @@
 use model::Labels;
 use serde::Deserialize;
 
-use crate::{object::nullable, selection::Pods};
+use crate::{object::nullable, selection::PodTemplate};
 
 /// The fields of a pod template that are used.
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -21,14 +21,14 @@ pub(super) struct Metadata {
 
 impl Template {
     /// Returns the template's labels with the desired number of pods.
-    pub(super) fn pods(&self, wanted: i32) -> Option<Pods<'_>> {
-        self.metadata.pods(wanted)
+    pub(super) fn pods(&self, desired: i32) -> Option<PodTemplate<'_>> {
+        self.metadata.pods(desired)
     }
 }
 
 impl Metadata {
     /// See [`Template::pods`].
-    pub(super) fn pods(&self, wanted: i32) -> Option<Pods<'_>> {
-        Some(Pods { labels: &self.labels, wanted: u32::try_from(wanted).unwrap_or(0) })
+    pub(super) fn pods(&self, desired: i32) -> Option<PodTemplate<'_>> {
+        Some(PodTemplate { labels: &self.labels, desired: u32::try_from(desired).unwrap_or(0) })
     }
 }

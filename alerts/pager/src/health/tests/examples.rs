@@ -20,12 +20,12 @@ fn by_severity() -> Simulation {
     }))
 }
 
-fn keys(letters: &[Letter]) -> BTreeSet<String> {
-    letters.iter().map(|letter| letter.group_id.clone()).collect()
+fn keys(notifications: &[Notification]) -> BTreeSet<String> {
+    notifications.iter().map(|notification| notification.group_id.clone()).collect()
 }
 
 #[test]
-fn getting_worse_pages_at_once_and_all_who_were_notified_hear_only_of_the_real_end() {
+fn worsening_pages_immediately_and_resolved_is_sent_only_on_recovery() {
     let mut sim = by_severity();
     sim.set("db", Warning);
     assert_eq!(sim.lines(20), ["chat +db:warning"]);
@@ -57,7 +57,7 @@ fn a_relapse_after_a_lasting_improvement_pages_and_escalates_again_under_the_sam
 }
 
 #[test]
-fn a_peak_that_is_over_before_its_notification_pages_nobody() {
+fn peak_that_ends_before_its_notification_does_not_page() {
     let mut sim = by_severity();
     sim.set("db", Critical);
     assert_eq!(sim.lines(5), NONE);
@@ -87,13 +87,14 @@ fn outages_that_begin_together_share_a_chat_message_but_a_pager_key_only_in_a_ma
     ["a", "b", "c"].into_iter().for_each(|name| sim.set(name, Warning));
     assert_eq!(sim.lines(20), ["chat +a:warning +b:warning +c:warning"]);
     (0..300).for_each(|number| sim.set(&format!("n{number}"), Critical));
-    let mut sizes: Vec<_> = sim.run(30).iter().map(|letter| letter.alerts.len()).collect();
+    let mut sizes: Vec<_> =
+        sim.run(30).iter().map(|notification| notification.alerts.len()).collect();
     sizes.sort_unstable();
     assert_eq!((sizes.iter().sum::<usize>(), sizes.len(), sizes[8], sizes[10]), (300, 11, 1, 250));
 }
 
 #[test]
-fn what_is_stored_for_one_more_failure_does_not_grow_with_the_open_incidents() {
+fn bytes_written_per_failure_do_not_grow_with_open_incidents() {
     let [few, many] = [10, 1_000].map(|open| {
         let mut sim = one_chat();
         (0..open).for_each(|number| sim.set(&format!("n{number}"), Critical));
@@ -132,7 +133,7 @@ fn edits_of_labels_routes_and_receivers_neither_page_again_nor_leave_an_incident
 }
 
 #[test]
-fn an_outage_that_version_0_2_has_notified_goes_on_unnoticed() {
+fn outage_notified_by_version_0_2_is_not_sent_again_after_an_upgrade() {
     let mut sim = one_chat();
     sim.set("db", Critical);
     let first = sim.run(20);
@@ -146,9 +147,9 @@ fn an_outage_that_version_0_2_has_notified_goes_on_unnoticed() {
             .get_mut("labels")
             .and_then(Value::as_object_mut)
             .map(|labels| labels.remove("instance"));
-        let outlets =
+        let deliveries =
             record.get_mut("outlets").and_then(Value::as_object_mut).into_iter().flatten();
-        outlets.for_each(|(_, outlet)| outlet["destination"] = json!(""));
+        deliveries.for_each(|(_, delivery)| delivery["destination"] = json!(""));
         *page = text.to_string().into_bytes().into();
     }
     sim.fail_over();
@@ -204,7 +205,7 @@ fn an_outage_that_outlasts_its_maintenance_is_sent_again_at_once() {
 #[test]
 fn a_job_pages_its_owner_with_the_owners_labels_once_its_ttl_has_passed() {
     let mut sim = one_chat();
-    sim.edit("backup", check("push", json!({}), Runs::Reported(Millis::from_secs(90_000))));
+    sim.edit("backup", check("push", json!({}), RunsOn::Reported(Millis::from_secs(90_000))));
     for (key, value) in [("team", "dba"), ("severity", "page"), ("namespace", "night")] {
         sim.label("backup", key, value);
     }
@@ -233,14 +234,22 @@ fn the_alert_that_a_resource_cannot_be_checked_is_not_resolved_while_it_is_down(
 }
 
 #[test]
-fn a_critical_consequence_is_suppressed_only_by_a_cause_that_pages_as_urgently_or_was_announced() {
+fn critical_dependent_is_suppressed_only_by_an_equally_urgent_cause_or_announced_maintenance() {
     let announced = Fault::new(Fault::ANNOUNCED, "until noon").then(Millis(0), Maintenance);
     type Cause<'a> = &'a dyn Fn(&mut Simulation);
     let causes: [(Cause<'_>, &[&str]); 6] = [
         (&|sim| sim.set("node", Warning), &["pager +node:critical"]),
         (&|sim| sim.set("node", Maintenance), &["pager +db:critical"]),
         (&|sim| sim.input("node", &Input::MaintenanceBegan("work".to_owned())), &[]),
-        (&|sim| sim.input("node", &Input::Seen(Sighting::well("").with(announced.clone()))), &[]),
+        (
+            &|sim| {
+                sim.input(
+                    "node",
+                    &Input::Seen(SourceObservation::healthy("").with(announced.clone())),
+                );
+            },
+            &[],
+        ),
         (&|sim| sim.set("node", Unknown), &["pager +db:critical"]),
         (
             &|sim| {
@@ -269,7 +278,7 @@ fn an_alert_names_its_target_without_secrets_and_ends_as_a_recovery_or_a_removal
     for name in ["shop", "old"] {
         sim.edit(
             name,
-            check("http", json!({"url": "https://shop.example/?token=abc"}), Runs::Anywhere),
+            check("http", json!({"url": "https://shop.example/?token=abc"}), RunsOn::Anywhere),
         );
         sim.set(name, Critical);
     }

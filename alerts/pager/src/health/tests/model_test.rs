@@ -14,7 +14,7 @@ const NOTIFY_WITHIN: Millis = Millis::from_secs(90);
 const IMPROVEMENT_HOLD: Millis = Millis::from_secs(300);
 
 /// The level of each alert that is open at a receiver, by destination, key and resource.
-type Beliefs = BTreeMap<(String, String, String), Level>;
+type OpenAlerts = BTreeMap<(String, String, String), Level>;
 
 /// Ground truth about a resource, for checking the invariants.
 #[derive(Default, Clone, Copy)]
@@ -44,7 +44,7 @@ struct History {
     sim: Simulation,
     random: StdRng,
     truths: BTreeMap<&'static str, Truth>,
-    beliefs: Beliefs,
+    open_alerts: OpenAlerts,
     /// Number of times that an outage was required to have been notified.
     checked: usize,
 }
@@ -116,29 +116,29 @@ impl History {
     }
 
     /// Checks a notification, and updates the alerts that are open at its receiver.
-    fn receive(&mut self, letter: &Letter) -> Result<(), String> {
-        let channel = &self.sim.settings.integrations[&letter.receipt.channel].channel;
+    fn receive(&mut self, notification: &Notification) -> Result<(), String> {
+        let channel = &self.sim.settings.integrations[&notification.receipt.channel].channel;
         let key = |resource: &str| {
-            (channel.destination.clone(), letter.group_id.clone(), resource.to_owned())
+            (channel.destination.clone(), notification.group_id.clone(), resource.to_owned())
         };
-        for (_, alert) in &letter.alerts {
+        for (_, alert) in &notification.alerts {
             let resource = alert.label("resource_id");
             let truth = self.truths[resource.trim_start_matches("host:")];
             if !alert.is_firing() && !self.is_recovered(resource) {
                 return Err(format!("{resource} is resolved while it is unhealthy"));
             } else if !alert.is_firing() {
-                self.beliefs.remove(&key(resource));
+                self.open_alerts.remove(&key(resource));
             } else if truth.silenced_until > self.sim.now.time {
                 return Err(format!("{resource} is listed while it is silenced"));
             } else {
-                let believed = self.beliefs.entry(key(resource)).or_default();
-                *believed = Level::of(alert.label("severity")).max(*believed);
+                let open_level = self.open_alerts.entry(key(resource)).or_default();
+                *open_level = Level::of(alert.label("severity")).max(*open_level);
             }
         }
-        let of_key = self.beliefs.range(key("")..key("~"));
+        let of_key = self.open_alerts.range(key("")..key("~"));
         let open = of_key.filter(|(_, level)| **level >= Level::WARNING).count();
-        let closes = letter.alerts.iter().all(|(_, alert)| !alert.is_firing());
-        if open > 0 && (!letter.is_open || closes && channel.opens_incidents) {
+        let closes = notification.alerts.iter().all(|(_, alert)| !alert.is_firing());
+        if open > 0 && (!notification.is_open || closes && channel.opens_incidents) {
             return Err(format!("{} is closed with an outage in it", channel.name));
         }
         Ok(())
@@ -176,13 +176,13 @@ impl History {
                 .is_some_and(|at| now.since(at).0 < IMPROVEMENT_HOLD.0 + NOTIFY_WITHIN.0);
         let team = self.sim.rows[&id(name)].spec.labels.get("team").map_or("", |team| team);
         let (plan, labels) =
-            (&self.sim.settings.plan, alerts::labels([("severity", severity), ("team", team)]));
+            (&self.sim.settings.dispatch, alerts::labels([("severity", severity), ("team", team)]));
         let destination = &plan.receivers[&plan.routing.matching(&labels).next().unwrap().receiver]
             [0]
         .destination;
-        let is_known = self.beliefs.iter().any(|((at, _, resource), believed)| {
+        let is_known = self.open_alerts.iter().any(|((at, _, resource), open_level)| {
             resource == id(name).as_str()
-                && *believed >= level
+                && *open_level >= level
                 && (at == destination || may_be_held)
         });
         self.checked += 1;
@@ -197,7 +197,7 @@ impl History {
         if !is_calm {
             self.disturb();
         }
-        for letter in self.sim.step(STEP_SECONDS) {
+        for notification in self.sim.step(STEP_SECONDS) {
             let lost = String::new();
             let (has_arrived, outcome) =
                 match self.random.random_range(0..if is_calm { 1 } else { 20 }) {
@@ -208,14 +208,14 @@ impl History {
                 };
             self.trace(&format!(
                 "{} as {:.6}: {outcome:?}, arrived: {has_arrived}",
-                line(&letter),
-                letter.group_id
+                line(&notification),
+                notification.group_id
             ));
             if has_arrived {
-                self.receive(&letter)?;
+                self.receive(&notification)?;
             }
             // The outcome is stored only by the next pass, so that a failover may lose it.
-            self.sim.desk.settle(&letter.receipt.with(outcome), self.sim.now);
+            self.sim.desk.record_outcome(&notification.receipt.with_outcome(outcome), self.sim.now);
         }
         NAMES.into_iter().try_for_each(|name| self.check(name))
     }
@@ -225,16 +225,19 @@ impl History {
 fn run(seed: u64) -> Result<usize, String> {
     let mut random = StdRng::seed_from_u64(seed);
     let sim = Simulation::new(random_config(&mut random));
-    let mut history =
-        History { sim, random, truths: BTreeMap::new(), beliefs: Beliefs::new(), checked: 0 };
+    let mut history = History {
+        sim,
+        random,
+        truths: BTreeMap::new(),
+        open_alerts: OpenAlerts::new(),
+        checked: 0,
+    };
     (0..700)
         .try_for_each(|step| history.step(false).map_err(|why| format!("step {step}: {why}")))?;
     NAMES.into_iter().for_each(|name| history.sim.set(name, HealthStatus::Healthy));
     (0..130).try_for_each(|_| history.step(true))?;
-    match history.beliefs.first_key_value() {
-        Some(((_, _, resource), _)) => {
-            Err(format!("{resource} is still firing at a receiver"))
-        }
+    match history.open_alerts.first_key_value() {
+        Some(((_, _, resource), _)) => Err(format!("{resource} is still firing at a receiver")),
         None => Ok(history.checked),
     }
 }

@@ -17,8 +17,8 @@ use lettre::{
 use tokio::time::timeout;
 use tracing::warn;
 
-use super::Fault;
-use crate::{Post, http::Tls, post::cut, setting::Setting};
+use super::BoxError;
+use crate::{RenderedMessage, http::Tls, message::truncate, setting::Setting};
 
 /// A mail and the server settings, owned so that retries can outlive the notification.
 pub(super) struct Delivery {
@@ -36,22 +36,22 @@ pub(super) struct Delivery {
 }
 
 impl Delivery {
-    pub(super) fn new(post: &Post, mail: &Message) -> Self {
+    pub(super) fn new(rendered_message: &RenderedMessage, mail: &Message) -> Self {
         Self {
-            channel: post.integration.channel.name.clone(),
-            timeout: post.integration.channel.timeout.as_duration(),
+            channel: rendered_message.integration.channel.name.clone(),
+            timeout: rendered_message.integration.channel.timeout.as_duration(),
             from: mail.envelope().from().cloned(),
             content: mail.formatted(),
-            smarthost: post.text("smarthost").to_owned(),
-            hello: ClientId::Domain(post.text("hello").to_owned()),
-            tls: match post.integration.settings.get("tls_config") {
+            smarthost: rendered_message.text("smarthost").to_owned(),
+            hello: ClientId::Domain(rendered_message.text("hello").to_owned()),
+            tls: match rendered_message.integration.settings.get("tls_config") {
                 Some(Setting::Tls(given)) => given.clone(),
                 _ => Tls::default(),
             },
-            implicit_tls: post.value("force_implicit_tls").as_bool(),
-            require_tls: post.value("require_tls") == true,
+            implicit_tls: rendered_message.value("force_implicit_tls").as_bool(),
+            require_tls: rendered_message.value("require_tls") == true,
             login: ["auth_identity", "auth_username", "auth_password"]
-                .map(|key| post.text(key).to_owned()),
+                .map(|key| rendered_message.text(key).to_owned()),
         }
     }
 
@@ -107,7 +107,7 @@ impl Delivery {
                 match connection.command(Rcpt::new(recipient.clone(), Vec::new())).await {
                     Ok(_) => continue,
                     Err(why) if why.status().is_some() => {
-                        (cut(&why.to_string(), 200), why.is_transient())
+                        (truncate(&why.to_string(), 200), why.is_transient())
                     }
                     Err(why) => return Err(failed(&why)),
                 }
@@ -125,7 +125,7 @@ impl Delivery {
         if failures.len() < to.len() {
             return Ok(deferred);
         }
-        let why = cut(&failures.join("; "), 600);
+        let why = truncate(&failures.join("; "), 600);
         Err(if deferred.is_empty() { Outcome::Refused(why) } else { Outcome::NotSent(why, None) })
     }
 
@@ -185,14 +185,14 @@ impl Delivery {
         response.map(drop).map_err(|why| failed(&why))
     }
 
-    fn tls(&self, host: &str) -> Result<TlsParameters, Fault> {
-        let [authorities, certificate, key] = self.tls.texts()?;
+    fn tls(&self, host: &str) -> Result<TlsParameters, BoxError> {
+        let [ca_pem, certificate, key] = self.tls.read_pems()?;
         let mut builder = TlsParameters::builder(host.to_owned())
             .dangerous_accept_invalid_certs(self.tls.insecure_skip_verify);
-        if let Some(authorities) = authorities {
+        if let Some(ca_pem) = ca_pem {
             builder = builder
                 .certificate_store(CertificateStore::None)
-                .add_root_certificate(Certificate::from_pem(authorities.as_bytes())?);
+                .add_root_certificate(Certificate::from_pem(ca_pem.as_bytes())?);
         }
         if let Some((certificate, key)) = certificate.zip(key) {
             builder =

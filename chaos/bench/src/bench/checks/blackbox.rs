@@ -10,7 +10,7 @@ use anyhow::Result;
 use tempfile::TempDir;
 use tokio::net::TcpStream;
 
-use super::Aim;
+use super::ProbeTarget;
 use crate::{
     component::{self, Missing},
     plan::Plan,
@@ -18,7 +18,7 @@ use crate::{
     process::Process,
 };
 
-const START: Duration = Duration::from_secs(30);
+const START_TIMEOUT: Duration = Duration::from_secs(30);
 const MODULES: &str = "\
 modules:
   http:
@@ -56,7 +56,7 @@ impl Blackbox {
         let mut exporter = Self { process, address, _directory: directory };
         let address = exporter.address.clone();
         let ready = async || TcpStream::connect(&address).await.is_ok();
-        exporter.process.until_ready(START, ready).await?;
+        exporter.process.until_ready(START_TIMEOUT, ready).await?;
         Ok(exporter)
     }
 
@@ -66,9 +66,9 @@ impl Blackbox {
 }
 
 /// Returns the request path that probes a target.
-pub(super) fn question(aim: &Aim) -> String {
-    match aim {
-        Aim::Http(url) => format!("/probe?module=http&target={url}"),
-        Aim::Tcp(address) => format!("/probe?module=tcp&target={address}"),
+pub(super) fn probe_path(target: &ProbeTarget) -> String {
+    match target {
+        ProbeTarget::Http(url) => format!("/probe?module=http&target={url}"),
+        ProbeTarget::Tcp(address) => format!("/probe?module=tcp&target={address}"),
     }
 }

@@ -23,26 +23,30 @@ const CONNECTIONS: usize = 64;
 
 /// A running prober. Stops when dropped.
 pub(super) struct Prober {
-    tally: Arc<Tally>,
+    tally: Arc<ProbeCounters>,
     _tasks: JoinSet<()>,
 }
 
 #[derive(Default)]
-struct Tally {
+struct ProbeCounters {
     succeeded: AtomicU64,
     failed: AtomicU64,
 }
 
 impl Prober {
-    pub(super) fn start(address: &str, questions: Vec<String>, interval: Duration) -> Self {
-        let (tally, mut tasks) = (Arc::new(Tally::default()), JoinSet::new());
-        let (ask, asked) = mpsc::channel(questions.len().max(1));
-        let asked = Arc::new(Mutex::new(asked));
+    pub(super) fn start(address: &str, paths: Vec<String>, interval: Duration) -> Self {
+        let (counters, mut tasks) = (Arc::new(ProbeCounters::default()), JoinSet::new());
+        let (sender, receiver) = mpsc::channel(paths.len().max(1));
+        let receiver = Arc::new(Mutex::new(receiver));
         for _ in 0..CONNECTIONS {
-            tasks.spawn(answer(address.to_owned(), Arc::clone(&asked), Arc::clone(&tally)));
+            tasks.spawn(send_probes(
+                address.to_owned(),
+                Arc::clone(&receiver),
+                Arc::clone(&counters),
+            ));
         }
-        tasks.spawn(schedule(questions, interval, ask));
-        Self { tally, _tasks: tasks }
+        tasks.spawn(schedule(paths, interval, sender));
+        Self { tally: counters, _tasks: tasks }
     }
 
     /// Returns the number of successful probes so far.
@@ -57,34 +61,38 @@ impl Prober {
     }
 }
 
-async fn schedule(questions: Vec<String>, interval: Duration, ask: mpsc::Sender<String>) {
-    let Ok(count) = u32::try_from(questions.len()) else { return };
-    let (step, began) = (interval / count.max(1), Instant::now());
-    for (n, question) in (0u32..).zip(questions.iter().cycle()) {
-        sleep_until(began + step * n).await;
+async fn schedule(paths: Vec<String>, interval: Duration, sender: mpsc::Sender<String>) {
+    let Ok(count) = u32::try_from(paths.len()) else { return };
+    let (step, started_at) = (interval / count.max(1), Instant::now());
+    for (n, path) in (0u32..).zip(paths.iter().cycle()) {
+        sleep_until(started_at + step * n).await;
         // A backlog of a full interval invalidates the results anyway.
-        if ask.try_send(question.clone()).is_err() {
+        if sender.try_send(path.clone()).is_err() {
             return;
         }
     }
 }
 
-async fn answer(address: String, asked: Arc<Mutex<mpsc::Receiver<String>>>, tally: Arc<Tally>) {
+async fn send_probes(
+    address: String,
+    receiver: Arc<Mutex<mpsc::Receiver<String>>>,
+    counters: Arc<ProbeCounters>,
+) {
     let mut connection = None;
     loop {
-        let Some(question) = asked.lock().await.recv().await else { return };
-        let succeeded = probe(&mut connection, &address, &question).await.unwrap_or(false);
-        let count = if succeeded { &tally.succeeded } else { &tally.failed };
+        let Some(path) = receiver.lock().await.recv().await else { return };
+        let succeeded = probe(&mut connection, &address, &path).await.unwrap_or(false);
+        let count = if succeeded { &counters.succeeded } else { &counters.failed };
         count.fetch_add(1, Ordering::Relaxed);
     }
 }
 
-async fn probe(open: &mut Option<Connection>, address: &str, question: &str) -> Result<bool> {
+async fn probe(open: &mut Option<Connection>, address: &str, path: &str) -> Result<bool> {
     let mut connection = match open.take() {
         Some(connection) => connection,
         None => Connection::open(address).await?,
     };
-    let body = connection.get(question).await?;
+    let body = connection.get(path).await?;
     let succeeded = body.split(|byte| *byte == b'\n').any(|line| line == b"probe_success 1");
     *open = Some(connection);
     Ok(succeeded)

@@ -30,7 +30,7 @@ const TICK: Duration = Duration::from_millis(20);
 
 /// An acknowledged transition.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Told {
+pub(super) struct AckedTransition {
     pub(super) resource: usize,
     /// Zero-based index among the transitions of its resource.
     pub(super) number: usize,
@@ -40,7 +40,7 @@ pub(super) struct Told {
 
 /// The running workload.
 pub(super) struct Pushes {
-    lanes: JoinSet<Result<Vec<Told>>>,
+    lanes: JoinSet<Result<Vec<AckedTransition>>>,
     stop: Arc<AtomicBool>,
     count: Arc<AtomicUsize>,
 }
@@ -60,7 +60,7 @@ pub(super) fn number(id: &str) -> Option<usize> {
 impl Pushes {
     /// Starts pushing `rate` transitions per second to a node's gRPC endpoint.
     pub(super) async fn begin(grpc: &str, rate: usize) -> Result<Self> {
-        let each = rate * TICK.subsec_millis() as usize / 1_000 / LANES;
+        let per_tick = rate * TICK.subsec_millis() as usize / 1_000 / LANES;
         let (stop, count) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicUsize::new(0)));
         let mut lanes = JoinSet::new();
         let begin = Instant::now() + TICK;
@@ -68,7 +68,7 @@ impl Pushes {
             let channel = Channel::from_shared(grpc.to_owned())?.connect().await?;
             let owned = (lane..RESOURCES).step_by(LANES).collect();
             let begin = begin + TICK * u32::try_from(lane)? / u32::try_from(LANES)?;
-            let lane = Lane { client: ResourceServiceClient::new(channel), owned, begin, each };
+            let lane = Lane { client: ResourceServiceClient::new(channel), owned, begin, per_tick };
             lanes.spawn(lane.run(Arc::clone(&stop), Arc::clone(&count)));
         }
         Ok(Self { lanes, stop, count })
@@ -88,7 +88,7 @@ impl Pushes {
     }
 
     /// Stops the workload. Returns all transitions, in order for each resource.
-    pub(super) async fn end(mut self) -> Result<Vec<Told>> {
+    pub(super) async fn end(mut self) -> Result<Vec<AckedTransition>> {
         self.stop.store(true, Ordering::SeqCst);
         let mut all = Vec::new();
         while let Some(lane) = self.lanes.join_next().await {
@@ -103,43 +103,48 @@ struct Lane {
     owned: Vec<usize>,
     begin: Instant,
     /// Transitions per tick.
-    each: usize,
+    per_tick: usize,
 }
 
 impl Lane {
-    async fn run(mut self, stop: Arc<AtomicBool>, count: Arc<AtomicUsize>) -> Result<Vec<Told>> {
-        let mut told = Vec::new();
+    async fn run(
+        mut self,
+        stop: Arc<AtomicBool>,
+        count: Arc<AtomicUsize>,
+    ) -> Result<Vec<AckedTransition>> {
+        let mut acked = Vec::new();
         while !stop.load(Ordering::SeqCst) {
-            tokio::time::sleep_until(self.due(told.len()).into()).await;
-            let first = told.len();
-            let asked = self.say(first).await?;
+            tokio::time::sleep_until(self.due(acked.len()).into()).await;
+            let first = acked.len();
+            let sent = self.push_due(first).await?;
             let acknowledged = Instant::now();
-            told.extend((first..first + asked).map(|n| self.told(n, acknowledged)));
-            count.fetch_add(asked, Ordering::SeqCst);
+            acked.extend((first..first + sent).map(|n| self.acked(n, acknowledged)));
+            count.fetch_add(sent, Ordering::SeqCst);
         }
-        Ok(told)
+        Ok(acked)
     }
 
     /// Returns the scheduled time of this lane's n-th transition. All transitions of a tick are due together.
     fn due(&self, n: usize) -> Instant {
-        self.begin + TICK * u32::try_from(n / self.each).unwrap_or(u32::MAX)
+        self.begin + TICK * u32::try_from(n / self.per_tick).unwrap_or(u32::MAX)
     }
 
-    fn told(&self, n: usize, acknowledged: Instant) -> Told {
+    fn acked(&self, n: usize, acknowledged: Instant) -> AckedTransition {
         let (resource, number) = (self.owned[n % self.owned.len()], n / self.owned.len());
-        Told { resource, number, due: self.due(n), acknowledged }
+        AckedTransition { resource, number, due: self.due(n), acknowledged }
     }
 
     /// Pushes the due observations starting at `first`, at most one per resource, and returns their number.
-    async fn say(&mut self, first: usize) -> Result<usize> {
+    async fn push_due(&mut self, first: usize) -> Result<usize> {
         let now = Instant::now();
         let due = (first..).take(self.owned.len()).take_while(|n| self.due(*n) <= now);
-        let said: Vec<_> = due.map(|n| self.observation(n)).collect();
-        let count = said.len();
-        let answer = self.client.push_observations(futures_util::stream::iter(said)).await;
-        let answer = answer.context("cannot push observations")?.into_inner();
-        let refused = answer.refusals.first();
-        ensure!(answer.accepted == count as u64, "observations were rejected: {refused:?}");
+        let observations: Vec<_> = due.map(|n| self.observation(n)).collect();
+        let count = observations.len();
+        let response =
+            self.client.push_observations(futures_util::stream::iter(observations)).await;
+        let response = response.context("cannot push observations")?.into_inner();
+        let rejected = response.refusals.first();
+        ensure!(response.accepted == count as u64, "observations were rejected: {rejected:?}");
         Ok(count)
     }
 
@@ -159,11 +164,11 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn as_many_are_due_in_a_second_as_the_rate_says() {
+    async fn schedule_matches_the_rate() {
         let channel = Channel::from_static("http://127.0.0.1:1").connect_lazy();
         let client = ResourceServiceClient::new(channel);
         let owned = (0..RESOURCES).step_by(LANES).collect();
-        let lane = Lane { client, owned, begin: Instant::now(), each: 20 };
+        let lane = Lane { client, owned, begin: Instant::now(), per_tick: 20 };
         let due = |n| lane.due(n).duration_since(lane.begin);
         assert_eq!(due(0), Duration::ZERO);
         assert_eq!(due(19), Duration::ZERO);

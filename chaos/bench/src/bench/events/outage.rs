@@ -19,35 +19,35 @@ use crate::plan::Plan;
 const RATE: usize = RATES[1];
 const TOPIC: &str = "events-outage";
 /// Warm-up before the broker is killed.
-const WARM: Duration = Duration::from_secs(10);
-const LOOK: Duration = Duration::from_millis(500);
+const WARM_UP: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Measurements of an outage.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Outage {
     /// Time from the kill until the broker serves again.
-    pub(super) away: Duration,
+    pub(super) downtime: Duration,
     /// Number of events not yet in the topic when the broker came back.
     pub(super) backlog: usize,
     /// Time from the broker's return until the first backlog event arrived.
     pub(super) first: Duration,
     /// Time from the broker's return until the last backlog event arrived.
-    pub(super) level: Duration,
+    pub(super) caught_up: Duration,
     pub(super) offered_per_second: f64,
     pub(super) resident_before: u64,
     /// Peak resident memory of the node during the outage.
-    pub(super) resident_most: u64,
+    pub(super) resident_peak: u64,
     /// Resident memory after the backlog was drained.
-    pub(super) resident_level: u64,
+    pub(super) resident_caught_up: u64,
     pub(super) disk_before: u64,
     pub(super) disk_after: u64,
-    pub(super) repeats: usize,
+    pub(super) duplicates: usize,
 }
 
 impl Outage {
     /// Returns the events per second between the first and the last backlog event.
     pub(super) fn drained_per_second(&self) -> f64 {
-        to_f64(self.backlog) / (self.level - self.first).as_secs_f64()
+        to_f64(self.backlog) / (self.caught_up - self.first).as_secs_f64()
     }
 }
 
@@ -59,65 +59,66 @@ pub(super) async fn measure(plan: &Plan, broker: &mut Broker) -> Result<Outage> 
     plan.progress("14 events: before the outage");
     let Running { node, grpc, arrivals, topic } = Running::start(plan, broker, TOPIC).await?;
     let mut load = Pushes::begin(&grpc, RATE).await?;
-    tokio::time::sleep(WARM).await;
+    tokio::time::sleep(WARM_UP).await;
     topic.check()?;
-    let before = Resources::of(&node)?;
+    let before = ResourceUsage::of(&node)?;
     let (count, killed) = (load.count(), Instant::now());
     broker.kill()?;
     // A consumer's own reconnect backoff would determine when the first event arrives.
     drop(topic);
-    let most = wait(plan, &node, &mut load).await?;
+    let peak = wait(plan, &node, &mut load).await?;
     plan.progress("14 events: restarting the broker");
     broker.launch().await?;
     let (back, clock) = (Instant::now(), Clock::now()?);
-    let (offered, came) = (load.count() - count, arrivals.counts().0);
-    let (after, told) = (Resources::of(&node)?, load.end());
-    arrivals.look_for_the_first_since(clock.micros(back) / 1_000);
+    let (offered, received) = (load.count() - count, arrivals.counts().0);
+    let (after, acked) = (ResourceUsage::of(&node)?, load.end());
+    arrivals.track_first_since(clock.micros(back) / 1_000);
     let topic = follow(broker, TOPIC, &arrivals).await?;
-    let (running, told) = (Running { node, grpc, arrivals, topic }, told.await?);
-    running.level(told.len()).await?;
+    let (running, acked) = (Running { node, grpc, arrivals, topic }, acked.await?);
+    running.wait_for_events(acked.len()).await?;
     let arrivals = &running.arrivals;
-    arrivals.check(&told)?;
+    arrivals.check(&acked)?;
     let since = |at: Option<Instant>| {
-        at.map(|at| at.saturating_duration_since(back)).context("there was no backlog after the outage")
+        at.map(|at| at.saturating_duration_since(back))
+            .context("there was no backlog after the outage")
     };
-    let away = back - killed;
+    let downtime = back - killed;
     Ok(Outage {
-        away,
-        backlog: arrivals.counts().0 - came,
+        downtime,
+        backlog: arrivals.counts().0 - received,
         first: since(arrivals.first())?,
-        level: since(arrivals.last())?,
-        offered_per_second: to_f64(offered) / away.as_secs_f64(),
+        caught_up: since(arrivals.last())?,
+        offered_per_second: to_f64(offered) / downtime.as_secs_f64(),
         resident_before: before.resident,
-        resident_most: most.max(after.resident),
-        resident_level: running.node.process.cost()?.resident_bytes,
+        resident_peak: peak.max(after.resident),
+        resident_caught_up: running.node.process.resource_usage()?.resident_bytes,
         disk_before: before.disk,
         disk_after: after.disk,
-        repeats: arrivals.counts().1,
+        duplicates: arrivals.counts().1,
     })
 }
 
 /// Waits for the duration of the outage. Returns the node's peak resident memory.
 async fn wait(plan: &Plan, node: &Ours, load: &mut Pushes) -> Result<u64> {
-    let (began, length, mut most) = (Instant::now(), length(plan), 0);
+    let (started_at, length, mut peak) = (Instant::now(), length(plan), 0);
     plan.progress(&format!("14 events: {} s without the broker", length.as_secs()));
-    while began.elapsed() < length {
+    while started_at.elapsed() < length {
         load.check()?;
-        most = most.max(node.process.cost()?.resident_bytes);
-        tokio::time::sleep(LOOK).await;
+        peak = peak.max(node.process.resource_usage()?.resident_bytes);
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
-    Ok(most)
+    Ok(peak)
 }
 
 /// Memory and disk usage of the node.
-struct Resources {
+struct ResourceUsage {
     resident: u64,
     disk: u64,
 }
 
-impl Resources {
+impl ResourceUsage {
     fn of(node: &Ours) -> Result<Self> {
-        let resident = node.process.cost()?.resident_bytes;
+        let resident = node.process.resource_usage()?.resident_bytes;
         Ok(Self { resident, disk: size(node.directory())? })
     }
 }

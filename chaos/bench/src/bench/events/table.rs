@@ -1,18 +1,18 @@
 //! Result rows and notes of benchmark 14.
 
-use super::{Figures, Load, RATES, load::RESOURCES, outage::Outage, to_f64};
+use super::{PublishResults, RATES, RateResults, load::RESOURCES, outage::Outage, to_f64};
 use crate::{
     peer::pulsar::Sample,
     report::{Durability, Outcome, Row, Target},
 };
 
 /// Minimum throughput, as a fraction of the peer's at the same rate.
-const SHARE: f64 = 0.9;
+const MIN_THROUGHPUT_RATIO: f64 = 0.9;
 const MIB: f64 = 1024.0 * 1024.0;
 
 /// All results of the benchmark.
 pub(super) struct Measured {
-    pub(super) loads: [Load; RATES.len()],
+    pub(super) loads: [RateResults; RATES.len()],
     /// Messages per second of the peer without a rate limit.
     pub(super) fastest: Option<f64>,
     pub(super) outage: Outage,
@@ -25,9 +25,9 @@ pub(super) fn workload(rate: usize) -> String {
 }
 
 pub(super) fn outcome(measured: &Measured) -> Outcome {
-    let of = |load| with_the_broker(load, measured.missing.as_deref());
+    let of = |rate_results| steady_state_rows(rate_results, measured.missing.as_deref());
     let mut rows: Vec<Row> = measured.loads.iter().flat_map(of).collect();
-    rows.extend(without_it(measured));
+    rows.extend(outage_rows(measured));
     let both = "the same broker: acknowledged after its bookie's journal is synced, one replica";
     Outcome {
         rows,
@@ -42,39 +42,42 @@ pub(super) fn outcome(measured: &Measured) -> Outcome {
     }
 }
 
-fn with_the_broker(load: &Load, missing: Option<&str>) -> Vec<Row> {
-    let Load { rate, ours, peers } = load;
+fn steady_state_rows(rate_results: &RateResults, missing: Option<&str>) -> Vec<Row> {
+    let RateResults { rate, ours, peers } = rate_results;
     let workload = workload(*rate);
-    let each = |side: &[Figures], of: fn(&Figures) -> f64| side.iter().map(of).collect::<Vec<_>>();
-    let both = |metric: &str, of: fn(&Figures) -> f64| {
+    let each = |side: &[PublishResults], of: fn(&PublishResults) -> f64| {
+        side.iter().map(of).collect::<Vec<_>>()
+    };
+    let both = |metric: &str, of: fn(&PublishResults) -> f64| {
         let row = Row::new(workload.clone(), metric).samples(each(ours, of), each(peers, of));
         Row { not_run: missing.map(str::to_owned), ..row }
     };
-    let alone = |metric: &str, of: fn(&Figures) -> f64| {
+    let alone = |metric: &str, of: fn(&PublishResults) -> f64| {
         Row::new(workload.clone(), metric).samples(each(ours, of), Vec::new())
     };
     vec![
         both("acknowledged or sent, events/s", |f| f.offered_per_second),
-        both("published, events/s", |f| f.published_per_second).target(Target::RatioAtLeast(SHARE)),
-        alone("acknowledged → consumer, p50 ms", |f| f.beside.p50_ms),
-        alone("acknowledged → consumer, p99 ms", |f| f.beside.p99_ms),
+        both("published, events/s", |f| f.published_per_second)
+            .target(Target::RatioAtLeast(MIN_THROUGHPUT_RATIO)),
+        alone("acknowledged → consumer, p50 ms", |f| f.ack_latency.p50_ms),
+        alone("acknowledged → consumer, p99 ms", |f| f.ack_latency.p99_ms),
         both("due → consumer, p50 ms", |f| f.due.p50_ms),
         both("due → consumer, p99 ms", |f| f.due.p99_ms),
         Row::new(workload.clone(), "peer: due → receipt, p50 ms")
-            .samples(Vec::new(), each(peers, |f| f.beside.p50_ms)),
+            .samples(Vec::new(), each(peers, |f| f.ack_latency.p50_ms)),
         Row::new(workload.clone(), "peer: due → receipt, p99 ms")
-            .samples(Vec::new(), each(peers, |f| f.beside.p99_ms)),
+            .samples(Vec::new(), each(peers, |f| f.ack_latency.p99_ms)),
         alone("node, CPU µs/event", |f| f.cpu_micros),
         // A loss fails the run.
         alone("lost", |_| 0.0).target(Target::AtMost(0.0)),
-        alone("duplicates", |f| to_f64(f.repeats)),
+        alone("duplicates", |f| to_f64(f.duplicates)),
     ]
 }
 
-fn without_it(measured: &Measured) -> Vec<Row> {
-    let Outage { away, backlog, first, level, .. } = measured.outage;
+fn outage_rows(measured: &Measured) -> Vec<Row> {
+    let Outage { downtime, backlog, first, caught_up, .. } = measured.outage;
     let outage = &measured.outage;
-    let workload = format!("{:.0} s without the broker", away.as_secs_f64());
+    let workload = format!("{:.0} s without the broker", downtime.as_secs_f64());
     let row = |metric: &str, value: f64| {
         Row::new(workload.clone(), metric).samples(vec![value], Vec::new())
     };
@@ -86,13 +89,13 @@ fn without_it(measured: &Measured) -> Vec<Row> {
         row("acknowledged during the outage, events/s", outage.offered_per_second),
         row("backlog, events", to_f64(backlog)),
         row("broker back → first event, s", first.as_secs_f64()),
-        row("broker back → caught up, s", level.as_secs_f64()),
+        row("broker back → caught up, s", caught_up.as_secs_f64()),
         Row { not_run: measured.missing.clone(), ..drain },
         row("lost", 0.0).target(Target::AtMost(0.0)),
-        row("duplicates", to_f64(outage.repeats)),
+        row("duplicates", to_f64(outage.duplicates)),
         row("node memory before, MiB", mib(outage.resident_before)),
-        row("node memory during the outage, peak, MiB", mib(outage.resident_most)),
-        row("node memory after catching up, MiB", mib(outage.resident_level)),
+        row("node memory during the outage, peak, MiB", mib(outage.resident_peak)),
+        row("node memory after catching up, MiB", mib(outage.resident_caught_up)),
         row("node data before, MiB", mib(outage.disk_before)),
         row("node data at the end, MiB", mib(outage.disk_after)),
     ]

@@ -4,7 +4,7 @@ use anyhow::{Context, Result, ensure};
 use tonic::transport::Channel;
 
 use super::{
-    hurt::{Slow, Tracer},
+    faults::{SlowDisk, Tracer},
     subject::Subject,
     writers::{Key, Store},
 };
@@ -33,12 +33,12 @@ impl Subject for Cluster {
         self.members[node].process.kill()
     }
 
-    async fn hand_over(&mut self, _node: usize) -> Result<()> {
+    async fn transfer_leadership(&mut self, _node: usize) -> Result<()> {
         self.move_leader().await.map(drop)
     }
 
-    async fn mend(&mut self, node: usize) -> Result<()> {
-        if self.members[node].process.has_ended()? {
+    async fn recover(&mut self, node: usize) -> Result<()> {
+        if self.members[node].process.has_exited()? {
             self.members[node].restart(&[])?;
         }
         self.members[node].ready().await
@@ -46,18 +46,18 @@ impl Subject for Cluster {
 
     /// Restarts the member under strace. etcd uses many threads, and attaching to all of them would slow down every
     /// system call.
-    async fn slow_down(&mut self, node: usize, slow: &Slow) -> Result<Option<Tracer>> {
+    async fn slow_down(&mut self, node: usize, slow_disk: &SlowDisk) -> Result<Option<Tracer>> {
         self.members[node].process.stop().await?;
-        self.members[node].restart(&slow.wrapper())?;
+        self.members[node].restart(&slow_disk.wrapper())?;
         self.members[node].ready().await?;
-        self.lead_by(node).await?;
+        self.make_leader(node).await?;
         let (leader, _) = Self::leader(self).await?;
         ensure!(leader == node, "etcd did not transfer leadership to the requested member");
         Ok(None)
     }
 
-    async fn seats(&self, _hurt: usize) -> Result<Vec<Option<usize>>> {
-        Ok(vec![self.seen_leader().await])
+    async fn leaders(&self, _hurt: usize) -> Result<Vec<Option<usize>>> {
+        Ok(vec![self.current_leader().await])
     }
 
     async fn missed(&self) -> Result<u64> {
@@ -83,7 +83,8 @@ impl Store for Puts {
     async fn read(&self, node: usize, key: Key) -> Result<u64> {
         let mut client = self.0[node].clone();
         let found = etcd::get(&mut client, name(key).as_bytes(), false).await?;
-        let kv = found.kvs.first().with_context(|| format!("key {} not found in etcd", name(key)))?;
+        let kv =
+            found.kvs.first().with_context(|| format!("key {} not found in etcd", name(key)))?;
         Ok(kv.mod_revision.try_into()?)
     }
 }

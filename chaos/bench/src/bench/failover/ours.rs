@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::{
     super::ours::cluster::{Cluster, NODES},
-    hurt::{Slow, Tracer},
+    faults::{SlowDisk, Tracer},
     subject::Subject,
     writers::{KEYS, Key, STREAMS, Store},
 };
@@ -28,7 +28,7 @@ impl Subject for Cluster {
     }
 
     async fn leader(&self) -> Result<(usize, u64)> {
-        self.leading_most().await
+        self.busiest_leader().await
     }
 
     fn pid(&self, node: usize) -> u32 {
@@ -40,12 +40,12 @@ impl Subject for Cluster {
     }
 
     /// A node transfers its leaderships during a graceful shutdown.
-    async fn hand_over(&mut self, node: usize) -> Result<()> {
+    async fn transfer_leadership(&mut self, node: usize) -> Result<()> {
         self.nodes[node].process.stop().await
     }
 
-    async fn mend(&mut self, node: usize) -> Result<()> {
-        if self.nodes[node].process.has_ended()? {
+    async fn recover(&mut self, node: usize) -> Result<()> {
+        if self.nodes[node].process.has_exited()? {
             self.nodes[node].restart(&[])?;
         }
         self.nodes[node].ready().await?;
@@ -54,24 +54,26 @@ impl Subject for Cluster {
 
     /// Attaches to the thread that syncs the log. A node restarted with a slow disk would never catch up, so it would
     /// not become a leader.
-    async fn slow_down(&mut self, node: usize, slow: &Slow) -> Result<Option<Tracer>> {
-        slow.attach(self.pid(node), SYNC_THREAD).map(Some)
+    async fn slow_down(&mut self, node: usize, slow_disk: &SlowDisk) -> Result<Option<Tracer>> {
+        slow_disk.attach(self.pid(node), SYNC_THREAD).map(Some)
     }
 
-    async fn seats(&self, hurt: usize) -> Result<Vec<Option<usize>>> {
-        let shown = status(&self.nodes[(hurt + 1) % NODES].client()).await?;
-        let nodes = shown["nodes"].as_array().context("the cluster status has no nodes")?;
-        let place = |id: &Value| {
+    async fn leaders(&self, hurt: usize) -> Result<Vec<Option<usize>>> {
+        let cluster_status = status(&self.nodes[(hurt + 1) % NODES].client()).await?;
+        let nodes =
+            cluster_status["nodes"].as_array().context("the cluster status has no nodes")?;
+        let index_of = |id: &Value| {
             let node = nodes.iter().find(|node| node["node_id"] == *id)?;
             (0..NODES).find(|n| node["name"] == name(*n).as_str())
         };
-        let shards = shown["shards"].as_array().context("the cluster status has no shards")?;
-        Ok(shards.iter().map(|shard| place(&shard["leader"])).collect())
+        let shards =
+            cluster_status["shards"].as_array().context("the cluster status has no shards")?;
+        Ok(shards.iter().map(|shard| index_of(&shard["leader"])).collect())
     }
 
     async fn missed(&self) -> Result<u64> {
-        let answer = self.clients()[0].coverage(None).await?;
-        Ok(oracle::adds_up(&answer)?.missed_total())
+        let response = self.clients()[0].coverage(None).await?;
+        Ok(oracle::adds_up(&response)?.missed_total())
     }
 }
 
@@ -100,14 +102,14 @@ impl Store for Reports {
     async fn write(&self, node: usize, key: Key, number: u64) -> Result<u64> {
         // The metric differs each time, so that each report changes the row.
         let report = json!({ "outcome": "ok", "metrics": { "number": number } });
-        let answer = self.clients[node].observe(&id(key), &report).await?.success()?;
-        answer.json()["revision"].as_u64().context("the response to a report has no revision")
+        let response = self.clients[node].observe(&id(key), &report).await?.success()?;
+        response.json()["revision"].as_u64().context("the response to a report has no revision")
     }
 
     async fn read(&self, node: usize, key: Key) -> Result<u64> {
         let path = format!("{RESOURCES}/{}?consistency=linearizable", id(key));
-        let answer = self.clients[node].get(&path).await?.success()?;
-        answer.json()["revision"].as_u64().context("the resource has no revision")
+        let response = self.clients[node].get(&path).await?.success()?;
+        response.json()["revision"].as_u64().context("the resource has no revision")
     }
 }
 
@@ -127,7 +129,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_keys_of_a_stream_lie_in_its_shard() {
+    fn keys_of_a_stream_map_to_its_shard() {
         for (stream, slot) in [(0, 0), (7, 3), (15, 63)] {
             let id: ResourceId = id(Key { stream, slot }).parse().unwrap();
             assert_eq!(ShardId::of(&id, 16), ShardId(u32::try_from(stream).unwrap()));

@@ -3,7 +3,7 @@
 use anyhow::Result;
 
 use super::{
-    hurt::{Slow, Tracer},
+    faults::{SlowDisk, Tracer},
     writers::Store,
 };
 
@@ -20,13 +20,13 @@ pub(super) trait Subject {
     /// Kills a node without warning.
     fn kill(&mut self, node: usize) -> Result<()>;
     /// Makes a node transfer its leaderships gracefully.
-    async fn hand_over(&mut self, node: usize) -> Result<()>;
+    async fn transfer_leadership(&mut self, node: usize) -> Result<()>;
     /// Restarts the node if it has exited, and waits until the cluster has recovered.
-    async fn mend(&mut self, node: usize) -> Result<()>;
+    async fn recover(&mut self, node: usize) -> Result<()>;
     /// Delays every sync of a leader until the returned value is dropped.
-    async fn slow_down(&mut self, node: usize, slow: &Slow) -> Result<Option<Tracer>>;
+    async fn slow_down(&mut self, node: usize, slow_disk: &SlowDisk) -> Result<Option<Tracer>>;
     /// Returns the leader of each group, as the other nodes report it.
-    async fn seats(&self, hurt: usize) -> Result<Vec<Option<usize>>>;
+    async fn leaders(&self, faulty: usize) -> Result<Vec<Option<usize>>>;
     /// Returns the number of missed checks so far.
     async fn missed(&self) -> Result<u64>;
 }

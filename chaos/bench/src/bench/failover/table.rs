@@ -4,20 +4,20 @@ use serde_json::json;
 
 use super::{
     INTERVAL,
-    rounds::{Elections, Figures, Interruption},
+    rounds::{Elections, FailoverResults, Interruption},
     writers::{PERIOD, STREAMS},
 };
 use crate::report::{Durability, Outcome, Row, Target, median};
 
-type Metric = fn(&Figures) -> f64;
+type Metric = fn(&FailoverResults) -> f64;
 
 /// Metrics of a kill, for the worst-affected subset of the keys.
 const KILLED: [(&str, Metric); 2] = [
-    ("write outage, p50 ms", |f| middle(&f.kills)),
+    ("write outage, p50 ms", |f| median_outage(&f.kills)),
     ("write outage, max ms", |f| worst(&f.kills)),
 ];
 const MOVED: [(&str, Metric); 2] = [
-    ("write outage, p50 ms", |f| middle(&f.transfers)),
+    ("write outage, p50 ms", |f| median_outage(&f.transfers)),
     ("write outage, max ms", |f| worst(&f.transfers)),
 ];
 
@@ -25,7 +25,7 @@ fn slowest(of: &[Interruption]) -> Vec<f64> {
     of.iter().map(|interruption| interruption.slowest_ms).collect()
 }
 
-fn middle(of: &[Interruption]) -> f64 {
+fn median_outage(of: &[Interruption]) -> f64 {
     median(&slowest(of)).unwrap_or(f64::NAN)
 }
 
@@ -37,16 +37,20 @@ fn longest_gap(of: &[Interruption]) -> f64 {
     of.iter().filter_map(|interruption| interruption.check_gap_ms).fold(0.0, f64::max)
 }
 
-pub(super) fn outcome(ours: &[Figures], peers: &[Figures], missing: Option<&str>) -> Outcome {
+pub(super) fn outcome(
+    ours: &[FailoverResults],
+    peers: &[FailoverResults],
+    missing: Option<&str>,
+) -> Outcome {
     let both = |workload: &str, (metric, of): (&str, Metric)| {
         let row = Row::new(workload, metric)
             .samples(ours.iter().map(of).collect(), peers.iter().map(of).collect());
         Row { not_run: missing.map(str::to_owned), ..row }
     };
-    let alone = |workload: &str, metric: &str, of: Metric, most: f64| {
+    let alone = |workload: &str, metric: &str, of: Metric, limit: f64| {
         Row::new(workload, metric)
             .samples(ours.iter().map(of).collect(), Vec::new())
-            .target(Target::AtMost(most))
+            .target(Target::AtMost(limit))
     };
     let (killed, moved) = ("kill -9 of the leader", "planned transfer");
     let mut rows: Vec<Row> =
@@ -73,20 +77,20 @@ pub(super) fn outcome(ours: &[Figures], peers: &[Figures], missing: Option<&str>
 /// Returns rows for the elections of both sides and their difference, since a ratio of zeros is meaningless.
 fn elections(
     workload: &str,
-    ours: &[Figures],
-    peers: &[Figures],
-    of: fn(&Figures) -> &Elections,
+    ours: &[FailoverResults],
+    peers: &[FailoverResults],
+    of: fn(&FailoverResults) -> &Elections,
 ) -> Vec<Row> {
-    let each = |side: &[Figures]| -> Vec<f64> {
-        let elections = side.iter().filter_map(|figures| match of(figures) {
-            Elections::Each(elections) => Some(*elections),
+    let each = |side: &[FailoverResults]| -> Vec<f64> {
+        let elections = side.iter().filter_map(|results| match of(results) {
+            Elections::PerGroup(elections) => Some(*elections),
             Elections::NotRun(_) => None,
         });
         elections.collect()
     };
-    let why = ours.iter().chain(peers).find_map(|figures| match of(figures) {
-        Elections::NotRun(why) => Some(why.clone()),
-        Elections::Each(_) => None,
+    let reason = ours.iter().chain(peers).find_map(|results| match of(results) {
+        Elections::NotRun(reason) => Some(reason.clone()),
+        Elections::PerGroup(_) => None,
     });
     let (ours, peers) = (each(ours), each(peers));
     let more = ours.iter().zip(&peers).map(|(ours, peer)| ours - peer).collect();
@@ -96,11 +100,13 @@ fn elections(
             .samples(more, Vec::new())
             .target(Target::AtMost(0.0)),
     ];
-    rows.map(|row| Row { not_run: why.clone(), ..row }).into()
+    rows.map(|row| Row { not_run: reason.clone(), ..row }).into()
 }
 
-fn notes(ours: &[Figures], peers: &[Figures]) -> Vec<String> {
-    let sum = |side: &[Figures], of: fn(&Figures) -> usize| side.iter().map(of).sum::<usize>();
+fn notes(ours: &[FailoverResults], peers: &[FailoverResults]) -> Vec<String> {
+    let sum = |side: &[FailoverResults], of: fn(&FailoverResults) -> usize| {
+        side.iter().map(of).sum::<usize>()
+    };
     let kills = (sum(ours, |f| f.kills.len()), sum(peers, |f| f.kills.len()));
     let moves = (sum(ours, |f| f.transfers.len()), sum(peers, |f| f.transfers.len()));
     let checked = sum(ours, |f| f.checked) + sum(peers, |f| f.checked);
@@ -125,9 +131,9 @@ fn notes(ours: &[Figures], peers: &[Figures]) -> Vec<String> {
     ]
 }
 
-fn extra(side: &[Figures]) -> serde_json::Value {
-    let all = |of: fn(&Figures) -> &Vec<Interruption>| -> Vec<f64> {
-        side.iter().flat_map(|figures| slowest(of(figures))).collect()
+fn extra(side: &[FailoverResults]) -> serde_json::Value {
+    let all = |of: fn(&FailoverResults) -> &Vec<Interruption>| -> Vec<f64> {
+        side.iter().flat_map(|results| slowest(of(results))).collect()
     };
     json!({ "kills": all(|f| &f.kills), "transfers": all(|f| &f.transfers) })
 }

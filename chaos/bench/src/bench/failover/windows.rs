@@ -50,9 +50,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_window_reaches_from_the_last_write_before_to_the_first_after() {
-        let began = Instant::now();
-        let at = |ms: u64| began + Duration::from_millis(ms);
+    fn outage_spans_from_last_write_before_to_first_write_after() {
+        let started_at = Instant::now();
+        let at = |ms: u64| started_at + Duration::from_millis(ms);
         let acks = Acks([0, 500, 540, 580, 1_700, 1_740].map(at).into());
         let found = windows(std::slice::from_ref(&acks), at(600)).unwrap();
         assert_eq!(found, [Duration::from_millis(1_120)]);

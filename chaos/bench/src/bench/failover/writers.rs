@@ -23,7 +23,7 @@ pub(super) const PERIOD: Duration = Duration::from_millis(40);
 pub(super) const KEYS: usize = 64;
 
 /// Timeout of a write to one node. Longer than any election.
-const PATIENCE: Duration = Duration::from_secs(8);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// A client of the system under test.
 pub(super) trait Store: Clone + Send + Sync + 'static {
@@ -46,12 +46,12 @@ pub(super) struct Key {
 /// Running writers. They stop when this is dropped.
 pub(super) struct Writers<S> {
     store: S,
-    book: Arc<Mutex<Book>>,
-    ticking: JoinHandle<()>,
+    log: Arc<Mutex<AckLog>>,
+    scheduler: JoinHandle<()>,
 }
 
 #[derive(Default)]
-struct Book {
+struct AckLog {
     acks: [Acks; STREAMS],
     /// The highest acknowledged revision of each key.
     revisions: BTreeMap<Key, u64>,
@@ -59,21 +59,21 @@ struct Book {
 
 impl<S: Store> Writers<S> {
     pub(super) fn start(store: S) -> Self {
-        let book = Arc::new(Mutex::new(Book::default()));
-        let ticking = tokio::spawn(tick(store.clone(), Arc::clone(&book)));
-        Self { store, book, ticking }
+        let log = Arc::new(Mutex::new(AckLog::default()));
+        let scheduler = tokio::spawn(tick(store.clone(), Arc::clone(&log)));
+        Self { store, log, scheduler }
     }
 
     /// The times of all acknowledgements since `from`, by stream.
     pub(super) fn acks(&self, from: Instant) -> Vec<Acks> {
-        locked(&self.book).acks.iter().map(|acks| acks.since(from)).collect()
+        locked(&self.log).acks.iter().map(|acks| acks.since(from)).collect()
     }
 
     /// Waits until every stream has had several writes acknowledged after `moment`.
     pub(super) async fn recovered(&self, moment: Instant, limit: Duration) -> Result<()> {
         const STEADY: usize = 10;
         let steady = |acks: &Acks| acks.since(moment).len() >= STEADY;
-        while !locked(&self.book).acks.iter().all(steady) {
+        while !locked(&self.log).acks.iter().all(steady) {
             ensure!(moment.elapsed() < limit, "writes to a stream did not resume within {limit:?}");
             tokio::time::sleep(PERIOD).await;
         }
@@ -82,7 +82,7 @@ impl<S: Store> Writers<S> {
 
     /// Reads back every key and verifies that it is at least at its acknowledged revision.
     pub(super) async fn check(&self) -> Result<usize> {
-        let expected = locked(&self.book).revisions.clone();
+        let expected = locked(&self.log).revisions.clone();
         let mut reading = JoinSet::new();
         for (n, (key, revision)) in expected.into_iter().enumerate() {
             let store = self.store.clone();
@@ -105,41 +105,41 @@ impl<S: Store> Writers<S> {
 
 impl<S> Drop for Writers<S> {
     fn drop(&mut self) {
-        self.ticking.abort();
+        self.scheduler.abort();
     }
 }
 
 #[expect(clippy::cast_possible_truncation, reason = "streams are few")]
-async fn tick<S: Store>(store: S, book: Arc<Mutex<Book>>) {
-    let began = Instant::now();
+async fn tick<S: Store>(store: S, log: Arc<Mutex<AckLog>>) {
+    let started_at = Instant::now();
     let mut writing = JoinSet::new();
     for number in 0_u64.. {
-        let due = began + PERIOD.mul_f64(number as f64 / STREAMS as f64);
+        let due = started_at + PERIOD.mul_f64(number as f64 / STREAMS as f64);
         tokio::time::sleep_until(due.into()).await;
         let (stream, round) = (number as usize % STREAMS, number as usize / STREAMS);
         let key = Key { stream, slot: round % KEYS };
-        let (store, book) = (store.clone(), Arc::clone(&book));
-        writing.spawn(async move { write(&store, &book, key, number).await });
+        let (store, log) = (store.clone(), Arc::clone(&log));
+        writing.spawn(async move { write(&store, &log, key, number).await });
         while writing.try_join_next().is_some() {}
     }
 }
 
-async fn write<S: Store>(store: &S, book: &Mutex<Book>, key: Key, number: u64) {
+async fn write<S: Store>(store: &S, log: &Mutex<AckLog>, key: Key, number: u64) {
     // The first node to try must not depend on the stream or the key.
     let first = (number / 3 + number) as usize;
     for n in 0..store.nodes() {
         let node = (first + n) % store.nodes();
-        let asked = tokio::time::timeout(PATIENCE, store.write(node, key, number)).await;
-        if let Ok(Ok(revision)) = asked {
-            let mut book = locked(book);
-            book.acks[key.stream].push(Instant::now());
-            let highest = book.revisions.entry(key).or_default();
+        let result = tokio::time::timeout(WRITE_TIMEOUT, store.write(node, key, number)).await;
+        if let Ok(Ok(revision)) = result {
+            let mut log = locked(log);
+            log.acks[key.stream].push(Instant::now());
+            let highest = log.revisions.entry(key).or_default();
             *highest = revision.max(*highest);
             return;
         }
     }
 }
 
-fn locked(book: &Mutex<Book>) -> MutexGuard<'_, Book> {
-    book.lock().unwrap_or_else(PoisonError::into_inner)
+fn locked(log: &Mutex<AckLog>) -> MutexGuard<'_, AckLog> {
+    log.lock().unwrap_or_else(PoisonError::into_inner)
 }

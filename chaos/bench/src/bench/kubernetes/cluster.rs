@@ -16,14 +16,14 @@ use harness::{
 };
 use serde_json::{Value, json};
 
-pub(super) const PODS_OF_A_NODE: usize = 10;
+pub(super) const PODS_PER_NODE: usize = 10;
 const NAMESPACES: usize = 20;
 /// Maximum number of concurrent requests.
-const AT_ONCE: usize = 64;
+const MAX_CONCURRENCY: usize = 64;
 /// Time limit for all created pods to be running.
-const READY: Duration = Duration::from_secs(300);
+const READY_TIMEOUT: Duration = Duration::from_secs(300);
 /// Long, because the list requests are expensive for the API server.
-const LOOK: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// Name of the cluster in Bellwether's configuration.
 const NAME: &str = "bench";
 
@@ -37,7 +37,7 @@ pub(super) struct Cluster {
 impl Cluster {
     /// Creates an empty cluster; see [`Self::fill`].
     pub(super) fn new(plane: ControlPlane, nodes: usize) -> Self {
-        Self { plane, nodes, pods: nodes * PODS_OF_A_NODE }
+        Self { plane, nodes, pods: nodes * PODS_PER_NODE }
     }
 
     pub(super) fn api(&self) -> &Api {
@@ -81,20 +81,20 @@ impl Cluster {
     /// Creates all nodes and pods. kwok is stopped once they are ready, so that its later updates are not measured.
     pub(super) async fn fill(&mut self) -> Result<()> {
         self.plane.launch(Part::Nodes).await?;
-        self.make((0..NAMESPACES).map(|n| namespace(&format!("team-{n}")))).await?;
-        self.make((0..self.nodes).map(|n| node(&format!("n{n}")))).await?;
-        self.make((0..self.pods).map(|n| self.pod(n))).await?;
-        let began = Instant::now();
-        while let Err(why) = self.is_ready().await {
-            ensure!(began.elapsed() < READY, "after {READY:?}, {why:#}");
-            tokio::time::sleep(LOOK).await;
+        self.create((0..NAMESPACES).map(|n| namespace(&format!("team-{n}")))).await?;
+        self.create((0..self.nodes).map(|n| node(&format!("n{n}")))).await?;
+        self.create((0..self.pods).map(|n| self.pod(n))).await?;
+        let started_at = Instant::now();
+        while let Err(reason) = self.is_ready().await {
+            ensure!(started_at.elapsed() < READY_TIMEOUT, "after {READY_TIMEOUT:?}, {reason:#}");
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         self.plane.kill(Part::Nodes)
     }
 
-    async fn make(&self, objects: impl Iterator<Item = Value>) -> Result<()> {
+    async fn create(&self, objects: impl Iterator<Item = Value>) -> Result<()> {
         let made = objects.map(|object| async move { self.api().apply(&object).await });
-        stream::iter(made).buffer_unordered(AT_ONCE).try_for_each(async |_| Ok(())).await
+        stream::iter(made).buffer_unordered(MAX_CONCURRENCY).try_for_each(async |_| Ok(())).await
     }
 
     async fn is_ready(&self) -> Result<()> {

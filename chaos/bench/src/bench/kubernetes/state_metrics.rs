@@ -17,7 +17,7 @@ use crate::{
     process::Process,
 };
 
-const START: Duration = Duration::from_secs(30);
+const START_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A running kube-state-metrics. Killed when dropped.
 pub(super) struct StateMetrics {
@@ -44,7 +44,7 @@ impl StateMetrics {
         let url = format!("http://127.0.0.1:{port}/metrics");
         let mut this = Self { process, url, _directory: directory };
         let url = this.url.clone();
-        this.process.until_ready(START, async || reqwest::get(&url).await.is_ok()).await?;
+        this.process.until_ready(START_TIMEOUT, async || reqwest::get(&url).await.is_ok()).await?;
         Ok(this)
     }
 

@@ -1,6 +1,6 @@
 //! Result rows and notes of benchmark 11.
 
-use super::{Figures, Measured, cluster::PODS_OF_A_NODE};
+use super::{Measured, WatchResults, cluster::PODS_PER_NODE};
 use crate::{
     component::Missing,
     report::{Outcome, Row, Target},
@@ -10,29 +10,30 @@ const KIB: f64 = 1024.0;
 
 pub(super) fn outcome(measured: &Measured, missing: Option<&Missing>) -> Outcome {
     let Measured { nodes, empty, ours, delays, peers } = measured;
-    let pods = nodes * PODS_OF_A_NODE;
+    let pods = nodes * PODS_PER_NODE;
     let workload = format!("{pods} pods on {nodes} nodes");
-    let row = |metric: &str, of: &dyn Fn(&Figures, usize) -> f64| {
-        let each = |figures: &[Figures], side| figures.iter().map(|one| of(one, side)).collect();
+    let row = |metric: &str, of: &dyn Fn(&WatchResults, usize) -> f64| {
+        let each =
+            |results: &[WatchResults], side| results.iter().map(|one| of(one, side)).collect();
         Row::new(workload.as_str(), metric).samples(each(ours, 0), each(peers, 1))
     };
     #[expect(clippy::cast_precision_loss, reason = "bytes of memory are far below 2^53")]
-    let per_pod = |figures: &Figures, side: usize| {
-        (figures.bytes as f64 - empty[side] as f64) / pods as f64 / KIB
+    let per_pod = |results: &WatchResults, side: usize| {
+        (results.bytes as f64 - empty[side] as f64) / pods as f64 / KIB
     };
     #[expect(clippy::cast_precision_loss, reason = "bytes of memory are far below 2^53")]
-    let mib = |figures: &Figures, _| figures.bytes as f64 / KIB / KIB;
+    let mib = |results: &WatchResults, _| results.bytes as f64 / KIB / KIB;
     let delay = |metric: &str, n: usize| {
         let samples = delays.iter().map(|delay| delay.0[n]).collect();
         Row::new(workload.as_str(), metric).samples(samples, Vec::new())
     };
     let rows = vec![
-        row("s until initial sync", &|figures, _| figures.synced),
+        row("s until initial sync", &|results, _| results.synced),
         row("KiB of memory per pod", &per_pod).target(Target::RatioAtMost(0.5)),
         row("PSS MiB", &mib),
-        row("CPU ms per 1,000 readiness updates", &|figures, _| figures.cpu_ms[0])
+        row("CPU ms per 1,000 readiness updates", &|results, _| results.cpu_ms[0])
             .target(Target::RatioAtMost(1.0)),
-        row("CPU ms per 1,000 evictions and recoveries", &|figures, _| figures.cpu_ms[1])
+        row("CPU ms per 1,000 evictions and recoveries", &|results, _| results.cpu_ms[1])
             .target(Target::RatioAtMost(1.0)),
         delay("ms from an update to its health over REST, p50", 0),
         delay("ms from an update to its health over REST, p99", 1).target(Target::AtMost(1_000.0)),

@@ -16,13 +16,13 @@ use crate::{
 /// Each client has its own pods, and changes and reverts them one at a time.
 const CLIENTS: usize = 20;
 const PODS: usize = 10;
-const UPDATES_A_SECOND: f64 = 200.0;
-const SPAN: Duration = Duration::from_secs(10);
+const UPDATES_PER_SECOND: f64 = 200.0;
+const WINDOW: Duration = Duration::from_secs(10);
 /// Rate of the updates that are polled for until they are visible.
-const WATCHED_A_SECOND: f64 = 20.0;
-const WATCHED: Duration = Duration::from_secs(20);
-const LATEST: Duration = Duration::from_secs(10);
-const LOOK: Duration = Duration::from_millis(5);
+const WATCHED_PER_SECOND: f64 = 20.0;
+const WATCH_WINDOW: Duration = Duration::from_secs(20);
+const VISIBILITY_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A change to a pod, which the next update reverts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,12 +36,12 @@ pub(super) enum Change {
 impl Change {
     pub(super) const ALL: [Self; 2] = [Self::Readiness, Self::Eviction];
 
-    fn status(self, is_well: bool) -> Value {
-        match (self, is_well) {
+    fn status(self, is_healthy: bool) -> Value {
+        match (self, is_healthy) {
             (Self::Eviction, true) => json!({"phase": "Running", "reason": null}),
             (Self::Eviction, false) => json!({"phase": "Failed", "reason": "Evicted"}),
             (Self::Readiness, _) => {
-                let ready = if is_well { "True" } else { "False" };
+                let ready = if is_healthy { "True" } else { "False" };
                 let condition = |(of, status)| json!({"type": of, "status": status});
                 let conditions = [
                     ("PodScheduled", "True"),
@@ -58,22 +58,30 @@ impl Change {
 /// Updates pods for the measurement window. Returns the number of updates.
 pub(super) async fn make(plan: &Plan, cluster: &Cluster, change: Change) -> Result<f64> {
     let clients = (0..CLIENTS).map(|n| Updates::new(cluster, n, change)).collect();
-    let span = plan.span(SPAN);
-    let load = drive(clients, Pace::Open(UPDATES_A_SECOND), Duration::ZERO, span).await?;
-    ensure!(load.kept_up > 0.9, "the API server accepted only a fraction of {} of the updates", load.kept_up);
+    let span = plan.span(WINDOW);
+    let load = drive(clients, Pace::Open(UPDATES_PER_SECOND), Duration::ZERO, span).await?;
+    ensure!(
+        load.kept_up > 0.9,
+        "the API server accepted only a fraction of {} of the updates",
+        load.kept_up
+    );
     #[expect(clippy::cast_precision_loss, reason = "updates are few")]
     Ok(load.done as f64)
 }
 
 /// Measures the time from an update's scheduled time until Bellwether reports the resulting health.
-pub(super) async fn until_shown(plan: &Plan, cluster: &Cluster, address: &str) -> Result<Delay> {
+pub(super) async fn visibility_delay(
+    plan: &Plan,
+    cluster: &Cluster,
+    address: &str,
+) -> Result<Delay> {
     let mut clients = Vec::new();
     for n in 0..CLIENTS {
         let updates = Updates::new(cluster, n, Change::Eviction);
         let ids = (0..PODS).map(|pod| cluster.id(n * PODS + pod)).collect();
-        clients.push(Shown { updates, ids, node: Connection::open(address).await? });
+        clients.push(PollingClient { updates, ids, node: Connection::open(address).await? });
     }
-    let (pace, span) = (Pace::Open(WATCHED_A_SECOND), plan.span(WATCHED));
+    let (pace, span) = (Pace::Open(WATCHED_PER_SECOND), plan.span(WATCH_WINDOW));
     let load = drive(clients, pace, Duration::ZERO, span).await?;
     Ok(Delay([0.5, 0.99].map(|quantile| load.quantile_ms(quantile))))
 }
@@ -99,9 +107,9 @@ fn next(made: usize) -> (usize, bool) {
 }
 
 impl Client for Updates {
-    async fn once(&mut self) -> Result<()> {
-        let (pod, is_well) = next(self.made);
-        let status = json!({"status": self.change.status(is_well)});
+    async fn run_once(&mut self) -> Result<()> {
+        let (pod, is_healthy) = next(self.made);
+        let status = json!({"status": self.change.status(is_healthy)});
         self.api.patch(&format!("{}/status", self.paths[pod]), &status).await?;
         self.made += 1;
         Ok(())
@@ -109,24 +117,27 @@ impl Client for Updates {
 }
 
 /// A client that waits until each update is visible on the node.
-struct Shown {
+struct PollingClient {
     updates: Updates,
     ids: Vec<String>,
     node: Connection,
 }
 
-impl Client for Shown {
-    async fn once(&mut self) -> Result<()> {
-        let ((pod, is_well), began) = (next(self.updates.made), Instant::now());
-        self.updates.once().await?;
+impl Client for PollingClient {
+    async fn run_once(&mut self) -> Result<()> {
+        let ((pod, is_healthy), started_at) = (next(self.updates.made), Instant::now());
+        self.updates.run_once().await?;
         let path = format!("/api/v1/infrastructure/resources/{}", self.ids[pod]);
         loop {
-            let shown: Value = serde_json::from_slice(self.node.get(&path).await?)?;
-            if (shown["health_status"] == "HEALTHY") == is_well {
+            let polling_client: Value = serde_json::from_slice(self.node.get(&path).await?)?;
+            if (polling_client["health_status"] == "HEALTHY") == is_healthy {
                 return Ok(());
             }
-            ensure!(began.elapsed() < LATEST, "an update is not visible after {LATEST:?}: {shown}");
-            tokio::time::sleep(LOOK).await;
+            ensure!(
+                started_at.elapsed() < VISIBILITY_TIMEOUT,
+                "an update is not visible after {VISIBILITY_TIMEOUT:?}: {polling_client}"
+            );
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 }
@@ -136,7 +147,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_pod_is_well_again_before_the_next_one_changes() {
+    fn pod_recovers_before_the_next_one_changes() {
         let expected = [(0, false), (0, true), (1, false), (1, true)];
         assert_eq!([0, 1, 2, 3].map(next), expected);
         assert_eq!(next(2 * PODS), (0, false));

@@ -37,13 +37,13 @@ pub(super) struct Flips {
 
 struct Target {
     up: AtomicBool,
-    book: Mutex<Book>,
+    log: Mutex<ChangeLog>,
 }
 
 /// The state that a target last served, and the changes that each reader has not received yet.
-struct Book {
-    told: bool,
-    unseen: [VecDeque<Told>; READERS],
+struct ChangeLog {
+    last_served: bool,
+    unseen: [VecDeque<ServedChange>; READERS],
 }
 
 /// A receiver of transitions.
@@ -58,10 +58,10 @@ pub(super) enum Reader {
 const READERS: usize = 2;
 
 #[derive(Clone, Copy)]
-struct Told {
+struct ServedChange {
     up: bool,
     at: Instant,
-    counts: bool,
+    is_measured: bool,
 }
 
 impl Flips {
@@ -80,7 +80,7 @@ impl Flips {
         locked(&flips.server).spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 let Some(flips) = served.upgrade() else { return };
-                tokio::spawn(async move { flips.answer(stream).await });
+                tokio::spawn(async move { flips.respond(stream).await });
             }
         });
         Ok(flips)
@@ -108,24 +108,28 @@ impl Flips {
         at: Instant,
     ) -> Result<Option<Instant>> {
         let target = self.targets.get(n).context("there is no such target")?;
-        let told = locked(&target.book).unseen[reader as usize].pop_front();
-        let told = told.with_context(|| format!("target {n} has served no change"))?;
-        ensure!(told.up == up, "target {n} served up: {}, but the reader received {up}", told.up);
-        if told.counts {
-            let late = at.saturating_duration_since(told.at);
+        let served = locked(&target.log).unseen[reader as usize].pop_front();
+        let served = served.with_context(|| format!("target {n} has served no change"))?;
+        ensure!(
+            served.up == up,
+            "target {n} served up: {}, but the reader received {up}",
+            served.up
+        );
+        if served.is_measured {
+            let late = at.saturating_duration_since(served.at);
             locked(&self.seen)[reader as usize].record(late);
         }
-        Ok(told.counts.then_some(told.at))
+        Ok(served.is_measured.then_some(served.at))
     }
 
     /// Returns the measured latencies, and the number of transitions that the reader has not received.
     pub(super) fn seen(&self, reader: Reader) -> (Histogram, usize) {
-        let unseen = |target: &Target| locked(&target.book).unseen[reader as usize].len();
+        let unseen = |target: &Target| locked(&target.log).unseen[reader as usize].len();
         let lost = self.targets.iter().map(unseen).sum();
         (locked(&self.seen)[reader as usize].clone(), lost)
     }
 
-    async fn answer(&self, mut stream: TcpStream) {
+    async fn respond(&self, mut stream: TcpStream) {
         let mut head = Vec::new();
         while !head.ends_with(b"\r\n\r\n") {
             match stream.read_buf(&mut head).await {
@@ -136,36 +140,37 @@ impl Flips {
         let Some(target) = number(&head).and_then(|n| self.targets.get(n)) else { return };
         let up = target.up.load(Ordering::SeqCst);
         let status = if up { "200 OK" } else { "503 Service Unavailable" };
-        let answer = format!("HTTP/1.1 {status}\r\ncontent-length: 0\r\nconnection: close\r\n\r\n");
+        let response =
+            format!("HTTP/1.1 {status}\r\ncontent-length: 0\r\nconnection: close\r\n\r\n");
         // Record before sending, because the client may get the event before this task resumes.
-        target.tell(up, self.measuring.load(Ordering::SeqCst));
+        target.record_reply(up, self.measuring.load(Ordering::SeqCst));
         // If the probe has disconnected, the next probe detects the change.
-        let _ = stream.write_all(answer.as_bytes()).await;
+        let _ = stream.write_all(response.as_bytes()).await;
     }
 }
 
 impl Target {
     fn new() -> Self {
-        let book = Book { told: true, unseen: Default::default() };
-        Self { up: AtomicBool::new(true), book: Mutex::new(book) }
+        let log = ChangeLog { last_served: true, unseen: Default::default() };
+        Self { up: AtomicBool::new(true), log: Mutex::new(log) }
     }
 
-    fn tell(&self, up: bool, counts: bool) {
-        let mut book = locked(&self.book);
-        if book.told != up {
-            book.told = up;
-            let told = Told { up, at: Instant::now(), counts };
-            book.unseen.iter_mut().for_each(|unseen| unseen.push_back(told));
+    fn record_reply(&self, up: bool, is_measured: bool) {
+        let mut log = locked(&self.log);
+        if log.last_served != up {
+            log.last_served = up;
+            let served = ServedChange { up, at: Instant::now(), is_measured };
+            log.unseen.iter_mut().for_each(|unseen| unseen.push_back(served));
         }
     }
 }
 
 /// Flips random targets as a Poisson process with the given mean rate.
-pub(super) async fn flip(flips: Arc<Flips>, a_second: f64, seed: u64) {
+pub(super) async fn flip(flips: Arc<Flips>, per_second: f64, seed: u64) {
     let mut random = StdRng::seed_from_u64(seed);
     let mut next = Instant::now();
     loop {
-        next += gap(&mut random, a_second);
+        next += gap(&mut random, per_second);
         sleep_until(next.into()).await;
         let target = &flips.targets[random.random_range(0..flips.targets.len())];
         target.up.fetch_xor(true, Ordering::SeqCst);
@@ -173,9 +178,9 @@ pub(super) async fn flip(flips: Arc<Flips>, a_second: f64, seed: u64) {
 }
 
 /// Returns the time until the next event of a Poisson process with the given rate.
-pub(super) fn gap(random: &mut StdRng, a_second: f64) -> Duration {
+pub(super) fn gap(random: &mut StdRng, per_second: f64) -> Duration {
     let uniform: f64 = random.random_range(f64::EPSILON..1.0);
-    Duration::from_secs_f64(-uniform.ln() / a_second)
+    Duration::from_secs_f64(-uniform.ln() / per_second)
 }
 
 fn number(head: &[u8]) -> Option<usize> {
@@ -191,7 +196,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_change_is_told_once_and_measured_until_the_client_has_it() {
+    async fn change_is_recorded_once_and_timed_until_the_client_receives_it() {
         let flips = Flips::serve(1).await.unwrap();
         let http = reqwest::Client::builder().no_proxy().build().unwrap();
         flips.measure(true);
@@ -201,8 +206,8 @@ mod tests {
         }
         let seen = |reader| (flips.seen(reader).0.count(), flips.seen(reader).1);
         assert_eq!(seen(Reader::Watch), (0, 1));
-        let told = flips.arrived(Reader::Watch, 0, false, Instant::now()).unwrap();
-        assert!(told.is_some());
+        let served = flips.arrived(Reader::Watch, 0, false, Instant::now()).unwrap();
+        assert!(served.is_some());
         assert_eq!((seen(Reader::Watch), seen(Reader::Topic)), ((1, 0), (0, 1)));
         assert!(flips.arrived(Reader::Watch, 0, true, Instant::now()).is_err());
     }

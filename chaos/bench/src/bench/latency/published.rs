@@ -21,7 +21,8 @@ use super::{
         ours::{Metrics, Ours},
         topic::{self, Clock, Topic},
     },
-    DRAIN, FLIPS_A_SECOND, Flips, RESOURCES, Reader, SPAN, WARM, config, flips, latency, watcher,
+    DRAIN, FLIPS_PER_SECOND, Flips, RESOURCES, Reader, WARM_UP, WINDOW, config, flips, latency,
+    watcher,
 };
 use crate::{
     baseline::Latency,
@@ -30,17 +31,17 @@ use crate::{
     report::{Durability, Outcome, Row, Target},
 };
 use echo::Echo;
-use stages::{Seen, Stages};
+use stages::{StageTimings, Stages};
 
 pub(in super::super) const BENCH: Bench = Bench {
     number: 1,
     name: "published",
-    about: "the same flips to a consumer of an Apache Pulsar topic; vs. the broker alone",
+    description: "the same flips to a consumer of an Apache Pulsar topic; vs. the broker alone",
     run: |plan| run(plan).boxed_local(),
 };
 
 /// Bellwether's results in one pair.
-struct Whole {
+struct EndToEndResults {
     transitions: u64,
     consumer: Latency,
     watch: Latency,
@@ -54,8 +55,9 @@ struct Whole {
 async fn run(plan: &Plan) -> Result<Outcome> {
     let broker = match Broker::available().await {
         Ok(program) => start(plan, program).await?,
-        Err(why) => {
-            let rows = vec![Row::new(WORKLOAD, "reply → consumer p99 ms").not_run(why.to_string())];
+        Err(reason) => {
+            let rows =
+                vec![Row::new(WORKLOAD, "reply → consumer p99 ms").not_run(reason.to_string())];
             return Ok(Outcome { rows, ..Outcome::default() });
         }
     };
@@ -66,9 +68,9 @@ async fn run(plan: &Plan) -> Result<Outcome> {
             plan.progress(&format!("1 published: {of}"));
             match (side, &sample) {
                 (Side::Ours, _) => {
-                    let (whole, seen) = measure(plan, &broker, pair).await?;
-                    ours.push(whole);
-                    sample.get_or_insert(seen);
+                    let (results, stage_timings) = measure(plan, &broker, pair).await?;
+                    ours.push(results);
+                    sample.get_or_insert(stage_timings);
                 }
                 (Side::Peer, Some(sample)) => {
                     peers.push(echo::measure(plan, &broker, sample, pair).await?);
@@ -85,31 +87,31 @@ async fn start(plan: &Plan, program: PathBuf) -> Result<Broker> {
     Broker::start_in(program, plan.directory("pulsar-")?).await
 }
 
-async fn measure(plan: &Plan, broker: &Broker, pair: usize) -> Result<(Whole, Sample)> {
+async fn measure(plan: &Plan, broker: &Broker, pair: usize) -> Result<(EndToEndResults, Sample)> {
     let (flips, name) = (Flips::serve(RESOURCES).await?, format!("flips-{pair}"));
     let config = config(&flips).without_file().sink(&topic::sink(broker, &name));
     let node = Ours::start(plan, &config).await?;
-    topic::made(broker, &name).await?;
-    let seen = Arc::new(Mutex::new(Seen::new(Clock::now()?)));
-    let (noted, told) = (Arc::clone(&seen), Arc::clone(&flips));
+    topic::wait_until_created(broker, &name).await?;
+    let stage_timings = Arc::new(Mutex::new(StageTimings::new(Clock::now()?)));
+    let (noted, shared_flips) = (Arc::clone(&stage_timings), Arc::clone(&flips));
     let topic = Topic::follow(broker, &name, move |arrival| {
-        noted.lock().unwrap_or_else(PoisonError::into_inner).take(arrival, &told)
+        noted.lock().unwrap_or_else(PoisonError::into_inner).record(arrival, &shared_flips)
     })
     .await?;
-    node.has_checked(RESOURCES).await?;
+    node.wait_until_checked(RESOURCES).await?;
     let watch = watcher::follow(&node.address(), Arc::clone(&flips)).await?;
-    let flipping = tokio::spawn(flips::flip(Arc::clone(&flips), FLIPS_A_SECOND, pair as u64));
-    tokio::time::sleep(WARM).await;
+    let flipping = tokio::spawn(flips::flip(Arc::clone(&flips), FLIPS_PER_SECOND, pair as u64));
+    tokio::time::sleep(WARM_UP).await;
     let before = node.metrics().await?;
     flips.measure(true);
-    tokio::time::sleep(plan.span(SPAN)).await;
+    tokio::time::sleep(plan.span(WINDOW)).await;
     flips.measure(false);
     let after = node.metrics().await?;
     flipping.abort();
     tokio::time::sleep(DRAIN).await;
     watch.check()?;
     topic.check()?;
-    let seen = seen.lock().unwrap_or_else(PoisonError::into_inner);
+    let stage_timings = stage_timings.lock().unwrap_or_else(PoisonError::into_inner);
     let ((consumer, lost), (watched, unseen)) =
         (flips.seen(Reader::Topic), flips.seen(Reader::Watch));
     ensure!(
@@ -117,15 +119,15 @@ async fn measure(plan: &Plan, broker: &Broker, pair: usize) -> Result<(Whole, Sa
         "{lost} transitions never reached the topic, and {unseen} never reached the watch"
     );
     ensure!(consumer.count() > 0, "no transition was measured");
-    let whole = Whole {
+    let results = EndToEndResults {
         transitions: consumer.count(),
         consumer: latency(&consumer),
         watch: latency(&watched),
-        stages: seen.stages(),
+        stages: stage_timings.stages(),
         receipt_ms: mean_ms(&before, &after, "bellwether_publish_duration_seconds"),
         sync_ms: sync_ms(&before, &after),
     };
-    Ok((whole, seen.sample().context("no event was received")?))
+    Ok((results, stage_timings.sample().context("no event was received")?))
 }
 
 /// Returns the mean of a seconds histogram between two scrapes, in milliseconds.
@@ -145,14 +147,14 @@ fn sync_ms(before: &Metrics, after: &Metrics) -> f64 {
 
 const WORKLOAD: &str = "1,000 resources every 2 s, 50 flips/s, into a topic";
 
-fn outcome(ours: &[Whole], peers: &[Echo], sample: Option<&Sample>) -> Outcome {
-    let each = |of: fn(&Whole) -> f64| ours.iter().map(of).collect::<Vec<_>>();
-    let row = |metric: &str, of: fn(&Whole) -> f64, peer: Option<fn(&Echo) -> f64>| {
+fn outcome(ours: &[EndToEndResults], peers: &[Echo], sample: Option<&Sample>) -> Outcome {
+    let each = |of: fn(&EndToEndResults) -> f64| ours.iter().map(of).collect::<Vec<_>>();
+    let row = |metric: &str, of: fn(&EndToEndResults) -> f64, peer: Option<fn(&Echo) -> f64>| {
         let peer = peer.map(|of| peers.iter().map(of).collect()).unwrap_or_default();
         Row::new(WORKLOAD, metric).samples(each(of), peer)
     };
     #[expect(clippy::cast_precision_loss, reason = "transitions are few")]
-    let transitions: fn(&Whole) -> f64 = |whole| whole.transitions as f64;
+    let transitions: fn(&EndToEndResults) -> f64 = |results| results.transitions as f64;
     let rows = vec![
         row("reply → consumer p50 ms", |w| w.consumer.p50_ms, Some(|e| e.read.p50_ms)),
         row("reply → consumer p99 ms", |w| w.consumer.p99_ms, Some(|e| e.read.p99_ms))

@@ -21,13 +21,13 @@ const VALUE: usize = 256;
 
 /// The running put workload and its watch. Both stop when this is dropped.
 pub(super) struct Puts {
-    book: Arc<Mutex<Book>>,
+    log: Arc<Mutex<PutLog>>,
     putting: JoinHandle<Result<()>>,
     reading: JoinHandle<Result<()>>,
 }
 
 #[derive(Default)]
-struct Book {
+struct PutLog {
     measuring: bool,
     seen: Histogram,
     /// Start time of each put that the watch has not delivered yet, and whether the put is measured.
@@ -39,28 +39,28 @@ impl Puts {
     pub(super) async fn start(
         leader: &Etcd,
         follower: &Etcd,
-        a_second: f64,
+        per_second: f64,
         seed: u64,
     ) -> Result<Self> {
-        let book = Arc::new(Mutex::new(Book::default()));
+        let log = Arc::new(Mutex::new(PutLog::default()));
         let watch = Watch::open(follower.watcher()?, PREFIX).await?;
-        let reading = tokio::spawn(read(watch, Arc::clone(&book)));
-        let putting = tokio::spawn(put(leader.client()?, Arc::clone(&book), a_second, seed));
-        Ok(Self { book, putting, reading })
+        let reading = tokio::spawn(read(watch, Arc::clone(&log)));
+        let putting = tokio::spawn(put(leader.client()?, Arc::clone(&log), per_second, seed));
+        Ok(Self { log, putting, reading })
     }
 
     /// Measures the latency from each put to its watch event for the duration `span`.
     pub(super) async fn measure(&self, span: Duration) -> Result<Histogram> {
-        locked(&self.book).measuring = true;
+        locked(&self.log).measuring = true;
         tokio::time::sleep(span).await;
-        locked(&self.book).measuring = false;
+        locked(&self.log).measuring = false;
         self.putting.abort();
         tokio::time::sleep(DRAIN).await;
         ensure!(!self.reading.is_finished(), "the watch has ended");
-        let book = locked(&self.book);
-        let lost = book.unseen.values().filter(|(_, counts)| *counts).count();
+        let log = locked(&self.log);
+        let lost = log.unseen.values().filter(|(_, counts)| *counts).count();
         ensure!(lost == 0, "{lost} puts never reached the watch");
-        Ok(book.seen.clone())
+        Ok(log.seen.clone())
     }
 }
 
@@ -73,8 +73,8 @@ impl Drop for Puts {
 
 async fn put(
     client: crate::wire::etcd::kv_client::KvClient<tonic::transport::Channel>,
-    book: Arc<Mutex<Book>>,
-    a_second: f64,
+    log: Arc<Mutex<PutLog>>,
+    per_second: f64,
     seed: u64,
 ) -> Result<()> {
     let mut random = StdRng::seed_from_u64(seed);
@@ -82,13 +82,13 @@ async fn put(
     let mut putting = JoinSet::new();
     for number in 0_u64.. {
         let uniform: f64 = random.random_range(f64::EPSILON..1.0);
-        next += Duration::from_secs_f64(-uniform.ln() / a_second);
+        next += Duration::from_secs_f64(-uniform.ln() / per_second);
         tokio::time::sleep_until(next.into()).await;
         let mut client = client.clone();
         {
-            let mut book = locked(&book);
-            let counts = book.measuring;
-            book.unseen.insert(number, (Instant::now(), counts));
+            let mut log = locked(&log);
+            let counts = log.measuring;
+            log.unseen.insert(number, (Instant::now(), counts));
         }
         putting.spawn(async move {
             let key = format!("{PREFIX}{number}");
@@ -101,21 +101,21 @@ async fn put(
     Ok(())
 }
 
-async fn read(mut watch: Watch, book: Arc<Mutex<Book>>) -> Result<()> {
+async fn read(mut watch: Watch, log: Arc<Mutex<PutLog>>) -> Result<()> {
     loop {
         let events = watch.next().await?;
         let now = Instant::now();
         for event in events {
             let key = event.kv.context("an event without a key")?.key;
             let number = std::str::from_utf8(&key)?.trim_start_matches(PREFIX).parse()?;
-            let mut book = locked(&book);
-            if let Some((began, true)) = book.unseen.remove(&number) {
-                book.seen.record(now.saturating_duration_since(began));
+            let mut log = locked(&log);
+            if let Some((started_at, true)) = log.unseen.remove(&number) {
+                log.seen.record(now.saturating_duration_since(started_at));
             }
         }
     }
 }
 
-fn locked(book: &Mutex<Book>) -> MutexGuard<'_, Book> {
-    book.lock().unwrap_or_else(PoisonError::into_inner)
+fn locked(log: &Mutex<PutLog>) -> MutexGuard<'_, PutLog> {
+    log.lock().unwrap_or_else(PoisonError::into_inner)
 }

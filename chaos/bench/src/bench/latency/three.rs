@@ -11,8 +11,8 @@ use harness::Config;
 use serde_json::json;
 
 use super::{
-    super::{Bench, ours::cluster::Cluster, pair_of_clusters},
-    DRAIN, FLIPS_A_SECOND, INTERVAL, RESOURCES, SPAN, TIMEOUT, WARM,
+    super::{Bench, ours::cluster::Cluster, peer_cluster},
+    DRAIN, FLIPS_PER_SECOND, INTERVAL, RESOURCES, TIMEOUT, WARM_UP, WINDOW,
     flips::{self, Flips, Reader},
     latency,
     puts::Puts,
@@ -28,7 +28,7 @@ use crate::{
 pub(in super::super) const BENCH: Bench = Bench {
     number: 1,
     name: "latency-three",
-    about: "the same on three nodes, watched on a follower; vs. etcd put → watch on a follower",
+    description: "the same on three nodes, watched on a follower; vs. etcd put → watch on a follower",
     run: |plan| run(plan).boxed_local(),
 };
 
@@ -43,24 +43,24 @@ async fn run(plan: &Plan) -> Result<Outcome> {
             let of = format!("pair {} of {}, {side:?}", pair + 1, plan.pair_count);
             plan.progress(&format!("1 latency-three: {of}"));
             match (side, &program) {
-                (Side::Ours, _) => ours.push(of_ours(plan, pair as u64).await?),
+                (Side::Ours, _) => ours.push(measure_ours(plan, pair as u64).await?),
                 (Side::Peer, Ok(program)) => {
-                    peers.push(of_etcd(plan, program, pair as u64).await?);
+                    peers.push(measure_etcd(plan, program, pair as u64).await?);
                 }
                 (Side::Peer, Err(_)) => {}
             }
         }
     }
-    Ok(outcome(&ours, &peers, program.err().map(|why| why.to_string()).as_deref()))
+    Ok(outcome(&ours, &peers, program.err().map(|reason| reason.to_string()).as_deref()))
 }
 
 /// Results of one side.
-struct Figures {
+struct SideResults {
     count: u64,
     latency: Latency,
 }
 
-async fn of_ours(plan: &Plan, seed: u64) -> Result<Figures> {
+async fn measure_ours(plan: &Plan, seed: u64) -> Result<SideResults> {
     let flips = Flips::serve(RESOURCES).await?;
     let cluster = Cluster::start(plan, &Config::new().timing(INTERVAL, TIMEOUT)).await?;
     let declaration = |n: usize| {
@@ -69,13 +69,13 @@ async fn of_ours(plan: &Plan, seed: u64) -> Result<Figures> {
     };
     cluster.declare((0..RESOURCES).map(declaration).collect()).await?;
     let watched = &cluster.nodes[WATCHED];
-    watched.has_checked(RESOURCES).await?;
+    watched.wait_until_checked(RESOURCES).await?;
     cluster.drain(WATCHED).await?;
     let watch = watcher::follow(&watched.address(), Arc::clone(&flips)).await?;
-    let flipping = tokio::spawn(flips::flip(Arc::clone(&flips), FLIPS_A_SECOND, seed));
-    tokio::time::sleep(WARM).await;
+    let flipping = tokio::spawn(flips::flip(Arc::clone(&flips), FLIPS_PER_SECOND, seed));
+    tokio::time::sleep(WARM_UP).await;
     flips.measure(true);
-    tokio::time::sleep(plan.span(SPAN)).await;
+    tokio::time::sleep(plan.span(WINDOW)).await;
     flips.measure(false);
     flipping.abort();
     tokio::time::sleep(DRAIN).await;
@@ -84,31 +84,31 @@ async fn of_ours(plan: &Plan, seed: u64) -> Result<Figures> {
     ensure!(lost == 0, "{lost} transitions never reached the client");
     ensure!(times.count() > 0, "no transition was measured");
     ensure!(cluster.leads().await?[WATCHED] == 0, "the watched node became a leader");
-    Ok(Figures { count: times.count(), latency: latency(&times) })
+    Ok(SideResults { count: times.count(), latency: latency(&times) })
 }
 
-async fn of_etcd(plan: &Plan, program: &Path, seed: u64) -> Result<Figures> {
-    let cluster = pair_of_clusters::etcd(plan, program).await?;
+async fn measure_etcd(plan: &Plan, program: &Path, seed: u64) -> Result<SideResults> {
+    let cluster = peer_cluster::etcd(plan, program).await?;
     let (leader, _) = cluster.leader().await?;
     let follower = &cluster.members[(leader + 1) % cluster.members.len()];
-    let puts = Puts::start(&cluster.members[leader], follower, FLIPS_A_SECOND, seed).await?;
-    tokio::time::sleep(WARM).await;
-    let times = puts.measure(plan.span(SPAN)).await?;
+    let puts = Puts::start(&cluster.members[leader], follower, FLIPS_PER_SECOND, seed).await?;
+    tokio::time::sleep(WARM_UP).await;
+    let times = puts.measure(plan.span(WINDOW)).await?;
     ensure!(times.count() > 0, "no put was measured");
-    Ok(Figures { count: times.count(), latency: latency(&times) })
+    Ok(SideResults { count: times.count(), latency: latency(&times) })
 }
 
-fn outcome(ours: &[Figures], peers: &[Figures], missing: Option<&str>) -> Outcome {
+fn outcome(ours: &[SideResults], peers: &[SideResults], missing: Option<&str>) -> Outcome {
     let workload = "three nodes, 1,000 resources every 2 s, 50 changes/s";
-    let each = |side: &[Figures], of: fn(&Latency) -> f64| -> Vec<f64> {
-        side.iter().map(|figures| of(&figures.latency)).collect()
+    let each = |side: &[SideResults], of: fn(&Latency) -> f64| -> Vec<f64> {
+        side.iter().map(|results| of(&results.latency)).collect()
     };
     let both = |metric: &str, of: fn(&Latency) -> f64| {
         let row = Row::new(workload, metric).samples(each(ours, of), each(peers, of));
         Row { not_run: missing.map(str::to_owned), ..row }
     };
     #[expect(clippy::cast_precision_loss, reason = "changes are few")]
-    let counts = |side: &[Figures]| side.iter().map(|figures| figures.count as f64).collect();
+    let counts = |side: &[SideResults]| side.iter().map(|results| results.count as f64).collect();
     let rows = vec![
         both("change → read on another node, p50 ms", |latency| latency.p50_ms),
         both("change → read on another node, p99 ms", |latency| latency.p99_ms)
@@ -125,8 +125,9 @@ fn outcome(ours: &[Figures], peers: &[Figures], missing: Option<&str>) -> Outcom
     Outcome {
         rows,
         durability: Some(Durability {
-            ours: "a node publishes a transition once it is committed, that is, durable on a majority"
-                .to_owned(),
+            ours:
+                "a node publishes a transition once it is committed, that is, durable on a majority"
+                    .to_owned(),
             peer: "etcd at its defaults: the same".to_owned(),
         }),
         notes: notes.map(str::to_owned).to_vec(),

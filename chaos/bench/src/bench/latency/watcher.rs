@@ -14,7 +14,7 @@ use super::flips::{Flips, Reader};
 /// A running watch. Stops when dropped.
 pub(super) struct Watch {
     reading: JoinHandle<()>,
-    fault: Arc<Mutex<Option<String>>>,
+    error: Arc<Mutex<Option<String>>>,
 }
 
 impl Watch {
@@ -22,8 +22,8 @@ impl Watch {
     ///
     /// Returns the error that ended the watch, if any.
     pub(super) fn check(&self) -> Result<()> {
-        match self.fault.lock().unwrap_or_else(PoisonError::into_inner).take() {
-            Some(fault) => bail!("the watch failed: {fault}"),
+        match self.error.lock().unwrap_or_else(PoisonError::into_inner).take() {
+            Some(error) => bail!("the watch failed: {error}"),
             None => Ok(()),
         }
     }
@@ -43,13 +43,14 @@ pub(super) async fn follow(address: &str, flips: Arc<Flips>) -> Result<Watch> {
     let mut unread = Vec::new();
     until_synced(&mut response, &mut unread).await?;
     let fault = Arc::new(Mutex::new(None));
-    let told = Arc::clone(&fault);
+    let shared_error = Arc::clone(&fault);
     let reading = tokio::spawn(async move {
         if let Err(error) = read(&mut response, unread, &flips).await {
-            *told.lock().unwrap_or_else(PoisonError::into_inner) = Some(format!("{error:#}"));
+            *shared_error.lock().unwrap_or_else(PoisonError::into_inner) =
+                Some(format!("{error:#}"));
         }
     });
-    Ok(Watch { reading, fault })
+    Ok(Watch { reading, error: fault })
 }
 
 async fn until_synced(response: &mut reqwest::Response, unread: &mut Vec<u8>) -> Result<()> {
@@ -112,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn events_are_taken_whole() {
+    fn only_complete_events_are_returned() {
         let mut unread = b": alive\n\nevent: x\ndata: 1".to_vec();
         assert_eq!(next(&mut unread).as_deref(), Some(": alive\n\n"));
         assert_eq!(next(&mut unread), None);

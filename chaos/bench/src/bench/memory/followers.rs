@@ -28,7 +28,7 @@ use crate::{
 pub(in super::super) const BENCH: Bench = Bench {
     number: 5,
     name: "followers",
-    about: "resident memory per resource on the followers and on the leader",
+    description: "resident memory per resource on the followers and on the leader",
     run: |plan| run(plan).boxed_local(),
 };
 
@@ -74,7 +74,7 @@ fn declaration(number: usize, address: &str) -> (String, serde_json::Value) {
 
 async fn measure(cluster: &mut Cluster, resources: usize) -> Result<Point> {
     // A first check that is due during the restart would be missed, and the next is an hour later.
-    cluster.nodes[0].has_checked(resources).await?;
+    cluster.nodes[0].wait_until_checked(resources).await?;
     for node in &mut cluster.nodes {
         node.process.stop().await?;
         node.restart(&[])?;
@@ -84,7 +84,7 @@ async fn measure(cluster: &mut Cluster, resources: usize) -> Result<Point> {
         cluster.drain(follower).await?;
     }
     for node in &cluster.nodes {
-        node.has_checked(resources).await?;
+        node.wait_until_checked(resources).await?;
     }
     tokio::time::sleep(SETTLE).await;
     let bytes: Vec<u64> = cluster
@@ -107,8 +107,8 @@ fn outcome(points: &[Point]) -> Outcome {
         });
         ends.collect()
     };
-    let most = points.iter().map(|point| point.resources).max().unwrap_or_default();
-    let workload = format!("three nodes, {} → {most} resources", SIZES[0]);
+    let largest = points.iter().map(|point| point.resources).max().unwrap_or_default();
+    let workload = format!("three nodes, {} → {largest} resources", SIZES[0]);
     let rows = vec![
         Row::new(workload.as_str(), "KiB per resource, follower")
             .target(Target::AtMost(4.0))

@@ -11,7 +11,7 @@ use anyhow::{Context, Result, ensure};
 use harness::{
     Client, Config, Method, binary,
     cluster::{is_formed, name, status},
-    config::{Membership, Place},
+    config::{ListenAddresses, Membership},
 };
 use serde_json::Value;
 use tempfile::TempDir;
@@ -24,11 +24,11 @@ use crate::plan::Plan;
 pub(in super::super) const NODES: usize = 3;
 
 /// Time limit for every group to have three voters.
-const FORMED: Duration = Duration::from_secs(120);
-const LOOK: Duration = Duration::from_millis(100);
-const DECLARE_AT_ONCE: usize = 32;
+const FORMATION_TIMEOUT: Duration = Duration::from_secs(120);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const DECLARE_CONCURRENCY: usize = 32;
 /// Time limit for one declaration, including retries.
-const DECLARED: Duration = Duration::from_secs(30);
+const DECLARE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A running cluster. Dropping it kills the nodes and deletes their data.
 pub(in super::super) struct Cluster {
@@ -45,7 +45,8 @@ impl Cluster {
     /// Starts three fresh nodes, bootstraps the cluster and waits until every group has three voters.
     pub(in super::super) async fn start(plan: &Plan, config: &Config) -> Result<Self> {
         let certificates = certificates(plan, &[&name(0), &name(1), &name(2)])?;
-        let places: Vec<Place> = (0..NODES).map(|_| Place::loopback()).collect::<Result<_>>()?;
+        let places: Vec<ListenAddresses> =
+            (0..NODES).map(|_| ListenAddresses::loopback()).collect::<Result<_>>()?;
         let peers: Vec<_> = places.iter().map(|place| place.peer).collect();
         let mut nodes = Vec::with_capacity(NODES);
         for (n, place) in places.iter().enumerate() {
@@ -62,7 +63,7 @@ impl Cluster {
         let peer_ports = peers.iter().map(std::net::SocketAddr::port).collect();
         let grpc = places.iter().map(|place| format!("http://{}", place.grpc)).collect();
         let cluster = Self { nodes, peer_ports, grpc, _certificates: certificates };
-        cluster.found().await?;
+        cluster.bootstrap().await?;
         cluster.formed().await?;
         Ok(cluster)
     }
@@ -75,8 +76,8 @@ impl Cluster {
     /// Returns the cluster status from the first node that responds.
     pub(in super::super) async fn status(&self) -> Result<Value> {
         for client in self.clients() {
-            if let Ok(shown) = status(&client.patient(Duration::from_secs(3))).await {
-                return Ok(shown);
+            if let Ok(cluster_status) = status(&client.with_timeout(Duration::from_secs(3))).await {
+                return Ok(cluster_status);
             }
         }
         anyhow::bail!("no node returns the cluster status")
@@ -84,8 +85,9 @@ impl Cluster {
 
     /// Returns the number of shards that each node leads.
     pub(in super::super) async fn leads(&self) -> Result<Vec<u64>> {
-        let shown = self.status().await?;
-        let nodes = shown["nodes"].as_array().context("the cluster status has no nodes")?;
+        let cluster_status = self.status().await?;
+        let nodes =
+            cluster_status["nodes"].as_array().context("the cluster status has no nodes")?;
         let leads = |n| {
             let of = nodes.iter().find(|node| node["name"] == name(n).as_str());
             of.and_then(|node| node["leads"].as_u64()).unwrap_or(0)
@@ -94,7 +96,7 @@ impl Cluster {
     }
 
     /// Returns the node that leads the most shards, and their number.
-    pub(in super::super) async fn leading_most(&self) -> Result<(usize, u64)> {
+    pub(in super::super) async fn busiest_leader(&self) -> Result<(usize, u64)> {
         let leads = self.leads().await?.into_iter().enumerate();
         leads.max_by_key(|(_, leads)| *leads).context("there are no nodes")
     }
@@ -103,10 +105,10 @@ impl Cluster {
     pub(in super::super) async fn declare(&self, all: Vec<(String, Value)>) -> Result<()> {
         let (clients, all) = (self.clients(), Arc::new(all));
         let mut declaring = JoinSet::new();
-        for first in 0..DECLARE_AT_ONCE {
+        for first in 0..DECLARE_CONCURRENCY {
             let (client, all) = (clients[first % NODES].clone(), Arc::clone(&all));
             declaring.spawn(async move {
-                for (id, body) in all.iter().skip(first).step_by(DECLARE_AT_ONCE) {
+                for (id, body) in all.iter().skip(first).step_by(DECLARE_CONCURRENCY) {
                     put(&client, id, body).await.with_context(|| format!("declaring {id}"))?;
                 }
                 anyhow::Ok(())
@@ -132,13 +134,13 @@ impl Cluster {
     /// Lets a drained node lead again.
     pub(in super::super) async fn resume(&self, node: usize) -> Result<()> {
         let path = format!("/api/v1/cluster/nodes/{}/resume", name(node));
-        let asked = self.nodes[0].client().send(Method::POST, &path, &[], None).await?;
-        asked.success().map(drop)
+        let response = self.nodes[0].client().send(Method::POST, &path, &[], None).await?;
+        response.success().map(drop)
     }
 
     /// Returns the total CPU time of all nodes, in seconds.
     pub(in super::super) fn cpu_seconds(&self) -> Result<f64> {
-        self.nodes.iter().map(|node| Ok(node.process.cost()?.cpu_seconds)).sum()
+        self.nodes.iter().map(|node| Ok(node.process.resource_usage()?.cpu_seconds)).sum()
     }
 
     /// Waits until every group has three voters and a leader, and no rebalancing is pending.
@@ -153,50 +155,56 @@ impl Cluster {
         .await
     }
 
-    async fn found(&self) -> Result<()> {
+    async fn bootstrap(&self) -> Result<()> {
         let client = self.nodes[0].client();
         self.until("the cluster is bootstrapped", async || {
-            let asked = client.send(Method::POST, "/api/v1/cluster/init", &[], None).await?;
+            let response = client.send(Method::POST, "/api/v1/cluster/init", &[], None).await?;
             // The response to an earlier, successful attempt may have been lost.
-            let founded = asked.status.as_u16() == 409 && client.is_ready().await;
-            if founded { Ok(()) } else { asked.success().map(drop) }
+            let bootstrapped = response.status.as_u16() == 409 && client.is_ready().await;
+            if bootstrapped { Ok(()) } else { response.success().map(drop) }
         })
         .await
     }
 
-    async fn until(&self, what: &str, mut is_so: impl AsyncFnMut() -> Result<()>) -> Result<()> {
-        let began = Instant::now();
+    async fn until(
+        &self,
+        what: &str,
+        mut condition: impl AsyncFnMut() -> Result<()>,
+    ) -> Result<()> {
+        let started_at = Instant::now();
         loop {
-            let Err(why) = is_so().await else { return Ok(()) };
-            if began.elapsed() > FORMED {
+            let Err(reason) = condition().await else { return Ok(()) };
+            if started_at.elapsed() > FORMATION_TIMEOUT {
                 let log = self.nodes[0].log_tail();
-                return Err(why.context(format!("timed out after {FORMED:?} waiting until {what}; {log}")));
+                return Err(reason.context(format!(
+                    "timed out after {FORMATION_TIMEOUT:?} waiting until {what}; {log}"
+                )));
             }
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 }
 
 /// Declares a resource, retrying transient errors such as a leadership transfer.
 async fn put(client: &Client, id: &str, body: &Value) -> Result<()> {
-    let (path, began) = (format!("/api/v1/infrastructure/resources/{id}"), Instant::now());
+    let (path, started_at) = (format!("/api/v1/infrastructure/resources/{id}"), Instant::now());
     loop {
-        let answer = client.send(Method::PUT, &path, &[], Some(body.to_string())).await?;
-        if !answer.may_succeed_later() || began.elapsed() > DECLARED {
-            return answer.success().map(drop);
+        let response = client.send(Method::PUT, &path, &[], Some(body.to_string())).await?;
+        if !response.is_retryable() || started_at.elapsed() > DECLARE_TIMEOUT {
+            return response.success().map(drop);
         }
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Generates a CA and certificates in a new directory: `ca.pem`, `NAME.pem`, `NAME.key`.
 pub(in super::super) fn certificates(plan: &Plan, names: &[&str]) -> Result<TempDir> {
     let directory = plan.directory("certificates-")?;
-    certify(&binary::path()?, directory.path(), names)?;
+    generate_certificates(&binary::path()?, directory.path(), names)?;
     Ok(directory)
 }
 
-fn certify(binary: &Path, directory: &Path, names: &[&str]) -> Result<()> {
+fn generate_certificates(binary: &Path, directory: &Path, names: &[&str]) -> Result<()> {
     let mut command = Command::new(binary);
     let made = command.arg("certs").arg("--out").arg(directory).args(names).output()?;
     ensure!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));

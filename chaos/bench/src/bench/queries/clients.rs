@@ -8,7 +8,7 @@ use tonic::transport::Channel;
 
 use super::{
     super::{http::Connection, ours::name},
-    Cell, Wire,
+    ReadWorkload, Transport,
 };
 use crate::{
     load::Client,
@@ -21,7 +21,7 @@ const PAGE: usize = 100;
 
 /// The kind of read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Question {
+pub(super) enum ReadKind {
     /// One resource by its id.
     Get,
     /// The 100 resources with one label value.
@@ -30,13 +30,13 @@ pub(super) enum Question {
 
 /// A client of Bellwether's API, over HTTP/1.1 or gRPC.
 pub(super) struct OurReader {
-    connection: Way,
-    cell: Cell,
+    connection: ApiConnection,
+    cell: ReadWorkload,
     resources: usize,
     random: StdRng,
 }
 
-enum Way {
+enum ApiConnection {
     Rest(Connection),
     Grpc(ResourceServiceClient<Channel>),
 }
@@ -44,60 +44,64 @@ enum Way {
 impl OurReader {
     pub(super) async fn open(
         address: &str,
-        cell: Cell,
+        read_workload: ReadWorkload,
         resources: usize,
         seed: u64,
     ) -> Result<Self> {
-        let connection = match cell.wire {
-            Wire::Rest => Way::Rest(Connection::open(address).await?),
-            Wire::Grpc => {
+        let connection = match read_workload.wire {
+            Transport::Rest => ApiConnection::Rest(Connection::open(address).await?),
+            Transport::Grpc => {
                 let channel = Channel::from_shared(address.to_owned())?.connect().await?;
-                Way::Grpc(ResourceServiceClient::new(channel))
+                ApiConnection::Grpc(ResourceServiceClient::new(channel))
             }
         };
-        Ok(Self { connection, cell, resources, random: StdRng::seed_from_u64(seed) })
+        Ok(Self { connection, cell: read_workload, resources, random: StdRng::seed_from_u64(seed) })
     }
 }
 
 impl Client for OurReader {
-    async fn once(&mut self) -> Result<()> {
-        let Self { connection, cell, resources, random } = self;
+    async fn run_once(&mut self) -> Result<()> {
+        let Self { connection, cell: read_workload, resources, random } = self;
         match connection {
-            Way::Rest(connection) => over_rest(connection, *cell, *resources, random).await,
-            Way::Grpc(client) => over_grpc(client, *cell, *resources, random).await,
+            ApiConnection::Rest(connection) => {
+                over_rest(connection, *read_workload, *resources, random).await
+            }
+            ApiConnection::Grpc(client) => {
+                over_grpc(client, *read_workload, *resources, random).await
+            }
         }
     }
 }
 
 async fn over_grpc(
     client: &mut ResourceServiceClient<Channel>,
-    cell: Cell,
+    read_workload: ReadWorkload,
     resources: usize,
     random: &mut StdRng,
 ) -> Result<()> {
     let consistency =
-        if cell.stale { v1::Consistency::Stale } else { v1::Consistency::Linearizable };
+        if read_workload.stale { v1::Consistency::Stale } else { v1::Consistency::Linearizable };
     let consistency = consistency.into();
-    match cell.question {
-        Question::Get => {
+    match read_workload.kind {
+        ReadKind::Get => {
             let resource_id = format!("service:{}", name(random.random_range(0..resources)));
-            let asked = v1::GetResourceRequest { resource_id: resource_id.clone(), consistency };
-            let answer = client.get_resource(asked).await?.into_inner().resource;
-            let is_it = answer.is_some_and(|resource| resource.resource_id == resource_id);
+            let request = v1::GetResourceRequest { resource_id: resource_id.clone(), consistency };
+            let response = client.get_resource(request).await?.into_inner().resource;
+            let is_it = response.is_some_and(|resource| resource.resource_id == resource_id);
             ensure!(is_it, "the response is not resource {resource_id}");
         }
-        Question::List => {
+        ReadKind::List => {
             let team = random.random_range(0..resources / PAGE);
             let labels = format!("team=t{team}");
             let filter = Some(v1::ResourceFilter { labels, ..v1::ResourceFilter::default() });
             let page_size = u32::try_from(PAGE)?;
-            let asked = v1::ListResourcesRequest {
+            let request = v1::ListResourcesRequest {
                 filter,
                 page_size,
                 consistency,
                 ..v1::ListResourcesRequest::default()
             };
-            let rows = client.list_resources(asked).await?.into_inner().resources;
+            let rows = client.list_resources(request).await?.into_inner().resources;
             let first = rows.first().map(|row| row.resource_id.clone());
             let wanted = format!("service:{}", name(team * PAGE));
             ensure!(first == Some(wanted), "wrong page for team t{team}");
@@ -109,20 +113,20 @@ async fn over_grpc(
 
 async fn over_rest(
     connection: &mut Connection,
-    cell: Cell,
+    read_workload: ReadWorkload,
     resources: usize,
     random: &mut StdRng,
 ) -> Result<()> {
-    let consistency = if cell.stale { "stale" } else { "linearizable" };
-    match cell.question {
-        Question::Get => {
+    let consistency = if read_workload.stale { "stale" } else { "linearizable" };
+    match read_workload.kind {
+        ReadKind::Get => {
             let name = name(random.random_range(0..resources));
             let path = format!("{RESOURCES}/service:{name}?consistency={consistency}");
             let body = connection.get(&path).await?;
             let begins = format!("{{\"resource_id\":\"service:{name}\"");
             ensure!(body.starts_with(begins.as_bytes()), "the response is not resource {name}");
         }
-        Question::List => {
+        ReadKind::List => {
             let team = random.random_range(0..resources / PAGE);
             let path =
                 format!("{RESOURCES}?labels=team%3Dt{team}&limit={PAGE}&consistency={consistency}");
@@ -130,7 +134,7 @@ async fn over_rest(
             let begins = format!("[{{\"resource_id\":\"service:{}\"", name(team * PAGE));
             ensure!(body.starts_with(begins.as_bytes()), "wrong page for team t{team}");
             let last = format!("\"resource_id\":\"service:{}\"", name(team * PAGE + PAGE - 1));
-            ensure!(holds_late(body, last.as_bytes()), "incomplete page for team t{team}");
+            ensure!(tail_contains(body, last.as_bytes()), "incomplete page for team t{team}");
         }
     }
     Ok(())
@@ -139,9 +143,9 @@ async fn over_rest(
 const RESOURCES: &str = "/api/v1/infrastructure/resources";
 
 /// Returns true if `what` is in the last 2 KiB of the body, where the last row of a page begins.
-fn holds_late(body: &[u8], what: &[u8]) -> bool {
-    let late = &body[body.len().saturating_sub(2_048)..];
-    late.windows(what.len()).any(|window| window == what)
+fn tail_contains(body: &[u8], what: &[u8]) -> bool {
+    let tail = &body[body.len().saturating_sub(2_048)..];
+    tail.windows(what.len()).any(|window| window == what)
 }
 
 /// Returns the size in bytes of Bellwether's response for one resource.
@@ -153,24 +157,29 @@ pub(super) async fn value_size(address: &str) -> Result<usize> {
 /// A gRPC client of etcd.
 pub(super) struct EtcdReader {
     client: KvClient<Channel>,
-    cell: Cell,
+    cell: ReadWorkload,
     resources: usize,
     random: StdRng,
 }
 
 impl EtcdReader {
-    pub(super) fn new(client: KvClient<Channel>, cell: Cell, resources: usize, seed: u64) -> Self {
-        Self { client, cell, resources, random: StdRng::seed_from_u64(seed) }
+    pub(super) fn new(
+        client: KvClient<Channel>,
+        read_workload: ReadWorkload,
+        resources: usize,
+        seed: u64,
+    ) -> Self {
+        Self { client, cell: read_workload, resources, random: StdRng::seed_from_u64(seed) }
     }
 
     fn request(&mut self) -> (RangeRequest, usize) {
         let serializable = self.cell.stale;
-        match self.cell.question {
-            Question::Get => {
+        match self.cell.kind {
+            ReadKind::Get => {
                 let key = name(self.random.random_range(0..self.resources)).into_bytes();
                 (RangeRequest { key, serializable, ..RangeRequest::default() }, 1)
             }
-            Question::List => {
+            ReadKind::List => {
                 let first = self.random.random_range(0..self.resources / PAGE) * PAGE;
                 let (key, range_end) = (name(first).into_bytes(), name(first + PAGE).into_bytes());
                 let limit = i64::try_from(PAGE).unwrap_or(i64::MAX);
@@ -181,12 +190,15 @@ impl EtcdReader {
 }
 
 impl Client for EtcdReader {
-    async fn once(&mut self) -> Result<()> {
+    async fn run_once(&mut self) -> Result<()> {
         let (request, count) = self.request();
         let first = request.key.clone();
-        let answer = self.client.range(request).await?.into_inner();
-        let begins = answer.kvs.first().is_some_and(|kv| kv.key == first);
-        ensure!(begins && answer.kvs.len() == count, "etcd's response does not match the request");
+        let response = self.client.range(request).await?.into_inner();
+        let begins = response.kvs.first().is_some_and(|kv| kv.key == first);
+        ensure!(
+            begins && response.kvs.len() == count,
+            "etcd's response does not match the request"
+        );
         Ok(())
     }
 }
@@ -214,11 +226,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_row_of_a_page_is_looked_for_at_its_end() {
+    fn last_row_is_searched_for_at_the_end_of_the_page() {
         let mut body = vec![b' '; 5_000];
         body.extend_from_slice(b"\"x\":1}]");
-        assert!(holds_late(&body, b"\"x\":1"));
-        assert!(!holds_late(&body, b"\"y\":1"));
-        assert!(!holds_late(b"", b"a"));
+        assert!(tail_contains(&body, b"\"x\":1"));
+        assert!(!tail_contains(&body, b"\"y\":1"));
+        assert!(!tail_contains(b"", b"a"));
     }
 }

@@ -1,20 +1,20 @@
 //! Result rows and notes of benchmark 6.
 
-use super::{CELLS, Cell, Figures, Samples, Wire, clients::Question};
+use super::{ReadResults, ReadWorkload, Samples, Transport, WORKLOADS, clients::ReadKind};
 use crate::report::{Outcome, Row, Target};
 
 /// All results of the benchmark.
 pub(super) struct Measured {
     pub(super) ours: Samples,
     pub(super) peers: Samples,
-    pub(super) rates: [f64; CELLS.len()],
+    pub(super) rates: [f64; WORKLOADS.len()],
     pub(super) value: usize,
     pub(super) resources: usize,
     pub(super) missing: Option<String>,
 }
 
 /// A metric's name, its accessor, and its target for a workload, if any.
-type Column = (&'static str, fn(&Figures) -> f64, fn(Cell) -> Option<Target>);
+type Column = (&'static str, fn(&ReadResults) -> f64, fn(ReadWorkload) -> Option<Target>);
 
 const COLUMNS: [Column; 5] = [
     ("requests/s", |f| f.rate, |cell| is_get(cell).then_some(Target::AtLeast(10_000.0))),
@@ -24,18 +24,18 @@ const COLUMNS: [Column; 5] = [
     ("completed fraction, open", |f| f.kept_up, |_| None),
 ];
 
-fn is_get(cell: Cell) -> bool {
-    cell.question == Question::Get
+fn is_get(read_workload: ReadWorkload) -> bool {
+    read_workload.kind == ReadKind::Get
 }
 
 pub(super) fn outcome(measured: &Measured) -> Outcome {
     let mut rows = Vec::new();
-    for (n, cell) in CELLS.into_iter().enumerate() {
+    for (n, read_workload) in WORKLOADS.into_iter().enumerate() {
         for (metric, of, target) in COLUMNS {
             let ours = measured.ours[n].iter().map(of).collect();
             let peers = measured.peers[n].iter().map(of).collect();
-            let mut row = Row::new(workload(cell), metric).samples(ours, peers);
-            row.target = target(cell);
+            let mut row = Row::new(workload(read_workload), metric).samples(ours, peers);
+            row.target = target(read_workload);
             row.not_run.clone_from(&measured.missing);
             rows.push(row);
         }
@@ -43,18 +43,18 @@ pub(super) fn outcome(measured: &Measured) -> Outcome {
     Outcome { rows, notes: notes(measured), ..Outcome::default() }
 }
 
-fn workload(cell: Cell) -> String {
-    let consistency = match (cell.question, cell.stale) {
+fn workload(read_workload: ReadWorkload) -> String {
+    let consistency = match (read_workload.kind, read_workload.stale) {
         (_, false) => "linearizable",
         (_, true) => "stale / serializable",
     };
-    let wire = match cell.wire {
-        Wire::Rest => "",
-        Wire::Grpc => ", gRPC",
+    let transport = match read_workload.wire {
+        Transport::Rest => "",
+        Transport::Grpc => ", gRPC",
     };
-    match cell.question {
-        Question::Get => format!("get by id, {consistency}{wire}"),
-        Question::List => format!("label, limit 100, {consistency}{wire}"),
+    match read_workload.kind {
+        ReadKind::Get => format!("get by id, {consistency}{transport}"),
+        ReadKind::List => format!("label, limit 100, {consistency}{transport}"),
     }
 }
 

@@ -12,7 +12,7 @@ use std::{
 use anyhow::{Result, ensure};
 use tokio::task::{JoinHandle, JoinSet};
 
-use super::CHANGES_A_SECOND;
+use super::CHANGES_PER_SECOND;
 
 /// Number of resources (or etcd keys), which are changed round-robin.
 pub(super) const CHANGED: usize = 100;
@@ -31,7 +31,7 @@ pub(super) trait Reader: Send + 'static {
 
 /// The running workload.
 pub(super) struct Changes {
-    times: Times,
+    times: ChangeSchedule,
     made: Arc<AtomicUsize>,
     making: Option<JoinHandle<Result<()>>>,
     stop: Arc<std::sync::atomic::AtomicBool>,
@@ -39,24 +39,26 @@ pub(super) struct Changes {
 
 /// The schedule of the changes.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Times(Instant);
+pub(super) struct ChangeSchedule(Instant);
 
-impl Times {
+impl ChangeSchedule {
     fn due(self, number: usize) -> Instant {
         let number = u32::try_from(number).unwrap_or(u32::MAX);
-        self.0 + Duration::from_secs(1) * number / CHANGES_A_SECOND
+        self.0 + Duration::from_secs(1) * number / CHANGES_PER_SECOND
     }
 }
 
 impl Changes {
     pub(super) fn begin(writer: impl Writer) -> Self {
-        let (times, made) = (Times(Instant::now()), Arc::new(AtomicUsize::new(0)));
+        let (change_schedule, made) =
+            (ChangeSchedule(Instant::now()), Arc::new(AtomicUsize::new(0)));
         let stop = Arc::new(std::sync::atomic::AtomicBool::new(false));
-        let making = tokio::spawn(make(writer, times, Arc::clone(&made), Arc::clone(&stop)));
-        Self { times, made, making: Some(making), stop }
+        let making =
+            tokio::spawn(make(writer, change_schedule, Arc::clone(&made), Arc::clone(&stop)));
+        Self { times: change_schedule, made, making: Some(making), stop }
     }
 
-    pub(super) fn times(&self) -> Times {
+    pub(super) fn times(&self) -> ChangeSchedule {
         self.times
     }
 
@@ -87,13 +89,13 @@ impl Drop for Changes {
 
 async fn make(
     writer: impl Writer,
-    times: Times,
+    change_schedule: ChangeSchedule,
     made: Arc<AtomicUsize>,
     stop: Arc<std::sync::atomic::AtomicBool>,
 ) -> Result<()> {
     let mut making = JoinSet::new();
     for number in 0.. {
-        tokio::time::sleep_until(times.due(number).into()).await;
+        tokio::time::sleep_until(change_schedule.due(number).into()).await;
         if stop.load(Ordering::SeqCst) {
             break;
         }
@@ -112,57 +114,58 @@ async fn make(
 
 /// Delivery latency of each change for one reader.
 #[derive(Debug, Default)]
-pub(super) struct Book(Vec<Option<Duration>>);
+pub(super) struct DeliveryLog(Vec<Option<Duration>>);
 
-impl Book {
-    fn note(&mut self, number: usize, late: Duration) {
+impl DeliveryLog {
+    fn record(&mut self, number: usize, latency: Duration) {
         if self.0.len() <= number {
             self.0.resize(number + 1, None);
         }
-        self.0[number].get_or_insert(late);
+        self.0[number].get_or_insert(latency);
     }
 
-    pub(super) fn of(&self, numbers: Range<usize>) -> impl Iterator<Item = Duration> + '_ {
+    pub(super) fn latencies(&self, numbers: Range<usize>) -> impl Iterator<Item = Duration> + '_ {
         numbers.filter_map(|number| self.0.get(number).copied().flatten())
     }
 }
 
 pub(super) async fn read<R: Reader>(
     mut reader: R,
-    times: Times,
-    book: Arc<Mutex<Book>>,
+    change_schedule: ChangeSchedule,
+    log: Arc<Mutex<DeliveryLog>>,
 ) -> Result<()> {
     let mut numbers = Vec::new();
     loop {
         numbers.clear();
         reader.next(&mut numbers).await?;
         let now = Instant::now();
-        let mut book = locked(&book);
+        let mut log = locked(&log);
         for number in &numbers {
-            book.note(*number, now.saturating_duration_since(times.due(*number)));
+            log.record(*number, now.saturating_duration_since(change_schedule.due(*number)));
         }
     }
 }
 
 /// Waits until every reader has received change `last - 1`.
 pub(super) async fn until_all_have(
-    books: &[Arc<Mutex<Book>>],
+    logs: &[Arc<Mutex<DeliveryLog>>],
     last: usize,
     limit: Duration,
-    look: Duration,
+    poll_interval: Duration,
 ) -> Result<()> {
-    let began = Instant::now();
-    let lacks = |book: &&Arc<Mutex<Book>>| locked(book).of(last - 1..last).next().is_none();
+    let started_at = Instant::now();
+    let is_behind =
+        |log: &&Arc<Mutex<DeliveryLog>>| locked(log).latencies(last - 1..last).next().is_none();
     loop {
-        let lacking = books.iter().filter(lacks).count();
-        if lacking == 0 {
+        let behind = logs.iter().filter(is_behind).count();
+        if behind == 0 {
             return Ok(());
         }
-        ensure!(began.elapsed() < limit, "{lacking} watches are missing the last change");
-        tokio::time::sleep(look).await;
+        ensure!(started_at.elapsed() < limit, "{behind} watches are missing the last change");
+        tokio::time::sleep(poll_interval).await;
     }
 }
 
-pub(super) fn locked(book: &Mutex<Book>) -> MutexGuard<'_, Book> {
-    book.lock().unwrap_or_else(PoisonError::into_inner)
+pub(super) fn locked(log: &Mutex<DeliveryLog>) -> MutexGuard<'_, DeliveryLog> {
+    log.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -10,7 +10,7 @@ use tonic::{Streaming, transport::Channel};
 use super::changes::Reader;
 
 /// Connections to each node.
-const EACH: usize = 8;
+const CONNECTIONS_PER_NODE: usize = 8;
 /// Protobuf encoding of the map key of the metric that carries a change's number: its length, the key, and the tag of a
 /// double.
 const NUMBER: &[u8] = b"\x06change\x11";
@@ -21,7 +21,7 @@ pub(super) struct Connections(Vec<Channel>);
 impl Connections {
     pub(super) async fn open(nodes: &[String]) -> Result<Self> {
         let mut channels = Vec::new();
-        for node in nodes.iter().cycle().take(EACH * nodes.len()) {
+        for node in nodes.iter().cycle().take(CONNECTIONS_PER_NODE * nodes.len()) {
             channels.push(connect(node).await?);
         }
         Ok(Self(channels))
@@ -41,9 +41,9 @@ pub(super) struct Watch(Streaming<api::WatchMessage>);
 
 impl Watch {
     pub(super) async fn open(channel: Channel) -> Result<Self> {
-        let asked = v1::WatchResourcesRequest::default();
-        let answer = ResourceServiceClient::new(channel).watch_resources(asked).await?;
-        let mut watch = Self(answer.into_inner());
+        let request = v1::WatchResourcesRequest::default();
+        let response = ResourceServiceClient::new(channel).watch_resources(request).await?;
+        let mut watch = Self(response.into_inner());
         while watch.message().await?.kind() != WatchKind::Synced {}
         Ok(watch)
     }

@@ -12,7 +12,7 @@ use tokio::{
 
 use super::changes::{CHANGED, Reader, Writer};
 
-const READ: usize = 64 * 1024;
+const READ_SIZE: usize = 64 * 1024;
 const SYNCED: &[u8] = b"event: synced";
 /// JSON key of the metric that carries a change's number.
 const NUMBER: &[u8] = b"\"change\":";
@@ -60,14 +60,14 @@ impl Watch {
         stream.write_all(request.as_bytes()).await?;
         let mut watch = Self { stream, unread: Vec::new() };
         while find(&watch.unread, SYNCED).is_none() {
-            watch.more().await?;
+            watch.read_more().await?;
         }
         watch.unread.clear();
         Ok(watch)
     }
 
-    async fn more(&mut self) -> Result<()> {
-        self.unread.reserve(READ);
+    async fn read_more(&mut self) -> Result<()> {
+        self.unread.reserve(READ_SIZE);
         let read = self.stream.read_buf(&mut self.unread).await?;
         ensure!(read > 0, "the node has ended the watch");
         Ok(())
@@ -76,9 +76,9 @@ impl Watch {
 
 impl Reader for Watch {
     async fn next(&mut self, numbers: &mut Vec<usize>) -> Result<()> {
-        self.more().await?;
-        let whole = take_numbers(&self.unread, numbers);
-        self.unread.drain(..whole);
+        self.read_more().await?;
+        let consumed = take_numbers(&self.unread, numbers);
+        self.unread.drain(..consumed);
         Ok(())
     }
 }
@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_are_those_of_whole_events() {
+    fn numbers_are_taken_from_complete_events_only() {
         let bytes = b"event: transition\ndata: {\"change\":17.0}\n\n: alive\n\ndata: {\"change\":1";
         let mut numbers = Vec::new();
         let rest = take_numbers(bytes, &mut numbers);

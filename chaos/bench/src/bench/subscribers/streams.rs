@@ -13,7 +13,7 @@ const PREFIX: &str = "watched:";
 /// Value size in bytes, about that of a Bellwether event.
 const VALUE: usize = 600;
 /// Connections to each member.
-const EACH: usize = 8;
+const CONNECTIONS_PER_MEMBER: usize = 8;
 
 /// Connections shared by the watches. A stalled watch must not use them, because it would exhaust the connection's
 /// flow-control window.
@@ -21,7 +21,8 @@ pub(super) struct Connections(Vec<WatchClient<Channel>>);
 
 impl Connections {
     pub(super) fn open(cluster: &Cluster) -> Result<Self> {
-        let members = cluster.members.iter().cycle().take(EACH * cluster.members.len());
+        let members =
+            cluster.members.iter().cycle().take(CONNECTIONS_PER_MEMBER * cluster.members.len());
         Ok(Self(members.map(|member| member.watcher()).collect::<Result<_>>()?))
     }
 
@@ -49,15 +50,15 @@ impl Writer for Puts {
 }
 
 /// A watch that is open.
-pub(super) struct Watching(Watch);
+pub(super) struct EtcdWatch(Watch);
 
-impl Watching {
+impl EtcdWatch {
     pub(super) async fn open(client: WatchClient<Channel>) -> Result<Self> {
         Ok(Self(Watch::open(client, PREFIX).await?))
     }
 }
 
-impl Reader for Watching {
+impl Reader for EtcdWatch {
     async fn next(&mut self, numbers: &mut Vec<usize>) -> Result<()> {
         for event in self.0.next().await? {
             let value = event.kv.context("an event without a key")?.value;

@@ -1,9 +1,9 @@
 //! Result rows and notes of benchmark 8.
 
-use super::{BEHIND, CHANGES_A_SECOND, Figures, STALLED, Size, Wire};
+use super::{CHANGES_PER_SECOND, DeliveryResults, MAX_LAG, STALLED, Size, Transport};
 use crate::report::{Outcome, Row, Target};
 
-type Column = (&'static str, fn(&Figures) -> f64, Option<Target>);
+type Column = (&'static str, fn(&DeliveryResults) -> f64, Option<Target>);
 
 const COLUMNS: [Column; 4] = [
     ("change → client p50 ms", |f| f.p50_ms, None),
@@ -26,13 +26,13 @@ pub(super) fn outcome(measured: &[Size], missing: Option<&str>) -> Outcome {
 }
 
 fn rows(size: &Size, missing: Option<&str>) -> Vec<Row> {
-    let Size { watchers, wire, ours, peers, failed } = size;
-    let wire = match wire {
-        Wire::Sse => "",
-        Wire::Grpc => " over gRPC",
+    let Size { watchers, wire: transport, ours, peers, failed } = size;
+    let transport = match transport {
+        Transport::Sse => "",
+        Transport::Grpc => " over gRPC",
     };
     let workload = format!(
-        "{watchers} watches{wire} over three nodes, {} stalled, {CHANGES_A_SECOND} changes/s",
+        "{watchers} watches{transport} over three nodes, {} stalled, {CHANGES_PER_SECOND} changes/s",
         watchers.div_ceil(STALLED)
     );
     let row = |(metric, of, target): Column| {
@@ -49,17 +49,17 @@ fn rows(size: &Size, missing: Option<&str>) -> Vec<Row> {
     let slow = || too_slow("ours", ours).or_else(|| too_slow("etcd", peers));
     match failed.clone().or_else(slow) {
         // The latencies of a side that does not keep up only reflect the length of the run.
-        Some(why) => {
-            rows.into_iter().map(|row| row.samples(vec![], vec![]).not_run(&why)).collect()
+        Some(reason) => {
+            rows.into_iter().map(|row| row.samples(vec![], vec![]).not_run(&reason)).collect()
         }
         None => rows,
     }
 }
 
-fn too_slow(side: &str, figures: &[Figures]) -> Option<String> {
-    let behind = figures.iter().map(|figures| figures.behind).max()?;
-    let told = || format!("{side} did not keep up: {:.1} s behind", behind.as_secs_f64());
-    (behind > BEHIND).then(told)
+fn too_slow(side: &str, results: &[DeliveryResults]) -> Option<String> {
+    let behind = results.iter().map(|results| results.behind).max()?;
+    let message = || format!("{side} did not keep up: {:.1} s behind", behind.as_secs_f64());
+    (behind > MAX_LAG).then(message)
 }
 
 #[cfg(test)]
@@ -69,8 +69,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_side_that_does_not_keep_up_has_no_figures() {
-        let figures = |behind| Figures {
+    fn side_that_does_not_keep_up_has_no_results() {
+        let figures = |behind| DeliveryResults {
             p50_ms: 1.0,
             p99_ms: 2.0,
             deliveries_per_second: 3.0,
@@ -79,7 +79,7 @@ mod tests {
         };
         let size = |behind| Size {
             watchers: 200,
-            wire: Wire::Sse,
+            wire: Transport::Sse,
             ours: vec![figures(0)],
             peers: vec![figures(behind)],
             failed: None,

@@ -18,16 +18,16 @@ use crate::{
 /// Client counts to measure.
 pub(super) const CLIENTS: [usize; 3] = [1, 64, 1_000];
 /// The number of groups that is compared with etcd.
-pub(super) const USUAL: u32 = 16;
+pub(super) const DEFAULT_GROUPS: u32 = 16;
 /// Group counts to measure.
-pub(super) const GROUPS: [u32; 3] = [1, USUAL, 64];
+pub(super) const GROUPS: [u32; 3] = [1, DEFAULT_GROUPS, 64];
 
-const SPAN: Duration = Duration::from_millis(1_200);
+const WINDOW: Duration = Duration::from_millis(1_200);
 const WARM_UP: Duration = Duration::from_millis(300);
 
 /// How writes are sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub(super) enum Way {
+pub(super) enum WriteMode {
     /// One call per write.
     Unary,
     /// One stream per client.
@@ -38,8 +38,8 @@ pub(super) enum Way {
 
 /// One workload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Cell {
-    pub(super) way: Way,
+pub(super) struct WriteWorkload {
+    pub(super) way: WriteMode,
     pub(super) clients: usize,
     /// Number of Bellwether's Raft groups. etcd has one.
     pub(super) groups: u32,
@@ -56,7 +56,7 @@ pub(super) struct Sample {
 }
 
 /// All workloads of one side in one pair.
-pub(super) type Cells = Vec<(Cell, Sample)>;
+pub(super) type WorkloadResults = Vec<(WriteWorkload, Sample)>;
 
 /// Open-loop rates, indexed like [`CLIENTS`].
 #[derive(Debug, Clone, Copy)]
@@ -69,100 +69,122 @@ impl Rates {
         Self(std::array::from_fn(|n| ours[n].min(peer[n]) / 2.0))
     }
 
-    fn pace(&self, cell: Cell) -> Pace {
-        let place = CLIENTS.iter().position(|n| *n == cell.clients);
-        match (cell.way, place) {
-            (Way::Paced, Some(place)) => Pace::Open(self.0[place]),
+    fn pace(&self, write_workload: WriteWorkload) -> Pace {
+        let index = CLIENTS.iter().position(|n| *n == write_workload.clients);
+        match (write_workload.way, index) {
+            (WriteMode::Paced, Some(index)) => Pace::Open(self.0[index]),
             _ => Pace::Closed,
         }
     }
 }
 
-/// Returns the workloads for a group count: all of them for [`USUAL`], a subset otherwise.
-fn workloads(groups: u32) -> Vec<Cell> {
-    let cell = |way, clients| Cell { way, clients, groups };
-    let mut cells: Vec<Cell> = CLIENTS.map(|n| cell(Way::Unary, n)).into();
-    cells.push(cell(Way::Streamed, 1_000));
-    if groups == USUAL {
-        cells.extend(CLIENTS.map(|n| cell(Way::Paced, n)));
-        cells.extend([1, 64].map(|n| cell(Way::Streamed, n)));
+/// Returns the workloads for a group count: all of them for [`DEFAULT_GROUPS`], a subset otherwise.
+fn workloads(groups: u32) -> Vec<WriteWorkload> {
+    let write_workload = |write_mode, clients| WriteWorkload { way: write_mode, clients, groups };
+    let mut cells: Vec<WriteWorkload> = CLIENTS.map(|n| write_workload(WriteMode::Unary, n)).into();
+    cells.push(write_workload(WriteMode::Streamed, 1_000));
+    if groups == DEFAULT_GROUPS {
+        cells.extend(CLIENTS.map(|n| write_workload(WriteMode::Paced, n)));
+        cells.extend([1, 64].map(|n| write_workload(WriteMode::Streamed, n)));
     }
     cells
 }
 
 /// Runs Bellwether with each group count.
-pub(super) async fn ours(plan: &Plan, rates: &Rates) -> Result<Cells> {
-    let mut cells = Cells::new();
+pub(super) async fn ours(plan: &Plan, rates: &Rates) -> Result<WorkloadResults> {
+    let mut cells = WorkloadResults::new();
     for groups in GROUPS {
         let server = Ours::start(&[], groups, plan.directory("ours")?).await?;
-        cells.extend(each_of_ours(&server, plan, groups, rates).await?);
+        cells.extend(measure_all_ours(&server, plan, groups, rates).await?);
     }
     Ok(cells)
 }
 
 /// Runs one etcd member.
-pub(super) async fn etcd(plan: &Plan, program: &Path, rates: &Rates) -> Result<Cells> {
-    each_of_etcd(&Etcd::start(program, plan.directory("etcd")?).await?, plan, rates).await
+pub(super) async fn etcd(plan: &Plan, program: &Path, rates: &Rates) -> Result<WorkloadResults> {
+    measure_all_etcd(&Etcd::start(program, plan.directory("etcd")?).await?, plan, rates).await
 }
 
 /// Runs each workload against Bellwether with `groups` groups.
-pub(super) async fn each_of_ours(
+pub(super) async fn measure_all_ours(
     server: &Ours,
     plan: &Plan,
     groups: u32,
     rates: &Rates,
-) -> Result<Cells> {
-    let mut cells = Cells::new();
-    for cell in workloads(groups) {
-        cells.push((cell, of_ours(server, cell, rates.pace(cell), plan.span(SPAN)).await?));
+) -> Result<WorkloadResults> {
+    let mut cells = WorkloadResults::new();
+    for write_workload in workloads(groups) {
+        cells.push((
+            write_workload,
+            measure_ours(server, write_workload, rates.pace(write_workload), plan.span(WINDOW))
+                .await?,
+        ));
     }
     Ok(cells)
 }
 
 /// Runs each workload against an etcd member. Unary only, because etcd has no streaming writes.
-pub(super) async fn each_of_etcd(server: &Etcd, plan: &Plan, rates: &Rates) -> Result<Cells> {
-    let mut cells = Cells::new();
-    for cell in workloads(USUAL).into_iter().filter(|cell| cell.way != Way::Streamed) {
-        cells.push((cell, of_etcd(server, cell, rates.pace(cell), plan.span(SPAN)).await?));
+pub(super) async fn measure_all_etcd(
+    server: &Etcd,
+    plan: &Plan,
+    rates: &Rates,
+) -> Result<WorkloadResults> {
+    let mut cells = WorkloadResults::new();
+    for write_workload in workloads(DEFAULT_GROUPS)
+        .into_iter()
+        .filter(|write_workload| write_workload.way != WriteMode::Streamed)
+    {
+        cells.push((
+            write_workload,
+            measure_etcd(server, write_workload, rates.pace(write_workload), plan.span(WINDOW))
+                .await?,
+        ));
     }
     Ok(cells)
 }
 
 /// Measures Bellwether's closed-loop unary throughput, indexed like [`CLIENTS`].
 pub(super) async fn closed_unary(server: &Ours, plan: &Plan) -> Result<[f64; 3]> {
-    let mut found = [0.0; 3];
-    for (rate, clients) in found.iter_mut().zip(CLIENTS) {
-        let cell = Cell { way: Way::Unary, clients, groups: USUAL };
-        *rate = of_ours(server, cell, Pace::Closed, plan.span(SPAN)).await?.writes_per_second;
+    let mut rates = [0.0; 3];
+    for (rate, clients) in rates.iter_mut().zip(CLIENTS) {
+        let write_workload =
+            WriteWorkload { way: WriteMode::Unary, clients, groups: DEFAULT_GROUPS };
+        *rate = measure_ours(server, write_workload, Pace::Closed, plan.span(WINDOW))
+            .await?
+            .writes_per_second;
     }
-    Ok(found)
+    Ok(rates)
 }
 
 /// Measures an etcd member's closed-loop throughput, indexed like [`CLIENTS`].
 pub(super) async fn closed_etcd(server: &Etcd, plan: &Plan) -> Result<[f64; 3]> {
-    let mut found = [0.0; 3];
-    for (rate, clients) in found.iter_mut().zip(CLIENTS) {
-        let cell = Cell { way: Way::Unary, clients, groups: USUAL };
-        *rate = of_etcd(server, cell, Pace::Closed, plan.span(SPAN)).await?.writes_per_second;
+    let mut rates = [0.0; 3];
+    for (rate, clients) in rates.iter_mut().zip(CLIENTS) {
+        let write_workload =
+            WriteWorkload { way: WriteMode::Unary, clients, groups: DEFAULT_GROUPS };
+        *rate = measure_etcd(server, write_workload, Pace::Closed, plan.span(WINDOW))
+            .await?
+            .writes_per_second;
     }
-    Ok(found)
+    Ok(rates)
 }
 
 /// Runs one workload against a running Bellwether server.
-pub(super) async fn of_ours(
+pub(super) async fn measure_ours(
     server: &Ours,
-    cell: Cell,
+    write_workload: WriteWorkload,
     pace: Pace,
     span: Duration,
 ) -> Result<Sample> {
     let acknowledged = Acknowledged::new();
     let before = server.stats().await?.syncs;
-    let sample = match cell.way {
-        Way::Unary | Way::Paced => {
-            sample(Unary::clients(server, cell.clients, &acknowledged)?, pace, span).await?
+    let sample = match write_workload.way {
+        WriteMode::Unary | WriteMode::Paced => {
+            sample(Unary::clients(server, write_workload.clients, &acknowledged)?, pace, span)
+                .await?
         }
-        Way::Streamed => {
-            let clients = Streamed::clients(server, cell.clients, &acknowledged).await?;
+        WriteMode::Streamed => {
+            let clients = Streamed::clients(server, write_workload.clients, &acknowledged).await?;
             sample(clients, pace, span).await?
         }
     };
@@ -172,15 +194,15 @@ pub(super) async fn of_ours(
 }
 
 /// Runs one workload against a running etcd member.
-pub(super) async fn of_etcd(
+pub(super) async fn measure_etcd(
     server: &Etcd,
-    cell: Cell,
+    write_workload: WriteWorkload,
     pace: Pace,
     span: Duration,
 ) -> Result<Sample> {
     let acknowledged = Acknowledged::new();
     let before = server.log_syncs().await?;
-    let clients = Put::clients(server, cell.clients, &acknowledged)?;
+    let clients = Put::clients(server, write_workload.clients, &acknowledged)?;
     let sample = sample(clients, pace, span).await?;
     let syncs = server.log_syncs().await? - before;
     check_etcd(server, &acknowledged).await?;

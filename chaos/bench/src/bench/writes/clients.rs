@@ -6,7 +6,7 @@ use tokio::sync::mpsc;
 use tonic::{Streaming, transport::Channel};
 
 use super::{
-    layout::{Acknowledged, Turn, all, id, push, value},
+    layout::{Acknowledged, WriteSequence, all, id, push, value},
     server::Ours,
 };
 use crate::{
@@ -24,7 +24,7 @@ pub(super) const CONNECTIONS: usize = 16;
 /// Sends one unary call per write.
 pub(super) struct Unary {
     client: WritesClient<Channel>,
-    turn: Turn,
+    turn: WriteSequence,
     acknowledged: Acknowledged,
 }
 
@@ -32,14 +32,14 @@ pub(super) struct Unary {
 pub(super) struct Streamed {
     requests: mpsc::Sender<WriteRequest>,
     replies: Streaming<WriteReply>,
-    turn: Turn,
+    turn: WriteSequence,
     acknowledged: Acknowledged,
 }
 
 /// Sends one etcd put per write.
 pub(super) struct Put {
     client: KvClient<Channel>,
-    turn: Turn,
+    turn: WriteSequence,
     acknowledged: Acknowledged,
 }
 
@@ -49,15 +49,15 @@ fn clients<C: Clone>(
     count: usize,
     parts: &[Vec<usize>],
     mut connect: impl FnMut(usize) -> Result<C>,
-) -> Result<Vec<(C, Turn)>> {
+) -> Result<Vec<(C, WriteSequence)>> {
     let connections: Vec<C> = (0..count.min(CONNECTIONS - CONNECTIONS % parts.len()))
         .map(|n| connect(n % parts.len()))
         .collect::<Result<_>>()?;
     let client = |n: usize| {
         let part = n % parts.len();
         let clients = (count - part).div_ceil(parts.len());
-        let turn = Turn::new(&parts[part], n / parts.len(), clients);
-        (connections[n % connections.len()].clone(), turn)
+        let sequence = WriteSequence::new(&parts[part], n / parts.len(), clients);
+        (connections[n % connections.len()].clone(), sequence)
     };
     Ok((0..count).map(client).collect())
 }
@@ -68,13 +68,17 @@ impl Unary {
         count: usize,
         acknowledged: &Acknowledged,
     ) -> Result<Vec<Self>> {
-        let client = |(client, turn)| Self { client, turn, acknowledged: acknowledged.clone() };
+        let client = |(client, sequence)| Self {
+            client,
+            turn: sequence,
+            acknowledged: acknowledged.clone(),
+        };
         Ok(clients(count, server.parts(), |n| server.client(n))?.into_iter().map(client).collect())
     }
 }
 
 impl Client for Unary {
-    async fn once(&mut self) -> Result<()> {
+    async fn run_once(&mut self) -> Result<()> {
         let (number, at) = self.turn.next();
         let request = WriteRequest { push: push(number, at) };
         let reply = self.client.write(request).await?.into_inner();
@@ -91,26 +95,26 @@ impl Streamed {
         acknowledged: &Acknowledged,
     ) -> Result<Vec<Self>> {
         let mut open = Vec::with_capacity(count);
-        for (client, turn) in clients(count, server.parts(), |n| server.client(n))? {
-            open.push(Self::open(client, turn, acknowledged.clone()).await?);
+        for (client, sequence) in clients(count, server.parts(), |n| server.client(n))? {
+            open.push(Self::open(client, sequence, acknowledged.clone()).await?);
         }
         Ok(open)
     }
 
     async fn open(
         mut client: WritesClient<Channel>,
-        turn: Turn,
+        sequence: WriteSequence,
         acknowledged: Acknowledged,
     ) -> Result<Self> {
         let (requests, mut queued) = mpsc::channel(1);
         let outgoing = stream::poll_fn(move |context| queued.poll_recv(context));
         let replies = client.write_stream(outgoing).await?.into_inner();
-        Ok(Self { requests, replies, turn, acknowledged })
+        Ok(Self { requests, replies, turn: sequence, acknowledged })
     }
 }
 
 impl Client for Streamed {
-    async fn once(&mut self) -> Result<()> {
+    async fn run_once(&mut self) -> Result<()> {
         let (number, at) = self.turn.next();
         let request = WriteRequest { push: push(number, at) };
         self.requests.send(request).await.context("the stream has ended")?;
@@ -127,13 +131,17 @@ impl Put {
         count: usize,
         acknowledged: &Acknowledged,
     ) -> Result<Vec<Self>> {
-        let client = |(client, turn)| Self { client, turn, acknowledged: acknowledged.clone() };
+        let client = |(client, sequence)| Self {
+            client,
+            turn: sequence,
+            acknowledged: acknowledged.clone(),
+        };
         Ok(clients(count, &[all()], |_| server.client())?.into_iter().map(client).collect())
     }
 }
 
 impl Client for Put {
-    async fn once(&mut self) -> Result<()> {
+    async fn run_once(&mut self) -> Result<()> {
         let (number, at) = self.turn.next();
         let revision = etcd::put(&mut self.client, id(number).as_bytes(), value(at)).await?;
         ensure!(revision > 0, "a put was acknowledged without a revision");
@@ -145,7 +153,7 @@ impl Client for Put {
 /// Reads back a sample of the puts that etcd acknowledged, linearizably.
 pub(super) async fn check_etcd(server: &Etcd, acknowledged: &Acknowledged) -> Result<()> {
     let mut client = server.client()?;
-    for (number, expected) in acknowledged.some(64) {
+    for (number, expected) in acknowledged.sample(64) {
         let found = etcd::get(&mut client, id(number).as_bytes(), false).await?;
         let value = found.kvs.first().map(|kv| kv.value.clone()).unwrap_or_default();
         let time = value.first_chunk().map(|bytes| i64::from_be_bytes(*bytes)).unwrap_or_default();

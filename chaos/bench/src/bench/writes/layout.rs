@@ -6,7 +6,7 @@ use std::sync::{
 };
 
 use model::{
-    CheckSpec, Metrics, Millis, Policy, ResourceSpec, ResourceType, WallTime, check::Runs,
+    CheckSpec, Metrics, Millis, Policy, ResourceSpec, ResourceType, WallTime, check::RunsOn,
     outcome::Outcome,
 };
 use raft::Push;
@@ -39,7 +39,7 @@ pub(super) fn spec(number: usize) -> ResourceSpec {
         labels: [("team", "bench".into())].into_iter().collect(),
         region: None,
         depends_on: Vec::new(),
-        check: CheckSpec::new("push", &json!({ "ttl": DAY }), Runs::Reported(DAY)),
+        check: CheckSpec::new("push", &json!({ "ttl": DAY }), RunsOn::Reported(DAY)),
         interval: DAY,
         timeout: DAY,
         description: None,
@@ -94,21 +94,21 @@ impl Acknowledged {
     }
 
     /// Returns a sample of the written resources, with their acknowledged timestamps.
-    pub(super) fn some(&self, most: usize) -> Vec<(usize, i64)> {
+    pub(super) fn sample(&self, limit: usize) -> Vec<(usize, i64)> {
         let all = self.0.iter().map(|at| at.load(Ordering::Relaxed)).enumerate();
-        all.filter(|(_, at)| *at != 0).take(most).collect()
+        all.filter(|(_, at)| *at != 0).take(limit).collect()
     }
 }
 
 /// The writes of one client: its own resources round-robin, with increasing timestamps.
 #[derive(Debug)]
-pub(super) struct Turn {
+pub(super) struct WriteSequence {
     own: Vec<usize>,
     began: i64,
     done: usize,
 }
 
-impl Turn {
+impl WriteSequence {
     /// Creates the sequence for client number `client` of the `clients` that share `resources`.
     pub(super) fn new(resources: &[usize], client: usize, clients: usize) -> Self {
         let own = resources.iter().copied().skip(client).step_by(clients).take(64).collect();
@@ -135,18 +135,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_write_has_the_size_that_is_claimed_on_both_sides() {
+    fn write_has_the_stated_size_on_both_sides() {
         assert_eq!(push(17, 1_790_000_000_000).len(), SIZE + id(17).len());
         assert_eq!(value(1).len(), SIZE);
     }
 
     #[test]
-    fn clients_write_to_resources_of_their_own_with_growing_times() {
-        let mut turns: Vec<Turn> = (0..1_000).map(|n| Turn::new(&all(), n, 1_000)).collect();
+    fn clients_write_disjoint_resources_with_increasing_timestamps() {
+        let mut turns: Vec<WriteSequence> =
+            (0..1_000).map(|n| WriteSequence::new(&all(), n, 1_000)).collect();
         let mut seen = std::collections::BTreeMap::new();
-        for (client, turn) in turns.iter_mut().enumerate() {
+        for (client, write_sequence) in turns.iter_mut().enumerate() {
             for _ in 0..10 {
-                let (number, at) = turn.next();
+                let (number, at) = write_sequence.next();
                 assert!(number < RESOURCES);
                 let (owner, last) = seen.insert(number, (client, at)).unwrap_or((client, 0));
                 assert!(owner == client && at > last);

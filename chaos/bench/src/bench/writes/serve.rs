@@ -23,7 +23,7 @@ use peers::{Membership, Network};
 /// Maximum writes per stream waiting for their sync. At this limit the stream is not read.
 const STREAM_WINDOW: usize = 256;
 /// Number of declarations proposed concurrently.
-const DECLARE_AT_ONCE: usize = 512;
+const DECLARE_CONCURRENCY: usize = 512;
 
 /// Server options.
 #[derive(Debug, Clone, clap::Args)]
@@ -59,9 +59,9 @@ pub async fn serve(args: Serve) -> Result<()> {
     };
     let shards = Shards::open(options).await?;
     if let Some(network) = network {
-        network.meet(&shards);
+        network.connect_peers(&shards);
     }
-    if args.membership.founds() {
+    if args.membership.bootstraps() {
         peers::formed(&shards, args.voters).await;
         declare_all(&shards).await?;
     }
@@ -81,8 +81,8 @@ fn options(args: &Serve) -> Options {
 }
 
 async fn declare_all(shards: &Shards) -> Result<()> {
-    for first in (0..layout::RESOURCES).step_by(DECLARE_AT_ONCE) {
-        let numbers = first..(first + DECLARE_AT_ONCE).min(layout::RESOURCES);
+    for first in (0..layout::RESOURCES).step_by(DECLARE_CONCURRENCY) {
+        let numbers = first..(first + DECLARE_CONCURRENCY).min(layout::RESOURCES);
         try_join_all(numbers.map(|number| declare(shards, number))).await?;
     }
     Ok(())
@@ -105,8 +105,8 @@ async fn write(shards: &Shards, request: WriteRequest) -> Result<WriteReply, Sta
     let push: Push = postcard::from_bytes(&request.push)
         .map_err(|e| Status::invalid_argument(format!("not a push: {e}")))?;
     let shard = shards.shard_of(&push.resource);
-    let answer = shards.propose(shard, Command::Push(Box::new(push))).await;
-    match answer.map_err(|e| Status::unavailable(e.to_string()))?.reply {
+    let response = shards.propose(shard, Command::Push(Box::new(push))).await;
+    match response.map_err(|e| Status::unavailable(e.to_string()))?.reply {
         Reply::Pushed { revision } => Ok(WriteReply { revision: revision.0 }),
         other => Err(Status::failed_precondition(format!("{other:?}"))),
     }

@@ -14,13 +14,13 @@ use super::{
 use crate::{
     plan::Plan,
     ports::free_port,
-    process::{Process, below},
+    process::{Process, traced_command},
     wire::writes::{
         LeadersRequest, ReadRequest, StatsReply, StatsRequest, writes_client::WritesClient,
     },
 };
 
-const START: Duration = Duration::from_secs(120);
+const START_TIMEOUT: Duration = Duration::from_secs(120);
 /// Number of resources that are read back after a workload.
 const READ_BACK: usize = 64;
 
@@ -52,16 +52,16 @@ impl Ours {
     pub(super) async fn three(plan: &Plan, groups: u32) -> Result<Self> {
         let certificates = certificates(plan, &[&name(0), &name(1), &name(2)])?;
         let from = certificates.path().display().to_string();
-        let founder = SocketAddr::from(([127, 0, 0, 1], free_port()?)).to_string();
+        let seed = SocketAddr::from(([127, 0, 0, 1], free_port()?)).to_string();
         let (mut processes, mut urls, mut data) = (Vec::new(), Vec::new(), vec![certificates]);
         for n in 0..NODES {
             let peer = match n {
-                0 => founder.clone(),
+                0 => seed.clone(),
                 _ => SocketAddr::from(([127, 0, 0, 1], free_port()?)).to_string(),
             };
             let name = name(n);
             let mut more = vec!["--name", &name, "--peer", &peer, "--certificates", &from];
-            more.extend(if n == 0 { ["--voters", "3"] } else { ["--joins", &founder] });
+            more.extend(if n == 0 { ["--voters", "3"] } else { ["--joins", &seed] });
             let directory = plan.directory("ours-")?;
             let (process, url) = launch(&[], groups, &directory, &more)?;
             processes.push(process);
@@ -71,18 +71,18 @@ impl Ours {
         let process = processes.remove(0);
         let mut ours = Self { process, _others: processes, urls, parts: Vec::new(), _data: data };
         ours.ready().await?;
-        ours.parts = ours.led(groups).await?;
+        ours.parts = ours.resources_by_leader(groups).await?;
         Ok(ours)
     }
 
     async fn ready(&mut self) -> Result<()> {
         let client = self.client(0)?;
         let ready = async || client.clone().stats(StatsRequest {}).await.is_ok();
-        self.process.until_ready(START, ready).await.map(drop)
+        self.process.until_ready(START_TIMEOUT, ready).await.map(drop)
     }
 
     /// Partitions the resources by the server that leads their shard.
-    async fn led(&self, groups: u32) -> Result<Vec<Vec<usize>>> {
+    async fn resources_by_leader(&self, groups: u32) -> Result<Vec<Vec<usize>>> {
         let leaders = self.client(0)?.leaders(LeadersRequest {}).await?.into_inner().nodes;
         let mut parts = Vec::with_capacity(self.urls.len());
         for n in 0..self.urls.len() {
@@ -121,7 +121,7 @@ impl Ours {
 
     /// Reads back a sample of the acknowledged writes linearizably, using the servers round-robin.
     pub(super) async fn check(&self, acknowledged: &Acknowledged) -> Result<()> {
-        for (n, (number, expected)) in acknowledged.some(READ_BACK).into_iter().enumerate() {
+        for (n, (number, expected)) in acknowledged.sample(READ_BACK).into_iter().enumerate() {
             let mut client = self.client(n % self.urls.len())?;
             let found = client.read(ReadRequest { resource: id(number) }).await?.into_inner();
             ensure!(
@@ -143,7 +143,7 @@ fn launch(
 ) -> Result<(Process, String)> {
     let address = format!("127.0.0.1:{}", free_port()?);
     let program = std::env::current_exe().context("cannot determine the path of this binary")?;
-    let mut command = below(tracer, &program);
+    let mut command = traced_command(tracer, &program);
     command.arg("serve-writes").arg("--data-dir").arg(data.path().join("node"));
     command.args(["--groups", &groups.to_string(), "--listen", &address]).args(more);
     let process = Process::start("our server", &mut command, &data.path().join("node.log"))?;

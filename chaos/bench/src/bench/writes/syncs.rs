@@ -12,31 +12,32 @@ use std::{
 use anyhow::Result;
 
 use super::{
-    cells::{Cell, USUAL, Way, of_etcd, of_ours},
+    cells::{DEFAULT_GROUPS, WriteMode, WriteWorkload, measure_etcd, measure_ours},
     server::Ours,
 };
 use crate::{load::Pace, peer::etcd::Etcd, plan::Plan};
-pub(super) use trace::Traced;
+pub(super) use trace::TraceSummary;
 use trace::read;
 
 /// Sync counts of each side under a workload of 64 clients.
 #[derive(Debug, Default)]
-pub(super) struct Counted {
-    pub(super) ours: Option<Traced>,
-    pub(super) peer: Option<Traced>,
+pub(super) struct SyncCounts {
+    pub(super) ours: Option<TraceSummary>,
+    pub(super) peer: Option<TraceSummary>,
     /// The reason nothing was counted, if any.
     pub(super) missing: Option<String>,
 }
 
 /// Long enough for hundreds of syncs, and short enough that the traces do not fill the disk.
-const SPAN: Duration = Duration::from_secs(2);
-const CELL: Cell = Cell { way: Way::Unary, clients: 64, groups: USUAL };
+const WINDOW: Duration = Duration::from_secs(2);
+const WORKLOAD: WriteWorkload =
+    WriteWorkload { way: WriteMode::Unary, clients: 64, groups: DEFAULT_GROUPS };
 
 /// Runs each side once under strace. Tracing slows it down, so this run's throughput is not compared.
-pub(super) async fn count(plan: &Plan, etcd: Option<&PathBuf>) -> Result<Counted> {
+pub(super) async fn count(plan: &Plan, etcd: Option<&PathBuf>) -> Result<SyncCounts> {
     if !can_trace() {
         let missing = Some("strace is not installed, or ptrace is not permitted".to_owned());
-        return Ok(Counted { missing, ..Counted::default() });
+        return Ok(SyncCounts { missing, ..SyncCounts::default() });
     }
     let traces = plan.directory("strace")?;
     let ours = ours(plan, &traces.path().join("ours")).await?;
@@ -44,13 +45,13 @@ pub(super) async fn count(plan: &Plan, etcd: Option<&PathBuf>) -> Result<Counted
         Some(program) => Some(peer(plan, program, &traces.path().join("etcd")).await?),
         None => None,
     };
-    Ok(Counted { ours: Some(ours), peer, missing: None })
+    Ok(SyncCounts { ours: Some(ours), peer, missing: None })
 }
 
-async fn ours(plan: &Plan, trace: &Path) -> Result<Traced> {
-    let mut server = Ours::start(&tracer(trace), USUAL, plan.directory("ours")?).await?;
+async fn ours(plan: &Plan, trace: &Path) -> Result<TraceSummary> {
+    let mut server = Ours::start(&tracer(trace), DEFAULT_GROUPS, plan.directory("ours")?).await?;
     let before = fs::read_to_string(trace)?.len();
-    let sample = of_ours(&server, CELL, Pace::Closed, plan.span(SPAN)).await?;
+    let sample = measure_ours(&server, WORKLOAD, Pace::Closed, plan.span(WINDOW)).await?;
     let text = fs::read_to_string(trace)?;
     server.process.stop().await?;
     // RocksDB's write-ahead log, `000012.log` in the directory `raft`.
@@ -59,11 +60,11 @@ async fn ours(plan: &Plan, trace: &Path) -> Result<Traced> {
     }))
 }
 
-async fn peer(plan: &Plan, program: &Path, trace: &Path) -> Result<Traced> {
+async fn peer(plan: &Plan, program: &Path, trace: &Path) -> Result<TraceSummary> {
     let data = plan.directory("etcd")?;
     let mut server = Etcd::start_under(&tracer(trace), program, data).await?;
     let before = fs::read_to_string(trace)?.len();
-    let sample = of_etcd(&server, CELL, Pace::Closed, plan.span(SPAN)).await?;
+    let sample = measure_etcd(&server, WORKLOAD, Pace::Closed, plan.span(WINDOW)).await?;
     let text = fs::read_to_string(trace)?;
     server.process.stop().await?;
     Ok(read(&text[before..], sample.writes_per_second, &|path| path.ends_with(".wal")))

@@ -1,18 +1,20 @@
 //! Result rows and notes of benchmark 13, including which workloads are compared.
 
 use super::{
-    cells::{CLIENTS, Cell, Cells, GROUPS, Rates, Sample, USUAL, Way},
+    cells::{
+        CLIENTS, DEFAULT_GROUPS, GROUPS, Rates, Sample, WorkloadResults, WriteMode, WriteWorkload,
+    },
     clients::CONNECTIONS,
     layout::{RESOURCES, SIZE},
-    syncs::Counted,
+    syncs::SyncCounts,
 };
 use crate::report::{Durability, Outcome, Row, Target};
 
 /// All results of the benchmark.
 pub(super) struct Measured {
-    pub(super) ours: Vec<Cells>,
-    pub(super) peers: Vec<Cells>,
-    pub(super) counted: Counted,
+    pub(super) ours: Vec<WorkloadResults>,
+    pub(super) peers: Vec<WorkloadResults>,
+    pub(super) counted: SyncCounts,
     pub(super) rates: Rates,
     /// The reason etcd is unavailable, if it is.
     pub(super) missing: Option<String>,
@@ -35,49 +37,64 @@ const SYNCS: (&str, Metric) = ("log syncs/s", |s| s.syncs_per_second);
 
 impl Measured {
     /// Returns one metric of one workload, for each pair.
-    fn of(side: &[Cells], cell: Cell, metric: Metric) -> Vec<f64> {
-        let sample = |cells: &Cells| {
-            cells.iter().find(|(at, _)| *at == cell).map(|(_, sample)| metric(sample))
+    fn of(side: &[WorkloadResults], write_workload: WriteWorkload, metric: Metric) -> Vec<f64> {
+        let sample = |cells: &WorkloadResults| {
+            cells.iter().find(|(at, _)| *at == write_workload).map(|(_, sample)| metric(sample))
         };
         side.iter().filter_map(sample).collect()
     }
 
     /// Compares a Bellwether workload with etcd's unary calls at the same client count.
-    fn beside_etcd(&self, cell: Cell, (name, metric): (&str, Metric)) -> Row {
-        let way = if cell.way == Way::Paced { Way::Paced } else { Way::Unary };
-        let theirs = Cell { way, groups: USUAL, ..cell };
-        let row = Row::new(self.words(cell), name)
-            .samples(Self::of(&self.ours, cell, metric), Self::of(&self.peers, theirs, metric));
+    fn versus_etcd(&self, write_workload: WriteWorkload, (name, metric): (&str, Metric)) -> Row {
+        let write_mode = if write_workload.way == WriteMode::Paced {
+            WriteMode::Paced
+        } else {
+            WriteMode::Unary
+        };
+        let theirs = WriteWorkload { way: write_mode, groups: DEFAULT_GROUPS, ..write_workload };
+        let row = Row::new(self.describe(write_workload), name).samples(
+            Self::of(&self.ours, write_workload, metric),
+            Self::of(&self.peers, theirs, metric),
+        );
         match &self.missing {
-            Some(why) => row.not_run(why.clone()),
+            Some(reason) => row.not_run(reason.clone()),
             None => row,
         }
     }
 
     /// Compares Bellwether with 64 groups against 16 groups.
-    fn beside_usual(&self, cell: Cell) -> Row {
-        let usual = Cell { groups: USUAL, ..cell };
-        Row::new(format!("{}; vs. {USUAL} groups", self.words(cell)), WRITES.0)
-            .samples(Self::of(&self.ours, cell, WRITES.1), Self::of(&self.ours, usual, WRITES.1))
+    fn versus_default_groups(&self, write_workload: WriteWorkload) -> Row {
+        let usual = WriteWorkload { groups: DEFAULT_GROUPS, ..write_workload };
+        Row::new(
+            format!("{}; vs. {DEFAULT_GROUPS} groups", self.describe(write_workload)),
+            WRITES.0,
+        )
+        .samples(
+            Self::of(&self.ours, write_workload, WRITES.1),
+            Self::of(&self.ours, usual, WRITES.1),
+        )
     }
 
-    fn words(&self, cell: Cell) -> String {
-        let way = match cell.way {
-            Way::Unary => "unary".to_owned(),
-            Way::Streamed => "streamed".to_owned(),
-            Way::Paced => {
-                let place = CLIENTS.iter().position(|n| *n == cell.clients).unwrap_or(0);
-                format!("unary at {:.0}/s", self.rates.0[place])
+    fn describe(&self, write_workload: WriteWorkload) -> String {
+        let write_mode = match write_workload.way {
+            WriteMode::Unary => "unary".to_owned(),
+            WriteMode::Streamed => "streamed".to_owned(),
+            WriteMode::Paced => {
+                let index = CLIENTS.iter().position(|n| *n == write_workload.clients).unwrap_or(0);
+                format!("unary at {:.0}/s", self.rates.0[index])
             }
         };
-        let clients = if cell.clients == 1 {
+        let clients = if write_workload.clients == 1 {
             "1 client".to_owned()
         } else {
-            format!("{} clients", cell.clients)
+            format!("{} clients", write_workload.clients)
         };
-        let groups =
-            if cell.groups == 1 { "1 group".to_owned() } else { format!("{} groups", cell.groups) };
-        format!("{way}, {clients}, {groups}")
+        let groups = if write_workload.groups == 1 {
+            "1 group".to_owned()
+        } else {
+            format!("{} groups", write_workload.groups)
+        };
+        format!("{write_mode}, {clients}, {groups}")
     }
 }
 
@@ -86,9 +103,9 @@ const ONE_VOTER: Goals = Goals { unary: 1.5, streamed: 3.0, one_client: 0.9 };
 /// The rows for one voter.
 pub(super) fn outcome(measured: &Measured) -> Outcome {
     let mut rows = throughput(measured, ONE_VOTER);
-    for way in [Way::Unary, Way::Streamed] {
-        let many = Cell { way, clients: 1_000, groups: 64 };
-        rows.push(measured.beside_usual(many).target(Target::RatioAtLeast(0.7)));
+    for write_mode in [WriteMode::Unary, WriteMode::Streamed] {
+        let many = WriteWorkload { way: write_mode, clients: 1_000, groups: 64 };
+        rows.push(measured.versus_default_groups(many).target(Target::RatioAtLeast(0.7)));
     }
     rows.extend(latency(measured, ONE_VOTER));
     rows.push(in_flight(&measured.counted));
@@ -104,11 +121,16 @@ pub(super) fn throughput(measured: &Measured, goals: Goals) -> Vec<Row> {
     let mut rows = Vec::new();
     for groups in GROUPS {
         for clients in CLIENTS {
-            for way in [Way::Unary, Way::Streamed] {
-                let row = measured.beside_etcd(Cell { way, clients, groups }, WRITES);
-                let target = match (way, clients, groups) {
-                    (Way::Unary, 1_000, USUAL) => Some(Target::RatioAtLeast(goals.unary)),
-                    (Way::Streamed, 1_000, USUAL) => Some(Target::RatioAtLeast(goals.streamed)),
+            for write_mode in [WriteMode::Unary, WriteMode::Streamed] {
+                let row = measured
+                    .versus_etcd(WriteWorkload { way: write_mode, clients, groups }, WRITES);
+                let target = match (write_mode, clients, groups) {
+                    (WriteMode::Unary, 1_000, DEFAULT_GROUPS) => {
+                        Some(Target::RatioAtLeast(goals.unary))
+                    }
+                    (WriteMode::Streamed, 1_000, DEFAULT_GROUPS) => {
+                        Some(Target::RatioAtLeast(goals.streamed))
+                    }
                     _ => None,
                 };
                 // Not every group count is run in every mode.
@@ -122,44 +144,59 @@ pub(super) fn throughput(measured: &Measured, goals: Goals) -> Vec<Row> {
 pub(super) fn latency(measured: &Measured, goals: Goals) -> Vec<Row> {
     let mut rows = Vec::new();
     for clients in CLIENTS {
-        let cell = Cell { way: Way::Paced, clients, groups: USUAL };
-        let p50 = measured.beside_etcd(cell, P50);
+        let write_workload =
+            WriteWorkload { way: WriteMode::Paced, clients, groups: DEFAULT_GROUPS };
+        let p50 = measured.versus_etcd(write_workload, P50);
         let goal = Target::RatioAtMost(goals.one_client);
         rows.push(if clients == 1 { p50.target(goal) } else { p50 });
-        rows.push(measured.beside_etcd(cell, P99));
+        rows.push(measured.versus_etcd(write_workload, P99));
     }
     for clients in CLIENTS {
-        rows.push(measured.beside_etcd(Cell { way: Way::Unary, clients, groups: USUAL }, SYNCS));
+        rows.push(measured.versus_etcd(
+            WriteWorkload { way: WriteMode::Unary, clients, groups: DEFAULT_GROUPS },
+            SYNCS,
+        ));
     }
     rows
 }
 
-fn in_flight(counted: &Counted) -> Row {
-    let row =
-        Row::new(format!("unary, 64 clients, {USUAL} groups, under strace"), "concurrent log syncs")
-            .target(Target::AtMost(1.0));
-    match (&counted.ours, &counted.missing) {
+fn in_flight(sync_counts: &SyncCounts) -> Row {
+    let row = Row::new(
+        format!("unary, 64 clients, {DEFAULT_GROUPS} groups, under strace"),
+        "concurrent log syncs",
+    )
+    .target(Target::AtMost(1.0));
+    match (&sync_counts.ours, &sync_counts.missing) {
         (Some(ours), _) => {
-            let most = |n: usize| f64::from(u32::try_from(n).unwrap_or(u32::MAX));
-            let theirs = counted.peer.iter().map(|peer| most(peer.log_at_once)).collect();
-            row.samples(vec![most(ours.log_at_once)], theirs)
+            let to_f64 = |n: usize| f64::from(u32::try_from(n).unwrap_or(u32::MAX));
+            let theirs =
+                sync_counts.peer.iter().map(|peer| to_f64(peer.max_concurrent_log_syncs)).collect();
+            row.samples(vec![to_f64(ours.max_concurrent_log_syncs)], theirs)
         }
-        (None, why) => row.not_run(why.clone().unwrap_or_default()),
+        (None, reason) => row.not_run(reason.clone().unwrap_or_default()),
     }
 }
 
-fn durability(counted: &Counted) -> Durability {
-    let told = |traced: &Option<super::syncs::Traced>, what: &str| match traced {
-        Some(t) => format!(
-            "{what}; counted under strace with 64 clients: {} syncs of the log and {} of other files at {:.0} \
+fn durability(sync_counts: &SyncCounts) -> Durability {
+    let describe = |trace_summary: &Option<super::syncs::TraceSummary>, what: &str| {
+        match trace_summary {
+            Some(t) => format!(
+                "{what}; counted under strace with 64 clients: {} syncs of the log and {} of other files at {:.0} \
              writes/s, at most {} concurrent log syncs",
-            t.log_syncs, t.other_syncs, t.writes_per_second, t.log_at_once
-        ),
-        None => format!("{what}; not counted: {}", counted.missing.as_deref().unwrap_or("not run")),
+                t.log_syncs, t.other_syncs, t.writes_per_second, t.max_concurrent_log_syncs
+            ),
+            None => format!(
+                "{what}; not counted: {}",
+                sync_counts.missing.as_deref().unwrap_or("not run")
+            ),
+        }
     };
     Durability {
-        ours: told(&counted.ours, "acknowledged after fdatasync of the log and apply"),
-        peer: told(&counted.peer, "etcd at its defaults: acknowledged after fdatasync of its log"),
+        ours: describe(&sync_counts.ours, "acknowledged after fdatasync of the log and apply"),
+        peer: describe(
+            &sync_counts.peer,
+            "etcd at its defaults: acknowledged after fdatasync of its log",
+        ),
     }
 }
 

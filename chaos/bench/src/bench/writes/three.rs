@@ -9,10 +9,10 @@ use anyhow::{Result, ensure};
 use futures_util::FutureExt;
 
 use super::{
-    super::{Bench, pair_of_clusters},
-    cells::{self, Cells, Rates, USUAL},
+    super::{Bench, peer_cluster},
+    cells::{self, DEFAULT_GROUPS, Rates, WorkloadResults},
     server::Ours,
-    syncs::Counted,
+    syncs::SyncCounts,
     table::{Goals, Measured, common_notes, latency, throughput},
 };
 use crate::{
@@ -24,13 +24,13 @@ use crate::{
 pub(in super::super) const BENCH: Bench = Bench {
     number: 13,
     name: "writes-three",
-    about: "the same with three voters and TLS between peers; vs. three etcd members",
+    description: "the same with three voters and TLS between peers; vs. three etcd members",
     run: |plan| run(plan).boxed_local(),
 };
 
 const GOALS: Goals = Goals { unary: 1.5, streamed: 2.5, one_client: 1.0 };
 /// Minimum fraction of scheduled writes that an open loop must complete to be valid.
-const LEAST_KEPT_UP: f64 = 0.9;
+const MIN_KEPT_UP: f64 = 0.9;
 
 async fn run(plan: &Plan) -> Result<Outcome> {
     let etcd = etcd::available().await;
@@ -43,29 +43,31 @@ async fn run(plan: &Plan) -> Result<Outcome> {
             plan.progress(&format!("13 writes-three: {of}"));
             match (side, program) {
                 (Side::Ours, _) => {
-                    let servers = Ours::three(plan, USUAL).await?;
-                    ours.push(kept_up(cells::each_of_ours(&servers, plan, USUAL, &rates).await?)?);
+                    let servers = Ours::three(plan, DEFAULT_GROUPS).await?;
+                    ours.push(ensure_kept_up(
+                        cells::measure_all_ours(&servers, plan, DEFAULT_GROUPS, &rates).await?,
+                    )?);
                 }
                 (Side::Peer, Some(program)) => {
-                    peers.push(kept_up(of_etcd(plan, program, &rates).await?)?);
+                    peers.push(ensure_kept_up(measure_etcd_cluster(plan, program, &rates).await?)?);
                 }
                 (Side::Peer, None) => {}
             }
         }
     }
-    let missing = etcd.err().map(|why| why.to_string());
-    let counted = Counted::default();
-    Ok(outcome(&Measured { ours, peers, counted, rates, missing }))
+    let missing = etcd.err().map(|reason| reason.to_string());
+    let sync_counts = SyncCounts::default();
+    Ok(outcome(&Measured { ours, peers, counted: sync_counts, rates, missing }))
 }
 
 async fn calibrate(plan: &Plan, program: Option<&Path>) -> Result<Rates> {
     plan.progress("13 writes-three: calibrating the open-loop rates");
-    let servers = Ours::three(plan, USUAL).await?;
+    let servers = Ours::three(plan, DEFAULT_GROUPS).await?;
     let ours = cells::closed_unary(&servers, plan).await?;
     drop(servers);
     let peer = match program {
         Some(program) => {
-            let cluster = pair_of_clusters::etcd(plan, program).await?;
+            let cluster = peer_cluster::etcd(plan, program).await?;
             let (leader, _) = cluster.leader().await?;
             Some(cells::closed_etcd(&cluster.members[leader], plan).await?)
         }
@@ -74,16 +76,20 @@ async fn calibrate(plan: &Plan, program: Option<&Path>) -> Result<Rates> {
     Ok(Rates::of(ours, peer))
 }
 
-async fn of_etcd(plan: &Plan, program: &Path, rates: &Rates) -> Result<Cells> {
-    let cluster = pair_of_clusters::etcd(plan, program).await?;
+async fn measure_etcd_cluster(
+    plan: &Plan,
+    program: &Path,
+    rates: &Rates,
+) -> Result<WorkloadResults> {
+    let cluster = peer_cluster::etcd(plan, program).await?;
     let (leader, _) = cluster.leader().await?;
-    cells::each_of_etcd(&cluster.members[leader], plan, rates).await
+    cells::measure_all_etcd(&cluster.members[leader], plan, rates).await
 }
 
-fn kept_up(cells: Cells) -> Result<Cells> {
+fn ensure_kept_up(cells: WorkloadResults) -> Result<WorkloadResults> {
     for (cell, sample) in &cells {
         let share = sample.kept_up;
-        ensure!(share >= LEAST_KEPT_UP, "{cell:?} completed only {share:.2} of the scheduled writes");
+        ensure!(share >= MIN_KEPT_UP, "{cell:?} completed only {share:.2} of the scheduled writes");
     }
     Ok(cells)
 }

@@ -13,12 +13,12 @@ use crate::{plan::Plan, ports::free_port, wire::etcd::MoveLeaderRequest};
 pub const HOST: &str = "localhost";
 
 const MEMBERS: usize = 3;
-const PATIENCE: Duration = Duration::from_secs(30);
+const LEADER_TIMEOUT: Duration = Duration::from_secs(30);
 /// Timeout of a status request to one member.
-const ANSWER: Duration = Duration::from_secs(2);
+const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout of one leadership transfer attempt.
-const HANDED_OVER: Duration = Duration::from_secs(3);
-const LOOK: Duration = Duration::from_millis(20);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A running cluster. Dropping it kills the members and deletes their data.
 #[derive(Debug)]
@@ -57,18 +57,21 @@ impl Cluster {
     ///
     /// Fails if there is no leader within the timeout.
     pub async fn leader(&self) -> Result<(usize, u64)> {
-        let began = Instant::now();
+        let started_at = Instant::now();
         loop {
             if let Some((term, leader)) = self.latest().await {
                 return Ok((leader, term));
             }
-            ensure!(began.elapsed() < PATIENCE, "etcd has no leader for {PATIENCE:?}");
-            sleep(LOOK).await;
+            ensure!(
+                started_at.elapsed() < LEADER_TIMEOUT,
+                "etcd has no leader for {LEADER_TIMEOUT:?}"
+            );
+            sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Returns the index of the current leader, if there is one.
-    pub async fn seen_leader(&self) -> Option<usize> {
+    pub async fn current_leader(&self) -> Option<usize> {
         self.latest().await.map(|(_, leader)| leader)
     }
 
@@ -76,7 +79,7 @@ impl Cluster {
     async fn latest(&self) -> Option<(u64, usize)> {
         let mut latest = None;
         for (n, member) in self.members.iter().enumerate() {
-            let Ok(Ok(status)) = tokio::time::timeout(ANSWER, member.status()).await else {
+            let Ok(Ok(status)) = tokio::time::timeout(STATUS_TIMEOUT, member.status()).await else {
                 continue;
             };
             if status.leader == status.header?.member_id {
@@ -103,7 +106,7 @@ impl Cluster {
     /// # Errors
     ///
     /// Returns etcd's error.
-    pub async fn lead_by(&self, member: usize) -> Result<()> {
+    pub async fn make_leader(&self, member: usize) -> Result<()> {
         let (leader, _) = self.leader().await?;
         self.move_leader_to(leader, member).await
     }
@@ -112,18 +115,20 @@ impl Cluster {
     async fn move_leader_to(&self, leader: usize, next: usize) -> Result<()> {
         let header = self.members[next].status().await?.header;
         let target_id = header.context("etcd's response has no header")?.member_id;
-        let (mut leader, began) = (leader, Instant::now());
+        let (mut leader, started_at) = (leader, Instant::now());
         while leader != next {
-            let mut asked = self.members[leader].maintenance()?;
-            let answer = asked.move_leader(MoveLeaderRequest { target_id });
-            match timeout(HANDED_OVER, answer).await {
+            let mut client = self.members[leader].maintenance()?;
+            let response = client.move_leader(MoveLeaderRequest { target_id });
+            match timeout(TRANSFER_TIMEOUT, response).await {
                 Ok(Ok(_)) => return Ok(()),
-                Ok(Err(why)) if began.elapsed() > PATIENCE => return Err(why.into()),
-                Err(_) if began.elapsed() > PATIENCE => {
-                    bail!("etcd did not transfer leadership within {PATIENCE:?}")
+                Ok(Err(reason)) if started_at.elapsed() > LEADER_TIMEOUT => {
+                    return Err(reason.into());
+                }
+                Err(_) if started_at.elapsed() > LEADER_TIMEOUT => {
+                    bail!("etcd did not transfer leadership within {LEADER_TIMEOUT:?}")
                 }
                 Ok(Err(_)) | Err(_) => {
-                    sleep(LOOK).await;
+                    sleep(POLL_INTERVAL).await;
                     leader = self.leader().await?.0;
                 }
             }
@@ -137,7 +142,7 @@ impl Cluster {
     ///
     /// Fails if a member has exited.
     pub fn cpu_seconds(&self) -> Result<f64> {
-        self.members.iter().map(|member| Ok(member.process.cost()?.cpu_seconds)).sum()
+        self.members.iter().map(|member| Ok(member.process.resource_usage()?.cpu_seconds)).sum()
     }
 
     /// Returns a counter summed over all members.
@@ -180,7 +185,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_member_knows_all_and_speaks_tls_to_them() {
+    fn member_lists_all_peers_with_tls() {
         let line = arguments(1, &[1, 2, 3], Path::new("/c")).join(" ");
         let all = "m1=https://localhost:1,m2=https://localhost:2,m3=https://localhost:3";
         assert!(line.starts_with("--name m2 --listen-peer-urls https://127.0.0.1:2 "), "{line}");

@@ -12,7 +12,7 @@ use crate::wire::etcd::{
 /// An open watch. Closed when dropped.
 #[derive(Debug)]
 pub struct Watch {
-    answers: Streaming<WatchResponse>,
+    responses: Streaming<WatchResponse>,
 }
 
 impl Watch {
@@ -23,15 +23,15 @@ impl Watch {
     /// Returns etcd's error.
     pub async fn open(mut client: WatchClient<Channel>, prefix: &str) -> Result<Self> {
         let key = prefix.as_bytes().to_vec();
-        let range_end = after(&key);
+        let range_end = prefix_end(&key);
         let create = RequestUnion::CreateRequest(WatchCreateRequest { key, range_end });
         let request = WatchRequest { request_union: Some(create) };
         // Keep the request stream open, or etcd closes the watch.
         let requests = stream::once(async move { request }).chain(stream::pending());
-        let mut answers = client.watch(requests).await?.into_inner();
-        let first = answers.message().await?.context("the watch has ended")?;
+        let mut responses = client.watch(requests).await?.into_inner();
+        let first = responses.message().await?.context("the watch has ended")?;
         ensure!(first.created, "etcd did not create the watch");
-        Ok(Self { answers })
+        Ok(Self { responses })
     }
 
     /// Returns the next events.
@@ -40,14 +40,14 @@ impl Watch {
     ///
     /// Fails if the watch ends.
     pub async fn next(&mut self) -> Result<Vec<Event>> {
-        let answer = self.answers.message().await?.context("the watch has ended")?;
-        ensure!(!answer.canceled, "etcd has cancelled the watch");
-        Ok(answer.events)
+        let response = self.responses.message().await?.context("the watch has ended")?;
+        ensure!(!response.canceled, "etcd has cancelled the watch");
+        Ok(response.events)
     }
 }
 
 /// Returns the first key after all keys with the prefix.
-fn after(prefix: &[u8]) -> Vec<u8> {
+fn prefix_end(prefix: &[u8]) -> Vec<u8> {
     let mut end = prefix.to_vec();
     if let Some(last) = end.last_mut() {
         *last = last.saturating_add(1);
@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_range_ends_behind_the_last_key_with_the_prefix() {
-        assert_eq!(after(b"flip:"), b"flip;");
+    fn range_ends_after_the_last_key_with_the_prefix() {
+        assert_eq!(prefix_end(b"flip:"), b"flip;");
     }
 }

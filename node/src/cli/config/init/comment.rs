@@ -20,10 +20,10 @@ pub(super) fn comment(indent: usize, text: &str) -> String {
     lines.join("\n") + "\n"
 }
 
-/// Joins the first `most` items and appends the number of remaining ones.
-pub(super) fn listed(items: impl ExactSizeIterator<Item = String>, most: usize) -> String {
-    let beyond = items.len().saturating_sub(most);
-    let shown: Vec<String> = items.take(most).collect();
+/// Joins the first `max` items and appends the number of remaining ones.
+pub(super) fn truncated_list(items: impl ExactSizeIterator<Item = String>, max: usize) -> String {
+    let beyond = items.len().saturating_sub(max);
+    let shown: Vec<String> = items.take(max).collect();
     let more = if beyond > 0 { format!(" and {beyond} more") } else { String::new() };
     shown.join(", ") + &more
 }
@@ -42,7 +42,7 @@ mod tests {
 
     #[test]
     fn a_long_list_is_cut() {
-        let listed = |most| listed(["a", "b", "c"].map(str::to_owned).into_iter(), most);
+        let listed = |max| truncated_list(["a", "b", "c"].map(str::to_owned).into_iter(), max);
         assert_eq!([listed(3), listed(1)], ["a, b, c", "a and 2 more"]);
     }
 }

@@ -17,9 +17,9 @@ use serde::Deserialize;
 use tokio::{net::UnixStream, time::timeout};
 
 /// The timeout of the list request.
-const PATIENCE: Duration = Duration::from_secs(3);
+const LIST_TIMEOUT: Duration = Duration::from_secs(3);
 /// The maximum response size, in bytes; enough for several thousand containers.
-const MOST: usize = 16 << 20;
+const MAX_RESPONSE_BYTES: usize = 16 << 20;
 
 /// A running container.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,7 +43,7 @@ pub(super) struct Published {
 pub(super) struct Containers {
     pub(super) running: Vec<Container>,
     /// An error message for each socket that could not be queried.
-    pub(super) unseen: Vec<String>,
+    pub(super) errors: Vec<String>,
 }
 
 /// The sockets to query.
@@ -52,7 +52,7 @@ enum Sockets {
     /// The socket in `DOCKER_HOST`.
     Named(PathBuf),
     /// The default sockets. Most hosts have none of them.
-    Usual(Vec<PathBuf>),
+    Defaults(Vec<PathBuf>),
 }
 
 impl Containers {
@@ -62,27 +62,27 @@ impl Containers {
         let sockets = Sockets::of(&variable("DOCKER_HOST"), &variable("XDG_RUNTIME_DIR"));
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         match runtime {
-            Ok(runtime) => runtime.block_on(Self::ask(&sockets)),
-            Err(error) => Self { unseen: vec![error.to_string()], ..Self::default() },
+            Ok(runtime) => runtime.block_on(Self::query(&sockets)),
+            Err(error) => Self { errors: vec![error.to_string()], ..Self::default() },
         }
     }
 
-    async fn ask(sockets: &Sockets) -> Self {
+    async fn query(sockets: &Sockets) -> Self {
         let (paths, is_named) = match sockets {
             Sockets::Named(path) => (std::slice::from_ref(path), true),
-            Sockets::Usual(paths) => (&paths[..], false),
+            Sockets::Defaults(paths) => (&paths[..], false),
         };
-        let (mut found, mut asked) = (Self::default(), BTreeSet::new());
+        let (mut found, mut visited) = (Self::default(), BTreeSet::new());
         for path in paths {
             // Podman may also offer its socket under Docker's path.
-            if !asked.insert(fs::canonicalize(path).unwrap_or_else(|_| path.clone())) {
+            if !visited.insert(fs::canonicalize(path).unwrap_or_else(|_| path.clone())) {
                 continue;
             }
-            let answer = timeout(PATIENCE, list(path)).await;
-            match answer.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
+            let response = timeout(LIST_TIMEOUT, list(path)).await;
+            match response.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
                 Ok(running) => found.running.extend(running),
                 Err(error) if error.kind() == io::ErrorKind::NotFound && !is_named => {}
-                Err(error) => found.unseen.push(reason(path, &error)),
+                Err(error) => found.errors.push(reason(path, &error)),
             }
         }
         found
@@ -97,7 +97,9 @@ impl Sockets {
         let own = Path::new(runtime_dir);
         let own = [own.join("docker.sock"), own.join("podman/podman.sock")];
         let shared = ["/var/run/docker.sock", "/run/podman/podman.sock"].map(PathBuf::from);
-        Self::Usual(shared.into_iter().chain(own.into_iter().filter(|p| p.is_absolute())).collect())
+        Self::Defaults(
+            shared.into_iter().chain(own.into_iter().filter(|p| p.is_absolute())).collect(),
+        )
     }
 }
 
@@ -108,7 +110,7 @@ fn reason(socket: &Path, error: &io::Error) -> String {
             "permission denied for {socket}; run this as root, or as a member of the socket's group"
         ),
         io::ErrorKind::TimedOut => {
-            format!("{socket} did not respond within {} s", PATIENCE.as_secs())
+            format!("{socket} did not respond within {} s", LIST_TIMEOUT.as_secs())
         }
         _ => format!("{socket}: {error}"),
     }
@@ -122,11 +124,11 @@ async fn list(socket: &Path) -> io::Result<Vec<Container>> {
     tokio::spawn(connection);
     let request = Request::get("/containers/json").header(HOST, "localhost");
     let request = request.body(Empty::<Bytes>::new()).map_err(io::Error::other)?;
-    let answer = sender.send_request(request).await.map_err(io::Error::other)?;
-    if answer.status() != StatusCode::OK {
-        return Err(io::Error::other(format!("the request returned {}", answer.status())));
+    let response = sender.send_request(request).await.map_err(io::Error::other)?;
+    if response.status() != StatusCode::OK {
+        return Err(io::Error::other(format!("the request returned {}", response.status())));
     }
-    let body = Limited::new(answer.into_body(), MOST).collect().await;
+    let body = Limited::new(response.into_body(), MAX_RESPONSE_BYTES).collect().await;
     containers(&body.map_err(io::Error::other)?.to_bytes())
 }
 
@@ -197,7 +199,7 @@ mod tests {
         {"Id": "9cd87474be90ab", "Names": null, "Image": "redis", "Ports": null}]"#;
 
     /// Starts a mock Docker socket that serves one response.
-    fn docker(answer: String) -> (tempfile::TempDir, PathBuf) {
+    fn docker(response: String) -> (tempfile::TempDir, PathBuf) {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("docker.sock");
         let listener = UnixListener::bind(&path).unwrap();
@@ -206,22 +208,22 @@ mod tests {
             let mut request = [0; 1_024];
             let read = stream.read(&mut request).unwrap();
             assert!(request[..read].starts_with(b"GET /containers/json HTTP/1.1\r\n"));
-            stream.write_all(answer.as_bytes()).unwrap();
+            stream.write_all(response.as_bytes()).unwrap();
         });
         (directory, path)
     }
 
-    fn found(answer: String) -> Containers {
-        let (_directory, path) = docker(answer);
+    fn found(response: String) -> Containers {
+        let (_directory, path) = docker(response);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        runtime.block_on(Containers::ask(&Sockets::Named(path)))
+        runtime.block_on(Containers::query(&Sockets::Named(path)))
     }
 
     #[test]
     fn running_containers_are_found_with_their_published_ports() {
         let length = LIST.len();
         let found = found(format!("HTTP/1.1 200 OK\r\ncontent-length: {length}\r\n\r\n{LIST}"));
-        assert_eq!(found.unseen, [""; 0]);
+        assert_eq!(found.errors, [""; 0]);
         let at = |address: &str| Published { address: address.parse().unwrap(), inner: 80 };
         let container = |name: &str, image: &str, published: &[Published]| Container {
             name: name.to_owned(),
@@ -233,33 +235,35 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_that_is_no_list_is_told() {
-        let told = |answer: &str| found(answer.to_owned()).unseen.concat();
-        let refused = told("HTTP/1.1 500 Oops\r\ncontent-length: 0\r\n\r\n");
-        assert!(refused.ends_with("the request returned 500 Internal Server Error"), "{refused}");
+    fn invalid_response_is_reported() {
+        let told = |response: &str| found(response.to_owned()).errors.concat();
+        let rejected = told("HTTP/1.1 500 Oops\r\ncontent-length: 0\r\n\r\n");
+        assert!(rejected.ends_with("the request returned 500 Internal Server Error"), "{rejected}");
         let other = told("HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}");
         assert!(other.contains("docker.sock: invalid type"), "{other}");
     }
 
     #[test]
-    fn a_socket_that_is_not_there_is_told_only_if_somebody_named_it() {
+    fn missing_socket_is_reported_only_if_set_in_docker_host() {
         let nowhere = PathBuf::from("/nonexistent/docker.sock");
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        let usual = Sockets::Usual(vec![nowhere.clone()]);
-        assert_eq!(runtime.block_on(Containers::ask(&usual)).unseen, [""; 0]);
-        let named = runtime.block_on(Containers::ask(&Sockets::Named(nowhere))).unseen;
+        let usual = Sockets::Defaults(vec![nowhere.clone()]);
+        assert_eq!(runtime.block_on(Containers::query(&usual)).errors, [""; 0]);
+        let named = runtime.block_on(Containers::query(&Sockets::Named(nowhere))).errors;
         assert!(named[0].starts_with("/nonexistent/docker.sock: No such file"), "{named:?}");
         let denied = reason(Path::new("/s"), &io::ErrorKind::PermissionDenied.into());
         assert!(denied.contains("run this as root"), "{denied}");
     }
 
     #[test]
-    fn docker_host_counts_if_it_is_a_socket() {
+    fn docker_host_is_used_only_for_unix_sockets() {
         let of = |host: &str, own: &str| Sockets::of(host.as_ref(), own.as_ref());
         assert_eq!(of("unix:///tmp/d.sock", "/run/user/1"), Sockets::Named("/tmp/d.sock".into()));
         let shared = ["/var/run/docker.sock", "/run/podman/podman.sock"].map(PathBuf::from);
-        assert_eq!(of("tcp://10.0.0.1:2375", ""), Sockets::Usual(shared.to_vec()));
-        let Sockets::Usual(all) = of("", "/run/user/1") else { panic!("DOCKER_HOST is not set") };
+        assert_eq!(of("tcp://10.0.0.1:2375", ""), Sockets::Defaults(shared.to_vec()));
+        let Sockets::Defaults(all) = of("", "/run/user/1") else {
+            panic!("DOCKER_HOST is not set")
+        };
         assert_eq!(
             all[2..],
             ["/run/user/1/docker.sock", "/run/user/1/podman/podman.sock"].map(PathBuf::from)

@@ -2,22 +2,22 @@
 
 use checks::host::Volume;
 
-use super::{comment::comment, foreign};
+use super::{comment::comment, sanitize};
 use config::yaml::plain_or_quoted;
 
 use crate::cli::quantity::size;
 
 /// The maximum number of disks with their own threshold. A resource can have at most 64 thresholds.
-const MOST: usize = 40;
+const MAX_DISKS: usize = 40;
 const WARNING: f64 = 85.0;
 
 /// The entries of `thresholds`.
 pub(super) fn thresholds(disks: &[Volume]) -> String {
-    disks.iter().take(MOST).map(threshold).collect()
+    disks.iter().take(MAX_DISKS).map(threshold).collect()
 }
 
 fn threshold(disk: &Volume) -> String {
-    let point = foreign::shown(&disk.point.to_string_lossy());
+    let point = sanitize::truncated(&disk.point.to_string_lossy());
     let (what, limits) = if disk.is_read_only {
         ("; read-only, so it cannot fill up", "{ warning: 100 }")
     } else if disk.usage > WARNING {
@@ -34,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_disk_has_a_line_that_says_how_full_it_is() {
+    fn each_disk_gets_a_threshold_with_its_usage() {
         let disk = |point: &str, metric: &str, usage, is_read_only| Volume {
             point: point.into(),
             metric: format!("disk_usage_percent:{metric}"),

@@ -8,9 +8,9 @@ use std::{
 };
 
 /// The `TCP_LISTEN` state.
-const LISTENS: &str = "0A";
+const TCP_LISTEN: &str = "0A";
 /// Linux's default range of ephemeral ports.
-const USUAL_EPHEMERAL: RangeInclusive<u16> = 32_768..=60_999;
+const DEFAULT_EPHEMERAL_PORTS: RangeInclusive<u16> = 32_768..=60_999;
 /// `::1` in `/proc/net/if_inet6`.
 const LOOPBACK: &str = "00000000000000000000000000000001 ";
 
@@ -56,7 +56,7 @@ fn text(path: &str) -> String {
 
 fn ephemeral(range: &str) -> RangeInclusive<u16> {
     let mut ends = range.split_whitespace().map_while(|end| end.parse().ok());
-    ends.next().zip(ends.next()).map_or(USUAL_EPHEMERAL, |(first, last)| first..=last)
+    ends.next().zip(ends.next()).map_or(DEFAULT_EPHEMERAL_PORTS, |(first, last)| first..=last)
 }
 
 fn listeners(table: &str) -> Vec<Listener> {
@@ -65,7 +65,7 @@ fn listeners(table: &str) -> Vec<Listener> {
 
 fn listener(line: &str) -> Option<Listener> {
     let fields: Vec<&str> = line.split_whitespace().take(10).collect();
-    let [_, local, _, LISTENS, _, _, _, _, _, inode] = fields[..] else { return None };
+    let [_, local, _, TCP_LISTEN, _, _, _, _, _, inode] = fields[..] else { return None };
     let (ip, port) = local.split_once(':')?;
     let address = SocketAddr::new(ip_address(ip)?, u16::from_str_radix(port, 16).ok()?);
     Some(Listener { address, inode: inode.parse().ok()? })
@@ -95,7 +95,7 @@ mod tests {
 
     #[cfg(target_endian = "little")]
     #[test]
-    fn listeners_are_told_from_connections() {
+    fn only_listening_sockets_are_parsed() {
         let tcp = "\
   sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
    0: 00000000:0016 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 17213 1 0000000000000000 100 0 0 10 0
@@ -122,9 +122,9 @@ mod tests {
     }
 
     #[test]
-    fn the_ports_that_the_system_hands_out_are_those_that_it_says() {
+    fn ephemeral_range_is_parsed_with_a_fallback() {
         assert_eq!(ephemeral("1024\t2000\n"), 1_024..=2_000);
-        assert_eq!(ephemeral(""), USUAL_EPHEMERAL);
-        assert_eq!(ephemeral("1 x"), USUAL_EPHEMERAL);
+        assert_eq!(ephemeral(""), DEFAULT_EPHEMERAL_PORTS);
+        assert_eq!(ephemeral("1 x"), DEFAULT_EPHEMERAL_PORTS);
     }
 }

@@ -38,7 +38,7 @@ impl Owners {
             return;
         }
         let read = |file: &str| fs::read(process.join(file)).unwrap_or_default();
-        let Some(name) = program(&read("cmdline"), &read("comm")) else { return };
+        let Some(name) = process_name(&read("cmdline"), &read("comm")) else { return };
         for socket in sockets {
             // With socket activation, both systemd and the service hold the socket. Prefer the service.
             let known = self.names.entry(*socket).or_insert_with(|| name.clone());
@@ -65,7 +65,7 @@ fn socket(target: &str) -> Option<u64> {
 
 /// Returns the familiar name of a process. `comm` is truncated to 15 bytes and is `MainThread` for Node.js; the first
 /// argument can be a title such as `nginx: master process`.
-fn program(cmdline: &[u8], comm: &[u8]) -> Option<String> {
+fn process_name(cmdline: &[u8], comm: &[u8]) -> Option<String> {
     let first = String::from_utf8_lossy(cmdline.split(|byte| *byte == 0).next()?).into_owned();
     let path = first.split([' ', ':']).next()?;
     let name = path.rsplit('/').next()?;
@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_program_is_called_as_people_call_it() {
+    fn process_name_is_taken_from_cmdline_or_comm() {
         for (cmdline, comm, expected) in [
             ("nginx: master process /usr/sbin/nginx -g daemon on;\0", "nginx", "nginx"),
             ("/usr/lib/postgresql/15/bin/postgres\0-D\0/var/lib\0", "postgres", "postgres"),
@@ -88,15 +88,15 @@ mod tests {
             ("node\0server.js\0", "MainThread", "node"),
             ("", "kworker\n", "kworker"),
         ] {
-            let found = program(cmdline.as_bytes(), comm.as_bytes());
+            let found = process_name(cmdline.as_bytes(), comm.as_bytes());
             assert_eq!(found.as_deref(), Some(expected));
         }
-        assert_eq!(program(b"", b"\n"), None);
+        assert_eq!(process_name(b"", b"\n"), None);
     }
 
     #[cfg(unix)]
     #[test]
-    fn sockets_are_found_at_who_has_them() {
+    fn sockets_are_mapped_to_their_processes() {
         let proc = tempfile::tempdir().unwrap();
         for (id, program, files) in [
             ("1", "/sbin/systemd", ["socket:[7]", "socket:[9]"]),

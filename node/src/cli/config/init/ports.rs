@@ -2,74 +2,74 @@
 
 /// The protocol of a service, which determines its check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Speaks {
+pub(super) enum Protocol {
     /// Checked with an HTTP request.
     Http,
     /// Checked with a TLS handshake, without verifying the certificate.
     Tls,
     /// Checked with a TCP connection, because the server requires a known SNI name for TLS.
-    TlsByName,
+    TlsWithSni,
     /// Checked with a TCP connection.
-    Anything,
+    Tcp,
 }
 
-use Speaks::{Anything, Http, Tls};
+use Protocol::{Http, Tcp, Tls};
 
 /// The well-known ports, sorted by number.
-const USUAL: [(u16, &str, Speaks); 47] = [
-    (22, "ssh", Anything),
-    (25, "smtp", Anything),
-    (53, "dns", Anything),
+const WELL_KNOWN_PORTS: [(u16, &str, Protocol); 47] = [
+    (22, "ssh", Tcp),
+    (25, "smtp", Tcp),
+    (53, "dns", Tcp),
     (80, "http", Http),
-    (110, "pop3", Anything),
-    (111, "rpcbind", Anything),
-    (139, "netbios", Anything),
-    (143, "imap", Anything),
-    (389, "ldap", Anything),
+    (110, "pop3", Tcp),
+    (111, "rpcbind", Tcp),
+    (139, "netbios", Tcp),
+    (143, "imap", Tcp),
+    (389, "ldap", Tcp),
     (443, "https", Tls),
-    (445, "smb", Anything),
+    (445, "smb", Tcp),
     (465, "smtps", Tls),
-    (587, "submission", Anything),
-    (631, "cups", Anything),
+    (587, "submission", Tcp),
+    (631, "cups", Tcp),
     (636, "ldaps", Tls),
     (853, "dns-over-tls", Tls),
-    (873, "rsync", Anything),
+    (873, "rsync", Tcp),
     (993, "imaps", Tls),
     (995, "pop3s", Tls),
-    (1433, "mssql", Anything),
-    (1521, "oracle", Anything),
-    (1883, "mqtt", Anything),
-    (2049, "nfs", Anything),
-    (2181, "zookeeper", Anything),
-    (2379, "etcd", Anything),
-    (3128, "squid", Anything),
-    (3306, "mysql", Anything),
-    (3389, "rdp", Anything),
+    (1433, "mssql", Tcp),
+    (1521, "oracle", Tcp),
+    (1883, "mqtt", Tcp),
+    (2049, "nfs", Tcp),
+    (2181, "zookeeper", Tcp),
+    (2379, "etcd", Tcp),
+    (3128, "squid", Tcp),
+    (3306, "mysql", Tcp),
+    (3389, "rdp", Tcp),
     (5061, "sips", Tls),
-    (5432, "postgres", Anything),
+    (5432, "postgres", Tcp),
     (5671, "amqps", Tls),
-    (5672, "amqp", Anything),
-    (5900, "vnc", Anything),
-    (6379, "redis", Anything),
+    (5672, "amqp", Tcp),
+    (5900, "vnc", Tcp),
+    (6379, "redis", Tcp),
     (6443, "kubernetes", Tls),
-    (6650, "pulsar", Anything),
+    (6650, "pulsar", Tcp),
     (8080, "http", Http),
     (8443, "https", Tls),
     (8883, "mqtts", Tls),
-    (9042, "cassandra", Anything),
-    (9090, "prometheus", Anything),
-    (9092, "kafka", Anything),
-    (9100, "node-exporter", Anything),
-    (9200, "elasticsearch", Anything),
+    (9042, "cassandra", Tcp),
+    (9090, "prometheus", Tcp),
+    (9092, "kafka", Tcp),
+    (9100, "node-exporter", Tcp),
+    (9200, "elasticsearch", Tcp),
     (9443, "https", Tls),
-    (11211, "memcached", Anything),
-    (27017, "mongodb", Anything),
+    (11211, "memcached", Tcp),
+    (27017, "mongodb", Tcp),
 ];
 
 /// Returns the usual service name and protocol of a port.
-pub(super) fn usual(port: u16) -> Option<(&'static str, Speaks)> {
-    let at = USUAL.binary_search_by_key(&port, |(port, ..)| *port).ok()?;
-    Some((USUAL[at].1, USUAL[at].2))
+pub(super) fn well_known(port: u16) -> Option<(&'static str, Protocol)> {
+    let at = WELL_KNOWN_PORTS.binary_search_by_key(&port, |(port, ..)| *port).ok()?;
+    Some((WELL_KNOWN_PORTS[at].1, WELL_KNOWN_PORTS[at].2))
 }
 
 #[cfg(test)]
@@ -77,8 +77,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_usual_port_is_found() {
-        assert!(USUAL.iter().all(|(port, name, speaks)| usual(*port) == Some((name, *speaks))));
-        assert_eq!(usual(8_081), None);
+    fn every_well_known_port_is_found() {
+        assert!(
+            WELL_KNOWN_PORTS
+                .iter()
+                .all(|(port, name, protocol)| well_known(*port) == Some((name, *protocol)))
+        );
+        assert_eq!(well_known(8_081), None);
     }
 }

@@ -11,47 +11,47 @@ use std::{
 
 use super::{
     containers::Container,
-    foreign,
     listeners::{Listener, Ports},
     owners::Owners,
-    ports::{Speaks, usual},
+    ports::{Protocol, well_known},
+    sanitize,
 };
 
 /// The maximum number of services that get a check.
-const MOST: usize = 100;
+const MAX_SERVICES: usize = 100;
 /// The default ports of a node.
 const OWN_PORTS: [u16; 3] = [7420, 7421, 7422];
 /// The port of the kernel's NFS server.
 const NFS: u16 = 2049;
 /// Processes that hold a port on behalf of another process.
-const HOLDERS: [&str; 5] = ["systemd", "docker-proxy", "rootlessport", "pasta", "slirp4netns"];
+const PORT_PROXIES: [&str; 5] = ["systemd", "docker-proxy", "rootlessport", "pasta", "slirp4netns"];
 /// Servers that abort a TLS handshake without a known SNI name.
-const WANT_THEIR_NAME: [&str; 2] = ["caddy", "nginx-proxy-manager"];
+const SNI_REQUIRED: [&str; 2] = ["caddy", "nginx-proxy-manager"];
 
 /// The owner of a port.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Who {
+pub(super) enum PortOwner {
     /// A container, with its image and the port inside the container.
     Container { name: String, image: String, inner: u16 },
     /// A process on this host.
-    Program(String),
+    Process(String),
     /// The owner is not visible to this user.
-    Unseen,
+    Unknown,
 }
 
 /// A listening port, with the address at which it is reachable locally.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Open {
+pub(super) struct OpenPort {
     pub(super) address: SocketAddr,
-    pub(super) who: Who,
+    pub(super) owner: PortOwner,
 }
 
 /// A service that gets a check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Service {
     pub(super) name: String,
-    pub(super) open: Open,
-    pub(super) speaks: Speaks,
+    pub(super) open: OpenPort,
+    pub(super) protocol: Protocol,
 }
 
 /// The reason why a port gets no check.
@@ -70,54 +70,54 @@ pub(super) enum Reason {
 pub(super) struct Services {
     pub(super) watched: Vec<Service>,
     /// The number of services beyond the limit.
-    pub(super) beyond: usize,
-    pub(super) left_out: BTreeMap<Reason, Vec<Open>>,
+    pub(super) over_limit: usize,
+    pub(super) skipped: BTreeMap<Reason, Vec<OpenPort>>,
 }
 
 impl Services {
     /// Classifies the listening ports.
     pub(super) fn of(ports: &Ports, owners: &Owners, containers: &[Container]) -> Self {
         let (mut found, mut services) = (Vec::new(), Self::default());
-        for open in open_ports(ports, owners, containers) {
-            match open.reason(ports, owners) {
-                Some(reason) => services.left_out.entry(reason).or_default().push(open),
-                None => found.push(open),
+        for open_port in open_ports(ports, owners, containers) {
+            match open_port.reason(ports, owners) {
+                Some(reason) => services.skipped.entry(reason).or_default().push(open_port),
+                None => found.push(open_port),
             }
         }
-        services.beyond = found.len().saturating_sub(MOST);
-        found.truncate(MOST);
+        services.over_limit = found.len().saturating_sub(MAX_SERVICES);
+        found.truncate(MAX_SERVICES);
         services.watched = named(found);
         services
     }
 }
 
 /// Returns each port once per owner, with the address that is least likely to change.
-fn open_ports(ports: &Ports, owners: &Owners, containers: &[Container]) -> Vec<Open> {
+fn open_ports(ports: &Ports, owners: &Owners, containers: &[Container]) -> Vec<OpenPort> {
     let published = containers.iter().flat_map(|container| {
         container.published.iter().map(|port| {
             let (name, image) = (container.name.clone(), container.image.clone());
-            (port.address, Who::Container { name, image, inner: port.inner })
+            (port.address, PortOwner::Container { name, image, inner: port.inner })
         })
     });
     let own = ports.listeners.iter();
-    let own = own.filter(|one| !is_published(one, containers) && !is_on_link(one.address.ip()));
+    let own = own.filter(|one| !is_published(one, containers) && !is_link_local(one.address.ip()));
     let own = own.map(|listener| {
         let program = owners.names.get(&listener.inode).cloned();
-        (listener.address, program.map_or(Who::Unseen, Who::Program))
+        (listener.address, program.map_or(PortOwner::Unknown, PortOwner::Process))
     });
     let mut found: Vec<_> = published
         .chain(own)
-        .map(|(address, who)| {
+        .map(|(address, owner)| {
             let ip = reached_at(address.ip(), ports.has_ipv6_loopback);
-            (address.port(), who, distance(ip), ip)
+            (address.port(), owner, distance(ip), ip)
         })
         .collect();
     found.sort();
     found.dedup_by(|next, first| (next.0, &next.1) == (first.0, &first.1));
     let mut seen = BTreeSet::new();
     found.retain(|(port, _, _, ip)| seen.insert((*port, *ip)));
-    let open = |(port, who, _, ip)| Open { address: SocketAddr::new(ip, port), who };
-    found.into_iter().map(open).collect()
+    let open_port = |(port, owner, _, ip)| OpenPort { address: SocketAddr::new(ip, port), owner };
+    found.into_iter().map(open_port).collect()
 }
 
 /// Returns true if the listener only forwards a container's published port.
@@ -130,7 +130,7 @@ fn is_published(listener: &Listener, containers: &[Container]) -> bool {
 }
 
 /// A link-local address is unusable without its interface, which `/proc` does not list.
-fn is_on_link(ip: IpAddr) -> bool {
+fn is_link_local(ip: IpAddr) -> bool {
     matches!(ip, IpAddr::V6(ip) if ip.is_unicast_link_local())
 }
 
@@ -152,13 +152,13 @@ fn distance(ip: IpAddr) -> u8 {
     }
 }
 
-impl Open {
+impl OpenPort {
     fn reason(&self, ports: &Ports, owners: &Owners) -> Option<Reason> {
         let port = self.address.port();
-        let is_own = matches!(&self.who, Who::Program(name) if name == "bellwether");
+        let is_own = matches!(&self.owner, PortOwner::Process(name) if name == "bellwether");
         if is_own || OWN_PORTS.contains(&port) {
             Some(Reason::Own)
-        } else if self.who == Who::Unseen && (owners.is_complete || port == NFS) {
+        } else if self.owner == PortOwner::Unknown && (owners.is_complete || port == NFS) {
             Some(Reason::NoProgram)
         } else {
             ports.ephemeral.contains(&port).then_some(Reason::Ephemeral)
@@ -166,52 +166,57 @@ impl Open {
     }
 
     /// Returns the usual service name and protocol of the port.
-    fn usual(&self) -> Option<(&'static str, Speaks)> {
-        let inner = if let Who::Container { inner, .. } = self.who { usual(inner) } else { None };
-        inner.or_else(|| usual(self.address.port()))
+    fn well_known_service(&self) -> Option<(&'static str, Protocol)> {
+        let inner = if let PortOwner::Container { inner, .. } = self.owner {
+            well_known(inner)
+        } else {
+            None
+        };
+        inner.or_else(|| well_known(self.address.port()))
     }
 
-    fn speaks(&self) -> Speaks {
-        let server = match &self.who {
-            Who::Container { image, .. } => image,
-            Who::Program(name) => name,
-            Who::Unseen => "",
+    fn protocol(&self) -> Protocol {
+        let server = match &self.owner {
+            PortOwner::Container { image, .. } => image,
+            PortOwner::Process(name) => name,
+            PortOwner::Unknown => "",
         };
-        let wants_its_name = WANT_THEIR_NAME.iter().any(|name| server.contains(name));
-        match self.usual() {
-            Some((_, Speaks::Tls)) if wants_its_name => Speaks::TlsByName,
-            Some((_, speaks)) => speaks,
-            None => Speaks::Anything,
+        let requires_sni = SNI_REQUIRED.iter().any(|name| server.contains(name));
+        match self.well_known_service() {
+            Some((_, Protocol::Tls)) if requires_sni => Protocol::TlsWithSni,
+            Some((_, protocol)) => protocol,
+            None => Protocol::Tcp,
         }
     }
 
     /// Returns a resource name for the service, if one is known.
     pub(super) fn name(&self) -> Option<String> {
-        let usual = || self.usual().map(|(name, _)| name.to_owned());
-        match &self.who {
-            Who::Container { name, .. } => foreign::name(name),
-            Who::Program(name) if HOLDERS.contains(&name.as_str()) => {
-                usual().or_else(|| foreign::name(name))
+        let usual = || self.well_known_service().map(|(name, _)| name.to_owned());
+        match &self.owner {
+            PortOwner::Container { name, .. } => sanitize::name(name),
+            PortOwner::Process(name) if PORT_PROXIES.contains(&name.as_str()) => {
+                usual().or_else(|| sanitize::name(name))
             }
-            Who::Program(name) => foreign::name(name),
-            Who::Unseen => usual(),
+            PortOwner::Process(name) => sanitize::name(name),
+            PortOwner::Unknown => usual(),
         }
     }
 }
 
-fn named(found: Vec<Open>) -> Vec<Service> {
-    let by_port = |open: &Open| format!("port-{}", open.address.port());
-    let names = found.iter().map(|open| open.name().unwrap_or_else(|| by_port(open)));
+fn named(found: Vec<OpenPort>) -> Vec<Service> {
+    let by_port = |open_port: &OpenPort| format!("port-{}", open_port.address.port());
+    let names =
+        found.iter().map(|open_port| open_port.name().unwrap_or_else(|| by_port(open_port)));
     let names: Vec<String> = names.collect();
     let is_shared = |name: &String| names.iter().filter(|other| *other == name).count() > 1;
     let mut taken = BTreeSet::new();
-    let services = found.into_iter().zip(&names).map(|(open, name)| {
-        let port = open.address.port();
+    let services = found.into_iter().zip(&names).map(|(open_port, name)| {
+        let port = open_port.address.port();
         let mut name = if is_shared(name) { format!("{name}-{port}") } else { name.clone() };
         while !taken.insert(name.clone()) {
             name.push_str("-too");
         }
-        Service { name, speaks: open.speaks(), open }
+        Service { name, protocol: open_port.protocol(), open: open_port }
     });
     services.collect()
 }

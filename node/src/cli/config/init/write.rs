@@ -7,29 +7,29 @@ mod tests;
 use checks::host::Volume;
 
 use super::{
-    comment::{comment, listed},
+    comment::{comment, truncated_list},
     containers::Containers,
     disks,
-    foreign::{plain, shown},
-    services::{Services, Who},
+    sanitize::{plain, truncated},
+    services::{PortOwner, Services},
 };
 use crate::cli::text::counted;
 
 const HEAD: &str = include_str!("head.yaml");
 const EXAMPLES: &str = include_str!("examples.yaml");
 /// The maximum number of names in a comment.
-const MOST_LISTED: usize = 30;
+const MAX_LISTED: usize = 30;
 
 /// The disks, services and containers of this host.
 #[derive(Debug)]
-pub(super) struct Found {
+pub(super) struct HostInventory {
     pub(super) disks: Vec<Volume>,
     /// The services, or the reason why they could not be discovered.
     pub(super) services: Result<Services, String>,
     pub(super) containers: Containers,
 }
 
-impl Found {
+impl HostInventory {
     /// Renders the configuration for a node with this data directory.
     pub(super) fn file(&self, data_dir: &str) -> String {
         let services = match &self.services {
@@ -45,10 +45,10 @@ impl Found {
     /// Summarises what was discovered and what could not be.
     pub(super) fn summary(&self) -> String {
         let (services, missing) = match &self.services {
-            Ok(all) => (all.watched.len() + all.beyond, unnamed(all)),
+            Ok(all) => (all.watched.len() + all.over_limit, unnamed(all)),
             Err(why) => (0, Some(why.clone())),
         };
-        let notes = self.containers.unseen.iter().cloned().chain(missing);
+        let notes = self.containers.errors.iter().cloned().chain(missing);
         let notes: String = notes.map(|why| format!("\nnote: {why}")).collect();
         format!(
             "found {}, {} and {}{notes}",
@@ -60,19 +60,20 @@ impl Found {
 }
 
 fn unnamed(services: &Services) -> Option<String> {
-    let is_unnamed = services.watched.iter().any(|service| service.open.who == Who::Unseen);
+    let is_unnamed =
+        services.watched.iter().any(|service| service.open.owner == PortOwner::Unknown);
     is_unnamed.then(|| "only root can see the names of other users' processes".to_owned())
 }
 
 fn containers(containers: &Containers) -> String {
     let quiet = containers.running.iter().filter(|container| container.published.is_empty());
     let quiet: Vec<String> =
-        quiet.map(|one| format!("{} ({})", shown(&one.name), shown(&one.image))).collect();
-    let unseen = containers.unseen.iter();
+        quiet.map(|one| format!("{} ({})", truncated(&one.name), truncated(&one.image))).collect();
+    let unseen = containers.errors.iter();
     let mut notes: Vec<String> =
         unseen.map(|why| format!("Cannot list containers: {}", plain(why))).collect();
     if !quiet.is_empty() {
-        let quiet = listed(quiet.into_iter(), MOST_LISTED);
+        let quiet = truncated_list(quiet.into_iter(), MAX_LISTED);
         notes.push(format!("Containers that publish no TCP port, and so have no check: {quiet}."));
     }
     paragraphs([comments(&notes)])

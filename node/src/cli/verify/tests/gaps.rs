@@ -13,7 +13,7 @@ fn line(shard: u32, from: u64, to: u64) -> Value {
 
 /// Returns the valid history with the `lost` lines removed and a gap in place of the first.
 fn with_gap(gap: Value, lost: &[usize]) -> History {
-    let mut history = History::sound();
+    let mut history = History::valid();
     for at in lost.iter().rev() {
         history.events.remove(*at);
     }
@@ -52,8 +52,8 @@ fn a_sequence_may_jump_over_a_gap_of_its_own_shard_only() {
 }
 
 #[test]
-fn a_gap_before_the_resources_last_event_excuses_nothing() {
-    let mut history = History::sound();
+fn gap_before_the_previous_event_does_not_allow_a_jump() {
+    let mut history = History::valid();
     history.events.insert(3, line(1, 2, 4));
     history.events[4]["offset"] = "5".into();
     history.events[7]["offset"] = "6".into();
@@ -63,7 +63,7 @@ fn a_gap_before_the_resources_last_event_excuses_nothing() {
 }
 
 #[test]
-fn a_gap_excuses_neither_what_goes_back_nor_what_comes_after_the_end() {
+fn gap_does_not_allow_repeated_sequences_or_declarations() {
     let over_gap = |change: fn(&mut Value)| {
         let mut history = with_gap(line(1, 2, 2), &[3]);
         change(&mut history.events[6]);
@@ -82,7 +82,7 @@ fn a_gap_excuses_neither_what_goes_back_nor_what_comes_after_the_end() {
 
 #[test]
 fn a_file_may_begin_with_a_gap() {
-    let mut history = History::sound();
+    let mut history = History::valid();
     history.events.drain(..4);
     history.events.insert(0, line(1, 1, 2));
     history.events.insert(0, line(0, 1, 2));
@@ -93,7 +93,7 @@ fn a_file_may_begin_with_a_gap() {
 }
 
 #[test]
-fn what_a_gap_does_not_stand_for_is_still_missing() {
+fn offsets_outside_a_gap_are_still_missing() {
     let found = shown(&with_gap(line(0, 3, 3), &[2, 4]));
     assert_eq!(found[0], "0:3: offset 2 of shard 0 is missing before this line");
     let found = shown(&with_gap(line(0, 2, 2), &[2, 4]));
@@ -101,8 +101,8 @@ fn what_a_gap_does_not_stand_for_is_still_missing() {
 }
 
 #[test]
-fn a_gap_over_what_its_own_file_holds_is_found() {
-    let mut history = History::sound();
+fn gap_that_overlaps_its_own_file_is_reported() {
+    let mut history = History::valid();
     history.events.insert(3, line(0, 2, 9));
     let found = shown(&history);
     assert_eq!(found, ["0:4: is a gap of shard 0 from offset 2, but 2 came before"]);
@@ -131,8 +131,8 @@ fn gaps_that_contradict_themselves_are_found() {
 }
 
 #[test]
-fn semantics_11_what_another_file_holds_is_not_lost() {
-    let lines = History::sound().lines();
+fn semantics_11_events_in_another_file_are_not_lost() {
+    let lines = History::valid().lines();
     // A node that takes over much later records a gap for events that the previous leader wrote.
     let late = |from, to| line(0, from, to).to_string() + "\n";
     let own = vec![late(2, 3), lines[5].clone()];
@@ -160,7 +160,7 @@ fn a_gap_that_is_repeated_in_another_file_may_have_another_time() {
 
 /// This happens in a topic whose sink started late and was then reset to the oldest retained event.
 #[test]
-fn a_gap_is_passed_where_too_many_events_of_another_file_wait_for_it() {
+fn gap_is_processed_when_the_reorder_buffer_is_full() {
     use HealthStatus::{Healthy, Warning};
     let mut history = History::default();
     history.push(0, "a", (1, 1), EventKind::Declared, (None, Healthy));

@@ -6,36 +6,36 @@ use crate::cli::verify::runs::Runs;
 /// Verifies a topic with one partition that holds the given events of shard 0 (offsets 1 to 4) of the valid history. A
 /// 0 is a foreign message.
 fn verdict(offsets: &[usize]) -> (Report, Vec<String>) {
-    let mut history = History::sound();
+    let mut history = History::valid();
     history.events.retain(|event| event["shard"] == 0);
     let mut runs = Runs::new().unwrap();
     runs.begin("p".to_owned());
     for offset in offsets {
-        runs.take(offset.checked_sub(1).map(|at| &history.events[at])).unwrap();
+        runs.add_message(offset.checked_sub(1).map(|at| &history.events[at])).unwrap();
     }
     let report = verify(&runs.files().unwrap()).unwrap();
-    let report = runs.judge(report);
+    let report = runs.map_to_topic(report);
     let shown = shown(&report);
     (report, shown)
 }
 
 #[test]
-fn what_is_sent_again_is_counted() {
+fn resent_events_are_counted() {
     let (report, shown) = verdict(&[1, 2, 3, 2, 3, 4, 4]);
     assert_eq!(shown, [""; 0]);
-    assert_eq!((report.events, report.totals.again), (4, 3));
+    assert_eq!((report.events, report.totals.resent), (4, 3));
     assert!(report.to_text().contains(", 3 sent again"), "{}", report.to_text());
 }
 
 #[test]
-fn semantics_9_a_sink_that_began_late_may_be_sent_what_was_before() {
+fn semantics_9_a_sink_that_started_late_may_receive_earlier_events() {
     let (report, shown) = verdict(&[3, 4, 1, 2, 3, 4]);
     assert_eq!(shown, [""; 0]);
-    assert_eq!((report.events, report.totals.again), (4, 2));
+    assert_eq!((report.events, report.totals.resent), (4, 2));
 }
 
 #[test]
-fn what_is_missing_is_found_with_the_number_of_its_message() {
+fn missing_offset_is_reported_with_the_message_number() {
     assert_eq!(
         verdict(&[0, 1, 0, 1, 2, 4]).1,
         [
@@ -46,24 +46,24 @@ fn what_is_missing_is_found_with_the_number_of_its_message() {
 }
 
 #[test]
-fn semantics_8_what_is_sent_again_must_be_the_same() {
-    let history = History::sound();
+fn semantics_8_resent_event_must_be_identical() {
+    let history = History::valid();
     let mut other = history.events[0].clone();
     other["data"]["infrastructure_status"]["reason"] = "another".into();
     let mut runs = Runs::new().unwrap();
     runs.begin("p".to_owned());
     for event in [&history.events[0], &history.events[2], &history.events[0], &other] {
-        runs.take(Some(event)).unwrap();
+        runs.add_message(Some(event)).unwrap();
     }
     let report = verify(&runs.files().unwrap()).unwrap();
     assert_eq!(
-        shown(&runs.judge(report)),
+        shown(&runs.map_to_topic(report)),
         ["0:4: differs from the earlier event at offset 1 of shard 0"]
     );
 }
 
 #[test]
-fn an_event_that_stays_before_an_earlier_one_is_found() {
+fn out_of_order_event_that_is_not_resent_is_reported() {
     assert_eq!(
         verdict(&[1, 3, 2, 4]).1,
         ["0:3: offset 3 of shard 0 came before offset 2, and not again after it"]
@@ -73,7 +73,7 @@ fn an_event_that_stays_before_an_earlier_one_is_found() {
 }
 
 #[test]
-fn a_topic_that_runs_backwards_takes_no_more_files_than_there_may_be() {
+fn reversed_topic_stays_within_the_file_limit() {
     use EventKind::{Declared, StatusUpdated};
     use HealthStatus::Healthy;
     let mut history = History::default();
@@ -83,8 +83,8 @@ fn a_topic_that_runs_backwards_takes_no_more_files_than_there_may_be() {
     }
     let mut runs = Runs::new().unwrap();
     runs.begin("p".to_owned());
-    history.events.iter().rev().for_each(|event| runs.take(Some(event)).unwrap());
+    history.events.iter().rev().for_each(|event| runs.add_message(Some(event)).unwrap());
     let files = runs.files().unwrap();
     assert_eq!(files.len(), 16);
-    assert!(!runs.judge(verify(&files).unwrap()).findings.is_clean());
+    assert!(!runs.map_to_topic(verify(&files).unwrap()).findings.is_clean());
 }

@@ -24,7 +24,7 @@ pub(crate) struct Pki(CertifiedIssuer<'static, KeyPair>);
 pub(crate) struct Files(TempDir);
 
 /// The contents of a certificate to issue.
-pub(crate) struct Wish<'a> {
+pub(crate) struct CertificateSpec<'a> {
     pub(crate) names: &'a [&'a str],
     /// Start and end of the validity period, in days from now.
     pub(crate) from: i32,
@@ -32,8 +32,8 @@ pub(crate) struct Wish<'a> {
     pub(crate) usages: Vec<ExtendedKeyUsagePurpose>,
 }
 
-impl Wish<'_> {
-    pub(crate) fn good() -> Self {
+impl CertificateSpec<'_> {
+    pub(crate) fn valid() -> Self {
         Self { names: &["n1"], from: -1, until: 1, usages: vec![ServerAuth, ClientAuth] }
     }
 }
@@ -58,13 +58,13 @@ impl Pki {
 
     /// Issues valid credentials for a node.
     pub(crate) fn node(&self, name: &str) -> Files {
-        self.issue(&Wish { names: &[name], ..Wish::good() })
+        self.issue(&CertificateSpec { names: &[name], ..CertificateSpec::valid() })
     }
 
-    pub(crate) fn issue(&self, wish: &Wish<'_>) -> Files {
+    pub(crate) fn issue(&self, spec: &CertificateSpec<'_>) -> Files {
         let files = Files(tempfile::tempdir().unwrap());
         files.write("ca.pem", &self.ca_pem());
-        self.renew(&files, wish);
+        self.renew(&files, spec);
         files
     }
 
@@ -74,23 +74,23 @@ impl Pki {
         files.write("ca.pem", &self.ca_pem());
         self.renew_until(
             &files,
-            &Wish { names: &[name], ..Wish::good() },
+            &CertificateSpec { names: &[name], ..CertificateSpec::valid() },
             SystemTime::now() + life,
         );
         files
     }
 
     /// Replaces the certificate and the key.
-    pub(crate) fn renew(&self, files: &Files, wish: &Wish<'_>) {
-        self.renew_until(files, wish, in_days(wish.until));
+    pub(crate) fn renew(&self, files: &Files, spec: &CertificateSpec<'_>) {
+        self.renew_until(files, spec, in_days(spec.until));
     }
 
-    fn renew_until(&self, files: &Files, wish: &Wish<'_>, until: SystemTime) {
-        let names: Vec<String> = wish.names.iter().map(|name| (*name).to_owned()).collect();
+    fn renew_until(&self, files: &Files, spec: &CertificateSpec<'_>, until: SystemTime) {
+        let names: Vec<String> = spec.names.iter().map(|name| (*name).to_owned()).collect();
         let mut params = CertificateParams::new(names).unwrap();
-        params.not_before = in_days(wish.from).into();
+        params.not_before = in_days(spec.from).into();
         params.not_after = until.into();
-        params.extended_key_usages = wish.usages.clone();
+        params.extended_key_usages = spec.usages.clone();
         let key = KeyPair::generate().unwrap();
         files.write("node.pem", &params.signed_by(&key, &*self.0).unwrap().pem());
         files.write("node.key", &key.serialize_pem());

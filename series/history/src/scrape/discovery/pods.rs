@@ -10,9 +10,9 @@ use series::Labels;
 use super::ADDRESS;
 use crate::{Endpoint, endpoint};
 
-const PATIENCE: Duration = Duration::from_secs(30);
-const MOST_BYTES: usize = 32 << 20;
-const MOST_PAGES: usize = 1_000;
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+const MAX_RESPONSE_BYTES: usize = 32 << 20;
+const MAX_PAGES: usize = 1_000;
 const META: &str = "__meta_kubernetes_pod_";
 
 pub(super) async fn find(
@@ -24,7 +24,7 @@ pub(super) async fn find(
     let mut found = Vec::new();
     for path in scopes.chain(namespaces.is_empty().then(|| "/api/v1/pods".to_owned())) {
         let mut next = String::new();
-        for _ in 0..MOST_PAGES {
+        for _ in 0..MAX_PAGES {
             let page = list(server, &path, &next).await?;
             let pods = page["items"].as_array().into_iter().flatten();
             found.extend(pods.flat_map(|pod| targets(pod, annotated)));
@@ -45,14 +45,14 @@ async fn list(server: &Endpoint, path: &str, next: &str) -> Result<Value, String
         ("fieldSelector", "status.phase=Running"),
         ("continue", next),
     ]);
-    let answer = server
+    let response = server
         .request(Method::GET, url)
         .await?
-        .timeout(PATIENCE)
+        .timeout(REQUEST_TIMEOUT)
         .send()
         .await
         .map_err(describe_chain)?;
-    let page: Value = serde_json::from_slice(&endpoint::body(answer, MOST_BYTES).await?)
+    let page: Value = serde_json::from_slice(&endpoint::body(response, MAX_RESPONSE_BYTES).await?)
         .map_err(|error| error.to_string())?;
     if page["kind"] == "PodList" {
         Ok(page)
@@ -67,12 +67,12 @@ fn text(value: &Value) -> &str {
 
 /// Returns one target per container port, or one for the annotated port.
 fn targets(pod: &Value, annotated: bool) -> Vec<Labels> {
-    let (about, ip) = (&pod["metadata"], text(&pod["status"]["podIP"]));
-    let note = |key: &str| text(&about["annotations"][format!("prometheus.io/{key}")]);
+    let (metadata, ip) = (&pod["metadata"], text(&pod["status"]["podIP"]));
+    let annotation = |key: &str| text(&metadata["annotations"][format!("prometheus.io/{key}")]);
     // Permission to annotate a pod must not allow scraping an address other than the pod's.
-    let is_sound = ["", "http", "https"].contains(&note("scheme"))
-        && (note("port").is_empty() || note("port").parse::<u16>().is_ok());
-    if ip.is_empty() || annotated && (note("scrape") != "true" || !is_sound) {
+    let is_valid = ["", "http", "https"].contains(&annotation("scheme"))
+        && (annotation("port").is_empty() || annotation("port").parse::<u16>().is_ok());
+    if ip.is_empty() || annotated && (annotation("scrape") != "true" || !is_valid) {
         return Vec::new();
     }
     let address = |port: &str| match (ip.contains(':'), port) {
@@ -80,17 +80,17 @@ fn targets(pod: &Value, annotated: bool) -> Vec<Labels> {
         (false, _) => format!("{ip}:{port}"),
         (true, _) => format!("[{ip}]:{port}").trim_end_matches(':').to_owned(),
     };
-    let mut labels = described(pod);
+    let mut labels = meta_labels(pod);
     if annotated {
         let own = [
-            ("namespace", text(&about["namespace"])),
-            ("pod", text(&about["name"])),
-            ("__metrics_path__", note("path")),
-            ("__scheme__", note("scheme")),
+            ("namespace", text(&metadata["namespace"])),
+            ("pod", text(&metadata["name"])),
+            ("__metrics_path__", annotation("path")),
+            ("__scheme__", annotation("scheme")),
         ];
         labels = Labels::of(labels.iter().chain(own));
-        if !note("port").is_empty() {
-            return vec![labels.with(ADDRESS, &address(note("port")))];
+        if !annotation("port").is_empty() {
+            return vec![labels.with(ADDRESS, &address(annotation("port")))];
         }
     }
     let mut all = Vec::new();
@@ -110,18 +110,18 @@ fn targets(pod: &Value, annotated: bool) -> Vec<Labels> {
     all
 }
 
-fn described(pod: &Value) -> Labels {
-    let (about, status) = (&pod["metadata"], &pod["status"]);
+fn meta_labels(pod: &Value) -> Labels {
+    let (metadata, status) = (&pod["metadata"], &pod["status"]);
     let ready = status["conditions"]
         .as_array()
         .into_iter()
         .flatten()
         .find(|condition| condition["type"] == "Ready");
     let ready = ready.map_or("unknown", |condition| text(&condition["status"])).to_lowercase();
-    let owner = &about["ownerReferences"][0];
+    let owner = &metadata["ownerReferences"][0];
     let own = [
-        ("name", text(&about["name"])),
-        ("uid", text(&about["uid"])),
+        ("name", text(&metadata["name"])),
+        ("uid", text(&metadata["uid"])),
         ("ip", text(&status["podIP"])),
         ("host_ip", text(&status["hostIP"])),
         ("phase", text(&status["phase"])),
@@ -133,7 +133,7 @@ fn described(pod: &Value) -> Labels {
     let mut all: Vec<(String, &str)> =
         own.map(|(name, value)| (format!("{META}{name}"), value)).into();
     for kind in ["label", "annotation"] {
-        for (key, value) in about[format!("{kind}s")].as_object().into_iter().flatten() {
+        for (key, value) in metadata[format!("{kind}s")].as_object().into_iter().flatten() {
             let key = key.replace(|found: char| !found.is_ascii_alphanumeric(), "_");
             all.extend([
                 (format!("{META}{kind}_{key}"), text(value)),
@@ -144,7 +144,7 @@ fn described(pod: &Value) -> Labels {
     Labels::of(
         all.iter()
             .map(|(name, value)| (&**name, *value))
-            .chain([("__meta_kubernetes_namespace", text(&about["namespace"]))]),
+            .chain([("__meta_kubernetes_namespace", text(&metadata["namespace"]))]),
     )
 }
 
@@ -155,7 +155,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn annotations_cannot_lead_away_from_the_pod() {
+    fn annotations_cannot_redirect_the_scrape_to_another_host() {
         for (scheme, port, expected) in [
             ("https", "80", &["[fd00::1]:80"][..]),
             ("http://other/#", "80", &[]),

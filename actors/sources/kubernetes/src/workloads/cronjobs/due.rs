@@ -5,16 +5,16 @@ use model::{Millis, WallTime};
 
 use super::{
     CronJob,
-    schedule::{Schedule, moment},
+    schedule::{Schedule, to_wall_time},
 };
 use crate::{
     Object,
-    times::{hours, shown},
+    times::{format_time, hours},
 };
 
 /// The largest offsets of any time zone behind and ahead of UTC.
-const WEST: Millis = hours(12);
-const EAST: Millis = hours(14);
+const MAX_OFFSET_WEST: Millis = hours(12);
+const MAX_OFFSET_EAST: Millis = hours(14);
 
 /// The due time of a run.
 pub(super) enum Due {
@@ -35,12 +35,12 @@ impl Due {
         cron: &Object<CronJob>,
         busy: Option<WallTime>,
     ) -> Result<Option<Self>, String> {
-        let (zone, times) = written(cron);
+        let (zone, times) = zone_and_schedule(cron);
         let schedule = Schedule::read(times);
         let schedule = schedule.ok_or_else(|| format!("never runs: invalid schedule {times:?}"))?;
         let last = cron.status.last_schedule_time;
         let Some(since) = last.max(busy).or(cron.created) else { return Ok(None) };
-        let is_utc = || schedule.is_steady() || last.is_some_and(|last| schedule.has(last));
+        let is_utc = || schedule.is_interval() || last.is_some_and(|last| schedule.has(last));
         let zone = zone.and_then(|name| TimeZone::get(name).ok());
         Ok(match zone.or_else(|| is_utc().then_some(TimeZone::UTC)) {
             Some(zone) => schedule.after(since, &zone).map(Self::At),
@@ -50,7 +50,7 @@ impl Due {
 
     pub(super) fn time(&self) -> WallTime {
         match self {
-            Self::At(time) => moment(time),
+            Self::At(time) => to_wall_time(time),
             Self::By(time) => *time,
         }
     }
@@ -58,8 +58,10 @@ impl Due {
     /// Describes the run as missed; `last` is the last schedule time.
     pub(super) fn missed(&self, last: Option<WallTime>) -> String {
         match (self, last) {
-            (Self::At(time), _) => format!("missed the run scheduled for {}", time.strftime("%Y-%m-%d %H:%M %Z")),
-            (Self::By(_), Some(last)) => format!("no run since {}", shown(last)),
+            (Self::At(time), _) => {
+                format!("missed the run scheduled for {}", time.strftime("%Y-%m-%d %H:%M %Z"))
+            }
+            (Self::By(_), Some(last)) => format!("no run since {}", format_time(last)),
             (Self::By(_), None) => "has never run".to_owned(),
         }
     }
@@ -68,9 +70,9 @@ impl Due {
 /// Without `timeZone`, the controller's time zone applies, which the API does not expose. The longest gap between two
 /// runs is a bound in every zone, plus an hour for daylight saving time.
 fn at_the_latest(schedule: &Schedule, since: WallTime) -> Option<WallTime> {
-    let (mut from, mut longest) = (since.minus(WEST), Millis(0));
-    while from <= since.plus(EAST) {
-        let next = moment(&schedule.after(from, &TimeZone::UTC)?);
+    let (mut from, mut longest) = (since.minus(MAX_OFFSET_WEST), Millis(0));
+    while from <= since.plus(MAX_OFFSET_EAST) {
+        let next = to_wall_time(&schedule.after(from, &TimeZone::UTC)?);
         longest = longest.max(next.since(from));
         from = next;
     }
@@ -79,7 +81,7 @@ fn at_the_latest(schedule: &Schedule, since: WallTime) -> Option<WallTime> {
 
 /// Returns the time zone and the schedule. A `CRON_TZ=` or `TZ=` prefix is accepted by Kubernetes although it was never
 /// officially supported.
-fn written(cron: &CronJob) -> (Option<&str>, &str) {
+fn zone_and_schedule(cron: &CronJob) -> (Option<&str>, &str) {
     let schedule = cron.spec.schedule.trim();
     let zoned = schedule.strip_prefix("CRON_TZ=").or_else(|| schedule.strip_prefix("TZ="));
     match zoned.and_then(|zoned| zoned.split_once(' ')) {

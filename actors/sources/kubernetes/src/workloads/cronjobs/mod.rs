@@ -1,14 +1,17 @@
 //! CronJobs.
 
 mod due;
-mod rows;
+mod rules;
 mod schedule;
 
 use model::{ResourceType, WallTime};
 use serde::{Deserialize, de::IgnoredAny};
 
 use super::{Faults, Workload};
-use crate::{Judgement, Kind, Name, Object, Scope, Served, World, object::nullable, times::shown};
+use crate::{
+    ApiResource, ClusterState, Evaluation, Kind, Name, Object, Scope, object::nullable,
+    times::format_time,
+};
 
 /// The fields of a CronJob that are used.
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -24,12 +27,12 @@ struct Spec {
     schedule: Box<str>,
     time_zone: Option<Box<str>>,
     suspend: bool,
-    concurrency_policy: Policy,
+    concurrency_policy: ConcurrencyPolicy,
 }
 
 /// The concurrency policy.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
-enum Policy {
+enum ConcurrencyPolicy {
     /// A run is skipped while another is active.
     Forbid,
     /// `Allow` or `Replace`.
@@ -49,7 +52,7 @@ struct Status {
 }
 
 impl Kind for CronJob {
-    const SERVED: Served = Served {
+    const API_RESOURCE: ApiResource = ApiResource {
         group: "batch",
         version: "v1",
         kind: "CronJob",
@@ -59,34 +62,34 @@ impl Kind for CronJob {
     const PREFIX: &'static str = "cronjob";
     const TYPE: Option<ResourceType> = Some(ResourceType::Workload);
 
-    fn refers(cron: &Object<Self>) -> Vec<Name> {
+    fn references(cron: &Object<Self>) -> Vec<Name> {
         super::namespace(cron).into_iter().collect()
     }
 
     /// A CronJob reports on its Jobs, but does not affect them.
-    fn stirs(_former: Option<&Object<Self>>, _now: Option<&Object<Self>>) -> bool {
+    fn affects_referrers(_former: Option<&Object<Self>>, _now: Option<&Object<Self>>) -> bool {
         false
     }
 
-    fn faults(cron: &Object<Self>, world: &World, now: WallTime) -> Faults {
-        super::faults(cron, world, now)
+    fn faults(cron: &Object<Self>, cluster_state: &ClusterState, now: WallTime) -> Faults {
+        super::faults(cron, cluster_state, now)
     }
 
-    fn judge(cron: &Object<Self>, world: &World, now: WallTime) -> Judgement {
-        super::judge(cron, world, now)
+    fn evaluate(cron: &Object<Self>, cluster_state: &ClusterState, now: WallTime) -> Evaluation {
+        super::judge(cron, cluster_state, now)
     }
 }
 
 impl Workload for CronJob {
-    fn troubles(cron: &Object<Self>, world: &World, now: WallTime) -> Faults {
-        let (missed, again) = rows::missed(cron, world, now);
-        (rows::failed(cron, world, now).into_iter().chain(missed).collect(), again)
+    fn workload_faults(cron: &Object<Self>, cluster_state: &ClusterState, now: WallTime) -> Faults {
+        let (missed, recheck_after) = rules::missed(cron, cluster_state, now);
+        (rules::failed(cron, cluster_state, now).into_iter().chain(missed).collect(), recheck_after)
     }
 
     fn note(&self) -> String {
         match self.status.last_successful_time {
             _ if self.spec.suspend => "suspended".to_owned(),
-            Some(at) => format!("last run succeeded {}", shown(at)),
+            Some(at) => format!("last run succeeded {}", format_time(at)),
             None => format!("scheduled {}", self.spec.schedule),
         }
     }

@@ -7,7 +7,7 @@ use jiff::{SignedDuration, Timestamp, ToSpan, ZonedDateTime, civil::Date, tz::Ti
 use model::WallTime;
 
 /// How many years ahead to search for a run.
-const FAR: i16 = 5;
+const MAX_YEARS_AHEAD: i16 = 5;
 const MINUTE: i64 = 60_000;
 const MONTHS: [&str; 12] =
     ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
@@ -38,7 +38,7 @@ struct Field {
     /// Bit set of the matching values.
     values: u64,
     /// True if the field is a wildcard.
-    is_open: bool,
+    is_wildcard: bool,
 }
 
 impl Schedule {
@@ -78,17 +78,17 @@ impl Schedule {
     /// Returns true if `time` matches the schedule in UTC.
     pub(super) fn has(&self, time: WallTime) -> bool {
         let before = WallTime(time.0 - MINUTE);
-        self.after(before, &TimeZone::UTC).is_some_and(|next| moment(&next) == time)
+        self.after(before, &TimeZone::UTC).is_some_and(|next| to_wall_time(&next) == time)
     }
 
     /// Returns true if the schedule is independent of the time zone.
-    pub(super) fn is_steady(&self) -> bool {
+    pub(super) fn is_interval(&self) -> bool {
         matches!(self, Self::Every(_))
     }
 }
 
 /// Converts a zoned time to a timestamp.
-pub(super) fn moment(time: &ZonedDateTime) -> WallTime {
+pub(super) fn to_wall_time(time: &ZonedDateTime) -> WallTime {
     WallTime(time.timestamp().as_millisecond())
 }
 
@@ -101,7 +101,7 @@ impl Times {
     /// twice.
     fn after(&self, time: WallTime, zone: &TimeZone) -> Option<ZonedDateTime> {
         let mut at = zoned(WallTime((time.0.div_euclid(MINUTE) + 1) * MINUTE), zone)?;
-        let last = at.date().checked_add(FAR.years()).ok()?;
+        let last = at.date().checked_add(MAX_YEARS_AHEAD.years()).ok()?;
         loop {
             let hours = self.hours.values >> at.hour();
             if hours == 0 || !self.has_day(at.date()) {
@@ -133,8 +133,8 @@ impl Times {
     fn has_day(&self, date: Date) -> bool {
         let day = self.days.has(date.day());
         let weekday = self.weekdays.has(date.weekday().to_sunday_zero_offset());
-        let is_open = self.days.is_open || self.weekdays.is_open;
-        self.months.has(date.month()) && if is_open { day && weekday } else { day || weekday }
+        let is_wildcard = self.days.is_wildcard || self.weekdays.is_wildcard;
+        self.months.has(date.month()) && if is_wildcard { day && weekday } else { day || weekday }
     }
 }
 
@@ -153,7 +153,7 @@ impl Field {
             };
             let (first, last) = Self::range(range, step.is_some(), bounds, names)?;
             let step = step.unwrap_or(1);
-            field.is_open |= matches!(range, "*" | "?") && step == 1;
+            field.is_wildcard |= matches!(range, "*" | "?") && step == 1;
             (first..=last).step_by(step).for_each(|value| field.values |= 1 << value);
         }
         (field.values != 0).then_some(field)
@@ -190,14 +190,14 @@ mod tests {
         let mut at = WallTime::parse_rfc3339(after).unwrap();
         let next = || {
             let next = schedule.after(at, &zone)?;
-            at = moment(&next);
+            at = to_wall_time(&next);
             Some(next.strftime("%m-%d %H:%M %Z").to_string())
         };
         std::iter::from_fn(next).take(3).collect()
     }
 
     #[test]
-    fn schedules_are_read_as_their_controller_does() {
+    fn schedules_are_parsed_like_the_cronjob_controller() {
         let tuesday = "2026-12-22T12:00:00Z";
         for (schedule, expected) in [
             ("0 2 * * *", ["12-23 02:00 UTC", "12-24 02:00 UTC", "12-25 02:00 UTC"]),
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn an_hour_that_clocks_leave_out_has_no_run_and_one_that_they_repeat_has_two() {
+    fn skipped_dst_hour_has_no_run_and_repeated_hour_has_two() {
         let spring = runs("30 2 * * *", "Europe/Berlin", "2026-03-28T12:00:00Z");
         assert_eq!(spring, ["03-30 02:30 CEST", "03-31 02:30 CEST", "04-01 02:30 CEST"]);
         let autumn = runs("30 2 * * *", "Europe/Berlin", "2026-10-24T12:00:00Z");
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn what_no_controller_takes_is_no_schedule() {
+    fn invalid_schedules_are_rejected() {
         for text in [
             "",
             "0 2 * *",

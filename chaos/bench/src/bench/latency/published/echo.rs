@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 
 use super::super::{
     super::topic::{self, Clock, Topic},
-    DRAIN, FLIPS_A_SECOND, SPAN, WARM, flips, latency,
+    DRAIN, FLIPS_PER_SECOND, WARM_UP, WINDOW, flips, latency,
 };
 use crate::{
     baseline::Latency,
@@ -32,9 +32,9 @@ pub(super) struct Echo {
 }
 
 #[derive(Default)]
-struct Book {
+struct ReceivedMessages {
     read: Histogram,
-    came: usize,
+    count: usize,
 }
 
 pub(super) async fn measure(
@@ -45,30 +45,30 @@ pub(super) async fn measure(
 ) -> Result<Echo> {
     let name = format!("echo-{pair}");
     topic::create(broker, &name).await?;
-    let (book, clock) = (Arc::new(Mutex::new(Book::default())), Clock::now()?);
-    let measured = clock.micros(Instant::now() + WARM);
-    let noted = Arc::clone(&book);
+    let (received, clock) = (Arc::new(Mutex::new(ReceivedMessages::default())), Clock::now()?);
+    let measured = clock.micros(Instant::now() + WARM_UP);
+    let noted = Arc::clone(&received);
     let topic = Topic::follow(broker, &name, move |arrival| {
-        let mut book = noted.lock().unwrap_or_else(PoisonError::into_inner);
-        book.came += 1;
+        let mut received = noted.lock().unwrap_or_else(PoisonError::into_inner);
+        received.count += 1;
         let (due, read) = (arrival.due_us()?, clock.micros(arrival.at));
         if due >= measured {
-            book.read.record(Duration::from_micros(read.saturating_sub(due)));
+            received.read.record(Duration::from_micros(read.saturating_sub(due)));
         }
         Ok(())
     })
     .await?;
     let pulsar: Pulsar<_> = Pulsar::builder(broker.url(), TokioExecutor).build().await?;
-    let producer = pulsar.producer().with_topic(topic::full(&name)).build();
+    let producer = pulsar.producer().with_topic(topic::full_name(&name)).build();
     // The `pulsar` crate's futures are too large for the stack.
     let producer = Box::pin(producer).await?;
     let sending = Box::pin(send(producer, plan, sample, clock, pair as u64));
     let (sent, receipt_mean_ms) = sending.await?;
     tokio::time::sleep(DRAIN).await;
     topic.check()?;
-    let book = book.lock().unwrap_or_else(PoisonError::into_inner);
-    ensure!(book.came == sent, "{} of {sent} messages arrived", book.came);
-    Ok(Echo { read: latency(&book.read), receipt_mean_ms })
+    let received = received.lock().unwrap_or_else(PoisonError::into_inner);
+    ensure!(received.count == sent, "{} of {sent} messages arrived", received.count);
+    Ok(Echo { read: latency(&received.read), receipt_mean_ms })
 }
 
 /// Sends messages at the flip rate. Returns their number and the mean receipt latency in milliseconds.
@@ -81,9 +81,9 @@ async fn send(
 ) -> Result<(usize, f64)> {
     let (mut random, mut receipts) = (StdRng::seed_from_u64(seed), JoinSet::new());
     let mut due = Instant::now();
-    let end = due + WARM + plan.span(SPAN);
+    let end = due + WARM_UP + plan.span(WINDOW);
     loop {
-        due += flips::gap(&mut random, FLIPS_A_SECOND);
+        due += flips::gap(&mut random, FLIPS_PER_SECOND);
         if due >= end {
             break;
         }

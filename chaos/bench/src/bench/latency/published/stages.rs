@@ -16,7 +16,7 @@ use crate::{baseline::Latency, peer::pulsar::Sample};
 const HALF_MICROS: u64 = 500;
 
 /// Timings of the events that the consumer has received.
-pub(super) struct Seen {
+pub(super) struct StageTimings {
     clock: Clock,
     decided: Vec<f64>,
     sent: Vec<f64>,
@@ -46,13 +46,13 @@ struct Status {
     previous_status: Option<String>,
 }
 
-impl Seen {
+impl StageTimings {
     pub(super) fn new(clock: Clock) -> Self {
         Self { clock, decided: Vec::new(), sent: Vec::new(), read: Vec::new(), sample: None }
     }
 
     /// Records an event. Ignores declarations and first observations, which are not flips.
-    pub(super) fn take(&mut self, arrival: &Arrival, flips: &Arc<Flips>) -> Result<()> {
+    pub(super) fn record(&mut self, arrival: &Arrival, flips: &Arc<Flips>) -> Result<()> {
         if !arrival.property("type")?.ends_with("status.updated.v1") {
             return Ok(());
         }
@@ -63,8 +63,8 @@ impl Seen {
         let n = arrival.property("subject")?.strip_prefix("endpoint:");
         let n = n.context("event for an unknown target")?.parse()?;
         let up = status.health_status == "HEALTHY";
-        if let Some(told) = flips.arrived(Reader::Topic, n, up, arrival.at)? {
-            self.note(arrival, told)?;
+        if let Some(served_at) = flips.arrived(Reader::Topic, n, up, arrival.at)? {
+            self.record_timings(arrival, served_at)?;
         }
         if self.sample.is_none() {
             self.sample = Some(arrival.sample());
@@ -72,20 +72,20 @@ impl Seen {
         Ok(())
     }
 
-    fn note(&mut self, arrival: &Arrival, told: Instant) -> Result<()> {
+    fn record_timings(&mut self, arrival: &Arrival, served_at: Instant) -> Result<()> {
         let decided = DateTime::parse_from_rfc3339(arrival.property("time")?)?.timestamp_millis();
         let decided = u64::try_from(decided)? * 1_000 + HALF_MICROS;
         let sent = arrival.sent_ms() * 1_000 + HALF_MICROS;
-        let (told, read) = (self.clock.micros(told), self.clock.micros(arrival.at));
-        self.decided.push(between(told, decided));
-        self.sent.push(between(told, sent));
+        let (served_at, read) = (self.clock.micros(served_at), self.clock.micros(arrival.at));
+        self.decided.push(between(served_at, decided));
+        self.sent.push(between(served_at, sent));
         self.read.push(between(sent, read));
         Ok(())
     }
 
     pub(super) fn stages(&self) -> Stages {
         let Self { decided, sent, read, .. } = self;
-        Stages { decided: of(decided), sent: of(sent), read: of(read) }
+        Stages { decided: percentiles(decided), sent: percentiles(sent), read: percentiles(read) }
     }
 
     /// Returns a representative event.
@@ -100,7 +100,7 @@ fn between(from: u64, to: u64) -> f64 {
     if to >= from { (to - from) as f64 / 1e3 } else { -((from - to) as f64 / 1e3) }
 }
 
-fn of(times: &[f64]) -> Latency {
+fn percentiles(times: &[f64]) -> Latency {
     let mut sorted = times.to_vec();
     sorted.sort_by(f64::total_cmp);
     let at = |hundredths: usize| sorted.get(sorted.len() * hundredths / 100).copied();
@@ -112,11 +112,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spans_are_in_milliseconds_and_may_be_below_nothing() {
+    fn differences_are_in_milliseconds_and_may_be_negative() {
         assert!((between(1_000, 3_500) - 2.5).abs() < 1e-9);
         assert!((between(3_500, 3_000) + 0.5).abs() < 1e-9);
         let times: Vec<f64> = (0..100).map(f64::from).collect();
-        let Latency { p50_ms, p99_ms } = of(&times);
+        let Latency { p50_ms, p99_ms } = percentiles(&times);
         assert!((p50_ms - 50.0).abs() < 1e-9 && (p99_ms - 99.0).abs() < 1e-9);
     }
 }

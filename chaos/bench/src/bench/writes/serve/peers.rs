@@ -8,14 +8,14 @@ use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 use anyhow::{Context, Result, bail};
 use futures_util::FutureExt;
 use net::{
-    AddressBook, Credentials, Dialer, Host, Joined, Joining, Links, Listener, Member, Myself,
-    Outcome, PeerMetrics, Standing, TlsFiles, ask_to_join,
+    AddressBook, Credentials, Dialer, Host, Joined, Joining, Links, Listener, LocalNode, Member,
+    Outcome, PeerMetrics, Standing, TlsFiles, request_join,
 };
-use raft::{Acquaintance, Joins, NodeFacts, Options, Shards, placement::Policy};
+use raft::{JoinAssignment, NodeDescription, Options, PeerMembership, Shards, placement::Policy};
 use tokio_util::sync::CancellationToken;
 
 /// Interval between attempts to join or to register this server's address.
-const AGAIN: Duration = Duration::from_millis(100);
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 const CLUSTER: &str = "bench";
 
 /// Cluster membership options.
@@ -37,7 +37,7 @@ pub struct Membership {
 
 impl Membership {
     /// Returns true if this server bootstraps the cluster.
-    pub(super) fn founds(&self) -> bool {
+    pub(super) fn bootstraps(&self) -> bool {
         self.joins.is_none()
     }
 }
@@ -46,7 +46,7 @@ impl Membership {
 pub(super) struct Network {
     links: Links,
     credentials: Credentials,
-    facts: NodeFacts,
+    facts: NodeDescription,
     joined: Option<Joined>,
 }
 
@@ -63,15 +63,15 @@ impl Network {
         let credentials = Credentials::load(files)?;
         let links = Links::new(PeerMetrics::default(), CancellationToken::new());
         Listener::bind(*peer).await?.serve(&links, credentials.clone());
-        let facts = NodeFacts {
+        let facts = NodeDescription {
             name: name.clone(),
             zone: name.clone(),
             address: peer.to_string(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            ..NodeFacts::default()
+            ..NodeDescription::default()
         };
         let joined = match &membership.joins {
-            Some(founder) => Some(join(&credentials, founder, &facts).await?),
+            Some(seed) => Some(join(&credentials, seed, &facts).await?),
             None => None,
         };
         Ok(Some(Self { links, credentials, facts, joined }))
@@ -81,45 +81,47 @@ impl Network {
     pub(super) fn options(&self, alone: Options) -> Options {
         Options {
             transport: Arc::new(self.links.clone()),
-            alone: false,
-            joins: self
-                .joined
-                .as_ref()
-                .map(|joined| Joins { cluster: joined.cluster.clone(), node: joined.node }),
+            standalone: false,
+            joins: self.joined.as_ref().map(|joined| JoinAssignment {
+                cluster: joined.cluster.clone(),
+                node: joined.node,
+            }),
             ..alone
         }
     }
 
     /// Connects the shards to the peers.
-    pub(super) fn meet(self, shards: &Shards) {
-        let book = AddressBook::default();
-        book.complete(self.joined.map(|joined| joined.members).unwrap_or_default());
-        let myself = Myself {
+    pub(super) fn connect_peers(self, shards: &Shards) {
+        let address_book = AddressBook::default();
+        address_book.add_reported(self.joined.map(|joined| joined.members).unwrap_or_default());
+        let local_node = LocalNode {
             cluster: shards.cluster().clone(),
             node: shards.node_id(),
             name: self.facts.name.clone(),
             version: self.facts.version.clone(),
         };
-        self.links.lend(host(shards, &self.facts.name));
-        self.links.introduce(myself.clone());
-        Dialer::start(&self.links, &self.credentials, &book, myself, Vec::new());
-        tokio::spawn(keep(book, shards.clone()));
+        self.links.register_host(host(shards, &self.facts.name));
+        self.links.set_local_node(local_node.clone());
+        Dialer::start(&self.links, &self.credentials, &address_book, local_node, Vec::new());
+        tokio::spawn(sync_address_book(address_book, shards.clone()));
         tokio::spawn(describe(shards.clone(), self.facts));
         shards.reconcile(Policy { everywhere: true, ..Policy::default() });
     }
 }
 
-async fn join(credentials: &Credentials, founder: &str, facts: &NodeFacts) -> Result<Joined> {
+async fn join(credentials: &Credentials, seed: &str, facts: &NodeDescription) -> Result<Joined> {
     // Any unique key works, because a server is never restarted.
     let key = format!("00000000-0000-4000-8000-{:012x}", std::process::id());
     let (cluster_name, facts) = (CLUSTER.to_owned(), facts.clone());
     let joining = Joining { key, cluster_name, facts, member: false };
     loop {
-        match ask_to_join(credentials, founder, joining.clone()).await {
+        match request_join(credentials, seed, joining.clone()).await {
             Ok(Outcome::Joined(joined)) => return Ok(joined),
-            Ok(Outcome::Refused(why)) => bail!("{founder} rejected the join: {why}"),
+            Ok(Outcome::Rejected(reason)) => bail!("{seed} rejected the join: {reason}"),
             // The other server may not be listening yet.
-            Ok(Outcome::Waiting | Outcome::Later(_)) | Err(_) => tokio::time::sleep(AGAIN).await,
+            Ok(Outcome::Waiting | Outcome::RetryLater(_)) | Err(_) => {
+                tokio::time::sleep(RETRY_INTERVAL).await;
+            }
         }
     }
 }
@@ -129,20 +131,20 @@ fn host(shards: &Shards, name: &str) -> Host {
     let reaching = shards.clone();
     Host {
         name: name.to_owned(),
-        answer: Arc::new(move |from, group, body| {
+        handle_call: Arc::new(move |from, group, body| {
             let shards = answering.clone();
-            async move { shards.answer_peer(from, group, &body).await }.boxed()
+            async move { shards.handle_peer_request(from, group, &body).await }.boxed()
         }),
-        admit: Arc::new(|_, _, _| Ok(Acquaintance::Member)),
-        bar: Arc::new(|_| None),
-        reached: Arc::new(move |node| reaching.reached(node)),
+        admit: Arc::new(|_, _, _| Ok(PeerMembership::Member)),
+        ban_reason: Arc::new(|_| None),
+        on_reachable: Arc::new(move |node| reaching.on_reconnect(node)),
         join: Arc::new(move |request, shown| {
             let shards = joining.clone();
             async move {
                 match shards.admit_node(request.key, request.facts, shown).await {
                     Ok(Ok(node)) => Outcome::Joined(membership(&shards, node)),
-                    Ok(Err(refusal)) => Outcome::Refused(refusal.to_string()),
-                    Err(error) => Outcome::Later(error.to_string()),
+                    Ok(Err(refusal)) => Outcome::Rejected(refusal.to_string()),
+                    Err(error) => Outcome::RetryLater(error.to_string()),
                 }
             }
             .boxed()
@@ -159,18 +161,18 @@ fn membership(shards: &Shards, node: model::NodeId) -> Joined {
 fn members(shards: &Shards) -> Vec<Member> {
     let known = shards.nodes().into_iter();
     let member = |(node, record): (_, raft::NodeRecord)| {
-        let NodeFacts { name, address, .. } = record.facts;
+        let NodeDescription { name, address, .. } = record.facts;
         Member { node, name, address }
     };
     known.map(member).filter(|member| !member.address.is_empty()).collect()
 }
 
 /// Keeps the address book in sync with the `meta` group.
-async fn keep(book: AddressBook, shards: Shards) {
+async fn sync_address_book(address_book: AddressBook, shards: Shards) {
     let mut applied = shards.meta_applied();
     loop {
         applied.borrow_and_update();
-        book.complete(members(&shards));
+        address_book.add_reported(members(&shards));
         if applied.changed().await.is_err() {
             return;
         }
@@ -178,16 +180,16 @@ async fn keep(book: AddressBook, shards: Shards) {
 }
 
 /// Registers this server's address with the cluster, retrying until it succeeds.
-async fn describe(shards: Shards, facts: NodeFacts) {
+async fn describe(shards: Shards, facts: NodeDescription) {
     while !matches!(shards.describe_self(facts.clone()).await, Ok(Ok(()))) {
-        tokio::time::sleep(AGAIN).await;
+        tokio::time::sleep(RETRY_INTERVAL).await;
     }
 }
 
 /// Waits until every group has `voters` voters and a leader, and the leaders are balanced.
 pub(super) async fn formed(shards: &Shards, voters: usize) {
     while !is_formed(shards, voters).await {
-        tokio::time::sleep(AGAIN).await;
+        tokio::time::sleep(RETRY_INTERVAL).await;
     }
 }
 

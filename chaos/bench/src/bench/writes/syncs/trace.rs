@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 /// Summary of a trace.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(in super::super) struct Traced {
+pub(in super::super) struct TraceSummary {
     /// Writes per second during the trace.
     pub(in super::super) writes_per_second: f64,
     /// Syncs of the log.
@@ -13,9 +13,9 @@ pub(in super::super) struct Traced {
     /// Syncs of other files: side files, compaction, the peer's database.
     pub(in super::super) other_syncs: usize,
     /// Maximum number of concurrent log syncs.
-    pub(in super::super) log_at_once: usize,
+    pub(in super::super) max_concurrent_log_syncs: usize,
     /// Maximum number of concurrent syncs of any file.
-    pub(in super::super) at_once: usize,
+    pub(in super::super) max_concurrent_syncs: usize,
 }
 
 struct Sync {
@@ -25,15 +25,19 @@ struct Sync {
 }
 
 /// Parses a trace. `is_log` identifies the log's files by path.
-pub(super) fn read(text: &str, writes_per_second: f64, is_log: &dyn Fn(&str) -> bool) -> Traced {
+pub(super) fn read(
+    text: &str,
+    writes_per_second: f64,
+    is_log: &dyn Fn(&str) -> bool,
+) -> TraceSummary {
     let syncs = syncs(text, is_log);
     let log: Vec<&Sync> = syncs.iter().filter(|sync| sync.log).collect();
-    Traced {
+    TraceSummary {
         writes_per_second,
         log_syncs: log.len(),
         other_syncs: syncs.len() - log.len(),
-        log_at_once: at_once(&log),
-        at_once: at_once(&syncs.iter().collect::<Vec<_>>()),
+        max_concurrent_log_syncs: max_concurrency(&log),
+        max_concurrent_syncs: max_concurrency(&syncs.iter().collect::<Vec<_>>()),
     }
 }
 
@@ -48,8 +52,8 @@ fn syncs(text: &str, is_log: &dyn Fn(&str) -> bool) -> Vec<Sync> {
         let whole = path(call).map(|path| (is_log(path), time));
         if call.ends_with("<unfinished ...>") {
             begun.extend(whole.map(|part| (pid, part)));
-        } else if let Some((log, began)) = whole.or_else(|| begun.remove(pid)) {
-            found.push(Sync { log, began, ended: began + duration(call) });
+        } else if let Some((log, started_at)) = whole.or_else(|| begun.remove(pid)) {
+            found.push(Sync { log, began: started_at, ended: started_at + duration(call) });
         }
     }
     found
@@ -67,17 +71,17 @@ fn duration(call: &str) -> f64 {
     last.and_then(|seconds| seconds.parse().ok()).unwrap_or(0.0)
 }
 
-fn at_once(syncs: &[&Sync]) -> usize {
+fn max_concurrency(syncs: &[&Sync]) -> usize {
     let mut edges: Vec<(f64, bool)> =
         syncs.iter().flat_map(|sync| [(sync.began, true), (sync.ended, false)]).collect();
     // At equal timestamps, ends sort before starts.
     edges.sort_by(|a, b| a.0.total_cmp(&b.0).then(a.1.cmp(&b.1)));
-    let (mut now, mut most) = (0_usize, 0);
+    let (mut now, mut peak) = (0_usize, 0);
     for (_, begins) in edges {
         now = if begins { now + 1 } else { now.saturating_sub(1) };
-        most = most.max(now);
+        peak = peak.max(now);
     }
-    most
+    peak
 }
 
 #[cfg(test)]
@@ -91,22 +95,22 @@ mod tests {
         10 100.003000 <... fdatasync resumed>) = 0 <0.001000>\n\
         10 100.004000 fdatasync(7</d/raft/000004.log>) = 0 <0.000500>\n";
 
-    fn traced(text: &str) -> Traced {
+    fn traced(text: &str) -> TraceSummary {
         read(text, 1.0, &|path| path.ends_with(".log"))
     }
 
     #[test]
-    fn syncs_of_the_log_are_told_from_others() {
+    fn log_syncs_are_distinguished_from_others() {
         let found = traced(TRACE);
         assert_eq!((found.log_syncs, found.other_syncs), (3, 1));
-        assert_eq!((found.log_at_once, found.at_once), (1, 2));
+        assert_eq!((found.max_concurrent_log_syncs, found.max_concurrent_syncs), (1, 2));
     }
 
     #[test]
-    fn two_syncs_of_the_log_at_once_are_seen() {
+    fn concurrent_log_syncs_are_detected() {
         let twice = "10 1.0 fdatasync(7</d/a.log> <unfinished ...>\n\
                      11 1.1 fdatasync(8</d/b.log>) = 0 <0.100000>\n\
                      10 1.3 <... fdatasync resumed>) = 0 <0.300000>\n";
-        assert_eq!(traced(twice).log_at_once, 2);
+        assert_eq!(traced(twice).max_concurrent_log_syncs, 2);
     }
 }

@@ -3,7 +3,7 @@
 use super::{super::containers::Published, *};
 
 /// Builds listeners, each with its process name, or an empty name for an unknown owner.
-fn seen(listeners: &[(&str, &str)]) -> (Ports, Owners) {
+fn host_with(listeners: &[(&str, &str)]) -> (Ports, Owners) {
     let mut owners = Owners::default();
     let mut sockets = Vec::new();
     for ((address, program), inode) in listeners.iter().zip(1..) {
@@ -23,18 +23,18 @@ fn container(name: &str, image: &str, published: &[(&str, u16)]) -> Container {
     Container { name: name.into(), image: image.into(), published: published.collect() }
 }
 
-fn watched(services: &Services) -> Vec<(String, String, Speaks)> {
-    let told = |s: &Service| (s.name.clone(), s.open.address.to_string(), s.speaks);
+fn watched(services: &Services) -> Vec<(String, String, Protocol)> {
+    let told = |s: &Service| (s.name.clone(), s.open.address.to_string(), s.protocol);
     services.watched.iter().map(told).collect()
 }
 
-fn told(name: &str, address: &str, speaks: Speaks) -> (String, String, Speaks) {
-    (name.to_owned(), address.to_owned(), speaks)
+fn service_row(name: &str, address: &str, protocol: Protocol) -> (String, String, Protocol) {
+    (name.to_owned(), address.to_owned(), protocol)
 }
 
 #[test]
 fn both_families_of_a_port_are_one_service() {
-    let (mut ports, owners) = seen(&[
+    let (mut ports, owners) = host_with(&[
         ("[::]:80", "nginx"),
         ("0.0.0.0:80", "nginx"),
         ("0.0.0.0:443", "nginx"),
@@ -49,25 +49,25 @@ fn both_families_of_a_port_are_one_service() {
         ("0.0.0.0:9999", ""),
     ]);
     let expected = [
-        told("ssh", "127.0.0.1:22", Speaks::Anything),
-        told("dnsmasq", "10.0.0.1:53", Speaks::Anything),
-        told("systemd-resolved", "127.0.0.53:53", Speaks::Anything),
-        told("nginx-80", "127.0.0.1:80", Speaks::Http),
-        told("nginx-443", "127.0.0.1:443", Speaks::Tls),
-        told("postgres", "127.0.0.1:5432", Speaks::Anything),
-        told("redis", "127.0.0.1:6379", Speaks::Anything),
-        told("node_exporter", "[::1]:9100", Speaks::Anything),
-        told("port-9999", "127.0.0.1:9999", Speaks::Anything),
+        service_row("ssh", "127.0.0.1:22", Protocol::Tcp),
+        service_row("dnsmasq", "10.0.0.1:53", Protocol::Tcp),
+        service_row("systemd-resolved", "127.0.0.53:53", Protocol::Tcp),
+        service_row("nginx-80", "127.0.0.1:80", Protocol::Http),
+        service_row("nginx-443", "127.0.0.1:443", Protocol::Tls),
+        service_row("postgres", "127.0.0.1:5432", Protocol::Tcp),
+        service_row("redis", "127.0.0.1:6379", Protocol::Tcp),
+        service_row("node_exporter", "[::1]:9100", Protocol::Tcp),
+        service_row("port-9999", "127.0.0.1:9999", Protocol::Tcp),
     ];
     assert_eq!(watched(&Services::of(&ports, &owners, &[])), expected);
     ports.has_ipv6_loopback = false;
     let found = watched(&Services::of(&ports, &owners, &[]));
-    assert!(found.contains(&told("node_exporter", "127.0.0.1:9100", Speaks::Anything)));
+    assert!(found.contains(&service_row("node_exporter", "127.0.0.1:9100", Protocol::Tcp)));
 }
 
 #[test]
-fn what_is_published_belongs_to_its_container() {
-    let (ports, owners) = seen(&[
+fn published_port_belongs_to_its_container() {
+    let (ports, owners) = host_with(&[
         ("0.0.0.0:8081", "docker-proxy"),
         ("[::]:8081", "docker-proxy"),
         ("127.0.0.1:53", "unbound"),
@@ -80,18 +80,18 @@ fn what_is_published_belongs_to_its_container() {
         container("idle", "redis", &[]),
     ];
     let expected = [
-        told("dns", "10.0.0.1:53", Speaks::Anything),
-        told("unbound", "127.0.0.1:53", Speaks::Anything),
-        told("edge", "127.0.0.1:443", Speaks::TlsByName),
-        told("shop", "127.0.0.1:8081", Speaks::Http),
-        told("docker-proxy", "127.0.0.1:8082", Speaks::Anything),
+        service_row("dns", "10.0.0.1:53", Protocol::Tcp),
+        service_row("unbound", "127.0.0.1:53", Protocol::Tcp),
+        service_row("edge", "127.0.0.1:443", Protocol::TlsWithSni),
+        service_row("shop", "127.0.0.1:8081", Protocol::Http),
+        service_row("docker-proxy", "127.0.0.1:8082", Protocol::Tcp),
     ];
     assert_eq!(watched(&Services::of(&ports, &owners, &containers)), expected);
 }
 
 #[test]
-fn names_that_are_taken_are_told_apart() {
-    let (ports, owners) = seen(&[
+fn duplicate_names_are_made_unique() {
+    let (ports, owners) = host_with(&[
         ("0.0.0.0:81", "nginx"),
         ("0.0.0.0:82", "nginx"),
         ("0.0.0.0:83", "nginx-81"),
@@ -103,8 +103,8 @@ fn names_that_are_taken_are_told_apart() {
 }
 
 #[test]
-fn what_is_seldom_a_service_is_left_out_with_its_reason() {
-    let (ports, mut owners) = seen(&[
+fn unlikely_services_are_skipped_with_a_reason() {
+    let (ports, mut owners) = host_with(&[
         ("127.0.0.1:7420", "bellwether"),
         ("127.0.0.1:9001", "bellwether"),
         ("0.0.0.0:2049", ""),
@@ -112,8 +112,9 @@ fn what_is_seldom_a_service_is_left_out_with_its_reason() {
         ("127.0.0.1:41234", "containerd"),
     ]);
     let left_out = |owners: &Owners| -> Vec<(Reason, Vec<u16>)> {
-        let left_out = Services::of(&ports, owners, &[]).left_out.into_iter();
-        let ports = |all: &[Open]| all.iter().map(|open| open.address.port()).collect();
+        let left_out = Services::of(&ports, owners, &[]).skipped.into_iter();
+        let ports =
+            |all: &[OpenPort]| all.iter().map(|open_port| open_port.address.port()).collect();
         left_out.map(|(reason, all)| (reason, ports(&all))).collect()
     };
     let expected = |unseen: &[u16]| {
@@ -129,11 +130,11 @@ fn what_is_seldom_a_service_is_left_out_with_its_reason() {
 }
 
 #[test]
-fn of_very_many_services_the_first_hundred_are_watched() {
+fn only_the_first_hundred_services_get_checks() {
     let addresses: Vec<String> = (1_000..1_130).map(|port| format!("0.0.0.0:{port}")).collect();
     let listeners: Vec<_> = addresses.iter().map(|address| (address.as_str(), "java")).collect();
-    let (ports, owners) = seen(&listeners);
+    let (ports, owners) = host_with(&listeners);
     let services = Services::of(&ports, &owners, &[]);
-    assert_eq!((services.watched.len(), services.beyond), (100, 30));
+    assert_eq!((services.watched.len(), services.over_limit), (100, 30));
     assert_eq!(services.watched[99].name, "java-1099");
 }

@@ -2,12 +2,12 @@
 
 use super::{
     super::{
-        comment::{comment, listed},
-        foreign::shown,
-        ports::Speaks,
-        services::{Open, Reason, Service, Services, Who},
+        comment::{comment, truncated_list},
+        ports::Protocol,
+        sanitize::truncated,
+        services::{OpenPort, PortOwner, Reason, Service, Services},
     },
-    MOST_LISTED, comments, paragraphs,
+    MAX_LISTED, comments, paragraphs,
 };
 use config::yaml::plain_or_quoted;
 
@@ -22,17 +22,18 @@ const ABOUT_TLS: &str = "`tls` checks: the certificate must be valid for two mor
 /// Renders all checks, followed by the skipped ports.
 pub(super) fn section(services: &Services) -> String {
     let watched = &services.watched;
-    let has = |speaks| watched.iter().any(|service| service.speaks == speaks);
+    let has = |protocol| watched.iter().any(|service| service.protocol == protocol);
     let abouts = [
         (!watched.is_empty(), ABOUT),
-        (has(Speaks::Http), ABOUT_HTTP),
-        (has(Speaks::Tls), ABOUT_TLS),
+        (has(Protocol::Http), ABOUT_HTTP),
+        (has(Protocol::Tls), ABOUT_TLS),
     ];
     let abouts = abouts.into_iter().filter(|(is_needed, _)| *is_needed);
     let checks = watched.iter().map(|service| comment(2, &about(service)) + &check(service));
-    let left_out = services.left_out.iter().map(|(reason, open)| left_out(*reason, open));
-    let beyond = (services.beyond > 0)
-        .then(|| format!("Skipped because of the limit on services: {} more.", services.beyond));
+    let left_out = services.skipped.iter().map(|(reason, open_port)| left_out(*reason, open_port));
+    let beyond = (services.over_limit > 0).then(|| {
+        format!("Skipped because of the limit on services: {} more.", services.over_limit)
+    });
     paragraphs([
         abouts.map(|(_, about)| comment(2, about)).collect(),
         checks.collect(),
@@ -42,37 +43,37 @@ pub(super) fn section(services: &Services) -> String {
 
 fn check(service: &Service) -> String {
     let (name, address) = (plain_or_quoted(&service.name), service.open.address);
-    let (kind, check) = match service.speaks {
-        Speaks::Http => (
+    let (kind, check) = match service.protocol {
+        Protocol::Http => (
             "ENDPOINT",
             format!(r#"url: "http://{address}/", check: {{ http: {{ status: ["200-499"] }} }}"#),
         ),
-        Speaks::Tls => {
+        Protocol::Tls => {
             ("SERVICE", format!(r#"check: {{ tls: {{ address: "{address}", verify: false }} }}"#))
         }
-        Speaks::TlsByName | Speaks::Anything => ("SERVICE", format!(r#"address: "{address}""#)),
+        Protocol::TlsWithSni | Protocol::Tcp => ("SERVICE", format!(r#"address: "{address}""#)),
     };
     format!("  - {{ type: {kind}, name: {name}, {check} }}\n")
 }
 
 fn about(service: &Service) -> String {
-    let who = match &service.open.who {
-        Who::Container { name, image, inner } => {
-            format!("Container {} ({}), port {inner}", shown(name), shown(image))
+    let owner = match &service.open.owner {
+        PortOwner::Container { name, image, inner } => {
+            format!("Container {} ({}), port {inner}", truncated(name), truncated(image))
         }
-        Who::Program(name) => format!("Process {}", shown(name)),
-        Who::Unseen => format!("Port {}", service.open.address.port()),
+        PortOwner::Process(name) => format!("Process {}", truncated(name)),
+        PortOwner::Unknown => format!("Port {}", service.open.address.port()),
     };
-    match service.speaks {
-        Speaks::TlsByName => format!(
-            "{who}. It requires SNI for TLS; to monitor the certificate, use a `tls` check with one of its sites \
+    match service.protocol {
+        Protocol::TlsWithSni => format!(
+            "{owner}. It requires SNI for TLS; to monitor the certificate, use a `tls` check with one of its sites \
              as `server_name`"
         ),
-        _ => who,
+        _ => owner,
     }
 }
 
-fn left_out(reason: Reason, open: &[Open]) -> String {
+fn left_out(reason: Reason, open_port: &[OpenPort]) -> String {
     let why = match reason {
         Reason::Own => "Bellwether's own ports",
         Reason::NoProgram => {
@@ -80,9 +81,9 @@ fn left_out(reason: Reason, open: &[Open]) -> String {
         }
         Reason::Ephemeral => "ephemeral ports, which rarely belong to a service",
     };
-    let ports = open.iter().map(|open| {
-        let name = open.name().map(|name| format!(" ({name})"));
-        format!("{}{}", open.address.port(), name.unwrap_or_default())
+    let ports = open_port.iter().map(|open_port| {
+        let name = open_port.name().map(|name| format!(" ({name})"));
+        format!("{}{}", open_port.address.port(), name.unwrap_or_default())
     });
-    format!("Skipped {why}: {}.", listed(ports, MOST_LISTED))
+    format!("Skipped {why}: {}.", truncated_list(ports, MAX_LISTED))
 }

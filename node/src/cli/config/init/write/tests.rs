@@ -8,22 +8,22 @@ use super::{
     },
     *,
 };
-use crate::config::{Config, Origins};
+use crate::config::{Config, ConfigInputs};
 
 /// Loads a text as `bellwether check config` does, and asserts that there are no warnings or remarks.
 fn read(text: &str) -> Config {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("b.yaml");
     std::fs::write(&file, text).unwrap();
-    let origins = Origins { file: Some(file), ..Origins::default() };
+    let config_inputs = ConfigInputs { file: Some(file), ..ConfigInputs::default() };
     let (config, remarks) =
-        Config::load_with_remarks(&origins).unwrap_or_else(|e| panic!("{e}\n{text}"));
+        Config::load_with_remarks(&config_inputs).unwrap_or_else(|e| panic!("{e}\n{text}"));
     assert_eq!((&config.concerns[..], &remarks[..]), (&[][..], &[][..]), "{text}");
     config
 }
 
 /// Builds a host on which every process, container and disk has the given name.
-fn found(name: &str) -> Found {
+fn found(name: &str) -> HostInventory {
     let at = |address: &str| Published { address: address.parse().unwrap(), inner: 80 };
     let container = |published: &[Published]| Container {
         name: name.to_owned(),
@@ -49,15 +49,15 @@ fn found(name: &str) -> Found {
         usage: 12.0,
         is_read_only: false,
     };
-    Found {
+    HostInventory {
         disks: vec![disk],
         services: Ok(Services::of(&ports, &owners, &running)),
-        containers: Containers { running, unseen: vec![name.to_owned()] },
+        containers: Containers { running, errors: vec![name.to_owned()] },
     }
 }
 
 #[test]
-fn names_of_others_stay_text() {
+fn untrusted_names_cannot_inject_yaml() {
     for name in [
         "nginx",
         "a\n  - { type: HOST, name: evil, check: { host: {} } }\n#",
@@ -78,7 +78,7 @@ fn names_of_others_stay_text() {
 }
 
 #[test]
-fn the_file_says_what_was_found_and_what_was_not() {
+fn file_lists_discovered_and_skipped_services() {
     let found = found("nginx");
     let text = found.file("./data");
     for line in [
@@ -98,9 +98,9 @@ fn the_file_says_what_was_found_and_what_was_not() {
 }
 
 #[test]
-fn a_host_of_which_nothing_is_known_has_the_host_check_and_the_examples() {
+fn empty_inventory_yields_the_host_check_and_the_examples() {
     let services = Err("Services are found on Linux only.".to_owned());
-    let found = Found { disks: Vec::new(), services, containers: Containers::default() };
+    let found = HostInventory { disks: Vec::new(), services, containers: Containers::default() };
     let text = found.file("./data");
     assert!(text.contains("\n  # Services are found on Linux only.\n"), "{text}");
     assert_eq!(read(&text).resources.len(), 1);

@@ -1,0 +1,85 @@
+//! Warnings about `http` checks that are accepted but can never pass or have unused keys.
+
+use kit::keys::{server_name, warn_unused_ca_file};
+use model::kind::KeyProblems;
+use url::Url;
+
+use super::{HttpCheck, StatusRange};
+
+/// Framing headers, which the probe sets itself.
+const FRAMING: [&str; 6] =
+    ["connection", "content-length", "te", "trailer", "transfer-encoding", "upgrade"];
+/// The redirects that are followed (RFC 9110, section 15.4).
+const REDIRECTS: [u16; 5] = [301, 302, 303, 307, 308];
+/// Status codes of responses without a body (RFC 9110, section 6.4.1).
+const WITHOUT_BODY: [u16; 3] = [204, 205, 304];
+
+pub(super) fn all(check: &HttpCheck, found: &mut KeyProblems) {
+    match Url::parse(&check.url) {
+        Ok(url) => unused_tls_keys(check, &url, found),
+        Err(error) => found.add("url", format!("is not a valid URL: {error}")),
+    }
+    warn_unused_ca_file(check.verify, check.ca_file.as_deref(), found);
+    headers(check, found);
+    body(check, found);
+    statuses(check, found);
+    server_name(check.server_name.as_deref(), found);
+}
+
+/// Warns about TLS keys on an `http://` URL that follows no redirects and so never uses TLS.
+fn unused_tls_keys(check: &HttpCheck, url: &Url, found: &mut KeyProblems) {
+    if url.scheme() != "http" || check.follow_redirects > 0 {
+        return;
+    }
+    let never = "has no effect: the URL is http:// and redirects are not followed";
+    let used = [
+        ("min_days", check.min_days.is_some()),
+        ("ca_file", check.ca_file.is_some()),
+        ("server_name", check.server_name.is_some()),
+        ("client_cert_file", check.client_certificate.is_some()),
+    ];
+    for (key, _) in used.into_iter().filter(|(_, used)| *used) {
+        found.add(key, never);
+    }
+}
+
+fn headers(check: &HttpCheck, found: &mut KeyProblems) {
+    for name in check.headers.keys() {
+        if FRAMING.iter().any(|own| name.eq_ignore_ascii_case(own)) {
+            found.add(&format!("headers/{name}"), "is set by the probe itself; remove it");
+        }
+    }
+}
+
+/// Warns about body assertions when the response cannot have a body.
+fn body(check: &HttpCheck, found: &mut KeyProblems) {
+    let is_set = [
+        ("body_contains", check.body_contains.is_some()),
+        ("body_regex", check.body_regex.is_some()),
+        ("json_path", check.json_path.is_some()),
+    ];
+    let why = if check.method == "HEAD" {
+        "never passes: a response to HEAD has no body; use GET"
+    } else if only(&check.status, &WITHOUT_BODY) {
+        "never passes: a response with this `status` has no body"
+    } else {
+        return;
+    };
+    for (key, _) in is_set.into_iter().filter(|(_, is_set)| *is_set) {
+        found.add(key, why);
+    }
+}
+
+fn statuses(check: &HttpCheck, found: &mut KeyProblems) {
+    if check.follow_redirects > 0 && only(&check.status, &REDIRECTS) {
+        found.add("status", "never passes: redirects are followed; remove `follow_redirects`");
+    }
+    if check.status.iter().all(|range| range.to < 200) {
+        found.add("status", "never passes: responses below 200 are only informational");
+    }
+}
+
+/// Returns true if every passing status is one of `these`.
+fn only(passing: &[StatusRange], these: &[u16]) -> bool {
+    passing.iter().flat_map(|range| range.from..=range.to).all(|status| these.contains(&status))
+}

@@ -1,0 +1,78 @@
+//! Maps Elastic Load Balancing states to health.
+
+use aws_sdk_elasticloadbalancingv2::types::{LoadBalancer, TargetHealthDescription};
+use cloud::State;
+use model::HealthStatus;
+
+/// Health of the load balancer itself.
+pub(super) fn balancer(balancer: &LoadBalancer) -> State {
+    let why = balancer
+        .state()
+        .and_then(|state| state.reason())
+        .map(|why| format!(": {why}"))
+        .unwrap_or_default();
+    match balancer.state().and_then(|state| state.code()).map_or("", |code| code.as_str()) {
+        "active" | "provisioning" => State::default(),
+        "active_impaired" => State::warning(format!(
+            "load balancer is active_impaired: it routes traffic but cannot scale{why}"
+        )),
+        "failed" => State::critical(format!("load balancer provisioning failed{why}")),
+        other => State::unrecognized("state", other),
+    }
+}
+
+fn phase(target: &TargetHealthDescription) -> &str {
+    target.target_health().and_then(|health| health.state()).map_or("", |state| state.as_str())
+}
+
+/// Returns true if the target is healthy and receives traffic.
+pub(super) fn is_serving(target: &TargetHealthDescription) -> bool {
+    phase(target) == "healthy" || is_unchecked_function(target)
+}
+
+/// Health checks are disabled by default for Lambda targets.
+fn is_unchecked_function(target: &TargetHealthDescription) -> bool {
+    let is_function =
+        target.target().and_then(|target| target.id()).is_some_and(|id| id.contains(":lambda:"));
+    is_function && reason(target) == "Target.HealthCheckDisabled"
+}
+
+fn reason(target: &TargetHealthDescription) -> &str {
+    target.target_health().and_then(|health| health.reason()).map_or("", |reason| reason.as_str())
+}
+
+/// Health of the load balancer given the targets of one target group.
+pub(super) fn pool(name: &str, targets: &[TargetHealthDescription]) -> State {
+    let serving = targets.iter().filter(|one| is_serving(one)).count();
+    let failing =
+        targets.iter().filter(|one| target(one).status() == HealthStatus::Critical).count();
+    // The instances may have been stopped on purpose, but no other resource would report that requests fail.
+    if !targets.is_empty() && targets.iter().all(|one| reason(one) == "Target.InvalidState") {
+        return State::warning(format!("all instances in target group {name} are stopped"));
+    }
+    State::of_pool(name, serving, failing)
+}
+
+/// Health of one target.
+pub(super) fn target(target: &TargetHealthDescription) -> State {
+    let health = target.target_health();
+    let reason = reason(target);
+    let about = health.and_then(|health| health.description()).unwrap_or(reason);
+    match (phase(target), reason) {
+        _ if is_unchecked_function(target) => State::healthy("health checks are disabled"),
+        (_, "Elb.InternalError") | ("unavailable", _) => {
+            State::unknown(format!("target health is unavailable: {about}"))
+        }
+        // The instance's own resource reports whether the stop was intended.
+        (_, "Target.InvalidState") => State::healthy("the instance is stopped or terminated"),
+        (phase @ ("healthy" | "initial" | "draining" | "unhealthy.draining" | "unused"), _) => {
+            State::healthy(phase)
+        }
+        (
+            "unhealthy",
+            "Target.Timeout" | "Target.ResponseCodeMismatch" | "Target.FailedHealthChecks",
+        ) => State::critical(format!("target is failing health checks: {about}")),
+        ("unhealthy", other) => State::unrecognized("target health reason", other),
+        (other, _) => State::unrecognized("state", other),
+    }
+}

@@ -1,0 +1,114 @@
+//! Maps EC2 instance states, status checks and scheduled events to health.
+
+use aws_sdk_ec2::types::{Instance, InstanceStatus, InstanceStatusEvent, SpotInstanceRequest};
+use cloud::State;
+use model::{Millis, WallTime};
+
+use crate::transport::time;
+
+/// An event without an end time counts as maintenance for this long, and then raises a warning.
+const DEFAULT_EVENT_DURATION: Millis = Millis::from_secs(86_400);
+
+/// Returns the instance state name, such as `running`.
+pub(super) fn phase(instance: &Instance) -> &str {
+    instance.state().and_then(|state| state.name()).map_or("", |name| name.as_str())
+}
+
+/// Health from the instance state and, for a stopped instance, the state reason.
+pub(super) fn lifecycle(instance: &Instance) -> State {
+    let (phase, reason) = (phase(instance), instance.state_reason());
+    let code = reason.and_then(|reason| reason.code()).unwrap_or_default();
+    let why = reason.and_then(|reason| reason.message()).unwrap_or(code);
+    match phase {
+        "running" | "pending" => State::healthy(phase),
+        "stopping" | "stopped" | "shutting-down" | "terminated" => match code {
+            "" => State::healthy(phase),
+            "Client.InstanceInitiatedShutdown" => {
+                State::healthy(format!("{phase} by its operating system"))
+            }
+            _ if code.starts_with("Client.User") => State::healthy(format!("{phase} by a user")),
+            _ if code.starts_with("Server.Spot") => {
+                State::warning(format!("{phase}: Spot Instance interrupted by AWS"))
+            }
+            _ if code.starts_with("Server.") => State::critical(format!("{phase} by AWS: {why}")),
+            // For example, a deleted snapshot or KMS key.
+            _ if code.starts_with("Client.") => {
+                State::critical(format!("{phase} because the instance could not start: {why}"))
+            }
+            _ => State::unrecognized("state reason", code),
+        },
+        other => State::unrecognized("state", other),
+    }
+}
+
+/// Health from the system, instance and attached EBS status checks.
+pub(super) fn checks(status: &InstanceStatus) -> State {
+    let system = status
+        .system_status()
+        .and_then(|check| check.status())
+        .map_or("", |status| status.as_str());
+    let instance = status
+        .instance_status()
+        .and_then(|check| check.status())
+        .map_or("", |status| status.as_str());
+    // Older instance types do not have this check.
+    let volumes = status
+        .attached_ebs_status()
+        .and_then(|check| check.status())
+        .map_or("ok", |status| status.as_str());
+    let check = |(name, hint, status): (&str, &str, &str)| match status {
+        "ok" | "not-applicable" => State::default(),
+        "impaired" => State::critical(format!("{name} status check failed: {hint}")),
+        "initializing" => State::unknown("status checks are initializing"),
+        "insufficient-data" => {
+            State::unknown(format!("insufficient data for the {name} status check"))
+        }
+        other => State::unrecognized(&format!("{name} status"), other),
+    };
+    let all = [
+        (
+            "system",
+            "the underlying host is unreachable; stop and start the instance to move it to another host",
+            system,
+        ),
+        ("instance", "the operating system is not responding", instance),
+        ("attached EBS", "an attached volume cannot complete I/O", volumes),
+    ];
+    all.into_iter().map(check).fold(State::default(), State::and)
+}
+
+/// Health from a scheduled event.
+pub(super) fn event(event: &InstanceStatusEvent, now: WallTime) -> State {
+    let (code, about) = (
+        event.code().map_or("maintenance", |code| code.as_str()),
+        event.description().unwrap_or_default(),
+    );
+    // Completed and cancelled events are listed for another week.
+    if about.starts_with("[Completed]") || about.starts_with("[Canceled]") {
+        return State::default();
+    }
+    let Some(begins) = event.not_before().map(time) else {
+        return State::warning(format!("{code} is scheduled: {about}"));
+    };
+    let ends = event.not_after().map_or(begins.plus(DEFAULT_EVENT_DURATION), time);
+    match now {
+        _ if now < begins => State::warning(format!("{code} is scheduled for {begins}: {about}")),
+        _ if now < ends => {
+            State::maintenance(format!("{code} in progress since {begins}: {about}"))
+        }
+        _ => State::warning(format!(
+            "{code} was scheduled for {begins} and has not completed: {about}"
+        )),
+    }
+}
+
+/// Health from the Spot Instance request.
+pub(super) fn spot(request: &SpotInstanceRequest) -> State {
+    match request.status().and_then(|status| status.code()).unwrap_or_default() {
+        // The second code is reported during the instance's last two minutes.
+        code if code.starts_with("marked-for-") || code == "instance-terminated-no-capacity" => {
+            State::warning(format!("Spot Instance interruption within two minutes ({code})"))
+        }
+        _ => State::default(),
+    }
+}

@@ -1,0 +1,193 @@
+//! Errors between this node and an API server: which side is at fault, and a message with the cause and the remedy.
+
+use std::{error::Error, io};
+
+use kube::core::Status;
+use rustls::{CertificateError, Error as TlsError};
+
+use crate::ApiResource;
+
+/// A failed API request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum ApiError {
+    /// The requested resource version is gone; a full relist is required.
+    VersionGone,
+    /// Not found (404).
+    NotFound,
+    /// Forbidden (403) for this user.
+    Forbidden(String),
+    /// A problem on this node: its credentials, configuration or network.
+    Local(String),
+    /// The API server is unreachable or returned an error.
+    Remote(String),
+}
+
+impl ApiError {
+    /// Classifies an error `Status`.
+    pub(crate) fn from_status(status: &Status) -> Self {
+        let text = if status.message.is_empty() { &status.reason } else { &status.message };
+        match status.code {
+            410 => Self::VersionGone,
+            // etcd was restored from a backup, so the known resource version lies in the future.
+            504 if text.contains("Too large resource version") => Self::VersionGone,
+            404 => Self::NotFound,
+            403 => Self::Forbidden(user(text).to_owned()),
+            429 => Self::Remote(
+                "the API server is rate-limiting requests (429 Too Many Requests)".to_owned(),
+            ),
+            code => Self::Remote(format!("the API server returned {code}: {text}")),
+        }
+    }
+
+    /// Classifies a transport error for `server`.
+    pub(crate) fn from_transport(error: &(dyn Error + 'static), server: &str) -> Self {
+        if let Some(tls) = cause::<TlsError>(error) {
+            return from_tls(tls, server);
+        }
+        let last = root_cause(error).to_string();
+        if chain_has_prefix(error, "dns error") {
+            return Self::Local(format!("cannot resolve the host of {server}: {last}"));
+        }
+        use io::ErrorKind as E;
+        match cause::<io::Error>(error).map(io::Error::kind) {
+            Some(E::ConnectionRefused) => Self::Remote(format!(
+                "connection refused by {server}: no API server is listening there"
+            )),
+            Some(E::TimedOut) => Self::Remote(format!("{server} is not responding")),
+            Some(E::NetworkUnreachable | E::NetworkDown) => {
+                Self::Local(format!("this node has no route to {server}"))
+            }
+            _ => Self::Remote(format!("the connection to {server} failed: {last}")),
+        }
+    }
+
+    /// Returns the message for users.
+    pub(crate) fn text(&self) -> &str {
+        match self {
+            Self::VersionGone => "the requested resource version is no longer available",
+            Self::NotFound => "the API server returned 404 Not Found",
+            Self::Forbidden(_) => "the API server returned 403 Forbidden",
+            Self::Local(text) | Self::Remote(text) => text,
+        }
+    }
+}
+
+fn from_tls(error: &TlsError, server: &str) -> ApiError {
+    use CertificateError as C;
+    let ours = |text: String| ApiError::Local(text);
+    match error {
+        TlsError::InvalidCertificate(C::Expired | C::ExpiredContext { .. }) => {
+            ApiError::Remote(format!("the certificate of {server} has expired"))
+        }
+        TlsError::InvalidCertificate(C::UnknownIssuer | C::BadSignature) => ours(format!(
+            "the certificate of {server} is signed by an untrusted CA; configure the cluster's CA certificate"
+        )),
+        TlsError::InvalidCertificate(C::NotValidForName | C::NotValidForNameContext { .. }) => {
+            ours(format!(
+                "the certificate of {server} is not valid for this name; use a name from the certificate, or set \
+                 tls-server-name"
+            ))
+        }
+        TlsError::InvalidCertificate(C::Other(other))
+            if other.to_string().contains("CaUsedAsEndEntity") =>
+        {
+            ours(format!(
+                "the certificate of {server} is a CA certificate; give the API server a certificate signed by that CA"
+            ))
+        }
+        TlsError::InvalidMessage(_) => ours(format!("{server} does not speak TLS")),
+        other => ours(format!("TLS handshake with {server} failed: {other}")),
+    }
+}
+
+/// Extracts the user name from a Forbidden message.
+fn user(message: &str) -> &str {
+    let named = message.split_once("User \"").and_then(|(_, rest)| rest.split_once('"'));
+    named.map_or("this user", |(user, _)| user)
+}
+
+/// Describes the RBAC rule that `user` needs to watch a kind.
+pub(crate) fn forbidden_message(
+    api_resource: &ApiResource,
+    namespace: Option<&str>,
+    user: &str,
+) -> String {
+    let ApiResource { group, plural, .. } = api_resource;
+    if user == "system:anonymous" {
+        return format!(
+            "{plural} are forbidden: this source sends no credentials; set `token_secret`"
+        );
+    }
+    let role = role(namespace, (group, plural), "list, watch");
+    format!("{plural} are forbidden: {user} needs {role}")
+}
+
+/// Describes the RBAC rule that grants these verbs on a resource.
+pub(crate) fn role(
+    namespace: Option<&str>,
+    (group, resource): (&str, &str),
+    verbs: &str,
+) -> String {
+    let role = match namespace {
+        Some(namespace) => format!("a Role in {namespace}"),
+        None => "a ClusterRole".to_owned(),
+    };
+    format!("{role} with apiGroups [{group:?}], resources [{resource}], verbs [{verbs}]")
+}
+
+/// Returns the first error of type `E` in the chain of sources.
+pub(crate) fn cause<'a, E: Error + 'static>(error: &'a (dyn Error + 'static)) -> Option<&'a E> {
+    chain(error).find_map(|error| error.downcast_ref())
+}
+
+fn chain_has_prefix(error: &(dyn Error + 'static), text: &str) -> bool {
+    chain(error).any(|error| error.to_string().starts_with(text))
+}
+
+/// Returns the root cause.
+pub(crate) fn root_cause<'a>(error: &'a (dyn Error + 'static)) -> &'a (dyn Error + 'static) {
+    chain(error).last().unwrap_or(error)
+}
+
+fn chain<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn Error + 'static)> {
+    std::iter::successors(Some(error), |error| source_of(*error))
+}
+
+fn source_of<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a (dyn Error + 'static)> {
+    // `io::Error::source` skips the wrapped error and returns that error's source.
+    match error.downcast_ref::<io::Error>().and_then(io::Error::get_ref) {
+        Some(inside) => Some(inside),
+        None => error.source(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Kind, nodes::Node};
+
+    fn classify(code: u16, message: &str) -> ApiError {
+        ApiError::from_status(&Status::failure(message, "").with_code(code))
+    }
+
+    #[test]
+    fn forbidden_is_reported_with_the_required_rbac_rule() {
+        let message = r#"nodes is forbidden: User "system:serviceaccount:mon:bw" cannot list resource "nodes""#;
+        let ApiError::Forbidden(user) = classify(403, message) else {
+            panic!("expected Forbidden")
+        };
+        assert_eq!(
+            forbidden_message(&Node::API_RESOURCE, None, &user),
+            "nodes are forbidden: system:serviceaccount:mon:bw needs a ClusterRole with apiGroups [\"\"], \
+             resources [nodes], verbs [list, watch]"
+        );
+    }
+
+    #[test]
+    fn resource_version_ahead_of_restored_etcd_requires_a_relist() {
+        let text = "Too large resource version: 9000, current: 12";
+        assert_eq!(classify(504, text), ApiError::VersionGone);
+        assert_eq!(classify(410, "too old resource version"), ApiError::VersionGone);
+        assert!(matches!(classify(504, "gateway timeout"), ApiError::Remote(_)));
+    }
+}

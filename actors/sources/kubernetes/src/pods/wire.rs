@@ -1,0 +1,298 @@
+//! Wire format of a Pod, and its conversion to the cached form.
+
+use model::{Millis, WallTime, outcome::sanitize};
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::{
+    Claim, Phase, Pod,
+    container::{CRASH_LOOP_RESTARTS, Container, Role, State, Termination, Wait},
+};
+use crate::{
+    conditions::{Condition, ConditionStatus, Conditions},
+    object::nullable,
+    usage::Amount,
+};
+
+/// The kubelet's back-off is 10 s before the second consecutive restart and doubles after that. A longer back-off than
+/// this implies three restarts.
+const CRASH_LOOP_BACKOFF: Millis = Millis::from_secs(30);
+/// JSON pointer to the node affinity by which a DaemonSet assigns its pod to a node.
+const TARGET: &str = "/nodeAffinity/requiredDuringSchedulingIgnoredDuringExecution/nodeSelectorTerms/0/matchFields/0";
+
+/// The fields of a Pod that are parsed.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct WirePod {
+    spec: Spec,
+    status: Status,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Spec {
+    node_name: Option<Box<str>>,
+    restart_policy: Box<str>,
+    affinity: Value,
+    #[serde(deserialize_with = "nullable")]
+    containers: Vec<ContainerSpec>,
+    #[serde(deserialize_with = "nullable")]
+    init_containers: Vec<ContainerSpec>,
+    #[serde(deserialize_with = "nullable")]
+    volumes: Vec<Volume>,
+    #[serde(deserialize_with = "nullable")]
+    readiness_gates: Vec<ReadinessGate>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct ContainerSpec {
+    name: Box<str>,
+    image: Box<str>,
+    restart_policy: Option<Box<str>>,
+    resources: Resources,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Resources {
+    #[serde(deserialize_with = "nullable")]
+    limits: Amount,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Volume {
+    name: Box<str>,
+    persistent_volume_claim: Option<ClaimSource>,
+    ephemeral: Option<serde::de::IgnoredAny>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct ClaimSource {
+    claim_name: Box<str>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct ReadinessGate {
+    condition_type: Box<str>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Status {
+    phase: Phase,
+    reason: Box<str>,
+    message: Box<str>,
+    conditions: Conditions,
+    #[serde(deserialize_with = "nullable")]
+    container_statuses: Vec<ContainerStatus>,
+    #[serde(deserialize_with = "nullable")]
+    init_container_statuses: Vec<ContainerStatus>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct ContainerStatus {
+    name: Box<str>,
+    ready: bool,
+    restart_count: u32,
+    state: States,
+    last_state: States,
+}
+
+/// A container state; at most one field is set.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct States {
+    running: Option<Running>,
+    waiting: Option<Waiting>,
+    terminated: Option<Terminated>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Running {
+    started_at: Option<WallTime>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Waiting {
+    reason: Box<str>,
+    message: Box<str>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Terminated {
+    exit_code: i32,
+    reason: Box<str>,
+    message: Box<str>,
+    started_at: Option<WallTime>,
+    finished_at: Option<WallTime>,
+}
+
+impl From<WirePod> for Pod {
+    fn from(WirePod { spec, mut status }: WirePod) -> Self {
+        let mut gates =
+            spec.readiness_gates.into_iter().map(|readiness_gate| readiness_gate.condition_type);
+        let readiness_gate =
+            gates.find(|readiness_gate| status.conditions.get_true(readiness_gate).is_none());
+        let own = spec.containers.into_iter().map(|one| (Role::Main, one));
+        let first = spec.init_containers.into_iter().map(|one| (role(&one), one));
+        let mut container_status = std::mem::take(&mut status.init_container_statuses);
+        container_status.append(&mut status.container_statuses);
+        let containers = first.chain(own).map(|(role, one)| {
+            let index = container_status.iter().position(|status| status.name == one.name);
+            let status = index.map(|index| container_status.swap_remove(index)).unwrap_or_default();
+            container(role, one, status, &spec.restart_policy)
+        });
+        Self {
+            node: spec.node_name.filter(|node| !node.is_empty()),
+            target: target(&spec.affinity),
+            claims: spec.volumes.into_iter().filter_map(claim).collect(),
+            containers: containers.collect(),
+            gate: readiness_gate,
+            was_gated: false,
+            phase: status.phase,
+            end: failure_reason(&status),
+            conditions: status.conditions.only(is_relevant),
+        }
+    }
+}
+
+/// Retains the conditions that are not True, and `DisruptionTarget`, which gives the reason for an eviction.
+fn is_relevant(condition: &Condition) -> bool {
+    condition.status != ConditionStatus::True || &*condition.condition_type == "DisruptionTarget"
+}
+
+fn role(container_spec: &ContainerSpec) -> Role {
+    match container_spec.restart_policy.as_deref() {
+        Some("Always") => Role::Sidecar,
+        _ => Role::Init,
+    }
+}
+
+fn claim(volume: Volume) -> Option<Claim> {
+    let named = volume.persistent_volume_claim.map(|claim| Claim::Named(claim.claim_name));
+    named.or_else(|| volume.ephemeral.map(|_| Claim::Ephemeral(volume.name)))
+}
+
+fn target(affinity: &Value) -> Option<Box<str>> {
+    let field = affinity.pointer(TARGET).filter(|field| field["key"] == "metadata.name")?;
+    field["values"][0].as_str().map(Into::into)
+}
+
+/// Returns the reason if the pod has failed.
+fn failure_reason(status: &Status) -> Option<Box<str>> {
+    if status.phase != Phase::Failed {
+        return None;
+    }
+    let target = status.conditions.get_true("DisruptionTarget");
+    let is_evicted = &*status.reason == "Evicted" || target.is_some();
+    let message = if status.message.is_empty() { &status.reason } else { &status.message };
+    let why = target.map_or("", Condition::text);
+    let why = if message.is_empty() { why } else { message };
+    // "The node was low on resource: memory. Threshold quantity: 100Mi, available: 88Mi. …"
+    let short = why.strip_prefix("The node was low on resource: ");
+    let why = short.and_then(|rest| rest.split('.').next()).unwrap_or(why).trim();
+    match (is_evicted, why) {
+        (true, _) => Some(sanitize(&format!("evicted: {why}")).into()),
+        (false, "") => None,
+        (false, _) => Some(sanitize(&format!("failed: {why}")).into()),
+    }
+}
+
+fn container(
+    role: Role,
+    container_spec: ContainerSpec,
+    status: ContainerStatus,
+    policy: &str,
+) -> Container {
+    let backoff = restart_backoff(&status);
+    let policy = container_spec.restart_policy.as_deref().unwrap_or(policy);
+    let is_done =
+        |end: &Terminated| end.exit_code == 0 && (role == Role::Init || policy != "Always");
+    let state = match &status.state {
+        States { running: Some(running), .. } => State::Running(running.started_at),
+        States { terminated: Some(end), .. } if is_done(end) => State::Completed,
+        States { terminated: Some(_), .. } => State::Terminated,
+        States { waiting, .. } => {
+            State::Waiting(Box::new(wait(waiting.as_ref(), &container_spec.image)))
+        }
+    };
+    let ends = [status.state.terminated, status.last_state.terminated].into_iter().flatten();
+    let mut container = Container {
+        name: container_spec.name,
+        role,
+        is_ready: status.ready,
+        restarts: status.restart_count,
+        state,
+        limits: container_spec.resources.limits,
+        terminations: ends.map(|end| termination(&end)).collect(),
+        is_looping: false,
+    };
+    container.is_looping = status.restart_count >= CRASH_LOOP_RESTARTS
+        && backoff > CRASH_LOOP_BACKOFF
+        && !container.had_recovered();
+    container
+}
+
+/// Returns the container's current or last restart back-off. It reflects the kubelet's crash history, which a new
+/// watcher does not have.
+fn restart_backoff(status: &ContainerStatus) -> Millis {
+    let began = match &status.state {
+        States { waiting: Some(waiting), .. } if &*waiting.reason == "CrashLoopBackOff" => {
+            // "back-off 2m40s restarting failed container=…"
+            let span = waiting.message.split(' ').nth(1).and_then(|span| span.parse().ok());
+            return span.unwrap_or(Millis(u64::MAX));
+        }
+        States { running: Some(running), .. } => running.started_at,
+        States { terminated: Some(termination), .. } => termination.started_at,
+        States { .. } => None,
+    };
+    let ended =
+        status.last_state.terminated.as_ref().and_then(|termination| termination.finished_at);
+    began.zip(ended).map_or(Millis(0), |(began, ended)| began.since(ended))
+}
+
+fn termination(termination: &Terminated) -> Termination {
+    let is_named = matches!(&*termination.reason, "StartError" | "ContainerCannotRun");
+    let why = termination
+        .message
+        .rsplit_once("container process: ")
+        .map_or(&*termination.message, |(_, why)| why);
+    Termination {
+        started_at: termination.started_at,
+        at: termination.finished_at.unwrap_or_default(),
+        exit_code: termination.exit_code,
+        start_error: (is_named && !why.is_empty()).then(|| sanitize(why).into()),
+        is_oom_killed: &*termination.reason == "OOMKilled",
+    }
+}
+
+fn wait(waiting: Option<&Waiting>, image: &str) -> Wait {
+    let Some(Waiting { reason, message }) = waiting else { return Wait::default() };
+    let mut wait = Wait { reason: reason.clone(), ..Wait::default() };
+    if wait.is_for_image() {
+        wait.image = image.into();
+        wait.message = sanitize(image_pull_cause(message, image)).into();
+    } else {
+        wait.message = sanitize(message).into();
+    }
+    wait
+}
+
+/// Extracts the root cause of an image pull error, without the wrapping messages that each quote the image.
+fn image_pull_cause<'a>(message: &'a str, image: &str) -> &'a str {
+    let message = message.rsplit_once("ErrImagePull: ").map_or(message, |(_, message)| message);
+    let why = match message.rsplit_once("\": ") {
+        Some((_, why)) => why,
+        None if message.starts_with("Back-off") => "",
+        None => message,
+    };
+    why.split_once(": ").filter(|(head, _)| head.contains(image)).map_or(why, |(_, rest)| rest)
+}

@@ -1,0 +1,85 @@
+//! Reports to a shard which parents of its resources are down; the parents may be in any shard (SEMANTICS 5).
+//!
+//! Invariant: a resource in a dependency cycle suppresses nothing. Otherwise a cycle that is entirely down would never
+//! alert.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use model::{HealthStatus, ResourceId, Revision, ShardId};
+use raft::{ParentStatus, Shards};
+use tokio::time::sleep;
+use tracing::{debug, warn};
+
+/// Interval between checks of the parents in the local replicas.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// Maximum number of resources visited when searching for a cycle.
+const MAX_CYCLE_SEARCH: usize = 1_000;
+
+/// Updates a shard's parent states until dropped.
+pub(crate) async fn follow(shards: Shards, shard: ShardId) {
+    let mut cycles = BTreeSet::new();
+    loop {
+        let changes = changed_parents(&shards, shard, &mut cycles);
+        if !changes.is_empty()
+            && let Err(error) = shards.report_parents(shard, changes).await
+        {
+            debug!(%shard, %error, "cannot update the parent states; retrying");
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Returns the parents whose state differs from the shard's record.
+fn changed_parents(
+    shards: &Shards,
+    shard: ShardId,
+    cycles: &mut BTreeSet<ResourceId>,
+) -> Vec<ParentStatus> {
+    let (parents, mut known) = shards.local_parents(shard);
+    let mut changes = BTreeMap::new();
+    for parent in parents {
+        let down = is_down(shards, &parent).filter(|_| !in_cycle(shards, &parent, cycles));
+        if down.is_some() != known.remove(&parent) {
+            changes.insert(parent, down);
+        }
+    }
+    // Nothing depends on these any more.
+    changes.extend(known.into_iter().map(|parent| (parent, None)));
+    changes.into_iter().map(|(parent, down)| ParentStatus { parent, down }).collect()
+}
+
+/// Returns the revision of a parent that is CRITICAL or in maintenance.
+fn is_down(shards: &Shards, parent: &ResourceId) -> Option<Revision> {
+    let row = shards.local_resource(parent)?;
+    let down = matches!(row.status(), HealthStatus::Critical | HealthStatus::Maintenance);
+    down.then(|| row.revision())
+}
+
+fn in_cycle(shards: &Shards, parent: &ResourceId, known: &mut BTreeSet<ResourceId>) -> bool {
+    let is_cycle = depends_on_itself(shards, parent);
+    if !is_cycle {
+        known.remove(parent);
+    } else if known.insert(parent.clone()) {
+        warn!(resource = %parent, "the resource is in a dependency cycle and suppresses no alerts");
+    }
+    is_cycle
+}
+
+fn depends_on_itself(shards: &Shards, start: &ResourceId) -> bool {
+    let parents = |id: &ResourceId| {
+        shards.local_resource(id).map(|row| row.spec.depends_on.clone()).unwrap_or_default()
+    };
+    let (mut open, mut seen) = (parents(start), BTreeSet::new());
+    while let Some(id) = open.pop() {
+        if id == *start {
+            return true;
+        }
+        if seen.len() < MAX_CYCLE_SEARCH && seen.insert(id.clone()) {
+            open.extend(parents(&id));
+        }
+    }
+    false
+}

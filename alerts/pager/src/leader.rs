@@ -1,0 +1,254 @@
+//! Main loop of the `meta` leader: decide which notifications are due, store that, send them, and store the outcomes.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use alerts::{Changes, Dispatcher, LeaderRequest, Notification, Now, Outcome, Receipt, pages};
+use model::Term;
+use parking_lot::Mutex;
+use raft::{KvChange, Role};
+use tokio::{
+    task::JoinSet,
+    time::{Instant, sleep, sleep_until},
+};
+use tracing::error;
+
+use crate::{
+    Evaluations, Settings, Shared, forward,
+    health::{HealthAlerts, ResourceView},
+    heartbeat,
+    leader_state::{LeaderState, store},
+    rules, self_alerts,
+    send::{Lease, send},
+    uptime,
+};
+
+/// Minimum time between two full passes.
+const TICK: Duration = Duration::from_millis(250);
+/// Time for which a former leader tries to report the outcomes of its notifications. After that they have been sent
+/// again anyway.
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(12);
+/// First rules version that release 0.2.0 does not support.
+const UPGRADED_RULES_VERSION: u32 = 7;
+
+pub(crate) async fn run(shared: Arc<Shared>) {
+    let mut role = shared.shards.meta_role();
+    while let Some(Ok(Role::Leader(leadership))) = shared
+        .stop
+        .run_until_cancelled(role.wait_for(Role::is_leader))
+        .await
+        .map(|role| role.map(|role| *role))
+    {
+        // A panic ends only this run; the next one starts from the stored state.
+        if let Err(error) = tokio::spawn(lead(Arc::clone(&shared), leadership.term)).await {
+            error!(%error, "alerting failed; restarting it");
+            sleep(Duration::from_secs(1)).await;
+        }
+        (*shared.evaluations.lock(), *shared.stored.lock()) = (None, None);
+        shared.counts.reset_gauges();
+    }
+}
+
+async fn lead(shared: Arc<Shared>, term: Term) {
+    let elected = *shared.stored.lock().insert(Instant::now());
+    // Once this entry is applied, so is everything that earlier leaders stored.
+    let Some(time) = store(&shared, KvChange { term: Some(term), ..KvChange::default() }).await
+    else {
+        return;
+    };
+    let (began, mut settings) = ((time, Instant::now()), shared.settings.subscribe());
+    let current = Arc::clone(&settings.borrow_and_update());
+    let (mut dispatcher, unread) = Dispatcher::load(
+        &shared.shards.active_records(""),
+        &current.dispatch,
+        Now { time, wall: shared.shards.now() },
+    );
+    if !unread.is_empty() {
+        error!(pages = ?unread, "skipping alerting records that cannot be decoded");
+    }
+    dispatcher.take_over(
+        term.0,
+        uuid::Uuid::new_v4().simple().to_string(),
+        Now { time, wall: shared.shards.now() },
+    );
+    *shared.evaluations.lock() = Some(Evaluations::stored(&shared));
+    let leader = Arc::new(LeaderState {
+        shared,
+        desk: Mutex::new(dispatcher),
+        caught_up: Mutex::default(),
+        confirmed: Mutex::new(elected),
+        term,
+        began,
+    });
+    let (mut sends, mut receipts) = (JoinSet::new(), Vec::new());
+    for generation in 0.. {
+        let current = Arc::clone(&settings.borrow_and_update());
+        let mut tasks = leader.start_tasks(&current, generation > 0);
+        let still_leader = leader
+            .dispatch_loop(&current, &settings, &mut tasks, (&mut sends, &mut receipts))
+            .await;
+        // No task may raise an alert from outdated settings.
+        tasks.shutdown().await;
+        if still_leader.is_none() {
+            break;
+        }
+    }
+    // Runs as a separate task, because this node may become leader again immediately.
+    let (shared, is_stopping) = (Arc::clone(&leader.shared), leader.shared.stop.is_cancelled());
+    let handover = tokio::spawn(hand_over(shared, sends, receipts));
+    if is_stopping {
+        let _ = handover.await;
+    }
+}
+
+/// Reports delivery outcomes to the next leader, so that it does not send the notifications again.
+async fn hand_over(shared: Arc<Shared>, mut sends: JoinSet<Receipt>, mut receipts: Vec<Receipt>) {
+    while !(receipts.is_empty() && sends.is_empty()) {
+        if receipts.is_empty() {
+            receipts.extend(sends.join_next().await.and_then(Result::ok));
+        }
+        receipts.extend(std::iter::from_fn(|| sends.try_join_next()).flatten());
+        let (request, until) = (
+            LeaderRequest::Receipts(std::mem::take(&mut receipts)),
+            Instant::now() + HANDOVER_TIMEOUT,
+        );
+        // This node may be partitioned briefly.
+        while shared.store_request(&request).await.is_err()
+            && Instant::now() < until
+            && !shared.stop.is_cancelled()
+        {
+            sleep(TICK).await;
+        }
+    }
+}
+
+impl LeaderState {
+    /// Starts the background tasks for these settings.
+    fn start_tasks(self: &Arc<Self>, settings: &Arc<Settings>, is_reload: bool) -> JoinSet<()> {
+        let origins: BTreeSet<&str> = settings
+            .rules
+            .iter()
+            .flat_map(|group| &group.rules)
+            .map(|rule| &*rule.origin)
+            .collect();
+        let exists = |origin: &str| !origin.starts_with("rule/") || origins.contains(origin);
+        let mut dispatcher = self.desk.lock();
+        let longest = settings
+            .rules
+            .iter()
+            .map(|group| group.interval.unwrap_or(settings.evaluation_interval))
+            .max();
+        dispatcher.retain_origins(exists, longest.unwrap_or_default().times(2), self.now());
+        dispatcher.reconfigure(&settings.dispatch, self.now());
+        dispatcher.retry(is_reload);
+        self.shared.counts.failing.lock().clear();
+        self.shared
+            .evaluations
+            .lock()
+            .iter_mut()
+            .for_each(|all| all.errors.retain(|origin, _| exists(origin)));
+        let (mut tasks, both) = (JoinSet::new(), || (Arc::clone(self), Arc::clone(settings)));
+        tasks.spawn(self_alerts::run(both()));
+        tasks.spawn(uptime::watch_budgets(both()));
+        tasks.spawn(heartbeat::run(both()));
+        tasks.spawn(rules::publish(both()));
+        for group in 0..settings.rules.len() {
+            tasks.spawn(rules::run(both(), group));
+        }
+        for peer in 0..settings.alertmanagers.len() {
+            tasks.spawn(forward::run(both(), peer));
+        }
+        tasks
+    }
+
+    /// Runs until the settings change. Returns `None` when the term ends or the node stops.
+    async fn dispatch_loop(
+        &self,
+        settings: &Arc<Settings>,
+        newer: &tokio::sync::watch::Receiver<Arc<Settings>>,
+        tasks: &mut JoinSet<()>,
+        (sends, receipts): (&mut JoinSet<Receipt>, &mut Vec<Receipt>),
+    ) -> Option<()> {
+        let (shards, mut next, mut version) = (&self.shared.shards, Instant::now(), None);
+        let (mut applied, mut health) = (shards.meta_applied(), HealthAlerts::default());
+        while !newer.has_changed().ok()? {
+            tokio::select! {
+                () = self.shared.stop.cancelled() => return None,
+                () = sleep_until(next) => {}
+                Some(Err(error)) = tasks.join_next() => {
+                    error!(%error, "an alerting task failed; restarting alerting");
+                    sleep(Duration::from_secs(1)).await;
+                    return None;
+                }
+                Some(sent) = sends.join_next() => receipts.extend(sent.ok()),
+                Ok(()) = applied.changed() => if version == Some(shards.kv_version()) { continue },
+            }
+            receipts.extend(std::iter::from_fn(|| sends.try_join_next()).flatten());
+            let is_new = version.replace(shards.kv_version()) != version;
+            let (notifications, changes) = tokio::task::block_in_place(|| {
+                self.decide(settings, &mut health, receipts, is_new, &mut next)
+            });
+            let stored = self.store(changes).await;
+            if stored.is_none() {
+                // These attempts may have been stored, but were never made.
+                let unsent = |notification: Notification| {
+                    notification
+                        .receipt
+                        .with_outcome(Outcome::NotSent("the leader has changed".to_owned(), None))
+                };
+                receipts.extend(notifications.into_iter().map(unsent));
+                return None;
+            }
+            receipts.clear();
+            *self.shared.stored.lock() = Some(Instant::now());
+            let lease = Lease { term: self.term, confirmed: *self.confirmed.lock() };
+            for notification in notifications {
+                sends.spawn(send(
+                    Arc::clone(&self.shared),
+                    Arc::clone(settings),
+                    notification,
+                    Some(lease),
+                ));
+            }
+        }
+        Some(())
+    }
+
+    fn decide(
+        &self,
+        settings: &Settings,
+        health: &mut HealthAlerts,
+        receipts: &[Receipt],
+        is_new: bool,
+        next: &mut Instant,
+    ) -> (Vec<Notification>, Changes) {
+        let (shards, began, now) = (&self.shared.shards, Instant::now(), self.now());
+        let mut dispatcher = self.desk.lock();
+        receipts.iter().for_each(|receipt| dispatcher.record_outcome(receipt, now));
+        let mut is_due = began >= *next;
+        if is_new {
+            is_due |= dispatcher.read_silences(&shards.active_records(pages::SILENCE));
+            shards
+                .active_records(pages::REQUEST)
+                .into_iter()
+                .for_each(|(key, request)| dispatcher.apply_request(key, &request, now));
+        }
+        if is_due {
+            let caught_up = self.caught_up.lock().clone();
+            let resources = ResourceView {
+                unhealthy: caught_up
+                    .iter()
+                    .map(|shard| (*shard, shards.local_unhealthy(*shard)))
+                    .collect(),
+                is_complete: caught_up.len() == shards.shard_count() as usize,
+                lookup: &|id| shards.local_resource(id),
+                is_upgraded: shards.rules_version() >= UPGRADED_RULES_VERSION,
+            };
+            health.raise(&mut dispatcher, &resources, settings, now);
+            dispatcher.advance(&settings.dispatch, now);
+            self.shared.counts.update_gauges(&dispatcher);
+            // Limits this loop to a fifth of one CPU when there are very many alerts.
+            *next = Instant::now() + TICK.max(began.elapsed() * 4);
+        }
+        (dispatcher.due_notifications(&settings.dispatch, self.now()), dispatcher.take_changes())
+    }
+}

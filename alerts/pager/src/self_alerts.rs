@@ -1,0 +1,135 @@
+//! Alerts about the cluster itself.
+
+use std::{sync::Arc, time::Duration};
+
+use alerts::DesiredAlert;
+use futures_util::future::join_all;
+use model::{Millis, ShardId};
+use raft::{NodeStanding, SinkState};
+use tokio::time::sleep;
+
+use crate::{Settings, leader_state::LeaderState};
+
+const POLL_INTERVAL: Duration = Duration::from_secs(10);
+/// Longer than a restart or an election takes.
+const PENDING_FOR: Millis = Millis::from_secs(60);
+/// Keeps a flapping condition firing as one alert.
+const KEEP_FIRING_FOR: Millis = Millis::from_secs(30);
+
+pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>)) {
+    let (shards, mut dropped) = (&leader.shared.shards, leader.desk.lock().dropped_alerts());
+    loop {
+        let has_leader = async |shard: ShardId| {
+            let has_leader = shards.barrier(shard).await.is_ok();
+            leader.caught_up.lock().extend(has_leader.then_some(shard));
+            has_leader
+        };
+        let leaderless = join_all(shards.shard_ids().map(has_leader))
+            .await
+            .into_iter()
+            .filter(|has_leader| !has_leader)
+            .count();
+        let summary = format!(
+            "{leaderless} shards have no leader, and their resources are not checked; see `bellwether cluster status`"
+        );
+        let mut desired_alert = Vec::from_iter(
+            (leaderless > 0)
+                .then(|| settings.self_alert("BellwetherShardsDown", "critical", &[], summary)),
+        );
+        desired_alert.extend(node_alerts(&leader, &settings).await);
+        desired_alert.extend(alerting_failures(&leader, &settings));
+        desired_alert.iter_mut().for_each(|one| one.pending_for = PENDING_FOR);
+        {
+            let mut dispatcher = leader.desk.lock();
+            if std::mem::replace(&mut dropped, dispatcher.dropped_alerts()) != dropped {
+                let summary = format!(
+                    "there are more than {} alerts, and new ones are dropped; fix the rule or client that creates them",
+                    alerts::MAX_ALERTS
+                );
+                tracing::error!("{summary}");
+                desired_alert.push(settings.self_alert(
+                    "BellwetherTooManyAlerts",
+                    "critical",
+                    &[],
+                    summary,
+                ));
+            }
+            dispatcher.raise(
+                alerts::Dispatcher::SELF_ALERTS,
+                desired_alert,
+                KEEP_FIRING_FOR,
+                leader.now(),
+            );
+        }
+        sleep(if leaderless > 0 { POLL_INTERVAL / 10 } else { POLL_INTERVAL }).await;
+    }
+}
+
+async fn node_alerts(leader: &LeaderState, settings: &Settings) -> Vec<DesiredAlert> {
+    let shards = &leader.shared.shards;
+    let ((survey, sinks), mut desired_alert) =
+        (tokio::join!(shards.survey(), shards.survey_sinks()), Vec::new());
+    for (id, record) in
+        shards.nodes().iter().filter(|(_, record)| record.standing != NodeStanding::Removed)
+    {
+        let name = &*record.facts.name;
+        if let Some(why) = survey.unreachable.get(id) {
+            desired_alert.push(settings.self_alert(
+                "BellwetherNodeDown",
+                "warning",
+                &[("node", name)],
+                format!("the node {name} does not respond: {why}"),
+            ));
+        }
+        // The leader reports its own disk without storing the alert.
+        let disk = survey.reports.get(id).and_then(|report| report.disk.as_ref());
+        if disk.is_some_and(|disk| disk.full) && *id != shards.node_id() {
+            desired_alert.push(settings.self_alert(
+                "BellwetherDiskFull",
+                "critical",
+                &[("node", name)],
+                format!("the disk of the node {name} is full"),
+            ));
+        }
+    }
+    for sink in sinks.nodes.values().flatten().filter(|sink| sink.state != SinkState::Ok) {
+        let summary = format!(
+            "events do not reach the sink {}: {}",
+            sink.name,
+            sink.last_error.as_deref().unwrap_or_default()
+        );
+        desired_alert.push(settings.self_alert(
+            "BellwetherSinkFailing",
+            "warning",
+            &[("sink", &sink.name)],
+            summary,
+        ));
+    }
+    desired_alert
+}
+
+fn alerting_failures(leader: &LeaderState, settings: &Settings) -> Vec<DesiredAlert> {
+    let mut failing = leader.desk.lock().failing();
+    failing.extend(leader.shared.counts.failing.lock().clone());
+    let channels = failing.iter().map(|(channel, why)| {
+        settings.self_alert(
+            "BellwetherReceiverFailing",
+            "critical",
+            &[("channel", channel)],
+            format!("notifications do not reach {channel}: {why}"),
+        )
+    });
+    let errors =
+        leader.shared.evaluations.lock().as_ref().map(|all| all.errors.clone()).unwrap_or_default();
+    let groups = settings.rules.iter().filter_map(|group| {
+        let (rule, why) =
+            group.rules.iter().find_map(|rule| Some((rule, errors.get(&rule.origin)?)))?;
+        Some(settings.self_alert(
+            "BellwetherRuleFailing",
+            "warning",
+            &[("rule_group", &group.name)],
+            format!("the rule {} fails: {why}", rule.name),
+        ))
+    });
+    channels.chain(groups).collect()
+}

@@ -1,0 +1,277 @@
+//! A notification with its templates rendered, ready to be sent.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use alerts::{
+    Alert, HEALTH_ALERT_NAME, Labels, NAME, Notification, Outcome, human_duration,
+    template::{self, RenderContext, fields, pairs, time_value},
+};
+use model::WallTime;
+use reqwest::{Method, RequestBuilder};
+use serde_json::Value;
+use tokio::time::{Instant, timeout_at};
+
+use crate::{
+    Integration,
+    http::{HttpResponse, call},
+    setting::{BLANK, Setting},
+};
+
+type RequestFactory = Box<dyn Fn(Method, &str) -> RequestBuilder + Send + Sync>;
+
+/// A rendered notification for one integration.
+pub struct RenderedMessage {
+    pub(crate) notification: Notification,
+    pub(crate) integration: Arc<Integration>,
+    pub(crate) external_url: String,
+    /// Acknowledgement URL; empty if no alert is firing.
+    pub(crate) acknowledge_url: String,
+    pub(crate) now: WallTime,
+    /// Template errors, by key.
+    pub template_errors: BTreeMap<&'static str, String>,
+    values: BTreeMap<&'static str, Value>,
+    requests: RequestFactory,
+}
+
+/// Returns the labels or annotations shared by all alerts of a notification.
+pub(crate) fn common(notification: &Notification, of: impl Fn(&Alert) -> &Labels) -> Labels {
+    let mut all = notification.alerts.iter().map(|(_, alert)| of(alert));
+    let mut shared = all.next().cloned().unwrap_or_default();
+    all.for_each(|other| shared.retain(|name, value| other.get(name) == Some(value)));
+    shared
+}
+
+pub(crate) fn status(is_firing: bool) -> &'static str {
+    if is_firing { "firing" } else { "resolved" }
+}
+
+/// Truncates to at most `max` bytes, ending with an ellipsis if shortened.
+pub(crate) fn truncate(text: &str, max: usize) -> String {
+    if text.len() <= max {
+        text.to_owned()
+    } else {
+        format!("{}…", &text[..text.floor_char_boundary(max - "…".len())])
+    }
+}
+
+impl RenderedMessage {
+    /// Renders the templates and reads the secrets. Blocks, and needs a large stack.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a file is unusable. The error names the file.
+    pub fn new(
+        integration: Arc<Integration>,
+        notification: Notification,
+        external_url: &str,
+        now: WallTime,
+    ) -> Result<Self, String> {
+        let (requests, external_url) =
+            (Box::new(integration.http.request_factory()?), external_url.to_owned());
+        let mut rendered_message = Self {
+            notification,
+            integration,
+            external_url,
+            acknowledge_url: String::new(),
+            now,
+            template_errors: BTreeMap::new(),
+            values: BTreeMap::new(),
+            requests,
+        };
+        if rendered_message.is_firing() && !rendered_message.notification.secret.is_empty() {
+            rendered_message.acknowledge_url = format!(
+                "{}/acknowledge/{}?key={}",
+                rendered_message.external_url,
+                rendered_message.notification.group_id,
+                rendered_message.notification.secret
+            );
+        }
+        let has_templates = rendered_message
+            .integration
+            .settings
+            .values()
+            .any(|setting| !matches!(setting, Setting::Plain(_) | Setting::File(_)));
+        let (data, mut context) = (
+            if has_templates { rendered_message.data() } else { template::Value::Nil },
+            RenderContext::new(now, &rendered_message.external_url),
+        );
+        for (key, setting) in &rendered_message.integration.settings {
+            let mut errors = Vec::new();
+            rendered_message.values.insert(key, setting.value(&data, &mut context, &mut errors)?);
+            rendered_message.template_errors.extend(errors.pop().map(|why| (*key, why)));
+        }
+        Ok(rendered_message)
+    }
+
+    /// Returns the dashboard URL of the alert's incident; empty if it has none.
+    pub(crate) fn incident_url(&self, alert: &Alert) -> String {
+        match alert.incident {
+            0 => String::new(),
+            number => format!("{}/ui/incidents/{number}", self.external_url),
+        }
+    }
+
+    /// Returns the dashboard URL of the incident, or of the alert list if there are several incidents.
+    pub(crate) fn dashboard_url(&self) -> String {
+        let mut alerts = self.notification.alerts.iter().map(|(_, alert)| alert);
+        let only = alerts.next().filter(|first| {
+            first.incident > 0 && alerts.all(|other| other.incident == first.incident)
+        });
+        only.map_or_else(
+            || format!("{}/ui/alerts", self.external_url),
+            |alert| self.incident_url(alert),
+        )
+    }
+
+    /// True if all of its alerts ended by removal, which must not look like a recovery.
+    pub(crate) fn is_removal(&self) -> bool {
+        self.notification.alerts.iter().all(|(_, alert)| alert.is_removed)
+    }
+
+    /// Returns a title for health alerts, whose shared name is uninformative; empty for other alerts.
+    fn headline(&self) -> String {
+        let part = |is_firing: bool| {
+            let all = self.notification.alerts.iter().map(|(_, alert)| alert);
+            let mut all = all.filter(|alert| alert.is_firing() == is_firing);
+            let summary =
+                all.next().filter(|first| first.label(NAME) == HEALTH_ALERT_NAME)?.summary();
+            Some(match all.count() {
+                0 => summary.to_owned(),
+                more => format!("{summary} (and {more} more)"),
+            })
+        };
+        [true, false].into_iter().filter_map(part).collect::<Vec<_>>().join("; ")
+    }
+
+    /// Returns Alertmanager's template data, plus our own fields.
+    fn data(&self) -> template::Value {
+        let alerts = self.notification.alerts.iter().map(|(fingerprint, alert)| {
+            fields([
+                ("Status", status(alert.is_firing()).into()),
+                ("Labels", pairs(&alert.labels)),
+                ("Annotations", pairs(&alert.annotations)),
+                ("StartsAt", time_value(Some(alert.times().0))),
+                ("EndsAt", time_value(alert.times().1)),
+                ("GeneratorURL", (*alert.link).into()),
+                ("Fingerprint", fingerprint.to_string().into()),
+                ("Incident", template::Value::Int(alert.incident.cast_signed())),
+                ("IncidentURL", self.incident_url(alert).into()),
+                (
+                    "Duration",
+                    human_duration(alert.times().1.unwrap_or(self.now).since(alert.times().0))
+                        .into(),
+                ),
+                ("Removed", template::Value::Bool(alert.is_removed)),
+            ])
+        });
+        fields([
+            ("Receiver", (*self.notification.receiver).into()),
+            ("Status", status(self.is_firing()).into()),
+            ("Alerts", alerts.collect::<Vec<_>>().into()),
+            ("GroupLabels", pairs(&self.notification.group_labels)),
+            ("CommonLabels", pairs(&common(&self.notification, |alert| &alert.labels))),
+            ("CommonAnnotations", pairs(&common(&self.notification, |alert| &alert.annotations))),
+            ("ExternalURL", (*self.external_url).into()),
+            ("AcknowledgeURL", (*self.acknowledge_url).into()),
+            ("DashboardURL", self.dashboard_url().into()),
+            ("Headline", self.headline().into()),
+            ("Removed", template::Value::Bool(self.is_removal())),
+        ])
+    }
+
+    /// Sends the notification, giving up at `deadline`.
+    pub async fn send(&self, deadline: Instant) -> Outcome {
+        if Instant::now() >= deadline {
+            return Outcome::NotSent(
+                "the timeout expired before the request could be sent".to_owned(),
+                None,
+            );
+        }
+        match timeout_at(deadline, (self.integration.kind.send)(self)).await {
+            Ok(outcome) => outcome.err().unwrap_or(Outcome::Sent),
+            Err(_) => {
+                Outcome::Unknown(format!("no response within {}", self.integration.channel.timeout))
+            }
+        }
+    }
+
+    pub(crate) fn is_firing(&self) -> bool {
+        self.notification.alerts.iter().any(|(_, alert)| alert.is_firing())
+    }
+
+    /// Returns the highest standard severity among the alerts, or `error` if there is none.
+    pub(crate) fn severity(&self) -> &'static str {
+        let counts = |alert: &Alert| alert.is_firing() == self.is_firing();
+        let has = |wanted: &&str| {
+            self.notification
+                .alerts
+                .iter()
+                .any(|(_, alert)| counts(alert) && alert.label("severity") == *wanted)
+        };
+        ["critical", "error", "warning", "info"].into_iter().find(has).unwrap_or("error")
+    }
+
+    pub(crate) fn value(&self, key: &str) -> &Value {
+        self.values.get(key).unwrap_or(&Value::Null)
+    }
+
+    /// Returns a string setting; empty if unset.
+    pub(crate) fn text(&self, key: &str) -> &str {
+        self.value(key).as_str().unwrap_or_default()
+    }
+
+    /// Returns the items of a list setting; empty if unset.
+    pub(crate) fn items(&self, key: &str) -> impl Iterator<Item = &Value> {
+        self.value(key).as_array().into_iter().flatten()
+    }
+
+    /// True if the text comes from a built-in template without markup, so it must be escaped.
+    pub(crate) fn is_plain(&self, key: &str) -> bool {
+        matches!(self.integration.settings.get(key), Some(Setting::Template(_)))
+            || self.has_failed(key)
+    }
+
+    /// True if the integration sets the key itself instead of inheriting it from `global`.
+    pub(crate) fn is_own(&self, key: &str) -> bool {
+        self.integration.own_keys.contains(&key)
+    }
+
+    pub(crate) fn has_failed(&self, key: &str) -> bool {
+        self.template_errors.contains_key(key)
+    }
+
+    /// Returns notices to prepend to the text, one per line. `keeps_key` omits the repeat notice for services that
+    /// deduplicate by our key.
+    pub(crate) fn notices(&self, keeps_key: bool) -> String {
+        let notices = [
+            (self.notification.is_late, "This began and ended before you could be reached.\n"),
+            (self.notification.may_repeat && !keeps_key, "This may be a repeat.\n"),
+            (
+                self.template_errors.values().any(|why| why != BLANK),
+                "A template failed; see the log for the error. This is the default text.\n",
+            ),
+        ];
+        notices.into_iter().filter(|(holds, _)| *holds).map(|(_, remark)| remark).collect()
+    }
+
+    /// Copies the values of these keys into an object, skipping unset ones.
+    pub(crate) fn copy_settings(&self, keys: &[&str], into: &mut Value) {
+        for key in keys.iter().filter(|key| !self.value(key).is_null() && self.value(key) != "") {
+            into[*key] = self.value(key).clone();
+        }
+    }
+
+    pub(crate) fn request(&self, method: Method, url: &str) -> RequestBuilder {
+        (self.requests)(method, url)
+    }
+
+    /// Posts JSON to the URL in the setting `key`.
+    pub(crate) async fn post(&self, key: &str, body: &Value) -> Result<HttpResponse, Outcome> {
+        call(self.request(Method::POST, self.text(key)).json(body)).await
+    }
+
+    /// Appends `path` to the URL in the setting `key`.
+    pub(crate) fn url_with_path(&self, key: &str, path: &str) -> String {
+        format!("{}/{path}", self.text(key).trim_end_matches('/'))
+    }
+}

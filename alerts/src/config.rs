@@ -1,0 +1,77 @@
+//! Configuration of the dispatcher.
+
+use std::collections::BTreeMap;
+
+use model::{Millis, ShardTime, WallTime};
+use serde::{Deserialize, Serialize};
+
+use crate::{EscalationConfig, Routing};
+
+/// The dispatcher's configuration, without the settings that only senders need.
+#[derive(Debug, Clone, Default)]
+pub struct DispatchConfig {
+    /// Routing tree, inhibit rules and time intervals.
+    pub routing: Routing,
+    /// Escalation policies, schedules and fallbacks.
+    pub escalation: EscalationConfig,
+    /// The integrations of each receiver.
+    pub receivers: BTreeMap<String, Vec<Channel>>,
+    /// Integrations of earlier configurations. They only get resolved notifications for incidents that are still open
+    /// there.
+    pub retired: Vec<Channel>,
+}
+
+/// The dispatcher's view of one integration of a receiver.
+#[derive(Debug, Clone, Default)]
+pub struct Channel {
+    /// Name, such as `team/slack[0]`.
+    pub name: String,
+    /// Digest of its kind, address and key. Identifies it when it is renamed or moved to another receiver.
+    pub destination: String,
+    /// True if its address is a template, so that different labels may mean a different destination.
+    pub is_templated: bool,
+    /// True if the service opens one incident per group and appends later notifications without paging.
+    pub opens_incidents: bool,
+    /// True if it gets resolved notifications.
+    pub send_resolved: bool,
+    /// Maximum number of notifications in flight.
+    pub max_in_flight: usize,
+    /// Minimum time between two notifications.
+    pub min_interval: Millis,
+    /// Timeout of one attempt.
+    pub timeout: Millis,
+}
+
+/// A point in time on both the log clock and the wall clock.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Now {
+    /// Log time, for durations.
+    pub time: ShardTime,
+    /// Wall clock time, for display, time intervals and silences.
+    pub wall: WallTime,
+}
+
+impl Now {
+    /// Returns the time `span` later.
+    #[must_use]
+    pub fn after(self, span: Millis) -> Self {
+        Self { time: self.time.plus(span), wall: self.wall.plus(span) }
+    }
+
+    /// Returns the time at which the wall clock reads `wall`, shifting both clocks equally.
+    #[must_use]
+    pub fn at(self, wall: WallTime) -> Self {
+        Self { time: self.time.plus(wall.since(self.wall)).minus(self.wall.since(wall)), wall }
+    }
+}
+
+impl DispatchConfig {
+    pub(crate) fn channels(&self, receiver: &str) -> &[Channel] {
+        self.receivers.get(receiver).map_or(&[], Vec::as_slice)
+    }
+
+    /// Looks up an integration of a receiver, or a retired one.
+    pub(crate) fn channel(&self, receiver: &str, name: &str) -> Option<&Channel> {
+        self.channels(receiver).iter().chain(&self.retired).find(|channel| channel.name == name)
+    }
+}

@@ -1,0 +1,419 @@
+//! Alerting state (alerts, groups, incidents, silences), stored as key-value records.
+//!
+//! Invariant: records are written in an order such that a partly written change still leaves valid state.
+
+mod assign;
+mod deliver;
+mod delivery_state;
+mod explain;
+mod group;
+mod identity;
+mod mute;
+mod raise;
+mod requests;
+#[cfg(test)]
+mod tests;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use model::{Millis, ShardTime};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+use crate::{Alert, DispatchConfig, Fingerprint, Incident, Matchers, Now, Silence};
+use deliver::SendQueue;
+pub use deliver::{Notification, Outcome, Receipt};
+use delivery_state::DeliveryState;
+pub use explain::Explanation;
+pub use group::{Group, digest};
+pub use mute::MuteReason;
+pub use requests::{Acknowledgement, LeaderRequest};
+
+/// Maximum number of alerts that are pending, firing, or waiting for their resolved notification.
+pub const MAX_ALERTS: usize = 50_000;
+/// Number of incidents retained.
+pub const MAX_INCIDENTS: u64 = 10_000;
+/// Retention of resolved alerts, during which they are forwarded to external Alertmanagers.
+const RESOLVED_RETENTION: Millis = Millis::from_secs(900);
+/// Notifications to a failing integration are dropped for alerts resolved this long ago. Near the alert limit,
+/// [`RESOLVED_RETENTION`] applies instead.
+const DELIVERY_TIMEOUT: Millis = Millis::from_secs(3 * 86_400);
+const SILENCE_RETENTION: Millis = Millis::from_secs(5 * 86_400);
+/// After a gap this long, posted alerts may have been rejected meanwhile.
+const STALL_THRESHOLD: Millis = Millis::from_secs(15);
+/// Time that clients then get to post again: two Prometheus evaluations plus a margin.
+const REPOST_GRACE: Millis = Millis::from_secs(150);
+/// Interval at which changed annotations and values are stored and expired state is deleted.
+const CLEANUP_INTERVAL: Millis = Millis::from_secs(5);
+
+/// Key prefixes of the stored records.
+pub mod pages {
+    /// Silences. Any node may write them.
+    pub const SILENCE: &str = "silence/";
+    /// Requests for the leader. Any node may write them, and the leader consumes them.
+    pub const REQUEST: &str = "note/";
+    pub(super) const HEAD: &str = "head";
+    /// One record per alert.
+    pub const ALERT: &str = "alert/";
+    pub(super) const GROUP: &str = "group/";
+    pub(super) const INCIDENT: &str = "incident/";
+
+    /// Builds the record through which queries see an unstored alert, which has no incident.
+    #[must_use]
+    pub fn unstored(
+        id: crate::Fingerprint,
+        alert: &crate::Alert,
+    ) -> (String, std::sync::Arc<[u8]>) {
+        (
+            format!("{ALERT}{id}"),
+            super::encode_record(&crate::Alert { incident: 0, ..alert.clone() }),
+        )
+    }
+
+    /// Returns the key under which an incident is archived.
+    #[must_use]
+    pub fn archive_key(incident: u64) -> String {
+        format!("{incident:020}")
+    }
+}
+
+/// Alerting state machine: groups, routes and mutes alerts, and schedules their notifications.
+#[derive(Debug, Default)]
+pub struct Dispatcher {
+    head: Metadata,
+    alerts: BTreeMap<Fingerprint, Alert>,
+    groups: BTreeMap<String, Group>,
+    incidents: BTreeMap<u64, Incident>,
+    silences: BTreeMap<String, (Arc<[u8]>, Silence, Matchers)>,
+    // Derived from the fields above.
+    by_origin: BTreeMap<String, BTreeSet<Fingerprint>>,
+    by_cause: BTreeMap<String, u64>,
+    /// Each alert's id under the fingerprint of its current labels, and under its subject.
+    by_identity: BTreeMap<Fingerprint, Vec<Fingerprint>>,
+    /// Orders changes of alerts and notifications; see [`Alert::sequence`].
+    sequence: u64,
+    muted: BTreeMap<Fingerprint, MuteReason>,
+    /// Alerts that need routing, because they started firing or their labels changed.
+    unrouted: BTreeSet<Fingerprint>,
+    /// Groups whose notifications are not yet queued in `queues`.
+    unqueued: BTreeSet<String>,
+    queues: BTreeMap<String, SendQueue>,
+    dirty: Dirty,
+    last_cleanup: ShardTime,
+    /// Term of the leader that runs this dispatcher.
+    term: u64,
+    leader_since: ShardTime,
+    advanced: Option<ShardTime>,
+    /// Number of alerts dropped at the alert limit.
+    dropped_alerts: u64,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Metadata {
+    /// Id of the latest incident.
+    incidents: u64,
+    /// Secret from which acknowledgement links are derived.
+    secret: String,
+}
+
+#[derive(Debug, Default)]
+struct Dirty {
+    head: bool,
+    alerts: BTreeSet<Fingerprint>,
+    /// Alerts with only cosmetic changes, such as to annotations or the value.
+    texts: BTreeSet<Fingerprint>,
+    groups: BTreeSet<String>,
+    incidents: BTreeSet<u64>,
+    archived: Vec<Incident>,
+    deleted: Vec<String>,
+}
+
+/// Changes to store, in field order.
+#[derive(Debug, Default)]
+pub struct Changes {
+    /// Finished incidents to archive.
+    pub archived: Vec<(String, Arc<[u8]>)>,
+    /// Live records. `None` deletes the record.
+    pub live: Vec<(String, Option<Arc<[u8]>>)>,
+    /// Archived records before this key are deleted.
+    pub delete_before: Option<String>,
+}
+
+impl Dispatcher {
+    /// Loads a dispatcher from stored records. Also returns the keys of records that cannot be decoded.
+    #[must_use]
+    pub fn load(
+        records: &[(String, Arc<[u8]>)],
+        config: &DispatchConfig,
+        now: Now,
+    ) -> (Self, Vec<String>) {
+        let (mut dispatcher, mut unread) = (Self::default(), Vec::new());
+        for (key, bytes) in records {
+            if dispatcher.load_record(key, bytes).is_none() {
+                unread.push(key.clone());
+            }
+        }
+        dispatcher.read_silences(records);
+        for (fingerprint, alert) in &dispatcher.alerts {
+            dispatcher.by_origin.entry(alert.origin.clone()).or_default().insert(*fingerprint);
+            for identity in identity::identities(alert) {
+                dispatcher.by_identity.entry(identity).or_default().push(*fingerprint);
+            }
+            if let Some(incident) = dispatcher.incidents.get_mut(&alert.incident) {
+                incident.firing += usize::from(alert.is_firing());
+            }
+        }
+        dispatcher.by_cause = dispatcher
+            .incidents
+            .values()
+            .map(|incident| (incident.cause.clone(), incident.id))
+            .collect();
+        let deliveries = dispatcher.groups.values().flat_map(|group| group.outlets.values());
+        let alerts = dispatcher.alerts.values().map(|alert| alert.sequence);
+        dispatcher.sequence =
+            deliveries.map(DeliveryState::last_sequence).chain(alerts).max().unwrap_or_default();
+        dispatcher.reconfigure(config, now);
+        (dispatcher, unread)
+    }
+
+    fn load_record(&mut self, key: &str, bytes: &[u8]) -> Option<()> {
+        if key == pages::HEAD {
+            self.head = decode_record(bytes)?;
+        } else if let Some(fingerprint) = key.strip_prefix(pages::ALERT) {
+            let mut alert: Alert = decode_record(bytes)?;
+            alert.restore();
+            self.alerts.insert(fingerprint.parse().ok()?, alert);
+        } else if let Some(slot) = key.strip_prefix(pages::GROUP) {
+            let mut group: Group = decode_record(bytes)?;
+            // Version 0.2.0 stores each group under its base.
+            if group.base.is_empty() {
+                slot.clone_into(&mut group.base);
+            }
+            self.groups.insert(slot.to_owned(), group);
+        } else if key.starts_with(pages::INCIDENT) {
+            // Recounted on load, because its alerts may not have been written.
+            let incident = Incident { firing: 0, ..decode_record(bytes)? };
+            self.incidents.insert(incident.id, incident);
+        }
+        Some(())
+    }
+
+    /// Replaces all silences with those in these records. Returns true if any is new or changed.
+    pub fn read_silences(&mut self, records: &[(String, Arc<[u8]>)]) -> bool {
+        let (mut former, mut is_new) = (std::mem::take(&mut self.silences), false);
+        let all = records.iter().filter_map(|(key, bytes)| {
+            let id = key.strip_prefix(pages::SILENCE)?;
+            let fresh = || {
+                decode_record::<Silence>(bytes).and_then(|silence| {
+                    Some((Arc::clone(bytes), silence.clone(), silence.compile().ok()?))
+                })
+            };
+            let known = former.remove(id).filter(|known| Arc::ptr_eq(&known.0, bytes));
+            is_new |= known.is_none();
+            Some((id.to_owned(), known.or_else(fresh)?))
+        });
+        self.silences = all.collect();
+        is_new
+    }
+
+    /// Activates the dispatcher for a new leader. `secret` is used for acknowledgement links unless one is already
+    /// stored.
+    pub fn take_over(&mut self, term: u64, secret: String, now: Now) {
+        (self.term, self.leader_since) = (term, now.time);
+        self.extend_posted(now);
+        if self.head.secret.is_empty() {
+            // It is stored with the first group.
+            self.head.secret = secret;
+            self.dirty.head = true;
+        }
+    }
+
+    /// Keeps posted alerts firing until their clients have had time to post again. Clients could not refresh them while
+    /// writes were failing.
+    fn extend_posted(&mut self, now: Now) {
+        for alert in self.alerts.values_mut().filter(|alert| alert.origin == Self::POSTED) {
+            let earliest = now.after(alert.lifetime.unwrap_or(REPOST_GRACE).min(REPOST_GRACE));
+            alert.expires =
+                alert.expires.map(|at| if at.time < earliest.time { earliest } else { at });
+        }
+    }
+
+    /// Advances time: resolves expired alerts, and decides which notifications are due.
+    pub fn advance(&mut self, config: &DispatchConfig, now: Now) {
+        if self
+            .advanced
+            .replace(now.time)
+            .is_some_and(|last| now.time.since(last) > STALL_THRESHOLD)
+        {
+            self.extend_posted(now);
+        }
+        self.expire(now);
+        self.confirm_improvements(now);
+        self.assign_groups(config, now, false);
+        self.update_muted(config, now);
+        self.update_groups(config, now);
+        if now.time.since(self.last_cleanup) >= CLEANUP_INTERVAL {
+            self.clean_up(now);
+        }
+    }
+
+    fn clean_up(&mut self, now: Now) {
+        self.last_cleanup = now.time;
+        self.dirty.alerts.append(&mut self.dirty.texts);
+        let patience = if self.alerts.len() > MAX_ALERTS / 5 * 4 {
+            RESOLVED_RETENTION
+        } else {
+            DELIVERY_TIMEOUT
+        };
+        let stale = self.alerts().filter(|(_, alert)| {
+            alert.ended.is_some_and(|ended| now.time.since(ended.time) > patience)
+        });
+        self.give_up(&stale.map(|(id, _)| id).collect(), now);
+        let needed: BTreeSet<Fingerprint> = self.groups.values().flat_map(Group::known).collect();
+        let retention =
+            if self.alerts.len() > MAX_ALERTS / 2 { Millis(0) } else { RESOLVED_RETENTION };
+        let is_over = |alert: &Alert| {
+            alert.active.is_none()
+                && alert.ended.is_none_or(|ended| now.time.since(ended.time) >= retention)
+        };
+        let over = self
+            .alerts
+            .iter()
+            .filter(|(fingerprint, alert)| is_over(alert) && !needed.contains(fingerprint));
+        for fingerprint in over.map(|(fingerprint, _)| *fingerprint).collect::<Vec<_>>() {
+            self.delete_alert(fingerprint);
+        }
+        let needed: BTreeSet<u64> = self.alerts.values().map(|alert| alert.incident).collect();
+        for (id, mut incident) in self.incidents.extract_if(.., |id, _| !needed.contains(id)) {
+            incident.ended.get_or_insert(now);
+            if self.by_cause.get(&incident.cause) == Some(&id) {
+                self.by_cause.remove(&incident.cause);
+            }
+            self.dirty.incidents.insert(id);
+            self.dirty.archived.push(incident);
+        }
+        let old = self.silences.extract_if(.., |_, (_, silence, _)| {
+            now.wall.since(silence.ends_at) > SILENCE_RETENTION
+        });
+        self.dirty.deleted.extend(old.map(|(id, _)| format!("{}{id}", pages::SILENCE)));
+    }
+
+    /// Returns the changes since the last call.
+    pub fn take_changes(&mut self) -> Changes {
+        let Dirty { head: metadata, alerts, texts, groups, incidents, archived, deleted } =
+            std::mem::take(&mut self.dirty);
+        let is_idle = alerts.is_empty() && groups.is_empty() && incidents.is_empty();
+        self.dirty = Dirty { texts, head: metadata && is_idle, ..Dirty::default() };
+        let metadata = (metadata && !is_idle)
+            .then(|| (pages::HEAD.to_owned(), Some(encode_record(&self.head))));
+        let incidents = incidents.iter().map(|id| {
+            (format!("{}{id}", pages::INCIDENT), self.incidents.get(id).map(encode_record))
+        });
+        let alerts = alerts
+            .iter()
+            .map(|id| (format!("{}{id}", pages::ALERT), self.alerts.get(id).map(encode_record)));
+        let groups = groups.iter().map(|slot| {
+            (format!("{}{slot}", pages::GROUP), self.groups.get(slot).map(encode_record))
+        });
+        let open = metadata.into_iter().chain(incidents).chain(alerts).chain(groups);
+        // Referenced records are written before the records that refer to them, and deleted after them.
+        let (mut kept, gone): (Vec<_>, Vec<_>) = open.partition(|(_, value)| value.is_some());
+        kept.extend(gone.into_iter().rev().chain(deleted.into_iter().map(|key| (key, None))));
+        let oldest = self
+            .head
+            .incidents
+            .checked_sub(MAX_INCIDENTS)
+            .filter(|_| archived.iter().any(|one| one.id.is_multiple_of(100)));
+        Changes {
+            archived: archived
+                .iter()
+                .map(|one| (pages::archive_key(one.id), encode_record(one)))
+                .collect(),
+            live: kept,
+            delete_before: oldest.map(pages::archive_key),
+        }
+    }
+
+    /// Returns all alerts, including recently resolved ones.
+    pub fn alerts(&self) -> impl Iterator<Item = (Fingerprint, &Alert)> {
+        self.alerts.iter().map(|(fingerprint, alert)| (*fingerprint, alert))
+    }
+
+    /// Returns the alerts of one origin.
+    pub fn alerts_of(&self, origin: &str) -> impl Iterator<Item = &Alert> {
+        self.entries_of(origin).map(|(_, alert)| alert)
+    }
+
+    /// Returns the alerts of one origin with their ids.
+    pub fn entries_of(&self, origin: &str) -> impl Iterator<Item = (Fingerprint, &Alert)> {
+        let ids = self.by_origin.get(origin).into_iter().flatten();
+        ids.filter_map(|id| Some((*id, self.alerts.get(id)?)))
+    }
+
+    /// Returns an alert by id.
+    #[must_use]
+    pub fn alert(&self, fingerprint: Fingerprint) -> Option<&Alert> {
+        self.alerts.get(&fingerprint)
+    }
+
+    /// Returns all groups.
+    pub fn groups(&self) -> impl Iterator<Item = &Group> {
+        self.groups.values()
+    }
+
+    /// Returns the incidents that are not archived yet, by id.
+    #[must_use]
+    pub fn incidents(&self) -> &BTreeMap<u64, Incident> {
+        &self.incidents
+    }
+
+    /// Returns the id of the latest incident.
+    #[must_use]
+    pub fn last_incident(&self) -> u64 {
+        self.head.incidents
+    }
+
+    /// Returns all silences.
+    pub fn silences(&self) -> impl Iterator<Item = &Silence> {
+        self.silences.values().map(|(_, silence, _)| silence)
+    }
+
+    /// Returns the number of alerts dropped at the alert limit since the dispatcher was loaded.
+    #[must_use]
+    pub fn dropped_alerts(&self) -> u64 {
+        self.dropped_alerts
+    }
+
+    /// Adds an entry to the timelines of these alerts' incidents.
+    fn add_to_timelines(
+        &mut self,
+        alerts: impl IntoIterator<Item = Fingerprint>,
+        now: Now,
+        text: &str,
+    ) -> BTreeSet<u64> {
+        let ids: BTreeSet<u64> =
+            alerts.into_iter().filter_map(|id| Some(self.alerts.get(&id)?.incident)).collect();
+        for id in &ids {
+            if let Some(incident) = self.incident_mut(*id) {
+                incident.add_to_timeline(now.wall, text);
+            }
+        }
+        ids
+    }
+
+    fn incident_mut(&mut self, id: u64) -> Option<&mut Incident> {
+        self.incidents.get_mut(&id).inspect(|_| {
+            self.dirty.incidents.insert(id);
+        })
+    }
+}
+
+fn decode_record<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
+    serde_json::from_slice(bytes).ok()
+}
+
+fn encode_record(value: &impl Serialize) -> Arc<[u8]> {
+    serde_json::to_vec(value).expect("records are always serializable").into()
+}

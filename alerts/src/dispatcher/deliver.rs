@@ -1,0 +1,402 @@
+//! Schedules notification attempts and records their outcomes.
+//!
+//! Invariant: an attempt is stored before it is made, and the next one waits until its outcome is known or it has timed
+//! out. So a resolve never overtakes its trigger.
+
+use std::collections::BTreeSet;
+
+use model::{Millis, ShardTime};
+use serde::{Deserialize, Serialize};
+
+use super::{
+    Dispatcher, Group,
+    delivery_state::{Attempt, Content, DeliveryState, Ids},
+    group::digest,
+};
+use crate::{Alert, Channel, DispatchConfig, Fingerprint, Labels, Now};
+
+/// The fallback receiver is notified once an integration has been failing for this long.
+const FALLBACK_DELAY: Millis = Millis::from_secs(10);
+/// Time after an attempt's deadline in which a former leader can still report its outcome.
+const RECEIPT_GRACE: Millis = Millis::from_secs(2);
+
+/// Maximum number of alerts in whose timelines a repeated notification is recorded.
+const MAX_REPEATS_RECORDED: usize = 20;
+
+/// This leader's send queue for one integration, shared by all groups.
+#[derive(Debug, Default)]
+pub(super) struct SendQueue {
+    /// Waiting groups, ordered by due time.
+    waiting: BTreeSet<(ShardTime, String)>,
+    /// Groups with a notification in flight.
+    in_flight: BTreeSet<String>,
+    next_send_at: ShardTime,
+    /// Start of the current run of failures, and the last error.
+    failing: Option<(ShardTime, String)>,
+}
+
+/// A notification to send.
+#[derive(Debug, Clone)]
+pub struct Notification {
+    /// Must be passed back with the outcome.
+    pub receipt: Receipt,
+    /// Name of the receiver.
+    pub receiver: String,
+    /// Idempotency key, which is the same for every retry of this notification.
+    pub id: String,
+    /// See [`Group::id`].
+    pub group_id: String,
+    /// See [`Group::key`].
+    pub group_key: String,
+    /// See [`Group::labels`].
+    pub group_labels: Labels,
+    /// Firing alerts, most urgent first, followed by resolved alerts.
+    pub alerts: Vec<(Fingerprint, Alert)>,
+    /// Secret that allows its holder to acknowledge the group.
+    pub secret: String,
+    /// True if the group still has unresolved alerts, including muted ones that are not listed.
+    pub is_open: bool,
+    /// True if all alerts fired and were resolved before any notification was delivered.
+    pub is_late: bool,
+    /// True if the notification may have been delivered before.
+    pub may_repeat: bool,
+}
+
+/// Identifies a notification attempt and carries its outcome.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Receipt {
+    /// See [`Channel::name`].
+    pub channel: String,
+    /// See [`Outcome`].
+    pub outcome: Outcome,
+    slot: String,
+    group_id: String,
+    /// Attempt number and leader term. A deposed leader may have used the same number.
+    attempt: (u64, u64),
+}
+
+/// Outcome of a notification attempt.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Outcome {
+    /// Delivered.
+    Sent,
+    /// Not delivered, but retryable. Includes the retry delay if the receiver requested one.
+    NotSent(String, Option<Millis>),
+    /// Rejected. Retries will fail until the configuration or the receiver is fixed.
+    Refused(String),
+    /// Possibly delivered.
+    Unknown(String),
+}
+
+impl Receipt {
+    /// Returns the receipt with the given outcome.
+    #[must_use]
+    pub fn with_outcome(self, outcome: Outcome) -> Self {
+        Self { outcome, ..self }
+    }
+}
+
+impl Dispatcher {
+    /// Starts the attempts that are due. The caller must store the changes, then send the notifications, then pass back
+    /// their receipts.
+    pub fn due_notifications(&mut self, config: &DispatchConfig, now: Now) -> Vec<Notification> {
+        for slot in std::mem::take(&mut self.unqueued) {
+            for (name, outlet) in
+                self.groups.get(&slot).into_iter().flat_map(|group| &group.outlets)
+            {
+                if let Some((at, _)) = self.next_due(name, outlet, config) {
+                    self.queues.entry(name.clone()).or_default().waiting.insert((at, slot.clone()));
+                }
+            }
+        }
+        let waiting = self.queues.iter().filter(|(_, queue)| !queue.waiting.is_empty());
+        let mut notifications = Vec::new();
+        for name in waiting.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
+            while self.serve_first(&name, config, now, &mut notifications).is_some() {}
+        }
+        notifications
+    }
+
+    /// Returns the time at which a group next needs the integration, or `None` if no notification is due.
+    fn next_due<'a>(
+        &self,
+        name: &str,
+        delivery: &DeliveryState,
+        config: &'a DispatchConfig,
+    ) -> Option<(ShardTime, &'a Channel)> {
+        let (owed, channel) = (delivery.owed?, config.channel(&delivery.receiver, name)?);
+        // A former leader starts its timeout once the attempt is stored, which happened before this term began.
+        let over = |attempt: &Attempt| {
+            attempt.until.max(self.leader_since.plus(channel.timeout)).plus(RECEIPT_GRACE)
+        };
+        Some((delivery.attempt.as_ref().map_or(owed.max(delivery.retry_at), over), channel))
+    }
+
+    /// Handles the first entry in an integration's queue. Returns `None` if the queue is empty or must wait.
+    fn serve_first(
+        &mut self,
+        name: &str,
+        config: &DispatchConfig,
+        now: Now,
+        notifications: &mut Vec<Notification>,
+    ) -> Option<()> {
+        let queue = self.queues.get(name)?;
+        let (at, slot) = queue.waiting.first().filter(|(at, _)| *at <= now.time)?.clone();
+        let delivery = self.groups.get(&slot).and_then(|group| group.outlets.get(name));
+        // A group is queued again whenever its due time changes, so entries with another time are obsolete.
+        let scheduled = delivery.and_then(|delivery| self.next_due(name, delivery, config));
+        let scheduled = scheduled.filter(|(due, _)| *due == at && !queue.in_flight.contains(&slot));
+        if scheduled.is_some_and(|(_, channel)| {
+            queue.next_send_at > now.time || queue.in_flight.len() >= channel.max_in_flight
+        }) {
+            return None;
+        }
+        self.queues.get_mut(name)?.waiting.pop_first();
+        let Some((_, channel)) = scheduled else { return Some(()) };
+        let mut group = self.groups.remove(&slot)?;
+        let mut delivery = group.outlets.remove(name).unwrap_or_default();
+        let overdue = delivery
+            .attempt
+            .as_ref()
+            .map(|attempt| receipt(&slot, &group, name, (delivery.attempts, attempt.term)));
+        if overdue.is_none() {
+            notifications.extend(self.attempt((&slot, &group), channel, &mut delivery, now));
+        }
+        group.outlets.insert(name.to_owned(), delivery);
+        self.dirty.groups.insert(slot.clone());
+        self.groups.insert(slot, group);
+        if let Some(receipt) = overdue {
+            self.record_outcome(&receipt, now);
+        }
+        Some(())
+    }
+
+    fn attempt(
+        &mut self,
+        (slot, group): (&str, &Group),
+        channel: &Channel,
+        delivery: &mut DeliveryState,
+        now: Now,
+    ) -> Option<Notification> {
+        let unmuted = self.unmuted(group);
+        let state = self.state_of(&unmuted);
+        let Some(Content { firing, resolved, has_unlisted }) = delivery.content(channel, &state)
+        else {
+            (delivery.owed, delivery.is_refused, delivery.failures) = (None, false, 0);
+            return None;
+        };
+        delivery.attempts += 1;
+        let content = digest(&format!("{firing:?} {resolved:?} {}", state.sequence));
+        let former = delivery.message.take().filter(|(_, former)| *former == content);
+        let number = delivery.message.insert(former.unwrap_or((delivery.attempts, content))).0;
+        let queue = self.queues.entry(channel.name.clone()).or_default();
+        queue.in_flight.insert(slot.to_owned());
+        queue.next_send_at = now.time.plus(channel.min_interval);
+        for id in &firing {
+            if let Some(improved) =
+                self.alerts.get_mut(id).and_then(|alert| alert.improved.as_mut())
+            {
+                improved.was_sent = true;
+                self.dirty.alerts.insert(*id);
+            }
+        }
+        let listed = firing.iter().chain(&resolved);
+        let mut alerts: Vec<_> =
+            listed.filter_map(|id| Some((*id, self.alerts.get(id)?.clone()))).collect();
+        alerts.sort_by_cached_key(|(_, alert)| {
+            (
+                std::cmp::Reverse((alert.is_firing(), alert.level)),
+                alert.label("resource_id").to_owned(),
+            )
+        });
+        let notification = Notification {
+            receipt: receipt(slot, group, &channel.name, (delivery.attempts, self.term)),
+            receiver: delivery.receiver.clone(),
+            id: digest(&format!("{} {} {number}", group.id, channel.name)),
+            group_id: group.id.clone(),
+            group_key: group.key.clone(),
+            group_labels: group.labels.clone(),
+            alerts,
+            secret: self.secret_of(group),
+            is_open: has_unlisted || !firing.is_empty(),
+            is_late: firing.is_empty() && !delivery.has_heard,
+            may_repeat: delivery.is_unsure,
+        };
+        let until = now.time.plus(channel.timeout);
+        delivery.attempt =
+            Some(Attempt { firing, resolved, until, term: self.term, sequence: self.sequence });
+        Some(notification)
+    }
+
+    /// Records the outcome of an attempt.
+    pub fn record_outcome(&mut self, receipt: &Receipt, now: Now) {
+        let Receipt { channel, outcome, slot, .. } = receipt;
+        let queue = self.queues.entry(channel.clone()).or_default();
+        let was_mine = receipt.attempt.1 == self.term && queue.in_flight.remove(slot);
+        self.unqueued.insert(slot.clone());
+        let group = self.groups.get_mut(slot).filter(|group| group.id == receipt.group_id);
+        let Some(delivery) = group.and_then(|group| group.outlets.get_mut(channel)) else { return };
+        let Some(attempt) = delivery
+            .attempt
+            .take_if(|attempt| (delivery.attempts, attempt.term) == receipt.attempt)
+        else {
+            return;
+        };
+        // Rewrite only the incidents for which the notification contained a change.
+        let is_changed = |id: &&Fingerprint| {
+            !delivery.told.contains(id)
+                || self.alerts.get(id).is_some_and(|alert| alert.sequence > delivery.sequence)
+        };
+        let mut changed: Ids = attempt.firing.iter().filter(is_changed).copied().collect();
+        if changed.is_empty() && attempt.resolved.is_empty() {
+            changed.extend(attempt.firing.iter().take(MAX_REPEATS_RECORDED));
+        }
+        let (receiver, is_recorded) =
+            (delivery.receiver.clone(), delivery.failures < 3 || *outcome == Outcome::Sent);
+        if *outcome == Outcome::Sent {
+            delivery.record_success(&attempt, now);
+            queue.failing = None;
+        } else {
+            delivery.record_failure(&attempt, outcome, now);
+        }
+        if was_mine && let Some(error) = &delivery.error {
+            queue.failing =
+                Some((queue.failing.as_ref().map_or(now.time, |(since, _)| *since), error.clone()));
+            let delay =
+                if let Outcome::NotSent(_, Some(delay)) = outcome { *delay } else { Millis(250) };
+            queue.next_send_at = queue.next_send_at.max(now.time.plus(delay));
+        }
+        self.dirty.groups.insert(slot.clone());
+        if is_recorded {
+            self.record_attempt(
+                receipt,
+                &receiver,
+                [(attempt.resolved, "resolved"), (changed, "firing")],
+                now,
+            );
+        }
+    }
+
+    fn record_attempt(
+        &mut self,
+        receipt: &Receipt,
+        receiver: &str,
+        alerts: [(Ids, &str); 2],
+        now: Now,
+    ) {
+        let Receipt { channel, outcome, .. } = receipt;
+        for (ids, what) in alerts {
+            let text = match outcome {
+                Outcome::Sent => format!("sent to {channel}: {what}"),
+                Outcome::NotSent(why, _) | Outcome::Refused(why) => {
+                    format!("not sent to {channel}: {why}")
+                }
+                Outcome::Unknown(why) => format!("may have been sent to {channel}: {why}"),
+            };
+            for id in self.add_to_timelines(ids, now, &text) {
+                if let Some(incident) = self.incident_mut(id).filter(|_| *outcome == Outcome::Sent)
+                {
+                    incident.notified.insert(receiver.to_owned());
+                }
+            }
+        }
+    }
+
+    /// Retries rejected notifications immediately. After a reload, which may have fixed the cause, retries all failed
+    /// ones.
+    pub fn retry(&mut self, is_reload: bool) {
+        let deliveries = self.groups.values_mut().flat_map(|group| group.outlets.values_mut());
+        deliveries
+            .filter(|delivery| is_reload || delivery.is_refused)
+            .for_each(|delivery| delivery.retry_at = ShardTime(0));
+        self.queues.values_mut().for_each(|queue| queue.next_send_at = ShardTime(0));
+        self.unqueued = self.groups.keys().cloned().collect();
+    }
+
+    /// Stops trying to notify failing integrations of these alerts.
+    pub(super) fn give_up(&mut self, alerts: &Ids, now: Now) {
+        let mut dropped = Vec::new();
+        for (slot, group) in &mut self.groups {
+            for (name, delivery) in group.outlets.iter_mut().filter(|(name, delivery)| {
+                delivery.attempt.is_none()
+                    && (delivery.error.is_some()
+                        || self.queues.get(*name).is_some_and(|queue| queue.failing.is_some()))
+            }) {
+                let gone: Vec<_> = [&mut delivery.told, &mut delivery.pending]
+                    .into_iter()
+                    .flat_map(|all| all.extract_if(.., |id| alerts.contains(id)))
+                    .collect();
+                if !gone.is_empty() {
+                    self.dirty.groups.insert(slot.clone());
+                    dropped.push((gone, format!("given up: {name} has failed for too long")));
+                }
+            }
+        }
+        for (gone, text) in dropped {
+            self.add_to_timelines(gone, now, &text);
+        }
+    }
+
+    /// True if the integration is failing badly enough to notify its receiver's fallback.
+    pub(super) fn needs_fallback(&self, name: &str, delivery: &DeliveryState, now: Now) -> bool {
+        let since = || self.queues.get(name)?.failing.as_ref().map(|(since, _)| *since);
+        let is_down = || {
+            since()
+                .zip(delivery.owed)
+                .is_some_and(|(down, owed)| now.time.since(down.max(owed)) >= FALLBACK_DELAY)
+        };
+        delivery.owed.is_some() && (delivery.is_refused || delivery.failures > 3 || is_down())
+    }
+
+    /// True if some group's notifications cannot be delivered, because all of its integrations and fallbacks are
+    /// failing.
+    #[must_use]
+    pub fn is_undeliverable(&self, now: Now) -> bool {
+        self.groups.values().any(|group| {
+            let mut current =
+                group.outlets.iter().filter(|(_, delivery)| delivery.is_current).peekable();
+            current.peek().is_some()
+                && current.all(|(name, delivery)| self.needs_fallback(name, delivery, now))
+        })
+    }
+
+    /// Returns the last error of each failing integration that has a notification due.
+    #[must_use]
+    pub fn failing(&self) -> Labels {
+        let deliveries = self
+            .groups
+            .values()
+            .flat_map(|group| &group.outlets)
+            .filter(|(_, delivery)| delivery.owed.is_some());
+        deliveries
+            .filter_map(|(name, delivery)| Some((name.clone(), delivery.error.clone()?)))
+            .collect()
+    }
+
+    /// Returns the number of notifications that are due but not yet delivered.
+    #[must_use]
+    pub fn pending_notifications(&self) -> usize {
+        self.groups
+            .values()
+            .flat_map(|group| group.outlets.values())
+            .filter(|delivery| delivery.owed.is_some())
+            .count()
+    }
+
+    /// Returns the secret in a group's acknowledgement link.
+    #[must_use]
+    pub fn secret_of(&self, group: &Group) -> String {
+        digest(&format!("{} {}", self.head.secret, group.id))
+    }
+}
+
+/// Builds the receipt of an attempt, with an unknown outcome until a real one is reported.
+fn receipt(slot: &str, group: &Group, channel: &str, attempt: (u64, u64)) -> Receipt {
+    Receipt {
+        channel: channel.to_owned(),
+        outcome: Outcome::Unknown("the sending node did not report the outcome".to_owned()),
+        slot: slot.to_owned(),
+        group_id: group.id.clone(),
+        attempt,
+    }
+}

@@ -1,0 +1,198 @@
+//! Delivery state of one group on one integration: sent alerts, pending alerts and retries.
+//!
+//! Invariant: a notification lists no muted alert as firing, and does not close an incident that still has one.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use model::{Backoff, Millis, ShardTime};
+use serde::{Deserialize, Serialize};
+
+use super::Outcome;
+use crate::{Alert, Channel, Fingerprint, Now};
+
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
+/// Retry delay after a rejection, since the same message is likely to be rejected again.
+const REJECTION_DELAY: Millis = Millis::from_secs(300);
+
+pub(super) type Ids = BTreeSet<Fingerprint>;
+
+/// The alerts of a group at one moment.
+pub(super) struct GroupState<'a> {
+    /// Members that fire and are not muted.
+    pub(super) unmuted: &'a Ids,
+    /// The highest [`Alert::sequence`] among them.
+    pub(super) sequence: u64,
+    pub(super) alerts: &'a BTreeMap<Fingerprint, Alert>,
+}
+
+impl GroupState<'_> {
+    fn is_unresolved(&self, id: &Fingerprint) -> bool {
+        self.alerts.get(id).is_some_and(Alert::is_unresolved)
+    }
+}
+
+/// Delivery state of one group on one integration.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct DeliveryState {
+    pub(super) receiver: String,
+    /// See [`Channel::destination`].
+    pub(super) destination: String,
+    /// True if it is notified of new alerts. After its on-call shift it only gets resolved notifications.
+    pub(super) is_current: bool,
+    /// Alerts that it has been sent as firing.
+    pub(super) told: Ids,
+    pub(super) told_at: Option<Now>,
+    /// The dispatcher's sequence number when it was last sent firing alerts.
+    pub(super) sequence: u64,
+    /// Alerts still to be sent. With `is_unsure` they may have arrived already.
+    pub(super) pending: Ids,
+    pub(super) is_unsure: bool,
+    /// True if it has been notified of an alert that is not yet resolved there.
+    pub(super) has_heard: bool,
+    /// Time since which a notification is due.
+    pub(super) owed: Option<ShardTime>,
+    /// True if `repeat_interval` has passed, so a notification is due without any change.
+    is_reminded: bool,
+    pub(super) attempt: Option<Attempt>,
+    pub(super) attempts: u64,
+    /// Number and content digest of the last notification, until it is delivered.
+    pub(super) message: Option<(u64, String)>,
+    pub(super) failures: u32,
+    pub(super) error: Option<String>,
+    pub(super) is_refused: bool,
+    pub(super) retry_at: ShardTime,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(super) struct Attempt {
+    pub(super) firing: Ids,
+    pub(super) resolved: Ids,
+    pub(super) until: ShardTime,
+    pub(super) term: u64,
+    #[serde(default)]
+    pub(super) sequence: u64,
+}
+
+/// The alerts of a notification.
+pub(super) struct Content {
+    pub(super) firing: Ids,
+    pub(super) resolved: Ids,
+    /// True if the integration was sent other alerts that are unresolved, but muted or routed elsewhere.
+    pub(super) has_unlisted: bool,
+}
+
+impl DeliveryState {
+    pub(super) fn new(receiver: &str, channel: &Channel) -> Self {
+        let (receiver, destination) = (receiver.to_owned(), channel.destination.clone());
+        Self { receiver, destination, ..Self::default() }
+    }
+
+    pub(super) fn known(&self) -> impl Iterator<Item = Fingerprint> {
+        let in_flight =
+            self.attempt.iter().flat_map(|attempt| attempt.firing.iter().chain(&attempt.resolved));
+        self.told.iter().chain(&self.pending).chain(in_flight).copied()
+    }
+
+    pub(super) fn is_done(&self) -> bool {
+        self.known().next().is_none()
+    }
+
+    pub(super) fn was_attempted(&self) -> bool {
+        self.attempts > 0
+    }
+
+    pub(super) fn last_sequence(&self) -> u64 {
+        self.attempt.as_ref().map_or(0, |attempt| attempt.sequence).max(self.sequence)
+    }
+
+    /// True if it has been, or is being, sent an alert as it was at `sequence`.
+    pub(super) fn has_sent(&self, id: Fingerprint, sequence: u64) -> bool {
+        let is_in_flight =
+            self.attempt.as_ref().is_some_and(|attempt| attempt.firing.contains(&id));
+        (is_in_flight || self.told.contains(&id)) && self.last_sequence() >= sequence
+    }
+
+    /// True if it is missing a change that must not wait for `group_interval`.
+    pub(super) fn is_behind(&self, state: &GroupState<'_>, is_batch: bool) -> bool {
+        let is_missing_outage = || is_batch && !state.unmuted.is_subset(&self.told);
+        self.is_current
+            && self.owed.is_none()
+            && (state.sequence > self.sequence || is_missing_outage())
+    }
+
+    /// Marks a notification as due if there is one. Returns true if the state must be stored.
+    pub(super) fn mark_due(
+        &mut self,
+        channel: &Channel,
+        state: &GroupState<'_>,
+        repeat: Option<Millis>,
+        now: Now,
+    ) -> bool {
+        let before = (self.told.len(), self.pending.len(), self.owed);
+        let is_time = |repeat| self.told_at.is_none_or(|at| now.time.since(at.time) >= repeat);
+        self.is_reminded = self.is_current && repeat.is_some_and(is_time);
+        if self.is_current {
+            self.pending.extend(state.unmuted - &self.told);
+        }
+        if self.content(channel, state).is_some() {
+            self.owed.get_or_insert(now.time);
+        }
+        before != (self.told.len(), self.pending.len(), self.owed)
+    }
+
+    /// Returns the alerts of the next notification, or `None` if none is due.
+    pub(super) fn content(&mut self, channel: &Channel, state: &GroupState<'_>) -> Option<Content> {
+        // A fallback that is no longer needed is not sent alerts that it has not received yet.
+        let firing = if self.is_current { state.unmuted.clone() } else { Ids::new() };
+        let is_unsure = self.is_unsure;
+        self.pending.retain(|id| is_unsure || firing.contains(id) || !state.is_unresolved(id));
+        self.told.retain(|id| channel.send_resolved || state.is_unresolved(id));
+        let known = self.told.iter().chain(&self.pending).filter(|id| !firing.contains(id));
+        let (unlisted, resolved): (Ids, Ids) = known.partition(|id| state.is_unresolved(id));
+        let has_unlisted = !unlisted.is_empty();
+        let is_due = if firing.is_empty() {
+            !(resolved.is_empty() || has_unlisted && channel.opens_incidents)
+        } else {
+            let has_changed = state.sequence > self.sequence || !firing.is_subset(&self.told);
+            has_changed || self.is_reminded || !resolved.is_empty()
+        };
+        is_due.then_some(Content { firing, resolved, has_unlisted })
+    }
+
+    pub(super) fn record_success(&mut self, attempt: &Attempt, now: Now) {
+        self.pending.retain(|id| !attempt.firing.contains(id) && !attempt.resolved.contains(id));
+        self.told.retain(|id| !attempt.resolved.contains(id));
+        self.told.extend(&attempt.firing);
+        if !attempt.firing.is_empty() {
+            (self.told_at, self.sequence) = (Some(now), attempt.sequence);
+        }
+        self.has_heard = !self.told.is_empty();
+        self.is_unsure &= !self.pending.is_empty();
+        self.owed = (!self.pending.is_empty()).then_some(now.time);
+        (self.is_reminded, self.is_refused, self.failures) = (false, false, 0);
+        (self.message, self.error, self.retry_at) = (None, None, ShardTime(0));
+    }
+
+    pub(super) fn record_failure(&mut self, attempt: &Attempt, outcome: &Outcome, now: Now) {
+        let back_off = Millis::of(BACKOFF.delay(self.failures));
+        let (why, pause) = match outcome {
+            Outcome::Sent => return,
+            Outcome::NotSent(why, retry_after) => (why, retry_after.unwrap_or(back_off)),
+            Outcome::Refused(why) => (why, REJECTION_DELAY),
+            Outcome::Unknown(why) => {
+                // The receiver may now have each of these alerts as either firing or resolved.
+                self.told.retain(|id| !attempt.resolved.contains(id));
+                self.pending.extend(attempt.firing.difference(&self.told).chain(&attempt.resolved));
+                self.is_unsure = true;
+                (why, back_off)
+            }
+        };
+        (self.failures, self.error) = (self.failures.saturating_add(1), Some(why.clone()));
+        (self.is_refused, self.retry_at) =
+            (matches!(outcome, Outcome::Refused(_)), now.time.plus(pause));
+    }
+}

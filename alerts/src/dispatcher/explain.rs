@@ -1,0 +1,145 @@
+//! Explains why an alert was or was not notified.
+
+use model::{Millis, WallTime};
+
+use super::{Dispatcher, Group, MuteReason};
+use crate::{Alert, DispatchConfig, Fingerprint, Labels, NAME, format_labels};
+
+/// Maximum number of alerts explained per request.
+const MAX_EXPLAINED: usize = 20;
+
+/// Explanation of an alert's notification status.
+#[derive(Debug, Clone)]
+pub struct Explanation {
+    /// Id of the alert.
+    pub fingerprint: Fingerprint,
+    /// Labels of the alert.
+    pub labels: Labels,
+    /// See [`Alert::state`].
+    pub state: &'static str,
+    /// Human-readable reasons.
+    pub reasons: Vec<String>,
+}
+
+impl Dispatcher {
+    /// Explains the alerts that have `id` as their fingerprint, name, resource or incident.
+    #[must_use]
+    pub fn explain(&self, id: &str, config: &DispatchConfig, now: WallTime) -> Vec<Explanation> {
+        let muted = self.mute_reasons(config, now);
+        let is_meant = |(fingerprint, alert): &(Fingerprint, &Alert)| {
+            [alert.label(NAME), alert.label("resource_id"), &fingerprint.to_string()].contains(&id)
+                || id.parse() == Ok(alert.incident) && alert.incident > 0
+        };
+        let one = |(fingerprint, alert): (Fingerprint, &Alert)| {
+            let mut reasons = self.alert_reasons(alert, muted.get(&fingerprint), now);
+            let is_in = |group: &&Group| group.alerts().contains(&fingerprint);
+            reasons.extend(
+                self.groups()
+                    .filter(is_in)
+                    .flat_map(|group| group_reasons(group, fingerprint, alert, config, now)),
+            );
+            if config.routing.routes.is_empty() {
+                reasons.push("there are no routes: set alerts.alertmanager_config_file".to_owned());
+            } else if alert.state() == "pending" {
+                reasons.extend(
+                    config
+                        .routing
+                        .matching(&alert.labels)
+                        .map(|route| format!("it would go to {}", route.receiver)),
+                );
+            }
+            Explanation { fingerprint, labels: alert.labels.clone(), state: alert.state(), reasons }
+        };
+        self.alerts().filter(is_meant).take(MAX_EXPLAINED).map(one).collect()
+    }
+
+    fn alert_reasons(
+        &self,
+        alert: &Alert,
+        mute_reason: Option<&MuteReason>,
+        now: WallTime,
+    ) -> Vec<String> {
+        let first = match (alert.state(), alert.active, &alert.excuse) {
+            ("pending", _, Some(excuse)) => Some(format!("not notified: {excuse}")),
+            ("pending", Some(since), None) => Some(format!(
+                "it has been pending for {}, and fires after {}",
+                Millis(now.since(since.wall).0 / 1_000 * 1_000),
+                alert.hold
+            )),
+            ("resolved", ..) => alert.times().1.map(|at| format!("it ended at {at}")),
+            _ => mute_reason
+                .map(|mute_reason| format!("not notified: {}", self.describe_mute(mute_reason))),
+        };
+        let acknowledged = alert
+            .taken_by
+            .as_ref()
+            .map(|by| format!("{by} has acknowledged it, so it is neither repeated nor escalated"));
+        let improved = alert.improved.as_ref().filter(|_| alert.is_firing()).map(|_| {
+            "it has improved, which is not notified; it stays on its routes for five minutes"
+                .to_owned()
+        });
+        first.into_iter().chain(acknowledged).chain(improved).collect()
+    }
+}
+
+fn group_reasons(
+    group: &Group,
+    fingerprint: Fingerprint,
+    alert: &Alert,
+    config: &DispatchConfig,
+    now: WallTime,
+) -> Vec<String> {
+    if alert.is_firing() && !group.members.contains(&fingerprint) {
+        return vec![format!(
+            "it is no longer routed to {}, which only gets the resolved notification",
+            group.receiver
+        )];
+    }
+    let route = group.route.map(|index| &config.routing.routes[index]);
+    let path = route.map_or("(since removed)", |route| &route.path);
+    let mut lines = vec![format!(
+        "the route {path} sends it to {}, in the group {} of {}",
+        group.receiver,
+        format_labels(&group.labels),
+        group.members.len().max(1)
+    )];
+    let muted_by = route.map(|route| config.routing.muted_by(route, now)).unwrap_or_default();
+    let steps = config.escalation.escalations.get(&group.receiver);
+    if !muted_by.is_empty() {
+        lines.push(format!("that route is muted by the time interval {}", muted_by.join(", ")));
+    } else if let Some(route) = route.filter(|_| !group.has_waited) {
+        lines.push(format!(
+            "the group is new, and waits {} for more alerts (group_wait)",
+            route.group_wait
+        ));
+    } else if config.channels(&group.receiver).is_empty() && steps.is_none() {
+        lines.push(format!("the receiver {} has no integrations", group.receiver));
+    }
+    for (name, delivery) in &group.outlets {
+        let interval =
+            route.map(|route| format!(", every {}", route.group_interval)).unwrap_or_default();
+        lines.extend(match (&delivery.error, delivery.told_at) {
+            (Some(error), _) if delivery.owed.is_some() => Some(format!(
+                "{name} has failed {} times, and is being retried: {error}",
+                delivery.failures
+            )),
+            (_, Some(at)) if delivery.told.contains(&fingerprint) && alert.is_firing() => {
+                Some(format!("{name} was notified at {}", at.wall))
+            }
+            _ if delivery.owed.is_some() => Some(format!("{name} is being notified")),
+            _ if delivery.is_current && alert.hushed.is_none() => Some(format!(
+                "{name} will be notified when the group is next sent{interval} (group_interval)"
+            )),
+            _ => None,
+        });
+    }
+    let next = steps.and_then(|steps| steps.get(group.steps)).filter(|_| group.paged.is_some());
+    lines.extend(next.map(|step| {
+        format!(
+            "{} will be notified unless it is acknowledged within {}",
+            config.escalation.receiver(step, now),
+            step.after
+        )
+    }));
+    lines
+}

@@ -1,0 +1,284 @@
+//! Aggregation groups: alerts that are notified together, on one timer.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use model::{Millis, ShardTime, hexadecimal};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+
+use super::{
+    Dispatcher,
+    delivery_state::{DeliveryState, GroupState, Ids},
+};
+use crate::{Alert, DispatchConfig, Fingerprint, Labels, Now};
+
+/// Flush interval of a group whose route was removed. The group remains until its resolved notifications are sent.
+const ORPHAN_INTERVAL: Millis = Millis::from_secs(10);
+/// A retired integration is dropped after this many failures, because its configuration can no longer be fixed.
+const MAX_RETIRED_FAILURES: u32 = 10;
+
+/// Alerts of one route that have the same values for its `group_by` labels.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Group {
+    /// Identifies the group to receivers. Stable until all of its alerts are resolved.
+    pub id: String,
+    /// Alertmanager's group key.
+    pub key: String,
+    /// Digest of its route and labels.
+    pub(super) base: String,
+    /// True if it holds outages that began together. It accepts no more after its first notification.
+    pub(super) is_batch: bool,
+    /// The receiver of its route.
+    pub receiver: String,
+    /// The labels that its alerts share.
+    pub labels: Labels,
+    /// Its firing alerts.
+    #[serde(skip)]
+    pub members: BTreeSet<Fingerprint>,
+    /// Time intervals that muted it at the last evaluation.
+    pub muted_by: Vec<String>,
+    #[serde(skip)]
+    pub(super) route: Option<usize>,
+    /// Time of the next flush.
+    pub(super) next: ShardTime,
+    /// True once `group_wait` has elapsed.
+    pub(super) has_waited: bool,
+    /// Members that were muted at the last flush.
+    pub(super) held: BTreeSet<Fingerprint>,
+    /// Start of the wait for an acknowledgement.
+    pub(super) paged: Option<ShardTime>,
+    /// Number of completed escalation steps.
+    pub(super) steps: usize,
+    /// Delivery state, by integration name.
+    pub(super) outlets: BTreeMap<String, DeliveryState>,
+}
+
+/// A short cryptographic hash, in hexadecimal.
+#[must_use]
+pub fn digest(text: &str) -> String {
+    hexadecimal(&Sha256::digest(text)[..16])
+}
+
+impl Group {
+    /// Its members, and the alerts that it has notified of before they were routed elsewhere.
+    #[must_use]
+    pub fn alerts(&self) -> BTreeSet<Fingerprint> {
+        self.members.iter().copied().chain(self.known()).collect()
+    }
+
+    /// Returns the alerts that have been or will be sent to a receiver.
+    pub(super) fn known(&self) -> impl Iterator<Item = Fingerprint> {
+        self.outlets.values().flat_map(DeliveryState::known)
+    }
+}
+
+impl Dispatcher {
+    pub(super) fn update_groups(&mut self, config: &DispatchConfig, now: Now) {
+        let mut groups = std::mem::take(&mut self.groups);
+        groups.retain(|slot, group| {
+            group.members.retain(|id| self.alerts.get(id).is_some_and(Alert::is_firing));
+            let is_changed = self.update_group(group, config, now);
+            let is_over =
+                group.members.is_empty() && group.outlets.values().all(DeliveryState::is_done);
+            if is_changed || is_over {
+                self.dirty.groups.insert(slot.clone());
+                self.unqueued.insert(slot.clone());
+            }
+            !is_over
+        });
+        self.groups = groups;
+    }
+
+    /// Returns the group's firing alerts that are not muted.
+    pub(super) fn unmuted(&self, group: &Group) -> BTreeSet<Fingerprint> {
+        let is_unmuted = |id: &&Fingerprint| {
+            group.muted_by.is_empty() && !self.muted.contains_key(id) && self.is_firing(**id)
+        };
+        group.members.iter().filter(is_unmuted).copied().collect()
+    }
+
+    pub(super) fn is_firing(&self, id: Fingerprint) -> bool {
+        self.alerts.get(&id).is_some_and(Alert::is_firing)
+    }
+
+    pub(super) fn state_of<'a>(&'a self, unmuted: &'a Ids) -> GroupState<'a> {
+        let sequences = unmuted.iter().filter_map(|id| Some(self.alerts.get(id)?.sequence));
+        GroupState { unmuted, sequence: sequences.max().unwrap_or_default(), alerts: &self.alerts }
+    }
+
+    /// Updates one group. Returns true if anything other than its timer changed.
+    fn update_group(&mut self, group: &mut Group, config: &DispatchConfig, now: Now) -> bool {
+        let route = group.route.map(|index| &config.routing.routes[index]);
+        let muted_by =
+            route.map(|route| config.routing.muted_by(route, now.wall)).unwrap_or_default();
+        let mut is_changed = muted_by != group.muted_by;
+        if is_changed && !muted_by.is_empty() {
+            let text = format!(
+                "not sent to {}: muted by the time interval {}",
+                group.receiver,
+                muted_by.join(", ")
+            );
+            self.add_to_timelines(group.members.iter().copied(), now, &text);
+        }
+        group.muted_by = muted_by;
+        let unmuted = self.unmuted(group);
+        let state = self.state_of(&unmuted);
+        // A worsened alert or a new outage does not wait for `group_interval`.
+        if group.outlets.values().any(|delivery| delivery.is_behind(&state, group.is_batch)) {
+            let wait = route.filter(|_| group.members.len() > 1).map(|route| route.group_wait);
+            group.next = group.next.min(now.time.plus(wait.unwrap_or_default()));
+        }
+        let is_due = now.time >= group.next || !group.held.is_disjoint(&unmuted);
+        if is_due {
+            let held = &group.members - &unmuted;
+            is_changed |= !group.has_waited || held != group.held;
+            if !group.has_waited
+                && config.channels(&group.receiver).is_empty()
+                && !config.escalation.escalations.contains_key(&group.receiver)
+            {
+                self.add_to_timelines(
+                    unmuted.iter().copied(),
+                    now,
+                    &format!("routed to {}, which has no integrations", group.receiver),
+                );
+            }
+            (group.held, group.has_waited) = (held, true);
+            group.next = now.time.plus(route.map_or(ORPHAN_INTERVAL, |route| route.group_interval));
+        }
+        if !group.has_waited {
+            return is_changed;
+        }
+        let is_unacknowledged =
+            |id: &&Fingerprint| self.alerts.get(id).is_some_and(|alert| alert.taken_by.is_none());
+        let unacknowledged: Ids = unmuted.iter().filter(is_unacknowledged).copied().collect();
+        is_changed |= self.escalate(group, config, (&unacknowledged, is_due), now);
+        let repeat =
+            route.filter(|_| !unacknowledged.is_empty()).map(|route| route.repeat_interval);
+        is_changed | self.schedule_deliveries(group, config, (&unmuted, repeat), is_due, now)
+    }
+
+    fn escalate(
+        &mut self,
+        group: &mut Group,
+        config: &DispatchConfig,
+        (unacknowledged, is_due): (&Ids, bool),
+        now: Now,
+    ) -> bool {
+        let Some(steps) = config.escalation.escalations.get(&group.receiver) else { return false };
+        let before = (group.paged, group.steps);
+        if unacknowledged.is_empty() {
+            group.paged = None;
+        } else if group.paged.is_none() && is_due {
+            group.paged = Some(now.time);
+            // An alert that joins an acknowledged group starts at the first step.
+            let has_them = |delivery: &DeliveryState| {
+                delivery.receiver != group.receiver && !delivery.told.is_disjoint(unacknowledged)
+            };
+            if !group.outlets.values().any(has_them) {
+                group.steps = 0;
+            }
+        }
+        while let Some(step) = steps
+            .get(group.steps)
+            .filter(|step| group.paged.is_some_and(|since| now.time.since(since) >= step.after))
+        {
+            group.steps += 1;
+            let text = format!(
+                "escalated to {} after {}",
+                config.escalation.receiver(step, now.wall),
+                step.after
+            );
+            self.add_to_timelines(group.members.iter().copied(), now, &text);
+        }
+        before != (group.paged, group.steps)
+    }
+
+    /// Marks notifications as due for each receiver that is behind: at the group's flush, or immediately for a receiver
+    /// that was just added.
+    fn schedule_deliveries(
+        &mut self,
+        group: &mut Group,
+        config: &DispatchConfig,
+        (unmuted, repeat): (&BTreeSet<Fingerprint>, Option<Millis>),
+        is_due: bool,
+        now: Now,
+    ) -> bool {
+        let steps = config
+            .escalation
+            .escalations
+            .get(&group.receiver)
+            .into_iter()
+            .flatten()
+            .take(group.steps);
+        // An acknowledged alert does not page the next on-call shift.
+        let is_needed = |receiver: &&str| {
+            repeat.is_some()
+                || group.outlets.values().any(|delivery| delivery.receiver == *receiver)
+        };
+        let steps = steps.map(|step| config.escalation.receiver(step, now.wall)).filter(is_needed);
+        let mut receivers: Vec<&str> = [&*group.receiver].into_iter().chain(steps).collect();
+        let mut index = 0;
+        while let Some(receiver) = receivers.get(index) {
+            let fails = || {
+                group.outlets.iter().any(|(name, delivery)| {
+                    delivery.receiver == *receiver
+                        && delivery.is_current
+                        && self.needs_fallback(name, delivery, now)
+                })
+            };
+            let fallback = config
+                .escalation
+                .fallbacks
+                .get(*receiver)
+                .filter(|fallback| !receivers.contains(&fallback.as_str()) && fails());
+            receivers.extend(fallback.map(String::as_str));
+            index += 1;
+        }
+        for receiver in receivers.iter().filter(|_| !unmuted.is_empty()) {
+            for channel in config.channels(receiver) {
+                if !group.outlets.contains_key(&channel.name) {
+                    group
+                        .outlets
+                        .insert(channel.name.clone(), DeliveryState::new(receiver, channel));
+                }
+            }
+        }
+        let (mut is_changed, mut abandoned) = (false, Vec::new());
+        let state = self.state_of(unmuted);
+        for (name, delivery) in &mut group.outlets {
+            let is_retired = config.retired.iter().any(|channel| channel.name == *name);
+            let is_unfixable =
+                is_retired && (delivery.is_refused || delivery.failures >= MAX_RETIRED_FAILURES);
+            let Some(channel) = config.channel(&delivery.receiver, name).filter(|_| !is_unfixable)
+            else {
+                abandoned.push(name.clone());
+                continue;
+            };
+            let is_current = !is_retired && receivers.contains(&&*delivery.receiver);
+            let has_switched =
+                std::mem::replace(&mut delivery.is_current, is_current) != is_current;
+            is_changed |= has_switched;
+            if is_due || has_switched {
+                is_changed |= delivery.mark_due(channel, &state, repeat, now);
+            }
+        }
+        for (name, delivery) in group.outlets.extract_if(.., |name, _| abandoned.contains(name)) {
+            self.abandon(&name, &delivery, now);
+        }
+        is_changed || !abandoned.is_empty()
+    }
+
+    /// Notifies the receivers of these alerts again, because the alerts are no longer acknowledged.
+    pub(super) fn remind(&mut self, alerts: &BTreeSet<Fingerprint>) {
+        for (slot, group) in self
+            .groups
+            .iter_mut()
+            .filter(|(_, group)| group.has_waited && !group.members.is_disjoint(alerts))
+        {
+            group.next = ShardTime(0);
+            group.outlets.values_mut().for_each(|delivery| delivery.told_at = None);
+            self.dirty.groups.insert(slot.clone());
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! Preserves an alert's identity while its labels and severity change.
+//!
+//! Invariant: an alert's id is the fingerprint of its initial labels, and never changes.
+
+use model::Millis;
+
+use super::{Dispatcher, raise::ORPHAN};
+use crate::{
+    Alert, DesiredAlert, Fingerprint, Labels, Level, Now, alert::Improvement, format_labels, labels,
+};
+
+/// An improvement takes effect once it has lasted this long. An earlier relapse does not page again.
+const IMPROVEMENT_HOLD: Millis = Millis::from_secs(300);
+
+/// The keys under which an alert is found in `by_identity`.
+pub(super) fn identities(alert: &Alert) -> impl Iterator<Item = Fingerprint> + use<> {
+    [Fingerprint::of(&alert.labels)].into_iter().chain(alert.subject)
+}
+
+impl Dispatcher {
+    /// Finds the alert that `desired` continues: one with the same labels or subject, preferring an active one.
+    pub(super) fn find(&self, origin: &str, desired: &DesiredAlert) -> Option<Fingerprint> {
+        let under = |identity: Option<Fingerprint>| {
+            let ids = identity.and_then(|identity| self.by_identity.get(&identity));
+            ids.into_iter().flatten().filter_map(|id| Some((*id, self.alerts.get(id)?)))
+        };
+        // As in Prometheus, a rule's pending alert starts its `for` again when a label changes.
+        let continues = |alert: &Alert| {
+            [origin, ORPHAN].contains(&&*alert.origin) && (alert.is_outage() || alert.is_firing())
+        };
+        let same_labels = under(Some(Fingerprint::of(&desired.labels)));
+        let same_subject = under(desired.subject).filter(|(_, alert)| continues(alert));
+        let found = same_labels.chain(same_subject).min_by_key(|(_, alert)| alert.active.is_none());
+        found.map(|(id, _)| id)
+    }
+
+    /// Creates the record of a new alert.
+    pub(super) fn create(&mut self, desired: &DesiredAlert) -> Fingerprint {
+        let mut id = Fingerprint::of(&desired.labels);
+        // The id may belong to an alert that started with these labels and has different ones by now.
+        while self.alerts.contains_key(&id) {
+            id = id.next();
+        }
+        let (labels, subject) = (desired.labels.clone(), desired.subject);
+        self.alerts.insert(id, Alert { labels, subject, ..Alert::default() });
+        self.index(id, true);
+        id
+    }
+
+    /// Adds an alert to `by_identity`, or removes it.
+    pub(super) fn index(&mut self, id: Fingerprint, is_present: bool) {
+        for identity in self.alerts.get(&id).map(identities).into_iter().flatten() {
+            let ids = self.by_identity.entry(identity).or_default();
+            ids.retain(|other| *other != id);
+            ids.extend(is_present.then_some(id));
+            if ids.is_empty() {
+                self.by_identity.remove(&identity);
+            }
+        }
+    }
+
+    /// Applies the desired labels and level to an alert, and returns the entry for its timeline.
+    pub(super) fn revise(
+        &mut self,
+        id: Fingerprint,
+        desired: &DesiredAlert,
+        now: Now,
+    ) -> Option<String> {
+        let alert = self.alerts.get_mut(&id)?;
+        let severity = desired.labels.get("severity").map_or("", String::as_str);
+        let level = desired.outage.map_or_else(|| Level::of(severity), |outage| outage.level);
+        let former = alert.improved.as_ref().map_or(alert.level, |improved| improved.level);
+        let is_relabelled = alert.labels != desired.labels;
+        if !is_relabelled && level == former && alert.subject == desired.subject {
+            return None;
+        }
+        // A change between severities that cannot be compared may be for the worse.
+        let is_unranked = [level, alert.level].contains(&Level::UNRANKED);
+        let is_worse = level > alert.level || is_unranked && severity != alert.label("severity");
+        let is_relapse =
+            level > former && alert.improved.as_ref().is_some_and(|improved| improved.was_sent);
+        if level < alert.level && alert.is_outage() && alert.is_firing() {
+            let peak = ["severity", "health_status"].map(|name| (name, alert.label(name)));
+            let improved =
+                Improvement { since: now.time, level, peak_labels: labels(peak), was_sent: false };
+            alert.improved.get_or_insert(improved).level = level;
+        } else {
+            (alert.level, alert.improved) = (level, None);
+        }
+        if (is_worse || is_relapse) && alert.fired.is_some() {
+            self.sequence += 1;
+            alert.sequence = self.sequence;
+        }
+        let is_changed = |name: &&String| alert.labels.get(*name) != desired.labels.get(*name);
+        let names = alert.labels.keys().chain(desired.labels.keys()).filter(is_changed);
+        let changed: Labels = names
+            .map(|name| (name.clone(), desired.labels.get(name).cloned().unwrap_or_default()))
+            .collect();
+        self.index(id, false);
+        let alert = self.alerts.get_mut(&id)?;
+        (alert.labels, alert.subject) = (desired.labels.clone(), desired.subject);
+        // The acknowledgement was for a lesser problem.
+        let was_acknowledged = is_worse && alert.taken_by.take().is_some();
+        alert.taken_until.take_if(|_| was_acknowledged);
+        let incident = self.incidents.get_mut(&alert.incident);
+        if let Some(incident) = incident.filter(|_| was_acknowledged) {
+            incident.taken_by = None;
+        }
+        self.index(id, true);
+        self.dirty.alerts.insert(id);
+        self.unrouted.insert(id);
+        match level {
+            _ if was_acknowledged => Some("got worse, and must be acknowledged again".to_owned()),
+            _ if is_worse || level > former => Some("got worse".to_owned()),
+            _ if level < former => Some("improved".to_owned()),
+            _ => is_relabelled.then(|| format!("labels changed to {}", format_labels(&changed))),
+        }
+    }
+
+    /// Routes outages by their current severity once the improvement has lasted.
+    pub(super) fn confirm_improvements(&mut self, now: Now) {
+        for (id, alert) in &mut self.alerts {
+            let has_lasted =
+                |improved: &mut Improvement| now.time.since(improved.since) >= IMPROVEMENT_HOLD;
+            if let Some(improved) = alert.improved.take_if(has_lasted) {
+                alert.level = improved.level;
+                self.dirty.alerts.insert(*id);
+                self.unrouted.insert(*id);
+            }
+        }
+    }
+}

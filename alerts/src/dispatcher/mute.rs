@@ -1,0 +1,141 @@
+//! Muting of firing alerts by silences, inhibit rules and suppression.
+
+use std::collections::BTreeMap;
+
+use model::WallTime;
+
+use super::Dispatcher;
+use crate::{Alert, DispatchConfig, Fingerprint, HEALTH_ALERT_NAME, NAME, Now};
+
+/// Reasons why an alert is muted on all of its routes.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct MuteReason {
+    /// The ids of silences.
+    pub silenced_by: Vec<String>,
+    /// An alert that inhibits it.
+    pub inhibited_by: Option<Fingerprint>,
+    /// See [`crate::Wanted::suppression`].
+    pub suppression: Option<String>,
+}
+
+/// Returns the values by which an inhibit rule pairs an alert with others, or `None` if the rule does not apply.
+///
+/// All health alerts share one name, and most have no labels such as `cluster`. Compared as in Alertmanager, one
+/// critical resource would mute every warning.
+fn pairing<'a>(alert: &'a Alert, equal: &[String]) -> Option<Vec<&'a str>> {
+    let is_of_resource = alert.label(NAME) == HEALTH_ALERT_NAME;
+    let value = |name: &String| {
+        alert.label(if is_of_resource && name == NAME { "resource_id" } else { name })
+    };
+    let values: Vec<_> = equal.iter().map(value).collect();
+    let has_none = !values.is_empty() && values.iter().all(|value| value.is_empty());
+    (!(is_of_resource && has_none)).then_some(values)
+}
+
+impl Dispatcher {
+    /// Returns the alerts that are muted at `now`.
+    #[must_use]
+    pub fn mute_reasons(
+        &self,
+        config: &DispatchConfig,
+        now: WallTime,
+    ) -> BTreeMap<Fingerprint, MuteReason> {
+        let firing: Vec<_> = self.alerts().filter(|(_, alert)| alert.is_firing()).collect();
+        let mut all: BTreeMap<_, MuteReason> = BTreeMap::new();
+        for (id, alert) in firing.iter().filter(|(_, alert)| alert.excuse.is_some()) {
+            all.entry(*id).or_default().suppression.clone_from(&alert.excuse);
+        }
+        for (_, silence, matchers) in
+            self.silences.values().filter(|(_, silence, _)| silence.state(now) == "active")
+        {
+            // An improvement does not end a silence that names the former severity.
+            let matches = |alert: &Alert| {
+                matchers.matches(&alert.labels)
+                    || alert.improved.is_some() && matchers.matches(&alert.routing_labels())
+            };
+            for (id, _) in firing.iter().filter(|(_, alert)| matches(alert)) {
+                all.entry(*id).or_default().silenced_by.push(silence.id.clone());
+            }
+        }
+        for rule in &config.routing.inhibit_rules {
+            // An alert that is both source and target is inhibited only by one that is not.
+            let mut sources = BTreeMap::new();
+            for (id, alert) in firing.iter().filter(|(_, alert)| rule.source.matches(&alert.labels))
+            {
+                let Some(values) = pairing(alert, &rule.equal) else { continue };
+                let (any, pure) = sources.entry(values).or_insert((*id, None));
+                if pure.is_none() && !rule.target.matches(&alert.labels) {
+                    (*any, *pure) = (*id, Some(*id));
+                }
+            }
+            for (id, alert) in firing
+                .iter()
+                .filter(|(_, alert)| !sources.is_empty() && rule.target.matches(&alert.labels))
+            {
+                let source = pairing(alert, &rule.equal).and_then(|values| sources.get(&values));
+                let by = source.and_then(|(any, pure)| {
+                    if rule.source.matches(&alert.labels) { *pure } else { Some(*any) }
+                });
+                if by.is_some() {
+                    all.entry(*id).or_default().inhibited_by = by;
+                }
+            }
+        }
+        all
+    }
+
+    /// Formats the reasons for display.
+    #[must_use]
+    pub fn describe_mute(&self, mute_reason: &MuteReason) -> String {
+        let silences = mute_reason.silenced_by.iter().filter_map(|id| self.silences.get(id));
+        let silences = silences.map(|(_, one, _)| {
+            format!(
+                "silenced by {} until {} ({:.100}; silence {})",
+                one.created_by, one.ends_at, one.comment, one.id
+            )
+        });
+        let source = mute_reason.inhibited_by.and_then(|id| {
+            Some(format!("inhibited by {} (alert {id})", self.alerts.get(&id)?.label(NAME)))
+        });
+        mute_reason
+            .suppression
+            .iter()
+            .cloned()
+            .chain(source)
+            .chain(silences.take(3))
+            .collect::<Vec<_>>()
+            .join("; ")
+    }
+
+    /// Recomputes the muted alerts, and records changes in their incidents.
+    pub(super) fn update_muted(&mut self, config: &DispatchConfig, now: Now) {
+        let muted = self.mute_reasons(config, now.wall);
+        let is_changed = |id: &Fingerprint, alert: &Alert| {
+            alert.hushed.is_some() != muted.contains_key(id) || self.muted.get(id) != muted.get(id)
+        };
+        let changed =
+            self.alerts.iter().filter(|(id, alert)| alert.is_firing() && is_changed(id, alert));
+        let changed: Vec<_> = changed
+            .map(|(id, _)| (*id, muted.get(id).map(|mute_reason| self.describe_mute(mute_reason))))
+            .collect();
+        for (id, text) in changed {
+            if let Some(alert) = self.alerts.get_mut(&id).filter(|alert| alert.hushed != text) {
+                alert.hushed.clone_from(&text);
+                if text.is_none() && alert.taken_by.is_none() {
+                    self.sequence += 1;
+                    alert.sequence = self.sequence;
+                }
+                self.dirty.alerts.insert(id);
+                self.add_to_timelines(
+                    [id],
+                    now,
+                    &text.map_or_else(
+                        || "no longer muted".to_owned(),
+                        |why| format!("muted: {why}"),
+                    ),
+                );
+            }
+        }
+        self.muted = muted;
+    }
+}

@@ -1,0 +1,267 @@
+//! Raising and resolving alerts.
+
+use std::collections::BTreeSet;
+
+use model::{Millis, ShardTime};
+
+use super::{Dispatcher, MAX_ALERTS};
+use crate::{
+    DesiredAlert, Fingerprint, Incident, Labels, Level, Now, PostedAlert, incident::cause_of,
+};
+
+/// Origin of alerts whose original origin was removed.
+pub(super) const ORPHAN: &str = "orphan";
+
+impl Dispatcher {
+    /// Origin of alerts posted by clients.
+    pub const POSTED: &str = "posted";
+    /// Origin of alerts about the monitor itself, which are exempt from the alert limit.
+    pub const SELF_ALERTS: &str = "own";
+
+    /// Raises or refreshes one alert of an origin. Returns its id, or `None` if it is not admitted.
+    pub fn raise_one(
+        &mut self,
+        origin: &str,
+        mut desired: DesiredAlert,
+        now: Now,
+    ) -> Option<Fingerprint> {
+        let id = self.admit(origin, &desired)?;
+        let (impact, change) =
+            (std::mem::take(&mut desired.impact), self.revise(id, &desired, now));
+        let alert = self.alerts.get_mut(&id)?;
+        if (&alert.annotations, &alert.value, &alert.link, alert.hold)
+            != (&desired.annotations, &desired.value, &desired.generator_url, desired.pending_for)
+        {
+            self.dirty.texts.insert(id);
+        }
+        if alert.activate(desired, now) {
+            self.dirty.alerts.insert(id);
+        }
+        if let Some(change) = change.filter(|_| alert.is_firing())
+            && let Some(incident) = self.incidents.get_mut(&alert.incident)
+        {
+            incident.relabel(id, alert);
+            incident.add_to_timeline(now.wall, &format!("{change}: {}", alert.summary()));
+            self.dirty.incidents.insert(incident.id);
+        }
+        if alert.is_due(now) {
+            self.fire(id, now, now);
+        }
+        self.record_impact(id, impact);
+        Some(id)
+    }
+
+    /// Changes only the suppression reason of an alert. Without `has_grace`, the suppression ends as soon as the alert
+    /// is raised again.
+    pub fn set_suppression(&mut self, id: Fingerprint, excuse: Option<String>, has_grace: bool) {
+        if let Some(alert) = self.alerts.get_mut(&id).filter(|alert| alert.excuse != excuse) {
+            alert.excused_until = (excuse.is_some() && !has_grace).then_some(ShardTime(0));
+            alert.excuse = excuse;
+            self.dirty.alerts.insert(id);
+        }
+    }
+
+    /// Withholds the resolved notification for an origin's alerts whose resources failed again before it was sent.
+    pub fn withhold_resolved(&mut self, origin: &str, is_unhealthy: impl Fn(&str) -> bool) {
+        for id in self.by_origin.get(origin).into_iter().flatten() {
+            if let Some(alert) = self.alerts.get_mut(id) {
+                alert.is_end_withheld =
+                    alert.ended.is_some() && is_unhealthy(alert.label("resource_id"));
+            }
+        }
+    }
+
+    /// Resolves an alert, with annotations that describe how it ended.
+    pub fn resolve(&mut self, id: Fingerprint, annotations: Labels, is_removed: bool, now: Now) {
+        if let Some(alert) = self.alerts.get_mut(&id) {
+            (alert.annotations, alert.is_removed) = (annotations, is_removed);
+        }
+        self.end(id, now);
+    }
+
+    /// Sets the complete list of an origin's active alerts. Alerts that are no longer listed keep firing for `keep_firing_for`.
+    pub fn raise(
+        &mut self,
+        origin: &str,
+        desired: Vec<DesiredAlert>,
+        keep_firing_for: Millis,
+        now: Now,
+    ) {
+        let mut inactive = self.by_origin.get(origin).cloned().unwrap_or_default();
+        for id in desired.into_iter().filter_map(|one| self.raise_one(origin, one, now)) {
+            inactive.remove(&id);
+        }
+        for fingerprint in inactive {
+            let Some(alert) =
+                self.alerts.get_mut(&fingerprint).filter(|alert| alert.active.is_some())
+            else {
+                continue;
+            };
+            if alert.expires.is_none() {
+                alert.expires = Some(now.after(keep_firing_for));
+                self.dirty.alerts.insert(fingerprint);
+            }
+            if !alert.is_firing() || alert.has_expired(now) {
+                self.end(fingerprint, now);
+            }
+        }
+    }
+
+    /// Resolves the alerts of removed origins, unless another origin, such as a moved rule, raises them within `grace`.
+    pub fn retain_origins(&mut self, exists: impl Fn(&str) -> bool, grace: Millis, now: Now) {
+        let gone: Vec<_> = self
+            .by_origin
+            .extract_if(.., |origin, _| !exists(origin))
+            .flat_map(|(_, all)| all)
+            .collect();
+        for fingerprint in gone {
+            if let Some(alert) = self.alerts.get_mut(&fingerprint) {
+                (alert.origin, alert.expires) =
+                    (ORPHAN.to_owned(), alert.active.map(|_| now.after(grace)));
+                self.by_origin.entry(ORPHAN.to_owned()).or_default().insert(fingerprint);
+                self.dirty.alerts.insert(fingerprint);
+            }
+        }
+    }
+
+    pub(super) fn post(&mut self, posted_alert: PostedAlert, now: Now) {
+        let PostedAlert { labels, annotations, link: generator_url, starts_at, lasts } =
+            posted_alert;
+        let desired =
+            DesiredAlert { labels, annotations, generator_url, ..DesiredAlert::default() };
+        if lasts.0 == 0 && self.find(Self::POSTED, &desired).is_none() {
+            return;
+        }
+        let Some(fingerprint) = self.admit(Self::POSTED, &desired) else { return };
+        let Some(alert) = self.alerts.get_mut(&fingerprint) else { return };
+        alert.activate(desired, now);
+        alert.level = Level::of(alert.label("severity"));
+        (alert.expires, alert.lifetime) = (Some(now.after(lasts)), Some(lasts));
+        self.dirty.alerts.insert(fingerprint);
+        if lasts.0 == 0 {
+            self.end(fingerprint, now);
+        } else if !alert.is_firing() {
+            self.fire(fingerprint, now.at(starts_at.min(now.wall)), now);
+        }
+    }
+
+    /// Finds or creates the record of an alert. Returns `None` at the alert limit, or if another origin owns the same
+    /// alert.
+    fn admit(&mut self, origin: &str, desired: &DesiredAlert) -> Option<Fingerprint> {
+        let known = self.find(origin, desired);
+        // Suppressed alerts leave capacity for those that are notified.
+        let limit = if desired.suppression.is_some() { MAX_ALERTS / 2 } else { MAX_ALERTS };
+        if origin != Self::SELF_ALERTS && self.alerts.len() >= limit && known.is_none() {
+            self.dropped_alerts += u64::from(desired.suppression.is_none());
+            return None;
+        }
+        let fingerprint = known.unwrap_or_else(|| self.create(desired));
+        let alert = self.alerts.get_mut(&fingerprint)?;
+        if alert.origin != origin {
+            if alert.active.is_some() && alert.origin != ORPHAN {
+                return None;
+            }
+            let former = std::mem::replace(&mut alert.origin, origin.to_owned());
+            self.dirty.alerts.insert(fingerprint);
+            self.leave_origin(&former, fingerprint);
+            self.by_origin.entry(origin.to_owned()).or_default().insert(fingerprint);
+        }
+        Some(fingerprint)
+    }
+
+    fn leave_origin(&mut self, origin: &str, fingerprint: Fingerprint) {
+        if self
+            .by_origin
+            .get_mut(origin)
+            .is_some_and(|all| all.remove(&fingerprint) && all.is_empty())
+        {
+            self.by_origin.remove(origin);
+        }
+    }
+
+    fn fire(&mut self, fingerprint: Fingerprint, since: Now, now: Now) {
+        let Some(alert) = self.alerts.get_mut(&fingerprint) else { return };
+        let cause = cause_of(alert);
+        let known = self
+            .by_cause
+            .get(&cause)
+            .filter(|id| self.incidents.get(id).is_some_and(|one| one.accepts_alerts(now.time)));
+        let id = known.copied().unwrap_or_else(|| {
+            (self.head.incidents, self.dirty.head) = (self.head.incidents + 1, true);
+            self.by_cause.insert(cause.clone(), self.head.incidents);
+            self.head.incidents
+        });
+        (alert.fired, alert.ended, alert.incident) = (Some(since), None, id);
+        let incident = self.incidents.entry(id).or_insert_with(|| Incident {
+            id,
+            cause,
+            started: now.wall,
+            ..Incident::default()
+        });
+        incident.join(fingerprint, alert, now);
+        self.dirty.incidents.insert(id);
+        self.dirty.alerts.insert(fingerprint);
+        self.unrouted.insert(fingerprint);
+    }
+
+    /// Records in the incident how many resources an alert affects, if that is a new maximum.
+    fn record_impact(&mut self, fingerprint: Fingerprint, (count, first): (usize, Vec<String>)) {
+        let id = self
+            .alerts
+            .get(&fingerprint)
+            .filter(|alert| alert.is_firing())
+            .map_or(0, |alert| alert.incident);
+        if self.incidents.get(&id).is_some_and(|incident| incident.impact < count)
+            && let Some(incident) = self.incident_mut(id)
+        {
+            (incident.impact, incident.affected) = (count, first);
+        }
+    }
+
+    fn end(&mut self, fingerprint: Fingerprint, now: Now) {
+        let Some(alert) = self.alerts.get_mut(&fingerprint).filter(|alert| alert.active.is_some())
+        else {
+            return;
+        };
+        if alert.is_firing() {
+            alert.ended = Some(now);
+            if let Some(incident) = self.incidents.get_mut(&alert.incident) {
+                incident.leave(alert, now);
+                self.dirty.incidents.insert(incident.id);
+            }
+        } else if alert.is_end_withheld {
+            alert.ended = Some(now);
+        }
+        (alert.active, alert.expires, alert.excuse, alert.excused_until) = (None, None, None, None);
+        (alert.taken_by, alert.taken_until, alert.hushed) = (None, None, None);
+        self.dirty.alerts.insert(fingerprint);
+        if alert.fired.is_none() {
+            self.delete_alert(fingerprint);
+        }
+    }
+
+    pub(super) fn delete_alert(&mut self, fingerprint: Fingerprint) {
+        self.index(fingerprint, false);
+        if let Some(alert) = self.alerts.remove(&fingerprint) {
+            self.leave_origin(&alert.origin, fingerprint);
+            self.dirty.alerts.insert(fingerprint);
+        }
+    }
+
+    /// Expires posted alerts that were not refreshed, orphaned alerts, and acknowledgements.
+    pub(super) fn expire(&mut self, now: Now) {
+        let (mut ended, mut lapsed) = (Vec::new(), BTreeSet::new());
+        for (fingerprint, alert) in &mut self.alerts {
+            if alert.has_expired(now) && [Self::POSTED, ORPHAN].contains(&&*alert.origin) {
+                alert.is_removed = alert.origin == ORPHAN;
+                ended.push(*fingerprint);
+            } else if alert.taken_until.is_some_and(|until| until <= now.time) {
+                lapsed.insert(*fingerprint);
+            }
+        }
+        for fingerprint in ended {
+            self.end(fingerprint, now);
+        }
+        self.set_acknowledgement(&lapsed, None, "the acknowledgement has expired", now);
+    }
+}

@@ -1,0 +1,238 @@
+//! Escalation policies, on-call schedules and fallback receivers.
+
+use std::collections::BTreeMap;
+
+use jiff::{Span, ZonedDateTime, civil::DateTime, tz::TimeZone};
+use model::{
+    Millis, WallTime,
+    decode::{texts, word},
+    kind::{Key, SCALAR, SCALARS, Table, ValueType},
+};
+use serde_json::Value;
+
+use crate::{
+    calendar::{zone, zoned},
+    routing::one_of,
+    scalars::{DURATION, POSITIVE_DURATION},
+};
+
+const MAX_ENTRIES: usize = 1_000;
+const DAY: u64 = 86_400_000;
+
+const SCHEDULE: &[Key] = &[
+    Key::new("name", SCALAR, "Name of the schedule, which must differ from all receiver names.")
+        .required(),
+    Key::new("time_zone", SCALAR, "Time zone, such as Europe/Berlin.").defaults_to("UTC"),
+    Key::new(
+        "starts",
+        SCALAR,
+        "Start of the first shift in `time_zone`, such as 2027-01-04 09:00.",
+    )
+    .required(),
+    Key::new("shift", POSITIVE_DURATION, "Length of one shift.").defaults_to("7d"),
+    Key::new("rotation", SCALARS, "Receivers that are on call in turn.").required(),
+    Key::new(
+        "overrides",
+        ValueType::List(MAX_ENTRIES, &ValueType::Object(OVERRIDE)),
+        "Periods in which another receiver is on call.",
+    ),
+];
+
+const OVERRIDE: &[Key] = &[
+    Key::new("from", SCALAR, "Start, as a date and time in `time_zone`.").required(),
+    Key::new("to", SCALAR, "End, as a date and time in `time_zone`.").required(),
+    Key::new("receiver", SCALAR, "Receiver that is on call instead.").required(),
+];
+
+const ESCALATION: &[Key] = &[
+    Key::new("receiver", SCALAR, "Receiver whose notifications escalate.").required(),
+    Key::new(
+        "steps",
+        ValueType::List(20, &ValueType::Object(STEP)),
+        "Steps that run until the alert is acknowledged.",
+    ),
+];
+
+const STEP: &[Key] = &[
+    Key::new("after", DURATION, "Delay after the first notification.").required(),
+    Key::new("notify", SCALAR, "Receiver or schedule to notify.").required(),
+];
+
+const FALLBACK: &[Key] = &[
+    Key::new("receiver", SCALAR, "Receiver that may fail.").required(),
+    Key::new("notify", SCALAR, "Receiver to notify while it fails.").required(),
+];
+
+/// Settings that Alertmanager's configuration has no equivalent for. They refer to its receivers by name.
+#[derive(Debug, Clone, Default)]
+pub struct EscalationConfig {
+    /// On-call schedules, by name.
+    pub schedules: BTreeMap<String, Schedule>,
+    pub(crate) escalations: BTreeMap<String, Vec<EscalationStep>>,
+    pub(crate) fallbacks: BTreeMap<String, String>,
+}
+
+/// An additional receiver to notify if the alert is still unacknowledged `after` the first notification.
+#[derive(Debug, Clone)]
+pub(crate) struct EscalationStep {
+    pub(crate) after: Millis,
+    /// A receiver, or a schedule.
+    pub(crate) notify: String,
+}
+
+/// An on-call rotation of receivers.
+#[derive(Debug, Clone)]
+pub struct Schedule {
+    starts: ZonedDateTime,
+    shift: Millis,
+    rotation: Vec<String>,
+    overrides: Vec<(WallTime, WallTime, String)>,
+}
+
+impl EscalationConfig {
+    /// The key `schedules`.
+    pub const SCHEDULES: Key = Key::new(
+        "schedules",
+        ValueType::List(MAX_ENTRIES, &ValueType::Object(SCHEDULE)),
+        "On-call schedules.",
+    );
+    /// The key `escalations`.
+    pub const ESCALATIONS: Key = Key::new(
+        "escalations",
+        ValueType::List(MAX_ENTRIES, &ValueType::Object(ESCALATION)),
+        "Escalation policies for unacknowledged alerts.",
+    );
+    /// The key `fallbacks`.
+    pub const FALLBACKS: Key = Key::new(
+        "fallbacks",
+        ValueType::List(MAX_ENTRIES, &ValueType::Object(FALLBACK)),
+        "Backup receivers for failed deliveries.",
+    );
+
+    /// Decodes `schedules`, `escalations` and `fallbacks`.
+    pub fn decode(table: &Table<'_>, receivers: &[&str]) -> Self {
+        let receiver = |name: &Value| one_of(word(name)?, receivers, "receiver");
+        let schedules = table.each("schedules", |one| {
+            let name = one.parse("name", |name| match word(name)? {
+                name if receivers.contains(&&*name) => Err("a receiver has this name".to_owned()),
+                name => Ok(name),
+            });
+            name.zip(Schedule::decode(one, receivers))
+        });
+        let targets: Vec<&str> =
+            receivers.iter().copied().chain(schedules.iter().map(|(name, _)| &**name)).collect();
+        let escalations = table.each("escalations", |one| {
+            let mut steps = one.each("steps", |escalation_step| {
+                let notify = escalation_step
+                    .parse("notify", |name| one_of(word(name)?, &targets, "receiver or schedule"));
+                escalation_step
+                    .get("after")
+                    .zip(notify)
+                    .map(|(after, notify)| EscalationStep { after, notify })
+            });
+            steps.sort_by_key(|escalation_step| escalation_step.after);
+            Some((one.parse("receiver", receiver)?, steps))
+        });
+        let fallbacks = table.each("fallbacks", |one| {
+            one.parse("receiver", receiver).zip(one.parse("notify", receiver))
+        });
+        Self {
+            schedules: distinct(table, "schedules", schedules),
+            escalations: distinct(table, "escalations", escalations),
+            fallbacks: distinct(table, "fallbacks", fallbacks),
+        }
+    }
+
+    /// Returns the receiver of a step at a given time.
+    pub(crate) fn receiver<'a>(
+        &'a self,
+        escalation_step: &'a EscalationStep,
+        at: WallTime,
+    ) -> &'a str {
+        self.schedules
+            .get(&escalation_step.notify)
+            .map_or(&escalation_step.notify, |schedule| schedule.on_call(at).0)
+    }
+}
+
+fn distinct<T>(table: &Table<'_>, key: &str, all: Vec<(String, T)>) -> BTreeMap<String, T> {
+    let mut found = BTreeMap::new();
+    for (name, one) in all {
+        if found.contains_key(&name) {
+            table.problem(key, format!("{name:?} is listed twice"));
+        }
+        found.insert(name, one);
+    }
+    found
+}
+
+impl Schedule {
+    fn decode(table: &Table<'_>, receivers: &[&str]) -> Option<Self> {
+        let zone = table.parse("time_zone", zone).unwrap_or(TimeZone::UTC);
+        let moment = |value: &Value| {
+            let local = word(value)?
+                .parse::<DateTime>()
+                .and_then(|local| local.to_zoned_datetime(zone.clone()));
+            local.map_err(|_| {
+                "expected a date and time in time_zone, such as 2027-01-04 09:00".to_owned()
+            })
+        };
+        let overrides = table.each("overrides", |one| {
+            let [from, to] = ["from", "to"].map(|key| one.parse(key, moment).as_ref().map(wall));
+            let receiver = one.parse("receiver", |name| one_of(word(name)?, receivers, "receiver"));
+            if from? >= to? {
+                one.problem("to", "it must be after `from`");
+            }
+            Some((from?, to?, receiver?))
+        });
+        let rotation = table.parse("rotation", |all| match texts(all)? {
+            all if all.is_empty() => Err("expected at least one receiver".to_owned()),
+            all => all.into_iter().map(|name| one_of(name, receivers, "receiver")).collect(),
+        });
+        let shift = table.value("shift");
+        Some(Self { starts: table.parse("starts", moment)?, shift, rotation: rotation?, overrides })
+    }
+
+    /// Returns the receiver on call at a given time, and the earliest time at which that may change.
+    #[must_use]
+    pub fn on_call(&self, at: WallTime) -> (&str, WallTime) {
+        let guess = (at.0 - wall(&self.starts).0).div_euclid(self.shift.0.cast_signed());
+        let shift =
+            (guess - 1..=guess + 1).rfind(|shift| self.shift_start(*shift) <= at).unwrap_or(guess);
+        let regular = (
+            &*self.rotation[shift.rem_euclid(self.rotation.len() as i64) as usize],
+            self.shift_start(shift + 1),
+        );
+        let covering = self.overrides.iter().rfind(|(from, to, _)| (*from..*to).contains(&at));
+        let (receiver, until) = covering.map_or(regular, |(_, to, receiver)| (receiver, *to));
+        (
+            receiver,
+            self.overrides
+                .iter()
+                .map(|one| one.0)
+                .filter(|from| *from > at)
+                .fold(until, WallTime::min),
+        )
+    }
+
+    /// Returns the start of a shift. Shifts of whole days start at the same local time across daylight saving changes.
+    fn shift_start(&self, shift: i64) -> WallTime {
+        let millis = shift * self.shift.0.cast_signed();
+        let days = Span::new()
+            .try_days(millis / DAY.cast_signed())
+            .ok()
+            .filter(|_| self.shift.0.is_multiple_of(DAY));
+        days.and_then(|days| self.starts.checked_add(days).ok())
+            .map_or(WallTime(wall(&self.starts).0 + millis), |local| wall(&local))
+    }
+
+    /// Formats a time in the schedule's time zone.
+    #[must_use]
+    pub fn local(&self, at: WallTime) -> String {
+        zoned(at, self.starts.time_zone()).strftime("%a %Y-%m-%d %H:%M %Z").to_string()
+    }
+}
+
+fn wall(local: &ZonedDateTime) -> WallTime {
+    WallTime(local.timestamp().as_millisecond())
+}

@@ -1,0 +1,187 @@
+//! Authenticates and authorizes a call before its body is read.
+
+use axum::{
+    extract::{Request, State},
+    http::{
+        Extensions, HeaderMap, HeaderValue,
+        header::{AUTHORIZATION, COOKIE, WWW_AUTHENTICATE},
+    },
+    middleware::Next,
+    response::{IntoResponse, Response},
+};
+use model::access::{AccessRight, Role};
+
+use super::{
+    AccessScope, Call, Caller, Peer, Principal, Requirement, Throttle, sign_in::Cookie, token,
+};
+use crate::{
+    error::{ApiError, Kind},
+    state::ApiState,
+};
+
+/// Maximum size of a credential, in bytes.
+const MAX_CREDENTIAL_BYTES: usize = 16 * 1024;
+
+/// Middleware that wraps the handler of every route.
+pub(crate) async fn guard(
+    State((api, call)): State<(ApiState, Call)>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    let admitted = authorize(&api, call, request.headers(), request.extensions()).await;
+    match admitted.and_then(|caller| Ok((api.rate_limits().acquire_call(&caller)?, caller))) {
+        Ok((_share, caller)) => {
+            request.extensions_mut().insert(caller);
+            next.run(request).await
+        }
+        Err(error) => error.into_response(),
+    }
+}
+
+/// Authenticates the caller and checks that it may make `call`.
+///
+/// # Errors
+///
+/// 401 if it is not authenticated, 403 if it is not authorized, 429 if it is rate-limited.
+pub(crate) async fn authorize(
+    api: &ApiState,
+    call: Call,
+    headers: &HeaderMap,
+    extensions: &Extensions,
+) -> Result<Caller, ApiError> {
+    let from = extensions.get::<Peer>().copied();
+    let admitted = resolve_caller(api, call, headers, from).await;
+    if admitted.as_ref().is_err_and(|error| error.kind() == Kind::TooManyRequests)
+        && let Some(throttle) = extensions.get::<Throttle>()
+    {
+        throttle.engage();
+    }
+    admitted
+}
+
+async fn resolve_caller(
+    api: &ApiState,
+    call: Call,
+    headers: &HeaderMap,
+    from: Option<Peer>,
+) -> Result<Caller, ApiError> {
+    if api.hooks().access.is_none() {
+        return Ok(Caller::default());
+    }
+    let requirement = call.needs();
+    let known = match identify(api, headers, from).await {
+        Ok(known) => known,
+        // Public calls such as health checks succeed even with invalid credentials.
+        Err(_) if requirement == Requirement::Public => None,
+        Err(error) => {
+            return Err(api.rate_limits().record_auth_failure(from).err().unwrap_or(error));
+        }
+    };
+    let Some((who, role, scope)) = known else {
+        let anonymous =
+            Caller::new(Principal::Anonymous, (None, AccessScope::default()), (from, call));
+        if requirement == Requirement::Public {
+            return Ok(anonymous);
+        }
+        api.rate_limits().record_auth_failure(from)?;
+        return Err(unauthenticated("this call needs a token: send `Authorization: Bearer bw_…`"));
+    };
+    let caller = Caller::new(who, (Some(role), scope), (from, call));
+    api.rate_limits().check_call_rate(&caller)?;
+    check_permission(call, role, caller.scope())?;
+    Ok(caller)
+}
+
+type Identity = (Principal, Role, AccessScope);
+
+/// Authenticates the request. Returns `None` if it has no credentials.
+async fn identify(
+    api: &ApiState,
+    headers: &HeaderMap,
+    from: Option<Peer>,
+) -> Result<Option<Identity>, ApiError> {
+    if let Some(Peer::Local(uid)) = from {
+        return Ok(Some((Principal::Local(uid), Role::Admin, AccessScope::default())));
+    }
+    let text = credentials(headers)?.or_else(|| cookie(headers, Cookie::Session.name(api)));
+    let Some(text) = text else { return Ok(None) };
+    let people = api.hooks().access.as_ref().and_then(|access| access.oidc.as_ref());
+    // Cluster tokens contain no dot; a provider's JWTs contain two (RFC 7519).
+    if let Some(people) = people.filter(|_| text.contains('.')) {
+        return people.authenticate(text).await.map(Some);
+    }
+    let token = token::verify(api.shards(), text).map_err(unauthenticated)?;
+    let (id, name, is_session) = (token.id.clone(), token.name.clone(), token.is_session);
+    let principal = Principal::Token { id, name, is_session };
+    Ok(Some((principal, token.role, AccessScope::new(token.within.clone()))))
+}
+
+/// Returns the bearer token from the `Authorization` header, if there is one.
+pub(super) fn credentials(headers: &HeaderMap) -> Result<Option<&str>, ApiError> {
+    let mut lines = headers.get_all(AUTHORIZATION).iter();
+    let Some(line) = lines.next() else { return Ok(None) };
+    if lines.next().is_some() {
+        return Err(ApiError::invalid_at("Authorization", "is given twice"));
+    }
+    let text = line.to_str().ok().filter(|text| text.len() <= MAX_CREDENTIAL_BYTES);
+    let (scheme, rest) = text.and_then(|text| text.trim().split_once(' ')).unwrap_or_default();
+    if scheme.eq_ignore_ascii_case("bearer") {
+        return Ok(Some(rest.trim()));
+    }
+    Err(unauthenticated("expected `Authorization: Bearer` and a token"))
+}
+
+/// Returns the value of the cookie named `wanted`.
+pub(super) fn cookie<'a>(headers: &'a HeaderMap, wanted: &str) -> Option<&'a str> {
+    let lines = headers.get_all(COOKIE).iter().filter_map(|line| line.to_str().ok());
+    let mut cookies = lines.flat_map(|line| line.split(';'));
+    cookies.find_map(|cookie| {
+        let (name, value) = cookie.trim().split_once('=')?;
+        (name == wanted && value.len() <= MAX_CREDENTIAL_BYTES).then_some(value)
+    })
+}
+
+pub(super) fn check_permission(
+    call: Call,
+    role: Role,
+    scope: &AccessScope,
+) -> Result<(), ApiError> {
+    let (access_right, whole) = match call.needs() {
+        Requirement::Public | Requirement::Authenticated => return Ok(()),
+        Requirement::Scoped(access_right) => (access_right, false),
+        Requirement::Unscoped(access_right) => (access_right, true),
+    };
+    if !role.has(access_right) {
+        let roles: Vec<&str> =
+            Role::ALL.into_iter().filter(|role| role.has(access_right)).map(Role::as_str).collect();
+        let detail = format!(
+            "the role {role} may not {}; this requires {}",
+            verb(access_right),
+            roles.join(" or ")
+        );
+        return Err(ApiError::new(Kind::Forbidden, detail));
+    }
+    if whole && !scope.is_all() {
+        let detail = format!(
+            "this call cannot be limited to the resources that match {}; use a token without a selector",
+            scope.selector()
+        );
+        return Err(ApiError::new(Kind::Forbidden, detail));
+    }
+    Ok(())
+}
+
+const fn verb(access_right: AccessRight) -> &'static str {
+    match access_right {
+        AccessRight::Read => "view resources",
+        AccessRight::Report => "report observations",
+        AccessRight::Write => "change resources or schedule maintenance",
+        AccessRight::Manage => "manage the cluster",
+    }
+}
+
+/// Builds a 401 error with a `WWW-Authenticate` challenge (RFC 9110, section 15.5.2).
+pub(super) fn unauthenticated(why: impl Into<String>) -> ApiError {
+    let challenge = [(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer realm=\"bellwether\""))];
+    ApiError::new(Kind::Unauthenticated, why).with_headers(challenge.into_iter().collect())
+}

@@ -1,0 +1,196 @@
+//! Per-caller rate and concurrency limits, so that one caller cannot slow down the others.
+
+use std::{
+    net::{IpAddr, Ipv6Addr},
+    num::NonZeroU32,
+};
+
+use governor::{DefaultKeyedRateLimiter, Quota, RateLimiter};
+
+use super::{
+    Caller, Peer,
+    quota::{KeyedQuota, QuotaPermit},
+};
+use crate::{
+    error::{ApiError, Kind},
+    limits::Limits,
+};
+
+/// Failed authentications allowed per address and minute. High enough that a mistyped token does not reach it.
+const MAX_AUTH_FAILURES_PER_MINUTE: NonZeroU32 = NonZeroU32::new(60).unwrap();
+/// Sign-in steps allowed per address and minute. Many users can share the address of a proxy or an office.
+const MAX_SIGN_INS_PER_MINUTE: NonZeroU32 = NonZeroU32::new(600).unwrap();
+/// Number of tracked keys above which idle ones are evicted.
+const MAX_TRACKED_KEYS: usize = 10_000;
+
+/// The per-caller limits of a node.
+pub(crate) struct RateLimits {
+    calls: DefaultKeyedRateLimiter<String>,
+    auth_failures: DefaultKeyedRateLimiter<IpAddr>,
+    /// Sign-ins by address. Each one causes a request to the provider.
+    sign_ins: DefaultKeyedRateLimiter<IpAddr>,
+    /// In-flight calls per caller.
+    in_flight: KeyedQuota<String>,
+    /// In-flight bulk writes per caller.
+    large_writes: KeyedQuota<String>,
+    /// Open streams per caller.
+    streams: KeyedQuota<String>,
+    /// Open connections per network.
+    connections: KeyedQuota<IpAddr>,
+}
+
+impl RateLimits {
+    pub(crate) fn new(limits: &Limits) -> Self {
+        let calls = NonZeroU32::new(limits.calls_per_second).unwrap_or(NonZeroU32::MIN);
+        let burst = NonZeroU32::new(calls.get() / 10).unwrap_or(NonZeroU32::MIN);
+        Self {
+            // The burst is a tenth of the rate, so that a throttled caller cannot send a full second's calls at once.
+            calls: RateLimiter::keyed(Quota::per_second(calls).allow_burst(burst)),
+            auth_failures: RateLimiter::keyed(Quota::per_minute(MAX_AUTH_FAILURES_PER_MINUTE)),
+            sign_ins: RateLimiter::keyed(Quota::per_minute(MAX_SIGN_INS_PER_MINUTE)),
+            in_flight: KeyedQuota::new(limits.in_flight / 4),
+            large_writes: KeyedQuota::new(limits.large_writes / 2),
+            // No single caller can use all of the capacity.
+            streams: KeyedQuota::new(limits.watches / 2),
+            connections: KeyedQuota::new(limits.connections / 2),
+        }
+    }
+
+    /// Counts a call against the caller's rate limit.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the limit is exceeded.
+    pub(crate) fn check_call_rate(&self, caller: &Caller) -> Result<(), ApiError> {
+        let Some(key) = caller.rate_limit_key() else { return Ok(()) };
+        if self.calls.check_key(&key).is_ok() {
+            return Ok(());
+        }
+        evict_idle(&self.calls);
+        let detail = "too many calls per second with these credentials; retry in a moment";
+        Err(ApiError::new(Kind::TooManyRequests, detail))
+    }
+
+    /// Counts a failed authentication. Clients behind one proxy share an address, but requests with valid credentials
+    /// are never affected.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the limit is exceeded.
+    pub(super) fn record_auth_failure(&self, from: Option<Peer>) -> Result<(), ApiError> {
+        let Some(Peer::Address(address)) = from else { return Ok(()) };
+        if self.auth_failures.check_key(&network(address)).is_ok() {
+            return Ok(());
+        }
+        evict_idle(&self.auth_failures);
+        let detail =
+            "too many calls without valid credentials from this address; retry in a minute";
+        Err(ApiError::new(Kind::TooManyRequests, detail))
+    }
+
+    /// Counts a sign-in step.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the limit is exceeded.
+    pub(super) fn check_sign_in_rate(&self, caller: &Caller) -> Result<(), ApiError> {
+        let Some(Peer::Address(address)) = caller.peer() else { return Ok(()) };
+        if self.sign_ins.check_key(&network(address)).is_ok() {
+            return Ok(());
+        }
+        evict_idle(&self.sign_ins);
+        let detail = "too many sign-ins from this address; retry in a minute";
+        Err(ApiError::new(Kind::TooManyRequests, detail))
+    }
+
+    /// Acquires a permit for one in-flight call.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the caller already uses a quarter of the node's limit.
+    pub(crate) fn acquire_call(&self, caller: &Caller) -> Result<QuotaPermit<String>, ApiError> {
+        acquire(
+            &self.in_flight,
+            caller,
+            "too many concurrent calls with these credentials (a quarter of the node's limit); wait for some to finish",
+        )
+    }
+
+    /// Acquires a permit for one bulk write.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the caller already uses half of the node's limit.
+    pub(crate) fn acquire_large_write(
+        &self,
+        caller: &Caller,
+    ) -> Result<QuotaPermit<String>, ApiError> {
+        acquire(
+            &self.large_writes,
+            caller,
+            "another bulk write with these credentials is in progress; retry when it has finished",
+        )
+    }
+
+    /// Acquires a permit for one stream.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the caller already uses half of the node's limit.
+    pub(crate) fn acquire_stream(&self, caller: &Caller) -> Result<QuotaPermit<String>, ApiError> {
+        acquire(
+            &self.streams,
+            caller,
+            "too many open streams with these credentials (half of the node's limit); close some",
+        )
+    }
+
+    /// Acquires a permit for one connection. Returns `None` if the client's network already uses half of the node's
+    /// limit.
+    pub(crate) fn acquire_connection(&self, from: IpAddr) -> Option<QuotaPermit<IpAddr>> {
+        self.connections.try_acquire(network(from))
+    }
+}
+
+fn acquire(
+    of: &KeyedQuota<String>,
+    caller: &Caller,
+    detail: &str,
+) -> Result<QuotaPermit<String>, ApiError> {
+    let Some(key) = caller.rate_limit_key() else { return Ok(QuotaPermit::UNCOUNTED) };
+    of.try_acquire(key).ok_or_else(|| ApiError::new(Kind::TooManyRequests, detail))
+}
+
+fn evict_idle<K: Clone + Eq + std::hash::Hash>(limiter: &DefaultKeyedRateLimiter<K>) {
+    if limiter.len() > MAX_TRACKED_KEYS {
+        limiter.retain_recent();
+    }
+}
+
+/// Maps an IPv6 address to its /64 prefix, because one client usually controls the whole prefix.
+fn network(address: IpAddr) -> IpAddr {
+    match address.to_canonical() {
+        IpAddr::V6(address) => {
+            let [a, b, c, d, ..] = address.segments();
+            Ipv6Addr::new(a, b, c, d, 0, 0, 0, 0).into()
+        }
+        address => address,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn failed_authentications_are_limited_per_network() {
+        let rate_limits = RateLimits::new(&Limits::default());
+        let at = |text: &str| Some(Peer::Address(text.parse().unwrap()));
+        let refused = (0..100)
+            .filter(|n| rate_limits.record_auth_failure(at(&format!("2001:db8::{n:x}"))).is_err());
+        assert_eq!(refused.count(), 40, "the addresses are in the same /64");
+        assert!(rate_limits.record_auth_failure(at("2001:db8:0:1::1")).is_ok());
+        assert!(rate_limits.record_auth_failure(at("::ffff:10.0.0.1")).is_ok());
+        assert!(rate_limits.record_auth_failure(None).is_ok());
+    }
+}

@@ -1,0 +1,104 @@
+//! The subset of resources that a caller can access. All others appear not to exist.
+
+use std::sync::Arc;
+
+use model::{
+    Labels, Metrics, Resource, ResourceId, ResourceSpec, event::Event, health::Health,
+    selector::Selector,
+};
+use raft::{Filter, Row, Shards};
+
+/// A caller's scope, defined by a label selector.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct AccessScope(Selector);
+
+impl AccessScope {
+    /// All resources.
+    pub(crate) const ALL: &'static Self = &Self(Selector::ALL);
+
+    pub(super) fn new(selector: Selector) -> Self {
+        Self(selector)
+    }
+
+    pub(crate) fn is_all(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(crate) fn selector(&self) -> &Selector {
+        &self.0
+    }
+
+    pub(crate) fn includes(&self, labels: &Labels) -> bool {
+        self.0.matches(labels)
+    }
+
+    /// Returns the row if it is in scope.
+    pub(crate) fn find(&self, row: Option<Row>) -> Option<Row> {
+        row.filter(|row| self.includes(&row.resource.spec.labels))
+    }
+
+    /// Restricts a filter to this scope.
+    pub(crate) fn narrow(&self, filter: Filter) -> Filter {
+        Filter { labels: filter.labels.and(&self.0), ..filter }
+    }
+
+    /// Returns true if the resource is in scope.
+    pub(crate) fn contains_id(&self, shards: &Shards, id: &ResourceId) -> bool {
+        self.is_all()
+            || shards
+                .local_resource(id)
+                .is_some_and(|resource| self.includes(&resource.spec.labels))
+    }
+
+    /// Removes out-of-scope resource ids from an event, and its `decided_from` state, which can contain such ids.
+    pub(crate) fn redact_event(&self, shards: &Shards, event: &mut Event) {
+        event.suppressed_by.take_if(|(id, _)| !self.contains_id(shards, id));
+        event.decided_from = event.decided_from.take().filter(|_| self.is_all());
+    }
+
+    /// If a row is out of scope, returns a stub with only its identity, to report that it left the scope.
+    pub(crate) fn out_of_scope_stub(&self, row: &Row) -> Option<Row> {
+        if self.includes(&row.resource.spec.labels) {
+            return None;
+        }
+        let mut resource = (*row.resource).clone();
+        let former = &resource.spec;
+        let name = former.id.as_str();
+        resource.spec =
+            Arc::new(ResourceSpec::fed(former.id.clone(), former.resource_type, name, ""));
+        resource.state.health = Health::default();
+        resource.state.metrics = Metrics::default();
+        resource.state.suppressed_by = None;
+        Some(Row { resource: Arc::new(resource), ..row.clone() })
+    }
+
+    /// Returns a copy of the row without out-of-scope resource ids, or `None` if it contains none.
+    pub(crate) fn redacted_copy(&self, shards: &Shards, row: &Row) -> Option<Row> {
+        if self.is_all() {
+            return None;
+        }
+        let in_scope = |id: &ResourceId| self.contains_id(shards, id);
+        let Resource { spec, state, .. } = &*row.resource;
+        let parents = spec.depends_on.iter().chain(state.suppressed_by.iter().map(|(id, _)| id));
+        if parents.clone().all(in_scope) {
+            return None;
+        }
+        let mut resource = (*row.resource).clone();
+        Arc::make_mut(&mut resource.spec).depends_on.retain(in_scope);
+        resource.state.suppressed_by = resource.state.suppressed_by.filter(|(id, _)| in_scope(id));
+        Some(Row { resource: Arc::new(resource), ..row.clone() })
+    }
+
+    /// Removes out-of-scope resource ids from each row.
+    pub(crate) fn redact_rows(&self, shards: &Shards, rows: Vec<Row>) -> Vec<Row> {
+        if self.is_all() {
+            return rows;
+        }
+        rows.into_iter().map(|row| self.redact_row(shards, row)).collect()
+    }
+
+    /// Removes out-of-scope resource ids from a row.
+    pub(crate) fn redact_row(&self, shards: &Shards, row: Row) -> Row {
+        self.redacted_copy(shards, &row).unwrap_or(row)
+    }
+}

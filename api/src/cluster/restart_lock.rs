@@ -1,0 +1,113 @@
+//! `…/cluster/nodes/{node}/turn`: the restart lock, which lets one node restart at a time.
+
+use axum::{
+    Json,
+    response::{IntoResponse, Response},
+};
+use model::NodeId;
+use raft::RestartLock;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::members::{find, no_content};
+use crate::{
+    access::{Object, RequestContext},
+    error::{ApiError, rejection_error},
+    headers::Stamp,
+    path::NamePath,
+    query::NoQuery,
+    state::ApiState,
+};
+
+/// Result of a request for the restart lock.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = Turn)]
+pub struct TurnView {
+    /// True if the node holds the lock and can be stopped now.
+    pub may_go: bool,
+    /// The reason for the decision, or what the node is waiting for.
+    pub reason: String,
+}
+
+/// The holder of the restart lock and the nodes that wait for it.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = ClusterTurns)]
+pub struct TurnsView {
+    /// The node that holds the lock; null if it is free.
+    #[schema(required, value_type = Option<u64>)]
+    pub node_id: Option<NodeId>,
+    /// Time at which the lock was granted; null if it is free.
+    #[schema(required, format = DateTime)]
+    pub since: Option<String>,
+    /// Waiting nodes, in queue order.
+    #[schema(value_type = Vec<u64>)]
+    pub waiting: Vec<NodeId>,
+}
+
+impl From<RestartLock> for TurnsView {
+    fn from(restart_lock: RestartLock) -> Self {
+        Self {
+            node_id: restart_lock.held.map(|turn| turn.run.node),
+            since: restart_lock.held.map(|turn| turn.at.to_string()),
+            waiting: restart_lock.waiting.iter().map(|turn| turn.run.node).collect(),
+        }
+    }
+}
+
+/// Requests the restart lock for a node. It is granted to one node at a time, when all others are up, ready and caught
+/// up. While `may_go` is false, retry every second to stay in the queue.
+#[utoipa::path(
+    post, path = "/api/v1/cluster/nodes/{node}/turn", tag = "cluster", operation_id = "takeTurn",
+    params(("node" = String, Path, description = "Node id or name", max_length = 63,
+        pattern = "^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$")),
+    responses(
+        (status = 200, description = "The decision", body = TurnView),
+        (status = 404, description = "There is no such node",
+            body = crate::error::ProblemView, content_type = "application/problem+json"),
+    )
+)]
+pub(crate) async fn take_turn(
+    RequestContext(state): RequestContext,
+    NamePath(node): NamePath,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
+    let view = request_restart_lock(&state, &node).await?;
+    Ok((Stamp::local(state.local_revision()), Json(view)).into_response())
+}
+
+/// Releases the restart lock of a node that will not be restarted after all. The lock is released automatically once
+/// the node is back and caught up, or if it has not stopped within 2 minutes.
+#[utoipa::path(
+    delete, path = "/api/v1/cluster/nodes/{node}/turn", tag = "cluster", operation_id = "endTurn",
+    params(("node" = String, Path, description = "Node id or name", max_length = 63,
+        pattern = "^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$")),
+    responses(
+        (status = 204, description = "The node neither holds the lock nor waits for it"),
+        (status = 404, description = "There is no such node",
+            body = crate::error::ProblemView, content_type = "application/problem+json"),
+    )
+)]
+pub(crate) async fn end_turn(
+    RequestContext(state): RequestContext,
+    NamePath(node): NamePath,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
+    no_content(&state, release_restart_lock(&state, &node).await?)
+}
+
+/// Requests the restart lock for a node.
+pub(crate) async fn request_restart_lock(api: &ApiState, node: &str) -> Result<TurnView, ApiError> {
+    let (id, record) = find(api, node)?;
+    let audit_record = api.audit_record(Object { name: &record.facts.name, ..Object::default() });
+    let response = api.shards().with_audit(audit_record).request_restart_lock(id).await?;
+    let response = response.map_err(|why| rejection_error(&why, &id))?;
+    Ok(TurnView { may_go: response.may_stop, reason: response.reason })
+}
+
+/// Releases a node's restart lock, or removes the node from the queue.
+pub(crate) async fn release_restart_lock(api: &ApiState, node: &str) -> Result<(), ApiError> {
+    let (id, record) = find(api, node)?;
+    let audit_record = api.audit_record(Object { name: &record.facts.name, ..Object::default() });
+    let ended = api.shards().with_audit(audit_record).release_restart_lock(id).await?;
+    ended.map_err(|why| rejection_error(&why, &id))
+}

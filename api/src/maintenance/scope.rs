@@ -1,0 +1,119 @@
+//! Maintenance windows of callers with a limited scope: their windows cover nothing outside it, and they cannot change
+//! other windows.
+
+use model::{ResourceId, maintenance::Maintenance};
+use raft::MaintenanceView;
+use serde_json::{Value, json};
+
+use super::Window;
+use crate::{
+    access::AccessScope,
+    error::{ApiError, Kind},
+    state::ApiState,
+};
+
+/// Maximum number of resource ids in all windows together. Windows with few ids are always accepted.
+const MAX_LISTED_IDS: usize = 200_000;
+const ALWAYS_ALLOWED_IDS: usize = 100;
+
+/// Restricts a window to the caller's scope. The scope is added to its selector, so this also holds for future
+/// resources.
+pub(super) fn restrict_to_scope(
+    api: &ApiState,
+    window: Maintenance,
+) -> Result<Maintenance, ApiError> {
+    let scope = api.caller().scope();
+    if scope.is_all() {
+        return Ok(window);
+    }
+    if let Some(out_of_scope) = window.resource_ids.iter().find(|id| !is_in_scope(api, scope, id)) {
+        let detail = format!("{out_of_scope}: there is no such resource in your scope");
+        return Err(ApiError::invalid_at("/resource_ids", detail));
+    }
+    let selector = window.selector.map(|selector| selector.and(scope.selector()));
+    Ok(Maintenance { selector, ..window })
+}
+
+/// Checks the total number of listed ids, because every shard stores a copy of them.
+///
+/// # Errors
+///
+/// Fails if the limit would be exceeded.
+pub(super) async fn check_size(api: &ApiState, window: &Maintenance) -> Result<(), ApiError> {
+    if window.resource_ids.len() <= ALWAYS_ALLOWED_IDS {
+        return Ok(());
+    }
+    let windows = api.shards().maintenance().await?.value;
+    let others = windows.iter().filter(|view| view.window.name != window.name);
+    let named: usize = others.map(|view| view.window.resource_ids.len()).sum();
+    if named + window.resource_ids.len() <= MAX_LISTED_IDS {
+        return Ok(());
+    }
+    let detail = format!(
+        "maintenance windows already list {named} resources, and the limit is {MAX_LISTED_IDS}; use a label \
+         selector, or end a window"
+    );
+    Err(ApiError::new(Kind::LimitReached, detail))
+}
+
+/// Rejects changes to a window that covers, or could cover, resources outside the caller's scope.
+pub(super) async fn check(api: &ApiState, name: &str) -> Result<(), ApiError> {
+    let scope = api.caller().scope();
+    if scope.is_all() {
+        return Ok(());
+    }
+    let windows = api.shards().maintenance().await?.value;
+    match windows.into_iter().find(|view| view.window.name == name) {
+        Some(present) if !is_own(scope, &present) => Err(ApiError::new(
+            Kind::Forbidden,
+            format!(
+                "the window {name} belongs to someone else or covers resources outside your scope; choose another name"
+            ),
+        )),
+        _ => Ok(()),
+    }
+}
+
+/// Returns the current state of a window, for the audit log.
+pub(super) async fn audit_current(api: &ApiState, name: &str) -> Value {
+    if !api.is_audited() {
+        return Value::Null;
+    }
+    let windows = api.shards().maintenance().await.map(|read| read.value).unwrap_or_default();
+    let present = windows.into_iter().find(|view| view.window.name == name);
+    present.map_or(Value::Null, |view| audit_json(&view.window))
+}
+
+/// Serializes a window for the audit log.
+pub(super) fn audit_json(window: &Maintenance) -> Value {
+    json!({
+        "selector": window.selector.as_ref().map(ToString::to_string),
+        "resource_ids": window.resource_ids,
+        "starts_at": window.starts_at,
+        "ends_at": window.ends_at,
+        "reason": window.reason,
+    })
+}
+
+/// Returns the part of a window that the caller may see, or `None` if it covers nothing in the caller's scope.
+pub(super) fn visible_part(api: &ApiState, mut window: Window) -> Option<Window> {
+    let scope = api.caller().scope();
+    if scope.is_all() {
+        return Some(window);
+    }
+    let is_own = is_own(scope, &window.found);
+    window.found.window.resource_ids.retain(|id| is_in_scope(api, scope, id));
+    window.unknown.clear();
+    (window.covers > 0 || is_own).then_some(window)
+}
+
+/// Returns true if the window can only cover resources within this scope.
+fn is_own(scope: &AccessScope, MaintenanceView { window, within, .. }: &MaintenanceView) -> bool {
+    let selects = window.selector.as_ref().filter(|_| window.resource_ids.is_empty());
+    within.implies(scope.selector())
+        || selects.is_some_and(|selector| selector.implies(scope.selector()))
+}
+
+fn is_in_scope(api: &ApiState, scope: &AccessScope, id: &ResourceId) -> bool {
+    api.shards().local_resource(id).is_some_and(|row| scope.includes(&row.spec.labels))
+}

@@ -1,0 +1,57 @@
+//! Preserves secrets and out-of-scope dependencies when a client writes back a resource in which they were redacted.
+
+use model::ResourceSpec;
+use raft::{Consistency, Precondition};
+
+use crate::{
+    error::{ApiError, Kind},
+    state::ApiState,
+};
+
+/// Restores redacted secrets from the current resource. Unless the write has a stricter precondition, it becomes
+/// conditional on that resource's generation, so that the shard detects a concurrent change.
+pub(super) async fn restore_secrets(
+    api: &ApiState,
+    spec: &mut ResourceSpec,
+    expected: Precondition,
+) -> Result<Precondition, ApiError> {
+    if !api.kinds().has_redacted(&spec.check) {
+        return Ok(expected);
+    }
+    let current = api.shards().get(&spec.id, Consistency::Linearizable).await?.value;
+    let current = current.map(|row| row.resource);
+    let former = current.as_ref().map(|resource| &resource.spec.check);
+    api.kinds().restore_redacted(&mut spec.check, former).map_err(ApiError::invalid)?;
+    Ok(match (expected, current) {
+        (Precondition::None | Precondition::Exists, Some(current)) => {
+            Precondition::Generation(current.identity.generation.0)
+        }
+        _ => expected,
+    })
+}
+
+/// Restores dependencies outside the caller's scope: the caller could not see them, so cannot intend to remove them.
+///
+/// # Errors
+///
+/// Fails if the id belongs to a resource outside the caller's scope.
+pub(super) fn restore_hidden_dependencies(
+    api: &ApiState,
+    spec: &mut ResourceSpec,
+) -> Result<(), ApiError> {
+    let scope = api.caller().scope();
+    let Some(current) = api.shards().local_resource(&spec.id).filter(|_| !scope.is_all()) else {
+        return Ok(());
+    };
+    if !scope.includes(&current.spec.labels) {
+        let detail = format!("the resource {} is outside your scope; choose another id", spec.id);
+        return Err(ApiError::new(Kind::Forbidden, detail));
+    }
+    let parents = current.spec.depends_on.iter();
+    let hidden: Vec<_> = parents
+        .filter(|id| !scope.contains_id(api.shards(), id) && !spec.depends_on.contains(id))
+        .cloned()
+        .collect();
+    spec.depends_on.extend(hidden);
+    Ok(())
+}

@@ -1,0 +1,130 @@
+//! Evaluates metrics against thresholds, and builds the health reason.
+
+use super::{Health, HealthStatus, Verdict, severity_status};
+use crate::{
+    Metrics, Policy, ShardTime,
+    outcome::{Severity, sanitize},
+    threshold::{Direction, Threshold},
+};
+
+impl Policy {
+    /// Returns the threshold for a metric: its own, or else that of the most specific matching family, such as
+    /// `disk_usage_percent:*`.
+    #[must_use]
+    pub fn threshold_for(&self, metric: &str) -> Option<&Threshold> {
+        let family = || {
+            let families = self.thresholds.iter().filter_map(|(name, limit)| {
+                let prefix = name.strip_suffix('*')?;
+                metric.starts_with(prefix).then_some((prefix.len(), limit))
+            });
+            families.max_by_key(|(length, _)| *length).map(|(_, limit)| limit)
+        };
+        self.thresholds.get(metric).or_else(family)
+    }
+}
+
+impl Health {
+    /// Evaluates the metrics against the thresholds. Returns the metrics that had an active level and are no longer
+    /// measured.
+    pub(super) fn evaluate_thresholds(
+        &mut self,
+        policy: &Policy,
+        now: ShardTime,
+        metrics: &Metrics,
+    ) -> Vec<String> {
+        if policy.thresholds.is_empty() {
+            return Vec::new();
+        }
+        let named = policy
+            .thresholds
+            .iter()
+            .filter_map(|(name, limit)| Some((name.as_str(), metrics.get(name)?, limit)));
+        let families = metrics.iter().filter(|(name, _)| !policy.thresholds.contains_key(*name));
+        let families =
+            families.filter_map(|(name, value)| Some((name, value, policy.threshold_for(name)?)));
+        for (name, value, limit) in named.chain(families) {
+            let state = self.thresholds.entry(name.to_owned()).or_default();
+            *state = state.observe(limit, value, now);
+        }
+        self.expire_missing(policy, now, metrics)
+    }
+
+    /// Handles missing metrics, which prove neither a violation nor a recovery. Once a metric has been missing for
+    /// `stale_after`, its hold time restarts and its level is no longer considered active.
+    fn expire_missing(
+        &mut self,
+        policy: &Policy,
+        now: ShardTime,
+        metrics: &Metrics,
+    ) -> Vec<String> {
+        let mut gone = Vec::new();
+        let forgets = self.rules >= 2;
+        self.thresholds.retain(|name, state| {
+            let lost = metrics.get(name).is_none()
+                && state.seen.is_some_and(|at| now.since(at) > policy.stale_after);
+            if !lost {
+                return true;
+            }
+            state.mark_stale();
+            if forgets && state.level.is_some() {
+                gone.push(name.clone());
+            }
+            !forgets
+        });
+        gone
+    }
+
+    pub(super) fn explain(
+        &self,
+        policy: &Policy,
+        metrics: &Metrics,
+        raw: HealthStatus,
+        gone: Vec<String>,
+    ) -> String {
+        // Rules version 1 listed only the problems that determined the status, so a worse disk hid a second one.
+        let is_listed = |severity| self.rules >= 2 || severity_status(Some(severity)) == raw;
+        let mut parts: Vec<String> = self.seen.iter().flat_map(|seen| seen.reasons()).collect();
+        if matches!(self.streak.verdict(), Verdict::Failing(severity) if is_listed(severity)) {
+            parts.push(self.streak.reason().to_owned());
+        }
+        let mut limits: Vec<_> = self
+            .thresholds
+            .iter()
+            .filter_map(|(name, state)| Some((state.level?, name, policy.threshold_for(name)?)))
+            .filter(|(level, ..)| is_listed(*level))
+            .collect();
+        limits.sort_by_key(|(level, ..)| std::cmp::Reverse(*level));
+        for (level, name, limit) in limits {
+            parts.push(violation(name, metrics.get(name), limit, level));
+        }
+        if parts.is_empty() {
+            parts.push(self.streak.reason().to_owned());
+            parts.extend(gone.into_iter().map(|name| format!("{name} is not measured any more")));
+        }
+        if raw != self.beneath {
+            parts.insert(0, format!("flapping, now {raw}"));
+        }
+        parts.retain(|part| !part.is_empty());
+        sanitize(&parts.join("; "))
+    }
+}
+
+pub(super) fn violation(
+    name: &str,
+    value: Option<f64>,
+    limit: &Threshold,
+    level: Severity,
+) -> String {
+    let side = match limit.direction {
+        Direction::Above => "above",
+        Direction::Below => "below",
+    };
+    let bound = limit.limit(level).unwrap_or_default();
+    let value = value.map_or_else(|| "last seen".to_owned(), |v| format!("{}", round(v)));
+    let held = if limit.hold.0 > 0 { format!(" for {}", limit.hold) } else { String::new() };
+    format!("{name} {value} {side} {bound}{held}")
+}
+
+fn round(value: f64) -> f64 {
+    (value * 10.0).round() / 10.0
+}

@@ -1,0 +1,145 @@
+//! A source's observation of a resource: its faults, each with the statuses that it causes over time.
+//!
+//! Invariant: the source reports how long a fault has lasted, and the shard decides when it affects the status, so hold
+//! times survive restarts of the source.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{HealthStatus, Metrics, Millis, ResourceId, Revision, outcome::sanitize};
+
+/// Maximum number of faults per resource, and of steps per fault.
+pub const MAX_FAULTS: usize = 16;
+const MAX_STEPS: usize = 4;
+/// Maximum length of a fault's name, in bytes.
+const MAX_NAME: usize = 100;
+
+/// The state of a resource as observed by its source.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SourceObservation {
+    /// A message to display while there is no fault; may be empty.
+    pub note: String,
+    /// The current faults.
+    pub faults: Vec<Fault>,
+    /// The metrics.
+    pub metrics: Metrics,
+}
+
+/// One problem of a resource.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Fault {
+    /// The fault's identity. Its duration accumulates as long as this name is reported, even if the reason changes.
+    pub name: Box<str>,
+    /// The current description, for users.
+    pub reason: String,
+    /// The statuses that the fault causes after each duration, earliest first.
+    pub steps: Vec<Step>,
+    /// The fault's duration at the time of the observation.
+    pub lasted: Millis,
+    /// The root cause, if it is another resource. Paging for this fault is then suppressed.
+    pub because: Option<Cause>,
+}
+
+/// The resource whose fault causes another fault.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Cause {
+    /// The resource's id.
+    pub resource: ResourceId,
+    /// Its revision as known at the time; 0 if unknown.
+    pub revision: Revision,
+}
+
+/// The status that a fault causes after a duration.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Step {
+    /// The duration.
+    pub after: Millis,
+    /// The status from then on.
+    pub status: HealthStatus,
+}
+
+impl SourceObservation {
+    /// Creates an observation without faults.
+    #[must_use]
+    pub fn healthy(note: impl Into<String>) -> Self {
+        Self { note: note.into(), ..Self::default() }
+    }
+
+    /// Adds a fault.
+    #[must_use]
+    pub fn with(mut self, fault: Fault) -> Self {
+        self.faults.push(fault);
+        self
+    }
+
+    /// Enforces the size limits and replaces control characters.
+    #[must_use]
+    pub fn sanitized(mut self) -> Self {
+        self.note = sanitize(&self.note);
+        self.metrics = self.metrics.sanitized();
+        self.faults.truncate(MAX_FAULTS);
+        for fault in &mut self.faults {
+            fault.reason = sanitize(&fault.reason);
+            fault.steps.truncate(MAX_STEPS);
+            fault.steps.sort_by_key(|step| step.after);
+            if fault.name.len() > MAX_NAME {
+                fault.name = fault.name.chars().take(MAX_NAME / 4).collect();
+            }
+        }
+        self
+    }
+}
+
+impl Fault {
+    /// The name of the fault by which a source shows maintenance that a person has announced.
+    pub const ANNOUNCED: &str = "maintenance";
+
+    /// Creates a fault without steps, which has no effect until steps are added.
+    #[must_use]
+    pub fn new(name: &str, reason: impl Into<String>) -> Self {
+        let (steps, lasted, because) = (Vec::new(), Millis(0), None);
+        Self { name: name.into(), reason: reason.into(), steps, lasted, because }
+    }
+
+    /// Adds a step: the resource has `status` once the fault has lasted for `after`.
+    #[must_use]
+    pub fn then(mut self, after: Millis, status: HealthStatus) -> Self {
+        self.steps.push(Step { after, status });
+        self
+    }
+
+    /// Adds a step to WARNING.
+    #[must_use]
+    pub fn warning(self, after: Millis) -> Self {
+        self.then(after, HealthStatus::Warning)
+    }
+
+    /// Adds a step to CRITICAL.
+    #[must_use]
+    pub fn critical(self, after: Millis) -> Self {
+        self.then(after, HealthStatus::Critical)
+    }
+
+    /// Sets the fault's duration at the time of the observation.
+    #[must_use]
+    pub fn lasting(self, lasted: Millis) -> Self {
+        Self { lasted, ..self }
+    }
+
+    /// Sets another resource as the root cause.
+    #[must_use]
+    pub fn because(self, resource: ResourceId) -> Self {
+        Self { because: Some(Cause { resource, revision: Revision(0) }), ..self }
+    }
+
+    /// Returns true if the faults are equal apart from their durations.
+    #[must_use]
+    pub fn same_as(&self, other: &Self) -> bool {
+        let cause = |fault: &Self| fault.because.as_ref().map(|cause| cause.resource.clone());
+        (&self.name, &self.reason, &self.steps) == (&other.name, &other.reason, &other.steps)
+            && cause(self) == cause(other)
+    }
+}

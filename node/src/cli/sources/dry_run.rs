@@ -1,0 +1,142 @@
+//! `bellwether sources --dry-run`: shows what the sources of a file would discover and cost.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io::IsTerminal,
+    time::Duration,
+};
+
+use futures_util::future::join_all;
+use kit::{
+    Probe, ProbeResult,
+    source::{Listener, ResourceLookup, Source},
+};
+use model::{
+    Health, HealthStatus, Metrics, Outcome, ResourceId, ResourceSpec, Severity, ShardTime,
+    health::{Input, RULES},
+    spec::Origin,
+};
+use parking_lot::Mutex;
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
+
+use super::{SourcesArgs, show};
+use crate::{
+    cli::{
+        error::{CliError, Verdict},
+        output::{Output, note},
+        text::now,
+    },
+    config::{Config, ConfigInputs},
+    kinds::KINDS,
+    run,
+};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// The interval between progress messages.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// The ids of the resources that a source has reported.
+#[derive(Default)]
+struct DiscoveredIds(Mutex<BTreeSet<ResourceId>>);
+
+impl Listener for DiscoveredIds {
+    fn changed(&self, id: ResourceId) {
+        self.0.lock().insert(id);
+    }
+
+    fn feed_changed(&self) {}
+}
+
+/// Runs one full discovery for each source. Exits 1 if one is failing.
+pub(crate) async fn run_dry(args: &SourcesArgs, output: &Output) -> Result<Verdict, CliError> {
+    let config_inputs = ConfigInputs {
+        file: args.config.clone(),
+        environment: std::env::vars_os().collect(),
+        ..ConfigInputs::default()
+    };
+    let config = Config::load(&config_inputs)
+        .map_err(|invalid| CliError::Failed(invalid.to_string().trim_end().to_owned()))?;
+    let client =
+        run::client(&config, false).map_err(|error| CliError::Failed(error.to_string()))?;
+    let probes = run::probes(&config, client);
+    let sources = config
+        .resources
+        .iter()
+        .filter(|spec| KINDS.of(&spec.check).is_some_and(|kind| kind.is_source));
+    let tried = join_all(
+        sources.map(async |spec| run_source(spec, &*probes.build(spec, Origin::Config)).await),
+    )
+    .await;
+    show(&Value::Array(tried), output)
+}
+
+/// Runs one source and returns its state in the format of `GET …/sources`.
+async fn run_source(spec: &ResourceSpec, probe: &dyn Probe) -> Value {
+    let (reported, source) = (DiscoveredIds::default(), probe.source());
+    let result = match &source {
+        Some(source) => {
+            source.enable_dry_run();
+            tokio::select! {
+                result = wait_for_discovery(&spec.name, probe) => result,
+                () = source.watch(&reported) => probe.run(Instant::now()).await,
+            }
+        }
+        None => probe.run(Instant::now()).await,
+    };
+    let (status, reason, metrics) = match result {
+        ProbeResult::Concluded { outcome: Outcome::Passed { message }, metrics } => {
+            (HealthStatus::Healthy, message, metrics)
+        }
+        ProbeResult::Concluded {
+            outcome: Outcome::Failed { severity: Severity::Warning, reason },
+            metrics,
+        } => (HealthStatus::Warning, reason, metrics),
+        ProbeResult::Concluded { outcome: Outcome::Failed { reason, .. }, metrics } => {
+            (HealthStatus::Critical, reason, metrics)
+        }
+        ProbeResult::Missed { detail, .. } => (HealthStatus::Unknown, detail, Metrics::default()),
+    };
+    let resources = source
+        .map(|source| count_by_health(&*source, &reported.0.into_inner()))
+        .unwrap_or_default();
+    json!({"name": spec.name, "kind": spec.check.kind(), "resource_id": spec.id, "health_status": status, "reason": reason,
+        "last_updated": now(), "resources": resources, "metrics": {"extra": metrics.extra}})
+}
+
+/// Polls the probe until the initial discovery is complete, and returns its result.
+async fn wait_for_discovery(name: &str, probe: &dyn Probe) -> ProbeResult {
+    let (began, mut reported) = (Instant::now(), Instant::now());
+    loop {
+        let result = probe.run(Instant::now() + POLL_INTERVAL).await;
+        // Also wait after the last listing, because its resources are reported a moment later.
+        sleep(POLL_INTERVAL).await;
+        match &result {
+            ProbeResult::Missed { detail, .. } if began.elapsed() < DISCOVERY_TIMEOUT => {
+                if reported.elapsed() >= PROGRESS_INTERVAL && std::io::stderr().is_terminal() {
+                    note(&format!("{name}: {detail}"));
+                    reported = Instant::now();
+                }
+            }
+            _ => return result,
+        }
+    }
+}
+
+/// Counts the discovered resources by health.
+fn count_by_health(source: &dyn Source, ids: &BTreeSet<ResourceId>) -> BTreeMap<HealthStatus, u64> {
+    let mut counts = BTreeMap::from(HealthStatus::ALL.map(|status| (status, 0)));
+    for id in ids {
+        let mut health = Health::with_rules(RULES);
+        match source.lookup(id) {
+            ResourceLookup::Present(found) => {
+                health.observe(&found.spec.policy, ShardTime(0), &Input::Seen(found.sighting));
+            }
+            ResourceLookup::Checked(_) => {}
+            ResourceLookup::Gone | ResourceLookup::Unknown => continue,
+        }
+        *counts.entry(health.status()).or_default() += 1;
+    }
+    counts
+}

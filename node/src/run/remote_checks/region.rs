@@ -1,0 +1,208 @@
+//! Checks from a region (SEMANTICS 21): the shard's leader delegates them to a node in that region.
+//!
+//! Invariant: a node runs nothing for a peer that it would not run for an API client, and never executes commands.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering::Relaxed},
+    },
+    time::Duration,
+};
+
+use actors::Pool;
+use futures_util::future::{BoxFuture, FutureExt};
+use kit::{Probe, ProbeResult, Probes};
+use model::{
+    Miss, NodeId, ResourceSpec,
+    decode::Problems,
+    outcome::sanitize,
+    spec::{Defaults, Origin, SpecDecoder},
+};
+use raft::{Shards, legacy_calls::REGION_CHECK};
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use super::LocalNode;
+use crate::kinds::KINDS;
+
+/// The only key of a request, by which version 0.2.0 recognises the call.
+const DECLARED: &str = "declared";
+/// The time allowed for a response in transit. It is less than the pool's grace period after a probe's deadline.
+const TRANSIT_ALLOWANCE: Duration = Duration::from_millis(500);
+
+/// A probe that delegates each check to one node of a region.
+pub(super) struct RegionProbe {
+    shards: Shards,
+    region: String,
+    payload: Vec<u8>,
+    /// The index of the node to try first. Resources are spread over the nodes, and move on when their node fails to
+    /// respond.
+    first: AtomicUsize,
+}
+
+impl RegionProbe {
+    pub(super) fn new(shards: &Shards, region: &str, spec: &ResourceSpec) -> Self {
+        let payload = json!({ DECLARED: spec.to_json() }).to_string().into_bytes();
+        let first = spec
+            .id
+            .as_str()
+            .bytes()
+            .fold(0_usize, |sum, byte| sum.wrapping_mul(31).wrapping_add(usize::from(byte)));
+        let (region, first) = (region.to_owned(), AtomicUsize::new(first));
+        Self { shards: shards.clone(), region, payload, first }
+    }
+
+    async fn call_region(&self, deadline: Instant) -> Result<ProbeResult, String> {
+        let nodes = self.shards.region(&self.region)?;
+        // A second node only gets the rest of the timeout. With much less than the full timeout, a healthy target could
+        // fail.
+        let latest = Instant::now() + deadline.saturating_duration_since(Instant::now()) / 10;
+        for _ in &nodes {
+            let index = self.first.load(Relaxed);
+            let within = deadline.saturating_duration_since(Instant::now());
+            match self.call_one(nodes[index % nodes.len()], within).await {
+                Some(result) => return Ok(result),
+                None => self.first.store(index.wrapping_add(1), Relaxed),
+            }
+            if Instant::now() >= latest {
+                break;
+            }
+        }
+        // Omit the individual errors: they change with every check, and each change would notify users.
+        Err(format!("no node of region {} is reachable", self.region))
+    }
+
+    async fn call_one(&self, node: NodeId, within: Duration) -> Option<ProbeResult> {
+        let call = self.shards.call_node(
+            node,
+            REGION_CHECK,
+            self.payload.clone(),
+            (within, within + TRANSIT_ALLOWANCE),
+        );
+        serde_json::from_slice(&call.await.ok()?).ok()
+    }
+}
+
+impl Probe for RegionProbe {
+    fn run(&self, deadline: Instant) -> BoxFuture<'_, ProbeResult> {
+        async move {
+            self.call_region(deadline).await.unwrap_or_else(|why| ProbeResult::Missed {
+                reason: Miss::NoProber,
+                detail: sanitize(&why),
+            })
+        }
+        .boxed()
+    }
+}
+
+/// Runs checks on behalf of nodes in other regions.
+pub(super) struct RegionCheckRunner {
+    probes: Arc<Probes>,
+    own: LocalNode,
+    pool: Pool,
+}
+
+impl RegionCheckRunner {
+    pub(super) fn new(probes: Arc<Probes>, local_node: LocalNode, pool: Pool) -> Self {
+        Self { probes, own: local_node, pool }
+    }
+
+    /// Runs a check for another node, if its `probe_region` is this node's region.
+    pub(super) async fn run_check(&self, document: &Value, deadline: Instant) -> ProbeResult {
+        let spec = match self.decode_spec(document) {
+            Ok(spec) => spec,
+            Err(why) => {
+                return ProbeResult::Missed { reason: Miss::NoProber, detail: sanitize(&why) };
+            }
+        };
+        // The pool distinguishes a stall of this node from a slow target.
+        let (probe, now) = (self.probes.build(&spec, Origin::Api), Instant::now());
+        self.pool
+            .run(probe, deadline.saturating_duration_since(now), now + TRANSIT_ALLOWANCE / 5)
+            .await
+    }
+
+    /// Decodes the declaration with the restrictions of the API, regardless of its original owner.
+    fn decode_spec(&self, document: &Value) -> Result<ResourceSpec, String> {
+        let defaults = Defaults::default();
+        let decoder = SpecDecoder {
+            kinds: KINDS,
+            defaults: &defaults,
+            origin: Origin::Api,
+            node: &self.own.name,
+            region: None,
+            secrets: &self.own.secrets,
+        };
+        let problems = Problems::default();
+        let spec = decoder.decode(&document[DECLARED], "", None, &problems);
+        if let Some(problem) = problems.into_vec().into_iter().next() {
+            return Err(format!("node {}: {}: {}", self.own.name, problem.pointer, problem.detail));
+        }
+        let spec =
+            spec.filter(|spec| spec.probe_region.is_some() && spec.probe_region == self.own.region);
+        spec.ok_or_else(|| format!("node {} is in another region", self.own.name))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use client::Client;
+    use kit::{Probes, Shared};
+
+    use super::*;
+    use crate::kinds::CHECKS;
+
+    fn test_runner() -> RegionCheckRunner {
+        let probes = Probes::new(Shared::new(Client::unrestricted().unwrap()), CHECKS);
+        let local_node = LocalNode {
+            name: "n1".to_owned(),
+            region: Some("us-1".to_owned()),
+            secrets: ["key".to_owned()].into(),
+        };
+        RegionCheckRunner::new(Arc::new(probes), local_node, Pool::new(1, raft::Stalls::watch()))
+    }
+
+    fn decode_check(region: &str, check: &Value) -> Result<ResourceSpec, String> {
+        let declared =
+            json!({"type": "ENDPOINT", "name": "a", "probe_region": region, "check": check});
+        test_runner().decode_spec(&json!({ DECLARED: declared }))
+    }
+
+    #[tokio::test]
+    async fn semantics_21_a_node_runs_only_region_checks_that_a_client_could_declare() {
+        let http = |more: &Value| {
+            let mut check = json!({"url": "http://127.0.0.1:1/"});
+            check.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+            json!({ "http": check })
+        };
+        let plain = decode_check("us-1", &http(&json!({}))).unwrap();
+        assert_eq!(plain.check.kind(), "http");
+        // The request contains the stored declaration, with all defaults filled in.
+        assert_eq!(test_runner().decode_spec(&json!({ DECLARED: plain.to_json() })), Ok(plain));
+        assert!(decode_check("us-1", &http(&json!({"bearer_token_secret": "key"}))).is_ok());
+        for (region, check, why) in [
+            ("eu-1", http(&json!({})), "another region"),
+            ("us-1", http(&json!({"bearer_token_secret": "other"})), "other"),
+            ("us-1", http(&json!({"ca_file": "/etc/passwd"})), "ca_file"),
+            (
+                "us-1",
+                json!({"exec": {"command": "rm"}}),
+                "`exec` checks cannot run from another region",
+            ),
+            (
+                "us-1",
+                json!({"host": {"node": "n1"}}),
+                "`host` checks cannot run from another region",
+            ),
+            (
+                "us-1",
+                json!({"push": {"ttl": "1m"}}),
+                "`push` checks cannot run from another region",
+            ),
+        ] {
+            let rejected = decode_check(region, &check).unwrap_err();
+            assert!(rejected.contains(why), "{rejected}");
+        }
+    }
+}

@@ -1,0 +1,36 @@
+//! Applies changes to the key-value store that holds the alerting state.
+
+use std::sync::Arc;
+
+use super::Context;
+use crate::{
+    command::{KvChange, Rejection, Reply},
+    state::KvValue,
+    store::keys::Kind,
+};
+
+pub(super) fn apply(context: &mut Context<'_>, change: &KvChange) -> Reply {
+    if change.term.is_some_and(|term| term != context.term) {
+        return Reply::Rejected(Rejection::SourceReplaced);
+    }
+    for (name, value) in &change.active {
+        let key = context.keys.text(Kind::ActiveRecord, name);
+        if let Some(value) = value {
+            context.put(key, &KvValue(Arc::clone(value)));
+            context.state.kv.records.insert(name.clone(), Arc::clone(value));
+        } else if context.state.kv.records.remove(name).is_some() {
+            context.delete(key);
+        }
+    }
+    for (name, value) in &change.archived {
+        context.put(context.keys.text(Kind::ArchivedRecord, name), &KvValue(Arc::clone(value)));
+    }
+    if let Some(name) = change.delete_archived_before.as_deref().filter(|name| !name.is_empty()) {
+        context.delete_range(
+            context.keys.single(Kind::ArchivedRecord),
+            context.keys.text(Kind::ArchivedRecord, name),
+        );
+    }
+    context.state.kv.changed = context.revision;
+    Reply::Version(context.now().0)
+}

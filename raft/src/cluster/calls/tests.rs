@@ -1,0 +1,99 @@
+//! Dispatch by name, and both directions between this version and 0.2.0.
+
+use std::time::Duration;
+
+use model::NodeId;
+use serde::Deserialize;
+use tokio::time::Instant;
+
+use super::{legacy, request};
+use crate::{
+    cluster::node_rpc::NODE,
+    group::peer::{decode, encode},
+    shards::Shards,
+    simulation::{Cluster, run},
+};
+
+const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
+const TIME_LIMIT: Duration = Duration::from_millis(100);
+/// The calls of version 0.2.0, with bodies as it sends them.
+const RELEASED: [(&str, &[u8]); 4] = [
+    (legacy::HOST_CHECK, br#"{"host":{"node":"cost"}}"#),
+    (legacy::REGION_CHECK, br#"{"declared":{"check":{"tcp":{}},"name":"cost"}}"#),
+    (legacy::COST, br#"{"cost":["account:declared",{}]}"#),
+    (legacy::HISTORY, b"\0history\x03\x01\x07"),
+];
+
+/// `NodeRequest` of version 0.2.0, without the fields of the variants that these tests do not send.
+#[derive(Debug, PartialEq, Deserialize)]
+enum ReleasedRequest {
+    Report,
+    Finish,
+    Change,
+    Sinks,
+    Examine { what: Vec<u8>, millis: u64 },
+}
+
+/// A message of protocol version 2 with an enum variant, a short byte string and further fields.
+fn frame(variant: u8, bytes: &[u8], rest: &[u8]) -> Vec<u8> {
+    let message = [&[variant, u8::try_from(bytes.len()).unwrap()], bytes, rest].concat();
+    [&[2, u8::try_from(message.len()).unwrap(), 0, 0, 0], &message[..]].concat()
+}
+
+/// Registers a handler that responds with its name and the request body.
+fn register_echo(shards: &Shards, name: &'static str) {
+    shards.register_call(name, name, |name, body, deadline| async move {
+        assert_eq!(deadline - Instant::now(), TIME_LIMIT);
+        Ok([name.as_bytes(), &body].concat())
+    });
+}
+
+#[test]
+fn a_call_reaches_the_handler_with_its_name_and_an_unknown_name_is_reported() {
+    run(1, async {
+        let cluster = Cluster::of(&NODES, 1).await;
+        let (caller, callee) = (cluster.node(NODES[0]), cluster.node(NODES[1]));
+        // The body of a legacy call, which must not affect the dispatch.
+        let body = RELEASED[2].1;
+        let call =
+            |name| caller.call_node(NODES[1], name, body.to_vec(), (TIME_LIMIT, 10 * TIME_LIMIT));
+        assert!(call("one").await.unwrap_err().ends_with("this node is starting"));
+        for name in ["one", "two", legacy::COST] {
+            register_echo(&callee, name);
+        }
+        for name in ["one", "two", legacy::COST] {
+            assert_eq!(call(name).await, Ok([name.as_bytes(), body].concat()));
+        }
+        let error = call("three").await.unwrap_err();
+        assert!(error.contains("no handler for the call `three`"), "{error}");
+    });
+}
+
+#[test]
+fn unnamed_requests_of_version_0_2_0_are_served_in_its_encoding() {
+    run(1, async {
+        let cluster = Cluster::of(&NODES, 1).await;
+        let callee = cluster.node(NODES[1]);
+        for name in legacy::NAMES {
+            register_echo(&callee, name);
+        }
+        for (name, body) in RELEASED {
+            let response =
+                callee.handle_peer_request(NODES[0], NODE, &frame(4, body, &[100])).await;
+            assert_eq!(response, Ok(frame(3, &[name.as_bytes(), body].concat(), &[])));
+        }
+    });
+}
+
+#[test]
+fn version_0_2_0_reads_its_own_calls_and_rejects_newer_ones() {
+    let read = |name, body: &[u8]| {
+        decode::<ReleasedRequest>(&encode(&request(name, body.to_vec(), TIME_LIMIT), 0))
+    };
+    for (name, body) in RELEASED {
+        let expected = ReleasedRequest::Examine { what: body.to_vec(), millis: 100 };
+        assert_eq!(read(name, body), Ok(expected));
+        let error = legacy::explain(read("newer", body).unwrap_err().to_string(), "newer");
+        assert!(error.contains("0.2.0 does not have the call `newer`"), "{error}");
+    }
+}

@@ -1,0 +1,78 @@
+//! Automatically raises every group to the newest rules version that all nodes support.
+
+use std::time::Duration;
+
+use model::{ResourceSpec, health::RULES};
+use tokio::time::sleep;
+use tracing::{debug, info};
+
+use super::ClusterManager;
+use crate::{base::error::ProposeError, command::Command, group::Group};
+
+/// Interval at which the other nodes' versions are polled.
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+
+impl ClusterManager {
+    /// Raises the rules version of the groups that this node leads once all nodes support it. Returns when all groups
+    /// are current or the node closes.
+    pub(crate) async fn raise_rules(&self) {
+        while !self.groups.is_closing() && self.old_rules().next().is_some() {
+            self.raise_once().await;
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    async fn raise_once(&self) {
+        if !self.all_nodes_support_rules().await {
+            return;
+        }
+        for group in 0..self.groups.all.len() {
+            if let Err(error) = self.raise(group).await {
+                debug!(group, %error, "raising the rules version failed; retrying");
+            }
+        }
+    }
+
+    /// Checks that all nodes can decode these resources, before they are written to a log.
+    pub(crate) async fn ensure_supported(
+        &self,
+        specs: &[ResourceSpec],
+    ) -> Result<(), ProposeError> {
+        if self.old_rules().next().is_none() {
+            return Ok(());
+        }
+        let needed = specs.iter().map(|spec| spec.readable_since()).max().unwrap_or_default();
+        let is_too_old = |group: &&Group| group.replica.state.read().head.rules_version < needed;
+        if self.groups.all.iter().any(|group| is_too_old(&group)) {
+            // A just-upgraded single node may not have raised its rules version yet.
+            self.raise_once().await;
+        }
+        let too_old = self.groups.all.iter().find(is_too_old);
+        too_old.map_or(Ok(()), |group| Err(ProposeError::OlderNodes(group.shard)))
+    }
+
+    /// Returns the groups with an older rules version, regardless of their leader.
+    fn old_rules(&self) -> impl Iterator<Item = usize> {
+        let groups = self.groups.all.iter().enumerate();
+        groups
+            .filter(|(_, group)| group.replica.state.read().head.rules_version < RULES)
+            .map(|(number, _)| number)
+    }
+
+    async fn all_nodes_support_rules(&self) -> bool {
+        let survey = self.survey().await;
+        survey.unreachable.is_empty() && survey.reports.values().all(|report| report.rules >= RULES)
+    }
+
+    async fn raise(&self, number: usize) -> Result<(), ProposeError> {
+        let group = &self.groups.all[number];
+        let head = group.replica.state.read().head.clone();
+        let is_ours = group.role_now().is_leader() && head.cluster.is_some();
+        if !is_ours || head.rules_version >= RULES {
+            return Ok(());
+        }
+        group.propose(Command::RaiseRules(RULES).into()).await?;
+        info!(group = number, rules = RULES, "health is now evaluated with a newer rules version");
+        Ok(())
+    }
+}

@@ -1,0 +1,167 @@
+//! Distributes maintenance windows from `meta` to every shard (SEMANTICS 18).
+//!
+//! `meta` commits first and assigns the version; then every shard adopts it. If a shard was unavailable, its leader
+//! later proposes the missing windows from its replica of `meta`.
+
+use std::time::Duration;
+
+use model::{Revision, ShardId, WallTime, maintenance::Maintenance};
+use tokio::time::{sleep, timeout};
+
+use super::{
+    Groups,
+    query::{Consistency, MaintenanceView, Read},
+};
+use crate::{
+    base::error::{ProposeError, ReadError},
+    command::{AuditRecord, AuditedAction, Command, Envelope, Rejection, Reply},
+    group::Group,
+    state::MetaMaintenance,
+};
+
+/// Timeout for the local replica of `meta` to apply the change.
+const APPLY_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// Head start for the node that set a window. It distributes the window itself and knows by its own clock whether the
+/// window has started.
+const CATCH_UP_DELAY: Duration = Duration::from_secs(2);
+
+/// The result of setting or deleting a window.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MaintenanceOutcome {
+    /// The version that `meta` assigned.
+    pub version: u64,
+    /// The window of that version, or `None` for a deletion. A retry gets the window of the first request, even if its
+    /// own differs.
+    pub window: Option<Maintenance>,
+    /// Shards that have not adopted the change yet. The change is durable and safe to retry.
+    pub missing: Vec<ShardId>,
+}
+
+impl Groups {
+    /// Sets or, with `None`, deletes a window, in `meta` and then in every shard.
+    pub(crate) async fn set_maintenance(
+        &self,
+        name: &str,
+        window: Option<Maintenance>,
+        request: Option<String>,
+        by: Option<AuditRecord>,
+    ) -> Result<Result<MaintenanceOutcome, Rejection>, ProposeError> {
+        let action =
+            AuditedAction::SetMaintenance { name: name.to_owned(), window: window.clone() };
+        let command = self.command_for(self.meta(), action, by)?;
+        let answer = self.meta().propose_or_forward(Envelope { request, command }).await?;
+        let version = match answer.reply {
+            Reply::Version(version) => version,
+            Reply::Rejected(rejection) => return Ok(Err(rejection)),
+            _ => return Err(ProposeError::Unknown(answer.shard)),
+        };
+        let Some(stored) = self.stored_window(name, answer.revision).await else {
+            // A shard retains the first window that it gets for a version, so leave it to the shards' leaders to copy
+            // it from `meta`.
+            let missing = self.shard_ids().collect();
+            return Ok(Ok(MaintenanceOutcome { version, window, missing }));
+        };
+        // If the window has been replaced since, report the requested one, which was in effect until then.
+        let window = if stored.version == version { stored.window.clone() } else { window };
+        let missing = self.adopt_everywhere(name, stored).await;
+        Ok(Ok(MaintenanceOutcome { version, window, missing }))
+    }
+
+    /// Returns the window stored in `meta` once the local replica has applied `revision`, or `None` on timeout.
+    async fn stored_window(&self, name: &str, revision: Revision) -> Option<MetaMaintenance> {
+        let mut applied = self.meta().replica.applied();
+        timeout(APPLY_TIMEOUT, applied.wait_for(|applied| *applied >= revision))
+            .await
+            .ok()?
+            .ok()?;
+        self.meta().replica.state.read().meta_maintenance.get(name).cloned()
+    }
+
+    /// Proposes a window to every shard. Returns the shards that did not adopt it.
+    async fn adopt_everywhere(&self, name: &str, stored: MetaMaintenance) -> Vec<ShardId> {
+        let window = stored.window.map(|window| begun(window, self.now()));
+        let stored = MetaMaintenance { window, ..stored };
+        let all = self.shard_groups().iter().map(|group| {
+            let command = adoption(name.to_owned(), stored.clone());
+            async move {
+                let answer = group.propose_or_forward(command.into()).await;
+                (group.shard, matches!(answer.map(|answer| answer.reply), Ok(Reply::Version(_))))
+            }
+        });
+        let adopted = futures_util::future::join_all(all).await;
+        adopted.into_iter().filter(|(_, done)| !done).map(|(shard, _)| shard).collect()
+    }
+
+    /// All windows that were not deleted.
+    pub(crate) async fn maintenance(&self) -> Result<Read<Vec<MaintenanceView>>, ReadError> {
+        self.meta().barrier().await?;
+        let windows = self.meta().replica.state.read().meta_maintenance.clone();
+        let mut value = Vec::new();
+        for (name, stored) in windows {
+            let MetaMaintenance { version, window: Some(window), within } = stored else {
+                continue;
+            };
+            let missing = self.shards_missing(&name, version);
+            value.push(MaintenanceView { window, within, version, missing });
+        }
+        let revision = self.meta().replica.revision();
+        let read_freshness = crate::groups::query::ReadFreshness {
+            consistency: Consistency::Linearizable,
+            age: model::Millis(0),
+            stale_since: None,
+        };
+        Ok(Read { value, revision, served: read_freshness, missing: Vec::new() })
+    }
+
+    /// Proposes the windows of `meta` that a shard is missing. Its leader calls this at the start of its term and
+    /// whenever `meta` changes.
+    pub(crate) async fn catch_up_maintenance(&self, shard: ShardId) -> Result<(), ProposeError> {
+        if self.missing_windows(shard).is_empty() {
+            return Ok(());
+        }
+        sleep(CATCH_UP_DELAY).await;
+        for (name, stored) in self.missing_windows(shard) {
+            let command = adoption(name, stored);
+            self.group(shard).propose_or_forward(command.into()).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the windows in the local replica of `meta` that a shard is missing.
+    fn missing_windows(&self, shard: ShardId) -> Vec<(String, MetaMaintenance)> {
+        let shard = self.group(shard).replica.state.read();
+        let has =
+            |name: &String, version| shard.window_version(name).is_some_and(|held| held >= version);
+        let meta = self.meta().replica.state.read();
+        let missing =
+            meta.meta_maintenance.iter().filter(|(name, stored)| !has(name, stored.version));
+        missing.map(|(name, stored)| (name.clone(), stored.clone())).collect()
+    }
+
+    fn shards_missing(&self, name: &str, version: u64) -> Vec<ShardId> {
+        let is_missing = |group: &&Group| {
+            let state = group.replica.state.read();
+            state.window_version(name).is_none_or(|held| held < version)
+        };
+        self.shard_groups().iter().filter(is_missing).map(|group| group.shard).collect()
+    }
+}
+
+/// Makes a window that has started by this node's clock take effect immediately, even on shards whose leader's clock is
+/// behind.
+fn begun(window: Maintenance, now: WallTime) -> Maintenance {
+    let starts_at = if window.starts_at <= now { WallTime(0) } else { window.starts_at };
+    Maintenance { starts_at, ..window }
+}
+
+/// Builds the adoption command. An unscoped window uses the command that older versions can decode.
+fn adoption(name: String, stored: MetaMaintenance) -> Command {
+    let MetaMaintenance { version, window, within } = stored;
+    match window {
+        Some(window) if !within.is_empty() => {
+            Command::AdoptScopedMaintenance { name, version, window: Box::new(window), within }
+        }
+        window => Command::AdoptMaintenance { name, version, window },
+    }
+}

@@ -1,0 +1,84 @@
+//! Proposals to shards, forwarded to their leaders if necessary.
+
+use model::ShardId;
+
+use super::Groups;
+use crate::{
+    base::error::ProposeError,
+    command::{AuditRecord, AuditedAction, Command, Envelope, Push, Registration, Removal},
+    group::{Group, batcher::Committed},
+};
+
+impl Groups {
+    /// Proposes a command to a shard's leader and waits until it is applied.
+    pub(crate) async fn propose(
+        &self,
+        shard: ShardId,
+        envelope: Envelope,
+    ) -> Result<Committed, ProposeError> {
+        self.group(shard).propose_or_forward(envelope).await
+    }
+
+    /// Builds the command for an action, audited if `by` is given.
+    pub(crate) fn command_for(
+        &self,
+        group: &Group,
+        action: AuditedAction,
+        by: Option<AuditRecord>,
+    ) -> Result<Command, ProposeError> {
+        if by.is_some() {
+            require_audit_rules(group)?;
+        }
+        Ok(action.into_command(by))
+    }
+
+    /// Declares a resource.
+    pub(crate) async fn declare(
+        &self,
+        registration: Registration,
+        request: Option<String>,
+        by: Option<AuditRecord>,
+    ) -> Result<Committed, ProposeError> {
+        let shard = self.shard_of(&registration.spec.id);
+        // A node crashes on a log entry that it cannot decode.
+        let rules = self.group(shard).replica.state.read().head.rules_version;
+        if registration.spec.readable_since() > rules {
+            return Err(ProposeError::OlderNodes(shard));
+        }
+        let action = AuditedAction::Register(Box::new(registration));
+        let command = self.command_for(self.group(shard), action, by)?;
+        self.propose(shard, Envelope { request, command }).await
+    }
+
+    /// Removes a resource.
+    pub(crate) async fn remove(
+        &self,
+        removal: Removal,
+        request: Option<String>,
+        by: Option<AuditRecord>,
+    ) -> Result<Committed, ProposeError> {
+        let shard = self.shard_of(&removal.id);
+        let command = self.command_for(self.group(shard), AuditedAction::Remove(removal), by)?;
+        self.propose(shard, Envelope { request, command }).await
+    }
+
+    /// Submits a report for a resource with a push check.
+    pub(crate) async fn push(
+        &self,
+        push: Push,
+        request: Option<String>,
+    ) -> Result<Committed, ProposeError> {
+        let shard = self.shard_of(&push.resource);
+        self.propose(shard, Envelope { request, command: Command::Push(Box::new(push)) }).await
+    }
+}
+
+/// First rules version that supports audited commands, the restart lock and sources.
+const AUDIT_RULES: u32 = 4;
+
+/// Checks that all nodes of a group support these commands. A node crashes on a log entry that it cannot decode.
+pub(crate) fn require_audit_rules(group: &Group) -> Result<(), ProposeError> {
+    let rules = group.replica.state.read().head.rules_version;
+    // Not the current version: the restart lock must work during a rolling upgrade.
+    if rules < AUDIT_RULES { Err(ProposeError::OlderNodes(group.shard)) } else { Ok(()) }
+}

@@ -1,0 +1,93 @@
+//! Writes from discovery sources to the shards, and local reads of the result.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use model::{Resource, ResourceId, ShardId};
+
+use super::{Groups, propose::require_audit_rules};
+use crate::{
+    base::error::ProposeError,
+    command::{Command, ParentStatus, Rejection, Reply, SourceBatch},
+    group::batcher::Committed,
+};
+
+impl Groups {
+    /// Starts a new run of a source and returns its epoch.
+    pub(crate) async fn start_source(&self, source: ResourceId) -> Result<u64, ProposeError> {
+        let shard = self.shard_of(&source);
+        require_audit_rules(self.group(shard))?;
+        let committed = self.propose(shard, Command::StartSource(source).into()).await?;
+        match committed.reply {
+            Reply::Version(epoch) => Ok(epoch),
+            _ => Err(ProposeError::Unknown(shard)),
+        }
+    }
+
+    /// Proposes a source's batch to a shard and waits until the local replica has applied it.
+    pub(crate) async fn feed(
+        &self,
+        shard: ShardId,
+        batch: SourceBatch,
+    ) -> Result<Result<Vec<ResourceId>, Rejection>, ProposeError> {
+        require_audit_rules(self.group(shard))?;
+        let Committed { reply, .. } =
+            self.propose(shard, Command::Feed(Box::new(batch)).into()).await?;
+        match reply {
+            Reply::Fed { revision, skipped } => {
+                let mut applied = self.group(shard).replica.applied();
+                let stopping = |_| ProposeError::Stopping(shard);
+                applied.wait_for(|applied| *applied >= revision).await.map_err(stopping)?;
+                Ok(Ok(skipped))
+            }
+            Reply::Rejected(rejection) => Ok(Err(rejection)),
+            _ => Err(ProposeError::Unknown(shard)),
+        }
+    }
+
+    /// Returns a resource from the local replica.
+    pub(crate) fn local_resource(&self, id: &ResourceId) -> Option<Arc<Resource>> {
+        self.group(self.shard_of(id)).replica.state.read().resources.get(id).cloned()
+    }
+
+    /// Returns a shard's resources with a label, from the local replica.
+    pub(crate) fn local_with_label(
+        &self,
+        shard: ShardId,
+        key: &str,
+        value: &str,
+    ) -> Vec<Arc<Resource>> {
+        let state = self.group(shard).replica.state.read();
+        state.index.labelled(key, value).filter_map(|id| state.resources.get(id).cloned()).collect()
+    }
+
+    /// Returns the ids of a source's resources in a shard, from the local replica.
+    pub(crate) fn local_ids_of_source(
+        &self,
+        shard: ShardId,
+        source: &ResourceId,
+    ) -> Vec<ResourceId> {
+        self.group(shard).replica.state.read().fed_by(source, None)
+    }
+
+    /// Returns the sources that have written to a shard, from the local replica.
+    pub(crate) fn local_sources(&self, shard: ShardId) -> Vec<ResourceId> {
+        self.group(shard).replica.state.read().sources.keys().cloned().collect()
+    }
+
+    /// Returns the parents of a shard's resources, and those that the shard considers down.
+    pub(crate) fn local_parents(&self, shard: ShardId) -> (Vec<ResourceId>, BTreeSet<ResourceId>) {
+        let state = self.group(shard).replica.state.read();
+        let parents = state.index.parents().cloned().collect();
+        (parents, state.parents_down.keys().cloned().collect())
+    }
+
+    /// Reports to a shard which parents of its resources are down.
+    pub(crate) async fn report_parents(
+        &self,
+        shard: ShardId,
+        parents: Vec<ParentStatus>,
+    ) -> Result<(), ProposeError> {
+        require_audit_rules(self.group(shard))?;
+        self.propose(shard, Command::Parents(parents).into()).await.map(drop)
+    }
+}

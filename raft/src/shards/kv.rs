@@ -1,0 +1,150 @@
+//! The interface for alerting: the key-value store in `meta`, unhealthy resources, and health timelines.
+
+use std::{
+    io,
+    ops::{ControlFlow, Range},
+    sync::Arc,
+};
+
+use futures_util::future::BoxFuture;
+use model::{HealthStatus, Resource, Revision, ShardId, ShardTime, WallTime, uptime::Span};
+use tokio::sync::watch;
+
+use super::Shards;
+use crate::{
+    base::error::{ProposeError, ReadError},
+    command::{Command, KvChange, Reply},
+    group::Role,
+    state::{ALERTING_RULES, KvValue},
+    store::{disk::Space, keys::Kind, record::decode},
+};
+
+impl Shards {
+    /// Subscribes to this node's role in `meta`.
+    #[must_use]
+    pub fn meta_role(&self) -> watch::Receiver<Role> {
+        self.groups().meta().role()
+    }
+
+    /// Changes the key-value store and returns the shard time of `meta`, which is immune to clock jumps.
+    ///
+    /// # Errors
+    /// See [`ProposeError`]. A retry is safe.
+    pub fn write_kv(&self, change: KvChange) -> BoxFuture<'_, Result<ShardTime, ProposeError>> {
+        Box::pin(async move {
+            let meta = self.groups().meta();
+            if meta.replica.state.read().head.rules_version < ALERTING_RULES {
+                return Err(ProposeError::OlderNodes(meta.shard));
+            }
+            let (is_own, command) = (change.term.is_some(), Command::Kv(Box::new(change)).into());
+            let answer = if is_own {
+                meta.propose(command).await
+            } else {
+                meta.propose_or_forward(command).await
+            };
+            match answer?.reply {
+                Reply::Version(time) => Ok(ShardTime(time)),
+                _ => Err(ProposeError::NotLeader { shard: meta.shard, leader: None }),
+            }
+        })
+    }
+
+    /// Returns the rules version that all nodes support; see [`model::health::RULES`].
+    #[must_use]
+    pub fn rules_version(&self) -> u32 {
+        self.groups().meta().replica.state.read().head.rules_version
+    }
+
+    /// Returns the active records with a key prefix, from the local replica.
+    #[must_use]
+    pub fn active_records(&self, prefix: &str) -> Vec<(String, Arc<[u8]>)> {
+        let state = self.groups().meta().replica.state.read();
+        let records = state
+            .kv
+            .records
+            .range(prefix.to_owned()..)
+            .take_while(|(key, _)| key.starts_with(prefix));
+        records.map(|(key, value)| (key.clone(), Arc::clone(value))).collect()
+    }
+
+    /// Counts the active records with a key prefix.
+    #[must_use]
+    pub fn active_record_count(&self, prefix: &str) -> usize {
+        let state = self.groups().meta().replica.state.read();
+        state
+            .kv
+            .records
+            .range(prefix.to_owned()..)
+            .take_while(|(key, _)| key.starts_with(prefix))
+            .count()
+    }
+
+    /// Returns a revision that changes whenever the active records may have changed.
+    #[must_use]
+    pub fn kv_version(&self) -> Revision {
+        let replica = &self.groups().meta().replica;
+        // After a restart or a snapshot, the time of the last change is unknown.
+        let changed = replica.state.read().kv.changed;
+        if changed == Revision(0) { replica.revision() } else { changed }
+    }
+
+    /// Calls `visit` with the archived records in a key range, in order, until it breaks. Blocks the thread.
+    ///
+    /// # Errors
+    /// An I/O error, or a damaged record.
+    pub fn scan_archived_records(
+        &self,
+        keys: Range<&str>,
+        visit: &mut dyn FnMut(&[u8]) -> ControlFlow<()>,
+    ) -> io::Result<()> {
+        let replica = &self.groups().meta().replica;
+        let [from, to] =
+            [keys.start, keys.end].map(|key| replica.keys.text(Kind::ArchivedRecord, key));
+        let mut outcome = Ok(());
+        replica.disk.scan(
+            Space::State,
+            &from,
+            &to,
+            &mut |key, bytes| match decode(key, bytes) {
+                Ok(KvValue(value)) => visit(&value),
+                Err(damaged) => {
+                    outcome = Err(damaged);
+                    ControlFlow::Break(())
+                }
+            },
+        )?;
+        Ok(outcome?)
+    }
+
+    /// Waits until this node has applied every write to a shard that was acknowledged before the call.
+    ///
+    /// # Errors
+    /// The shard has no reachable leader.
+    pub fn barrier(&self, shard: ShardId) -> BoxFuture<'_, Result<(), ReadError>> {
+        Box::pin(self.groups().group(shard).barrier())
+    }
+
+    /// Returns a shard's resources that are not HEALTHY, from the local replica.
+    #[must_use]
+    pub fn local_unhealthy(&self, shard: ShardId) -> Vec<Arc<Resource>> {
+        let state = self.groups().group(shard).replica.state.read();
+        let unhealthy =
+            HealthStatus::ALL.into_iter().filter(|status| *status != HealthStatus::Healthy);
+        let ids = unhealthy.flat_map(|status| state.index.with_status(status));
+        ids.filter_map(|id| state.resources.get(id).cloned()).collect()
+    }
+
+    /// Calls `visit` with the health timeline of each `wanted` resource of a shard. Blocks the thread.
+    ///
+    /// # Errors
+    /// An I/O error, or a damaged record.
+    pub fn timelines(
+        &self,
+        shard: ShardId,
+        period: &Range<WallTime>,
+        wanted: &dyn Fn(&Resource) -> bool,
+        visit: &mut dyn FnMut(&Resource, Vec<Span>),
+    ) -> io::Result<()> {
+        self.groups().timelines(shard, period, wanted, visit)
+    }
+}

@@ -1,0 +1,39 @@
+//! Records of the key-value store and of uptime.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use model::{Revision, WallTime, uptime::Mark};
+use serde::{Deserialize, Serialize};
+
+use crate::store::record::Record;
+
+/// First rules version that supports these records.
+pub(crate) const ALERTING_RULES: u32 = 6;
+
+/// The active records of the key-value store.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct KvStore {
+    pub(crate) records: BTreeMap<String, Arc<[u8]>>,
+    /// The last entry that changed the store since it was loaded.
+    pub(crate) changed: Revision,
+}
+
+/// The value of a record.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct KvValue(pub(crate) Arc<[u8]>);
+
+impl Record for KvValue {
+    const VERSION: u8 = 1;
+}
+
+impl Record for Mark {
+    const VERSION: u8 = 1;
+}
+
+/// The start and end of a period in which a shard had no leader.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct LeaderlessPeriod(pub(crate) WallTime, pub(crate) WallTime);
+
+impl Record for LeaderlessPeriod {
+    const VERSION: u8 = 1;
+}

@@ -1,0 +1,119 @@
+//! The thread that measures disk space, so that no async worker blocks on a file system.
+
+use std::{
+    sync::{Arc, mpsc},
+    thread::{self, JoinHandle},
+    time::{Duration, Instant},
+};
+
+use parking_lot::Mutex;
+use tracing::{info, warn};
+
+use super::{DiskGauge, DiskSpace, Verdict};
+use crate::store::disk::Disk;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Memtables smaller than this are not worth flushing.
+const MIN_FLUSH_BYTES: u64 = 4 << 20;
+/// Minimum interval between flushes, in case one fails or frees nothing.
+const FLUSH_PAUSE: Duration = Duration::from_secs(5);
+
+/// Handle of the monitor thread, which runs until it is closed.
+#[derive(Clone)]
+pub(crate) struct DiskMonitor {
+    stop: Arc<Mutex<Option<mpsc::Sender<()>>>>,
+    thread: Arc<Mutex<Option<JoinHandle<()>>>>,
+}
+
+impl DiskMonitor {
+    /// Starts the thread, unless `watched` is `None`.
+    pub(crate) fn start(watched: Option<(Arc<DiskSpace>, DiskGauge)>, disk: Arc<dyn Disk>) -> Self {
+        let (stop, stopped) = mpsc::channel::<()>();
+        let thread = watched.and_then(|(space, gauge)| {
+            let mut poller =
+                Poller { space, gauge, disk, flushed: None, measured: true, logged_full: false };
+            let named = thread::Builder::new().name("disk-space".to_owned());
+            let spawned = named.spawn(move || {
+                while stopped.recv_timeout(POLL_INTERVAL) == Err(mpsc::RecvTimeoutError::Timeout) {
+                    poller.measure();
+                }
+            });
+            spawned
+                .inspect_err(
+                    |error| warn!(%error, "cannot start the thread that monitors free disk space"),
+                )
+                .ok()
+        });
+        Self { stop: Arc::new(Mutex::new(Some(stop))), thread: Arc::new(Mutex::new(thread)) }
+    }
+
+    /// Stops and joins the thread.
+    pub(crate) fn close(&self) {
+        self.stop.lock().take();
+        let thread = self.thread.lock().take();
+        if let Some(thread) = thread {
+            // A panic in the thread has already been reported.
+            let _ = thread.join();
+        }
+    }
+}
+
+struct Poller {
+    space: Arc<DiskSpace>,
+    gauge: DiskGauge,
+    disk: Arc<dyn Disk>,
+    flushed: Option<Instant>,
+    /// True if the last measurement succeeded.
+    measured: bool,
+    /// True if the full disk has been logged.
+    logged_full: bool,
+}
+
+impl Poller {
+    fn measure(&mut self) {
+        let extent = match (self.gauge)() {
+            Ok(extent) => extent,
+            Err(error) => {
+                if std::mem::replace(&mut self.measured, false) {
+                    warn!(%error, "free disk space cannot be measured");
+                }
+                return;
+            }
+        };
+        self.measured = true;
+        let unflushed = self.disk.unflushed();
+        let verdict = self.space.record(extent.free, unflushed);
+        if std::mem::replace(&mut self.logged_full, self.space.is_full()) != self.logged_full {
+            self.log_transition();
+        }
+        // A flush that does not fit would stop the database.
+        let fits = extent.free > unflushed.saturating_add(MIN_FLUSH_BYTES);
+        if verdict != Verdict::Ample && unflushed >= MIN_FLUSH_BYTES && fits {
+            self.flush();
+        }
+    }
+
+    fn log_transition(&self) {
+        let space = self.space.now();
+        let (free, reserve, path) = (space.free, space.reserve, space.path.display());
+        if space.full {
+            warn!(
+                %path, free, reserve,
+                "the disk is full: writes are rejected until space is freed; reads still work"
+            );
+        } else {
+            info!(%path, free, reserve, "the disk has space again: writes are accepted");
+        }
+    }
+
+    /// Flushes the memtables, so that the write-ahead log can be deleted.
+    fn flush(&mut self) {
+        if self.flushed.is_some_and(|at| at.elapsed() < FLUSH_PAUSE) {
+            return;
+        }
+        self.flushed = Some(Instant::now());
+        if let Err(error) = self.disk.flush() {
+            warn!(%error, "the store could not be flushed to free space");
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! Runs queries on the store, with limited concurrency and a memory budget for each.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::{Duration, Instant},
+};
+
+use promql::QueryLimits;
+use series::Store;
+use tokio::time::timeout;
+
+use crate::{History, Shared, Unavailable};
+
+/// Maximum duration of a query, including time in the queue.
+pub const QUERY_TIMEOUT: Duration = Duration::from_secs(120);
+/// Timeout of the read barrier. Dashboards must keep working when there is no leader.
+const BARRIER_TIMEOUT: Duration = Duration::from_millis(500);
+/// Time to wait for the store to ingest the committed samples.
+const INGEST_TIMEOUT: Duration = Duration::from_secs(3);
+const LOOKBACK: i64 = 300_000;
+
+/// Context passed to a query.
+#[derive(Debug)]
+pub struct QueryContext<'a> {
+    /// The time series store.
+    pub store: &'a Store,
+    /// Resource limits of the query.
+    pub bounds: QueryLimits,
+    /// Reasons why acknowledged samples may be missing.
+    pub warnings: Vec<String>,
+}
+
+/// Cancels a query when its caller is dropped.
+struct CancelOnDrop(Arc<AtomicBool>);
+
+impl Drop for CancelOnDrop {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
+impl History {
+    /// Runs a query on a blocking thread. The query sees all previously acknowledged samples, or else gets a warning.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the store is not open, or the query timed out in the queue.
+    pub async fn query<T: Send + 'static>(
+        &self,
+        max_wait: Duration,
+        query: impl FnOnce(QueryContext<'_>) -> T + Send + 'static,
+    ) -> Result<T, Unavailable> {
+        self.0.query(max_wait, query).await
+    }
+}
+
+impl Shared {
+    pub(crate) async fn query<T: Send + 'static>(
+        self: &Arc<Self>,
+        max_wait: Duration,
+        query: impl FnOnce(QueryContext<'_>) -> T + Send + 'static,
+    ) -> Result<T, Unavailable> {
+        let (max_wait, cancel) = (max_wait.min(QUERY_TIMEOUT), CancelOnDrop(Arc::default()));
+        let bytes = self.memory / 2 / self.threads.parallelism;
+        let query_limits = QueryLimits {
+            bytes,
+            deadline: Instant::now() + max_wait,
+            cancelled: Arc::clone(&cancel.0),
+            lookback: LOOKBACK,
+        };
+        let warnings = self.freshness_warnings().await;
+        let permit = timeout(max_wait, Arc::clone(&self.threads.queries).acquire_owned()).await;
+        let permit =
+            permit.map_err(|_| Unavailable("query timed out in query queue".to_owned()))?;
+        self.blocking(move |shared| {
+            let _permit = permit;
+            Ok(query(QueryContext { store: shared.store()?, bounds: query_limits, warnings }))
+        })
+        .await?
+    }
+
+    async fn freshness_warnings(&self) -> Vec<String> {
+        let has_leader =
+            matches!(timeout(BARRIER_TIMEOUT, self.shards.meta_barrier()).await, Ok(Ok(())));
+        let conditions = [
+            (has_leader, "this node cannot reach a leader: the newest samples may be missing"),
+            (
+                self.catch_up(INGEST_TIMEOUT).await,
+                "this node is behind: the newest samples may be missing",
+            ),
+            (
+                self.missing_since().is_none(),
+                "this node was offline and is copying samples from a peer: some are missing",
+            ),
+        ];
+        conditions
+            .into_iter()
+            .filter(|(holds, _)| !holds)
+            .map(|(_, warning)| warning.to_owned())
+            .collect()
+    }
+}

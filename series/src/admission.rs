@@ -1,0 +1,330 @@
+//! Admission control, applied by the node that receives the samples. Replicas then accept everything in the log.
+//!
+//! Invariant: a rejection affects one sample or one new series. The rest of the request is accepted.
+
+use std::{
+    collections::{BTreeMap, HashMap, HashSet},
+    ops::RangeInclusive,
+};
+
+use parking_lot::Mutex;
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::{Batch, Datum, Entry, LabelsRef, NAME, Store, index, store::Inner};
+
+const MAX_LABELS: usize = 128;
+const MAX_NAME_BYTES: usize = 1_024;
+const MAX_VALUE_BYTES: usize = 4_096;
+/// Batches are split at this size, to keep log entries small.
+const BATCH_SPLIT_BYTES: usize = 512 << 10;
+/// A series counts against a label's limit for this many milliseconds after its last sample.
+const ACTIVE_WINDOW_MS: i64 = 3_600_000;
+/// Interval in milliseconds at which a metric's label values are recounted.
+const RECOUNT_INTERVAL_MS: i64 = 60_000;
+/// Maximum number of distinct rejection reasons reported.
+const MAX_REASONS: usize = 5;
+
+/// Admission limits.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Limits {
+    /// Maximum age of a sample, in milliseconds.
+    pub max_age: i64,
+    /// Maximum distance of a sample into the future, in milliseconds.
+    pub max_future: i64,
+    /// Memory limit in bytes for the labels and locations of series.
+    pub series_bytes: usize,
+    /// Maximum number of values of a label within one metric.
+    pub label_values: usize,
+    /// Overrides of `label_values`, by label name.
+    pub labels: BTreeMap<String, usize>,
+}
+
+/// Result of admitting a batch.
+#[derive(Debug, Default)]
+pub struct Admission {
+    /// Accepted entries, split into batches.
+    pub accepted: Vec<Batch>,
+    /// Number of accepted floats.
+    pub samples: u64,
+    /// Number of accepted histograms.
+    pub histograms: u64,
+    /// Number of accepted exemplars.
+    pub exemplars: u64,
+    /// Number of rejected entries.
+    pub rejected: u64,
+    /// Rejection reasons, each with an example series.
+    pub reasons: Vec<(String, String)>,
+}
+
+impl Admission {
+    /// Records rejected entries.
+    pub fn reject(&mut self, count: u64, why: &str, series: impl FnOnce() -> String) {
+        self.rejected += count;
+        if self.reasons.len() < MAX_REASONS && self.reasons.iter().all(|(known, _)| known != why) {
+            self.reasons.push((why.to_owned(), series().chars().take(200).collect()));
+        }
+    }
+
+    /// Describes the rejections, or returns `None` if everything was accepted.
+    #[must_use]
+    pub fn rejection_message(&self) -> Option<String> {
+        let reasons: Vec<_> =
+            self.reasons.iter().map(|(why, series)| format!("{why} (such as {series})")).collect();
+        (!reasons.is_empty()).then(|| {
+            format!("{} rejected, the rest is stored: {}", self.rejected, reasons.join("; "))
+        })
+    }
+
+    fn accept(&mut self, entry: &Entry<'_>) {
+        match entry.datum {
+            Datum::Float(_) => self.samples += 1,
+            Datum::Histogram(_) => self.histograms += 1,
+            Datum::Exemplar(_) => self.exemplars += 1,
+            Datum::Metadata(_) => {}
+        }
+        if self.accepted.last().is_none_or(|batch| batch.size() >= BATCH_SPLIT_BYTES) {
+            self.accepted.push(Batch::default());
+        }
+        let last = self.accepted.len() - 1;
+        self.accepted[last].push(entry.labels, entry.time, &entry.datum);
+    }
+}
+
+/// Validates samples and enforces cardinality limits.
+#[derive(Debug)]
+pub struct AdmissionController {
+    limits: Limits,
+    cardinality: Mutex<LabelCardinality>,
+}
+
+/// Label values by metric, for metrics that recently had new series.
+#[derive(Debug, Default)]
+struct LabelCardinality {
+    since: i64,
+    metrics: HashMap<String, HashMap<String, HashSet<u64>>>,
+}
+
+impl AdmissionController {
+    /// Creates a controller with these limits.
+    #[must_use]
+    pub fn new(limits: Limits) -> Self {
+        Self { limits, cardinality: Mutex::default() }
+    }
+
+    /// Splits a batch into accepted and rejected entries.
+    pub fn admit(&self, store: &Store, batch: &Batch, now: i64, admission: &mut Admission) {
+        let window =
+            now.saturating_sub(self.limits.max_age)..=now.saturating_add(self.limits.max_future);
+        let inner = store.inner.read();
+        let mut memory_left = self.limits.series_bytes.saturating_sub(inner.series_bytes());
+        let mut last: Option<(LabelsRef<'_>, Result<Option<u32>, String>)> = None;
+        for entry in batch.entries() {
+            let verdict = validate_entry(&entry, &window).map_err(str::to_owned).and_then(|()| {
+                if matches!(entry.datum, Datum::Metadata(_) | Datum::Exemplar(_)) {
+                    return validate_labels(entry.labels).map_err(str::to_owned);
+                }
+                last.take_if(|(labels, _)| *labels != entry.labels);
+                let (_, series) = last.get_or_insert_with(|| {
+                    (entry.labels, self.series(&inner, entry.labels, now, &mut memory_left))
+                });
+                match (series.clone()?.and_then(|id| inner.head.last(id)), &entry.datum) {
+                    (Some((time, bits)), Datum::Float(value))
+                        if time == entry.time && bits != value.to_bits() =>
+                    {
+                        Err("the series has another value at this time".to_owned())
+                    }
+                    _ => Ok(()),
+                }
+            });
+            match verdict {
+                Ok(()) => admission.accept(&entry),
+                Err(why) => admission.reject(1, &why, || entry.labels.to_string()),
+            }
+        }
+    }
+
+    /// Returns the id of a series, or `None` if it is new and within the limits.
+    fn series(
+        &self,
+        inner: &Inner,
+        labels: LabelsRef<'_>,
+        now: i64,
+        memory_left: &mut usize,
+    ) -> Result<Option<u32>, String> {
+        if let Some(id) = inner.index.find(labels) {
+            return Ok(Some(id));
+        }
+        validate_labels(labels)?;
+        let left = memory_left.checked_sub(index::size(labels));
+        let left = left.ok_or("there is no memory for new series: see `bellwether series top`, or raise history.memory")?;
+        self.count(inner, labels, now)?;
+        *memory_left = left;
+        Ok(None)
+    }
+
+    /// Counts the label values of a new series. Fails if one exceeds its limit.
+    fn count(&self, inner: &Inner, labels: LabelsRef<'_>, now: i64) -> Result<(), String> {
+        let mut cardinality = self.cardinality.lock();
+        if now.abs_diff(cardinality.since) > RECOUNT_INTERVAL_MS.cast_unsigned() {
+            *cardinality = LabelCardinality { since: now, metrics: HashMap::new() };
+        }
+        let metric = labels.get(NAME);
+        let values_by_label = cardinality.metrics.entry(metric.to_owned()).or_insert_with(|| {
+            let mut values_by_label = HashMap::new();
+            let known = inner
+                .index
+                .postings_for(NAME, metric)
+                .into_iter()
+                .flatten()
+                .map(|id| inner.index.get(id));
+            known
+                .filter(|known| known.last >= now - ACTIVE_WINDOW_MS)
+                .for_each(|known| add_label_values(&mut values_by_label, known.labels.view()));
+            values_by_label
+        });
+        for (name, value) in labels.iter() {
+            let max = self.limits.labels.get(name).copied().unwrap_or(self.limits.label_values);
+            if values_by_label
+                .get(name)
+                .is_some_and(|values| values.len() >= max && !values.contains(&hash(value)))
+            {
+                return Err(format!(
+                    "label {name} of {metric} has reached its limit of {max} values: drop it, or raise history.limits"
+                ));
+            }
+        }
+        add_label_values(values_by_label, labels);
+        Ok(())
+    }
+}
+
+fn hash(value: &str) -> u64 {
+    xxh3_64(value.as_bytes())
+}
+
+fn add_label_values(values_by_label: &mut HashMap<String, HashSet<u64>>, labels: LabelsRef<'_>) {
+    for (name, value) in labels.iter().filter(|(name, _)| *name != NAME) {
+        match values_by_label.get_mut(name) {
+            Some(values) => drop(values.insert(hash(value))),
+            None => drop(values_by_label.insert(name.to_owned(), HashSet::from([hash(value)]))),
+        }
+    }
+}
+
+fn validate_entry(entry: &Entry<'_>, window: &RangeInclusive<i64>) -> Result<(), &'static str> {
+    match &entry.datum {
+        Datum::Metadata(about)
+            if about.kind.len() + about.help.len() + about.unit.len() > MAX_VALUE_BYTES =>
+        {
+            Err("the metadata are longer than 4,096 bytes")
+        }
+        Datum::Metadata(_) => Ok(()),
+        _ if entry.time < *window.start() => Err("the sample is too old: see history.late"),
+        _ if entry.time > *window.end() => {
+            Err("the sample is too far in the future: check the sender's clock")
+        }
+        Datum::Histogram(histogram) => histogram.validation_error().map_or(Ok(()), Err),
+        Datum::Exemplar(exemplar) if exemplar.labels.packed().len() > MAX_NAME_BYTES => {
+            Err("the labels of an exemplar are longer than 1,024 bytes")
+        }
+        Datum::Exemplar(_) | Datum::Float(_) => Ok(()),
+    }
+}
+
+fn validate_labels(labels: LabelsRef<'_>) -> Result<(), &'static str> {
+    if labels.get(NAME).is_empty() {
+        return Err("the series has no metric name");
+    }
+    labels.iter().enumerate().try_for_each(|(position, (name, value))| {
+        match (name.len(), value.len()) {
+            _ if position >= MAX_LABELS => Err("the series has more than 128 labels"),
+            (0, _) => Err("a label has no name"),
+            (name, _) if name > MAX_NAME_BYTES => {
+                Err("the name of a label is longer than 1,024 bytes")
+            }
+            (_, value) if value > MAX_VALUE_BYTES => {
+                Err("the value of a label is longer than 4,096 bytes")
+            }
+            _ => Ok(()),
+        }
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Labels;
+
+    const NOW: i64 = 10_000_000;
+
+    fn admit(
+        admission_controller: &AdmissionController,
+        store: &Store,
+        samples: &[(&str, &str, i64, f64)],
+    ) -> Admission {
+        let (mut batch, mut admission) = (Batch::default(), Admission::default());
+        for (metric, user, time, value) in samples {
+            batch.push_float(&Labels::of([(NAME, *metric), ("user", *user)]), *time, *value);
+        }
+        admission_controller.admit(store, &batch, NOW, &mut admission);
+        admission.accepted.iter().for_each(|batch| store.append(batch));
+        admission
+    }
+
+    fn gate(series_bytes: usize) -> AdmissionController {
+        let labels = BTreeMap::from([("user".to_owned(), 2)]);
+        AdmissionController::new(Limits {
+            max_age: 1_000,
+            max_future: 100,
+            series_bytes,
+            label_values: 100,
+            labels,
+        })
+    }
+
+    #[test]
+    fn cardinality_explosion_affects_neither_other_metrics_nor_existing_series() {
+        let directory = tempfile::tempdir().unwrap();
+        let store = Store::open(directory.path()).unwrap();
+        let first =
+            admit(&gate(1 << 20), &store, &["a", "b", "c"].map(|user| ("hits", user, NOW, 1.0)));
+        assert!(
+            first
+                .rejection_message()
+                .unwrap()
+                .contains("label user of hits has reached its limit of 2")
+        );
+        // A new controller, as on another node, counts the series in the store.
+        let then = [("hits", "d", NOW, 1.0), ("hits", "a", NOW + 1, 1.0), ("other", "d", NOW, 1.0)];
+        let then = admit(&gate(1 << 20), &store, &then);
+        assert_eq!((first.samples, then.samples, then.rejected), (2, 2, 1));
+        let full =
+            admit(&gate(10), &store, &[("third", "a", NOW, 1.0), ("hits", "a", NOW + 2, 1.0)]);
+        assert!(full.samples == 1 && full.rejection_message().unwrap().contains("history.memory"));
+    }
+
+    #[test]
+    fn each_bad_sample_is_rejected_with_its_reason() {
+        let directory = tempfile::tempdir().unwrap();
+        let (store, admission_controller, long) =
+            (Store::open(directory.path()).unwrap(), gate(1 << 20), "x".repeat(5_000));
+        for (sample, reason) in [
+            (("m", "a", NOW, f64::NAN), ""),
+            (("m", "a", NOW, f64::NAN), ""),
+            (("m", "a", NOW - 5, 1.0), ""),
+            (("m", "a", NOW - 5, 2.0), "another value"),
+            (("m", "a", NOW - 1_001, 1.0), "too old"),
+            (("m", "a", NOW + 101, 1.0), "future"),
+            (("", "a", NOW, 1.0), "no metric name"),
+            (("m", &*long, NOW, 1.0), "longer than 4,096"),
+        ] {
+            let message = admit(&admission_controller, &store, &[sample])
+                .rejection_message()
+                .unwrap_or_default();
+            assert!(
+                message.contains(reason) && message.is_empty() == reason.is_empty(),
+                "{message}"
+            );
+        }
+    }
+}

@@ -1,0 +1,112 @@
+//! Applying, diffing and rolling back the cluster-wide configuration.
+
+use std::{path::PathBuf, time::Duration};
+
+use anyhow::{Result, ensure};
+use bellwether_tests::{Cluster, Config, Node, eventually};
+use serde_json::Value;
+
+const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Runs `bellwether config`, and returns its success and output.
+fn config(node: &Node, arguments: &[&str]) -> Result<(bool, String)> {
+    let output = node.cli(&[&["config"], arguments].concat())?;
+    let text = [output.stdout, output.stderr].concat();
+    Ok((output.status.success(), String::from_utf8_lossy(&text).into_owned()))
+}
+
+fn config_ok(node: &Node, arguments: &[&str]) -> Result<String> {
+    let (ok, text) = config(node, arguments)?;
+    ensure!(ok, "{arguments:?}: {text}");
+    Ok(text)
+}
+
+fn config_error(node: &Node, arguments: &[&str], why: &str) -> Result<()> {
+    let (ok, text) = config(node, arguments)?;
+    ensure!(!ok && text.contains(why), "{arguments:?}: {text}");
+    Ok(())
+}
+
+/// Lists the resources without `revision` and `term`, which change whenever a slot ends.
+async fn rows(node: &Node) -> Result<Vec<Value>> {
+    let mut rows = node.client().list("limit=500").await?;
+    for row in &mut rows {
+        row["revision"].take();
+        row["term"].take();
+    }
+    Ok(rows)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn semantics_19_a_cluster_has_one_configuration_that_any_node_can_apply() -> Result<()> {
+    let mut cluster = Cluster::start(3, &Config::new().timing("1s", "500ms")).await?;
+    let directory = tempfile::tempdir()?;
+    let write = |name: &str, text: &str| -> Result<PathBuf> {
+        let path = directory.path().join(name);
+        std::fs::write(&path, text)?;
+        Ok(path)
+    };
+    let push = |name: &str| {
+        format!("- {{ type: SERVICE, name: {name}, check: {{ push: {{ ttl: 1h }} }} }}\n")
+    };
+    let many: String = (0..40).map(|n| push(&format!("job{n}"))).collect();
+    let first = write("first.yaml", &format!("resources:\n{many}"))?;
+    let first = first.to_str().unwrap_or_default();
+    let [one, two, three] = &cluster.nodes[..] else { unreachable!("there are three nodes") };
+
+    let dry = config_ok(one, &["apply", first, "--dry-run"])?;
+    ensure!(dry.contains("Added     service:job0") && dry.contains("nothing was changed"), "{dry}");
+    ensure!(
+        one.client().get("/api/v1/infrastructure/resources").await?.json() == Value::Array(vec![])
+    );
+    let applied = config_ok(two, &["apply", first])?;
+    ensure!(applied.contains("version 1 is active in every shard"), "{applied}");
+    let row = three.client().resource("service:job7").await?;
+    ensure!(row["managed_by"] == "config", "{row}");
+    let before = rows(one).await?;
+    let again = config_ok(three, &["apply", first])?;
+    ensure!(again.contains("Unchanged 40") && again.contains("version 1"), "{again}");
+    ensure!(rows(one).await? == before, "applying the same file again changed a resource");
+    config_ok(one, &["diff", first])?;
+
+    // All errors in the file are reported at once, and nothing is changed.
+    let wrong = write(
+        "wrong.yaml",
+        "node: { name: n1 }\n\nresources:\n- { type: HOST, name: n1, check: { host: {} } }\n- { type: HOSTS, name: a }\n",
+    )?;
+    let (ok, text) = config(two, &["apply", wrong.to_str().unwrap_or_default()])?;
+    for part in [
+        "wrong.yaml:1: node: is node-specific",
+        "wrong.yaml:4",
+        "must name the node",
+        "wrong.yaml:5",
+    ] {
+        ensure!(!ok && text.contains(part), "{part}: {text}");
+    }
+    // A truncated file must not remove resources by accident.
+    let short = write("short.yaml", &format!("resources:\n{}", push("job0")))?;
+    let short = short.to_str().unwrap_or_default();
+    config_error(one, &["apply", short], "would remove 39 of 40")?;
+    config_error(
+        one,
+        &["apply", short, "--allow-removals", "--if-version", "7"],
+        "the active version is 1, not 7",
+    )?;
+    ensure!(
+        config_ok(one, &["apply", short, "--allow-removals"])?.contains("Removed   service:job1")
+    );
+    let history = config_ok(two, &["history"])?;
+    ensure!(history.contains("short.yaml") && history.contains("first.yaml"), "{history}");
+    let back = config_ok(two, &["rollback"])?;
+    ensure!(back.contains("Added") && back.contains("version 3"), "{back}");
+    ensure!(one.client().resource("service:job39").await?["managed_by"] == "config");
+    config_error(two, &["rollback", "9"], "retained versions: 3, 2, 1")?;
+
+    // The configuration can still be applied after a node fails.
+    cluster.nodes[0].kill()?;
+    let two = &cluster.nodes[1];
+    eventually("two of three nodes accept the configuration", WAIT_TIMEOUT, async || {
+        config_ok(two, &["apply", short, "--allow-removals"]).map(drop)
+    })
+    .await
+}

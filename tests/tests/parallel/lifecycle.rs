@@ -1,0 +1,251 @@
+//! Startup, shutdown and reload, and data directories that a node must not use.
+
+use std::{
+    fs,
+    os::unix::{fs::PermissionsExt, process::CommandExt},
+    path::{Path, PathBuf},
+    process::{Command, Output},
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context, Result, ensure};
+use bellwether_tests::{
+    Config, Node, binary, eventually,
+    oracle::{self, EventFile},
+    targets::{Protocol, Targets},
+};
+use rustix::process::Signal;
+use serde_json::{Value, json};
+
+const RELOAD_METRIC: &str = "bellwether_config_last_reload_successful";
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(15);
+/// The conventional user id of `nobody`.
+const NOBODY: u32 = 65_534;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_exits_cleanly_within_ten_seconds_of_sigterm() -> Result<()> {
+    let targets = Targets::start(Protocol::Http, 20).await?;
+    let config = (0..targets.len()).fold(Config::new().timing("500ms", "400ms"), |config, n| {
+        let name = n.to_string();
+        config.resource(json!({"type": "ENDPOINT", "name": name, "check": targets.check(n)}))
+    });
+    let mut node = Node::start(&config).await?;
+    eventually("probes run", WAIT_TIMEOUT, async || {
+        let probed = (0..targets.len()).all(|n| !targets.target(n).log().is_empty());
+        probed.then_some(()).context("some targets were not probed yet")
+    })
+    .await?;
+    let watch = node.client().watch(None, "").await?;
+    let stop_started = Instant::now();
+    let status = node.terminate(STOP_TIMEOUT).await?;
+    ensure!(status.success(), "the node exited with {status}:\n{}", node.log_tail());
+    drop(watch);
+    bellwether_tests::control::note(&format!("lifecycle: stopped in {:?}", stop_started.elapsed()));
+
+    node.launch().await?;
+    let rows = node.client().list("").await?;
+    ensure!(rows.len() == targets.len(), "{} resources after the restart", rows.len());
+    oracle::none("the event file", &EventFile::read(&node.events_file())?.violations())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reload_is_atomic() -> Result<()> {
+    let push =
+        |name: &str| json!({"type": "SERVICE", "name": name, "check": {"push": {"ttl": "1h"}}});
+    let first = Config::new().resource(push("a"));
+    let node = Node::start(&first).await?;
+    let client = node.client();
+    let before = client.resource("service:a").await?;
+    ensure!(
+        (client.metric(RELOAD_METRIC).await? - 1.0).abs() < 0.1,
+        "a successful start must count as a successful reload"
+    );
+
+    node.configure(&first.clone().resource(push("b")))?;
+    node.signal(Signal::HUP)?;
+    declared(&node, &["service:a", "service:b"]).await?;
+    let after = client.resource("service:a").await?;
+    ensure!(before["incarnation"] == after["incarnation"], "service:a was declared again: {after}");
+
+    let bad = first.clone().resource(push("c")).extra("colour: red");
+    node.configure(&bad)?;
+    node.signal(Signal::HUP)?;
+    reload_is(&node, 0.0).await?;
+    declared(&node, &["service:a", "service:b"]).await?;
+    let response = client.send(reqwest::Method::POST, "/-/reload", &[], None).await?;
+    ensure!(!response.status.is_success(), "an invalid reload returned {}", response.status);
+    ensure!(
+        response.text.contains("colour"),
+        "the response does not name the invalid key: {}",
+        response.text
+    );
+
+    node.configure(&first)?;
+    node.signal(Signal::HUP)?;
+    declared(&node, &["service:a"]).await?;
+    reload_is(&node, 1.0).await
+}
+
+async fn declared(node: &Node, wanted: &[&str]) -> Result<()> {
+    let client = node.client();
+    eventually("the declarations are applied", WAIT_TIMEOUT, async || {
+        let rows = client.list("").await?;
+        let found: Vec<&str> = rows.iter().filter_map(|row| row["resource_id"].as_str()).collect();
+        ensure!(found == wanted, "found {found:?}, wanted {wanted:?}");
+        Ok(())
+    })
+    .await
+}
+
+async fn reload_is(node: &Node, wanted: f64) -> Result<()> {
+    let client = node.client();
+    eventually("the metric shows the reload", WAIT_TIMEOUT, async || {
+        let found = client.metric(RELOAD_METRIC).await?;
+        ensure!((found - wanted).abs() < 0.1, "{RELOAD_METRIC} is {found}, wanted {wanted}");
+        Ok(())
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_second_process_on_a_data_directory_is_rejected() -> Result<()> {
+    let first = Node::start(&Config::new()).await?;
+    let second = Node::prepare(&Config::new())?;
+    let mut command = second.command();
+    command.args(["run", "--config"]).arg(second.config_file());
+    command.arg("--data-dir").arg(first.data_dir());
+    expect_failure(&second, command, &["in use", &first.data_dir().display().to_string()])?;
+    ensure!(first.client().is_ready().await, "the first node is no longer ready");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_data_directory_of_another_cluster_or_a_newer_format_is_rejected() -> Result<()> {
+    let mut node = Node::start(&Config::new()).await?;
+    node.terminate(STOP_TIMEOUT).await?;
+    let directory = node.data_dir().display().to_string();
+
+    node.configure(&Config::new().cluster("other"))?;
+    expect_failure(&node, run(&node), &["\"test\"", "\"other\"", &directory])?;
+
+    node.configure(&Config::new())?;
+    let file = node.data_dir().join("CLUSTER");
+    let original = fs::read_to_string(&file)?;
+    let mut identity: Value = serde_json::from_str(&original)?;
+    identity["format"] = json!(9_999);
+    fs::write(&file, identity.to_string())?;
+    expect_failure(&node, run(&node), &["format 9999", &directory])?;
+
+    fs::write(&file, original)?;
+    node.launch().await?;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn other_users_can_read_only_the_events_even_after_an_upgrade_from_open_permissions()
+-> Result<()> {
+    let mut node = Node::start(&Config::new()).await?;
+    let data = node.data_dir();
+    ensure!(open_to_others(&data)?.is_empty(), "open: {:?}", open_to_others(&data)?);
+    ensure!(mode(&node.events_file())? & 0o044 != 0, "a log shipper could not read the event file");
+    node.terminate(STOP_TIMEOUT).await?;
+
+    for path in tree(&data)? {
+        let usual = if path.is_dir() { 0o755 } else { 0o644 };
+        fs::set_permissions(path, fs::Permissions::from_mode(usual))?;
+    }
+    node.launch().await?;
+    ensure!(open_to_others(&data)?.is_empty(), "open: {:?}", open_to_others(&data)?);
+    let warnings = node.log(1_000).matches("was accessible to other users").count();
+    ensure!(warnings == 1, "logged {warnings} times:\n{}", node.log_tail());
+    Ok(())
+}
+
+/// Lists a directory and its contents recursively.
+fn tree(directory: &Path) -> Result<Vec<PathBuf>> {
+    let mut found = vec![directory.to_owned()];
+    for entry in fs::read_dir(directory)? {
+        let path = entry?.path();
+        if path.is_dir() { found.extend(tree(&path)?) } else { found.push(path) }
+    }
+    Ok(found)
+}
+
+fn mode(path: &Path) -> Result<u32> {
+    Ok(fs::metadata(path)?.permissions().mode())
+}
+
+fn open_to_others(directory: &Path) -> Result<Vec<PathBuf>> {
+    let mut found = tree(directory)?;
+    // RocksDB may delete a file in the meantime.
+    found.retain(|path| mode(path).is_ok_and(|mode| mode & 0o077 != 0));
+    Ok(found)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unwritable_data_directory_is_rejected() -> Result<()> {
+    let node = Node::prepare(&Config::new())?;
+    let directory = node.data_dir();
+    fs::create_dir(&directory)?;
+    fs::set_permissions(&directory, fs::Permissions::from_mode(0o555))?;
+    let mut command = run(&node);
+    if rustix::process::getuid().is_root() {
+        command = as_nobody(&node)?;
+    }
+    expect_failure(&node, command, &["ermission denied", &node.dir().display().to_string()])
+}
+
+/// Root ignores permissions, so run a world-readable copy of the binary as `nobody`.
+fn as_nobody(node: &Node) -> Result<Command> {
+    let copy = node.dir().join("bellwether");
+    fs::copy(binary::path()?, &copy)?;
+    for (path, mode) in [(node.dir(), 0o755), (&copy, 0o755), (&node.config_file(), 0o644)] {
+        fs::set_permissions(path, fs::Permissions::from_mode(mode))?;
+    }
+    let mut command = Command::new(copy);
+    command.current_dir(node.dir()).args(["run", "--config"]).arg(node.config_file());
+    command.uid(NOBODY).gid(NOBODY);
+    Ok(command)
+}
+
+fn run(node: &Node) -> Command {
+    let mut command = node.command();
+    command.args(["run", "--config"]).arg(node.config_file());
+    command
+}
+
+/// Checks that the command exits promptly with code 1 and a message that contains all `parts`.
+fn expect_failure(node: &Node, command: Command, parts: &[&str]) -> Result<()> {
+    let output = run_to_exit(node, command)?;
+    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    ensure!(output.status.code() == Some(1), "exited with {}:\n{text}", output.status);
+    // Logs may escape the quotes in a message.
+    let plain = text.replace("\\\"", "\"");
+    for part in parts {
+        ensure!(plain.contains(part), "{part:?} is not in:\n{text}");
+    }
+    ensure!(!text.contains("panicked"), "the node panicked instead of reporting an error:\n{text}");
+    Ok(())
+}
+
+fn run_to_exit(node: &Node, mut command: Command) -> Result<Output> {
+    let (out, err) = (node.dir().join("refused.out"), node.dir().join("refused.err"));
+    let mut child = command
+        .stdin(std::process::Stdio::null())
+        .stdout(fs::File::create(&out)?)
+        .stderr(fs::File::create(&err)?)
+        .spawn()?;
+    let started = Instant::now();
+    loop {
+        if let Some(status) = child.try_wait()? {
+            return Ok(Output { status, stdout: fs::read(&out)?, stderr: fs::read(&err)? });
+        }
+        if started.elapsed() > WAIT_TIMEOUT {
+            child.kill()?;
+            child.wait()?;
+            anyhow::bail!("still running after {WAIT_TIMEOUT:?}:\n{}", fs::read_to_string(&err)?);
+        }
+        std::thread::sleep(Duration::from_millis(20));
+    }
+}

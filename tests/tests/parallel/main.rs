@@ -1,0 +1,21 @@
+//! End-to-end tests that can run in parallel.
+
+mod backup;
+mod bad_input;
+mod clients;
+mod cluster;
+mod config_apply;
+mod crate_graph;
+mod grpcurl;
+mod lifecycle;
+mod maintenance;
+mod manual;
+mod orchestration;
+mod outage;
+mod quickstart;
+mod released;
+mod replay;
+mod schemathesis;
+mod scripts;
+mod sinks;
+mod watch;

@@ -1,0 +1,105 @@
+//! The quick start monitors its host within a minute and reports accurate metrics.
+
+use std::{
+    sync::{Arc, Mutex},
+    time::{Duration, SystemTime},
+};
+
+use anyhow::{Context, Result, ensure};
+use bellwether_tests::{
+    Node, eventually,
+    process::{CpuTime, disk_percent, memory_percent},
+};
+use model::WallTime;
+use serde_json::Value;
+use tokio::task::JoinHandle;
+
+/// Allowed difference between a metric and the host's own value, in percentage points.
+const TOLERANCE: f64 = 2.0;
+const MINUTE: Duration = Duration::from_secs(60);
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_quick_start_reports_accurate_health_and_metrics_within_a_minute() -> Result<()> {
+    let cpu = CpuSampler::start();
+    let node = Node::quick_start().await?;
+    let client = node.client();
+    eventually("everything is healthy", MINUTE, async || {
+        let rows = client.list("").await?;
+        ensure!(rows.len() >= 4, "only {} resources", rows.len());
+        let unhealthy: Vec<_> =
+            rows.iter().filter(|row| row["health_status"] != "HEALTHY").collect();
+        ensure!(unhealthy.is_empty(), "not healthy: {unhealthy:?}");
+        Ok(())
+    })
+    .await?;
+
+    let hosts = client.list("resource_type=HOST").await?;
+    let first = hosts.first().context("no host in the list")?;
+    let id = first["resource_id"].as_str().context("no resource_id")?;
+    let second = eventually("the host is checked a second time", MINUTE, async || {
+        let row = client.resource(id).await?;
+        ensure!(row["last_updated"] != first["last_updated"], "still the first observation");
+        Ok(row)
+    })
+    .await?;
+    near(&second, "memory_usage_percent", memory_percent()?)?;
+    near(&second, "disk_usage_percent", disk_percent()?)?;
+    let actual = cpu.percent_between(updated(first)?, updated(&second)?)?;
+    near(&second, "cpu_usage_percent", actual)
+}
+
+fn near(row: &Value, metric: &str, actual: f64) -> Result<()> {
+    let reported =
+        row["metrics"][metric].as_f64().with_context(|| format!("no {metric}: {row}"))?;
+    ensure!(
+        (reported - actual).abs() <= TOLERANCE,
+        "{metric}: reported {reported:.2}, actual {actual:.2}"
+    );
+    Ok(())
+}
+
+/// The Unix time of the row's observation, in milliseconds.
+fn updated(row: &Value) -> Result<i64> {
+    let text = row["last_updated"].as_str().context("no last_updated")?;
+    Ok(WallTime::parse_rfc3339(text).with_context(|| format!("{text} is not a timestamp"))?.0)
+}
+
+/// Samples CPU time continuously, so that usage can be computed for any window afterwards. The host check reports usage
+/// since its previous run.
+struct CpuSampler {
+    readings: Arc<Mutex<Vec<(i64, CpuTime)>>>,
+    reader: JoinHandle<()>,
+}
+
+impl CpuSampler {
+    fn start() -> Self {
+        let readings = Arc::default();
+        let reader = tokio::spawn(Self::read(Arc::clone(&readings)));
+        Self { readings, reader }
+    }
+
+    async fn read(readings: Arc<Mutex<Vec<(i64, CpuTime)>>>) {
+        loop {
+            let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis();
+            if let (Ok(now), Ok(time)) = (i64::try_from(now), CpuTime::now()) {
+                readings.lock().expect("the lock is not poisoned").push((now, time));
+            }
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    }
+
+    fn percent_between(&self, from: i64, to: i64) -> Result<f64> {
+        let readings = self.readings.lock().expect("the lock is not poisoned");
+        let near = |moment: i64| {
+            let nearest = readings.iter().min_by_key(|(at, _)| (at - moment).abs());
+            nearest.map(|(_, time)| *time).context("no CPU samples")
+        };
+        Ok(near(to)?.percent_since(near(from)?))
+    }
+}
+
+impl Drop for CpuSampler {
+    fn drop(&mut self) {
+        self.reader.abort();
+    }
+}

@@ -1,0 +1,116 @@
+//! Fuzzes the API with schemathesis, based on the node's OpenAPI document: no 5xx, no undocumented responses, no hangs.
+
+use std::{
+    fs::{self, File},
+    path::{Path, PathBuf},
+    process::{Child, Command, ExitStatus, Stdio},
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context, Result, ensure};
+use bellwether_tests::{
+    Config, Node,
+    control::{note, skip},
+};
+use serde_json::json;
+
+/// Generated requests of each kind per operation.
+const EXAMPLES: &str = "10";
+/// The default seed; `BELLWETHER_SEED` overrides it.
+const SEED: &str = "20261121";
+/// Time limit for a run on a busy machine. It usually takes well under a minute.
+const RUN_TIMEOUT: Duration = Duration::from_secs(240);
+/// Time limit for installing schemathesis.
+const INSTALL_TIMEOUT: Duration = Duration::from_secs(180);
+/// The exit code of a script when its program is not available on this machine.
+const UNAVAILABLE: i32 = 3;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn integration_clients_schemathesis_finds_nothing() -> Result<()> {
+    let Some(program) = program().await? else { return Ok(()) };
+    // Two resources, so that there is a second page and requests can carry its continuation token.
+    let config = ["shop", "api"].into_iter().fold(Config::new(), |config, name| {
+        config.resource(json!({"type": "HOST", "name": name, "labels": {"team": "shop"},
+            "cluster_id": "c1", "check": {"push": {"ttl": "1h"}}}))
+    });
+    let node = Node::start(&config).await?;
+    let (report, passed) = fuzz(&program, &node).await?;
+    note(&summary(&report));
+    ensure!(passed, "schemathesis found failures:\n{report}");
+    ensure!(node.client().is_ready().await, "the node is no longer ready");
+    Ok(())
+}
+
+/// Locates schemathesis. Reports a skip and returns `None` if it is not available.
+async fn program() -> Result<Option<PathBuf>> {
+    let directory = tempfile::tempdir()?;
+    let script = Command::new(root().join("scripts/schemathesis"));
+    let (status, output) = run(script, directory.path(), INSTALL_TIMEOUT).await?;
+    let last = output.lines().last().unwrap_or_default().trim();
+    if status.code() == Some(UNAVAILABLE) {
+        skip("schemathesis", last.trim_start_matches("schemathesis: "));
+        return Ok(None);
+    }
+    ensure!(status.success(), "scripts/schemathesis failed: {output}");
+    Ok(Some(PathBuf::from(last)))
+}
+
+/// Runs the fuzzer. Returns its report, and true if it found no failures.
+async fn fuzz(program: &Path, node: &Node) -> Result<(String, bool)> {
+    let server = format!("http://{}", node.address());
+    let seed = std::env::var("BELLWETHER_SEED").unwrap_or_else(|_| SEED.to_owned());
+    note(&format!("schemathesis: BELLWETHER_SEED={seed}"));
+    let mut command = Command::new(program);
+    command
+        .args(["--config-file", "schemathesis.toml", "run", &format!("{server}/openapi.json")])
+        .args(["--max-examples", EXAMPLES, "--seed", &seed, "--no-color"])
+        .current_dir(root().join("tests/schemathesis"))
+        .env("BELLWETHER_SERVER", &server)
+        // A persistent example database would make runs differ and litter the checkout.
+        .env("HYPOTHESIS_STORAGE_DIRECTORY", node.dir())
+        .env("PYTHONDONTWRITEBYTECODE", "1");
+    let (status, report) = run(command, node.dir(), RUN_TIMEOUT).await?;
+    Ok((report, status.success()))
+}
+
+/// Runs a command to completion, and returns its exit status and output.
+async fn run(
+    mut command: Command,
+    directory: &Path,
+    limit: Duration,
+) -> Result<(ExitStatus, String)> {
+    let (path, started) = (directory.join("output"), Instant::now());
+    let output = File::create(&path)?;
+    command.stdin(Stdio::null()).stderr(output.try_clone()?).stdout(output);
+    let mut running = Running(command.spawn().with_context(|| format!("{command:?}"))?);
+    let status = loop {
+        if let Some(status) = running.0.try_wait()? {
+            break status;
+        }
+        let printed = || fs::read_to_string(&path).unwrap_or_default();
+        ensure!(started.elapsed() < limit, "not done after {limit:?}:\n{}", printed());
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    };
+    Ok((status, String::from_utf8_lossy(&fs::read(&path)?).into_owned()))
+}
+
+/// A process that is killed on drop.
+struct Running(Child);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+/// Extracts the summary at the end of the report.
+fn summary(report: &str) -> String {
+    let from = report.find("= SUMMARY =").unwrap_or_default();
+    let lines = report[from..].lines().skip(1).map(str::trim).filter(|line| !line.is_empty());
+    format!("schemathesis: {}", lines.collect::<Vec<_>>().join(" | "))
+}
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
+}
