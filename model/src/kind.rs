@@ -40,6 +40,10 @@ pub trait Check: DeserializeOwned + 'static {
     const NAME: &'static str;
     /// A one-sentence description.
     const ABOUT: &'static str;
+    /// A complete configuration file that uses the kind, in YAML.
+    const EXAMPLE: &'static str = "";
+    /// A shell command that goes with the example; empty if the kind needs none.
+    const EXAMPLE_COMMAND: &'static str = "";
     /// The configuration keys.
     const KEYS: &'static [Key];
     /// The metrics of the check; `None` if they are not known in advance, as for pushed results and plugins.
@@ -91,6 +95,10 @@ pub struct Kind {
     pub name: &'static str,
     /// A one-sentence description.
     pub about: &'static str,
+    /// A complete configuration file that uses the kind, in YAML.
+    pub example: &'static str,
+    /// A shell command that goes with the example; empty if the kind needs none.
+    pub example_command: &'static str,
     /// The configuration keys.
     pub keys: &'static [Key],
     /// The metrics; `None` if they are not known in advance.
@@ -116,6 +124,8 @@ impl Kind {
         Self {
             name: C::NAME,
             about: C::ABOUT,
+            example: C::EXAMPLE,
+            example_command: C::EXAMPLE_COMMAND,
             keys: C::KEYS,
             metrics: C::METRICS,
             section: C::SECTION,

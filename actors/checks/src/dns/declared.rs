@@ -22,6 +22,13 @@ pub struct DnsCheck {
 impl Check for DnsCheck {
     const NAME: &'static str = "dns";
     const ABOUT: &'static str = "A DNS query and the values expected in its answer.";
+    const EXAMPLE: &'static str = "\
+resources:
+  - type: SERVICE
+    name: shop-dns
+    check:
+      dns: { name: shop.example, type: A, expect: [192.0.2.10] }
+";
     const KEYS: &'static [Key] = &[
         Key::new(
             "name",

@@ -25,6 +25,15 @@ pub(super) struct ExecCheck {
 impl Check for ExecCheck {
     const NAME: &'static str = "exec";
     const ABOUT: &'static str = "A Nagios or Icinga plugin that the node runs.";
+    const EXAMPLE: &'static str = "\
+commands:
+  disk: { path: check_disk }
+resources:
+  - type: HOST
+    name: disks
+    check:
+      exec: { command: disk, args: [-w, 10%, -c, 5%, -p, /] }
+";
     const KEYS: &'static [Key] = &[
         Key::new(
             "command",

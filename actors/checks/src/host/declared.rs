@@ -19,6 +19,15 @@ const fn percent(name: &'static str, about: &'static str) -> Metric {
 impl Check for HostCheck {
     const NAME: &'static str = "host";
     const ABOUT: &'static str = "CPU, memory, disks, network and load of a node's host.";
+    const EXAMPLE: &'static str = "\
+resources:
+  - type: HOST
+    name: this-host
+    check: { host: {} }
+    thresholds:
+      cpu_usage_percent: { warning: 85, for: 10m }
+      disk_usage_percent: { warning: 85, critical: 95 }
+";
     const KEYS: &'static [Key] =
         &[Key::new("node", ValueType::Text(100), "The node whose host is monitored.")
             .or(Absent::ThisNode)];

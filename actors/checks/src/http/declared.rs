@@ -167,6 +167,14 @@ impl HttpCheck {
 impl Check for HttpCheck {
     const NAME: &'static str = "http";
     const ABOUT: &'static str = "An HTTP request and the expected response.";
+    const EXAMPLE: &'static str = "\
+resources:
+  - type: ENDPOINT
+    name: shop
+    url: https://shop.example/
+    check:
+      http: { follow_redirects: 3, body_contains: Add to cart }
+";
     const KEYS: &'static [Key] = keys::KEYS;
     const METRICS: Option<&'static [Metric]> = Some(&[
         timings::DURATION,

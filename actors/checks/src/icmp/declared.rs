@@ -16,6 +16,14 @@ pub struct IcmpCheck {
 impl Check for IcmpCheck {
     const NAME: &'static str = "icmp";
     const ABOUT: &'static str = "Ping: ICMP echo requests.";
+    const EXAMPLE: &'static str = "\
+resources:
+  - type: NETWORK_DEVICE
+    name: router
+    host: 192.0.2.1
+    check:
+      icmp: { count: 5, max_loss_percent: 40 }
+";
     const KEYS: &'static [Key] = &[
         Key::new("host", ValueType::Text(255), "A name or an address.").required().target(),
         Key::new("count", ValueType::Integer(1, 20), "Requests per check.").or(Absent::Filled("3")),

@@ -20,6 +20,18 @@ pub struct PushCheck {
 impl Check for PushCheck {
     const NAME: &'static str = "push";
     const ABOUT: &'static str = "Nothing is probed: results are reported over the API.";
+    const EXAMPLE: &'static str = "\
+resources:
+  - type: SERVICE
+    name: backup
+    check:
+      push: { ttl: 25h }
+";
+    const EXAMPLE_COMMAND: &'static str = r#"# Report a result with a POST request. The outcome is ok, warning or critical.
+curl http://127.0.0.1:7420/api/v1/infrastructure/resources/service:backup/observations \
+  -H 'Content-Type: application/json' \
+  -d '{"outcome": "ok", "message": "backup complete", "metrics": {"files": 912}}'
+"#;
     const KEYS: &'static [Key] = &[Key::new(
         "ttl",
         ValueType::Duration(Millis::from_secs(1), MAX_TTL),

@@ -19,6 +19,14 @@ pub struct TcpCheck {
 impl Check for TcpCheck {
     const NAME: &'static str = "tcp";
     const ABOUT: &'static str = "A TCP connection, optionally with text to send and to expect.";
+    const EXAMPLE: &'static str = "\
+resources:
+  - type: SERVICE
+    name: ssh
+    address: web1.example:22
+    check:
+      tcp: { expect: SSH-2.0 }
+";
     const KEYS: &'static [Key] = &[
         keys::ADDRESS,
         Key::new("send", ValueType::Body(MAX_SEND_BYTES), "Text to send."),

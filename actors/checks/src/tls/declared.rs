@@ -38,6 +38,15 @@ impl TlsCheck {
 impl Check for TlsCheck {
     const NAME: &'static str = "tls";
     const ABOUT: &'static str = "A TLS handshake, and how long the certificates are still valid.";
+    const EXAMPLE: &'static str = "\
+resources:
+  - type: SERVICE
+    name: imaps
+    address: mail.example:993
+    interval: 1h
+    check:
+      tls: { min_days: 21 }
+";
     const KEYS: &'static [Key] = &[
         keys::ADDRESS,
         Key::new(

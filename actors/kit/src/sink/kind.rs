@@ -20,6 +20,8 @@ pub trait DeclaredSink: DeserializeOwned + Send + 'static {
     const NAME: &'static str;
     /// A one-sentence description.
     const ABOUT: &'static str;
+    /// A complete configuration file that uses the kind, in YAML.
+    const EXAMPLE: &'static str = "";
     /// The configuration keys.
     const KEYS: &'static [Key];
 
@@ -60,6 +62,8 @@ pub struct SinkKind {
     pub name: &'static str,
     /// A one-sentence description.
     pub about: &'static str,
+    /// A complete configuration file that uses the kind, in YAML.
+    pub example: &'static str,
     /// The configuration keys.
     pub keys: &'static [Key],
     validate: ValidateFn,
@@ -74,6 +78,7 @@ impl SinkKind {
         Self {
             name: S::NAME,
             about: S::ABOUT,
+            example: S::EXAMPLE,
             keys: S::KEYS,
             validate: S::validate,
             conflict: |one, other| typed::<S>(one).ok()?.conflict(&typed(other).ok()?),

@@ -23,6 +23,10 @@ pub struct DeclaredFile {
 impl DeclaredSink for DeclaredFile {
     const NAME: &'static str = "file";
     const ABOUT: &'static str = "A file of JSON lines on this node.";
+    const EXAMPLE: &'static str = "\
+sinks:
+  - file: { path: events.jsonl, keep: 8 }
+";
     const KEYS: &'static [Key] = &[
         Key::new(
             "path",

@@ -110,6 +110,12 @@ const ISSUER: CustomType = CustomType {
 impl DeclaredSink for PulsarTarget {
     const NAME: &'static str = "pulsar";
     const ABOUT: &'static str = "A topic of Apache Pulsar.";
+    const EXAMPLE: &'static str = "\
+sinks:
+  - pulsar:
+      url: pulsar://broker.example:6650
+      topic: persistent://public/default/infrastructure-status
+";
     const KEYS: &'static [Key] = &[
         Key::new(
             "url",

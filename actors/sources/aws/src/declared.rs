@@ -29,6 +29,10 @@ impl Check for Declaration {
     const NAME: &'static str = "aws";
     const ABOUT: &'static str =
         "Discovers resources in AWS accounts and reports their health and cost.";
+    const EXAMPLE: &'static str = "\
+sources:
+  - aws: { name: prod, regions: [eu-west-1], tags: env=prod }
+";
     const KEYS: &'static [Key] = &[
         Key::new(
             "accounts",

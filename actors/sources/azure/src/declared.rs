@@ -62,6 +62,10 @@ impl Check for Declaration {
     const NAME: &'static str = "azure";
     const ABOUT: &'static str =
         "Discovers resources in Azure subscriptions and reports their health and cost.";
+    const EXAMPLE: &'static str = "\
+sources:
+  - azure: { name: prod, identity: managed }
+";
     const KEYS: &'static [Key] = &[
         Key::new(
             "subscriptions",

@@ -22,6 +22,10 @@ impl Check for Declaration {
     const NAME: &'static str = "google";
     const ABOUT: &'static str =
         "Discovers resources in Google Cloud projects and reports their health and cost.";
+    const EXAMPLE: &'static str = "\
+sources:
+  - google: { name: prod, projects: [shop-prod] }
+";
     const KEYS: &'static [Key] = &[
         Key::new(
             "projects",

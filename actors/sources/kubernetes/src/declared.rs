@@ -93,6 +93,10 @@ impl Check for Declaration {
     const NAME: &'static str = "kubernetes";
     const ABOUT: &'static str =
         "Discovers the objects of a Kubernetes cluster and reports their health.";
+    const EXAMPLE: &'static str = "\
+sources:
+  - kubernetes: { name: prod, namespaces: [web, db] }
+";
     const KEYS: &'static [Key] = &[
         Key::new(
             "kubeconfig_file",
