@@ -1,4 +1,4 @@
-//! The benchmarks, numbered as in BENCHMARKS.md.
+//! The list of benchmarks. Their results are in `docs/benchmarks.md`.
 
 use futures_util::future::LocalBoxFuture;
 
@@ -33,7 +33,7 @@ pub use writes::{
 /// One benchmark.
 #[derive(Clone, Copy)]
 pub struct Bench {
-    /// Number in BENCHMARKS.md.
+    /// Number that identifies the benchmark in `--only` and in reports.
     pub number: u32,
     /// Short name.
     pub name: &'static str,

@@ -20,7 +20,7 @@ pub(super) struct Measured {
     pub(super) missing: Option<String>,
 }
 
-/// Targets from BENCHMARKS.md: ratios to etcd's throughput with 1,000 clients, and to its p50 with one client.
+/// Performance targets: ratios to etcd's throughput with 1,000 clients, and to its p50 with one client.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Goals {
     pub(super) unary: f64,
