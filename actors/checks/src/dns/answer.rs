@@ -32,6 +32,13 @@ pub(super) fn normalize(value: &str, kind: RecordType) -> String {
     }
 }
 
+/// Returns true if a record matches a normalized expected value. For MX and SRV, the host name alone also matches.
+pub(super) fn is_match(found: &str, expected: &str, kind: RecordType) -> bool {
+    let found = normalize(found, kind);
+    let ends_in_host = matches!(kind, RecordType::MX | RecordType::SRV);
+    found == expected || (ends_in_host && found.rsplit(' ').next() == Some(expected))
+}
+
 fn format_record(data: &RData) -> String {
     match data {
         RData::TXT(text) => {

@@ -46,7 +46,7 @@ resources:
         Key::new(
             "expect",
             ValueType::List(64, &ValueType::Text(1_000)),
-            "Values that must all be in the answer.",
+            "Values that must all be in the answer. For MX and SRV, the host name alone also matches.",
         ),
     ];
     const METRICS: Option<&'static [Metric]> = Some(&[

@@ -195,7 +195,7 @@ impl DnsProbe {
         }
         let missing = self.expect.iter().find(|value| {
             let value = answer::normalize(value, self.kind);
-            !found.iter().any(|found| answer::normalize(found, self.kind) == value)
+            !found.iter().any(|found| answer::is_match(found, &value, self.kind))
         });
         match missing {
             None => Ok(Outcome::passed()),

@@ -102,7 +102,7 @@ async fn values_are_normalized_before_comparison() {
         ],
     )
     .await;
-    for value in ["10 mail.example", "10 MAIL.example."] {
+    for value in ["10 mail.example", "10 MAIL.example.", "mail.example"] {
         assert_passed(&run_check(check(server, "MX", &[value])).await);
     }
     assert_passed(&run_check(check(server, "TXT", &["v=spf1 -all"])).await);
@@ -110,6 +110,18 @@ async fn values_are_normalized_before_comparison() {
         reason(run_check(check(server, "TXT", &["V=SPF1 -all"])).await)
             .contains("does not contain")
     );
+}
+
+#[test]
+fn host_name_alone_matches_only_mx_and_srv() {
+    use hickory_proto::rr::RecordType;
+
+    use super::answer::is_match;
+
+    assert!(is_match("0 5 5060 SIP.example.", "sip.example", RecordType::SRV));
+    assert!(!is_match("10 mail.example", "20 mail.example", RecordType::MX));
+    assert!(!is_match("10 mail.example", "example", RecordType::MX));
+    assert!(!is_match("v=spf1 -all", "-all", RecordType::TXT));
 }
 
 #[tokio::test]

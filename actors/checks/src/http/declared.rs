@@ -94,7 +94,7 @@ pub(super) struct StatusRange {
 }
 
 impl StatusRange {
-    const SUCCESS: Self = Self { from: 200, to: 299 };
+    pub(super) const SUCCESS: Self = Self { from: 200, to: 299 };
 }
 
 impl TryFrom<String> for StatusRange {

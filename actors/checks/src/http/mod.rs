@@ -18,6 +18,7 @@ mod permit;
 mod plain;
 mod plan;
 mod proxy;
+mod reasons;
 mod redirect;
 mod response;
 mod sniff;
@@ -136,7 +137,7 @@ impl HttpProbe {
             let response = self.send(&hop, request, budget, measurements).await?;
             cookie_jar.store(response.headers(), &hop);
             match redirect_chain.follow(&response, |next| cookie_jar.header(&own_headers, next)) {
-                Ok(false) => return self.evaluate(response, budget, measurements).await,
+                Ok(false) => return self.evaluate(&hop, response, budget, measurements).await,
                 Ok(true) => {
                     response.finish(budget).await;
                     self.plan
@@ -198,11 +199,12 @@ impl HttpProbe {
 
     async fn evaluate(
         &self,
+        hop: &Hop,
         mut response: HttpResponse,
         budget: Budget,
         measurements: &mut Measurements,
     ) -> Result<Outcome, ProbeError> {
-        let verdict = self.check_response(&mut response, budget, measurements).await;
+        let verdict = self.check_response(hop, &mut response, budget, measurements).await;
         response.finish(budget).await;
         verdict?;
         let min_days = self.plan.min_days.unwrap_or(0);
@@ -212,13 +214,14 @@ impl HttpProbe {
 
     async fn check_response(
         &self,
+        hop: &Hop,
         response: &mut HttpResponse,
         budget: Budget,
         measurements: &mut Measurements,
     ) -> Result<(), ProbeError> {
         let status = response.status();
         if !self.plan.status.iter().any(|range| (range.from..=range.to).contains(&status)) {
-            return Err(status_error(status, response));
+            return Err(reasons::unexpected_status(hop, response, &self.plan.status));
         }
         if self.plan.checks.is_empty() {
             // Without body assertions, reading the body does not count towards the duration.
@@ -230,16 +233,8 @@ impl HttpProbe {
         measurements.body_bytes = Some(content.len());
         let judged = body::evaluate(&self.plan.checks, content, &self.body_threads, budget).await;
         measurements.duration = Some(budget.elapsed());
-        judged
+        judged.map_err(|error| reasons::with_request(hop, error))
     }
-}
-
-/// Builds the error for an unexpected status. Some servers signal a missing client certificate only by the status.
-fn status_error(status: u16, response: &HttpResponse) -> ProbeError {
-    let needs_certificate =
-        matches!(status, 400 | 401 | 403 | 495 | 496) && response.peer().wants_certificate();
-    let hint = "; the server requested a client certificate; set client_cert_file";
-    ProbeError::failed(format!("status {status}{}", if needs_certificate { hint } else { "" }))
 }
 
 impl Probe for HttpProbe {

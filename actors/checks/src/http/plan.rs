@@ -16,7 +16,7 @@ use hyper::{
         TRAILER, TRANSFER_ENCODING, UPGRADE, USER_AGENT,
     },
 };
-use model::{redact, spec::Origin};
+use model::spec::Origin;
 use url::{Position, Url};
 
 use super::{
@@ -25,6 +25,7 @@ use super::{
     declared::StatusRange,
     permit::SecretGuard,
     proxy::Proxy,
+    reasons::display_url,
     redirect::{Hop, VirtualHost},
 };
 
@@ -137,7 +138,7 @@ impl Plan {
         let unusable = || {
             ProbeError::failed(format!(
                 "cannot build a request for {}",
-                redact::url(hop.url.as_str())
+                display_url(&hop.url)
             ))
         };
         *request.method_mut() = hop.method.clone();

@@ -13,7 +13,10 @@ use hyper::{
 use model::{Miss, redact};
 use url::Url;
 
-use super::response::HttpResponse;
+use super::{
+    reasons::{display_url, shorten},
+    response::HttpResponse,
+};
 
 /// One request of a redirect chain.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -83,13 +86,13 @@ impl RedirectChain {
         }
         let target = (next.method.clone(), without_fragment(&next.url), cookies(&next));
         if self.visited.contains(&target) {
-            return Err(ProbeError::failed(format!("redirect loop at {}", redacted(&target.1))));
+            return Err(ProbeError::failed(format!("redirect loop at {}", display_url(&target.1))));
         }
         if self.visited.len() > usize::from(self.limit) {
             let limit = self.limit;
             return Err(ProbeError::failed(format!(
                 "more than {limit} redirects, at {}",
-                redacted(&self.step.url)
+                display_url(&self.step.url)
             )));
         }
         self.visited.push(target);
@@ -176,7 +179,7 @@ impl Hop {
     fn target(&self, location: &[u8]) -> Result<Url, ProbeError> {
         let text = String::from_utf8_lossy(location);
         let Ok(mut url) = self.url.join(&text) else {
-            let text = redact::url(&text);
+            let text = shorten(&redact::url(&text));
             return Err(ProbeError::failed(format!("redirect to an invalid URL: {text}")));
         };
         if !matches!(url.scheme(), "http" | "https") {
@@ -188,10 +191,6 @@ impl Hop {
         url.set_password(None).ok();
         Ok(url)
     }
-}
-
-fn redacted(url: &Url) -> String {
-    redact::url(url.as_str())
 }
 
 fn without_fragment(url: &Url) -> Url {

@@ -79,7 +79,11 @@ async fn a_status_outside_the_ranges_fails() {
     let address = serve_response(with_body("503 Service Unavailable", "", "")).await;
     let result = run_check(check(address, json!({}))).await;
     assert_eq!(metric(&result, "status_code"), Some(503.0));
-    assert_eq!(reason(result), "status 503");
+    let expected = format!("GET http://{address}/ returned 503 Service Unavailable");
+    assert_eq!(reason(result), expected);
+    let keys = json!({"url": format!("http://{address}/?id=k3y#top"), "status": [204, "300-399"]});
+    let result = run_check(check(address, keys)).await;
+    assert_eq!(reason(result), format!("{expected}, expected 204, 300-399"));
     assert_passed(&run_check(check(address, json!({"status": ["200-299", 503]}))).await);
 }
 

@@ -83,7 +83,7 @@ impl TcpProbe {
         self.shared.client.close_gracefully(stream);
         match (result, &self.expect) {
             (Err(error), Some(expected)) if error.is_failure() && !response.is_empty() => {
-                Err(expected.mismatch(&response))
+                Err(expected.mismatch(peer, &response))
             }
             (result, _) => result.map(|()| Outcome::passed()),
         }
@@ -110,7 +110,7 @@ impl TcpProbe {
             if response.len() >= MAX_RESPONSE_BYTES
                 || stream.read_buf(response).await.map_err(broken)? == 0
             {
-                return Err(expected.mismatch(response));
+                return Err(expected.mismatch(peer, response));
             }
             timings.first_byte.get_or_insert_with(|| sent_at.elapsed());
         }
@@ -138,16 +138,16 @@ impl Expected {
         Ok(Self { text: text.to_owned(), finder })
     }
 
-    fn mismatch(&self, response: &[u8]) -> ProbeError {
+    fn mismatch(&self, peer: SocketAddr, response: &[u8]) -> ProbeError {
         if response.is_empty() {
             return ProbeError::failed(format!(
-                "the response does not contain {:?}: it is empty",
+                "the response from {peer} does not contain {:?}: it is empty",
                 self.text
             ));
         }
         let quoted = quote(&response[..response.len().min(MAX_QUOTED_BYTES)]);
         ProbeError::failed(format!(
-            "the response does not contain {:?}: it begins with {quoted}",
+            "the response from {peer} does not contain {:?}: it begins with {quoted}",
             self.text
         ))
     }

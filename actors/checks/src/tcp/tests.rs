@@ -59,7 +59,7 @@ async fn unexpected_response_is_quoted() {
     let reason = reason(run_check(json!({"tcp": tcp})).await);
     assert_eq!(
         reason,
-        r#"the response does not contain "PONG": it begins with "-ERR\r\nunknown\r\n""#
+        format!(r#"the response from {address} does not contain "PONG": it begins with "-ERR\r\nunknown\r\n""#)
     );
 }
 
@@ -82,7 +82,7 @@ async fn unexpected_greeting_is_quoted_while_the_connection_stays_open() {
         let reason = reason(run_check_within(&probes(), json!({"tcp": tcp}), BRIEF).await);
         assert_eq!(
             reason,
-            format!(r#"the response does not contain "220 ": it begins with {shown}"#)
+            format!(r#"the response from {address} does not contain "220 ": it begins with {shown}"#)
         );
     }
 }
@@ -116,7 +116,7 @@ async fn empty_response_is_a_mismatch() {
     let tcp = json!({"address": address.to_string(), "send": "x\r\n\r\n", "expect": "PONG"});
     assert_eq!(
         reason(run_check(json!({"tcp": tcp})).await),
-        r#"the response does not contain "PONG": it is empty"#
+        format!(r#"the response from {address} does not contain "PONG": it is empty"#)
     );
 }
 
@@ -156,7 +156,7 @@ async fn endless_response_is_cut_off() {
     let tcp = json!({"address": address.to_string(), "expect": "PONG"});
     let reason = reason(run_check(json!({"tcp": tcp})).await);
     assert!(
-        reason.starts_with(r#"the response does not contain "PONG": it begins with "xxxx"#),
+        reason.contains(r#" does not contain "PONG": it begins with "xxxx"#),
         "{reason}"
     );
 }

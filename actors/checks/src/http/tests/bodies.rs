@@ -44,7 +44,9 @@ async fn mismatch_reason_names_what_is_missing() {
         ),
         ("", json!({"body_contains": "ok"}), r#"body does not contain "ok""#),
     ] {
-        assert_eq!(reason(find_in(body, keys).await), expected);
+        let address = serve_response(with_body("200 OK", "", body)).await;
+        let result = run_check(check(address, keys)).await;
+        assert_eq!(reason(result), format!("GET http://{address}/: {expected}"));
     }
 }
 
@@ -93,7 +95,8 @@ async fn unrequested_compression_is_decoded_before_evaluation() {
         (vec![b' '; 2 << 20], "body exceeds 1 MiB after decompression"),
     ] {
         let address = serve_response(response(packed(&text))).await;
-        assert_eq!(reason(run_check(check(address, keys.clone())).await), wrong);
+        let result = run_check(check(address, keys.clone())).await;
+        assert_eq!(reason(result), format!("GET http://{address}/: {wrong}"));
     }
 }
 

@@ -11,6 +11,8 @@ use crate::testing::{
     assert_passed, metric, miss, read_head, reason, run_check, serve, serve_response,
 };
 
+const HINT: &str = "set `follow_redirects: 3` or use that URL";
+
 /// Starts a server that redirects `/` to `/1`, that to `/2`, and so on up to `last`.
 async fn counting(last: u32) -> SocketAddr {
     serve(move |mut stream| async move {
@@ -47,8 +49,24 @@ async fn redirects_are_followed_up_to_the_limit() {
 #[tokio::test]
 async fn unfollowed_redirect_is_the_final_response() {
     let address = counting(1).await;
-    assert_eq!(reason(run_check(check(address, json!({}))).await), "status 302");
+    assert_eq!(reason(run_check(check(address, json!({}))).await), format!("GET http://{address}/ was redirected (302) to /1; {HINT}"));
     assert_passed(&run_check(check(address, json!({"status": [302]}))).await);
+}
+
+#[tokio::test]
+async fn location_in_a_reason_is_bounded_and_has_no_secrets() {
+    let long = format!("/{}", "x".repeat(1_000));
+    for (location, shown) in [
+        ("https://me:k3y@shop.example/login?id=k3y#k3y", "https://shop.example/login".to_owned()),
+        ("/login;jsessionid=k3y", "/login".to_owned()),
+        (long.as_str(), format!("{}...", &long[..77])),
+    ] {
+        let address = leading_to(location).await;
+        assert_eq!(
+            reason(run_check(check(address, json!({}))).await),
+            format!("GET http://{address}/ was redirected (302) to {shown}; {HINT}")
+        );
+    }
 }
 
 #[tokio::test]

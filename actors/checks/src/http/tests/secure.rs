@@ -83,7 +83,8 @@ async fn expiry_warning_does_not_hide_a_failure() {
     assert_eq!(severity, Severity::Warning);
     assert!(why.starts_with("certificate expires in 6 days, on 20"), "{why}");
     let worse = json!({"min_days": 14, "status": [204]});
-    assert_eq!(reason(run_check(check(address, file.path(), worse)).await), "status 200");
+    let why = reason(run_check(check(address, file.path(), worse)).await);
+    assert!(why.ends_with(" returned 200 OK, expected 204"), "{why}");
 }
 
 #[tokio::test]
