@@ -150,7 +150,7 @@ impl<S: Sync> FromRequestParts<S> for NoQuery {
 pub(crate) fn number(min: u64, max: u64) -> impl Fn(&str) -> Result<u64, String> {
     move |text| {
         let number = text.parse::<u64>().ok().filter(|n| (min..=max).contains(n));
-        number.ok_or_else(|| format!("expected a whole number from {min} to {max}"))
+        number.ok_or_else(|| format!("expected an integer from {min} to {max}"))
     }
 }
 
@@ -200,7 +200,7 @@ mod tests {
         assert_eq!(
             problems(&query),
             [
-                "?limit: expected a whole number from 1 to 10",
+                "?limit: expected an integer from 1 to 10",
                 "?name: expected 1 to 10 bytes, found 0",
                 "?x: is given twice",
                 "?consistency: expected `linearizable` or `stale`",

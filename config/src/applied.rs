@@ -246,7 +246,7 @@ mod tests {
         ] {
             assert!(all.contains(part), "{part}: {all}");
         }
-        assert!(problems(&json!([]))[0].contains("expected keys and values"));
+        assert!(problems(&json!([]))[0].contains("expected a mapping"));
     }
 
     #[test]

@@ -20,7 +20,7 @@ pub(crate) fn merge(base: &mut Tree, extra: Tree, sources: &Sources) -> Vec<Conf
     let (Value::Object(values), Children::Map(mut children)) =
         (extra.value, extra.locations.children)
     else {
-        return vec![ConfigProblem::at(sources, location, "", "expected keys and values")];
+        return vec![ConfigProblem::at(sources, location, "", "expected a mapping")];
     };
     let Some((base_values, base_children)) = as_map(base) else { return Vec::new() };
     let mut problems = Vec::new();

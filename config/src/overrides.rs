@@ -18,9 +18,9 @@ pub enum Kind {
     Text,
     /// A path. It is made absolute, because it is reported to clients with another working directory.
     Path,
-    /// A whole number.
+    /// An integer.
     Number,
-    /// A number of bytes, or a text such as `2GiB`.
+    /// A number of bytes, or a string such as `2GiB`.
     Size,
 }
 
@@ -104,7 +104,7 @@ fn apply_variable(
         Kind::Size => text.parse::<u64>().map_or_else(|_| Value::from(text), Value::from),
         Kind::Number => {
             let number: u64 =
-                text.parse().map_err(|_| format!("expected a whole number, found {text:?}"))?;
+                text.parse().map_err(|_| format!("expected an integer, found {text:?}"))?;
             Value::from(number)
         }
     };
@@ -209,7 +209,7 @@ mod tests {
         assert_eq!(
             problems,
             [
-                "environment variable BELLWETHER_CLUSTER__SHARDS: expected a whole number, found \"many\"",
+                "environment variable BELLWETHER_CLUSTER__SHARDS: expected an integer, found \"many\"",
                 "environment variable BELLWETHER_NODE__NAEM: does not match a configuration key, did you mean \
                  `BELLWETHER_NODE__NAME`?",
             ]

@@ -19,8 +19,8 @@ use super::{
 
 /// The maximum number of sinks.
 pub(crate) const MAX_SINKS: usize = 16;
-/// Reserved sink kinds that this version does not implement.
-const RESERVED_KINDS: [&str; 2] = ["kafka", "webhook"];
+/// Sink kinds that users may expect, but that are not implemented.
+const UNSUPPORTED_KINDS: [&str; 2] = ["kafka", "webhook"];
 
 /// A destination for events.
 #[derive(Debug, Clone, PartialEq)]
@@ -99,13 +99,14 @@ fn sink(
 ) -> Option<Sink> {
     let mut fields = Fields::new(value, pointer, problems)?;
     let name = fields.optional("name", text(63));
-    fields.reject_reserved(&RESERVED_KINDS);
     if omitted::reject(omitted, value, pointer, problems) {
         return None;
     }
     let set: Vec<_> =
         kinds.iter().filter_map(|kind| Some((kind, fields.raw(kind.name)?))).collect();
-    fields.finish();
+    fields.finish_with(|key| {
+        UNSUPPORTED_KINDS.contains(&key).then(|| "this sink is not supported".to_owned())
+    });
     let names: Vec<&str> = kinds.iter().map(|kind| kind.name).collect();
     if set.len() > 1 {
         let names = names.join("` or `");
@@ -114,9 +115,9 @@ fn sink(
             format!("set only one of `{names}`; each sink needs its own list item"),
         );
     }
-    let is_later =
-        RESERVED_KINDS.iter().any(|later| value.get(later).is_some_and(|value| !value.is_null()));
-    if set.is_empty() && !is_later {
+    let is_unsupported =
+        UNSUPPORTED_KINDS.iter().any(|kind| value.get(kind).is_some_and(|value| !value.is_null()));
+    if set.is_empty() && !is_unsupported {
         problems.report(
             pointer,
             "the kind of sink is missing, such as `file: { path: ./data/events.jsonl }`",

@@ -110,7 +110,7 @@ impl Templates {
                 let done = expanded.expand(name, &written, &mut Vec::new(), &mut budget);
                 done.err().map(|detail| (child(&pointer, "use"), detail))
             } else {
-                Some((pointer, format!("expected keys and values, found {}", kind(&tree.value))))
+                Some((pointer, format!("expected a mapping, found {}", kind(&tree.value))))
             };
             if let Some((pointer, detail)) = error {
                 problems.push(Problem { pointer, detail });
@@ -202,7 +202,7 @@ fn declared_templates(tree: &Tree) -> Result<BTreeMap<String, Tree>, String> {
     };
     let (Value::Object(map), Children::Map(child_locations)) = (value, &tree.locations.children)
     else {
-        return Err(format!("expected keys and values, found {}", kind(value)));
+        return Err(format!("expected a mapping, found {}", kind(value)));
     };
     if map.len() > MAX_TEMPLATES {
         return Err(format!("at most {MAX_TEMPLATES} are allowed, found {}", map.len()));

@@ -56,7 +56,7 @@ mod tests {
         ));
         assert!(lines.iter().any(|line| line.starts_with("t.yaml:4: failures: unknown key")));
         assert!(read("cpu: { warning: 80 }\n").unwrap_err().contains("`thresholds` is missing"));
-        assert!(read("").unwrap_err().contains("expected keys and values"));
+        assert!(read("").unwrap_err().contains("expected a mapping"));
         let none = load_thresholds(Path::new("no-such-file.yaml")).unwrap_err().to_string();
         assert!(none.starts_with("no-such-file.yaml: cannot be read"), "{none}");
     }

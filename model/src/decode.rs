@@ -3,6 +3,8 @@
 //! YAML files and JSON bodies are both parsed to a `serde_json::Value` first. The caller maps a problem's JSON pointer
 //! back to a line, or returns it to the client.
 
+pub(crate) mod hints;
+
 use std::{cell::RefCell, sync::LazyLock};
 
 use serde_json::{Map, Value};
@@ -11,7 +13,7 @@ use crate::{Millis, ResourceId};
 
 /// Maximum characters of a key in a message.
 const MAX_MESSAGE_KEY_CHARS: usize = 60;
-/// Maximum number of unknown keys per object that get a "did you mean" hint.
+/// Maximum number of unknown keys per object that get a hint.
 const MAX_HINTS: usize = 100;
 /// Maximum characters of one key in a pointer. No valid key is longer.
 const MAX_POINTER_KEY_CHARS: usize = 300;
@@ -80,7 +82,7 @@ impl<'a> Fields<'a> {
     /// Starts decoding `value`, which must be an object.
     pub fn new(value: &'a Value, pointer: &str, problems: &'a Problems) -> Option<Self> {
         let Value::Object(map) = value else {
-            problems.report(pointer, format!("expected keys and values, found {}", kind(value)));
+            problems.report(pointer, format!("expected a mapping, found {}", kind(value)));
             return None;
         };
         Some(Self { map, pointer: pointer.to_owned(), known: Vec::new(), problems })
@@ -183,16 +185,6 @@ impl<'a> Fields<'a> {
         self.problems.warn(self.at(key), detail);
     }
 
-    /// Rejects keys that are reserved for a later version.
-    pub fn reject_reserved(&mut self, keys: &[&'static str]) {
-        for key in keys {
-            self.known.push(key);
-            if self.map.contains_key(*key) {
-                self.problem(key, format!("`{key}` is not in this version"));
-            }
-        }
-    }
-
     /// Returns the single key of an object that selects a variant, such as `{"http": {..}}`.
     pub fn variant(&self) -> Option<(&'a str, &'a Value)> {
         let mut keys = self.map.iter();
@@ -210,11 +202,21 @@ impl<'a> Fields<'a> {
         self.map = &EMPTY;
     }
 
-    /// Reports every unknown key, with the nearest known one.
+    /// Reports every unknown key, with a hint at the right one.
     pub fn finish(self) {
+        self.finish_with(|_| None);
+    }
+
+    /// Like [`Self::finish`]. `fallback` provides hints for the keys that the table of hints does not cover.
+    pub fn finish_with(self, fallback: impl Fn(&str) -> Option<String>) {
+        let hint_for = |key: &str| {
+            let hint = hints::for_key(key, &self.known).map(str::to_owned);
+            let hint = hint.or_else(|| fallback(key));
+            hint.map_or_else(|| nearest(key, &self.known), |hint| format!("; {hint}"))
+        };
         let unknown = self.map.keys().filter(|key| !self.known.contains(&key.as_str()));
         for (n, key) in unknown.enumerate() {
-            let hint = if n < MAX_HINTS { nearest(key, &self.known) } else { String::new() };
+            let hint = if n < MAX_HINTS { hint_for(key.as_str()) } else { String::new() };
             let shown = display_key(key);
             self.problems.report(self.at(key), format!("unknown key `{shown}`{hint}"));
         }
@@ -255,7 +257,7 @@ pub(crate) fn entries<'a>(
             );
         }
         Value::Object(map) => format!("at most {max} entries are allowed, found {}", map.len()),
-        other => format!("expected keys and values, found {}", kind(other)),
+        other => format!("expected a mapping, found {}", kind(other)),
     };
     problems.report(pointer, wrong);
     None
@@ -295,11 +297,11 @@ pub fn display_key(key: &str) -> String {
 pub fn kind(value: &Value) -> &'static str {
     match value {
         Value::Null => "nothing",
-        Value::Bool(_) => "true or false",
+        Value::Bool(_) => "a boolean",
         Value::Number(_) => "a number",
         Value::String(_) => "a string",
         Value::Array(_) => "a list",
-        Value::Object(_) => "keys and values",
+        Value::Object(_) => "a mapping",
     }
 }
 
@@ -336,7 +338,7 @@ pub fn word(value: &Value) -> Result<String, String> {
     match value {
         Value::String(text) => Ok(text.clone()),
         Value::Number(_) | Value::Bool(_) => Ok(value.to_string()),
-        _ => Err("expected text".to_owned()),
+        _ => Err("expected a string".to_owned()),
     }
 }
 
@@ -384,7 +386,14 @@ pub fn size(min: u64, max: u64) -> impl Fn(&Value) -> Result<u64, String> {
 /// Decodes an integer from `min` to `max`.
 pub fn integer(min: u64, max: u64) -> impl Fn(&Value) -> Result<u64, String> {
     move |value| {
-        let number = as_unsigned(value).ok_or_else(|| expected("a whole number", value))?;
+        let number = as_unsigned(value).ok_or_else(|| {
+            let mut what = format!("an integer from {min} to {max}");
+            if value.is_boolean() {
+                // The user took a count for a switch, as in `follow_redirects: true`.
+                what = format!("{what}, such as {}", min.max(3).min(max));
+            }
+            expected(&what, value)
+        })?;
         if number < min || number > max {
             return Err(format!("{number} is outside {min} to {max}"));
         }
@@ -421,7 +430,7 @@ pub fn number(value: &Value) -> Result<f64, String> {
 /// # Errors
 /// Describes the value found instead.
 pub fn boolean(value: &Value) -> Result<bool, String> {
-    value.as_bool().ok_or_else(|| expected("true or false", value))
+    value.as_bool().ok_or_else(|| expected("a boolean (true or false)", value))
 }
 
 /// Decodes a resource id.
@@ -436,67 +445,11 @@ pub fn resource_id(value: &Value) -> Result<ResourceId, String> {
 fn expected(what: &str, found: &Value) -> String {
     let shown = match found {
         Value::String(text) => format!("{:?}", text.chars().take(40).collect::<String>()),
-        Value::Number(n) => n.to_string(),
+        Value::Number(_) | Value::Bool(_) => found.to_string(),
         other => kind(other).to_owned(),
     };
     format!("expected {what}, found {shown}")
 }
 
 #[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn number_without_a_fraction_is_an_integer() {
-        let read = integer(1, u64::MAX);
-        assert_eq!(read(&json!(537)), Ok(537));
-        assert_eq!(read(&json!(537.0)), Ok(537));
-        assert_eq!(read(&json!(u64::MAX)), Ok(u64::MAX));
-        for wrong in [json!(0.5), json!(-1.0), json!(1e300), json!("1"), json!(-0.0)] {
-            assert!(read(&wrong).is_err(), "{wrong}");
-        }
-    }
-
-    #[test]
-    fn all_problems_are_reported_at_once_with_their_pointers() {
-        let document = json!({"interval": 5, "naem": "x", "later": 1});
-        let problems = Problems::default();
-        let mut fields = Fields::new(&document, "/resources/0", &problems).unwrap();
-        fields.required("name", text(10));
-        fields.optional("interval", duration(Millis(1), Millis(10)));
-        fields.reject_reserved(&["later"]);
-        fields.finish();
-        let found: Vec<_> = problems
-            .into_vec()
-            .into_iter()
-            .map(|p| format!("{}: {}", p.pointer, p.detail))
-            .collect();
-        assert_eq!(
-            found,
-            [
-                "/resources/0: `name` is missing",
-                "/resources/0/interval: 5 has no unit; write 5s for seconds",
-                "/resources/0/later: `later` is not in this version",
-                "/resources/0/naem: unknown key `naem`, did you mean `name`?",
-            ]
-        );
-    }
-
-    #[test]
-    fn untrusted_keys_are_truncated_and_sanitized() {
-        let document = json!({"a\u{1b}[31m": 1, "k".repeat(100_000): 1});
-        let problems = Problems::default();
-        Fields::new(&document, "", &problems).unwrap().finish();
-        for problem in problems.into_vec() {
-            assert!(problem.pointer.len() < 400 && problem.detail.len() < 200, "{problem:?}");
-            assert!(!problem.detail.contains('\u{1b}'), "{problem:?}");
-        }
-    }
-
-    #[test]
-    fn pointers_are_escaped_as_in_rfc_6901() {
-        assert_eq!(child("/a", "b/c~d"), "/a/b~1c~0d");
-    }
-}
+mod tests;

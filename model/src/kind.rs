@@ -24,7 +24,7 @@ use serde_json::{Map, Value};
 use crate::{
     CheckSpec,
     check::{RunsOn, SOURCE},
-    decode::{Fields, Problem, Problems, child, display_key, nearest},
+    decode::{Fields, Problem, Problems, child, display_key, hints, nearest},
     origins::SecretDestination,
 };
 
@@ -283,11 +283,25 @@ impl Kinds {
         }
         let Some(kind) = self.get(name) else {
             let known: Vec<&str> = self.iter().map(|kind| kind.name).collect();
-            let detail = format!("unknown check `{}`{}", display_key(name), nearest(name, &known));
-            problems.report(pointer, detail);
+            let hint = match hints::for_kind(name) {
+                Some((meant, _)) if known.contains(&meant) => format!("; use `{meant}`"),
+                _ => nearest(name, &known),
+            };
+            problems.report(pointer, format!("unknown check `{}`{hint}", display_key(name)));
             return None;
         };
         kind.read(context, value, &pointer, problems)
+    }
+
+    /// Returns a hint for an unknown key of a resource that belongs in its `check`.
+    pub(crate) fn misplaced_key_hint(self, check: &Value, key: &str) -> Option<String> {
+        let name = check.as_object()?.keys().next()?;
+        let kind = self.get(name).filter(|kind| !kind.is_source)?;
+        let allowed: Vec<&str> = kind.keys.iter().map(|key| key.name).collect();
+        if allowed.contains(&key) {
+            return Some(format!("move it to `check.{name}.{key}`"));
+        }
+        hints::for_key(key, &allowed).map(|hint| format!("under `check.{name}`, {hint}"))
     }
 
     /// Returns the metrics of a check, or `None` if they are not known in advance.

@@ -207,7 +207,6 @@ fn decode(root: &mut Fields<'_>, context: &Context<'_>, lint: bool) -> Config {
         secrets::report_unsendable(&secrets, context.remarks);
     }
     validate_across_sections(root, &peers, &listen, &resources);
-    sections::reject_reserved_sections(root);
     Config {
         cluster,
         node,

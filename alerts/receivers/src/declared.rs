@@ -30,14 +30,14 @@ pub(crate) const NON_BLANK: ValueType = ValueType::Template(Blank::Default);
 pub(crate) const TREE: ValueType = ValueType::Custom(&CustomType {
     read: |value| match value {
         Value::Array(_) | Value::Object(_) => Ok(value.clone()),
-        _ => Err("expected a list, or keys and values".to_owned()),
+        _ => Err("expected a list or a mapping".to_owned()),
     },
     schema: || json!({"title": "list or map of templates", "type": ["array", "object"]}),
 });
 
 /// An integer, which may be negative or quoted.
 pub(crate) const INTEGER: ValueType = ValueType::Custom(&CustomType {
-    read: |value| Ok(word(value)?.parse::<i64>().map_err(|_| "expected a whole number")?.into()),
+    read: |value| Ok(word(value)?.parse::<i64>().map_err(|_| "expected an integer")?.into()),
     schema: || json!({"type": ["integer", "string"]}),
 });
 

@@ -263,7 +263,7 @@ mod tests {
     fn every_bad_field_is_named() {
         let many: BTreeMap<String, u8> = (0..65).map(|n| (format!("m{n}"), 1)).collect();
         for (bad, pointer) in [
-            (json!([]), "expected keys and values"),
+            (json!([]), "expected a mapping"),
             (json!({}), "`outcome` is missing"),
             (json!({"outcome": "fine"}), "/outcome"),
             (json!({"outcome": "ok", "observed_at": "noon"}), "/observed_at"),

@@ -59,7 +59,7 @@ async fn invalid_bodies_report_the_error_and_its_location() {
         ("{\"type\": \"HOST\", \"type\": \"HOST\"}", "is given twice"),
         ("{\"interval\": 1e999}", "number out of range at line 1"),
         (deep.as_str(), "recursion limit"),
-        ("[]", "expected keys and values, found a list"),
+        ("[]", "expected a mapping, found a list"),
     ] {
         let detail = app.text("PUT", A, &[], body).await.problem(400);
         assert!(detail.contains(part), "{detail}");

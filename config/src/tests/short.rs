@@ -80,7 +80,7 @@ fn errors_in_templated_resources_are_reported_at_their_line() {
         files.problems(),
         [
             "b.yaml:6: templates.a.use: uses itself: a → b → a",
-            "b.yaml:8: templates.c: expected keys and values, found a number",
+            "b.yaml:8: templates.c: expected a mapping, found a number",
             "b.yaml:10: resources[0].interval: 5 has no unit; write 5s for seconds (see the template `web`, b.yaml:4); \
              the same in 2 more resources",
             "b.yaml:11: resources[1].check.http: `url` is missing (see the template `web`, b.yaml:5)",

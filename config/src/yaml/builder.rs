@@ -277,10 +277,14 @@ impl<'b> Builder<'b> {
                 None => self.reject_value(location, format!("{text:.40} is not a finite number")),
             },
             Some(Scalar::String(text)) => Value::String(text.into_owned()),
+            None if tag.as_ref().is_some_and(|tag| tag.suffix == "binary") => {
+                let detail = "`!!binary` is not supported; values must be UTF-8 text";
+                self.reject_value(location, detail.to_owned())
+            }
             None => {
                 let shown = format!("{text:.40}");
-                self.reject_value(location, format!("{shown:?} does not match its YAML tag, or the tag is not supported (such as !!binary: only \
-                 UTF-8 text is accepted)"))
+                let detail = format!("{shown:?} does not match its YAML tag, or the tag is not supported");
+                self.reject_value(location, detail)
             }
         };
         let printed = (value.is_number() || value.is_boolean()).then(|| value.to_string());

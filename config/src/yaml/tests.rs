@@ -67,6 +67,14 @@ fn custom_tags_and_non_finite_numbers_are_rejected() {
 }
 
 #[test]
+fn binary_data_is_rejected() {
+    assert_eq!(
+        errors("send: !!binary AAAACATSFi8=\n"),
+        ["1 : `!!binary` is not supported; values must be UTF-8 text"]
+    );
+}
+
+#[test]
 fn tabs_and_pasted_characters_are_reported_at_their_line() {
     for (text, line) in
         [("node:\n\tname: n1\n", 2), ("resources:\n  - type: HOST\n\t  name: a\n", 3)]

@@ -323,7 +323,7 @@ mod tests {
         assert_eq!(found, (vec!["7".to_owned(), "x".to_owned()], vec![7], None));
         let expected = [
             "/wait: 2m is outside 1ms to 1m",
-            "/tags/0: expected text",
+            "/tags/0: expected a string",
             "/tags/2: NaN",
             "/main: `host` is missing",
             "/main/prot: unknown key `prot`, did you mean `port`?",

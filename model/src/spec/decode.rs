@@ -11,7 +11,7 @@ use super::{
 use crate::{
     CheckSpec, Kinds, Labels, Millis, ResourceId, ResourceType,
     decode::{
-        Fields, Problems, body, boolean, child, duration, integer, number, resource_id, text,
+        Fields, Problems, body, boolean, child, duration, hints, integer, number, resource_id, text,
     },
     kind::{Context, can_match},
     selector::{MAX_KEY, MAX_VALUE, is_label_key, is_label_value},
@@ -165,7 +165,6 @@ impl SpecDecoder<'_> {
         {
             fields.problem("id", format!("differs from the id in the path, {path}"));
         }
-        fields.reject_reserved(&["alerts", "runbook"]);
         if self.origin == Origin::Config {
             // Shorthand keys in a configuration file have already been expanded.
             let targets = self.kinds.targets().into_iter().map(|(target, _)| target);
@@ -173,7 +172,7 @@ impl SpecDecoder<'_> {
                 fields.raw(short);
             }
         }
-        fields.finish();
+        fields.finish_with(|key| self.kinds.misplaced_key_hint(&value["check"], key));
         if problems.len() > before {
             return None;
         }
@@ -332,7 +331,12 @@ impl Timing {
 
 fn resource_type(value: &Value) -> Result<ResourceType, String> {
     let name = value.as_str().ok_or("expected a resource type such as ENDPOINT")?;
-    let found = name.parse().map_err(|e: crate::resource::UnknownResourceType| e.to_string())?;
+    let found = name.parse::<ResourceType>().map_err(|error| match hints::for_kind(name) {
+        Some((kind, usual)) => format!(
+            "{name:?} is not a resource type; write `type: {usual}` and put the check under `check.{kind}`"
+        ),
+        None => error.to_string(),
+    })?;
     if ResourceType::declarable().all(|known| known != found) {
         return Err(format!(
             "{found} is reserved for discovered resources; declare a SERVICE or a CONTAINER"

@@ -29,8 +29,27 @@ impl ResourceSpec {
             detail: format!(
                 "never fires: a check of `{}` has no metric `{limit}`{}",
                 self.check.kind(),
-                nearest(limit, &names)
+                metric_hint(kinds, self.check.kind(), limit, &names)
             ),
         })
     }
+}
+
+/// Returns the hint for a threshold on `metric`, which checks of `kind` do not have. `names` are their metrics.
+fn metric_hint(kinds: Kinds, kind: &str, metric: &str, names: &[&str]) -> String {
+    // The short key `host:` selects `icmp`, which users mistake for the `host` kind.
+    let subject = metric.split('_').next().unwrap_or_default();
+    let host_metrics = kinds.iter().find(|kind| kind.name == "host").and_then(|kind| kind.metrics);
+    let is_host_metric = subject.len() >= 3
+        && host_metrics.into_iter().flatten().any(|known| known.name.starts_with(subject));
+    if kind == "icmp" && is_host_metric {
+        return "; `host:` only pings. To monitor CPU, memory and disks, run a node on that machine and use \
+                `check: { host: { node: NAME } }`, or scrape node_exporter with `history.scrape_configs`"
+            .to_owned();
+    }
+    // The exact name of another kind's metric is not a typo.
+    if kinds.iter().filter_map(|kind| kind.metrics).any(|known| can_match(known, metric)) {
+        return format!("; its metrics are {}", names.join(", "));
+    }
+    nearest(metric, names)
 }

@@ -46,18 +46,19 @@ fn check(file: &Path, output: &Output) -> Result<Verdict, CliError> {
             warn(&config.warnings, output);
             report_invalid(file, &InvalidConfig::new(config.concerns), output)
         }
-        Ok((config, remarks)) => {
+        Ok((mut config, remarks)) => {
             if let Some(why) = server_cert_error(&config) {
                 return Err(CliError::Failed(why));
+            }
+            if let Err(exposed) = config.listen.check_exposure(config.auth.is_some(), false) {
+                let detail = format!("`bellwether run` will exit: {exposed}");
+                config.warnings.push(ConfigProblem::of_file(file.display().to_string(), detail));
             }
             let mut value = summary(&config);
             value["remarks"] = json!(remarks);
             value["warnings"] = json!(config.warnings);
             output.show(&value, |_| ids(&config), |_| summary_line(file, &config))?;
             warn(&config.warnings, output);
-            if let Err(exposed) = config.listen.check_exposure(config.auth.is_some(), false) {
-                note(&format!("note: {exposed}"));
-            }
             if matches!(output.format, Format::Table | Format::Wide | Format::Name) {
                 print_remarks(&remarks);
             }

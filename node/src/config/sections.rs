@@ -7,10 +7,7 @@ use std::{
 
 use api::HostName;
 use config::NAME;
-use model::{
-    decode::Fields,
-    kind::{CustomType, FileContent, Key, Table, ValueType},
-};
+use model::kind::{CustomType, FileContent, Key, Table, ValueType};
 use serde_json::{Value, json};
 
 use super::{
@@ -298,11 +295,6 @@ pub(super) fn pem_file(
     let path = resolve_path(&table.at(key), &table.get::<String>(key)?);
     check_readable(&path, Some(marker)).map_err(|detail| table.problem(key, detail)).ok()?;
     Some(path)
-}
-
-/// Rejects reserved top-level keys that this version does not support.
-pub(super) fn reject_reserved_sections(root: &mut Fields<'_>) {
-    root.reject_reserved(&["retention", "routes", "receivers"]);
 }
 
 fn host(name: &Value) -> Result<HostName, String> {

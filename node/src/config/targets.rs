@@ -32,6 +32,11 @@ pub(crate) struct Targets {
 }
 
 pub(super) fn decode(root: &Table<'_>) -> Targets {
+    if root.raw("targets").is_some_and(Value::is_array) {
+        let detail = "is the address policy; list what to monitor under `resources`";
+        root.problem("targets", detail);
+        return Targets::default();
+    }
     Targets { allow: root.section("targets").list("allow", |_, value| network(value)) }
 }
 

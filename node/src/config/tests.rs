@@ -1,5 +1,6 @@
 //! Tests of complete configurations: the exact line of each kind of error, and the result for valid files.
 
+mod hints;
 mod history;
 #[cfg(feature = "pulsar")]
 mod pulsar;
@@ -77,15 +78,15 @@ fn every_problem_is_listed_at_once_with_its_line_and_key() {
         "b.yaml:5: tls: `key_file` is missing",
         "b.yaml:5: tls.ca_file: cannot read ca.pem: No such file or directory (os error 2)",
         "b.yaml:6: auth: is empty; write `auth: {}` to require a token from all callers, or remove the key",
-        "b.yaml:8: sinks[0].kafka: `kafka` is not in this version",
+        "b.yaml:8: sinks[0].kafka: unknown key `kafka`; this sink is not supported",
         "b.yaml:10: sinks[2]: a sink named `file` already exists; set a unique `name`",
         "b.yaml:10: sinks[2].file.path: another sink writes to this file",
         "b.yaml:12: secrets.db.file: cannot read absent: No such file or directory (os error 2)",
         "b.yaml:14: resources[0].type: \"HOSTS\" is not a resource type, did you mean `HOST`?",
         "b.yaml:20: resources[1].timeout: timeout 5s is longer than interval 1s",
         "b.yaml:22: colour: unknown key `colour`; allowed are cluster, node, listen, auth, \
-         peers, tls, targets, history, alerts, defaults, secrets, sinks, templates, resources, sources, commands, retention, routes, receivers",
-        "b.yaml:23: retention: `retention` is not in this version",
+         peers, tls, targets, history, alerts, defaults, secrets, sinks, templates, resources, sources, commands",
+        "b.yaml:23: retention: unknown key `retention`; set the retention of samples in `history.retention`",
     ];
     assert_eq!(found, expected.join("\n"));
 }

@@ -64,6 +64,20 @@ fn check_config_rejects_ineffective_settings_and_notes_suspicious_ones() {
 }
 
 #[test]
+fn check_config_warns_that_run_rejects_an_exposed_listener() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("b.yaml");
+    let path = file.to_str().unwrap();
+    std::fs::write(&file, "listen: {http: \"0.0.0.0:7420\"}\n").unwrap();
+    let run = bellwether(&["check", "config", path]);
+    let prefix = format!("warning: {path}: `bellwether run` will exit: listen.http is 0.0.0.0");
+    assert!(run.code == 0 && run.stderr.starts_with(&prefix), "{run:?}");
+    let run = bellwether(&["check", "config", path, "-o", "json"]);
+    let value: serde_json::Value = serde_json::from_str(&run.stdout).unwrap();
+    assert!(value["warnings"][0]["detail"].as_str().unwrap().contains("--insecure"), "{run:?}");
+}
+
+#[test]
 fn config_init_prints_a_valid_configuration() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("b.yaml");

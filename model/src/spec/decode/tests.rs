@@ -143,7 +143,7 @@ fn candidates_are_read_by_the_rules_of_a_declaration() {
     assert_eq!(problems[1], "/thresholds/cpu: set `warning`, `critical` or both");
     assert!(problems[2].starts_with("/failures: unknown key `failures`"), "{problems:?}");
     assert!(read(&json!({"cpu": {"warning": 9}})).1[0].contains("`thresholds` is missing"));
-    assert_eq!(read(&json!(null)).1, [": expected keys and values, found nothing"]);
+    assert_eq!(read(&json!(null)).1, [": expected a mapping, found nothing"]);
 }
 
 #[test]

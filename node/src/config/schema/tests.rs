@@ -7,10 +7,6 @@ use serde_json::{Value, json};
 use super::*;
 use crate::config::{Config, ConfigInputs};
 
-/// Reserved keys that the decoders reject as unsupported.
-const RESERVED_KEYS: [&str; 7] =
-    ["retention", "alerts", "routes", "receivers", "kafka", "webhook", "runbook"];
-
 /// Returns the keys that the decoder lists as allowed in an unknown-key error.
 fn decoder_keys(pointer: &str, document: &Value) -> BTreeSet<String> {
     let directory = tempfile::tempdir().unwrap();
@@ -22,15 +18,7 @@ fn decoder_keys(pointer: &str, document: &Value) -> BTreeSet<String> {
     let problems = Config::load(&config_inputs).unwrap_err().problems;
     let unknown = problems.iter().find_map(|p| p.detail.split_once("`; allowed are "));
     let (_, allowed) = unknown.unwrap_or_else(|| panic!("{pointer}: {problems:?}"));
-    allowed
-        .split(", ")
-        .filter(|key| {
-            pointer == "/history"
-                || (pointer, *key) == ("", "alerts")
-                || !RESERVED_KEYS.contains(key)
-        })
-        .map(str::to_owned)
-        .collect()
+    allowed.split(", ").map(str::to_owned).collect()
 }
 
 fn schema_keys(pointer: &str) -> BTreeSet<String> {

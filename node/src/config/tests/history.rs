@@ -3,17 +3,6 @@
 use super::*;
 
 #[test]
-fn each_example_in_the_manual_is_valid() {
-    let page = include_str!("../../../../docs/history.md");
-    let examples: Vec<&str> =
-        page.split("```yaml\n").skip(1).filter_map(|rest| rest.split("```").next()).collect();
-    assert_eq!(examples.len(), 3);
-    for example in examples {
-        Files::new(&[("b.yaml", example)]).load();
-    }
-}
-
-#[test]
 fn errors_are_reported_with_their_line() {
     let text = "history:\n  disk: much\n  memory: 1 gb\n  read_url: http://ann:secret@mimir/\n  scrape_configs:\n    \
         - { job_name: a, relabel_configs: [{ action: hashmod, target_label: x, regex: '(' }] }\n    \

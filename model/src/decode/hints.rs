@@ -1,0 +1,104 @@
+//! Hints for names that are misplaced, or that other monitors use (Prometheus, blackbox exporter, Gatus, Uptime Kuma).
+//!
+//! Hints only change error messages; they never make a document valid. Names in the tables are separated by spaces.
+
+use crate::ResourceType::{self, Endpoint, Host, Service};
+
+/// One key of each probing check kind that no other mapping has.
+const CHECKS: &str = "body_contains send starttls max_loss_percent";
+
+/// Rows of marker keys, unknown keys, and the hint. A row applies only to a mapping that allows one of its markers.
+const KEYS: &[(&str, &str, &str)] = &[
+    // The top level, and `alerts`.
+    (
+        "alerts alertmanager_config_file",
+        "receivers route routes inhibit_rules alerting",
+        "put receivers, routes and inhibit rules in a file in Alertmanager's format, and set \
+         `alerts.alertmanager_config_file` to its path",
+    ),
+    (
+        "alerts rule_files",
+        "groups rules rule_files",
+        "put rule groups in a Prometheus rule file, and list it in `alerts.rule_files`",
+    ),
+    ("history", "scrape_configs", "move it to `history.scrape_configs`"),
+    ("history", "remote_write", "move it to `history.remote_write`"),
+    ("history", "retention", "set the retention of samples in `history.retention`"),
+    ("resources", "monitors endpoints checks targets", "list what to monitor under `resources`"),
+    (
+        "resources depends_on",
+        "maintenance maintenance-windows",
+        "create maintenance windows with `bellwether maintenance add ID --for 1h`",
+    ),
+    // Resources and their defaults.
+    ("depends_on", "runbook runbook_url", "set the label `runbook_url` under `labels`"),
+    (
+        "depends_on",
+        "alerts",
+        "route a resource's alerts by its labels, in the file that `alerts.alertmanager_config_file` names",
+    ),
+    (
+        "failures",
+        "retries maxretries max_retries failure-threshold",
+        "use `failures`, the number of consecutive failed checks that make a resource unhealthy",
+    ),
+    ("labels", "tags", "use `labels`, such as `labels: { team: shop }`"),
+    // Checks.
+    (CHECKS, "interval timeout failures", "set it on the resource, next to `check`"),
+    (CHECKS, "retries maxretries max_retries", "set `failures` on the resource, next to `check`"),
+    (
+        "verify",
+        "insecure insecure_skip_verify skip_verify ignoreTls ignore_tls",
+        "set `verify: false` to skip certificate verification",
+    ),
+    ("verify", "tls_config", "set `verify` and `ca_file` directly, without `tls_config`"),
+    ("address", "host hostname port", "use `address`, such as `address: db.example:5432`"),
+    (
+        "body_contains",
+        "valid_status_codes accepted_statuscodes expected_status status_code status_codes",
+        "use `status`, such as `status: [200, 301]`",
+    ),
+    ("body_contains", "keyword contains expect", "use `body_contains`"),
+    ("body_regex", "fail_if_body_not_matches_regexp regex", "use `body_regex`"),
+    ("body_contains", "conditions", "use `status`, `body_contains`, or `json_path` with `equals`"),
+    ("json_path", "jsonPath expectedValue", "use `json_path` with `equals`"),
+    (
+        "body_contains",
+        "maxredirects max_redirects no_follow_redirects ignore-redirect",
+        "use `follow_redirects`, the number of redirects to follow (0 by default)",
+    ),
+    ("send", "query_response", "use `send` and `expect`"),
+    ("expect", "query_name query-name", "in a `dns` check, use `name`"),
+    ("expect", "query_type query-type dns_resolve_type record_type", "in a `dns` check, use `type`"),
+    ("server", "dns_resolve_server resolver nameserver", "use `server`"),
+    ("expect", "validate_answer_rrs conditions", "use `expect`"),
+    ("ttl", "heartbeat period grace", "use `ttl`, the maximum time between reports"),
+];
+
+/// Rows of a check kind, the usual resource type for it, and the names that users try for it.
+const KINDS: &[(&str, ResourceType, &str)] = &[
+    ("http", Endpoint, "http https url website web keyword"),
+    ("tcp", Endpoint, "tcp port"),
+    ("dns", Endpoint, "dns"),
+    ("tls", Endpoint, "tls ssl cert certificate"),
+    ("icmp", Host, "icmp ping"),
+    ("push", Service, "push heartbeat cron"),
+    ("exec", Service, "exec script nagios command"),
+];
+
+/// Returns the hint for an unknown key of a mapping that allows the keys in `allowed`.
+pub(crate) fn for_key(key: &str, allowed: &[&str]) -> Option<&'static str> {
+    let row = KEYS.iter().find(|(markers, names, _)| {
+        names.split(' ').any(|name| name == key)
+            && markers.split(' ').any(|marker| allowed.contains(&marker))
+    });
+    row.map(|(_, _, hint)| *hint)
+}
+
+/// Returns the check kind that `name` probably means, and the usual resource type for it.
+pub(crate) fn for_kind(name: &str) -> Option<(&'static str, ResourceType)> {
+    let row = KINDS
+        .iter()
+        .find(|(_, _, names)| names.split(' ').any(|known| known.eq_ignore_ascii_case(name)));
+    row.map(|(kind, resource_type, _)| (*kind, *resource_type))
+}

@@ -1,0 +1,72 @@
+//! Tests of the hints for misplaced and differently named keys.
+
+use super::*;
+
+fn assert_hint(text: &str, hint: &str) {
+    let problems = Files::new(&[("b.yaml", text)]).problems().join("\n");
+    assert!(problems.contains(hint), "{text}: {hint} is not in {problems}");
+}
+
+#[test]
+fn sections_of_other_monitors_point_to_the_right_key() {
+    for (text, hint) in [
+        ("receivers: []", "`alerts.alertmanager_config_file`"),
+        ("route: {}", "`alerts.alertmanager_config_file`"),
+        ("alerts: {receivers: []}", "`alerts.alertmanager_config_file`"),
+        ("groups: []", "`alerts.rule_files`"),
+        ("rule_files: []", "`alerts.rule_files`"),
+        ("scrape_configs: []", "`history.scrape_configs`"),
+        ("maintenance: []", "`bellwether maintenance add"),
+        ("endpoints: []", "under `resources`"),
+        ("targets: [a]", "under `resources`"),
+    ] {
+        assert_hint(text, hint);
+    }
+}
+
+#[test]
+fn keys_of_a_resource_point_to_the_right_key() {
+    for (keys, hint) in [
+        ("runbook: x", "the label `runbook_url`"),
+        ("alerts: []", "`alerts.alertmanager_config_file`"),
+        ("retries: 3", "use `failures`"),
+        ("tags: [a]", "use `labels`"),
+        ("status: 200", "move it to `check.http.status`"),
+        ("insecure: true", "under `check.http`, set `verify: false`"),
+        ("check: {http: {insecure_skip_verify: true}}", "set `verify: false`"),
+        ("check: {http: {valid_status_codes: [200]}}", "use `status`"),
+        ("check: {http: {timeout: 1s}}", "set it on the resource"),
+        ("check: {http: {follow_redirects: true}}", "from 0 to 20, such as 3, found true"),
+    ] {
+        let resource = format!("type: ENDPOINT, name: a, url: 'http://shop.example/', {keys}");
+        assert_hint(&format!("resources: [{{{resource}}}]"), hint);
+    }
+}
+
+#[test]
+fn other_names_of_check_kinds_point_to_the_kind() {
+    for (resource, hint) in [
+        ("type: HOST, check: {ping: {}}", "unknown check `ping`; use `icmp`"),
+        ("type: HOST, check: {ssl: {}}", "unknown check `ssl`; use `tls`"),
+        ("type: HOST, check: {cron: {}}", "unknown check `cron`; use `push`"),
+        ("type: http", "write `type: ENDPOINT` and put the check under `check.http`"),
+        ("type: Ping", "write `type: HOST` and put the check under `check.icmp`"),
+    ] {
+        assert_hint(&format!("resources: [{{name: a, {resource}}}]"), hint);
+    }
+}
+
+#[test]
+fn host_threshold_on_a_ping_explains_the_alternatives() {
+    for (metric, hint) in [
+        ("disk_usage_percent", "`host:` only pings"),
+        ("cpu_percent", "`host:` only pings"),
+        ("duration_ms", "its metrics are loss_percent"),
+        ("los_percent", "did you mean `loss_percent`?"),
+    ] {
+        let thresholds = format!("thresholds: {{{metric}: {{warning: 85}}}}");
+        let text = format!("resources: [{{type: HOST, name: a, host: a.example, {thresholds}}}]");
+        let config = Files::new(&[("b.yaml", text.as_str())]).load();
+        assert!(config.concerns[0].detail.contains(hint), "{:?}", config.concerns);
+    }
+}
