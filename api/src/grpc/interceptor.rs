@@ -55,11 +55,12 @@ enum MethodType {
 impl MethodType {
     fn of(path: &str) -> Self {
         let method = path.rsplit('/').next().unwrap_or_default();
-        let writes = ["Put", "Delete", "Drain", "Resume", "Remove"];
+        let writes = ["Put", "Delete", "Drain", "Resume", "Remove", "Allow", "Replace"];
         match method {
             "PushObservations" => Self::ClientStream,
             "WatchResources" | "Watch" | "ServerReflectionInfo" => Self::ServerStream,
             "Check" => Self::Health,
+            "TakeTurn" | "EndTurn" => Self::Write,
             other if writes.iter().any(|verb| other.starts_with(verb)) => Self::Write,
             _ => Self::Read,
         }
@@ -261,7 +262,9 @@ mod tests {
     fn method_type_is_derived_from_the_name() {
         let of = |method: &str| MethodType::of(&format!("/bellwether.v1.ResourceService/{method}"));
         assert_eq!(of("PutResource"), MethodType::Write);
-        assert_eq!(of("RemoveNode"), MethodType::Write);
+        for method in ["RemoveNode", "AllowNode", "ReplaceNode", "TakeTurn", "EndTurn"] {
+            assert_eq!(of(method), MethodType::Write, "{method}");
+        }
         assert_eq!(of("GetResource"), MethodType::Read);
         assert_eq!(of("PushObservations"), MethodType::ClientStream);
         assert_eq!(of("WatchResources"), MethodType::ServerStream);

@@ -18,7 +18,10 @@ pub(super) fn started() -> Vec<ReadinessCheck> {
 
 /// Returns the readiness checks.
 pub(super) fn ready(api: &ApiState) -> Vec<ReadinessCheck> {
-    let stopping = api.shutdown().is_cancelled();
+    // The node's own `running` check fails earlier, while it drains before the shutdown. Report both as one.
+    let (running, others): (Vec<_>, Vec<_>) =
+        (api.hooks().readiness)().into_iter().partition(|one| one.name == "running");
+    let stopping = api.shutdown().is_cancelled() || running.iter().any(|one| !one.ok);
     let has_leader = api.shards().has_any_leader();
     let mut checks = vec![
         check(
@@ -37,7 +40,7 @@ pub(super) fn ready(api: &ApiState) -> Vec<ReadinessCheck> {
         ),
         catch_up_check(&api.shards().behind()),
     ];
-    checks.extend((api.hooks().readiness)());
+    checks.extend(others);
     let lost = api.shards().status().into_iter().filter(|shard| shard.leader.is_none());
     checks.extend(lost.map(|shard| leaderless(shard.shard)));
     checks

@@ -25,6 +25,16 @@ fn switch(on: &Arc<AtomicBool>) -> Hooks {
 }
 
 #[tokio::test]
+async fn draining_node_has_one_failed_running_check() {
+    let name = "running".to_owned();
+    let draining = ReadinessCheck { name, ok: false, required: true, detail: String::new() };
+    let readiness = Arc::new(move || vec![draining.clone()]);
+    let app = App::with(Hooks { readiness, ..Hooks::default() }).await;
+    let listed = app.get("/readyz?verbose").await.problem(503);
+    assert!(listed.contains("[-] running") && !listed.contains("[+] running"), "{listed}");
+}
+
+#[tokio::test]
 async fn semantics_16_node_is_ready_once_all_checks_pass() {
     let on = Arc::new(AtomicBool::new(false));
     let app = App::with(switch(&on)).await;
