@@ -15,6 +15,7 @@ mod read;
 mod remove;
 mod round_trip;
 mod series;
+mod short_name;
 mod write;
 
 pub(crate) use declaration::check_regions;

@@ -13,6 +13,7 @@ use utoipa::ToSchema;
 use super::{
     check_in_scope,
     observation::{self, Observation},
+    short_name,
     write::{Written, unexpected},
 };
 use crate::{
@@ -44,7 +45,7 @@ pub(crate) struct Receipt {
     post, path = "/api/v1/infrastructure/resources/{id}/observations", tag = "resources",
     operation_id = "pushObservation", request_body = Observation,
     params(
-        ("id" = String, Path, description = "Resource id", max_length = 200,
+        ("id" = String, Path, description = "Resource id, or a unique short name such as `backup` for `service:backup`", max_length = 200,
             pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
         ("Idempotency-Key" = Option<String>, Header, description = "A retry with the same key within 10 minutes returns the original response", pattern = "^[!-~]{1,200}$"),
     ),
@@ -63,6 +64,7 @@ pub(crate) async fn push_observation(
     _: NoQuery,
     JsonBody(body): JsonBody,
 ) -> Result<Response, ApiError> {
+    let id = short_name::resolve(&api, &id).await?;
     check_in_scope(&api, &id)?;
     let mut push = observation::read(&id, &body, api.shards().now())?;
     let write = async {

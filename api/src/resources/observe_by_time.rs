@@ -8,7 +8,7 @@ use raft::{Committed, ProposeError, Push, Rejection, Reply};
 use serde_json::Value;
 use tokio::time::{sleep, timeout};
 
-use super::{check_in_scope, observation, write::unexpected};
+use super::{check_in_scope, observation, short_name, write::unexpected};
 use crate::{
     error::{ApiError, Kind, rejection_error},
     state::ApiState,
@@ -23,6 +23,7 @@ pub(crate) async fn observe_by_time(
     id: &ResourceId,
     body: &Value,
 ) -> Result<(), ApiError> {
+    let id = &short_name::resolve(api, id).await?;
     check_in_scope(api, id)?;
     let push = observation::read(id, body, api.shards().now())?;
     let (mut at, shard) = (push.observed_at, api.shards().shard_of(id));

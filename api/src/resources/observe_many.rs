@@ -1,7 +1,7 @@
 //! `POST …/observations`: ingests a batch of observations.
 //!
 //! Invariant: if any observation is malformed, none is ingested. Observations of the same resource are ingested in
-//! order.
+//! order, unless some use its id and others its short name.
 
 use std::collections::BTreeMap;
 

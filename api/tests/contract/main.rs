@@ -21,6 +21,7 @@ mod resources;
 mod response;
 mod round_trip;
 mod serve;
+mod short_names;
 mod situation;
 mod sources;
 mod support;

@@ -1,6 +1,7 @@
 //! `PushObservations`: many observations on one stream.
 //!
-//! Invariant: observations of the same resource are ingested in arrival order.
+//! Invariant: observations of the same resource are ingested in arrival order, unless some use its id and others its
+//! short name.
 
 mod breaker;
 

@@ -1,0 +1,40 @@
+//! Resolves the short name in a push, such as `backup` for `service:backup`, with one lookup per resource type.
+
+use model::{ResourceId, ResourceType};
+use raft::Consistency;
+
+use crate::{
+    error::{ApiError, Kind},
+    state::ApiState,
+};
+
+/// Returns the id that `given` stands for, or `given` itself if it is an id or matches nothing. Resources outside the
+/// caller's scope count as nonexistent. Fails if several resources match.
+pub(super) async fn resolve(api: &ApiState, given: &ResourceId) -> Result<ResourceId, ApiError> {
+    let is_visible = |id: &ResourceId| {
+        let resource = api.shards().local_resource(id);
+        resource.is_some_and(|resource| api.caller().scope().includes(&resource.spec.labels))
+    };
+    if given.as_str().contains(':') || is_visible(given) {
+        return Ok(given.clone());
+    }
+    let found: Vec<ResourceId> = ResourceType::ALL
+        .iter()
+        .filter_map(|one| ResourceId::new(format!("{}:{given}", one.as_str().to_lowercase())).ok())
+        .filter(is_visible)
+        .collect();
+    if found.is_empty() {
+        return Ok(given.clone());
+    }
+    // The exact id takes precedence even if this replica has not applied its declaration yet.
+    let exact = api.shards().get(given, Consistency::Linearizable).await?;
+    if api.caller().scope().find(exact.value).is_some() {
+        return Ok(given.clone());
+    }
+    if let [only] = found.as_slice() {
+        return Ok(only.clone());
+    }
+    let ids: Vec<&str> = found.iter().map(ResourceId::as_str).collect();
+    let detail = format!("{given} matches several resources; use one of their ids: {}", ids.join(", "));
+    Err(ApiError::new(Kind::Invalid, detail))
+}
