@@ -18,6 +18,7 @@ mod events;
 pub(crate) mod explain;
 mod follow;
 mod get;
+pub(crate) mod help;
 mod maintenance;
 #[cfg(feature = "pulsar")]
 mod offsets;
@@ -29,11 +30,13 @@ mod query;
 mod replay;
 mod rows;
 mod series;
+mod short_names;
 mod sinks;
 mod sources;
 mod subscriptions;
 mod table;
 pub(crate) mod text;
+mod time;
 mod token;
 #[cfg(feature = "pulsar")]
 mod topic;
@@ -100,10 +103,11 @@ fn block_on(work: impl Future<Output = Result<Verdict, CliError>>) -> Result<Ver
 
 /// Runs the commands that send requests to a node.
 async fn run_remote(
-    command: Command,
+    mut command: Command,
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
+    short_names::resolve_arguments(&mut command, client).await?;
     match command {
         Command::Get(args) => get::run(&args, client, output).await,
         Command::Describe { id } => describe::run(&id, client, output).await,

@@ -10,8 +10,6 @@ mod telemetry;
 use std::io::Write;
 use std::process::ExitCode;
 
-use clap::Parser;
-
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -26,5 +24,5 @@ fn main() -> ExitCode {
     }
     #[cfg(feature = "chaos")]
     kit::chaos::strike_by(raft::chaos::strike);
-    cli::execute(cli::args::Cli::parse())
+    cli::execute(cli::help::parse())
 }

@@ -5,9 +5,12 @@ mod route;
 mod rules;
 mod uptime;
 
+use std::slice;
+
 use api::response::{AlertView, ShiftView, WhyView};
 use clap::{Args, Subcommand};
 pub(crate) use incidents::IncidentsCommand;
+use model::ResourceId;
 pub(crate) use route::RouteCommand;
 pub(crate) use rules::{CheckFiles, TestCommand};
 use serde_json::Value;
@@ -17,6 +20,7 @@ use super::{
     error::{CliError, Verdict},
     output::{Output, note},
     rows::{decode, items, names, or_dash, text},
+    short_names,
     table::TableView,
     text::{age, now, printable},
 };
@@ -145,7 +149,7 @@ async fn alerts(args: &AlertsArgs, client: &Client, output: &Output) -> Result<V
         let state = match &row.acknowledged_by {
             _ if !row.status.silenced_by.is_empty() => "silenced".to_owned(),
             _ if !row.status.inhibited_by.is_empty() => "inhibited".to_owned(),
-            Some(by) => format!("taken by {by}"),
+            Some(by) => format!("acknowledged by {by}"),
             None => "firing".to_owned(),
         };
         table.row([
@@ -165,8 +169,23 @@ fn label<'a>(alert: &'a AlertView, name: &str) -> &'a str {
     alert.labels.get(name).map_or("", String::as_str)
 }
 
+/// Fetches the explanation for `id`. Alert names and incident numbers take precedence over short names of resources.
+async fn fetch_explanation(id: &str, client: &Client) -> Result<Value, CliError> {
+    const PATH: [&str; 3] = ["api", "v1", "why-not"];
+    let json = client.get(&PATH, &[id], &Vec::new()).await?.body;
+    let WhyView { remarks, alerts, incidents } = decode(&json)?;
+    let is_empty = remarks.is_empty() && alerts.is_empty() && incidents.is_empty();
+    if is_empty && let Ok(mut resource) = ResourceId::new(id) {
+        short_names::resolve(slice::from_mut(&mut resource), client).await?;
+        if resource.as_str() != id {
+            return Ok(client.get(&PATH, &[resource.as_str()], &Vec::new()).await?.body);
+        }
+    }
+    Ok(json)
+}
+
 async fn why_not(id: &str, client: &Client, output: &Output) -> Result<Verdict, CliError> {
-    let json = client.get(&["api", "v1", "why-not"], &[id], &Vec::new()).await?.body;
+    let json = fetch_explanation(id, client).await?;
     let WhyView { remarks, alerts, incidents } = decode(&json)?;
     let mut parts = Vec::from_iter(Some(remarks).filter(|lines| !lines.is_empty()));
     for alert in &alerts {

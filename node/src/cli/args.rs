@@ -110,7 +110,7 @@ pub(crate) enum Command {
     /// Show the details of a resource, with its recent events and coverage
     #[command(after_help = "Example:\n  bellwether describe endpoint:shop")]
     Describe {
-        /// Resource ID
+        /// Resource ID, or a unique short name such as shop
         #[arg(value_name = "ID")]
         id: ResourceId,
     },
@@ -370,8 +370,9 @@ pub(crate) enum MaintenanceCommand {
     /// Schedule a maintenance window. Once this command has returned and the window has started, its resources are in
     /// MAINTENANCE
     #[command(after_help = "Examples:\n  \
+        bellwether maintenance add endpoint:shop --for 1h\n  \
         bellwether maintenance add upgrade -l team=shop --for 2h --reason \"database upgrade\"\n  \
-        bellwether maintenance add move host:n1 host:n2 --starts 2027-01-31T22:00:00Z --for 4h")]
+        bellwether maintenance add move host:n1 host:n2 --starts \"2027-01-31 22:00\" --for 4h")]
     Add(AddArgs),
     /// List maintenance windows
     #[command(after_help = "Example:\n  bellwether maintenance list")]
@@ -388,22 +389,23 @@ pub(crate) enum MaintenanceCommand {
 #[derive(Debug, Clone, Args)]
 #[command(group(clap::ArgGroup::new("end").required(true)))]
 pub(crate) struct AddArgs {
-    /// Name of the window
+    /// Name of the window. Without further IDs or --selector, this is the resource, and the name is generated
+    #[arg(value_name = "NAME|ID")]
     pub(crate) name: String,
-    /// Resource IDs
-    #[arg(value_name = "ID", required_unless_present = "selector")]
+    /// Resource IDs or unique short names
+    #[arg(value_name = "ID")]
     pub(crate) resources: Vec<ResourceId>,
     /// Select resources by label, including those that are declared later
     #[arg(short = 'l', long, value_name = "SELECTOR", value_parser = selector)]
     pub(crate) selector: Option<String>,
-    /// Start time in RFC 3339; time in the past does not count as maintenance [default: now]
-    #[arg(long, value_name = "TIME", value_parser = time)]
+    /// Start, in local time ("2027-01-31 22:00") or RFC 3339; the past does not count as maintenance [default: now]
+    #[arg(long, value_name = "TIME", value_parser = super::time::parse)]
     pub(crate) starts: Option<WallTime>,
     /// Length of the window
     #[arg(long = "for", value_name = "DURATION", group = "end")]
     pub(crate) lasts: Option<Millis>,
-    /// End time in RFC 3339
-    #[arg(long, value_name = "TIME", group = "end", value_parser = time)]
+    /// End, in local time or RFC 3339
+    #[arg(long, value_name = "TIME", group = "end", value_parser = super::time::parse)]
     pub(crate) until: Option<WallTime>,
     /// Reason for the maintenance
     #[arg(long, value_name = "TEXT")]
@@ -435,9 +437,4 @@ pub(crate) fn selector(text: &str) -> Result<String, String> {
 
 fn status(text: &str) -> Result<HealthStatus, String> {
     text.parse::<HealthStatus>().map_err(|e| e.to_string())
-}
-
-fn time(text: &str) -> Result<WallTime, String> {
-    WallTime::parse_rfc3339(text)
-        .ok_or_else(|| "expected an RFC 3339 time such as 2027-01-31T22:00:00Z".to_owned())
 }

@@ -52,8 +52,11 @@ pub(crate) enum ClusterCommand {
     },
     /// Wait until it is safe to restart a node: all others are up and caught up, and none is restarting
     #[command(
-        after_help = "Examples:\n  bellwether cluster turn n3 --wait 10m && ssh n3 systemctl restart bellwether\n  bellwether --server unix:data cluster turn   for the local node with data_dir data, before stopping it\n  bellwether cluster turn n3 --release         cancel the restart\n\nThe command takes a cluster-wide restart lock. The lock is released once the node is back and\ncaught up, or if it does not stop within 2 minutes. Without a quorum the command does not wait,\nbecause a restart may be the fix."
+        after_help = "Examples:\n  bellwether cluster wait-to-restart n3 --wait 10m && ssh n3 systemctl restart bellwether\n  bellwether --server unix:data cluster wait-to-restart   for the local node with data_dir data, before stopping it\n  bellwether cluster wait-to-restart n3 --release         cancel the restart\n\nThe command takes a cluster-wide restart lock. The lock is released once the node is back and\ncaught up, or if it does not stop within 2 minutes. Without a quorum the command does not wait,\nbecause a restart may be the fix."
     )]
+    WaitToRestart(restart_lock::RestartLockArgs),
+    /// Former name of `cluster wait-to-restart`
+    #[command(hide = true, after_help = "Example:\n  bellwether cluster turn n3 --wait 10m")]
     Turn(restart_lock::RestartLockArgs),
     /// Remove a node that has lost its disk, and allow its replacement to join
     #[command(
@@ -109,7 +112,7 @@ pub(super) async fn run(
             note(&format!("{node} is back in service"));
             Ok(Verdict::Good)
         }
-        ClusterCommand::Turn(args) => restart_lock::run(args, client).await,
+        ClusterCommand::WaitToRestart(args) | ClusterCommand::Turn(args) => restart_lock::run(args, client).await,
         ClusterCommand::Replace { node } => {
             client.post(&NODES, &[node, "replace"], &Query::new()).await?;
             note(&format!(

@@ -112,7 +112,12 @@ fn head(
     }
     let names = std::iter::once("Caused by").chain(std::iter::repeat("  caused by"));
     lines.extend(names.zip(causes.iter().map(|cause| cause::line(output, cause))));
-    lines.push(("Observed", format!("{} ago, at {checked}", age(checked, now))));
+    let observed = if no_result::has_never_reported(resource) {
+        "never".to_owned()
+    } else {
+        format!("{} ago, at {checked}", age(checked, now))
+    };
+    lines.push(("Observed", observed));
     if !is_reported_by_source(resource) {
         lines.extend([
             ("Check", format_scalar(&resource.check)),

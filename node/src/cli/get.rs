@@ -4,6 +4,8 @@ mod empty;
 mod tables;
 mod type_filter;
 
+use std::slice;
+
 use model::{ResourceId, decode::nearest};
 use reqwest::StatusCode;
 use serde_json::{Value, json};
@@ -15,6 +17,7 @@ use super::{
     follow::follow,
     output::{Output, note},
     rows::{Resource, decode, decode_each, names},
+    short_names,
     text::{ellipsize, printable},
 };
 use type_filter::TypeFilter;
@@ -46,12 +49,13 @@ pub(super) async fn run(
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    let selection = parse_selection(args.what.as_deref())?;
+    let mut selection = parse_selection(args.what.as_deref())?;
     let filtered = args.selector.is_some() || args.namespace.is_some() || args.status.is_some();
-    if let Selection::One(id) = &selection
-        && filtered
-    {
-        return Err(CliError::Usage(id_with_filter_error(id)));
+    if let Selection::One(id) = &mut selection {
+        if filtered {
+            return Err(CliError::Usage(id_with_filter_error(id)));
+        }
+        short_names::resolve(slice::from_mut(id), client).await?;
     }
     if args.watch {
         return watch(args, &selection, client, output).await;

@@ -3,7 +3,7 @@
 mod preflight;
 
 use api::response::WindowView;
-use model::WallTime;
+use model::{ResourceId, WallTime};
 use serde_json::{Value, json};
 
 use super::{
@@ -13,6 +13,7 @@ use super::{
     output::{Output, note},
     prompt::confirm,
     rows::{decode, names},
+    short_names,
     table::TableView,
     text::{age, counted, now, printable},
 };
@@ -24,7 +25,7 @@ pub(super) async fn run(
     output: &Output,
 ) -> Result<Verdict, CliError> {
     match command {
-        MaintenanceCommand::Add(args) => add(args, client, output).await?,
+        MaintenanceCommand::Add(args) => add(&complete(args, client).await?, client, output).await?,
         MaintenanceCommand::List => list(client, output).await?,
         MaintenanceCommand::End { name } => {
             client.write(&MAINTENANCE, name, None).await?;
@@ -34,6 +35,25 @@ pub(super) async fn run(
         }
     }
     Ok(Verdict::Good)
+}
+
+/// Resolves short names. A lone argument without a selector is the resource, and its window gets a generated name.
+async fn complete(args: &AddArgs, client: &Client) -> Result<AddArgs, CliError> {
+    let mut args = args.clone();
+    let is_lone = args.resources.is_empty() && args.selector.is_none();
+    if is_lone {
+        let id = ResourceId::new(&args.name)
+            .map_err(|e| CliError::Usage(format!("invalid resource id: {e}")))?;
+        args.resources.push(id);
+    }
+    short_names::resolve(&mut args.resources, client).await?;
+    if is_lone {
+        // The name includes the start, so that scheduling a later window does not replace the current one.
+        let starts = args.starts.unwrap_or_else(now).to_string().replace(['-', ':'], "");
+        let name = format!("{}-{starts:.15}Z", args.resources[0]);
+        args.name = ResourceId::from_natural(&name).to_string();
+    }
+    Ok(args)
 }
 
 async fn add(args: &AddArgs, client: &Client, output: &Output) -> Result<(), CliError> {

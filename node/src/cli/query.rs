@@ -3,10 +3,11 @@
 mod chart;
 
 use clap::Args;
-use model::{Millis, WallTime};
+use model::{Millis, WallTime, decode::nearest};
 use serde_json::Value;
 
 use super::{
+    args::Format,
     client::{Client, Query},
     error::{CliError, Verdict},
     output::{Output, note},
@@ -15,6 +16,9 @@ use super::{
     text::{now, printable},
 };
 use chart::Chart;
+
+/// The maximum number of metric names to search for a suggestion.
+const MAX_NAMES: usize = 20_000;
 
 /// `bellwether query`.
 #[derive(Debug, Clone, Args)]
@@ -34,13 +38,9 @@ pub(crate) struct QueryArgs {
     /// Step of the range query [default: chosen to fill the terminal width]
     #[arg(long, value_name = "SPAN", requires = "range")]
     step: Option<Millis>,
-    /// Evaluation time, or end of the range, in RFC 3339 [default: now]
-    #[arg(long, value_name = "TIME", value_parser = time)]
+    /// Evaluation time, or end of the range, in local time ("2027-01-31 22:00") or RFC 3339 [default: now]
+    #[arg(long, value_name = "TIME", value_parser = super::time::parse)]
     at: Option<WallTime>,
-}
-
-fn time(written: &str) -> Result<WallTime, &'static str> {
-    WallTime::parse_rfc3339(written).ok_or("expected a time such as 2026-12-24T18:00:00Z")
 }
 
 pub(super) async fn run(
@@ -84,8 +84,13 @@ pub(super) async fn run(
             _ => printable(&format_scalar(&data["result"][1])) + "\n",
         },
     )?;
+    if args.at.is_some() && output.format == Format::Table {
+        note(&format!("evaluated at {end}"));
+    }
     if all.is_empty() {
-        note("no series matches; `bellwether series top` shows which metrics there are");
+        let hint = suggest_metric(args.expr.trim(), client).await;
+        let hint = hint.as_deref().unwrap_or("; `bellwether series top` shows which metrics there are");
+        note(&format!("no series matches{}", printable(hint)));
     }
     for (key, word) in [("warnings", "warning"), ("infos", "note")] {
         items(&response[key]).iter().for_each(|text| {
@@ -98,6 +103,27 @@ pub(super) async fn run(
         });
     }
     Ok(Verdict::Good)
+}
+
+/// Returns ", did you mean …?" if `expr` is a bare metric name that does not exist and a similar one does.
+async fn suggest_metric(expr: &str, client: &Client) -> Option<String> {
+    if !expr.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | ':')) {
+        return None;
+    }
+    let query: Query = vec![("limit", MAX_NAMES.to_string())];
+    let path = ["api", "v1", "label", "__name__", "values"];
+    let response = client.get(&path, &[], &query).await.ok()?.body;
+    let names = items(&response["data"]).iter().filter_map(Value::as_str);
+    let known: Vec<&str> = names.take(MAX_NAMES).collect();
+    if known.contains(&expr) {
+        return None;
+    }
+    // `explain` and thresholds name a check's metrics without the prefix that they are stored with.
+    let prefixed = format!("bellwether_resource_{expr}");
+    if known.contains(&prefixed.as_str()) {
+        return Some(format!(", did you mean `{prefixed}`?"));
+    }
+    Some(nearest(expr, &known)).filter(|hint| hint.starts_with(", did"))
 }
 
 /// Formats the selected labels of a series as a selector.

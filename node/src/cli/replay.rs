@@ -31,7 +31,7 @@ const SINK: &str = "Options for resending to a sink";
 pub(crate) struct ReplayArgs {
     /// Resource IDs [default: all resources]
     #[arg(value_name = "ID", conflicts_with_all = ["selector", "namespace"])]
-    resources: Vec<ResourceId>,
+    pub(super) resources: Vec<ResourceId>,
     /// Only resources with these labels
     #[arg(short = 'l', long, value_name = "SELECTOR", value_parser = selector)]
     selector: Option<String>,

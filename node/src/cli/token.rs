@@ -80,6 +80,12 @@ pub(super) async fn run(
                      it: bellwether token revoke {id}"
                 ));
             }
+            if is_authentication_off(client).await {
+                note(
+                    "warning: this node does not require authentication, so it accepts every request with or \
+                     without a token; to enable it, see `bellwether explain auth`",
+                );
+            }
         }
         TokenCommand::List => {
             let json = client.get(&TOKENS, &[], &Query::new()).await?.body;
@@ -99,6 +105,12 @@ pub(super) async fn run(
         }
     }
     Ok(Verdict::Good)
+}
+
+/// Returns true if the node reports that it does not authenticate callers, and false if the request fails.
+async fn is_authentication_off(client: &Client) -> bool {
+    let me = client.get(&ME, &[], &Query::new()).await;
+    me.and_then(|me| decode::<CallerView>(&me.body)).is_ok_and(|me| me.id.is_none())
 }
 
 /// Resolves a token id or name to its id.

@@ -3,5 +3,6 @@
 mod client;
 mod offline;
 mod replay;
+mod shortcuts;
 mod support;
 mod untrusted_server;

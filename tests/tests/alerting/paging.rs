@@ -111,7 +111,7 @@ async fn an_unacknowledged_incident_escalates_and_a_link_acknowledges_only_on_po
     assert_eq!(press(&format!("{link}0")).await?.status, 404);
     assert_eq!(client.get("/api/v1/incidents/1").await?.json()["state"], "open");
     press(&link).await?.success()?;
-    wait_for_output(&node, &["alerts"], "taken by Ann (by link)").await?;
+    wait_for_output(&node, &["alerts"], "acknowledged by Ann (by link)").await?;
     wait_for_output(&node, &["incidents", "release", "1"], "unacknowledged by").await?;
     calls(&to, "/team", 2).await?;
     wait_for_output(

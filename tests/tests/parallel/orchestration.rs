@@ -57,7 +57,7 @@ async fn nodes_are_restarted_one_after_another() -> Result<()> {
     };
     is_held(true).await?;
 
-    let next = |wait| ["cluster", "turn", "n3", "--wait", wait];
+    let next = |wait| ["cluster", "wait-to-restart", "n3", "--wait", wait];
     let waits = cluster.nodes[0].cli(&next("1s"))?;
     ensure!(waits.status.code() == Some(1), "{waits:?}");
     ensure!(stderr_of(&waits).contains("n2 has held the restart lock since"), "{waits:?}");

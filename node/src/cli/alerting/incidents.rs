@@ -74,7 +74,7 @@ pub(super) async fn list(
         .await?
         .body;
     let mut table =
-        TableView::new(&["ID", "STATE", "SEVERITY", "AGE", "LASTED", "TAKEN BY", "TITLE"]);
+        TableView::new(&["ID", "STATE", "SEVERITY", "AGE", "LASTED", "ACKNOWLEDGED BY", "TITLE"]);
     let incidents: Vec<IncidentView> = decode(&all)?;
     for row in &incidents {
         table.row([
@@ -136,17 +136,17 @@ fn format_incident(incident: &IncidentView) -> String {
     let earlier: Vec<String> = incident.similar.iter().map(ToString::to_string).collect();
     let facts = [
         ("State", format!("{}, for {}", incident.state, incident_duration(incident))),
-        ("Taken by", incident.acknowledged_by.clone().unwrap_or_default()),
+        ("Acknowledged by", incident.acknowledged_by.clone().unwrap_or_default()),
         ("Cause", incident.cause.clone()),
         ("Affected", incident.affected.join(", ") + &more),
-        ("Notified", notified.unwrap_or_else(|| "nobody".to_owned())),
+        ("Notified", notified.unwrap_or_else(|| "none".to_owned())),
         ("Runbook", incident.runbook.clone().unwrap_or_default()),
         ("Earlier", earlier.join(", ")),
     ];
     let facts = facts
         .into_iter()
         .filter(|(_, value)| !value.is_empty())
-        .map(|(name, value)| format!("{:10}{value}", format!("{name}:")));
+        .map(|(name, value)| format!("{:17}{value}", format!("{name}:")));
     let head = format!("Incident {}: {}", incident.id, incident.title);
     let all = [head].into_iter().chain(facts).chain([String::new()]).chain(timeline(incident));
     lines(&all.collect::<Vec<_>>())

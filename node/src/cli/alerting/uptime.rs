@@ -21,7 +21,7 @@ use crate::cli::{
 pub(crate) struct UptimeArgs {
     /// Show the timeline of this resource
     #[arg(value_name = "ID", conflicts_with_all = ["selector", "report"])]
-    id: Option<ResourceId>,
+    pub(crate) id: Option<ResourceId>,
     /// Length of the period, at most 93d [default: 30d]
     #[arg(long, value_name = "SPAN", conflicts_with = "month")]
     since: Option<Millis>,

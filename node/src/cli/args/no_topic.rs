@@ -9,7 +9,7 @@ use crate::kinds::missing_feature;
 /// A hidden `--pulsar` flag that always fails.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct TopicArgs {
-    #[arg(long, value_name = "URL", hide = true, value_parser = refuse)]
+    #[arg(long, value_name = "URL", hide = true, value_parser = reject)]
     pulsar: Option<Infallible>,
 }
 

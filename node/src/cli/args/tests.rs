@@ -51,7 +51,7 @@ fn usage_errors_include_a_hint() {
     assert!(usage_error("bellwether coverage --since 5").contains("30s"));
     assert!(usage_error("bellwether describe a/b").contains("is not allowed in an id"));
     assert!(usage_error("bellwether check config").contains("FILE"));
-    assert!(usage_error("bellwether maintenance add m --for 1h").contains("ID"));
+    assert!(usage_error("bellwether maintenance add --for 1h").contains("NAME|ID"));
     assert!(usage_error("bellwether maintenance add m host:a").contains("--for"));
     for contradiction in [
         "host:a -l a=b",

@@ -1,4 +1,4 @@
-//! `bellwether cluster turn`: waits for the restart lock, which means that a node is safe to restart.
+//! `bellwether cluster wait-to-restart`: waits for the restart lock, which means that a node is safe to restart.
 
 use std::time::{Duration, Instant};
 
@@ -18,7 +18,7 @@ use crate::cli::{
 /// The polling interval. Each request renews the node's position in the queue.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// `bellwether cluster turn`.
+/// `bellwether cluster wait-to-restart`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct RestartLockArgs {
     /// Node name or ID [default: the node at --server]

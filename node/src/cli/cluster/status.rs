@@ -73,7 +73,9 @@ fn format_status(cluster: &ClusterView, output: &Output) -> String {
     if !moves.is_empty() {
         summary.push_str("\nMoving:\n");
         for (groups, what) in moves {
-            summary.push_str(&format!("  {}: {what}\n", format_groups(&groups)));
+            // The line that counts the queued groups has no description.
+            let colon = if what.is_empty() { "" } else { ": " };
+            summary.push_str(&format!("  {}{colon}{what}\n", format_groups(&groups)));
         }
     }
     summary.push_str(&format_restart_lock(cluster));
@@ -139,7 +141,7 @@ fn nodes(cluster: &ClusterView) -> TableView {
     for node in &cluster.nodes {
         let state = match (node.standing.as_str(), node.error.is_none()) {
             ("active", true) => "up",
-            ("active", false) => "away",
+            ("active", false) => "unreachable",
             (standing, _) => standing,
         };
         table.row([
@@ -176,7 +178,7 @@ fn shards(cluster: &ClusterView) -> TableView {
     for (name, group, resources) in meta.chain(shards) {
         let voters = list(cluster, &group.voters);
         let changing = if group.changing { " (changing)" } else { "" };
-        let leader = group.leader.map_or_else(|| "nobody".to_owned(), |id| name_of(cluster, id));
+        let leader = group.leader.map_or_else(|| "none".to_owned(), |id| name_of(cluster, id));
         let summary =
             [leader, voters + changing, list(cluster, &group.learners), group.term.to_string()];
         match rows.iter_mut().find(|(names, known, _)| *known == summary && names[0] != "meta") {
@@ -227,7 +229,7 @@ mod tests {
             "shards": [shard(0, Some(1)), shard(1, None), shard(2, Some(1))],
             "turns": {"node_id": 2, "since": "2026-01-01T00:00:00Z", "waiting": [1]},
             "moves": ["shard 1: add a learner", "meta: blocked: full", "shard 0: blocked: full",
-                "shard 2: blocked: full"]}))
+                "shard 2: blocked: full", "9 more groups are queued"]}))
     }
 
     #[test]
@@ -235,12 +237,13 @@ mod tests {
         let output = Output { format: crate::cli::args::Format::Table, colour: false, width: None };
         let summary = format_status(&cluster(), &output);
         let has = |line: &str| assert!(summary.contains(line), "{line}\n{summary}");
-        has("1     n1    up     -       a     0.1.0    2      3      1,234  2.5 GiB");
-        has("2     n2    away");
+        has("1     n1    up           -       a     0.1.0    2      3      1,234  2.5 GiB");
+        has("2     n2    unreachable");
         has("meta    n1      n1 n2   -         4     -\n");
         has("0,2     n1      n1 n2   -         4     20\n");
-        has("1       nobody  n1 n2   -         4     10\n");
+        has("1       none    n1 n2   -         4     10\n");
         has("Moving:\n  shard 1: add a learner\n  meta, shards 0,2: blocked: full\n");
+        has("\n  9 more groups are queued\n");
         has(
             "\nn2 holds the restart lock since 2026-01-01T00:00:00Z\n\nWaiting to be restarted: n1\n",
         );

@@ -21,7 +21,8 @@ pub(super) fn why(resource: &Resource, coverage: &CoverageView) -> Option<String
     }
     if let Some(push) = resource.check.get("push") {
         let ttl = format_scalar(&push["ttl"]);
-        let path = "POST /api/v1/infrastructure/resources/ID/observations";
+        let id = printable(&resource.resource_id);
+        let path = format!("POST /api/v1/infrastructure/resources/{id}/observations");
         let has_reported = resource.reason.contains("; the last report was ");
         let state = if has_reported { "the report is overdue" } else { "has never reported" };
         return Some(format!("{state}; a report is expected every {ttl}, with {path}"));
@@ -33,6 +34,14 @@ pub(super) fn why(resource: &Resource, coverage: &CoverageView) -> Option<String
         }
         Some((reason, _)) => describe_miss_reason(reason, resource),
     })
+}
+
+/// Returns true for a push resource without any report. Its `last_updated` is then the time of its declaration.
+pub(super) fn has_never_reported(resource: &Resource) -> bool {
+    let reason = &resource.reason;
+    resource.check.get("push").is_some()
+        && resource.health_status == "UNKNOWN"
+        && (reason.starts_with("not checked yet") || reason.ends_with("; this check has never reported"))
 }
 
 fn describe_miss_reason(reason: &str, resource: &Resource) -> String {

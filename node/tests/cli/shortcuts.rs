@@ -1,0 +1,121 @@
+//! Tests of short names, generated window names, and the hints of commands that succeed.
+
+use serde_json::{Value, json};
+
+use crate::support::{Canned, Server};
+
+const RESOURCES: &str = "/api/v1/infrastructure/resources";
+
+fn route(path: &str, body: &Value) -> (String, Canned) {
+    (path.to_owned(), Canned::json(body))
+}
+
+/// Starts a node that has these resources, and none with the id `shop`.
+fn node_with(ids: &[&str], mut routes: Vec<(String, Canned)>) -> Server {
+    let rows: Value = ids.iter().map(|id| json!({"resource_id": id})).collect();
+    routes.push(route(&format!("{RESOURCES}?fields=resource_id&limit=5000"), &rows));
+    routes.push((format!("{RESOURCES}/shop"), Canned::empty(404)));
+    routes.push(route("/api/v1/why-not/shop", &json!({})));
+    Server::start(routes)
+}
+
+#[test]
+fn every_command_resolves_a_short_name() {
+    for command in [
+        &["describe", "shop"][..],
+        &["get", "shop"],
+        &["events", "list", "shop"],
+        &["events", "replay", "shop"],
+        &["coverage", "shop"],
+        &["uptime", "shop"],
+        &["why-not", "shop"],
+        &["maintenance", "add", "m", "shop", "--for", "1h", "--yes"],
+    ] {
+        let server = node_with(&["endpoint:shop"], Vec::new());
+        server.run(command);
+        let last = server.requests().pop().unwrap().replace("%3A", ":");
+        assert!(last.contains("endpoint:shop"), "{command:?}: {last}");
+        let run = node_with(&["endpoint:shop", "pod:a:b:shop"], Vec::new()).run(command);
+        assert!(run.code == 1 && run.stderr.contains("endpoint:shop, pod:a:b:shop"), "{run:?}");
+    }
+}
+
+#[test]
+fn full_ids_and_unknown_names_are_sent_unchanged() {
+    for (id, requests) in [("endpoint:shop", 1), ("shop", 3)] {
+        let window = ("/api/v1/infrastructure/maintenance/m".to_owned(), Canned::empty(204));
+        let server = node_with(&["host:a"], vec![window]);
+        let run = server.run(&["maintenance", "add", "m", id, "--for", "1h", "--yes"]);
+        let sent = server.requests();
+        assert_eq!((run.code, sent.len()), (0, requests), "{run:?}");
+        assert!(sent[requests - 1].contains(&format!("[\"{id}\"]")), "{sent:?}");
+    }
+}
+
+#[test]
+fn window_for_a_lone_resource_gets_a_generated_name() {
+    let name = "endpoint:shop-20990131T220000Z";
+    let window = (format!("/api/v1/infrastructure/maintenance/{name}"), Canned::empty(204));
+    let server = node_with(&["endpoint:shop"], vec![window]);
+    let starts = "2099-01-31T23:00:00+01:00";
+    let run = server.run(&["maintenance", "add", "shop", "--starts", starts, "--for", "1h", "-y"]);
+    let expected = format!("{name} is scheduled until 2099-01-31T23:00:00.000Z");
+    assert!(run.stdout.starts_with(&expected), "{run:?}");
+    assert!(server.requests().pop().unwrap().contains("[\"endpoint:shop\"]"));
+}
+
+#[test]
+fn token_create_warns_if_authentication_is_off() {
+    for (id, warns) in [(Value::Null, true), (json!("local:0"), false)] {
+        let server = Server::start(vec![
+            route("/api/v1/tokens", &json!({"id": "a1", "token": "bw_x"})),
+            route("/api/v1/me", &json!({"id": id})),
+        ]);
+        let run = server.run(&["token", "create", "--role", "viewer", "ci"]);
+        assert_eq!((run.code, run.stdout.as_str()), (0, "bw_x\n"), "{run:?}");
+        assert_eq!(run.stderr.contains("does not require authentication"), warns, "{run:?}");
+    }
+}
+
+#[test]
+fn empty_query_suggests_an_existing_metric() {
+    let names = json!({"data": ["bellwether_resource_load1", "http_requests_total"]});
+    let empty = json!({"data": {"resultType": "vector", "result": []}});
+    for (expr, hint) in [
+        ("load1", "did you mean `bellwether_resource_load1`?"),
+        ("http_request_total", "did you mean `http_requests_total`?"),
+        ("http_requests_total", "series top"),
+        ("zzz", "series top"),
+    ] {
+        let server = Server::start(vec![
+            route(&format!("/api/v1/query?query={expr}&timeout=25s"), &empty),
+            route("/api/v1/label/__name__/values?limit=20000", &names),
+        ]);
+        let run = server.run(&["query", expr]);
+        assert!(run.code == 0 && run.stderr.contains(hint), "{run:?}");
+    }
+}
+
+#[test]
+fn describe_shows_that_a_push_resource_never_reported() {
+    for (reason, never) in [
+        ("not checked yet", true),
+        ("no report for 1h; this check has never reported", true),
+        ("no report for 1h; the last report was ok", false),
+    ] {
+        let row = json!({"resource_id": "job:a", "health_status": "UNKNOWN", "reason": reason,
+            "check": {"push": {"ttl": "1h"}}});
+        let mut routes = vec![
+            route(&format!("{RESOURCES}/job:a"), &row),
+            route(&format!("{RESOURCES}/job:a/events?after=0&limit=10"), &json!([])),
+            route("/api/v1/coverage?since=1h&resource_id=job%3Aa", &json!({})),
+        ];
+        routes.extend(["CRITICAL", "WARNING", "UNKNOWN"].map(|status| {
+            let path = format!("{RESOURCES}?health_status={status}&limit=5000&partial=allow");
+            route(&path, &json!([]))
+        }));
+        let run = Server::start(routes).run(&["describe", "job:a"]);
+        assert_eq!(run.stdout.contains("Observed      never\n"), never, "{run:?}");
+        assert!(run.stdout.contains("/resources/job:a/observations"), "{run:?}");
+    }
+}
