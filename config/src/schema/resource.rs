@@ -38,7 +38,7 @@ pub(super) fn resource(kinds: Kinds) -> Value {
     let own = json!({
         "id": {"description": "Resource ID. Defaults to `type:name`.", "type": "string",
             "pattern": "^[A-Za-z0-9._:@-]{1,200}$"},
-        "type": {"description": "Resource type, such as HOST or ENDPOINT. Case is ignored.", "type": "string",
+        "type": {"description": "Resource type, such as HOST or ENDPOINT, in any case. `bellwether explain resource` lists the types.", "type": "string",
             "examples": types},
         "name": text("Display name.", 200),
         "description": {"description": "Free-form description.",
@@ -53,7 +53,7 @@ pub(super) fn resource(kinds: Kinds) -> Value {
          suppressed. Cycles are rejected.",
             "type": ["array", "null"], "maxItems": 64, "items": {"type": "string"}},
         "stale_after": duration("Time without a result before the health becomes UNKNOWN: at least `interval` plus `timeout`, or the `ttl` of a push check. Defaults to 3 intervals or the `ttl`."),
-        "thresholds": thresholds("Thresholds by metric. `false` disables one from `defaults`."),
+        "thresholds": thresholds("Thresholds by metric; see `bellwether explain thresholds`. `false` disables one from `defaults`."),
         "check": check(kinds),
         "use": {"description": "Template, or list of templates, that supplies missing keys. \
                 The last one has precedence.", "type": ["string", "array", "null"], "items": {"type": "string"}},

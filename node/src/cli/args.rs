@@ -95,13 +95,13 @@ pub(crate) enum Command {
     Check(CheckCommand),
     /// Show the keys of the configuration, and the keys and metrics of checks, sources and sinks
     #[command(
-        after_help = "Examples:\n  bellwether explain                    all sections, and the kinds of check, source, sink and receiver\n  bellwether explain http               the keys, defaults and metrics of the http check\n  bellwether explain history            the keys of a configuration section\n  bellwether explain node.memory_limit  one key"
+        after_help = "Examples:\n  bellwether explain                    all sections, and the kinds of check, source, sink and receiver\n  bellwether explain resource           the keys and types of a resource\n  bellwether explain http               the keys, metrics and an example of the http check\n  bellwether explain history            the keys of a configuration section\n  bellwether explain node.memory_limit  one key"
     )]
     Explain {
-        /// A configuration section or a kind of check, source, sink or receiver, optionally followed by .KEY
+        /// `resource`, `thresholds`, a configuration section, or a kind of check, source, sink or receiver, optionally followed by .KEY
         #[arg(value_name = "NAME")]
         kind: Option<String>,
-        /// Print the Markdown reference of all kinds, or of the configuration if NAME is `configuration`
+        /// Print a reference page of the manual: checks (the default), cli, configuration or resource-reference
         #[arg(long, hide = true)]
         page: bool,
     },

@@ -1,7 +1,10 @@
-//! `bellwether explain`: the keys of each section of the configuration, and the keys and metrics of each kind of check,
-//! source and sink.
+//! `bellwether explain`: the keys of a resource and of each section of the configuration, and the keys, metrics and
+//! example of each kind of check, source and sink. It also generates the manual's reference pages.
 
+mod aliases;
+mod commands;
 pub(crate) mod markdown;
+mod resource;
 mod sections;
 
 use model::{
@@ -10,10 +13,13 @@ use model::{
 };
 use serde_json::{Value, json};
 
-use self::sections::{ALERTMANAGER, Row};
+use self::{
+    resource::{PARTS, Part},
+    sections::{ALERTMANAGER, Row},
+};
 use super::{
     error::{CliError, Verdict},
-    output::Output,
+    output::{Output, note},
     table::TableView,
 };
 use crate::kinds::{KINDS, SINKS};
@@ -27,6 +33,10 @@ struct Topic {
     sort: &'static str,
     name: &'static str,
     about: &'static str,
+    /// A complete configuration file.
+    example: &'static str,
+    /// A shell command that goes with the example, or empty.
+    example_command: &'static str,
     keys: &'static [Key],
     section: Option<Section>,
     metrics: TopicMetrics,
@@ -50,6 +60,8 @@ fn topics() -> impl Iterator<Item = Topic> {
         sort: "sink",
         name: kind.name,
         about: kind.about,
+        example: kind.example,
+        example_command: "",
         keys: kind.keys,
         section: None,
         metrics: TopicMetrics::Nothing,
@@ -62,6 +74,8 @@ fn topic(kind: &Kind) -> Topic {
         sort: if kind.is_source { "source" } else { "check" },
         name: kind.name,
         about: kind.about,
+        example: kind.example,
+        example_command: kind.example_command,
         keys: kind.keys,
         section: kind.section,
         metrics: kind.metrics.map_or(TopicMetrics::Dynamic, TopicMetrics::Declared),
@@ -79,24 +93,47 @@ impl Topic {
 /// Shows one topic or key, or lists all topics.
 pub(super) fn run(name: Option<&str>, as_page: bool, output: &Output) -> Result<Verdict, CliError> {
     match name {
-        Some("configuration") if as_page => output.print(&sections::page())?,
-        _ if as_page => output.print(&markdown::page())?,
+        _ if as_page => output.print(&page(name.unwrap_or("checks"))?)?,
         None => {
             let all: Vec<Value> =
                 topics().map(|topic| value(&topic)).chain(section_topics()).collect();
             let names = |_: &Value| all.iter().map(|topic| plain(&topic["name"])).collect();
             output.show(&json!(all), names, |output| overview(&all, output))?;
         }
-        Some(name) => explain(&name.to_ascii_lowercase(), output)?,
+        Some(name) => {
+            let mut name = name.to_ascii_lowercase();
+            if let Some((topic, remark)) = aliases::resolve(&name) {
+                note(&remark);
+                name = topic;
+            }
+            explain(&name, output)?;
+        }
     }
     Ok(Verdict::Good)
 }
 
+/// Renders docs/NAME.md.
+fn page(name: &str) -> Result<String, CliError> {
+    match name {
+        "checks" => Ok(markdown::page()),
+        "cli" => Ok(commands::page()),
+        "configuration" => Ok(sections::page()),
+        "resource-reference" => Ok(resource::page()),
+        _ => {
+            let hint = nearest(name, &["checks", "cli", "configuration", "resource-reference"]);
+            Err(CliError::Failed(format!("there is no page `{name}`{hint}")))
+        }
+    }
+}
+
 /// A name can have several meanings: `tls` is a check and a section. Tables show all of them, other formats the first.
 fn explain(name: &str, output: &Output) -> Result<(), CliError> {
-    let mut rows = sections::select(sections::configuration(), name);
-    rows.extend(sections::select_alertmanager(name));
+    if let Some(part) = Part::named(name) {
+        let names = |_: &Value| part.rows().into_iter().map(|row| row.path).collect();
+        return output.show(&part.value(), names, |output| part.details(output));
+    }
     if let Some(topic) = topics().find(|topic| topic.name == name) {
+        let rows = section_rows(name);
         let names = |_: &Value| keys(topic.keys).into_iter().map(|(name, _)| name).collect();
         let section = |output: &Output| match rows.is_empty() {
             true => String::new(),
@@ -108,8 +145,7 @@ fn explain(name: &str, output: &Output) -> Result<(), CliError> {
         return output
             .show(&value(&topic), names, |output| details(&topic, output) + &section(output));
     }
-    rows.extend(sections::select(kind_rows(), name));
-    let rows = sections::deduplicate(rows);
+    let rows = sections::deduplicate(rows_named(name));
     let Some(first) = rows.first() else { return Err(unknown(name)) };
     let value = match name {
         ALERTMANAGER => alertmanager_topic(),
@@ -119,11 +155,21 @@ fn explain(name: &str, output: &Output) -> Result<(), CliError> {
     output.show(&value, names, |output| key_table(&rows, output))
 }
 
-/// The keys of all kinds, as `http.url`.
-fn kind_rows() -> Vec<Row> {
-    topics()
-        .flat_map(|topic| sections::from_keys(topic.keys, &format!("{}.", topic.name)))
-        .collect()
+/// The keys at and below `name` in the configuration and in the Alertmanager file.
+fn section_rows(name: &str) -> Vec<Row> {
+    let mut rows = sections::select(sections::configuration(), name);
+    rows.extend(sections::select_alertmanager(name));
+    rows
+}
+
+/// The keys at and below `name` in all topics, including those such as `http.url` and `resource.interval`.
+fn rows_named(name: &str) -> Vec<Row> {
+    let kinds =
+        topics().flat_map(|topic| sections::from_keys(topic.keys, &format!("{}.", topic.name)));
+    let parts = PARTS.into_iter().flat_map(|part| part.qualified_rows());
+    let mut rows = section_rows(name);
+    rows.extend(sections::select(kinds.chain(parts).collect(), name));
+    rows
 }
 
 /// Suggests a sibling if the parent of a key exists, and a topic otherwise.
@@ -132,9 +178,7 @@ fn unknown(name: &str) -> CliError {
         return CliError::Failed(error);
     }
     if let Some((parent, key)) = name.rsplit_once('.') {
-        let mut rows = sections::select(sections::configuration(), parent);
-        rows.extend(sections::select_alertmanager(parent));
-        rows.extend(sections::select(kind_rows(), parent));
+        let rows = rows_named(parent);
         let known: Vec<&str> =
             rows.iter().filter_map(|row| Some(row.path.rsplit_once('.')?.1)).collect();
         if known.is_empty() {
@@ -153,14 +197,15 @@ fn unknown(name: &str) -> CliError {
     ))
 }
 
-/// The sections of the configuration, the Alertmanager file and the kinds of receiver.
+/// The parts of a resource, the sections of the configuration, the Alertmanager file and the kinds of receiver.
 fn section_topics() -> Vec<Value> {
     let (own, file) = (sections::configuration(), sections::alertmanager());
     let own =
         own.iter().filter(|row| row.is_section()).map(|row| key_topic("section", &row.path, row));
     let receivers =
         file.iter().filter_map(|row| Some(key_topic("receiver", row.integration()?, row)));
-    own.chain([alertmanager_topic()]).chain(receivers).collect()
+    let parts = PARTS.map(|part| part.value());
+    parts.into_iter().chain(own).chain([alertmanager_topic()]).chain(receivers).collect()
 }
 
 fn key_topic(sort: &str, name: &str, row: &Row) -> Value {
@@ -202,6 +247,7 @@ fn value(topic: &Topic) -> Value {
         "about": topic.about,
         "schema": of_keys(topic.about, topic.keys),
         "metrics": metrics.collect::<Vec<_>>(),
+        "example": topic.example,
     })
 }
 
@@ -211,7 +257,7 @@ fn overview(all: &[Value], output: &Output) -> String {
         table.row(["sort", "name", "about"].map(|key| topic[key].as_str().unwrap_or_default()));
     });
     format!(
-        "{}\n`bellwether explain NAME[.KEY]` shows the keys and metrics of one.\n",
+        "{}\n`bellwether explain NAME[.KEY]` shows the keys of one topic or a single key.\n",
         render_untruncated(&table, output)
     )
 }
@@ -232,14 +278,21 @@ fn details(topic: &Topic, output: &Output) -> String {
         page += &table(section.keys);
     }
     match topic.metrics {
-        TopicMetrics::Nothing => page,
-        TopicMetrics::Dynamic => page + "\nIts metrics depend on each result.\n",
+        TopicMetrics::Nothing => {}
+        TopicMetrics::Dynamic => page += "\nIts metrics depend on each result.\n",
         TopicMetrics::Declared(metrics) => {
             let mut table = TableView::new(&["METRIC", "UNIT", "MEANING"]);
             metrics.iter().for_each(|metric| table.row([metric.name, metric.unit, metric.about]));
-            page + "\n" + &render_untruncated(&table, output)
+            page += &format!("\n{}", render_untruncated(&table, output));
         }
     }
+    page + &example_text(topic.example, topic.example_command)
+}
+
+/// Formats an example without indentation, so that it can be pasted.
+fn example_text(yaml: &str, command: &str) -> String {
+    let separator = if command.is_empty() { "" } else { "\n" };
+    format!("\nExample:\n\n{yaml}{separator}{command}")
 }
 
 /// Renders a table without truncating descriptions; the terminal wraps long lines.

@@ -1,6 +1,7 @@
 //! End-to-end tests of the binary: standard output, standard error and exit codes.
 
 mod client;
+mod explain;
 mod offline;
 mod replay;
 mod shortcuts;

@@ -6,8 +6,9 @@ use super::{REQUIRED, Topic, TopicMetrics, default_text, key_description, keys, 
 
 const HEAD: &str = "# Checks, sources and sinks: keys and metrics
 
-`bellwether explain NAME` shows all of this for one kind. Names of metrics end in their unit. Every metric can have a
-threshold; one that was not measured is absent, never 0. `make fix` writes this page.
+`bellwether explain NAME` prints this information for one kind. Each example is a complete configuration. Metric names
+end in their unit. Every metric can have a [threshold](resource-reference.md#thresholds). A metric that was not measured
+is absent, never 0. `make fix` generates this page.
 
 ## Shared by several kinds
 
@@ -37,7 +38,8 @@ pub(crate) fn page() -> String {
 fn section(topic: &Topic, all_keys: &[Row], all_metrics: &[Row]) -> String {
     let heading = if topic.sort == "check" { String::new() } else { format!("{} ", topic.sort) };
     let own = rows(&of_keys(topic.keys), all_keys, "keys");
-    let mut text = format!("\n## {heading}{}\n\n{}\n\n{own}", topic.name, topic.about());
+    let example = code_block("yaml", topic.example) + &code_block("sh", topic.example_command);
+    let mut text = format!("\n## {heading}{}\n\n{}\n{example}\n{own}", topic.name, topic.about());
     if let Some(section) = &topic.section {
         text +=
             &format!("\n`{}:` in the node's configuration: {}\n\n", section.name, section.about);
@@ -114,6 +116,11 @@ fn table(rows: &[Row]) -> String {
     text
 }
 
+/// Renders a fenced block after an empty line, or nothing if `code` is empty. `code` ends in a newline.
+pub(super) fn code_block(language: &str, code: &str) -> String {
+    if code.is_empty() { String::new() } else { format!("\n```{language}\n{code}```\n") }
+}
+
 /// Escapes `|` for a Markdown table cell.
 pub(super) fn cell(text: &str) -> String {
     text.replace('|', "\\|")
@@ -130,6 +137,24 @@ mod tests {
     fn integration_clouds_the_documentation_has_the_tables_of_the_kinds() {
         let written = include_str!("../../../../docs/checks.md");
         assert_eq!(page(), written, "`make fix` regenerates docs/checks.md");
+    }
+
+    /// The end-to-end tests of the manual validate the examples.
+    #[test]
+    fn every_kind_has_an_example_that_uses_it() {
+        for topic in topics() {
+            let (name, example) = (topic.name, topic.example);
+            assert!(example.contains(&format!(" {name}:")) && example.ends_with('\n'), "{name}");
+            assert!(section(&topic, &[], &[]).contains(&format!("\n```yaml\n{example}```\n")));
+        }
+    }
+
+    #[test]
+    fn nested_keys_are_named_with_their_parent() {
+        const EVERY: ValueType = ValueType::Object(&[Key::new("every", ValueType::Bool, "It.")]);
+        const KEYS: &[Key] = &[Key::new("metrics", EVERY, "It.")];
+        let text = table(&shared_rows(&[of_keys(KEYS), of_keys(KEYS)]));
+        assert!(text.contains("| `metrics.every` |"), "{text}");
     }
 
     #[test]

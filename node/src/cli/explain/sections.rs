@@ -29,6 +29,9 @@ const ALERTMANAGER_HEAD: &str = "
 `alerts.alertmanager_config_file` names this file. Relative paths start at its directory. Templates use Go's syntax.
 ";
 
+/// The head of a Markdown table of keys.
+pub(super) const TABLE_HEAD: &str = "| key | type | default | description |\n|---|---|---|---|\n";
+
 /// One key.
 pub(super) struct Row {
     /// Such as `history.scrape_configs[].job_name`.
@@ -215,27 +218,24 @@ pub(super) fn deduplicate(rows: Vec<Row>) -> Vec<Row> {
     unique
 }
 
+/// Renders a key as a row below [`TABLE_HEAD`].
+pub(super) fn markdown_row(row: &Row) -> String {
+    let default = match row.default.as_str() {
+        "" | REQUIRED => row.default.clone(),
+        value => format!("`{value}`"),
+    };
+    format!("| `{}` | {} | {} | {} |\n", row.path, row.value_type, cell(&default), cell(&row.help))
+}
+
 /// docs/configuration.md.
 pub(super) fn page() -> String {
     let markdown = |rows: Vec<Row>, level: &str| {
         let mut text = String::new();
         for row in deduplicate(rows) {
             if let Some(name) = row.integration().or(row.is_section().then_some(&row.path)) {
-                text += &format!(
-                    "\n{level} {name}\n\n| key | type | default | description |\n|---|---|---|---|\n"
-                );
+                text += &format!("\n{level} {name}\n\n{TABLE_HEAD}");
             }
-            let default = match row.default.as_str() {
-                "" | REQUIRED => row.default.clone(),
-                value => format!("`{value}`"),
-            };
-            text += &format!(
-                "| `{}` | {} | {} | {} |\n",
-                row.path,
-                row.value_type,
-                cell(&default),
-                cell(&row.help)
-            );
+            text += &markdown_row(&row);
         }
         text
     };
