@@ -1,25 +1,10 @@
-//! Checks the configuration examples and the AWS policy that the manual gives to users.
+//! Checks the AWS policy that the manual gives to users.
 
 use std::{collections::BTreeSet, fs};
 
 use anyhow::{Context, Result, ensure};
-use bellwether_tests::{Config, Node, component::root};
+use bellwether_tests::component::root;
 use serde_json::Value;
-
-#[test]
-fn the_configuration_on_each_page_is_valid() -> Result<()> {
-    for page in ["clouds", "aws", "google", "azure"] {
-        let text = fs::read_to_string(root().join(format!("docs/{page}.md")))?;
-        let (yaml, _) = text
-            .split_once("```yaml\n")
-            .and_then(|(_, rest)| rest.split_once("```"))
-            .context("no example")?;
-        let node = Node::prepare(&Config::new().extra(yaml))?;
-        let checked = node.cli(&["check", "config", &node.config_file().display().to_string()])?;
-        ensure!(checked.status.success(), "{page}: {}", String::from_utf8_lossy(&checked.stderr));
-    }
-    Ok(())
-}
 
 /// The calls are found in the source code, where each names its action in a string for error messages.
 #[test]

@@ -1,4 +1,7 @@
-//! Checks the length of the manual and its internal links.
+//! Checks the manual: the length of its pages, its internal links, its examples and its list of metrics.
+
+mod examples;
+mod metrics;
 
 use std::{
     collections::BTreeSet,
@@ -10,10 +13,21 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use bellwether_tests::component::root;
 
-/// Word limit for all pages together, so that additions are offset by cuts.
-const MAX_WORDS: usize = 22_600;
-/// Generated reference pages, which grow with the kinds and keys.
-const GENERATED: [&str; 2] = ["docs/checks.md", "docs/configuration.md"];
+/// Word limit for a page, excluding code blocks. A longer page probably covers more than one topic.
+const MAX_WORDS: usize = 1_500;
+/// Word limit for the pages in [`LONG`].
+const MAX_WORDS_LONG: usize = 3_000;
+/// Pages that are read by section, and are more useful in one piece.
+const LONG: [&str; 4] =
+    ["docs/semantics.md", "docs/limits.md", "docs/architecture.md", "CHANGELOG.md"];
+/// Generated reference pages, which have no limit.
+const GENERATED: [&str; 5] = [
+    "docs/checks.md",
+    "docs/cli.md",
+    "docs/configuration.md",
+    "docs/metrics.md",
+    "docs/resource-reference.md",
+];
 
 /// Returns the path and text of every Markdown file that git does not ignore.
 fn pages() -> Result<Vec<(PathBuf, String)>> {
@@ -75,12 +89,18 @@ fn every_link_in_the_manual_resolves() -> Result<()> {
 }
 
 #[test]
-fn the_manual_is_short_enough_to_be_read() -> Result<()> {
-    // Table separators do not count as words.
-    let words = |text: &str| text.split_whitespace().filter(|word| *word != "|").count();
-    let read =
-        pages()?.into_iter().filter(|(page, _)| !GENERATED.iter().any(|name| page.ends_with(name)));
-    let all: usize = read.map(|(_, text)| words(&text)).sum();
-    ensure!(all <= MAX_WORDS, "the manual has {all} words; shorten it or remove repetition");
+fn every_page_is_within_its_word_limit() -> Result<()> {
+    let mut too_long = Vec::new();
+    for (page, text) in pages()? {
+        let is_in = |names: &[&str]| names.iter().any(|name| page.ends_with(name));
+        let limit = if is_in(&LONG) { MAX_WORDS_LONG } else { MAX_WORDS };
+        // Table separators do not count as words.
+        let words =
+            prose(&text).flat_map(str::split_whitespace).filter(|word| *word != "|").count();
+        if words > limit && !is_in(&GENERATED) {
+            too_long.push(format!("{}: {words} words, limit {limit}", page.display()));
+        }
+    }
+    ensure!(too_long.is_empty(), "split or shorten these pages:\n{}", too_long.join("\n"));
     Ok(())
 }

@@ -13,7 +13,7 @@ use bellwether_tests::{Client, binary, cluster, component::root, eventually, pro
 use reqwest::Certificate;
 
 const FORMATION_TIMEOUT: Duration = Duration::from_secs(90);
-const CERTS: &str = "bellwether certs --out certs n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3";
+const CERTS: &str = "bellwether certs --out certs n1=192.0.2.1 n2=192.0.2.2 n3=192.0.2.3";
 const RUN: &str = "bellwether run --config n1.yaml";
 const INIT: &str = "bellwether --server unix:/var/lib/bellwether cluster init --admin ann";
 
@@ -25,7 +25,9 @@ fn address(n: usize) -> Ipv4Addr {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn three_nodes_are_secured_by_five_commands_of_the_manual() -> Result<()> {
-    let page = fs::read_to_string(root().join("docs/operations.md"))?;
+    let page = fs::read_to_string(root().join("docs/cluster.md"))?;
+    let (_, page) =
+        page.split_once("## Three nodes on three machines").context("the section is missing")?;
     for command in [CERTS, RUN, INIT] {
         ensure!(
             page.lines().any(|line| line.trim().starts_with(command)),
@@ -39,9 +41,10 @@ async fn three_nodes_are_secured_by_five_commands_of_the_manual() -> Result<()> 
     run(directory.path(), &localize(CERTS))?;
     let mut nodes = Vec::new();
     for n in 1..=3 {
-        fs::create_dir(at(n))?;
+        fs::create_dir_all(at(n).join("certs"))?;
         for file in ["ca.pem".to_owned(), format!("n{n}.pem"), format!("n{n}.key")] {
-            fs::copy(directory.path().join("certs").join(&file), at(n).join(&file))?;
+            let file = Path::new("certs").join(file);
+            fs::copy(directory.path().join(&file), at(n).join(&file))?;
         }
         fs::write(at(n).join(format!("n{n}.yaml")), adapted(written, n))?;
         let mut node = command(&at(n), &RUN.replace("n1", &format!("n{n}")))?;
@@ -56,7 +59,7 @@ async fn three_nodes_are_secured_by_five_commands_of_the_manual() -> Result<()> 
         .find(|line| line.starts_with("bw_"))
         .context("`cluster init` printed no token")?;
 
-    let ca = Certificate::from_pem(&fs::read(at(1).join("ca.pem"))?)?;
+    let ca = Certificate::from_pem(&fs::read(at(1).join("certs/ca.pem"))?)?;
     let http = reqwest::Client::builder().no_proxy().tls_certs_only([ca]).build()?;
     for n in 1..=3 {
         let client =
@@ -80,14 +83,14 @@ async fn three_nodes_are_secured_by_five_commands_of_the_manual() -> Result<()> 
 /// Adapts the manual's configuration to node `n` and to local addresses.
 fn adapted(written: &str, n: usize) -> String {
     let mut text = written.replace("n1", &format!("n{n}"));
-    text = text.replace("peer: \"10.0.0.1", &format!("peer: \"{}", address(n)));
+    text = text.replace("peer: \"192.0.2.1", &format!("peer: \"{}", address(n)));
     localize(&text).replace("0.0.0.0", &address(n).to_string())
 }
 
 /// Replaces the manual's addresses with local ones, and its data directory with the node's own.
 fn localize(text: &str) -> String {
     (1..=3).fold(text.replace("/var/lib/bellwether", "data"), |text, n| {
-        text.replace(&format!("10.0.0.{n}"), &address(n).to_string())
+        text.replace(&format!("192.0.2.{n}"), &address(n).to_string())
     })
 }
 
