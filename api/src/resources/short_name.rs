@@ -35,6 +35,7 @@ pub(super) async fn resolve(api: &ApiState, given: &ResourceId) -> Result<Resour
         return Ok(only.clone());
     }
     let ids: Vec<&str> = found.iter().map(ResourceId::as_str).collect();
-    let detail = format!("{given} matches several resources; use one of their ids: {}", ids.join(", "));
+    let detail =
+        format!("{given} matches several resources; use one of their ids: {}", ids.join(", "));
     Err(ApiError::new(Kind::Invalid, detail))
 }

@@ -32,7 +32,8 @@ async fn short_name_matches_only_resources_in_scope() {
     let node = SecuredNode::start().await;
     let (admin, _) = node.token(json!({"role": "admin"})).await;
     let (shop, _) = node.token(json!({"role": "reporter", "selector": "team=shop"})).await;
-    for (id, team) in [("service:a", "shop"), ("host:a", "data"), ("a", "data"), ("host:b", "data")] {
+    for (id, team) in [("service:a", "shop"), ("host:a", "data"), ("a", "data"), ("host:b", "data")]
+    {
         let declaration = push_declaration(id, json!({"labels": {"team": team}}));
         node.send_as(&admin, "PUT", &format!("{RESOURCES}/{id}"), declaration).await;
     }

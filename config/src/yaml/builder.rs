@@ -283,7 +283,8 @@ impl<'b> Builder<'b> {
             }
             None => {
                 let shown = format!("{text:.40}");
-                let detail = format!("{shown:?} does not match its YAML tag, or the tag is not supported");
+                let detail =
+                    format!("{shown:?} does not match its YAML tag, or the tag is not supported");
                 self.reject_value(location, detail)
             }
         };

@@ -69,7 +69,11 @@ const KEYS: &[(&str, &str, &str)] = &[
     ),
     ("send", "query_response", "use `send` and `expect`"),
     ("expect", "query_name query-name", "in a `dns` check, use `name`"),
-    ("expect", "query_type query-type dns_resolve_type record_type", "in a `dns` check, use `type`"),
+    (
+        "expect",
+        "query_type query-type dns_resolve_type record_type",
+        "in a `dns` check, use `type`",
+    ),
     ("server", "dns_resolve_server resolver nameserver", "use `server`"),
     ("expect", "validate_answer_rrs conditions", "use `expect`"),
     ("ttl", "heartbeat period grace", "use `ttl`, the maximum time between reports"),

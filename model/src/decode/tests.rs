@@ -23,11 +23,8 @@ fn all_problems_are_reported_at_once_with_their_pointers() {
     fields.required("name", text(10));
     fields.optional("interval", duration(Millis(1), Millis(10)));
     fields.finish();
-    let found: Vec<_> = problems
-        .into_vec()
-        .into_iter()
-        .map(|p| format!("{}: {}", p.pointer, p.detail))
-        .collect();
+    let found: Vec<_> =
+        problems.into_vec().into_iter().map(|p| format!("{}: {}", p.pointer, p.detail)).collect();
     assert_eq!(
         found,
         [

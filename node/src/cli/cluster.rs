@@ -112,7 +112,9 @@ pub(super) async fn run(
             note(&format!("{node} is back in service"));
             Ok(Verdict::Good)
         }
-        ClusterCommand::WaitToRestart(args) | ClusterCommand::Turn(args) => restart_lock::run(args, client).await,
+        ClusterCommand::WaitToRestart(args) | ClusterCommand::Turn(args) => {
+            restart_lock::run(args, client).await
+        }
         ClusterCommand::Replace { node } => {
             client.post(&NODES, &[node, "replace"], &Query::new()).await?;
             note(&format!(

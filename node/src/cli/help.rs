@@ -23,7 +23,8 @@ pub(crate) const GROUPS: &[(&str, &[&str])] = &[
     ("Other", &["bench", "completion", "version"]),
 ];
 
-const RELOAD: &str = "send SIGHUP to the node, or run `curl -X POST http://127.0.0.1:7420/-/reload`";
+const RELOAD: &str =
+    "send SIGHUP to the node, or run `curl -X POST http://127.0.0.1:7420/-/reload`";
 
 /// Parses the command line. Exits after printing help or a usage error.
 pub(crate) fn parse() -> Cli {

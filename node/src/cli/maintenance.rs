@@ -25,7 +25,9 @@ pub(super) async fn run(
     output: &Output,
 ) -> Result<Verdict, CliError> {
     match command {
-        MaintenanceCommand::Add(args) => add(&complete(args, client).await?, client, output).await?,
+        MaintenanceCommand::Add(args) => {
+            add(&complete(args, client).await?, client, output).await?
+        }
         MaintenanceCommand::List => list(client, output).await?,
         MaintenanceCommand::End { name } => {
             client.write(&MAINTENANCE, name, None).await?;

@@ -89,7 +89,8 @@ pub(super) async fn run(
     }
     if all.is_empty() {
         let hint = suggest_metric(args.expr.trim(), client).await;
-        let hint = hint.as_deref().unwrap_or("; `bellwether series top` shows which metrics there are");
+        let hint =
+            hint.as_deref().unwrap_or("; `bellwether series top` shows which metrics there are");
         note(&format!("no series matches{}", printable(hint)));
     }
     for (key, word) in [("warnings", "warning"), ("infos", "note")] {

@@ -5,8 +5,7 @@ use model::WallTime;
 
 const LOCAL_FORMATS: [&str; 4] =
     ["%Y-%m-%d %H:%M", "%Y-%m-%dT%H:%M", "%Y-%m-%d %H:%M:%S", "%Y-%m-%dT%H:%M:%S"];
-const EXPECTED: &str =
-    "expected a local time such as \"2027-01-31 22:00\", or an RFC 3339 time such as 2027-01-31T22:00:00Z";
+const EXPECTED: &str = "expected a local time such as \"2027-01-31 22:00\", or an RFC 3339 time such as 2027-01-31T22:00:00Z";
 
 /// Parses an RFC 3339 time, or a time without an offset in this machine's time zone.
 pub(super) fn parse(text: &str) -> Result<WallTime, &'static str> {
@@ -17,7 +16,9 @@ pub(super) fn parse(text: &str) -> Result<WallTime, &'static str> {
         Ok(zone) => zone,
         // Like the C library, assume UTC on a machine without /etc/localtime, such as a container.
         Err(_) if std::env::var_os("TZ").is_none() => TimeZone::UTC,
-        Err(_) => return Err("TZ is not a known time zone; use a time such as 2027-01-31T22:00:00Z"),
+        Err(_) => {
+            return Err("TZ is not a known time zone; use a time such as 2027-01-31T22:00:00Z");
+        }
     };
     parse_local(text, &zone)
 }
@@ -49,7 +50,9 @@ mod tests {
         ] {
             assert_eq!(parse_local(text, &berlin), Ok(parse(utc).unwrap()), "{text}");
         }
-        for text in ["", "2027-01-31", "2027-02-30 22:00", "2027-01-31 22:00+05", "1960-01-01 00:00"] {
+        for text in
+            ["", "2027-01-31", "2027-02-30 22:00", "2027-01-31 22:00+05", "1960-01-01 00:00"]
+        {
             assert_eq!(parse_local(text, &berlin), Err(EXPECTED), "{text}");
         }
         for text in ["2027-03-28 02:30", "2027-10-31 02:30"] {

@@ -135,12 +135,8 @@ impl Plan {
         let target = &hop.url[Position::BeforePath..Position::AfterQuery];
         let host = HeaderValue::from_str(&hop.url[Position::BeforeHost..Position::AfterPort]);
         let mut request = Request::new(body);
-        let unusable = || {
-            ProbeError::failed(format!(
-                "cannot build a request for {}",
-                display_url(&hop.url)
-            ))
-        };
+        let unusable =
+            || ProbeError::failed(format!("cannot build a request for {}", display_url(&hop.url)));
         *request.method_mut() = hop.method.clone();
         *request.uri_mut() = target.parse().map_err(|_| unusable())?;
         let headers = request.headers_mut();

@@ -59,7 +59,9 @@ async fn unexpected_response_is_quoted() {
     let reason = reason(run_check(json!({"tcp": tcp})).await);
     assert_eq!(
         reason,
-        format!(r#"the response from {address} does not contain "PONG": it begins with "-ERR\r\nunknown\r\n""#)
+        format!(
+            r#"the response from {address} does not contain "PONG": it begins with "-ERR\r\nunknown\r\n""#
+        )
     );
 }
 
@@ -82,7 +84,9 @@ async fn unexpected_greeting_is_quoted_while_the_connection_stays_open() {
         let reason = reason(run_check_within(&probes(), json!({"tcp": tcp}), BRIEF).await);
         assert_eq!(
             reason,
-            format!(r#"the response from {address} does not contain "220 ": it begins with {shown}"#)
+            format!(
+                r#"the response from {address} does not contain "220 ": it begins with {shown}"#
+            )
         );
     }
 }
@@ -155,10 +159,7 @@ async fn endless_response_is_cut_off() {
             .await;
     let tcp = json!({"address": address.to_string(), "expect": "PONG"});
     let reason = reason(run_check(json!({"tcp": tcp})).await);
-    assert!(
-        reason.contains(r#" does not contain "PONG": it begins with "xxxx"#),
-        "{reason}"
-    );
+    assert!(reason.contains(r#" does not contain "PONG": it begins with "xxxx"#), "{reason}");
 }
 
 #[tokio::test]

@@ -41,7 +41,8 @@ pub(super) fn has_never_reported(resource: &Resource) -> bool {
     let reason = &resource.reason;
     resource.check.get("push").is_some()
         && resource.health_status == "UNKNOWN"
-        && (reason.starts_with("not checked yet") || reason.ends_with("; this check has never reported"))
+        && (reason.starts_with("not checked yet")
+            || reason.ends_with("; this check has never reported"))
 }
 
 fn describe_miss_reason(reason: &str, resource: &Resource) -> String {

@@ -39,7 +39,10 @@ async fn basic_auth_sends_user_name_and_password() {
     };
     assert_passed(&run_check(with("jörg", &password("geheim!\n"))).await);
     assert_passed(&run_check(with("me", &password("\u{feff}secret\r\n"))).await);
-    assert_eq!(reason(run_check(with("me", &password("secret "))).await), format!("GET http://{address}/ returned 401 Unauthorized"));
+    assert_eq!(
+        reason(run_check(with("me", &password("secret "))).await),
+        format!("GET http://{address}/ returned 401 Unauthorized")
+    );
     let (why, detail) = miss(run_check(with("me", &password("two\nlines"))).await);
     assert_eq!(why, Miss::Secret);
     assert!(!detail.contains("lines"), "{detail}");

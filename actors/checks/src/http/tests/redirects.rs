@@ -49,7 +49,10 @@ async fn redirects_are_followed_up_to_the_limit() {
 #[tokio::test]
 async fn unfollowed_redirect_is_the_final_response() {
     let address = counting(1).await;
-    assert_eq!(reason(run_check(check(address, json!({}))).await), format!("GET http://{address}/ was redirected (302) to /1; {HINT}"));
+    assert_eq!(
+        reason(run_check(check(address, json!({}))).await),
+        format!("GET http://{address}/ was redirected (302) to /1; {HINT}")
+    );
     assert_passed(&run_check(check(address, json!({"status": [302]}))).await);
 }
 

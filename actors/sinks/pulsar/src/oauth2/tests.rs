@@ -47,11 +47,8 @@ impl Server {
                 };
                 let request = read(&mut *stream).await;
                 let is_metadata = request.starts_with("GET /.well-known/openid-configuration ");
-                let (status, body) = if is_metadata {
-                    ("200 OK", &metadata[..])
-                } else {
-                    (status, token_response)
-                };
+                let (status, body) =
+                    if is_metadata { ("200 OK", &metadata[..]) } else { (status, token_response) };
                 let length = body.len();
                 let head = format!(
                     "HTTP/1.1 {status}\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n"
@@ -99,8 +96,7 @@ async fn read(stream: &mut dyn Stream) -> String {
     }
 }
 
-const KEY: &str =
-    r#"{"type": "client_credentials", "client_id": "me", "client_secret": "hu&sh"}"#;
+const KEY: &str = r#"{"type": "client_credentials", "client_id": "me", "client_secret": "hu&sh"}"#;
 
 #[tokio::test]
 async fn token_is_cached_until_the_broker_rejects_it() {
@@ -184,10 +180,7 @@ async fn rejection_quotes_the_issuer_but_no_secret() {
     let denied = r#"{"error": "invalid_client", "error_description": "who is that"}"#;
     let issuer = Server::start("401 Unauthorized", denied).await;
     let message = issuer.source(&directory, KEY).token().await.unwrap_err().to_string();
-    assert!(
-        message.contains("401") && message.contains("invalid_client who is that"),
-        "{message}"
-    );
+    assert!(message.contains("401") && message.contains("invalid_client who is that"), "{message}");
     let message = issuer.source(&directory, "hush").token().await.unwrap_err().to_string();
     assert!(message.contains("key.json") && !message.contains("hush"), "{message}");
 }
@@ -196,8 +189,7 @@ async fn rejection_quotes_the_issuer_but_no_secret() {
 fn secrets_go_over_tls_or_stay_on_this_machine() {
     assert!(TokenSource::check("https://issuer.example/realm").is_ok());
     assert!(TokenSource::check("http://127.0.0.1:8080").is_ok());
-    for url in ["http://issuer.example", "issuer", "https://me@issuer", "https://:hush@issuer"]
-    {
+    for url in ["http://issuer.example", "issuer", "https://me@issuer", "https://:hush@issuer"] {
         let message = TokenSource::check(url).unwrap_err().to_string();
         assert!(message.contains("https://HOST") && !message.contains("hush"), "{message}");
     }
