@@ -137,7 +137,7 @@ async fn exchange(
     cookie_jar.store(answer.headers(), &step);
     let mut redirect_chain = RedirectChain::new(step, None, plan.redirects);
     match redirect_chain.follow(&answer, |next| cookie_jar.header(&plan.headers, next)) {
-        Ok(false) => probe.evaluate(answer, budget, measurements).await,
+        Ok(false) => probe.evaluate(redirect_chain.step(), answer, budget, measurements).await,
         Ok(true) => {
             answer.finish(budget).await;
             check_next_request(probe, &redirect_chain)
