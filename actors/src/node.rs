@@ -66,8 +66,8 @@ impl Actors {
             publish_metrics,
         } = settings;
         let sinks = Sinks::new(sinks, publish_metrics);
-        let shown = sinks.clone();
-        shards.register_sink_health(Box::new(move || shown.health()));
+        let displayed = sinks.clone();
+        shards.register_sink_health(Box::new(move || displayed.health()));
         let (pool, start_pacer) =
             (Pool::new(max_concurrent_probes, shards.stalls()), StartPacer::for_this_machine());
         let collector = report::collect(shards.clone(), metrics.clone());

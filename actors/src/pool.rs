@@ -138,8 +138,8 @@ mod tests {
         for (outcome, took, stalled) in
             [(late(), 980, 100), (late(), 300, 200), (Outcome::passed(), 980, 500)]
         {
-            let kept = judged(outcome.clone(), took, stalled);
-            assert!(matches!(kept, ProbeResult::Concluded { outcome: o, .. } if o == outcome));
+            let retained = judged(outcome.clone(), took, stalled);
+            assert!(matches!(retained, ProbeResult::Concluded { outcome: o, .. } if o == outcome));
         }
     }
 

@@ -241,10 +241,10 @@ impl Alert {
     /// Returns a one-line description of the problem.
     #[must_use]
     pub fn summary(&self) -> &str {
-        let told = ["summary", "description", "message"]
+        let reported = ["summary", "description", "message"]
             .into_iter()
             .find_map(|name| self.annotations.get(name));
-        told.and_then(|text| text.lines().next()).unwrap_or_else(|| self.label(NAME))
+        reported.and_then(|text| text.lines().next()).unwrap_or_else(|| self.label(NAME))
     }
 
     /// Returns the start and end of the outage, or else of the firing period.

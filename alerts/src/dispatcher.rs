@@ -49,7 +49,7 @@ const REPOST_GRACE: Millis = Millis::from_secs(150);
 const CLEANUP_INTERVAL: Millis = Millis::from_secs(5);
 
 /// Key prefixes of the stored records.
-pub mod pages {
+pub mod records {
     /// Silences. Any node may write them.
     pub const SILENCE: &str = "silence/";
     /// Requests for the leader. Any node may write them, and the leader consumes them.
@@ -179,20 +179,20 @@ impl Dispatcher {
     }
 
     fn load_record(&mut self, key: &str, bytes: &[u8]) -> Option<()> {
-        if key == pages::HEAD {
+        if key == records::HEAD {
             self.head = decode_record(bytes)?;
-        } else if let Some(fingerprint) = key.strip_prefix(pages::ALERT) {
+        } else if let Some(fingerprint) = key.strip_prefix(records::ALERT) {
             let mut alert: Alert = decode_record(bytes)?;
             alert.restore();
             self.alerts.insert(fingerprint.parse().ok()?, alert);
-        } else if let Some(slot) = key.strip_prefix(pages::GROUP) {
+        } else if let Some(slot) = key.strip_prefix(records::GROUP) {
             let mut group: Group = decode_record(bytes)?;
             // Version 0.2.0 stores each group under its base.
             if group.base.is_empty() {
                 slot.clone_into(&mut group.base);
             }
             self.groups.insert(slot.to_owned(), group);
-        } else if key.starts_with(pages::INCIDENT) {
+        } else if key.starts_with(records::INCIDENT) {
             // Recounted on load, because its alerts may not have been written.
             let incident = Incident { firing: 0, ..decode_record(bytes)? };
             self.incidents.insert(incident.id, incident);
@@ -202,15 +202,15 @@ impl Dispatcher {
 
     /// Replaces all silences with those in these records. Returns true if any is new or changed.
     pub fn read_silences(&mut self, records: &[(String, Arc<[u8]>)]) -> bool {
-        let (mut former, mut is_new) = (std::mem::take(&mut self.silences), false);
+        let (mut previous, mut is_new) = (std::mem::take(&mut self.silences), false);
         let all = records.iter().filter_map(|(key, bytes)| {
-            let id = key.strip_prefix(pages::SILENCE)?;
+            let id = key.strip_prefix(records::SILENCE)?;
             let fresh = || {
                 decode_record::<Silence>(bytes).and_then(|silence| {
                     Some((Arc::clone(bytes), silence.clone(), silence.compile().ok()?))
                 })
             };
-            let known = former.remove(id).filter(|known| Arc::ptr_eq(&known.0, bytes));
+            let known = previous.remove(id).filter(|known| Arc::ptr_eq(&known.0, bytes));
             is_new |= known.is_none();
             Some((id.to_owned(), known.or_else(fresh)?))
         });
@@ -262,13 +262,13 @@ impl Dispatcher {
     fn clean_up(&mut self, now: Now) {
         self.last_cleanup = now.time;
         self.dirty.alerts.append(&mut self.dirty.texts);
-        let patience = if self.alerts.len() > MAX_ALERTS / 5 * 4 {
+        let timeout = if self.alerts.len() > MAX_ALERTS / 5 * 4 {
             RESOLVED_RETENTION
         } else {
             DELIVERY_TIMEOUT
         };
         let stale = self.alerts().filter(|(_, alert)| {
-            alert.ended.is_some_and(|ended| now.time.since(ended.time) > patience)
+            alert.ended.is_some_and(|ended| now.time.since(ended.time) > timeout)
         });
         self.give_up(&stale.map(|(id, _)| id).collect(), now);
         let needed: BTreeSet<Fingerprint> = self.groups.values().flat_map(Group::known).collect();
@@ -297,7 +297,7 @@ impl Dispatcher {
         let old = self.silences.extract_if(.., |_, (_, silence, _)| {
             now.wall.since(silence.ends_at) > SILENCE_RETENTION
         });
-        self.dirty.deleted.extend(old.map(|(id, _)| format!("{}{id}", pages::SILENCE)));
+        self.dirty.deleted.extend(old.map(|(id, _)| format!("{}{id}", records::SILENCE)));
     }
 
     /// Returns the changes since the last call.
@@ -307,20 +307,20 @@ impl Dispatcher {
         let is_idle = alerts.is_empty() && groups.is_empty() && incidents.is_empty();
         self.dirty = Dirty { texts, head: metadata && is_idle, ..Dirty::default() };
         let metadata = (metadata && !is_idle)
-            .then(|| (pages::HEAD.to_owned(), Some(encode_record(&self.head))));
+            .then(|| (records::HEAD.to_owned(), Some(encode_record(&self.head))));
         let incidents = incidents.iter().map(|id| {
-            (format!("{}{id}", pages::INCIDENT), self.incidents.get(id).map(encode_record))
+            (format!("{}{id}", records::INCIDENT), self.incidents.get(id).map(encode_record))
         });
         let alerts = alerts
             .iter()
-            .map(|id| (format!("{}{id}", pages::ALERT), self.alerts.get(id).map(encode_record)));
+            .map(|id| (format!("{}{id}", records::ALERT), self.alerts.get(id).map(encode_record)));
         let groups = groups.iter().map(|slot| {
-            (format!("{}{slot}", pages::GROUP), self.groups.get(slot).map(encode_record))
+            (format!("{}{slot}", records::GROUP), self.groups.get(slot).map(encode_record))
         });
         let open = metadata.into_iter().chain(incidents).chain(alerts).chain(groups);
         // Referenced records are written before the records that refer to them, and deleted after them.
-        let (mut kept, gone): (Vec<_>, Vec<_>) = open.partition(|(_, value)| value.is_some());
-        kept.extend(gone.into_iter().rev().chain(deleted.into_iter().map(|key| (key, None))));
+        let (mut retained, gone): (Vec<_>, Vec<_>) = open.partition(|(_, value)| value.is_some());
+        retained.extend(gone.into_iter().rev().chain(deleted.into_iter().map(|key| (key, None))));
         let oldest = self
             .head
             .incidents
@@ -329,10 +329,10 @@ impl Dispatcher {
         Changes {
             archived: archived
                 .iter()
-                .map(|one| (pages::archive_key(one.id), encode_record(one)))
+                .map(|one| (records::archive_key(one.id), encode_record(one)))
                 .collect(),
-            live: kept,
-            delete_before: oldest.map(pages::archive_key),
+            live: retained,
+            delete_before: oldest.map(records::archive_key),
         }
     }
 

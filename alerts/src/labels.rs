@@ -80,7 +80,7 @@ pub fn decode_labels(value: &Value) -> Result<Labels, String> {
         Value::Null => Ok((name.clone(), String::new())),
         _ => word(value)
             .map(|value| (name.clone(), value))
-            .map_err(|why| format!("{name}: {why}; a template needs quotes")),
+            .map_err(|reason| format!("{name}: {reason}; a template needs quotes")),
     };
     all.iter().map(pair).collect()
 }

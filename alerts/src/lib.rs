@@ -31,7 +31,7 @@ pub use alert::{
 pub use config::{Channel, DispatchConfig, Now};
 pub use dispatcher::{
     Acknowledgement, Changes, Dispatcher, Explanation, Group, LeaderRequest, MAX_ALERTS,
-    MAX_INCIDENTS, MuteReason, Notification, Outcome, Receipt, digest, pages,
+    MAX_INCIDENTS, MuteReason, Notification, Outcome, Receipt, digest, records,
 };
 pub use escalation::{EscalationConfig, Schedule};
 pub use incident::{Incident, IncidentAlert, TimelineEntry};

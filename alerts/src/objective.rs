@@ -100,10 +100,10 @@ impl Objective {
     /// Decodes an objective.
     pub fn decode(table: &Table<'_>) -> Option<Self> {
         let selector = table.parse("selector", |text| {
-            word(text)?.parse::<Selector>().map_err(|why| why.to_string())
+            word(text)?.parse::<Selector>().map_err(|reason| reason.to_string())
         });
         let resource_type = table.parse("resource_type", |text| {
-            word(text)?.parse::<ResourceType>().map_err(|why| why.to_string())
+            word(text)?.parse::<ResourceType>().map_err(|reason| reason.to_string())
         });
         Some(Self {
             name: table.get("name")?,

@@ -196,7 +196,7 @@ fn name(value: &serde_json::Value) -> Result<String, String> {
 
 fn query(value: &serde_json::Value) -> Result<(String, Query), String> {
     let expr = word(value)?;
-    let query = with_stack(|| Query::parse(&expr)).map_err(|why| why.to_string())?;
+    let query = with_stack(|| Query::parse(&expr)).map_err(|reason| reason.to_string())?;
     if query.is_instant() {
         Ok((expr, query))
     } else {
@@ -235,7 +235,7 @@ impl Rule {
             fields.problem("labels", "`__name__` cannot be set");
         }
         let is_alert = alert.is_some();
-        let wrong = match &record {
+        let invalid = match &record {
             Some(_) if is_alert => Some("a rule has `record` or `alert`, not both"),
             None if !is_alert => Some("a rule needs `record` or `alert`"),
             Some(name) if name.contains(['{', '}']) => {
@@ -246,13 +246,13 @@ impl Rule {
             }
             _ => None,
         };
-        wrong.inspect(|wrong| fields.problem("record", *wrong));
+        invalid.inspect(|invalid| fields.problem("record", *invalid));
         let templates = [("labels", &labels), ("annotations", &annotations)].map(|(key, all)| {
             let one = |(name, text): (&String, &String)| {
                 reader
                     .template(text)
                     .map(|template| (name.clone(), template))
-                    .map_err(|why| fields.problem(key, format!("{name}: {why}")))
+                    .map_err(|reason| fields.problem(key, format!("{name}: {reason}")))
                     .ok()
             };
             all.iter().filter(|_| is_alert).filter_map(one).collect()

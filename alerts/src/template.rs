@@ -151,12 +151,13 @@ impl Library {
                 .max_range_iters(MAX_STEPS)
                 .funcs(functions::all().clone());
             // The library escapes nothing unless the root template has its own body.
-            let empty = empty.parse(r#"{{ template "" . }}"#).map_err(|why| why.to_string())?;
+            let empty =
+                empty.parse(r#"{{ template "" . }}"#).map_err(|reason| reason.to_string())?;
             Compiled::Html(
                 trees
                     .into_iter()
                     .try_fold(empty, |all, (name, tree)| all.add_parse_tree(&name, tree))
-                    .map_err(|why| why.to_string())?,
+                    .map_err(|reason| reason.to_string())?,
             )
         } else {
             let empty = gotmpl::Template::new("text")
@@ -186,8 +187,9 @@ fn parse(source: &str) -> Result<BTreeMap<String, rewrite::Tree>, String> {
 }
 
 fn parse_trees(source: &str) -> Result<BTreeMap<String, rewrite::Tree>, String> {
-    let (main, defined) =
-        Parser::new(source, "{{", "}}").and_then(Parser::parse).map_err(|why| why.to_string())?;
+    let (main, defined) = Parser::new(source, "{{", "}}")
+        .and_then(Parser::parse)
+        .map_err(|reason| reason.to_string())?;
     let named = defined
         .into_iter()
         .map(|one| (one.name.to_string(), one.body))
@@ -232,7 +234,7 @@ impl Template {
         RUN.with_borrow_mut(|run| std::mem::swap(run, context));
         match outcome {
             Err(_) if out.0.len() + 4 > MAX_OUTPUT_BYTES => Ok(out.0 + "…"),
-            Err(why) => Err(why.to_string()),
+            Err(reason) => Err(reason.to_string()),
             Ok(()) => Ok(out.0),
         }
     }

@@ -54,8 +54,8 @@ pub(crate) fn pager(api: &ApiState) -> Result<&Pager, ApiError> {
 impl From<AlertingError> for ApiError {
     fn from(error: AlertingError) -> Self {
         match error {
-            AlertingError::Unavailable(why) => Self::new(Kind::Unavailable, why),
-            AlertingError::LimitReached(why) => Self::new(Kind::TooManyRequests, why),
+            AlertingError::Unavailable(reason) => Self::new(Kind::Unavailable, reason),
+            AlertingError::LimitReached(reason) => Self::new(Kind::TooManyRequests, reason),
         }
     }
 }
@@ -64,8 +64,8 @@ impl From<AlertingError> for ApiError {
 struct AlertmanagerError(StatusCode, String);
 
 impl AlertmanagerError {
-    fn bad_request(why: impl Into<String>) -> Self {
-        Self(StatusCode::BAD_REQUEST, why.into())
+    fn bad_request(reason: impl Into<String>) -> Self {
+        Self(StatusCode::BAD_REQUEST, reason.into())
     }
 }
 
@@ -94,8 +94,9 @@ async fn parse_lenient<T: DeserializeOwned>(
     max: usize,
 ) -> Result<T, AlertmanagerError> {
     let bytes = body::read_limited(request, max, api.limits().request_timeout / 2).await?;
-    serde_json::from_slice(&bytes)
-        .map_err(|why| AlertmanagerError::bad_request(format!("the body cannot be read: {why}")))
+    serde_json::from_slice(&bytes).map_err(|reason| {
+        AlertmanagerError::bad_request(format!("the body cannot be read: {reason}"))
+    })
 }
 
 /// Returns all values of a query parameter.

@@ -104,16 +104,16 @@ pub(crate) async fn read_limited(
 }
 
 fn is_json(headers: &HeaderMap) -> Result<(), ApiError> {
-    let wrong = |detail: &str| Err(ApiError::new(Kind::MediaType, detail));
+    let invalid = |detail: &str| Err(ApiError::new(Kind::MediaType, detail));
     if headers.get(CONTENT_ENCODING).is_some_and(|coding| coding != "identity") {
-        return wrong("send the body without Content-Encoding");
+        return invalid("send the body without Content-Encoding");
     }
     let sent = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let essence = sent.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
     if essence == "application/json" || essence.ends_with("+json") {
         return Ok(());
     }
-    wrong("send the body as JSON, with `Content-Type: application/json`")
+    invalid("send the body as JSON, with `Content-Type: application/json`")
 }
 
 async fn read(request: Request, limit: usize) -> Result<Bytes, ApiError> {

@@ -89,7 +89,7 @@ impl ConfigView {
             shards: status.shards.into_iter().map(shard).collect(),
             overridden: facts.overridden,
             last_change: facts.changes,
-            last_refusal: facts.refusal,
+            last_refusal: facts.rejection,
         }
     }
 }

@@ -136,10 +136,10 @@ async fn query_sources(
     let responses: Vec<_> =
         stream::iter(requested).buffered(MAX_CONCURRENT_SOURCES).collect().await;
     match responses.iter().find_map(|(name, response)| Some((name, response.as_ref().err()?))) {
-        Some((name, why)) if !partial => Err(ApiError::new(
+        Some((name, reason)) if !partial => Err(ApiError::new(
             Kind::Unavailable,
             format!(
-                "the source {name} returned no cost data: {why}; retry, or use `partial=allow`"
+                "the source {name} returned no cost data: {reason}; retry, or use `partial=allow`"
             ),
         )),
         _ => Ok((stamp, responses)),

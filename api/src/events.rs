@@ -60,14 +60,14 @@ pub(crate) async fn list_events(
     let next = next_page(&proxy_prefix, &id, &event_page);
     let EventPage { stamp, events, with_inputs, .. } = event_page;
     let shards = api.shards().clone();
-    let shown = json_stream::array(events, move |chunk, record| {
+    let displayed = json_stream::array(events, move |chunk, record| {
         serde_json::to_writer(chunk, &to_cloudevent(record, shards.cluster(), with_inputs))
     });
     if accept_quality(&headers, BATCH) > accept_quality(&headers, "application/json") {
         let kind = HeaderValue::from_static("application/cloudevents-batch+json; charset=utf-8");
-        return Ok((stamp, next, [(CONTENT_TYPE, kind)], shown).into_response());
+        return Ok((stamp, next, [(CONTENT_TYPE, kind)], displayed).into_response());
     }
-    Ok((stamp, next, shown).into_response())
+    Ok((stamp, next, displayed).into_response())
 }
 
 /// A page of a resource's events.

@@ -110,9 +110,9 @@ fn probe_response(
         (verbose && state.caller().is_authenticated(), state.caller().is_authenticated());
     let failed = checks.iter().any(|check| check.required && !check.ok);
     if failed {
-        let why =
+        let reason =
             if is_authenticated { checks::failures(checks, verbose) } else { UNREADY.to_owned() };
-        return Err(ApiError::new(Kind::Unavailable, why));
+        return Err(ApiError::new(Kind::Unavailable, reason));
     }
     let body = if verbose { checks::format_checks(checks) } else { "ok\n".to_owned() };
     let stamp = Stamp::local(state.local_revision());

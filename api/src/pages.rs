@@ -109,5 +109,5 @@ fn accepts_gzip(headers: &HeaderMap) -> bool {
 fn decompress(packed: &[u8]) -> Result<Vec<u8>, ApiError> {
     let mut plain = Vec::new();
     let read = GzDecoder::new(packed).read_to_end(&mut plain);
-    read.map(|_| plain).map_err(|why| ApiError::new(Kind::Internal, why.to_string()))
+    read.map(|_| plain).map_err(|reason| ApiError::new(Kind::Internal, reason.to_string()))
 }

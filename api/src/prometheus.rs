@@ -78,8 +78,9 @@ async fn run_query(
     let history = history(api)?;
     if let Some(engine) = &history.settings().read_url {
         let response = engine.relay(&params.path, params.form(), params.may_post()).await;
-        let response = response
-            .map_err(|why| PrometheusError::unavailable(format!("history.read_url: {why}")))?;
+        let response = response.map_err(|reason| {
+            PrometheusError::unavailable(format!("history.read_url: {reason}"))
+        })?;
         return Ok(failure::keep_body((
             response.status(),
             [(CONTENT_TYPE, "application/json")],

@@ -114,9 +114,9 @@ impl Query {
             .cloned()
             .collect();
         for key in unknown {
-            let shown: String = key.chars().take(60).collect();
+            let displayed: String = key.chars().take(60).collect();
             let hint = nearest(&key, &self.known);
-            self.problem(&shown, format!("unknown parameter `{shown}`{hint}"));
+            self.problem(&displayed, format!("unknown parameter `{displayed}`{hint}"));
         }
         if self.problems.is_empty() { Ok(()) } else { Err(ApiError::invalid(self.problems)) }
     }

@@ -200,9 +200,9 @@ fn kind(name: &str) -> Result<EventKind, &'static str> {
 /// Builds the link to the next page: the same query, continuing where this page ended.
 fn link(proxy_prefix: &ForwardedPrefix, uri: &Uri, rest: &Cursor) -> HeaderValue {
     let raw = uri.query().unwrap_or_default();
-    let kept = form_urlencoded::parse(raw.as_bytes()).filter(|(key, _)| key != "continue");
+    let retained = form_urlencoded::parse(raw.as_bytes()).filter(|(key, _)| key != "continue");
     let mut query = form_urlencoded::Serializer::new(String::new());
-    query.extend_pairs(kept).append_pair("continue", &rest.to_string());
+    query.extend_pairs(retained).append_pair("continue", &rest.to_string());
     let link = format!("<{}?{}>; rel=\"next\"", proxy_prefix.path(PATH), query.finish());
     HeaderValue::from_str(&link).expect("an encoded link is visible ASCII")
 }

@@ -18,7 +18,7 @@ use crate::{
     headers::Stamp,
     query::Query,
     state::ApiState,
-    view::{MetricsView, shown_health},
+    view::{MetricsView, health_status_schema},
 };
 
 /// Maximum number of sources in a response.
@@ -38,7 +38,7 @@ pub struct SourceView {
     #[schema(examples("source:prod"))]
     pub resource_id: String,
     /// Health status of the source itself: HEALTHY, WARNING, CRITICAL, UNKNOWN or MAINTENANCE.
-    #[schema(schema_with = shown_health)]
+    #[schema(schema_with = health_status_schema)]
     pub health_status: String,
     /// Reason for the health status.
     pub reason: String,
@@ -91,8 +91,8 @@ pub(crate) async fn list_sources(
     query: Query,
 ) -> Result<Response, ApiError> {
     let (stamp, sources) = all(&api, query).await?;
-    let shown: Vec<SourceView> = sources.iter().map(SourceView::of).collect();
-    Ok((stamp, Json(shown)).into_response())
+    let displayed: Vec<SourceView> = sources.iter().map(SourceView::of).collect();
+    Ok((stamp, Json(displayed)).into_response())
 }
 
 /// Parses the query and lists the sources. Shared with gRPC.

@@ -118,7 +118,7 @@ impl Terms {
 fn scoped_selector(api: &ApiState, labels: Option<String>) -> Result<Selector, ApiError> {
     let selector = labels.map_or(Ok(Selector::ALL), |labels| labels.parse());
     Ok(selector
-        .map_err(|why| ApiError::new(Kind::Unprocessable, format!("labels: {why}")))?
+        .map_err(|reason| ApiError::new(Kind::Unprocessable, format!("labels: {reason}")))?
         .and(api.caller().scope().selector()))
 }
 

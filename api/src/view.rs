@@ -21,8 +21,8 @@ pub(crate) use check::{Check, schemas as check_schemas};
 pub(crate) use fields::Fields;
 pub(crate) use metrics::MetricsView;
 pub(crate) use names::{
-    Health, declared_types, health_statuses, name_of, one_of, previous_health, resource_types,
-    shown_health, shown_type,
+    Health, declared_types, health_status_schema, health_statuses, name_of, one_of,
+    previous_health, resource_type_schema, resource_types,
 };
 pub(crate) use policy::{FlappingView, ThresholdView};
 
@@ -34,7 +34,7 @@ pub struct ResourceView<'a> {
     #[schema(value_type = String, examples("host:n1"))]
     pub resource_id: Cow<'a, str>,
     /// Resource type.
-    #[schema(schema_with = shown_type)]
+    #[schema(schema_with = resource_type_schema)]
     pub resource_type: Cow<'a, str>,
     /// Display name.
     pub name: Cow<'a, str>,
@@ -54,7 +54,7 @@ pub struct ResourceView<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub probe_region: Option<Cow<'a, str>>,
     /// HEALTHY, WARNING, CRITICAL, UNKNOWN or MAINTENANCE.
-    #[schema(schema_with = shown_health)]
+    #[schema(schema_with = health_status_schema)]
     pub health_status: Cow<'a, str>,
     /// Reason for the health status.
     pub reason: String,
@@ -172,7 +172,7 @@ pub struct SuppressedBy<'a> {
 #[schema(as = PendingHealth)]
 pub struct PendingView {
     /// The future health status.
-    #[schema(schema_with = shown_health)]
+    #[schema(schema_with = health_status_schema)]
     pub health_status: String,
     /// Approximate time of the change.
     #[schema(value_type = String, format = DateTime)]

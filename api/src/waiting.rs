@@ -140,7 +140,7 @@ async fn init(
     let alone = super::cluster::parse_alone(query)?;
     match (hooks.bootstrap)(alone).await {
         Ok(bootstrapped) => Ok(Json(bootstrapped).into_response()),
-        Err(why) => Err(ApiError::new(Kind::Conflict, why)),
+        Err(reason) => Err(ApiError::new(Kind::Conflict, reason)),
     }
 }
 

@@ -115,8 +115,8 @@ fn outcome(verdict: &Verdict) -> String {
 pub fn details(verdict: &Verdict) -> String {
     let mut lines: Vec<String> = verdict.failed.iter().cloned().collect();
     for (letter, broken) in verdict.broken() {
-        let shown = broken.iter().take(MAX_VIOLATIONS_SHOWN);
-        lines.extend(shown.map(|what| format!("{letter}: {what}")));
+        let displayed = broken.iter().take(MAX_VIOLATIONS_SHOWN);
+        lines.extend(displayed.map(|what| format!("{letter}: {what}")));
         if let Some(more) = broken.len().checked_sub(MAX_VIOLATIONS_SHOWN).filter(|more| *more > 0)
         {
             lines.push(format!("{letter}: and {more} more"));

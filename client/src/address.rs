@@ -70,13 +70,13 @@ mod tests {
 
     #[test]
     fn an_address_may_name_its_interface() {
-        for (text, shown) in [
+        for (text, displayed) in [
             ("192.0.2.1", "192.0.2.1"),
             ("[2001:db8::1]", "2001:db8::1"),
             ("fe80::1%eth0", "fe80::1%eth0"),
             ("[fe80::1%br-lan.7]", "fe80::1%br-lan.7"),
         ] {
-            assert_eq!(Address::parse(text).expect(text).to_string(), shown);
+            assert_eq!(Address::parse(text).expect(text).to_string(), displayed);
         }
         for text in ["shop.example", "192.0.2.1%eth0", "fe80::1%", "fe80::1%a/b", ""] {
             assert_eq!(Address::parse(text), None, "{text}");

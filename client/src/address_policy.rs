@@ -56,9 +56,9 @@ impl AddressPolicy {
         let Some(what) = self.blocked_reason((ip, peer.port()), is_local_address) else {
             return Ok(());
         };
-        let shown = if peer.port() == 0 { peer.ip().to_string() } else { peer.to_string() };
+        let displayed = if peer.port() == 0 { peer.ip().to_string() } else { peer.to_string() };
         let detail = format!(
-            "checks that are declared over the API may not reach {shown}, {what}; to allow it, list {ip} in \
+            "checks that are declared over the API may not reach {displayed}, {what}; to allow it, list {ip} in \
              `targets.allow` of the node's configuration"
         );
         Err(ProbeError::missed(Miss::Permission, detail))

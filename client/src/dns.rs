@@ -94,12 +94,13 @@ impl Resolver {
 
     /// Resolves a name to at least one address.
     pub async fn addresses(&self, name: &str, budget: Budget) -> Result<Addresses, ProbeError> {
-        let shown = names::to_unicode(name);
+        let displayed = names::to_unicode(name);
         let parsed = names::parse(name);
-        let parsed =
-            parsed.ok_or_else(|| ProbeError::failed(format!("{shown} is not a valid DNS name")))?;
-        let late = || ProbeError::missed(Miss::Resolver, format!("timed out resolving {shown}"));
-        budget.run(self.state().addresses(&shown, &parsed, budget), late).await
+        let parsed = parsed
+            .ok_or_else(|| ProbeError::failed(format!("{displayed} is not a valid DNS name")))?;
+        let late =
+            || ProbeError::missed(Miss::Resolver, format!("timed out resolving {displayed}"));
+        budget.run(self.state().addresses(&displayed, &parsed, budget), late).await
     }
 
     /// Returns the addresses of one family that are known without a query: from the hosts file, or for `localhost`.
@@ -198,7 +199,7 @@ impl State {
 
     async fn addresses(
         self: Arc<Self>,
-        shown: &str,
+        displayed: &str,
         name: &Name,
         budget: Budget,
     ) -> Result<Addresses, ProbeError> {
@@ -214,12 +215,14 @@ impl State {
         }
         Err(match worst {
             Answer::Broken(detail) => {
-                ProbeError::missed(Miss::Resolver, format!("cannot resolve {shown}: {detail}"))
+                ProbeError::missed(Miss::Resolver, format!("cannot resolve {displayed}: {detail}"))
             }
             Answer::NoAddress | Answer::Addresses(_) => {
-                ProbeError::failed(format!("{shown} has no address"))
+                ProbeError::failed(format!("{displayed} has no address"))
             }
-            Answer::NoSuchName => ProbeError::failed(format!("NXDOMAIN: {shown} does not exist")),
+            Answer::NoSuchName => {
+                ProbeError::failed(format!("NXDOMAIN: {displayed} does not exist"))
+            }
         })
     }
 

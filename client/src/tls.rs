@@ -212,7 +212,7 @@ impl Peer {
 
     /// Returns true if the peer requested a client certificate and the check has none.
     pub fn wants_certificate(&self) -> bool {
-        self.client_auth.as_ref().is_some_and(|shown| shown.is_certificate_missing())
+        self.client_auth.as_ref().is_some_and(|displayed| displayed.is_certificate_missing())
     }
 
     /// Adds the likely cause, a missing client certificate, to the error of a connection that ended early.
@@ -280,8 +280,9 @@ impl Session {
     /// Like [`Self::close`], but fails if the server rejects the client certificate, which in TLS 1.3 happens only
     /// after the handshake.
     pub async fn close_checking_client_auth(mut self, budget: Budget) -> Result<(), ProbeError> {
-        let shown = self.peer.client_auth.as_ref().is_some_and(|shown| shown.was_sent());
-        if !shown {
+        let displayed =
+            self.peer.client_auth.as_ref().is_some_and(|displayed| displayed.was_sent());
+        if !displayed {
             self.close(budget).await;
             return Ok(());
         }

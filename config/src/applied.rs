@@ -265,9 +265,9 @@ mod tests {
         let input = || Ok("# nothing\n".to_owned());
         let draft = Draft::read(&files, input).unwrap();
         assert_eq!(draft.document(), &json!({"resources": [{"name": "a"}, {"name": "b"}]}));
-        let wrong =
+        let invalid =
             Problem { pointer: "/resources/1/name".to_owned(), detail: "is bad".to_owned() };
-        let located = draft.locate(vec![wrong]).to_string();
+        let located = draft.locate(vec![invalid]).to_string();
         assert!(located.ends_with("b.yaml:3: resources[0].name: is bad\n"), "{located}");
         let empty = Draft::read(&files[2..], input).unwrap_err().to_string();
         assert!(empty.contains("resources: []"), "{empty}");

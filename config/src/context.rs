@@ -16,9 +16,9 @@ use model::{
 use serde_json::{Map, Value};
 
 use crate::{
-    Omitted, Secret, Sink, expand_home,
+    Omitted, Secret, Sink, expand_home, lints,
     location::{LocationTree, Source, Sources},
-    remarks, resources, secrets, sinks,
+    resources, secrets, sinks,
 };
 
 /// The sections that belong to kinds of check, such as `commands`, by name.
@@ -29,8 +29,8 @@ pub struct Context<'a> {
     /// Collects errors, which reject the configuration.
     pub problems: &'a Problems,
     /// Collects notes on settings that may be unintended.
-    pub remarks: &'a Problems,
-    pub(crate) concerns: &'a Problems,
+    pub notes: &'a Problems,
+    pub(crate) ineffective: &'a Problems,
     pub(crate) kinds: Kinds,
     pub(crate) locations: &'a LocationTree,
     pub(crate) sources: &'a Sources,
@@ -123,10 +123,10 @@ impl Context<'_> {
         };
         let sections = kinds.sections().map(read).collect();
         report_missing_entries(kinds, &specs, &sections, problems);
-        remarks::concerns(kinds, &specs, self.concerns);
-        secrets::report_disallowed_origins(kinds, &specs, scope.secrets, self.concerns);
+        lints::report_ineffective(kinds, &specs, self.ineffective);
+        secrets::report_disallowed_origins(kinds, &specs, scope.secrets, self.ineffective);
         if scope.lint {
-            remarks::remarks(kinds, &specs, scope.node, &show, self.remarks);
+            lints::report_notes(kinds, &specs, scope.node, &show, self.notes);
         }
         Resources { specs: specs.into_iter().map(|(_, spec)| spec).collect(), sections }
     }

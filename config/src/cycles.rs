@@ -89,13 +89,13 @@ fn rotate_to_smallest(mut cycle: Vec<usize>) -> Vec<usize> {
 }
 
 fn path(ids: &[&ResourceId]) -> String {
-    let mut shown: Vec<String> =
+    let mut displayed: Vec<String> =
         ids.iter().take(MAX_SHOWN_MEMBERS).map(ToString::to_string).collect();
     if ids.len() > MAX_SHOWN_MEMBERS {
-        shown.push(format!("… ({} in all)", ids.len()));
+        displayed.push(format!("… ({} in all)", ids.len()));
     }
-    shown.push(ids[0].to_string());
-    shown.join(" → ")
+    displayed.push(ids[0].to_string());
+    displayed.join(" → ")
 }
 
 #[cfg(test)]

@@ -43,11 +43,11 @@ pub struct Loaded<T> {
     /// `sha256:` and the hexadecimal SHA-256 of the document.
     pub digest: String,
     /// Settings that are accepted for compatibility but have no effect.
-    pub concerns: Vec<ConfigProblem>,
+    pub ineffective: Vec<ConfigProblem>,
     /// Warnings from the decoders, such as a missing secret file of a receiver.
     pub warnings: Vec<ConfigProblem>,
     /// Notes on settings that may be unintended, in the order of the lines.
-    pub remarks: Vec<ConfigProblem>,
+    pub notes: Vec<ConfigProblem>,
 }
 
 impl Document {
@@ -128,8 +128,8 @@ impl Document {
         kinds: Kinds,
         decode: impl FnOnce(&mut Fields<'_>, &Context<'_>) -> T,
     ) -> Result<Loaded<T>, InvalidConfig> {
-        let [errors, concerns, remarks] = <[Problems; 3]>::default();
-        let unexpanded = templates::expand(&mut self.tree, kinds, &mut self.budget, &remarks);
+        let [errors, ineffective, notes] = <[Problems; 3]>::default();
+        let unexpanded = templates::expand(&mut self.tree, kinds, &mut self.budget, &notes);
         let Some(mut root) = Fields::new(&self.tree.value, "", &errors) else {
             let detail =
                 "this is not a configuration; expected keys such as `cluster` and `resources`";
@@ -137,8 +137,8 @@ impl Document {
         };
         let context = Context {
             problems: &errors,
-            remarks: &remarks,
-            concerns: &concerns,
+            notes: &notes,
+            ineffective: &ineffective,
             kinds,
             locations: &self.tree.locations,
             sources: &self.sources,
@@ -153,11 +153,11 @@ impl Document {
         if !self.problems.is_empty() {
             return Err(InvalidConfig::new(self.problems));
         }
-        let concerns = locate(concerns.into_vec());
-        let remarks = InvalidConfig::new(locate(remarks.into_vec())).problems;
+        let ineffective = locate(ineffective.into_vec());
+        let notes = InvalidConfig::new(locate(notes.into_vec())).problems;
         templates::remove_section(&mut self.tree);
         let document = self.tree.value;
-        Ok(Loaded { value, digest: digest(&document), document, concerns, warnings, remarks })
+        Ok(Loaded { value, digest: digest(&document), document, ineffective, warnings, notes })
     }
 }
 

@@ -67,9 +67,9 @@ fn assert_located(invalid_config: &InvalidConfig, text: &str) {
         let line = problem.line.and_then(|line| usize::try_from(line).ok());
         assert!(line.is_some_and(|line| (1..=lines + 1).contains(&line)), "{problem}");
         assert!(!problem.detail.is_empty(), "{problem}");
-        let shown = problem.to_string();
-        assert!(shown.len() <= MAX_LINE, "{} bytes: {shown}", shown.len());
-        assert!(!shown.chars().any(char::is_control), "{shown:?}");
+        let displayed = problem.to_string();
+        assert!(displayed.len() <= MAX_LINE, "{} bytes: {displayed}", displayed.len());
+        assert!(!displayed.chars().any(char::is_control), "{displayed:?}");
     }
     let _: Value = serde_json::to_value(&invalid_config.problems).expect("problems are plain data");
 }

@@ -12,6 +12,7 @@ mod files;
 #[doc(hidden)]
 pub mod fuzzing;
 mod home;
+mod lints;
 mod location;
 mod location_map;
 mod merge;
@@ -19,7 +20,6 @@ mod omitted;
 pub mod overrides;
 mod problem;
 pub mod prometheus;
-mod remarks;
 mod resources;
 pub mod schema;
 pub mod secrets;

@@ -130,12 +130,12 @@ impl LocationTree {
         let mut found = ResolvedPointer { location: self.location, key: String::new() };
         for token in pointer.split('/').skip(1) {
             let token = token.replace("~1", "/").replace("~0", "~");
-            let (shown, next) = match node.map(|node| &node.children) {
+            let (displayed, next) = match node.map(|node| &node.children) {
                 Some(Children::List(items)) => step_into_list(items, &token),
                 Some(Children::Map(entries)) => (key_step(&token), entries.get(&token)),
                 Some(Children::Leaf | Children::Spelled(_)) | None => (key_step(&token), None),
             };
-            found.key.push_str(&shown);
+            found.key.push_str(&displayed);
             found.location = next.map_or(found.location, |next| next.location);
             node = next;
         }
@@ -160,8 +160,8 @@ fn step_into_list<'a>(
 fn key_step(key: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-');
     let is_plain = !key.is_empty() && key.chars().all(plain);
-    let shown: String = key.chars().take(MAX_SHOWN_KEY_CHARS).collect();
-    if is_plain { format!(".{shown}") } else { format!("[{shown:?}]") }
+    let displayed: String = key.chars().take(MAX_SHOWN_KEY_CHARS).collect();
+    if is_plain { format!(".{displayed}") } else { format!("[{displayed:?}]") }
 }
 
 #[cfg(test)]

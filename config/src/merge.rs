@@ -45,7 +45,7 @@ pub(crate) fn merge(base: &mut Tree, extra: Tree, sources: &Sources) -> Vec<Conf
 
 fn as_map(tree: &mut Tree) -> Option<(&mut Map<String, Value>, &mut LocationMap)> {
     match (&mut tree.value, &mut tree.locations.children) {
-        (Value::Object(values), Children::Map(places)) => Some((values, places)),
+        (Value::Object(values), Children::Map(locations)) => Some((values, locations)),
         _ => None,
     }
 }

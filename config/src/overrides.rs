@@ -45,9 +45,9 @@ pub(crate) fn apply_environment(
     variables.sort_unstable();
     let mut problems = Vec::new();
     for (name, value) in variables {
-        let shown = format!("environment variable {name}");
-        if let Err(detail) = apply_variable(tree, sources, known, name, value, &shown) {
-            problems.push(ConfigProblem::of_file(shown, detail));
+        let displayed = format!("environment variable {name}");
+        if let Err(detail) = apply_variable(tree, sources, known, name, value, &displayed) {
+            problems.push(ConfigProblem::of_file(displayed, detail));
         }
     }
     problems
@@ -91,7 +91,7 @@ fn apply_variable(
     known: &[Overridable],
     name: &str,
     value: &OsStr,
-    shown: &str,
+    displayed: &str,
 ) -> Result<(), String> {
     let path = name[PREFIX.len()..].to_ascii_lowercase();
     let Some((_, kind)) = known.iter().find(|(known, _)| *known == path) else {
@@ -109,7 +109,7 @@ fn apply_variable(
         }
     };
     let (section, key) = path.split_once("__").expect("every known path has two parts");
-    let source = sources.add(Source::Override(shown.to_owned()));
+    let source = sources.add(Source::Override(displayed.to_owned()));
     set(tree, section, key, value, Location { source, line: 0 });
     Ok(())
 }

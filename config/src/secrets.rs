@@ -144,9 +144,9 @@ impl FileValidator {
                 FileContent::Certificates => check_readable(&path, Some(PEM_CERTIFICATE)).err(),
                 FileContent::PrivateKey => check_readable(&path, Some(PEM_KEY)).err(),
                 FileContent::Anything => check_readable(&path, None).err(),
-                FileContent::Directory => std::fs::read_dir(&path)
-                    .err()
-                    .map(|why| format!("cannot read the directory {}: {why}", path.display())),
+                FileContent::Directory => std::fs::read_dir(&path).err().map(|reason| {
+                    format!("cannot read the directory {}: {reason}", path.display())
+                }),
                 FileContent::Output => None,
             });
         if let Some(detail) = result {

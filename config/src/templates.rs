@@ -28,12 +28,12 @@ pub(crate) const MAX_TEMPLATES: usize = 1_000;
 /// The maximum length of a chain of templates.
 const MAX_DEPTH: usize = 16;
 
-/// Expands every resource. `budget` is the number of values that may still be created. Notes are added to `remarks`.
+/// Expands every resource. `budget` is the number of values that may still be created. Notes are added to `notes`.
 pub(crate) fn expand(
     tree: &mut Tree,
     kinds: Kinds,
     budget: &mut usize,
-    remarks: &Problems,
+    notes: &Problems,
 ) -> Vec<Problem> {
     let mut problems = Vec::new();
     let templates = Templates::of(tree, kinds, budget, &mut problems);
@@ -59,8 +59,8 @@ pub(crate) fn expand(
             Err(detail) => problems.push(Problem { pointer: child(&pointer, "use"), detail }),
         }
     }
-    for remark in ids::disambiguate(resources, child_locations, namespace.as_deref()) {
-        remarks.report(remark.pointer, remark.detail);
+    for note in ids::disambiguate(resources, child_locations, namespace.as_deref()) {
+        notes.report(note.pointer, note.detail);
     }
     problems
 }
@@ -221,14 +221,14 @@ fn declared_templates(tree: &Tree) -> Result<BTreeMap<String, Tree>, String> {
 
 /// Returns the template names in `use`, which is a name or a list.
 fn uses(value: &Value) -> Result<Vec<String>, String> {
-    let wrong = || "expected the name of a template, or a list of names".to_owned();
+    let invalid = || "expected the name of a template, or a list of names".to_owned();
     match value.get("use") {
         None | Some(Value::Null) => Ok(Vec::new()),
         Some(Value::String(name)) => Ok(vec![name.clone()]),
         Some(Value::Array(names)) if names.len() <= MAX_DEPTH => {
-            names.iter().map(|name| name.as_str().map(str::to_owned).ok_or_else(wrong)).collect()
+            names.iter().map(|name| name.as_str().map(str::to_owned).ok_or_else(invalid)).collect()
         }
-        Some(_) => Err(wrong()),
+        Some(_) => Err(invalid()),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Tests that load complete files as a small agent would.
 
-mod remarks;
+mod lints;
 mod secrets;
 mod short;
 mod sources;

@@ -68,12 +68,12 @@ mod tests {
 
     #[test]
     fn legacy_encoding_is_reported_with_its_line() {
-        let told = |bytes: &[u8]| decode(bytes.to_vec()).unwrap_err();
+        let reported = |bytes: &[u8]| decode(bytes.to_vec()).unwrap_err();
         assert_eq!(
-            told(b"a: 1\nname: B\xfcro\n"),
+            reported(b"a: 1\nname: B\xfcro\n"),
             "line 2 is not UTF-8 text: it has the byte 0xfc, which is `ü` in Latin-1; save the file as UTF-8"
         );
-        assert!(told(b"a: \x93x\x94").contains("a Windows code page"));
-        assert!(told(&[0xff, 0xfe, 0, 0, 65, 0, 0, 0]).contains("UTF-32"));
+        assert!(reported(b"a: \x93x\x94").contains("a Windows code page"));
+        assert!(reported(&[0xff, 0xfe, 0, 0, 65, 0, 0, 0]).contains("UTF-32"));
     }
 }

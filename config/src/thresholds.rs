@@ -49,8 +49,8 @@ mod tests {
 
     #[test]
     fn every_problem_has_its_line() {
-        let wrong = read("thresholds:\n  cpu:\n    warn: 80\nfailures: 2\n").unwrap_err();
-        let lines: Vec<&str> = wrong.lines().collect();
+        let invalid = read("thresholds:\n  cpu:\n    warn: 80\nfailures: 2\n").unwrap_err();
+        let lines: Vec<&str> = invalid.lines().collect();
         assert!(lines.contains(
             &"t.yaml:3: thresholds.cpu.warn: unknown key `warn`, did you mean `warning`?"
         ));

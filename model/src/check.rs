@@ -153,8 +153,8 @@ impl CheckSpec {
 /// Redacts secrets.
 impl fmt::Debug for CheckSpec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut shown = self.to_json();
-        redact_document(&mut shown);
-        fmt::Display::fmt(&shown, f)
+        let mut displayed = self.to_json();
+        redact_document(&mut displayed);
+        fmt::Display::fmt(&displayed, f)
     }
 }

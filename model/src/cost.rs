@@ -286,7 +286,7 @@ mod tests {
 
     #[test]
     fn money_is_grouped_in_thousands() {
-        let shown = [0.004, -0.001, 999.995_1, -1_234_567.8, 120.0].map(format_money);
-        assert_eq!(shown, ["0.00", "0.00", "1,000.00", "-1,234,567.80", "120.00"]);
+        let displayed = [0.004, -0.001, 999.995_1, -1_234_567.8, 120.0].map(format_money);
+        assert_eq!(displayed, ["0.00", "0.00", "1,000.00", "-1,234,567.80", "120.00"]);
     }
 }

@@ -217,8 +217,8 @@ impl<'a> Fields<'a> {
         let unknown = self.map.keys().filter(|key| !self.known.contains(&key.as_str()));
         for (n, key) in unknown.enumerate() {
             let hint = if n < MAX_HINTS { hint_for(key.as_str()) } else { String::new() };
-            let shown = display_key(key);
-            self.problems.report(self.at(key), format!("unknown key `{shown}`{hint}"));
+            let displayed = display_key(key);
+            self.problems.report(self.at(key), format!("unknown key `{displayed}`{hint}"));
         }
     }
 }
@@ -230,7 +230,7 @@ pub(crate) fn items<'a>(
     max: usize,
     problems: &Problems,
 ) -> Option<Vec<(String, &'a Value)>> {
-    let wrong = match value {
+    let invalid = match value {
         Value::Array(items) if items.len() <= max => {
             let items = items.iter().enumerate();
             return Some(items.map(|(n, item)| (format!("{pointer}/{n}"), item)).collect());
@@ -238,7 +238,7 @@ pub(crate) fn items<'a>(
         Value::Array(items) => format!("at most {max} items are allowed, found {}", items.len()),
         other => format!("expected a list, found {}", kind(other)),
     };
-    problems.report(pointer, wrong);
+    problems.report(pointer, invalid);
     None
 }
 
@@ -249,7 +249,7 @@ pub(crate) fn entries<'a>(
     max: usize,
     problems: &Problems,
 ) -> Option<Vec<(String, &'a str, &'a Value)>> {
-    let wrong = match value {
+    let invalid = match value {
         Value::Object(map) if map.len() <= max => {
             let entries = map.iter();
             return Some(
@@ -259,7 +259,7 @@ pub(crate) fn entries<'a>(
         Value::Object(map) => format!("at most {max} entries are allowed, found {}", map.len()),
         other => format!("expected a mapping, found {}", kind(other)),
     };
-    problems.report(pointer, wrong);
+    problems.report(pointer, invalid);
     None
 }
 
@@ -288,8 +288,8 @@ pub fn child(pointer: &str, key: &str) -> String {
 /// Truncates an untrusted key and replaces its control characters, for use in messages.
 #[must_use]
 pub fn display_key(key: &str) -> String {
-    let shown = key.chars().take(MAX_MESSAGE_KEY_CHARS);
-    shown.map(|c| if c.is_control() { '\u{fffd}' } else { c }).collect()
+    let displayed = key.chars().take(MAX_MESSAGE_KEY_CHARS);
+    displayed.map(|c| if c.is_control() { '\u{fffd}' } else { c }).collect()
 }
 
 /// Describes the type of a value, for messages.
@@ -443,12 +443,12 @@ pub fn resource_id(value: &Value) -> Result<ResourceId, String> {
 }
 
 fn expected(what: &str, found: &Value) -> String {
-    let shown = match found {
+    let displayed = match found {
         Value::String(text) => format!("{:?}", text.chars().take(40).collect::<String>()),
         Value::Number(_) | Value::Bool(_) => found.to_string(),
         other => kind(other).to_owned(),
     };
-    format!("expected {what}, found {shown}")
+    format!("expected {what}, found {displayed}")
 }
 
 #[cfg(test)]

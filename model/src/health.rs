@@ -261,9 +261,9 @@ impl Health {
     }
 
     /// Records the reason that there is no result yet, if there is none.
-    pub fn set_unchecked_reason(&mut self, why: &str) {
+    pub fn set_unchecked_reason(&mut self, reason: &str) {
         if self.rules >= 2 && self.is_unchecked() {
-            self.reason = format!("not checked yet: {why}");
+            self.reason = format!("not checked yet: {reason}");
         }
     }
 

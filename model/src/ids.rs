@@ -162,9 +162,9 @@ impl ResourceId {
             return id;
         }
         let suffix = format!("-{:016x}", xxh3_64(name.as_bytes()));
-        let kept = MAX_RESOURCE_ID - suffix.len();
+        let retained = MAX_RESOURCE_ID - suffix.len();
         let safe = |c: char| if is_id_character(c) { c } else { '-' };
-        let mut text: String = name.chars().take(kept).map(safe).collect();
+        let mut text: String = name.chars().take(retained).map(safe).collect();
         text.push_str(&suffix);
         Self(text.into())
     }

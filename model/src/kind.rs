@@ -284,7 +284,7 @@ impl Kinds {
         let Some(kind) = self.get(name) else {
             let known: Vec<&str> = self.iter().map(|kind| kind.name).collect();
             let hint = match hints::for_kind(name) {
-                Some((meant, _)) if known.contains(&meant) => format!("; use `{meant}`"),
+                Some((intended, _)) if known.contains(&intended) => format!("; use `{intended}`"),
                 _ => nearest(name, &known),
             };
             problems.report(pointer, format!("unknown check `{}`{hint}", display_key(name)));

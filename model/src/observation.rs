@@ -70,8 +70,8 @@ impl SourceObservation {
 
     /// Adds a fault.
     #[must_use]
-    pub fn with(mut self, fault: Fault) -> Self {
-        self.faults.push(fault);
+    pub fn with(mut self, error: Fault) -> Self {
+        self.faults.push(error);
         self
     }
 
@@ -81,12 +81,12 @@ impl SourceObservation {
         self.note = sanitize(&self.note);
         self.metrics = self.metrics.sanitized();
         self.faults.truncate(MAX_FAULTS);
-        for fault in &mut self.faults {
-            fault.reason = sanitize(&fault.reason);
-            fault.steps.truncate(MAX_STEPS);
-            fault.steps.sort_by_key(|step| step.after);
-            if fault.name.len() > MAX_NAME {
-                fault.name = fault.name.chars().take(MAX_NAME / 4).collect();
+        for error in &mut self.faults {
+            error.reason = sanitize(&error.reason);
+            error.steps.truncate(MAX_STEPS);
+            error.steps.sort_by_key(|step| step.after);
+            if error.name.len() > MAX_NAME {
+                error.name = error.name.chars().take(MAX_NAME / 4).collect();
             }
         }
         self
@@ -138,7 +138,7 @@ impl Fault {
     /// Returns true if the faults are equal apart from their durations.
     #[must_use]
     pub fn same_as(&self, other: &Self) -> bool {
-        let cause = |fault: &Self| fault.because.as_ref().map(|cause| cause.resource.clone());
+        let cause = |error: &Self| error.because.as_ref().map(|cause| cause.resource.clone());
         (&self.name, &self.reason, &self.steps) == (&other.name, &other.reason, &other.steps)
             && cause(self) == cause(other)
     }

@@ -206,23 +206,23 @@ mod tests {
 
     #[test]
     fn every_party_that_can_read_a_request_is_a_destination() {
-        let shown = |routing: RequestRouting, url: &str| -> Vec<String> {
+        let displayed = |routing: RequestRouting, url: &str| -> Vec<String> {
             routing.destinations(&url.parse().unwrap()).iter().map(ToString::to_string).collect()
         };
         let proxy = Some("http://proxy.example:3128");
         let url = "https://10.0.0.1:8443/";
         let site = routing_of(&["shop.example:1", "other.example"], proxy, true);
         assert_eq!(
-            shown(site, url),
+            displayed(site, url),
             ["https://10.0.0.1:8443", "https://shop.example:8443", "https://other.example:8443"]
         );
         let unverified = routing_of(&[], proxy, false);
-        assert_eq!(shown(unverified, url), ["10.0.0.1:8443", "http://proxy.example:3128"]);
+        assert_eq!(displayed(unverified, url), ["10.0.0.1:8443", "http://proxy.example:3128"]);
         let odd = routing_of(&["evil.example:80@a.shop.example"], None, true);
         let odd = odd.destinations(&"https://a.shop.example/".parse().unwrap());
         let below: AllowedOrigin = "https://*.shop.example".parse().unwrap();
         assert!(below.allows(&odd[0]) && !below.allows(&odd[1]), "{odd:?}");
-        let clear = shown(routing_of(&[], proxy, true), "http://shop.example/");
+        let clear = displayed(routing_of(&[], proxy, true), "http://shop.example/");
         assert_eq!(clear, ["http://shop.example", "http://proxy.example:3128"]);
     }
 }

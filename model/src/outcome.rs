@@ -84,15 +84,15 @@ pub fn sanitize(text: &str) -> String {
     if is_sanitized(text) {
         return text.to_owned();
     }
-    let mut kept = String::with_capacity(text.len().min(MAX_REASON));
+    let mut retained = String::with_capacity(text.len().min(MAX_REASON));
     for c in text.chars() {
         let c = if c.is_control() { ' ' } else { c };
-        if kept.len() + c.len_utf8() > MAX_REASON {
+        if retained.len() + c.len_utf8() > MAX_REASON {
             break;
         }
-        kept.push(c);
+        retained.push(c);
     }
-    kept
+    retained
 }
 
 /// The reason that a slot ended without a result. It is always a fault of the monitor and says nothing about the target

@@ -164,9 +164,9 @@ mod tests {
 
     #[test]
     fn values_that_look_like_secrets_are_redacted() {
-        let shown = url("https://shop.example/a?page=1&api_key=k3y#top");
-        assert_eq!(shown, "https://shop.example/a?page=1&api_key=***#top");
-        assert!(is_redacted_url(&shown) && !is_redacted_url("https://shop.example/?page=***"));
+        let displayed = url("https://shop.example/a?page=1&api_key=k3y#top");
+        assert_eq!(displayed, "https://shop.example/a?page=1&api_key=***#top");
+        assert!(is_redacted_url(&displayed) && !is_redacted_url("https://shop.example/?page=***"));
         let mut document = json!({"templates": {"web": {"check": {"http": {"headers": {"X-Token": "k3y"}}}}},
             "sinks": [{"pulsar": {"url": "pulsar://me:k3y@broker:6650"}}], "secrets": {"k3y": {"file": "a"}}});
         redact_configuration(&mut document, Kinds::default());
@@ -190,9 +190,9 @@ mod tests {
             "history": {"read_url": "http://influx/read?p=k3y", "scrape_configs": [job],
                 "remote_write": [{"url": "http://influx/write?p=k3y", "headers": {"X-Api-Key": 3_141}}]}});
         redact_configuration(&mut document, Kinds::default());
-        let shown = document.to_string();
-        assert!(!shown.contains("k3y") && !shown.contains("3141"), "{shown}");
-        for kept in [
+        let displayed = document.to_string();
+        assert!(!displayed.contains("k3y") && !displayed.contains("3141"), "{displayed}");
+        for retained in [
             "https://beat.example/***",
             "\"http://am:9093/\"",
             "influx/write?p=***",
@@ -203,10 +203,10 @@ mod tests {
             "blue",
             "text",
         ] {
-            assert!(shown.contains(kept), "{kept}: {shown}");
+            assert!(displayed.contains(retained), "{retained}: {displayed}");
         }
         // `config diff` hides the node's response a second time.
         redact_configuration(&mut document, Kinds::default());
-        assert_eq!(document.to_string(), shown);
+        assert_eq!(document.to_string(), displayed);
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Invariant: replaying with the original policy reproduces the stored transition.
 
-mod shown;
+mod input_format;
 
 use serde::{Deserialize, Serialize};
 
@@ -23,7 +23,7 @@ pub struct Inputs {
     /// The configuration that was in effect.
     pub config_version: u64,
     /// The input to the state machine.
-    #[serde(with = "shown")]
+    #[serde(with = "input_format")]
     pub input: Input,
     /// The previous state.
     pub prior: Health,

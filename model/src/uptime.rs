@@ -165,9 +165,9 @@ mod tests {
             let unchecked: Vec<_> = unchecked.into_iter().map(|(at, long)| WallTime(at)..WallTime(at + long)).collect();
             let spans = timeline(&marks, &unchecked, &(WallTime(10)..WallTime(50)));
             for moment in (0..60).map(WallTime) {
-                let shown = marks.iter().rfind(|mark| mark.at <= moment).map(|mark| mark.status);
-                let is_blind = unchecked.iter().any(|gap| gap.contains(&moment)) && shown != Some(HealthStatus::Maintenance);
-                let expected = shown.filter(|_| (10..50).contains(&moment.0)).map(|shown| if is_blind { HealthStatus::Unknown } else { shown });
+                let displayed = marks.iter().rfind(|mark| mark.at <= moment).map(|mark| mark.status);
+                let is_blind = unchecked.iter().any(|gap| gap.contains(&moment)) && displayed != Some(HealthStatus::Maintenance);
+                let expected = displayed.filter(|_| (10..50).contains(&moment.0)).map(|displayed| if is_blind { HealthStatus::Unknown } else { displayed });
                 let found: Vec<_> = spans.iter().filter(|span| span.time.contains(&moment)).map(|span| span.status).collect();
                 prop_assert_eq!(found, Vec::from_iter(expected));
             }

@@ -89,7 +89,7 @@ pub(crate) struct Config {
     /// The monitored resources, in document order.
     pub(crate) resources: Vec<ResourceSpec>,
     /// Settings that have no effect but are accepted because the first release accepted them.
-    pub(crate) concerns: Vec<ConfigProblem>,
+    pub(crate) ineffective: Vec<ConfigProblem>,
     /// Alerting settings that cannot currently work on this machine, such as a missing secret file. They do not fail
     /// validation.
     pub(crate) warnings: Vec<ConfigProblem>,
@@ -137,7 +137,7 @@ impl Config {
     /// # Errors
     ///
     /// Every problem, each with its file, line and key.
-    pub(crate) fn load_with_remarks(
+    pub(crate) fn load_with_notes(
         config_inputs: &ConfigInputs,
     ) -> Result<(Self, Vec<ConfigProblem>), InvalidConfig> {
         Self::load_inner(config_inputs, true)
@@ -149,13 +149,13 @@ impl Config {
     ) -> Result<(Self, Vec<ConfigProblem>), InvalidConfig> {
         let document = read(config_inputs)?;
         let overridden = document.overridden(variables::KNOWN);
-        let Loaded { value: mut config, document, digest, concerns, warnings, remarks } =
+        let Loaded { value: mut config, document, digest, ineffective, warnings, notes } =
             document.decode(KINDS, |root, context| decode(root, context, lint))?;
         config.warnings.extend(warnings);
         // Absolute, because the path is reported to clients with another working directory.
         let file =
             config_inputs.file.clone().map(|file| std::path::absolute(&file).unwrap_or(file));
-        Ok((Self { document, digest, file, concerns, overridden, ..config }, remarks))
+        Ok((Self { document, digest, file, ineffective, overridden, ..config }, notes))
     }
 }
 
@@ -204,7 +204,7 @@ fn decode(root: &mut Fields<'_>, context: &Context<'_>, lint: bool) -> Config {
         Scope { node: &node.name, region, defaults: &defaults, secrets: &secrets, omitted, lint };
     let Resources { specs: resources, sections } = context.resources(root, &scope);
     if lint && !peers.addresses.is_empty() {
-        secrets::report_unsendable(&secrets, context.remarks);
+        secrets::report_unsendable(&secrets, context.notes);
     }
     validate_across_sections(root, &peers, &listen, &resources);
     Config {
@@ -221,7 +221,7 @@ fn decode(root: &mut Fields<'_>, context: &Context<'_>, lint: bool) -> Config {
         sections,
         defaults,
         resources,
-        concerns: Vec::new(),
+        ineffective: Vec::new(),
         warnings,
         overridden: Vec::new(),
         document: Value::Null,

@@ -173,8 +173,9 @@ fn load_server_cert(
     stop: &CancellationToken,
 ) -> Result<Option<Certificates>, RunError> {
     let Some(files) = &config.listen.tls else { return Ok(None) };
-    let server_cert = ServerCert::load(files)
-        .map_err(|why| RunError::Configuration(format!("listen.tls cannot be used: {why}")))?;
+    let server_cert = ServerCert::load(files).map_err(|reason| {
+        RunError::Configuration(format!("listen.tls cannot be used: {reason}"))
+    })?;
     let certificates = server_cert.certificates();
     tokio::spawn(stop.clone().run_until_cancelled_owned(server_cert.watch_files()));
     Ok(Some(certificates))
@@ -340,8 +341,8 @@ fn options(
     (network, joined): (Option<&Network>, Option<&net::Joined>),
 ) -> Options {
     let (cluster, data_dir) = (&config.cluster, &config.node.data_dir);
-    let fatal = Arc::new(|why: &str| {
-        error!("{why}; exiting, because the stored state can no longer be trusted");
+    let fatal = Arc::new(|reason: &str| {
+        error!("{reason}; exiting, because the stored state can no longer be trusted");
         // Skip the exit handlers: RocksDB's would race with threads that still use the store, and crash the process.
         signal_hook::low_level::exit(1);
     });

@@ -94,9 +94,9 @@ impl Node {
     fn limit_open_files(&self, soft: Option<u64>) -> Option<u64> {
         let pid = Pid::from_child(&self.process);
         let maximum = prlimit_of(pid).maximum;
-        let former =
+        let previous =
             prlimit(Some(pid), Resource::Nofile, Rlimit { current: soft, maximum }).unwrap();
-        former.current
+        previous.current
     }
 }
 
@@ -149,10 +149,10 @@ fn without_descriptors_checks_are_missed_and_the_node_recovers() {
         "{{type: ENDPOINT, name: t, interval: 1s, timeout: 500ms, check: {{tcp: {{address: \"{at}\"}}}}}}"
     );
     let node = Node::start(directory.path(), "zone: a", &resources);
-    let former = node.limit_open_files(Some(10));
+    let previous = node.limit_open_files(Some(10));
     assert!(node.call("GET", "/livez", "").is_none(), "there is no descriptor for a client");
     std::thread::sleep(Duration::from_secs(3));
-    node.limit_open_files(former);
+    node.limit_open_files(previous);
     let until = Instant::now() + Duration::from_secs(20);
     let coverage = loop {
         let (_, text) = node.call("GET", "/api/v1/coverage?since=1h", "").unwrap_or_default();

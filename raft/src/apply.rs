@@ -114,7 +114,7 @@ fn dispatch(context: &mut Context<'_>, command: &Command) -> Reply {
         Command::StartSource(_) => Reply::Version(context.revision.0),
         Command::Feed(feeding) => feed::apply(context, feeding),
         Command::DropSource(source) => feed::drop_source(context, source),
-        Command::Parents(told) => parents::apply(context, told),
+        Command::Parents(reported) => parents::apply(context, reported),
         Command::Audited(audited) => audit::apply(context, audited),
         Command::SinkCursor(advance) => sinks::advance(context, advance),
         Command::ChangeSink(change) => sinks::change(context, change),
@@ -150,7 +150,9 @@ fn dispatch(context: &mut Context<'_>, command: &Command) -> Reply {
             }
         },
         Command::AdmitNode { key, facts } => nodes::admit(context, key, facts),
-        Command::JoinNode { key, facts, shown } => nodes::join(context, key, facts, shown),
+        Command::JoinNode { key, facts, shown: displayed } => {
+            nodes::join(context, key, facts, displayed)
+        }
         Command::RegisterNodeKey { node, key } => nodes::register_key(context, *node, *key),
         Command::AllowNode { node } => nodes::allow(context, *node),
         Command::DescribeNode { node, facts } => nodes::describe(context, *node, facts),

@@ -253,10 +253,12 @@ impl Group {
         let inbox = self.inbox.lock().clone();
         let Some(inbox) = inbox else { return Err(ProposeError::Stopping(self.shard)) };
         let size = envelope.size();
-        inbox.try_send(Pending { envelope, size, reply_tx }).map_err(|refused| match refused {
-            mpsc::error::TrySendError::Full(_) => ProposeError::Overloaded(self.shard),
-            mpsc::error::TrySendError::Closed(_) => ProposeError::Stopping(self.shard),
-        })?;
+        inbox.try_send(Pending { envelope, size, reply_tx }).map_err(
+            |rejected| match rejected {
+                mpsc::error::TrySendError::Full(_) => ProposeError::Overloaded(self.shard),
+                mpsc::error::TrySendError::Closed(_) => ProposeError::Stopping(self.shard),
+            },
+        )?;
         drop(inbox);
         reply_rx.await.unwrap_or(Err(ProposeError::Unknown(self.shard)))
     }

@@ -299,7 +299,7 @@ async fn propose_with_retry(group: &Group, command: Command) -> Result<Reply, Pr
                 warn!(group = group.number(), "bootstrapping timed out; retrying");
                 sleep(RETRY_DELAY).await;
             }
-            result => return result.map(|answer| answer.reply),
+            result => return result.map(|response| response.reply),
         }
     }
 }

@@ -120,8 +120,8 @@ async fn a_declared_resource_is_read_listed_and_removed() {
         owner: Owner::Config,
         precondition: Precondition::None,
     };
-    let refused = shards.remove(removal.clone(), None).await.unwrap().reply;
-    assert_eq!(refused, Reply::Rejected(Rejection::OwnedBy(Owner::Api)));
+    let rejected = shards.remove(removal.clone(), None).await.unwrap().reply;
+    assert_eq!(rejected, Reply::Rejected(Rejection::OwnedBy(Owner::Api)));
     let removal = Removal { owner: Owner::Api, ..removal };
     assert!(matches!(shards.remove(removal, None).await.unwrap().reply, Reply::Removed { .. }));
     assert_eq!(get(&shards, "a").await, None);

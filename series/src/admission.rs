@@ -58,18 +58,22 @@ pub struct Admission {
 
 impl Admission {
     /// Records rejected entries.
-    pub fn reject(&mut self, count: u64, why: &str, series: impl FnOnce() -> String) {
+    pub fn reject(&mut self, count: u64, reason: &str, series: impl FnOnce() -> String) {
         self.rejected += count;
-        if self.reasons.len() < MAX_REASONS && self.reasons.iter().all(|(known, _)| known != why) {
-            self.reasons.push((why.to_owned(), series().chars().take(200).collect()));
+        if self.reasons.len() < MAX_REASONS && self.reasons.iter().all(|(known, _)| known != reason)
+        {
+            self.reasons.push((reason.to_owned(), series().chars().take(200).collect()));
         }
     }
 
     /// Describes the rejections, or returns `None` if everything was accepted.
     #[must_use]
     pub fn rejection_message(&self) -> Option<String> {
-        let reasons: Vec<_> =
-            self.reasons.iter().map(|(why, series)| format!("{why} (such as {series})")).collect();
+        let reasons: Vec<_> = self
+            .reasons
+            .iter()
+            .map(|(reason, series)| format!("{reason} (such as {series})"))
+            .collect();
         (!reasons.is_empty()).then(|| {
             format!("{} rejected, the rest is stored: {}", self.rejected, reasons.join("; "))
         })
@@ -138,7 +142,7 @@ impl AdmissionController {
             });
             match verdict {
                 Ok(()) => admission.accept(&entry),
-                Err(why) => admission.reject(1, &why, || entry.labels.to_string()),
+                Err(reason) => admission.reject(1, &reason, || entry.labels.to_string()),
             }
         }
     }

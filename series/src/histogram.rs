@@ -68,9 +68,9 @@ impl Histogram {
             for (index, _) in side.iter_mut() {
                 *index = (index.saturating_sub(1) >> shift) + 1;
             }
-            side.dedup_by(|next, kept| {
-                kept.1 += if next.0 == kept.0 { next.1 } else { 0.0 };
-                next.0 == kept.0
+            side.dedup_by(|next, retained| {
+                retained.1 += if next.0 == retained.0 { next.1 } else { 0.0 };
+                next.0 == retained.0
             });
         }
         self.schema = self.schema.min(schema);

@@ -124,9 +124,9 @@ pub fn pattern(text: &str) -> Result<Regex, String> {
     // Compile it on its own first if it could close the enclosing group.
     let alone = if translated.contains(')') { build(&translated).map(drop) } else { Ok(()) };
     alone.and_then(|()| build(&format!("^(?s:{translated})$"))).map_err(|error| {
-        let (shown, why): (String, _) = (text.chars().take(80).collect(), error.to_string());
-        let why = why.lines().last().unwrap_or_default().trim_start_matches("error: ");
-        format!("invalid regular expression {shown:?}: {why}")
+        let (displayed, reason): (String, _) = (text.chars().take(80).collect(), error.to_string());
+        let reason = reason.lines().last().unwrap_or_default().trim_start_matches("error: ");
+        format!("invalid regular expression {displayed:?}: {reason}")
     })
 }
 

@@ -66,14 +66,14 @@ impl Samples {
 
     /// Retains the floats for which `wanted` returns true.
     pub fn retain(&mut self, mut wanted: impl FnMut(i64, f64) -> bool) {
-        let mut kept = 0;
+        let mut retained = 0;
         for position in 0..self.times.len() {
             let (time, value) = (self.times[position], self.values[position]);
-            (self.times[kept], self.values[kept]) = (time, value);
-            kept += usize::from(wanted(time, value));
+            (self.times[retained], self.values[retained]) = (time, value);
+            retained += usize::from(wanted(time, value));
         }
-        self.times.truncate(kept);
-        self.values.truncate(kept);
+        self.times.truncate(retained);
+        self.values.truncate(retained);
     }
 
     /// Sorts and deduplicates by time. The surviving sample does not depend on arrival order.

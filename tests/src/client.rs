@@ -169,13 +169,16 @@ impl Client {
     ) -> Result<u32> {
         let started = Instant::now();
         for tries in 1.. {
-            let why = match self.put(id, declaration, key).await {
+            let reason = match self.put(id, declaration, key).await {
                 Ok(response) if response.status.is_success() => return Ok(tries),
                 Ok(response) if response.is_retryable() => response.text,
                 Ok(response) => bail!("{id} was rejected: {} {}", response.status, response.text),
                 Err(lost) => lost.to_string(),
             };
-            ensure!(started.elapsed() < limit, "{id} was not acknowledged within {limit:?}: {why}");
+            ensure!(
+                started.elapsed() < limit,
+                "{id} was not acknowledged within {limit:?}: {reason}"
+            );
             tokio::time::sleep(Duration::from_millis(25)).await;
         }
         bail!("too many attempts for {id}")

@@ -226,10 +226,10 @@ impl Cluster {
     pub async fn busiest_leader(&self) -> Result<usize> {
         let cluster_status = status(&self.nodes[0].client()).await?;
         let nodes = cluster_status["nodes"].as_array().context("no nodes")?;
-        let most = nodes.iter().max_by_key(|node| node["leads"].as_u64()).context("no node")?;
-        let name = most["name"].as_str().unwrap_or_default();
+        let limit = nodes.iter().max_by_key(|node| node["leads"].as_u64()).context("no node")?;
+        let name = limit["name"].as_str().unwrap_or_default();
         let place = name.strip_prefix('n').and_then(|n| n.parse::<usize>().ok());
-        place.map(|n| n - 1).with_context(|| format!("an unknown node is the leader: {most}"))
+        place.map(|n| n - 1).with_context(|| format!("an unknown node is the leader: {limit}"))
     }
 }
 

@@ -10,8 +10,8 @@ pub fn note(text: &str) {
 }
 
 /// Reports that a test cannot run on this machine. `make test` counts skips, and fails on them in CI.
-pub fn skip(name: &str, why: &str) {
-    note(&format!("skipped: {name}: {why}"));
+pub fn skip(name: &str, reason: &str) {
+    note(&format!("skipped: {name}: {reason}"));
 }
 
 /// The number of fault injection rounds: `BELLWETHER_ROUNDS`, or `default`.

@@ -80,10 +80,10 @@ impl IdentityProvider {
     /// Fails if the published keys do not change.
     pub async fn rotate_keys(&mut self) -> Result<()> {
         let url = self.jwks_url();
-        let former = text(&url).await?;
+        let previous = text(&url).await?;
         self.process.signal(Signal::HUP)?;
         eventually("the identity provider has a new key", READY_TIMEOUT, async || {
-            ensure!(text(&url).await? != former, "the keys are unchanged");
+            ensure!(text(&url).await? != previous, "the keys are unchanged");
             anyhow::Ok(())
         })
         .await

@@ -22,6 +22,6 @@ pub fn none(what: &str, violations: &[String]) -> Result<()> {
     if violations.is_empty() {
         return Ok(());
     }
-    let shown = &violations[..violations.len().min(MAX_REPORTED)];
-    bail!("{what}: {} violations:\n{}", violations.len(), shown.join("\n"))
+    let displayed = &violations[..violations.len().min(MAX_REPORTED)];
+    bail!("{what}: {} violations:\n{}", violations.len(), displayed.join("\n"))
 }

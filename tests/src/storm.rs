@@ -297,7 +297,7 @@ async fn put(
         let timeout = Duration::from_millis(500);
         match client.put_until_acknowledged(id, body, key, timeout).await {
             Ok(_) => return Ok(()),
-            Err(why) => ensure!(started.elapsed() < WRITE_TIMEOUT, "{why:#}"),
+            Err(reason) => ensure!(started.elapsed() < WRITE_TIMEOUT, "{reason:#}"),
         }
     }
 }

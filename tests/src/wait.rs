@@ -23,12 +23,12 @@ where
 {
     let started = Instant::now();
     loop {
-        let why = match poll().await {
+        let reason = match poll().await {
             Ok(value) => return Ok(value),
-            Err(why) => why,
+            Err(reason) => reason,
         };
         if started.elapsed() >= limit {
-            bail!("timed out after {limit:?} waiting until {what}; last error: {why:#}");
+            bail!("timed out after {limit:?} waiting until {what}; last error: {reason:#}");
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }

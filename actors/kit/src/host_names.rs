@@ -9,8 +9,8 @@ pub fn address(address: &str, found: &mut KeyProblems) {
 
 /// Warns if the host in `key` is invalid.
 pub fn host(key: &str, host: &str, found: &mut KeyProblems) {
-    if let Some(why) = invalid_name_reason(host) {
-        found.add(key, format!("{host:?} {why}"));
+    if let Some(reason) = invalid_name_reason(host) {
+        found.add(key, format!("{host:?} {reason}"));
     }
 }
 
@@ -55,8 +55,8 @@ mod tests {
             ("https://shop.example", "URL"),
             (&long, "63"),
         ] {
-            let why = invalid_name_reason(host).unwrap_or_else(|| panic!("{host} was accepted"));
-            assert!(why.contains(word), "{host}: {why}");
+            let reason = invalid_name_reason(host).unwrap_or_else(|| panic!("{host} was accepted"));
+            assert!(reason.contains(word), "{host}: {reason}");
         }
         for host in [
             "shop",

@@ -131,8 +131,8 @@ async fn discovered_resources_are_added_updated_and_removed() {
     let (shards, mock) = (shards().await, MockSource::of(500));
     let feeding = begin_with(&shards, &mock);
     until("all are found", || fed(&shards).len() == 500).await;
-    let fault = Fault::new("leg", "it is slow").warning(Millis(0));
-    mock.put("pod:7", SourceObservation::default().with(fault));
+    let error = Fault::new("leg", "it is slow").warning(Millis(0));
+    mock.put("pod:7", SourceObservation::default().with(error));
     until("the fault is reported", || status(&shards, "pod:7") == Some(HealthStatus::Warning))
         .await;
     mock.take("pod:3");

@@ -52,8 +52,9 @@ impl ResultStreak {
     pub(super) fn urgency(&self, policy: &Policy, body: &ReportBody, now: Millis) -> Urgency {
         let Some(result_kind) = ResultKind::of(body) else {
             // A slot without a result changes nothing, unless the resource is to show the reason.
-            let shown = matches!(body, ReportBody::Parked { .. } | ReportBody::Unchecked { .. });
-            return if shown { Urgency::Immediate } else { Urgency::None };
+            let displayed =
+                matches!(body, ReportBody::Parked { .. } | ReportBody::Unchecked { .. });
+            return if displayed { Urgency::Immediate } else { Urgency::None };
         };
         // Thresholds and flap detection depend on values and time, not only on the kind of result.
         let by_kind = policy.thresholds.is_empty() && policy.flapping.is_none();

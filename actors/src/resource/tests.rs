@@ -92,10 +92,10 @@ impl Fixture {
     }
 
     /// Waits until the resource's health reason satisfies the predicate.
-    async fn until(&self, shown: impl Fn(&str) -> bool) {
+    async fn until(&self, displayed: impl Fn(&str) -> bool) {
         let reason = || self.shards.resources(ShardId(0))[0].state.health.reason();
         let looking = async {
-            while !shown(&reason()) {
+            while !displayed(&reason()) {
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         };

@@ -40,7 +40,7 @@ impl Child {
 struct Crashed {
     times: u32,
     last: Instant,
-    why: String,
+    reason: String,
 }
 
 /// Resource actors by resource id.
@@ -134,7 +134,7 @@ impl Children {
         let previous =
             child.crashed.take().filter(|crash| crash.last.elapsed() <= CRASH_RESET_AFTER);
         let times = previous.map_or(0, |crash| crash.times) + 1;
-        let crashed = Crashed { times, last: Instant::now(), why: error.to_owned() };
+        let crashed = Crashed { times, last: Instant::now(), reason: error.to_owned() };
         child.crashed = Some(Box::new(crashed));
         Some((id.clone(), BACKOFF.delay(times - 1)))
     }
@@ -163,7 +163,7 @@ impl Children {
         let id = child.resource.id().clone();
         if child.resource.spec.check.is_probed() {
             let too_often = child.crashed.as_ref().filter(|crash| crash.times >= PARKED_AFTER);
-            let parked = too_often.map(|crash| crash.why.clone());
+            let parked = too_often.map(|crash| crash.reason.clone());
             let (resource, resource_context) =
                 (Arc::clone(&child.resource), Arc::clone(&self.tools));
             let arguments = ResourceArguments { resource, tools: resource_context, parked };

@@ -199,8 +199,8 @@ mod tests {
     #[tokio::test]
     async fn semantics_9_a_shard_is_new_to_sinks_for_a_minute_after_its_first_event() {
         let clock = Arc::new(OffsetClock { clock: SystemClock::new(), millis: AtomicU64::new(0) });
-        let shown = Arc::clone(&clock) as Arc<dyn Clock>;
-        let options = Options { clock: shown, ..Options::in_memory("t", 1) };
+        let displayed = Arc::clone(&clock) as Arc<dyn Clock>;
+        let options = Options { clock: displayed, ..Options::in_memory("t", 1) };
         let shards = Shards::open(options).await.unwrap();
         clock.millis.store(10 * NEW_SHARD_AGE.0, Ordering::Relaxed);
         assert!(is_new(&shards, SHARD).await, "the shard has no event yet");

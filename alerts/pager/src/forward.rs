@@ -30,17 +30,17 @@ impl ExternalServer {
                 .await
                 .and_then(|response| response.ensure_success())
                 .err(),
-            Err(why) => Some(Outcome::NotSent(why, None)),
+            Err(reason) => Some(Outcome::NotSent(reason, None)),
         };
         let mut failing = shared.counts.failing.lock();
-        let Some(Outcome::NotSent(why, _) | Outcome::Refused(why) | Outcome::Unknown(why)) =
+        let Some(Outcome::NotSent(reason, _) | Outcome::Refused(reason) | Outcome::Unknown(reason)) =
             &outcome
         else {
             failing.remove(&self.name);
             return true;
         };
-        if failing.insert(self.name.clone(), why.clone()).is_none() {
-            warn!(receiver = self.name, why, "request to the receiver failed; retrying");
+        if failing.insert(self.name.clone(), reason.clone()).is_none() {
+            warn!(receiver = self.name, reason, "request to the receiver failed; retrying");
         }
         // An Alertmanager that responds with 400 has stored the valid alerts.
         matches!(outcome, Some(Outcome::Refused(_)))
@@ -52,7 +52,7 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), n
     loop {
         sleep(POLL_INTERVAL).await;
         let due: Vec<_> = {
-            let (dispatcher, now) = (leader.desk.lock(), leader.now().wall);
+            let (dispatcher, now) = (leader.dispatcher.lock(), leader.now().wall);
             sent.retain(|id, (_, at)| {
                 dispatcher.alert(*id).is_some() && at.elapsed() < RESEND_INTERVAL.as_duration()
             });

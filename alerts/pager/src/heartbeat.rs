@@ -26,5 +26,5 @@ fn can_deliver(leader: &LeaderState, settings: &Settings) -> bool {
         leader.shared.counts.failing.lock().contains_key(&external_server.name)
     };
     let is_cut_off = !settings.alertmanagers.is_empty() && settings.alertmanagers.iter().all(fails);
-    !is_cut_off && !leader.desk.lock().is_undeliverable(leader.now())
+    !is_cut_off && !leader.dispatcher.lock().is_undeliverable(leader.now())
 }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use alerts::{Changes, Dispatcher, LeaderRequest, Notification, Now, Outcome, Receipt, pages};
+use alerts::{Changes, Dispatcher, LeaderRequest, Notification, Now, Outcome, Receipt, records};
 use model::Term;
 use parking_lot::Mutex;
 use raft::{KvChange, Role};
@@ -63,7 +63,7 @@ async fn lead(shared: Arc<Shared>, term: Term) {
         Now { time, wall: shared.shards.now() },
     );
     if !unread.is_empty() {
-        error!(pages = ?unread, "skipping alerting records that cannot be decoded");
+        error!(records = ?unread, "skipping alerting records that cannot be decoded");
     }
     dispatcher.take_over(
         term.0,
@@ -73,7 +73,7 @@ async fn lead(shared: Arc<Shared>, term: Term) {
     *shared.evaluations.lock() = Some(Evaluations::stored(&shared));
     let leader = Arc::new(LeaderState {
         shared,
-        desk: Mutex::new(dispatcher),
+        dispatcher: Mutex::new(dispatcher),
         caught_up: Mutex::default(),
         confirmed: Mutex::new(elected),
         term,
@@ -131,7 +131,7 @@ impl LeaderState {
             .map(|rule| &*rule.origin)
             .collect();
         let exists = |origin: &str| !origin.starts_with("rule/") || origins.contains(origin);
-        let mut dispatcher = self.desk.lock();
+        let mut dispatcher = self.dispatcher.lock();
         let longest = settings
             .rules
             .iter()
@@ -222,13 +222,13 @@ impl LeaderState {
         next: &mut Instant,
     ) -> (Vec<Notification>, Changes) {
         let (shards, began, now) = (&self.shared.shards, Instant::now(), self.now());
-        let mut dispatcher = self.desk.lock();
+        let mut dispatcher = self.dispatcher.lock();
         receipts.iter().for_each(|receipt| dispatcher.record_outcome(receipt, now));
         let mut is_due = began >= *next;
         if is_new {
-            is_due |= dispatcher.read_silences(&shards.active_records(pages::SILENCE));
+            is_due |= dispatcher.read_silences(&shards.active_records(records::SILENCE));
             shards
-                .active_records(pages::REQUEST)
+                .active_records(records::REQUEST)
                 .into_iter()
                 .for_each(|(key, request)| dispatcher.apply_request(key, &request, now));
         }

@@ -19,7 +19,7 @@ const MAX_ENTRY_BYTES: usize = 512 * 1_024;
 /// Lives as long as one term of the leader of `meta`.
 pub(crate) struct LeaderState {
     pub(crate) shared: Arc<Shared>,
-    pub(crate) desk: Mutex<Dispatcher>,
+    pub(crate) dispatcher: Mutex<Dispatcher>,
     /// The shards that this node has caught up with at some point in this term. On the others it may be behind the
     /// previous leader, and would resolve alerts that still fire.
     pub(crate) caught_up: Mutex<BTreeSet<ShardId>>,
@@ -35,7 +35,7 @@ pub(crate) async fn store(shared: &Shared, change: KvChange) -> Option<ShardTime
     while leads() {
         match shared.shards.write_kv(change.clone()).await {
             Ok(time) => return Some(time),
-            Err(why) => debug!(%why, "alerts are stored later"),
+            Err(reason) => debug!(%reason, "alerts are stored later"),
         }
         shared.stop.run_until_cancelled(sleep(RETRY_DELAY)).await?;
     }

@@ -183,6 +183,6 @@ impl Shared {
         done.await
             .map_err(io::Error::other)
             .flatten()
-            .map_err(|why| AlertingError::Unavailable(why.to_string()))
+            .map_err(|reason| AlertingError::Unavailable(reason.to_string()))
     }
 }

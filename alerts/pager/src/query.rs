@@ -4,7 +4,7 @@ use std::{io, ops::ControlFlow, sync::Arc, time::Duration};
 
 use alerts::{
     Dispatcher, Fingerprint, Incident, LeaderRequest, MAX_ALERTS, MAX_INCIDENTS, Now, PostedAlert,
-    Silence, pages,
+    Silence, records,
 };
 use raft::{KvChange, ProposeError};
 use tokio::time::timeout;
@@ -34,9 +34,9 @@ pub enum AlertingError {
 }
 
 impl From<ProposeError> for AlertingError {
-    fn from(why: ProposeError) -> Self {
-        Self::Unavailable(match why {
-            ProposeError::DiskFull { .. } | ProposeError::OlderNodes(_) => why.to_string(),
+    fn from(reason: ProposeError) -> Self {
+        Self::Unavailable(match reason {
+            ProposeError::DiskFull { .. } | ProposeError::OlderNodes(_) => reason.to_string(),
             _ => "the write was not confirmed by a quorum of nodes; try again".to_owned(),
         })
     }
@@ -55,7 +55,8 @@ impl Shared {
         // Requests are processed in key order. The key uses the log position because node clocks differ.
         let _ = timeout(BARRIER_TIMEOUT, self.shards.meta_barrier()).await;
         let log_position = self.shards.meta_applied().borrow().0;
-        let key = format!("{}{log_position:020}-{}", pages::REQUEST, uuid::Uuid::new_v4().simple());
+        let key =
+            format!("{}{log_position:020}-{}", records::REQUEST, uuid::Uuid::new_v4().simple());
         self.shards
             .write_kv(KvChange {
                 active: vec![(key.clone(), encode_record(request))],
@@ -87,7 +88,7 @@ impl Shared {
         while end > oldest && found.len() - open < max {
             let start = end.saturating_sub(ARCHIVE_BATCH_SIZE).max(oldest);
             self.shards.scan_archived_records(
-                &pages::archive_key(start)..&pages::archive_key(end),
+                &records::archive_key(start)..&records::archive_key(end),
                 &mut |bytes| {
                     found.extend(serde_json::from_slice(bytes).ok().filter(|one: &Incident| {
                         !dispatcher.incidents().contains_key(&one.id) && filter(one)
@@ -127,7 +128,7 @@ impl Pager {
             let dispatcher = Dispatcher::load(&records, &settings.dispatch, now).0;
             (version, settings, Arc::new(dispatcher))
         });
-        let opened = open.await.map_err(|why| AlertingError::Unavailable(why.to_string()))?;
+        let opened = open.await.map_err(|reason| AlertingError::Unavailable(reason.to_string()))?;
         Ok((Arc::clone(&view.insert(opened).2), has_leader))
     }
 
@@ -140,7 +141,7 @@ impl Pager {
         let shards = &self.0.shards;
         if matches!(request, LeaderRequest::Post(_))
             && shards
-                .active_records(pages::REQUEST)
+                .active_records(records::REQUEST)
                 .iter()
                 .map(|(_, request)| request.len())
                 .sum::<usize>()
@@ -163,12 +164,12 @@ impl Pager {
     /// Removes the new alerts that would exceed the alert limit, and returns how many were removed.
     pub fn drop_over_limit(&self, alerts: &mut Vec<PostedAlert>) -> usize {
         let (shards, before) = (&self.0.shards, alerts.len());
-        let mut capacity = MAX_ALERTS.saturating_sub(shards.active_record_count(pages::ALERT));
+        let mut capacity = MAX_ALERTS.saturating_sub(shards.active_record_count(records::ALERT));
         let is_new = |one: &PostedAlert| {
             one.lasts.0 > 0
                 && shards.active_record_count(&format!(
                     "{}{}",
-                    pages::ALERT,
+                    records::ALERT,
                     Fingerprint::of(&one.labels)
                 )) == 0
         };
@@ -195,7 +196,7 @@ impl Pager {
         let _ = timeout(BARRIER_TIMEOUT, self.0.shards.meta_barrier()).await;
         self.0
             .shards
-            .active_records(pages::SILENCE)
+            .active_records(records::SILENCE)
             .iter()
             .filter_map(|(_, bytes)| serde_json::from_slice(bytes).ok())
             .collect()
@@ -208,9 +209,9 @@ impl Pager {
     /// Fails if the write was not confirmed or there are too many silences.
     pub async fn put_silences(&self, all: &[Silence]) -> Result<(), AlertingError> {
         let (shards, key) =
-            (&self.0.shards, |one: &Silence| format!("{}{}", pages::SILENCE, one.id));
+            (&self.0.shards, |one: &Silence| format!("{}{}", records::SILENCE, one.id));
         if all.iter().any(|one| shards.active_record_count(&key(one)) == 0)
-            && shards.active_record_count(pages::SILENCE) >= MAX_SILENCES
+            && shards.active_record_count(records::SILENCE) >= MAX_SILENCES
         {
             return Err(AlertingError::LimitReached(format!(
                 "the limit of {MAX_SILENCES} silences is reached; a silence is deleted five days after it expires"

@@ -133,17 +133,17 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), n
         let Some(all) = all.as_mut() else { return };
         all.groups.insert(number, (slot.wall, began.elapsed().as_secs_f64()));
         for (rule, error) in group.rules.iter().zip(errors) {
-            let former = all.errors.remove(&rule.origin);
-            if let Some(why) = error {
-                if former.is_none() {
+            let previous = all.errors.remove(&rule.origin);
+            if let Some(reason) = error {
+                if previous.is_none() {
                     warn!(
                         group = group.name,
                         rule = rule.name,
-                        why,
+                        reason,
                         "rule evaluation failed; its alerts are left unchanged"
                     );
                 }
-                all.errors.insert(rule.origin.clone(), format!("{why:.300}"));
+                all.errors.insert(rule.origin.clone(), format!("{reason:.300}"));
             }
         }
     }
@@ -183,7 +183,7 @@ async fn evaluate(
     let results = history
         .query(timeout, query)
         .await
-        .unwrap_or_else(|why| rules.iter().map(|_| Err(why.0.clone())).collect());
+        .unwrap_or_else(|reason| rules.iter().map(|_| Err(reason.0.clone())).collect());
     let (mut batch, mut errors) = (Batch::default(), Vec::new());
     for ((rule, result), written_series) in rules.iter().zip(results).zip(written_series) {
         let series = result.map(|evaluation| match evaluation {
@@ -198,7 +198,7 @@ async fn evaluate(
                         .chain(std::mem::take(&mut one.labels))
                         .collect();
                 }
-                let mut dispatcher = leader.desk.lock();
+                let mut dispatcher = leader.dispatcher.lock();
                 dispatcher.raise(&rule.origin, wanted, rule.keep_firing_for.max(keep), slot);
                 WrittenSeries::alerts_series(dispatcher.alerts_of(&rule.origin))
             }
@@ -207,8 +207,10 @@ async fn evaluate(
     }
     if !batch.is_empty() {
         let stored = history.record(batch, interval.as_duration() / 2).await;
-        let write_error = stored
-            .map_or_else(|why| Some(why.to_string()), |admission| admission.rejection_message());
+        let write_error = stored.map_or_else(
+            |reason| Some(reason.to_string()),
+            |admission| admission.rejection_message(),
+        );
         for (_, error) in
             rules.iter().zip(&mut errors).filter(|(rule, error)| !rule.is_alert && error.is_none())
         {

@@ -17,7 +17,7 @@ const PENDING_FOR: Millis = Millis::from_secs(60);
 const KEEP_FIRING_FOR: Millis = Millis::from_secs(30);
 
 pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>)) {
-    let (shards, mut dropped) = (&leader.shared.shards, leader.desk.lock().dropped_alerts());
+    let (shards, mut dropped) = (&leader.shared.shards, leader.dispatcher.lock().dropped_alerts());
     loop {
         let has_leader = async |shard: ShardId| {
             let has_leader = shards.barrier(shard).await.is_ok();
@@ -40,7 +40,7 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>)) {
         desired_alert.extend(alerting_failures(&leader, &settings));
         desired_alert.iter_mut().for_each(|one| one.pending_for = PENDING_FOR);
         {
-            let mut dispatcher = leader.desk.lock();
+            let mut dispatcher = leader.dispatcher.lock();
             if std::mem::replace(&mut dropped, dispatcher.dropped_alerts()) != dropped {
                 let summary = format!(
                     "there are more than {} alerts, and new ones are dropped; fix the rule or client that creates them",
@@ -73,12 +73,12 @@ async fn node_alerts(leader: &LeaderState, settings: &Settings) -> Vec<DesiredAl
         shards.nodes().iter().filter(|(_, record)| record.standing != NodeStanding::Removed)
     {
         let name = &*record.facts.name;
-        if let Some(why) = survey.unreachable.get(id) {
+        if let Some(reason) = survey.unreachable.get(id) {
             desired_alert.push(settings.self_alert(
                 "BellwetherNodeDown",
                 "warning",
                 &[("node", name)],
-                format!("the node {name} does not respond: {why}"),
+                format!("the node {name} does not respond: {reason}"),
             ));
         }
         // The leader reports its own disk without storing the alert.
@@ -109,26 +109,26 @@ async fn node_alerts(leader: &LeaderState, settings: &Settings) -> Vec<DesiredAl
 }
 
 fn alerting_failures(leader: &LeaderState, settings: &Settings) -> Vec<DesiredAlert> {
-    let mut failing = leader.desk.lock().failing();
+    let mut failing = leader.dispatcher.lock().failing();
     failing.extend(leader.shared.counts.failing.lock().clone());
-    let channels = failing.iter().map(|(channel, why)| {
+    let channels = failing.iter().map(|(channel, reason)| {
         settings.self_alert(
             "BellwetherReceiverFailing",
             "critical",
             &[("channel", channel)],
-            format!("notifications do not reach {channel}: {why}"),
+            format!("notifications do not reach {channel}: {reason}"),
         )
     });
     let errors =
         leader.shared.evaluations.lock().as_ref().map(|all| all.errors.clone()).unwrap_or_default();
     let groups = settings.rules.iter().filter_map(|group| {
-        let (rule, why) =
+        let (rule, reason) =
             group.rules.iter().find_map(|rule| Some((rule, errors.get(&rule.origin)?)))?;
         Some(settings.self_alert(
             "BellwetherRuleFailing",
             "warning",
             &[("rule_group", &group.name)],
-            format!("the rule {} fails: {why}", rule.name),
+            format!("the rule {} fails: {reason}", rule.name),
         ))
     });
     channels.chain(groups).collect()

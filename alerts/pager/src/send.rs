@@ -38,18 +38,18 @@ pub(crate) async fn send(
     let (receipt, alerts) = (notification.receipt.clone(), notification.alerts.len());
     let outcome = attempt(&shared, settings, notification, lease)
         .await
-        .unwrap_or_else(|why| Outcome::NotSent(why, None));
+        .unwrap_or_else(|reason| Outcome::NotSent(reason, None));
     let channel = &receipt.channel;
     match &outcome {
         Outcome::Sent => info!(channel, alerts, "a notification was sent"),
-        Outcome::NotSent(why, _) => {
-            warn!(channel, why, "a notification was not sent, and is retried");
+        Outcome::NotSent(reason, _) => {
+            warn!(channel, reason, "a notification was not sent, and is retried");
         }
-        Outcome::Refused(why) => {
-            error!(channel, why, "a notification was rejected; fix the receiver, and reload");
+        Outcome::Refused(reason) => {
+            error!(channel, reason, "a notification was rejected; fix the receiver, and reload");
         }
-        Outcome::Unknown(why) => {
-            warn!(channel, why, "a notification may not have arrived, and is sent again");
+        Outcome::Unknown(reason) => {
+            warn!(channel, reason, "a notification may not have arrived, and is sent again");
         }
     }
     let receipt = receipt.with_outcome(outcome);
@@ -72,8 +72,8 @@ async fn attempt(
         move || RenderedMessage::new(integration, notification, &settings.external_url, now);
     let message =
         tokio::task::spawn_blocking(prepare).await.map_err(|error| error.to_string())??;
-    for (key, why) in &message.template_errors {
-        warn!(channel, key, why, "a template failed; sending the default text");
+    for (key, reason) in &message.template_errors {
+        warn!(channel, key, reason, "a template failed; sending the default text");
     }
     let deadline = start(shared, lease, timeout).await.ok_or("the leader has changed")? + timeout;
     // Runs as a separate task, so that a panic still produces a receipt.

@@ -82,7 +82,7 @@ pub struct Alertmanager {
     /// The integrations of each receiver.
     pub receivers: BTreeMap<String, Vec<Arc<Integration>>>,
     resolve_timeout: Option<Millis>,
-    shown: Option<String>,
+    redacted_config: Option<String>,
 }
 
 /// Expands a glob pattern. A path without wildcards is returned as is, so that a missing file gets reported.
@@ -95,8 +95,8 @@ pub fn files(pattern: &Path) -> Result<Vec<PathBuf>, String> {
     if pattern.exists() || !text.contains(['*', '?', '[']) {
         return Ok(vec![pattern.to_owned()]);
     }
-    let found = glob::glob(&text).map_err(|why| format!("{text}: {why}"))?;
-    found.map(|file| file.map_err(|why| why.to_string())).collect()
+    let found = glob::glob(&text).map_err(|reason| format!("{text}: {reason}"))?;
+    found.map(|file| file.map_err(|reason| reason.to_string())).collect()
 }
 
 fn no_match(pattern: &Path, what: &str) -> String {
@@ -120,11 +120,11 @@ impl Alertmanager {
                 found.iter().try_for_each(|file| {
                     library
                         .add(&receivers::read(file)?)
-                        .map_err(|why| format!("{}: {why}", file.display()))
+                        .map_err(|reason| format!("{}: {reason}", file.display()))
                 })
             });
-            if let Err(why) = added {
-                root.problem("templates", why);
+            if let Err(reason) = added {
+                root.problem("templates", reason);
             }
         }
         let mut context = receivers::ReceiverDecoder::new(base, &library);
@@ -140,15 +140,15 @@ impl Alertmanager {
         });
         let routing =
             Routing::decode(&root, &receivers.keys().map(String::as_str).collect::<Vec<_>>());
-        let mut shown = json!({"global": {}, "receivers": receivers.keys().map(|name| json!({"name": name})).collect::<Value>()});
+        let mut displayed = json!({"global": {}, "receivers": receivers.keys().map(|name| json!({"name": name})).collect::<Value>()});
         for key in ["route", "inhibit_rules", "mute_time_intervals", "time_intervals"] {
-            shown[key] = root.raw(key).cloned().unwrap_or_default();
+            displayed[key] = root.raw(key).cloned().unwrap_or_default();
         }
         Self {
             routing,
             receivers,
             resolve_timeout: global.get("resolve_timeout"),
-            shown: Some(format!("{shown:#}")),
+            redacted_config: Some(format!("{displayed:#}")),
         }
     }
 }
@@ -187,7 +187,8 @@ impl Settings {
                 table.problem("alertmanager_config_file", problem);
             }
         }
-        let Alertmanager { routing, receivers, resolve_timeout, shown } = alertmanager;
+        let Alertmanager { routing, receivers, resolve_timeout, redacted_config: displayed } =
+            alertmanager;
         let escalation = EscalationConfig::decode(
             table,
             &receivers.keys().map(String::as_str).collect::<Vec<_>>(),
@@ -217,7 +218,7 @@ impl Settings {
                 .flatten()
                 .map(|one| (one.channel.name.clone(), one))
                 .collect(),
-            redacted_config: shown.unwrap_or_else(|| {
+            redacted_config: displayed.unwrap_or_else(|| {
                 "route: {receiver: nobody}\nreceivers: [{name: nobody}]\n".to_owned()
             }),
             rules: rule_files(table, context),
@@ -250,17 +251,17 @@ impl Settings {
         DesiredAlert { labels: all, annotations, generator_url, subject, ..DesiredAlert::default() }
     }
 
-    /// Retains the removed integrations of `former` that open incidents, so that those incidents can still be closed.
-    pub(crate) fn retain_removed_channels(&mut self, former: &Self) {
+    /// Retains the removed integrations of `previous` that open incidents, so that those incidents can still be closed.
+    pub(crate) fn retain_removed_channels(&mut self, previous: &Self) {
         let mut known: std::collections::BTreeSet<_> =
             self.integrations.values().map(|one| one.channel.destination.clone()).collect();
         let latest_first =
-            former.dispatch.receivers.values().flatten().chain(&former.dispatch.retired);
+            previous.dispatch.receivers.values().flatten().chain(&previous.dispatch.retired);
         let removed = latest_first.filter(|one| {
             one.opens_incidents && one.send_resolved && known.insert(one.destination.clone())
         });
         for channel in removed.take(MAX_RETIRED) {
-            let Some(integration) = former.integrations.get(&channel.name) else { continue };
+            let Some(integration) = previous.integrations.get(&channel.name) else { continue };
             let suffix = format!(" (removed, {:.6})", channel.destination);
             let name = format!("{}{suffix}", channel.name.trim_end_matches(&suffix));
             self.integrations.insert(name.clone(), Arc::clone(integration));

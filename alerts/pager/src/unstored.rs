@@ -5,7 +5,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use alerts::{DesiredAlert, Dispatcher, LeaderRequest, Now, PostedAlert, pages};
+use alerts::{DesiredAlert, Dispatcher, LeaderRequest, Now, PostedAlert, records};
 use futures_util::future::join_all;
 use model::{Millis, ShardTime};
 use tokio::time::{Instant, sleep, timeout};
@@ -42,7 +42,7 @@ pub(crate) async fn run(shared: Arc<Shared>) {
             .any(|(_, alert)| alert.is_firing() && alert.label(alerts::NAME) == DISK_FULL);
         let desired_alert = problem(&shared, &settings, was_full).await;
         if desired_alert.is_some() {
-            dispatcher.read_silences(&shared.shards.active_records(pages::SILENCE));
+            dispatcher.read_silences(&shared.shards.active_records(records::SILENCE));
         }
         dispatcher.raise(
             Dispatcher::SELF_ALERTS,
@@ -64,7 +64,7 @@ pub(crate) async fn run(shared: Arc<Shared>) {
         }
         dispatcher.take_changes();
         let active = dispatcher.alerts().filter(|(_, alert)| alert.active.is_some());
-        let records: Vec<_> = active.map(|(id, alert)| pages::unstored(id, alert)).collect();
+        let records: Vec<_> = active.map(|(id, alert)| records::unstored(id, alert)).collect();
         if *shared.unstored.lock() != records {
             *shared.unstored.lock() = records;
             *shared.view.lock().await = None;
@@ -92,7 +92,7 @@ async fn problem(shared: &Shared, settings: &Settings, was_full: bool) -> Option
         );
         return alert(DISK_FULL, DISK_PENDING_FOR, summary);
     }
-    let why = if shards.is_disk_stalled() && (leads || !has_leader) {
+    let reason = if shards.is_disk_stalled() && (leads || !has_leader) {
         "its disk does not respond"
     } else if !has_leader {
         "it cannot reach a quorum"
@@ -102,7 +102,7 @@ async fn problem(shared: &Shared, settings: &Settings, was_full: bool) -> Option
         return None;
     };
     let summary = format!(
-        "the node {name} cannot store alerts, so outages may go unnoticed: {why}; see `bellwether cluster status`"
+        "the node {name} cannot store alerts, so outages may go unnoticed: {reason}; see `bellwether cluster status`"
     );
     alert("BellwetherAlertingDown", PENDING_FOR, summary)
 }

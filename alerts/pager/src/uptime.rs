@@ -119,7 +119,7 @@ impl Pager {
             .shards
             .caught_up()
             .await
-            .map_err(|why| AlertingError::Unavailable(why.to_string()))?;
+            .map_err(|reason| AlertingError::Unavailable(reason.to_string()))?;
         let sum = move |shared: &Shared| {
             let objectives = shared
                 .settings()
@@ -186,12 +186,17 @@ pub(crate) async fn watch_budgets((leader, settings): (Arc<LeaderState>, Arc<Set
             Ok(all.iter().zip(&burns).filter_map(|(one, burn)| one.burn_alert(burn)).collect())
         };
         if settings.objectives.is_empty() {
-            return leader.desk.lock().raise("objectives", Vec::new(), Millis(0), leader.now());
+            return leader.dispatcher.lock().raise(
+                "objectives",
+                Vec::new(),
+                Millis(0),
+                leader.now(),
+            );
         }
         if leader.shared.shards.caught_up().await.is_ok()
             && let Ok(wanted) = leader.shared.blocking_read(measure).await
         {
-            leader.desk.lock().raise("objectives", wanted, Millis(0), leader.now());
+            leader.dispatcher.lock().raise("objectives", wanted, Millis(0), leader.now());
         }
         sleep(BUDGET_INTERVAL).await;
     }

@@ -23,7 +23,7 @@ pub fn check_file(
     file: &Path,
     check: impl Fn(&str) -> Result<(), String>,
 ) {
-    let named = |why: &str| format!("{}: {why}", file.display());
+    let named = |reason: &str| format!("{}: {reason}", file.display());
     let outcome = match file.metadata() {
         // Reading a pipe or a device could block startup, or consume the secret.
         Ok(found) if !found.is_file() && !found.is_dir() => Ok(()),
@@ -32,11 +32,11 @@ pub fn check_file(
             if text.is_empty() {
                 return Err(named("the file is empty"));
             }
-            check(&text).map_err(|why| named(&why))
+            check(&text).map_err(|reason| named(&reason))
         }),
     };
-    if let Err(why) = outcome {
-        table.warn(key, format!("{why}; fix the file or its path, or sending will fail"));
+    if let Err(reason) = outcome {
+        table.warn(key, format!("{reason}; fix the file or its path, or sending will fail"));
     }
 }
 

@@ -242,7 +242,7 @@ impl Http {
     fn client(&self) -> Result<Client, String> {
         let (texts, mut known) =
             (self.tls.read_pems()?, self.client.lock().unwrap_or_else(PoisonError::into_inner));
-        if let Some((client, _)) = known.as_ref().filter(|(_, former)| *former == texts) {
+        if let Some((client, _)) = known.as_ref().filter(|(_, previous)| *previous == texts) {
             return Ok(client.clone());
         }
         let client = self.build(&texts).map_err(describe)?;
@@ -279,21 +279,21 @@ impl Http {
 }
 
 fn headers(all: &Value, base: &Path) -> Result<Vec<(String, Secret)>, String> {
-    let (wrong, mut found) = (
+    let (invalid, mut found) = (
         "expected headers such as {X-Team: {values: [shop]}}, with `values`, `secrets` or `files`",
         Vec::new(),
     );
-    for (name, sources) in all.as_object().ok_or(wrong)? {
+    for (name, sources) in all.as_object().ok_or(invalid)? {
         name.parse::<reqwest::header::HeaderName>()
             .map_err(|_| format!("{name:?} is not a valid header name"))?;
-        for (source, values) in sources.as_object().ok_or(wrong)? {
+        for (source, values) in sources.as_object().ok_or(invalid)? {
             for value in texts(values)? {
                 found.push((
                     name.clone(),
                     match &**source {
                         "values" | "secrets" => Secret::Inline(value),
                         "files" => Secret::File(base.join(value)),
-                        _ => return Err(wrong.to_owned()),
+                        _ => return Err(invalid.to_owned()),
                     },
                 ));
             }

@@ -146,7 +146,8 @@ impl<'a> ReceiverDecoder<'a> {
 ///
 /// Fails if the file cannot be read. The error names the file.
 pub fn read(file: &Path) -> Result<String, String> {
-    let text = std::fs::read_to_string(file).map_err(|why| format!("{}: {why}", file.display()))?;
+    let text =
+        std::fs::read_to_string(file).map_err(|reason| format!("{}: {reason}", file.display()))?;
     Ok(text.trim_start_matches('\u{feff}').trim().to_owned())
 }
 

@@ -98,7 +98,7 @@ impl RenderedMessage {
         for (key, setting) in &rendered_message.integration.settings {
             let mut errors = Vec::new();
             rendered_message.values.insert(key, setting.value(&data, &mut context, &mut errors)?);
-            rendered_message.template_errors.extend(errors.pop().map(|why| (*key, why)));
+            rendered_message.template_errors.extend(errors.pop().map(|reason| (*key, reason)));
         }
         Ok(rendered_message)
     }
@@ -247,11 +247,11 @@ impl RenderedMessage {
             (self.notification.is_late, "This began and ended before you could be reached.\n"),
             (self.notification.may_repeat && !keeps_key, "This may be a repeat.\n"),
             (
-                self.template_errors.values().any(|why| why != BLANK),
+                self.template_errors.values().any(|reason| reason != BLANK),
                 "A template failed; see the log for the error. This is the default text.\n",
             ),
         ];
-        notices.into_iter().filter(|(holds, _)| *holds).map(|(_, remark)| remark).collect()
+        notices.into_iter().filter(|(holds, _)| *holds).map(|(_, note)| note).collect()
     }
 
     /// Copies the values of these keys into an object, skipping unset ones.

@@ -114,7 +114,9 @@ impl Param {
             return table.table(name).map(|tls| Setting::Tls(Tls::decode(&tls, decoder.base)));
         }
         let compile = |value| {
-            self.compile(&value, decoder, is_html).map_err(|why| table.problem(name, why)).ok()
+            self.compile(&value, decoder, is_html)
+                .map_err(|reason| table.problem(name, reason))
+                .ok()
         };
         let written = table.written::<Value>(name).and_then(compile);
         let file = self.file.and_then(|key| Some((key.name, path(table, key.name, decoder.base)?)));
@@ -123,9 +125,9 @@ impl Param {
         }
         let literal = table.raw(name).and_then(|value| word(value).ok());
         if let Some(text) = literal.filter(|text| !text.trim().is_empty() && !text.contains("{{"))
-            && let Some(Err(why)) = self.check.map(|check| check(text.trim()))
+            && let Some(Err(reason)) = self.check.map(|check| check(text.trim()))
         {
-            table.warn(name, why);
+            table.warn(name, reason);
         }
         if let Some((key, file)) = &file {
             let is_url = of_value(&self.key.value_type) == of_value(&URL);
@@ -195,7 +197,7 @@ impl Setting {
             Self::File(file) => read(file)?.into(),
             Self::Template(template) => template
                 .render(data, context)
-                .map_err(|why| errors.push(why))
+                .map_err(|reason| errors.push(reason))
                 .unwrap_or_default()
                 .into(),
             Self::WithFallback(own, fallback, is_blank) => {

@@ -273,19 +273,19 @@ impl Dispatcher {
         let mut deliveries = Vec::from_iter(std::mem::take(&mut group.outlets));
         deliveries.sort_by_key(|(_, delivery)| delivery.receiver != group.receiver);
         for (name, mut delivery) in deliveries {
-            let former = delivery.receiver.clone();
-            let same_name = config.channel(&former, &name);
+            let previous = delivery.receiver.clone();
+            let same_name = config.channel(&previous, &name);
             // Version 0.2.0 stores no destination.
             if let Some(channel) = same_name.filter(|_| delivery.destination.is_empty()) {
                 delivery.destination.clone_from(&channel.destination);
             }
             let of = |receiver| channels_of(config, receiver);
-            let unchanged = same_name.map(|channel| (&*former, channel));
-            let found = (unchanged.filter(|_| former == group.receiver).into_iter())
+            let unchanged = same_name.map(|channel| (&*previous, channel));
+            let found = (unchanged.filter(|_| previous == group.receiver).into_iter())
                 .chain(of(&group.receiver))
                 .chain(unchanged)
                 .chain(config.receivers.keys().flat_map(|receiver| of(receiver)))
-                .chain(config.retired.iter().map(|channel| (&*former, channel)))
+                .chain(config.retired.iter().map(|channel| (&*previous, channel)))
                 .find(|(_, channel)| {
                     channel.destination == delivery.destination
                         && !group.outlets.contains_key(&channel.name)

@@ -187,8 +187,8 @@ impl Dispatcher {
         };
         delivery.attempts += 1;
         let content = digest(&format!("{firing:?} {resolved:?} {}", state.sequence));
-        let former = delivery.message.take().filter(|(_, former)| *former == content);
-        let number = delivery.message.insert(former.unwrap_or((delivery.attempts, content))).0;
+        let previous = delivery.message.take().filter(|(_, previous)| *previous == content);
+        let number = delivery.message.insert(previous.unwrap_or((delivery.attempts, content))).0;
         let queue = self.queues.entry(channel.name.clone()).or_default();
         queue.in_flight.insert(slot.to_owned());
         queue.next_send_at = now.time.plus(channel.min_interval);
@@ -288,10 +288,10 @@ impl Dispatcher {
         for (ids, what) in alerts {
             let text = match outcome {
                 Outcome::Sent => format!("sent to {channel}: {what}"),
-                Outcome::NotSent(why, _) | Outcome::Refused(why) => {
-                    format!("not sent to {channel}: {why}")
+                Outcome::NotSent(reason, _) | Outcome::Refused(reason) => {
+                    format!("not sent to {channel}: {reason}")
                 }
-                Outcome::Unknown(why) => format!("may have been sent to {channel}: {why}"),
+                Outcome::Unknown(reason) => format!("may have been sent to {channel}: {reason}"),
             };
             for id in self.add_to_timelines(ids, now, &text) {
                 if let Some(incident) = self.incident_mut(id).filter(|_| *outcome == Outcome::Sent)

@@ -179,19 +179,19 @@ impl DeliveryState {
 
     pub(super) fn record_failure(&mut self, attempt: &Attempt, outcome: &Outcome, now: Now) {
         let back_off = Millis::of(BACKOFF.delay(self.failures));
-        let (why, pause) = match outcome {
+        let (reason, pause) = match outcome {
             Outcome::Sent => return,
-            Outcome::NotSent(why, retry_after) => (why, retry_after.unwrap_or(back_off)),
-            Outcome::Refused(why) => (why, REJECTION_DELAY),
-            Outcome::Unknown(why) => {
+            Outcome::NotSent(reason, retry_after) => (reason, retry_after.unwrap_or(back_off)),
+            Outcome::Refused(reason) => (reason, REJECTION_DELAY),
+            Outcome::Unknown(reason) => {
                 // The receiver may now have each of these alerts as either firing or resolved.
                 self.told.retain(|id| !attempt.resolved.contains(id));
                 self.pending.extend(attempt.firing.difference(&self.told).chain(&attempt.resolved));
                 self.is_unsure = true;
-                (why, back_off)
+                (reason, back_off)
             }
         };
-        (self.failures, self.error) = (self.failures.saturating_add(1), Some(why.clone()));
+        (self.failures, self.error) = (self.failures.saturating_add(1), Some(reason.clone()));
         (self.is_refused, self.retry_at) =
             (matches!(outcome, Outcome::Refused(_)), now.time.plus(pause));
     }

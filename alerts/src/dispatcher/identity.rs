@@ -69,16 +69,16 @@ impl Dispatcher {
         let alert = self.alerts.get_mut(&id)?;
         let severity = desired.labels.get("severity").map_or("", String::as_str);
         let level = desired.outage.map_or_else(|| Level::of(severity), |outage| outage.level);
-        let former = alert.improved.as_ref().map_or(alert.level, |improved| improved.level);
+        let previous = alert.improved.as_ref().map_or(alert.level, |improved| improved.level);
         let is_relabelled = alert.labels != desired.labels;
-        if !is_relabelled && level == former && alert.subject == desired.subject {
+        if !is_relabelled && level == previous && alert.subject == desired.subject {
             return None;
         }
         // A change between severities that cannot be compared may be for the worse.
         let is_unranked = [level, alert.level].contains(&Level::UNRANKED);
         let is_worse = level > alert.level || is_unranked && severity != alert.label("severity");
         let is_relapse =
-            level > former && alert.improved.as_ref().is_some_and(|improved| improved.was_sent);
+            level > previous && alert.improved.as_ref().is_some_and(|improved| improved.was_sent);
         if level < alert.level && alert.is_outage() && alert.is_firing() {
             let peak = ["severity", "health_status"].map(|name| (name, alert.label(name)));
             let improved =
@@ -111,8 +111,8 @@ impl Dispatcher {
         self.unrouted.insert(id);
         match level {
             _ if was_acknowledged => Some("got worse, and must be acknowledged again".to_owned()),
-            _ if is_worse || level > former => Some("got worse".to_owned()),
-            _ if level < former => Some("improved".to_owned()),
+            _ if is_worse || level > previous => Some("got worse".to_owned()),
+            _ if level < previous => Some("improved".to_owned()),
             _ => is_relabelled.then(|| format!("labels changed to {}", format_labels(&changed))),
         }
     }

@@ -131,7 +131,7 @@ impl Dispatcher {
                     now,
                     &text.map_or_else(
                         || "no longer muted".to_owned(),
-                        |why| format!("muted: {why}"),
+                        |reason| format!("muted: {reason}"),
                     ),
                 );
             }

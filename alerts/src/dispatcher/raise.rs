@@ -161,9 +161,9 @@ impl Dispatcher {
             if alert.active.is_some() && alert.origin != ORPHAN {
                 return None;
             }
-            let former = std::mem::replace(&mut alert.origin, origin.to_owned());
+            let previous = std::mem::replace(&mut alert.origin, origin.to_owned());
             self.dirty.alerts.insert(fingerprint);
-            self.leave_origin(&former, fingerprint);
+            self.leave_origin(&previous, fingerprint);
             self.by_origin.entry(origin.to_owned()).or_default().insert(fingerprint);
         }
         Some(fingerprint)

@@ -17,7 +17,7 @@ const RECEIVERS: [&str; 4] = ["team", "ann", "bob", "spare"];
 
 struct Harness {
     plan: DispatchConfig,
-    desk: Dispatcher,
+    dispatcher: Dispatcher,
     records: BTreeMap<String, Arc<[u8]>>,
     now: Now,
     /// Failing receivers, with the outcome that each returns.
@@ -68,7 +68,7 @@ impl Harness {
         };
         Self {
             plan,
-            desk: Dispatcher::default(),
+            dispatcher: Dispatcher::default(),
             records: BTreeMap::new(),
             now,
             broken: BTreeMap::new(),
@@ -80,11 +80,11 @@ impl Harness {
             labels: labels([("alertname", *name)]),
             ..DesiredAlert::default()
         });
-        self.desk.raise("test", desired.collect(), Millis(0), self.now);
+        self.dispatcher.raise("test", desired.collect(), Millis(0), self.now);
     }
 
     fn store(&mut self) {
-        for (key, value) in self.desk.take_changes().live {
+        for (key, value) in self.dispatcher.take_changes().live {
             self.records.remove(&key);
             self.records.extend(value.map(|value| (key, value)));
         }
@@ -92,19 +92,19 @@ impl Harness {
 
     fn fail_over(&mut self) {
         let unread;
-        (self.desk, unread) = Dispatcher::load(
+        (self.dispatcher, unread) = Dispatcher::load(
             &self.records.clone().into_iter().collect::<Vec<_>>(),
             &self.plan,
             self.now,
         );
         assert!(unread.is_empty());
-        self.desk.take_over(self.now.time.0, String::new(), self.now);
+        self.dispatcher.take_over(self.now.time.0, String::new(), self.now);
     }
 
     fn tick(&mut self) -> Vec<Notification> {
         self.now = self.now.after(Millis(1_000));
-        self.desk.advance(&self.plan, self.now);
-        let notifications = self.desk.due_notifications(&self.plan, self.now);
+        self.dispatcher.advance(&self.plan, self.now);
+        let notifications = self.dispatcher.due_notifications(&self.plan, self.now);
         self.store();
         notifications
     }
@@ -132,7 +132,8 @@ impl Harness {
                 arrived.extend((outcome == Outcome::Sent).then(|| {
                     format!("{second} {} {}{late}", notification.receiver, alerts.concat())
                 }));
-                self.desk.record_outcome(&notification.receipt.with_outcome(outcome), self.now);
+                self.dispatcher
+                    .record_outcome(&notification.receipt.with_outcome(outcome), self.now);
             }
         }
         self.store();
@@ -156,12 +157,12 @@ impl Harness {
             created_by: text.clone(),
             comment: text,
         };
-        self.records.insert(format!("{}{name}", pages::SILENCE), encode_record(&silence));
-        self.desk.read_silences(&self.records.clone().into_iter().collect::<Vec<_>>());
+        self.records.insert(format!("{}{name}", records::SILENCE), encode_record(&silence));
+        self.dispatcher.read_silences(&self.records.clone().into_iter().collect::<Vec<_>>());
     }
 
     fn submit(&mut self, leader_request: &LeaderRequest) {
-        self.desk.apply_request(String::new(), &encode_record(leader_request), self.now);
+        self.dispatcher.apply_request(String::new(), &encode_record(leader_request), self.now);
     }
 }
 
@@ -192,7 +193,7 @@ fn resolved_is_sent_despite_a_silence_and_an_expiring_silence_pages_immediately(
     harness.silence("c", 9_000);
     harness.raise(&["b", "c"]);
     assert_eq!(harness.run_for(200), ["51 team -a", "180 team +b"]);
-    let explained = harness.desk.explain("c", &harness.plan, harness.now.wall);
+    let explained = harness.dispatcher.explain("c", &harness.plan, harness.now.wall);
     assert!(explained[0].reasons[0].contains("silenced by c"), "{explained:?}");
 }
 
@@ -261,7 +262,7 @@ fn unacknowledged_alert_escalates_to_the_on_call_receiver_and_all_get_resolved()
     assert_eq!(harness.run_for(7_210), ["7200 bob +a", "7200 team +a"]);
     harness.raise(&[]);
     assert_eq!(harness.run_for(60), ["50 bob -a", "50 team -a"]);
-    let report = harness.desk.incidents()[&1].report(&[], harness.now.wall);
+    let report = harness.dispatcher.incidents()[&1].report(&[], harness.now.wall);
     assert!(
         report.contains("escalated to bob after 5m")
             && report.contains("acknowledged by bob for 2h"),
@@ -327,7 +328,7 @@ fn receiver_converges_on_the_true_state_and_gets_duplicates_only_after_unknown_o
                     Outcome::Unknown(String::new()),
                     Outcome::NotSent(String::new(), None),
                 ];
-                harness.desk.record_outcome(
+                harness.dispatcher.record_outcome(
                     &notification.receipt.with_outcome(outcome[outcome_index].clone()),
                     harness.now,
                 );
@@ -345,7 +346,7 @@ fn alerts_beyond_the_limit_are_counted_and_dropped() {
     let mut harness = Harness::new(json!({}));
     let names: Vec<_> =
         (0..MAX_ALERTS + 7).map(|n| labels([("alertname", "a"), ("n", &*n.to_string())])).collect();
-    harness.desk.raise(
+    harness.dispatcher.raise(
         "test",
         names
             .into_iter()
@@ -354,8 +355,11 @@ fn alerts_beyond_the_limit_are_counted_and_dropped() {
         Millis(0),
         harness.now,
     );
-    assert_eq!((harness.desk.alerts().count(), harness.desk.dropped_alerts()), (MAX_ALERTS, 7));
-    assert!(harness.desk.incidents()[&1].timeline.len() < 3);
+    assert_eq!(
+        (harness.dispatcher.alerts().count(), harness.dispatcher.dropped_alerts()),
+        (MAX_ALERTS, 7)
+    );
+    assert!(harness.dispatcher.incidents()[&1].timeline.len() < 3);
 }
 
 #[test]
@@ -364,14 +368,15 @@ fn receipt_of_a_deposed_leader_does_not_affect_its_successors_attempt() {
     harness.raise(&["a"]);
     harness.run_for(10);
     harness.now = harness.now.after(Millis(1_000));
-    harness.desk.advance(&harness.plan, harness.now);
-    let never_stored = harness.desk.due_notifications(&harness.plan, harness.now).remove(0).receipt;
+    harness.dispatcher.advance(&harness.plan, harness.now);
+    let never_stored =
+        harness.dispatcher.due_notifications(&harness.plan, harness.now).remove(0).receipt;
     harness.fail_over();
     let made = harness.tick().remove(0).receipt;
     harness.submit(&LeaderRequest::Receipts(vec![
         never_stored.with_outcome(Outcome::NotSent(String::new(), None)),
     ]));
-    harness.desk.record_outcome(&made.with_outcome(Outcome::Sent), harness.now);
+    harness.dispatcher.record_outcome(&made.with_outcome(Outcome::Sent), harness.now);
     assert!(harness.run_for(100).is_empty());
 }
 
@@ -384,8 +389,8 @@ fn editing_the_labels_of_a_rule_resolves_nothing_and_only_a_higher_severity_is_n
             subject: Some(Fingerprint::of(&labels([("alertname", "a")]))),
             ..DesiredAlert::default()
         };
-        harness.desk.retain_origins(|other| other == origin, Millis(20_000), harness.now);
-        harness.desk.raise(origin, vec![desired], Millis(0), harness.now);
+        harness.dispatcher.retain_origins(|other| other == origin, Millis(20_000), harness.now);
+        harness.dispatcher.raise(origin, vec![desired], Millis(0), harness.now);
         let sent = harness.run_for(100);
         harness.fail_over();
         sent
@@ -395,10 +400,10 @@ fn editing_the_labels_of_a_rule_resolves_nothing_and_only_a_higher_severity_is_n
     assert_eq!(edit("third", "critical", "bank"), ["1 team +a"]);
     assert!(edit("fourth", "warning", "bank").is_empty());
     assert_eq!(edit("fifth", "P1", "bank"), ["1 team +a"]);
-    harness.desk.retain_origins(|_| false, Millis(0), harness.now);
+    harness.dispatcher.retain_origins(|_| false, Millis(0), harness.now);
     assert_eq!(harness.run_for(100).len(), 1);
-    assert!(harness.desk.alerts().all(|(_, alert)| alert.is_removed));
-    assert_eq!(harness.desk.last_incident(), 1);
+    assert!(harness.dispatcher.alerts().all(|(_, alert)| alert.is_removed));
+    assert_eq!(harness.dispatcher.last_incident(), 1);
 }
 
 #[test]
@@ -454,12 +459,12 @@ fn notifications_are_undeliverable_while_a_receiver_and_its_fallback_fail() {
     harness.broken.insert("spare", Outcome::NotSent(String::new(), None));
     harness.raise(&["a"]);
     harness.run_for(5);
-    assert!(!harness.desk.is_undeliverable(harness.now));
+    assert!(!harness.dispatcher.is_undeliverable(harness.now));
     harness.run_for(30);
-    assert!(harness.desk.is_undeliverable(harness.now));
+    assert!(harness.dispatcher.is_undeliverable(harness.now));
     harness.broken.remove("spare");
     harness.run_for(60);
-    assert!(!harness.desk.is_undeliverable(harness.now));
+    assert!(!harness.dispatcher.is_undeliverable(harness.now));
 }
 
 #[test]
@@ -471,5 +476,5 @@ fn resolved_alerts_expire_even_if_a_receiver_stays_down() {
     harness.raise(&["a"]);
     harness.now = harness.now.after(DELIVERY_TIMEOUT);
     harness.run_for(20);
-    assert_eq!(harness.desk.alerts().count(), 1);
+    assert_eq!(harness.dispatcher.alerts().count(), 1);
 }

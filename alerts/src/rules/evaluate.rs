@@ -51,7 +51,7 @@ impl RuleContext<'_> {
     pub(super) fn vector(&self, query: &Query) -> Result<Vec<Series>, String> {
         Ok(
             match promql::evaluate(self.store, query, Steps::at(self.at.0), self.bounds)
-                .map_err(|why| why.to_string())?
+                .map_err(|reason| reason.to_string())?
                 .value
             {
                 QueryValue::Vector(all) => all,
@@ -71,7 +71,7 @@ impl RuleContext<'_> {
         for _ in 0..MAX_TEMPLATE_QUERIES {
             let text = template.render(data, render_context);
             let Some(query) = render_context.pending_query.take() else { return text };
-            let found = self.vector(&Query::parse(&query).map_err(|why| why.to_string())?)?;
+            let found = self.vector(&Query::parse(&query).map_err(|reason| reason.to_string())?)?;
             let samples = found.iter().map(|one| {
                 fields([
                     ("Labels", pairs(&labels(one.labels.iter()))),
@@ -154,7 +154,7 @@ impl Rule {
             let one = |(name, template): &(String, Template)| {
                 let mut text = context
                     .expand(template, &data, render_context)
-                    .unwrap_or_else(|why| format!("<error expanding template: {why}>"));
+                    .unwrap_or_else(|reason| format!("<error expanding template: {reason}>"));
                 text.truncate(text.floor_char_boundary(MAX_TEXT_BYTES[which]));
                 (name.clone(), text)
             };
@@ -185,7 +185,7 @@ impl Rule {
 impl WrittenSeries {
     /// Adds a rule's output to a batch, with staleness markers for series that have disappeared.
     pub fn record(&mut self, all: Vec<Series>, at: WallTime, batch: &mut Batch) {
-        let former = std::mem::take(&mut self.0);
+        let previous = std::mem::take(&mut self.0);
         for Series { labels, samples } in all {
             samples.values.iter().for_each(|value| batch.push_float(&labels, at.0, *value));
             for (_, histogram) in samples.histograms {
@@ -197,7 +197,7 @@ impl WrittenSeries {
             }
             self.0.insert(labels);
         }
-        former.difference(&self.0).for_each(|gone| batch.push_float(gone, at.0, STALE));
+        previous.difference(&self.0).for_each(|gone| batch.push_float(gone, at.0, STALE));
     }
 
     /// Returns the `ALERTS` series for a rule's alerts.

@@ -10,7 +10,7 @@ pub(super) fn series(text: &str) -> Result<Labels, String> {
     if matches!(text.trim(), "" | "{}") {
         return Ok(Labels::default());
     }
-    let all = super::with_stack(|| promql::selector(text)).map_err(|why| why.to_string())?;
+    let all = super::with_stack(|| promql::selector(text)).map_err(|reason| reason.to_string())?;
     if all.iter().any(|one| one.operator != Operator::Equal) {
         return Err("the labels of a series may only use `=`".to_owned());
     }

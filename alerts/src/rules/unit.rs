@@ -170,7 +170,7 @@ impl Suite {
         }
         store.append(&batch);
         let mut failures =
-            self.evaluate_rules(case, groups, context).unwrap_or_else(|why| vec![why]);
+            self.evaluate_rules(case, groups, context).unwrap_or_else(|reason| vec![reason]);
         failures.extend(case.queries.iter().filter_map(|test| {
             self.check_expr(test, &RuleContext { at: case.start.plus(test.at), ..context }).err()
         }));
@@ -211,7 +211,7 @@ impl Suite {
                 let (at, mut batch) = (now.wall.minus(*offset), Batch::default());
                 let series = match rule
                     .evaluate(&RuleContext { at, ..context })
-                    .map_err(|why| format!("{} at {elapsed}: {why}", rule.name))?
+                    .map_err(|reason| format!("{} at {elapsed}: {reason}", rule.name))?
                 {
                     Evaluation::Recorded(series) => series,
                     Evaluation::Alerts(desired) => {
@@ -253,7 +253,7 @@ impl Suite {
         ExprTest { at, query: (expr, query), expected }: &ExprTest,
         context: &RuleContext<'_>,
     ) -> Result<(), String> {
-        let found = context.vector(query).map_err(|why| format!("{expr} at {at}: {why}"))?;
+        let found = context.vector(query).map_err(|reason| format!("{expr} at {at}: {reason}"))?;
         let found: Vec<_> = found.iter().map(|one| (one.labels.clone(), value(one))).collect();
         let is_near = |a: f64, b: f64| {
             a == b

@@ -190,7 +190,10 @@ fn charge_size(made: Value) -> Result<Value> {
 
 fn pattern(text: &str) -> Result<Regex> {
     spend(100)?;
-    RegexBuilder::new(text).size_limit(1 << 20).build().map_err(|why| exec_error(why.to_string()))
+    RegexBuilder::new(text)
+        .size_limit(1 << 20)
+        .build()
+        .map_err(|reason| exec_error(reason.to_string()))
 }
 
 fn replace(all: &[Value]) -> Result<Value> {

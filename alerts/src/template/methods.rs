@@ -35,9 +35,9 @@ fn step(of: &Value, name: &str, arguments: &[Value]) -> Result<Option<Value>> {
             if name == "SortedPairs" { Ok(Some(all)) } else { step(&all, name, &[]) }
         }
         (Value::Map(map), "Remove", [Value::List(names)]) => {
-            let kept =
+            let retained =
                 map.iter().filter(|(name, _)| names.iter().all(|gone| gone.as_str() != Some(name)));
-            Ok(Some(fields(kept.map(|(name, value)| (&**name, value.clone())))))
+            Ok(Some(fields(retained.map(|(name, value)| (&**name, value.clone())))))
         }
         // A missing label is empty.
         (Value::Map(_) | Value::Nil, _, []) => Ok(Some(Value::from(""))),

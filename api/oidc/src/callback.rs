@@ -73,8 +73,8 @@ mod tests {
 
     #[test]
     fn an_error_is_one_short_line_without_secrets() {
-        let shown = sanitize_error("invalid_grant", Some("code abc\r\nis spent"), &["", "abc"]);
-        assert_eq!(shown, "invalid_grant code …is spent");
+        let displayed = sanitize_error("invalid_grant", Some("code abc\r\nis spent"), &["", "abc"]);
+        assert_eq!(displayed, "invalid_grant code …is spent");
         assert_eq!(
             super::sanitize_error(&"é".repeat(300), None, &[]).chars().count(),
             MAX_ERROR_CHARS

@@ -51,11 +51,11 @@ impl Exchange<'_> {
             if status == StatusCode::OK {
                 return parse_id_token(&text);
             }
-            let Ok(why) = serde_json::from_slice::<TokenErrorResponse>(&text) else {
+            let Ok(reason) = serde_json::from_slice::<TokenErrorResponse>(&text) else {
                 return Err(AuthError::Unavailable(format!("{url} returned {status}")));
             };
-            let is_unknown = why.error == "invalid_client";
-            denied = Some(why);
+            let is_unknown = reason.error == "invalid_client";
+            denied = Some(reason);
             if !is_unknown {
                 break;
             }

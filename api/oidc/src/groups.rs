@@ -67,8 +67,10 @@ mod tests {
 
     #[test]
     fn malformed_groups_claim_is_a_configuration_error() {
-        for wrong in [json!({"groups": 7}), json!({"groups": ["a", {"name": "b"}]})] {
-            let Err(AuthError::Misconfigured(text)) = read(wrong, "groups") else { panic!("read") };
+        for invalid in [json!({"groups": 7}), json!({"groups": ["a", {"name": "b"}]})] {
+            let Err(AuthError::Misconfigured(text)) = read(invalid, "groups") else {
+                panic!("read")
+            };
             assert!(text.contains("`groups`") && text.contains("groups_claim"), "{text}");
         }
     }

@@ -39,7 +39,7 @@ impl ApiState {
     pub(crate) async fn write_audit_record(&self, object: Object<'_>) -> Result<(), ApiError> {
         let Some(audit_record) = self.audit_record(object) else { return Ok(()) };
         let written = self.shards().with_audit(Some(audit_record)).record_external_action().await?;
-        written.map_err(|why| rejection_error(&why, &"audit log"))
+        written.map_err(|reason| rejection_error(&reason, &"audit log"))
     }
 
     /// Returns true if changes are audited. The previous state is read only in that case.
@@ -49,9 +49,9 @@ impl ApiState {
 
     /// Serializes a declaration for the audit log, with secrets redacted.
     pub(crate) fn audit_declaration(&self, spec: &ResourceSpec) -> Value {
-        let mut shown = spec.to_json();
-        shown["check"] = self.kinds().redacted(&spec.check);
-        shown
+        let mut displayed = spec.to_json();
+        displayed["check"] = self.kinds().redacted(&spec.check);
+        displayed
     }
 
     /// Serializes a resource's generation and declaration for the audit log; null if it does not exist.

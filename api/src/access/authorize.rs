@@ -181,7 +181,7 @@ const fn verb(access_right: AccessRight) -> &'static str {
 }
 
 /// Builds a 401 error with a `WWW-Authenticate` challenge (RFC 9110, section 15.5.2).
-pub(super) fn unauthenticated(why: impl Into<String>) -> ApiError {
+pub(super) fn unauthenticated(reason: impl Into<String>) -> ApiError {
     let challenge = [(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer realm=\"bellwether\""))];
-    ApiError::new(Kind::Unauthenticated, why).with_headers(challenge.into_iter().collect())
+    ApiError::new(Kind::Unauthenticated, reason).with_headers(challenge.into_iter().collect())
 }

@@ -186,9 +186,9 @@ mod tests {
     fn failed_authentications_are_limited_per_network() {
         let rate_limits = RateLimits::new(&Limits::default());
         let at = |text: &str| Some(Peer::Address(text.parse().unwrap()));
-        let refused = (0..100)
+        let rejected = (0..100)
             .filter(|n| rate_limits.record_auth_failure(at(&format!("2001:db8::{n:x}"))).is_err());
-        assert_eq!(refused.count(), 40, "the addresses are in the same /64");
+        assert_eq!(rejected.count(), 40, "the addresses are in the same /64");
         assert!(rate_limits.record_auth_failure(at("2001:db8:0:1::1")).is_ok());
         assert!(rate_limits.record_auth_failure(at("::ffff:10.0.0.1")).is_ok());
         assert!(rate_limits.record_auth_failure(None).is_ok());

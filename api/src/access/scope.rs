@@ -62,10 +62,10 @@ impl AccessScope {
             return None;
         }
         let mut resource = (*row.resource).clone();
-        let former = &resource.spec;
-        let name = former.id.as_str();
+        let previous = &resource.spec;
+        let name = previous.id.as_str();
         resource.spec =
-            Arc::new(ResourceSpec::fed(former.id.clone(), former.resource_type, name, ""));
+            Arc::new(ResourceSpec::fed(previous.id.clone(), previous.resource_type, name, ""));
         resource.state.health = Health::default();
         resource.state.metrics = Metrics::default();
         resource.state.suppressed_by = None;

@@ -198,7 +198,7 @@ async fn create_session(
     let after = json!({"person": token.name, "role": group.role, "group": group.name});
     let audit_record = api.audit_record(Object { name: &token.id, before: Value::Null, after });
     let made = api.shards().with_audit(audit_record).add_token(token).await?;
-    made.map_err(|why| rejection_error(&why, &"session"))?;
+    made.map_err(|reason| rejection_error(&reason, &"session"))?;
     Ok(new_token.text())
 }
 

@@ -102,8 +102,8 @@ mod tests {
         let other = if text.ends_with('0') { "1" } else { "0" };
         let mistyped = format!("{}{other}", &text[..text.len() - 1]);
         for bad in [&mistyped, &text[..40], "bw_", "bw", "bw__", "bw_a_b"] {
-            let why = parts(bad).unwrap_err();
-            assert!(why.contains("copy it again") || bad == "bw", "{bad}: {why}");
+            let reason = parts(bad).unwrap_err();
+            assert!(reason.contains("copy it again") || bad == "bw", "{bad}: {reason}");
         }
         assert!(parts("ghp_123").unwrap_err().contains("bw_"));
     }

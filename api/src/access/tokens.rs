@@ -105,13 +105,13 @@ pub(crate) async fn create_token(
     let new_token =
         NewToken::new().map_err(|error| ApiError::new(Kind::Internal, error.to_string()))?;
     let token = read(&body, &new_token, api.shards().now())?;
-    let shown = TokenView::of(&token);
-    let after = json!(shown);
+    let displayed = TokenView::of(&token);
+    let after = json!(displayed);
     let audit_record = api.audit_record(Object { name: &token.id, after, before: Value::Null });
     let made = api.shards().with_audit(audit_record).add_token(token).await?;
-    made.map_err(|why| rejection_error(&why, &new_token.id))?;
-    let shown = TokenView { token: Some(new_token.text()), ..shown };
-    Ok((StatusCode::CREATED, Stamp::local(api.local_revision()), Json(shown)).into_response())
+    made.map_err(|reason| rejection_error(&reason, &new_token.id))?;
+    let displayed = TokenView { token: Some(new_token.text()), ..displayed };
+    Ok((StatusCode::CREATED, Stamp::local(api.local_revision()), Json(displayed)).into_response())
 }
 
 fn read(body: &Value, new_token: &NewToken, now: WallTime) -> Result<Token, ApiError> {
@@ -187,5 +187,5 @@ pub(super) async fn revoke(api: &ApiState, id: &str) -> Result<(), ApiError> {
     let before = api.shards().token(id).map_or(Value::Null, |token| json!(TokenView::of(&token)));
     let audit_record = api.audit_record(Object { name: id, before, after: Value::Null });
     let revoked = api.shards().with_audit(audit_record).revoke_token(id).await?;
-    revoked.map_err(|why| rejection_error(&why, &id))
+    revoked.map_err(|reason| rejection_error(&reason, &id))
 }

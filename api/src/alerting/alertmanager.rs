@@ -297,10 +297,10 @@ pub(super) async fn post(
         (parse_lenient::<Vec<PostableAlert>>(&api, request, MAX_BODY_BYTES).await?, None);
     let (now, resolve_timeout) = (api.shards().now(), pager.settings().resolve_timeout);
     let checked = postable_alert.into_iter().enumerate().map(|(index, one)| {
-        one.validate(now, resolve_timeout).map_err(|why| format!("alert {index}: {why}"))
+        one.validate(now, resolve_timeout).map_err(|reason| format!("alert {index}: {reason}"))
     });
     let mut valid: Vec<_> = checked
-        .filter_map(|one| one.map_err(|why| first_error.get_or_insert(why).len()).ok())
+        .filter_map(|one| one.map_err(|reason| first_error.get_or_insert(reason).len()).ok())
         .collect();
     // At the limit, drop only new alerts. Existing ones must be refreshed, or they would expire.
     let dropped = pager.drop_over_limit(&mut valid);
@@ -311,11 +311,11 @@ pub(super) async fn post(
     )
     .await?;
     if dropped > 0 {
-        let why = format!(
+        let reason = format!(
             "the limit of {} alerts is reached: {dropped} new alerts were not stored",
             alerts::MAX_ALERTS
         );
-        return Err(AlertmanagerError(StatusCode::TOO_MANY_REQUESTS, why));
+        return Err(AlertmanagerError(StatusCode::TOO_MANY_REQUESTS, reason));
     }
-    first_error.map_or(Ok(StatusCode::OK), |why| Err(AlertmanagerError::bad_request(why)))
+    first_error.map_or(Ok(StatusCode::OK), |reason| Err(AlertmanagerError::bad_request(reason)))
 }

@@ -31,8 +31,8 @@ async fn find(
     query: Query,
 ) -> Result<(Incident, Vec<Incident>), ApiError> {
     query.finish()?;
-    let id =
-        number(1, i64::MAX.cast_unsigned())(id).map_err(|why| ApiError::invalid_at("{id}", why))?;
+    let id = number(1, i64::MAX.cast_unsigned())(id)
+        .map_err(|reason| ApiError::invalid_at("{id}", reason))?;
     let missing = || {
         ApiError::new(
             Kind::NotFound,
@@ -231,7 +231,7 @@ pub(crate) async fn why_not(
         (pager.dispatcher().await?, pager.settings(), pager.evaluations());
     let alerts = dispatcher.explain(&id, &settings.dispatch, now);
     let row = ResourceId::new(&id).ok().and_then(|id| api.shards().local_resource(&id));
-    let mut remarks = Vec::from_iter(row.map(|row| {
+    let mut notes = Vec::from_iter(row.map(|row| {
         let more = match row.status() {
             HealthStatus::Unknown if alerts.is_empty() && row.spec.check.ttl().is_some() => {
                 "; an alert fires once its ttl has passed without a report"
@@ -247,15 +247,15 @@ pub(crate) async fn why_not(
     for rule in settings.rules.iter().flat_map(|group| &group.rules).filter(|rule| rule.name == id)
     {
         let failing =
-            evaluations.errors.get(&rule.origin).map(|why| format!("the rule fails: {why}"));
-        remarks.extend(failing.or_else(|| {
+            evaluations.errors.get(&rule.origin).map(|reason| format!("the rule fails: {reason}"));
+        notes.extend(failing.or_else(|| {
             dispatcher
                 .alerts_of(&rule.origin)
                 .all(|alert| alert.active.is_none())
                 .then(|| format!("the rule's query returns no results: {}", rule.expr))
         }));
     }
-    remarks.extend((!is_led).then(|| {
+    notes.extend((!is_led).then(|| {
         "this node has no contact with a leader; no notifications are sent without one".to_owned()
     }));
     // An incident lists only its first alerts, so also search the current ones.
@@ -278,7 +278,11 @@ pub(crate) async fn why_not(
         .into_iter()
         .map(|one| IncidentView::detailed(one, &[]))
         .collect();
-    Ok(Json(WhyView { remarks, alerts: alerts.into_iter().map(Into::into).collect(), incidents }))
+    Ok(Json(WhyView {
+        remarks: notes,
+        alerts: alerts.into_iter().map(Into::into).collect(),
+        incidents,
+    }))
 }
 
 /// Lists the current on-call shift of each schedule.

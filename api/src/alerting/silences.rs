@@ -32,9 +32,9 @@ struct PostableSilence {
 }
 
 fn to_json(silence: &Silence, now: WallTime) -> Value {
-    let mut shown = json!(silence);
-    shown["status"] = json!({"state": silence.state(now)});
-    shown
+    let mut displayed = json!(silence);
+    displayed["status"] = json!({"state": silence.state(now)});
+    displayed
 }
 
 async fn find(api: &ApiState, id: &str) -> Result<Silence, AlertmanagerError> {

@@ -71,8 +71,8 @@ impl<'de> Visitor<'de> for StrictVisitor {
         let mut map = Map::new();
         while let Some(key) = entries.next_key::<String>()? {
             if map.contains_key(&key) {
-                let shown: String = key.chars().take(60).collect();
-                return Err(A::Error::custom(format!("key {shown:?} is given twice")));
+                let displayed: String = key.chars().take(60).collect();
+                return Err(A::Error::custom(format!("key {displayed:?} is given twice")));
             }
             let Strict(value) = entries.next_value()?;
             map.insert(key, value);

@@ -15,7 +15,7 @@ use crate::{
     path::NamePath,
     query::Query,
     state::ApiState,
-    view::shown_health,
+    view::health_status_schema,
 };
 
 /// The health of a monitored cluster.
@@ -27,7 +27,7 @@ pub(crate) struct ClusterHealthView {
     /// Cluster name, or the id if it has no name.
     cluster_name: String,
     /// HEALTHY, WARNING, CRITICAL, UNKNOWN or MAINTENANCE.
-    #[schema(schema_with = shown_health)]
+    #[schema(schema_with = health_status_schema)]
     overall_health: HealthStatus,
     /// Number of nodes.
     node_count: u64,

@@ -167,7 +167,7 @@ pub(crate) async fn allow(api: &ApiState, node: &str) -> Result<(), ApiError> {
     };
     let audit_record = api.audit_record(Object { name: node, ..Object::default() });
     let allowed = api.shards().with_audit(audit_record).allow_node(*id).await?;
-    allowed.map_err(|why| rejection_error(&why, id))
+    allowed.map_err(|reason| rejection_error(&reason, id))
 }
 
 /// Removes a node if every group keeps its quorum.
@@ -203,7 +203,7 @@ pub(crate) async fn replace(api: &ApiState, node: &str) -> Result<(), ApiError> 
     let audit_record =
         api.audit_record(Object { name, after: json!("replaced"), ..Object::default() });
     let replaced = api.shards().with_audit(audit_record).replace_lost(id).await?;
-    replaced.map_err(|why| rejection_error(&why, name))
+    replaced.map_err(|reason| rejection_error(&reason, name))
 }
 
 /// Marks a node as draining or active.
@@ -226,7 +226,7 @@ async fn set(
     let audit_record = api.audit_record(Object { name: &name, after, ..Object::default() });
     let changed =
         api.shards().with_audit(audit_record).set_node_state(node, standing, left).await?;
-    changed.map_err(|why| rejection_error(&why, &node))
+    changed.map_err(|reason| rejection_error(&reason, &node))
 }
 
 pub(super) fn no_content(api: &ApiState, (): ()) -> Result<Response, ApiError> {

@@ -100,7 +100,7 @@ pub(crate) async fn request_restart_lock(api: &ApiState, node: &str) -> Result<T
     let (id, record) = find(api, node)?;
     let audit_record = api.audit_record(Object { name: &record.facts.name, ..Object::default() });
     let response = api.shards().with_audit(audit_record).request_restart_lock(id).await?;
-    let response = response.map_err(|why| rejection_error(&why, &id))?;
+    let response = response.map_err(|reason| rejection_error(&reason, &id))?;
     Ok(TurnView { may_go: response.may_stop, reason: response.reason })
 }
 
@@ -109,5 +109,5 @@ pub(crate) async fn release_restart_lock(api: &ApiState, node: &str) -> Result<(
     let (id, record) = find(api, node)?;
     let audit_record = api.audit_record(Object { name: &record.facts.name, ..Object::default() });
     let ended = api.shards().with_audit(audit_record).release_restart_lock(id).await?;
-    ended.map_err(|why| rejection_error(&why, &id))
+    ended.map_err(|reason| rejection_error(&reason, &id))
 }

@@ -276,7 +276,7 @@ mod tests {
         let removed = |count: usize| -> ResourceIds {
             (0..count).map(|n| format!("r{n}").parse().unwrap()).collect()
         };
-        let meant = ApplyOptions { allow_removals: true, ..ApplyOptions::default() };
+        let intended = ApplyOptions { allow_removals: true, ..ApplyOptions::default() };
         for (existing, removed_count, is_mass_removal) in [
             (0, 0, false),
             (1, 1, true),
@@ -287,7 +287,7 @@ mod tests {
         ] {
             let found = check_removals(existing, &removed(removed_count), &ApplyOptions::default());
             assert_eq!(found.is_err(), is_mass_removal, "{removed_count} of {existing}");
-            assert!(check_removals(existing, &removed(removed_count), &meant).is_ok());
+            assert!(check_removals(existing, &removed(removed_count), &intended).is_ok());
         }
     }
 }

@@ -17,7 +17,7 @@ pub struct ConfigFacts {
     /// Changes made by the last load; `None` if no load has changed anything since the node started.
     pub changes: Option<ConfigChanges>,
     /// The reason why the last load was rejected; `None` if it succeeded.
-    pub refusal: Option<ConfigRefusal>,
+    pub rejection: Option<ConfigRefusal>,
 }
 
 /// A rejected configuration load. The previous configuration stays active.

@@ -115,7 +115,7 @@ impl CostView {
             truncate_rows(&mut rows, limit) || responses.iter().any(|response| response.truncated);
         let totals =
             aggregate(responses.into_iter().flat_map(|response| response.totals), GroupBy::Owner);
-        let shown = |rows: Vec<Row>| {
+        let displayed = |rows: Vec<Row>| {
             let view = |row: Row| AmountView {
                 key: row.key,
                 currency: row.currency,
@@ -130,9 +130,9 @@ impl CostView {
             from: requested.from.to_string(),
             to: requested.to.to_string(),
             provisional,
-            rows: shown(rows),
+            rows: displayed(rows),
             truncated,
-            totals: shown(totals),
+            totals: displayed(totals),
             sources,
         }
     }
@@ -174,11 +174,11 @@ fn split_results(responses: SourceResults) -> (Vec<BillView>, Vec<CostReport>) {
             last_day: response.last_day,
             error: response.trouble.clone(),
         }),
-        Err(why) => Some(BillView {
+        Err(reason) => Some(BillView {
             name: name.clone(),
             missing: true,
             last_day: None,
-            error: Some(why.clone()),
+            error: Some(reason.clone()),
         }),
     };
     (

@@ -89,8 +89,8 @@ fn unavailable_message(shards: &[ShardId]) -> String {
 }
 
 impl From<history::Unavailable> for ApiError {
-    fn from(history::Unavailable(why): history::Unavailable) -> Self {
-        Self::new(Kind::Unavailable, why)
+    fn from(history::Unavailable(reason): history::Unavailable) -> Self {
+        Self::new(Kind::Unavailable, reason)
     }
 }
 

@@ -4,7 +4,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use utoipa::ToSchema;
 
-use crate::view::{previous_health, shown_health, shown_type};
+use crate::view::{health_status_schema, previous_health, resource_type_schema};
 
 /// A CloudEvent 1.0 in JSON format. Use `id` to detect duplicates.
 #[derive(Deserialize, ToSchema)]
@@ -78,10 +78,10 @@ pub struct EventStatusView {
     /// Resource id.
     pub resource_id: String,
     /// Resource type.
-    #[schema(schema_with = shown_type)]
+    #[schema(schema_with = resource_type_schema)]
     pub resource_type: String,
     /// New health status.
-    #[schema(schema_with = shown_health)]
+    #[schema(schema_with = health_status_schema)]
     pub health_status: String,
     /// Previous health status; null if there was none.
     #[schema(required, schema_with = previous_health)]

@@ -38,7 +38,7 @@ pub(super) fn report(base: usize, items: usize, each: usize) -> usize {
 
 /// Rejects documents whose cost would be expensive to compute. Returns true if the request is a subscription.
 pub(super) fn check(request: &mut Request) -> Result<bool, ServerError> {
-    let reject = |why: String| ServerError::new(format!("{why}; split the query"), None);
+    let reject = |reason: String| ServerError::new(format!("{reason}; split the query"), None);
     if request.query.len() > MAX_DOCUMENT_BYTES {
         return Err(reject(format!("a document may have at most {MAX_DOCUMENT_BYTES} bytes")));
     }

@@ -65,8 +65,8 @@ enum ClientMessage {
 /// The close code and reason of a socket.
 struct Closed(u16, String);
 
-fn closed<T>(code: u16, why: &str) -> Result<T, Closed> {
-    Err(Closed(code, why.to_owned()))
+fn closed<T>(code: u16, reason: &str) -> Result<T, Closed> {
+    Err(Closed(code, reason.to_owned()))
 }
 
 /// Upgrades to a WebSocket. A plain GET returns the schema.
@@ -132,11 +132,11 @@ async fn serve(
                 check_credentials(&api)?;
                 send(socket, json!({"type": "ping"})).await?;
             }
-            Some((id, answer, is_last)) = responses.next() => {
+            Some((id, response, is_last)) = responses.next() => {
                 if is_last {
                     open.remove(&id);
                 }
-                send(socket, answer).await?;
+                send(socket, response).await?;
             }
             received = receive(socket) => match received? {
                 ClientMessage::ConnectionInit { .. } => return closed(4429, "Too many initialisation requests"),
@@ -217,13 +217,13 @@ fn start_operation(
     }
     // Run in a separate task: the query may hold shared permits while this socket is blocked on its client.
     let task = AbortOnDropHandle::new(tokio::spawn(async move { execute(&api, request).await }));
-    let answer = async move {
+    let response = async move {
         let failed =
             |_| Err(ApiError::new(Kind::Internal, "internal error while executing the query"));
-        let answer = task.await.unwrap_or_else(failed);
-        answer.unwrap_or_else(|why| async_graphql::Response::from_errors(vec![error(why)]))
+        let response = task.await.unwrap_or_else(failed);
+        response.unwrap_or_else(|reason| async_graphql::Response::from_errors(vec![error(reason)]))
     };
-    Ok(stream::once(answer).boxed())
+    Ok(stream::once(response).boxed())
 }
 
 /// Executes a query under the same limits as an HTTP request.
@@ -269,7 +269,7 @@ async fn receive(socket: &mut WebSocket) -> Result<ClientMessage, Closed> {
         return match socket.recv().await {
             Some(Ok(Message::Ping(_) | Message::Pong(_))) => continue,
             Some(Ok(Message::Text(text))) => serde_json::from_str(&text)
-                .map_err(|why| Closed(4400, format!("the message cannot be read: {why}"))),
+                .map_err(|reason| Closed(4400, format!("the message cannot be read: {reason}"))),
             Some(Ok(Message::Binary(_))) => closed(4400, "expected text"),
             Some(Err(_)) => {
                 closed(1009, &format!("a message may have at most {MAX_MESSAGE_BYTES} bytes"))

@@ -33,8 +33,8 @@ impl ClusterService for Clusters {
     ) -> Result<Response<v1::GetClusterResponse>, Status> {
         let api = &guard::for_caller(&self.0, &request);
         guard::run_bounded(Box::pin(async {
-            let shown = to_proto(cluster::gather_state(api).await);
-            Ok(stamped(shown, &local_stamp(api)))
+            let displayed = to_proto(cluster::gather_state(api).await);
+            Ok(stamped(displayed, &local_stamp(api)))
         }))
         .await
     }

@@ -38,7 +38,7 @@ impl CoverageService for Coverage {
                     missed: sums
                         .missed
                         .iter()
-                        .map(|(why, n)| (why.as_str().to_owned(), *n))
+                        .map(|(reason, n)| (reason.as_str().to_owned(), *n))
                         .collect(),
                 };
                 Ok(stamped(response, &stamp))

@@ -66,7 +66,7 @@ fn pending(pending: Pending) -> v1::PendingHealth {
 }
 
 fn thresholds(limits: &BTreeMap<String, Threshold>) -> HashMap<String, v1::Threshold> {
-    let shown = |limits: &Threshold| v1::Threshold {
+    let displayed = |limits: &Threshold| v1::Threshold {
         warning: limits.warning,
         critical: limits.critical,
         direction: match limits.direction {
@@ -76,7 +76,7 @@ fn thresholds(limits: &BTreeMap<String, Threshold>) -> HashMap<String, v1::Thres
         hysteresis: limits.hysteresis,
         hold: Some(duration(limits.hold)),
     };
-    limits.iter().map(|(metric, limits)| (metric.clone(), shown(limits))).collect()
+    limits.iter().map(|(metric, limits)| (metric.clone(), displayed(limits))).collect()
 }
 
 fn problem(found: Problem) -> v1::DeclarationProblem {

@@ -126,7 +126,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn incomplete_message_times_out_but_idle_stream_does_not() {
-        let told = |bytes: &'static [u8]| {
+        let reported = |bytes: &'static [u8]| {
             let body = stream::iter([Ok::<_, axum::Error>(Bytes::from_static(bytes))]);
             MessageTimeoutBody::new(
                 Body::from_stream(body.chain(stream::pending())),
@@ -134,10 +134,10 @@ mod tests {
             )
         };
         let hour = Duration::from_secs(3_600);
-        let mut silent = told(&[0, 0, 0, 0, 1, 7]);
+        let mut silent = reported(&[0, 0, 0, 0, 1, 7]);
         assert!(silent.frame().await.unwrap().is_ok());
         assert!(tokio::time::timeout(hour, silent.frame()).await.is_err());
-        let mut half = told(&[0, 0, 0, 0, 2, 7]);
+        let mut half = reported(&[0, 0, 0, 0, 2, 7]);
         assert!(half.frame().await.unwrap().is_ok());
         let ended = tokio::time::timeout(hour, half.frame()).await.unwrap().unwrap().unwrap_err();
         assert!(ended.to_string().contains("not finished within 90s"), "{ended}");

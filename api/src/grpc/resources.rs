@@ -221,10 +221,10 @@ fn page(resource_list: ResourceList, kinds: Kinds) -> v1::ListResourcesResponse 
 
 /// Builds a page from as many events as fit. The next page starts after them.
 fn history_page(event_page: &EventPage, cluster: &ClusterIdentity) -> v1::ListEventsResponse {
-    let shown = |record| {
+    let displayed = |record| {
         document::to_struct(events::to_cloudevent(record, cluster, event_page.with_inputs))
     };
-    let events = convert::fill_page(event_page.events.iter().map(shown));
+    let events = convert::fill_page(event_page.events.iter().map(displayed));
     let cut =
         event_page.events.get(..events.len()).filter(|_| events.len() < event_page.events.len());
     let last = cut.and_then(|cut| cut.last()).map(|record| record.event.sequence.0);

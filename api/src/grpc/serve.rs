@@ -110,9 +110,9 @@ fn add_services(mut routes: tonic::service::RoutesBuilder, state: &ApiState) -> 
             .register_encoded_file_descriptor_set(tonic_types::pb::FILE_DESCRIPTOR_SET)
     };
     // Tools use either version of the reflection protocol.
-    let (latest, former) = (described().build_v1(), described().build_v1alpha());
+    let (latest, previous) = (described().build_v1(), described().build_v1alpha());
     let max = limits.body_bytes;
     routes.add_service(latest.map_err(io::Error::other)?.max_decoding_message_size(max));
-    routes.add_service(former.map_err(io::Error::other)?.max_decoding_message_size(max));
+    routes.add_service(previous.map_err(io::Error::other)?.max_decoding_message_size(max));
     Ok(routes.routes().prepare().into_axum_router())
 }

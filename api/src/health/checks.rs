@@ -55,8 +55,8 @@ pub(super) fn format_checks(checks: &[ReadinessCheck]) -> String {
 
 /// Formats the failed checks, or all checks if `verbose` is set.
 pub(super) fn failures(checks: &[ReadinessCheck], verbose: bool) -> String {
-    let shown = checks.iter().filter(|check| verbose || !check.ok);
-    shown.map(line).collect::<Vec<_>>().join("; ")
+    let displayed = checks.iter().filter(|check| verbose || !check.ok);
+    displayed.map(line).collect::<Vec<_>>().join("; ")
 }
 
 fn line(check: &ReadinessCheck) -> String {
@@ -113,13 +113,13 @@ mod tests {
 
     #[test]
     fn semantics_16_lagging_node_names_the_groups() {
-        let told = |groups: &[u64]| {
+        let reported = |groups: &[u64]| {
             let behind: Vec<_> = groups.iter().copied().map(GroupName).collect();
             failures(&[catch_up_check(&behind)], false)
         };
-        assert_eq!(told(&[]), "");
-        assert_eq!(told(&[0]), format!("[-] level: {CATCHING_UP}: meta"));
-        assert_eq!(told(&[1, 2, 3]), format!("[-] level: {CATCHING_UP}: shard 0 and 2 more"));
+        assert_eq!(reported(&[]), "");
+        assert_eq!(reported(&[0]), format!("[-] level: {CATCHING_UP}: meta"));
+        assert_eq!(reported(&[1, 2, 3]), format!("[-] level: {CATCHING_UP}: shard 0 and 2 more"));
     }
 
     #[test]

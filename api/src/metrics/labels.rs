@@ -7,19 +7,19 @@ use model::Labels;
 /// Returns `label_NAME` and the value for each label. Names that collide get a numeric suffix, as in
 /// kube-state-metrics.
 pub(super) fn labels(labels: &Labels) -> Vec<(String, &str)> {
-    let mut shown: Vec<(String, &str)> =
+    let mut displayed: Vec<(String, &str)> =
         labels.iter().map(|(key, value)| (name(key), &**value)).collect();
     let mut times: BTreeMap<String, usize> = BTreeMap::new();
-    shown.iter().for_each(|(name, _)| *times.entry(name.clone()).or_default() += 1);
+    displayed.iter().for_each(|(name, _)| *times.entry(name.clone()).or_default() += 1);
     times.retain(|_, times| *times > 1);
-    for (name, _) in shown.iter_mut().rev() {
+    for (name, _) in displayed.iter_mut().rev() {
         if let Some(left) = times.get_mut(name) {
             let conflict = format!("{name}_conflict{left}");
             *left -= 1;
             *name = conflict;
         }
     }
-    shown
+    displayed
 }
 
 fn name(key: &str) -> String {
@@ -35,10 +35,11 @@ mod tests {
     fn colliding_label_names_get_a_suffix() {
         let given = [("team", "Shop \"&\" Web"), ("a.b", "1"), ("a/b", "2"), ("Größe", "3")];
         let given: Labels = given.into_iter().map(|(key, value)| (key, value.into())).collect();
-        let shown: Vec<(String, &str)> = labels(&given);
-        let shown: Vec<(&str, &str)> = shown.iter().map(|(n, v)| (n.as_str(), *v)).collect();
+        let displayed: Vec<(String, &str)> = labels(&given);
+        let displayed: Vec<(&str, &str)> =
+            displayed.iter().map(|(n, v)| (n.as_str(), *v)).collect();
         assert_eq!(
-            shown,
+            displayed,
             [
                 ("label_Gr__e", "3"),
                 ("label_a_b_conflict1", "1"),

@@ -56,12 +56,12 @@ impl Plain {
             "unknown" => ("", "untyped"),
             other => ("", other),
         };
-        let shown = format!("{name}{suffix}");
+        let displayed = format!("{name}{suffix}");
         if let Some((_, text)) = self.help.take().filter(|(of, _)| of == name) {
-            help(&shown, &text, out);
+            help(&displayed, &text, out);
         }
-        out.push_str(&format!("# TYPE {shown} {kind}\n"));
-        self.family = (name.to_owned(), shown);
+        out.push_str(&format!("# TYPE {displayed} {kind}\n"));
+        self.family = (name.to_owned(), displayed);
     }
 }
 

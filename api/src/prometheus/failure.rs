@@ -29,8 +29,8 @@ impl PrometheusError {
         Self { status: StatusCode::BAD_REQUEST, kind: "bad_data", error: error.into() }
     }
 
-    pub(super) fn parameter(name: &str, why: impl std::fmt::Display) -> Self {
-        Self::bad(format!("invalid parameter \"{name}\": {why}"))
+    pub(super) fn parameter(name: &str, reason: impl std::fmt::Display) -> Self {
+        Self::bad(format!("invalid parameter \"{name}\": {reason}"))
     }
 
     pub(super) fn execution(error: impl Into<String>) -> Self {
@@ -45,8 +45,8 @@ impl PrometheusError {
 impl From<promql::Error> for PrometheusError {
     fn from(error: promql::Error) -> Self {
         match error {
-            promql::Error::Invalid(why) => Self::parameter("query", why),
-            promql::Error::Execution(why) => Self::execution(why),
+            promql::Error::Invalid(reason) => Self::parameter("query", reason),
+            promql::Error::Execution(reason) => Self::execution(reason),
             promql::Error::TooLarge => Self::execution(error.to_string()),
             promql::Error::Timeout => {
                 Self { kind: "timeout", ..Self::unavailable(error.to_string()) }
@@ -56,8 +56,8 @@ impl From<promql::Error> for PrometheusError {
 }
 
 impl From<Unavailable> for PrometheusError {
-    fn from(Unavailable(why): Unavailable) -> Self {
-        Self::unavailable(why)
+    fn from(Unavailable(reason): Unavailable) -> Self {
+        Self::unavailable(reason)
     }
 }
 

@@ -54,7 +54,7 @@ fn put_float(out: &mut String, (time, value): (i64, f64)) {
 }
 
 fn put_histogram(out: &mut String, time: i64, histogram: &Histogram) {
-    let mut shown = json!({"count": promql::format_value(histogram.count), "sum": promql::format_value(histogram.sum)});
+    let mut displayed = json!({"count": promql::format_value(histogram.count), "sum": promql::format_value(histogram.sum)});
     let buckets = promql::buckets(histogram).into_iter().map(|bucket| {
         let closed = [[2, 0], [1, 3]][usize::from(bucket.has_lower)][usize::from(bucket.has_upper)];
         json!([
@@ -66,10 +66,10 @@ fn put_histogram(out: &mut String, time: i64, histogram: &Histogram) {
     });
     let buckets: Vec<Value> = buckets.collect();
     if !buckets.is_empty() {
-        shown["buckets"] = buckets.into();
+        displayed["buckets"] = buckets.into();
     }
     put_time(out, time);
-    let _ = write!(out, "{shown}]");
+    let _ = write!(out, "{displayed}]");
 }
 
 /// Writes `"keys":[item,…]` for a range or `"key":item` for an instant, and nothing if there are no items.

@@ -108,10 +108,10 @@ pub(super) async fn metadata(
             .into_iter()
             .filter(|(name, _)| params.text("metric").is_none_or(|metric| metric == name));
         // A negative limit means no limit.
-        let shown = wanted
+        let displayed = wanted
             .take(params.limit().ok().flatten().unwrap_or(usize::MAX))
             .map(|(name, about)| (name, json!([about])));
-        Ok(Value::Object(shown.collect::<Map<_, _>>()).to_string())
+        Ok(Value::Object(displayed.collect::<Map<_, _>>()).to_string())
     })
     .await
 }

@@ -82,13 +82,13 @@ impl Params {
         what: &str,
         read: impl Fn(&str) -> Option<T>,
     ) -> Result<Option<T>, PrometheusError> {
-        let wrong = |text: &str| {
+        let invalid = |text: &str| {
             PrometheusError::parameter(
                 name,
                 format_args!("cannot parse \"{text:.80}\" to a valid {what}"),
             )
         };
-        self.text(name).map(|text| read(text).ok_or_else(|| wrong(text))).transpose()
+        self.text(name).map(|text| read(text).ok_or_else(|| invalid(text))).transpose()
     }
 
     pub(super) fn time(&self, name: &str) -> Result<Option<i64>, PrometheusError> {
@@ -135,7 +135,8 @@ impl Params {
         self.matches()?
             .into_iter()
             .map(|text| {
-                promql::selector(text).map_err(|why| PrometheusError::parameter("match[]", why))
+                promql::selector(text)
+                    .map_err(|reason| PrometheusError::parameter("match[]", reason))
             })
             .collect()
     }

@@ -89,13 +89,13 @@ pub(super) async fn exemplars(
 ) -> Result<Response, PrometheusError> {
     run_query(&api, params, |params, context, _| {
         let found = context.store.exemplars(&parsed(params)?.selectors(), &params.range()?);
-        let shown = found.into_iter().map(|(series, all)| {
+        let displayed = found.into_iter().map(|(series, all)| {
             let all = all.into_iter().map(|(time, one)| {
                 json!({"labels": json::labels(&one.labels), "value": promql::format_value(one.value), "timestamp": time as f64 / 1_000.0})
             });
             json!({"seriesLabels": json::labels(&series), "exemplars": all.collect::<Value>()})
         });
-        Ok(shown.collect::<Value>().to_string())
+        Ok(displayed.collect::<Value>().to_string())
     }).await
 }
 

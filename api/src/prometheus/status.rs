@@ -44,12 +44,12 @@ pub(super) async fn targets(
         let found = promql::evaluate(context.store, &Query::parse("up")?, Steps::at(params.now), &context.bounds)?;
         let ups = if let QueryValue::Vector(all) = found.value { all } else { Vec::new() };
         let ups: std::collections::HashMap<_, _> = ups.into_iter().map(|up| (up.labels.with(NAME, ""), up.samples.values == [1.0])).collect();
-        let shown = targets.iter().map(|target| {
+        let displayed = targets.iter().map(|target| {
             let up = ups.get(&target.labels).map_or("unknown", |is_up| if *is_up { "up" } else { "down" });
             json!({"scrapePool": target.job, "scrapeUrl": target.url, "labels": json::labels(&target.labels), "health": up,
                 "lastError": target.error.as_deref().unwrap_or(""), "lastScrape": format_time(target.at), "lastScrapeDuration": target.seconds})
         });
-        Ok(json!({"activeTargets": shown.collect::<Value>(), "droppedTargets": []}).to_string())
+        Ok(json!({"activeTargets": displayed.collect::<Value>(), "droppedTargets": []}).to_string())
     }).await
 }
 

@@ -72,9 +72,10 @@ impl PageStart {
 
 /// Builds the `Link` to the next page (RFC 8288): the same query with a new `continue`.
 pub(crate) fn page_link(path: &str, raw_query: &str, next: &PageStart) -> String {
-    let kept = form_urlencoded::parse(raw_query.as_bytes()).filter(|(key, _)| key != "continue");
+    let retained =
+        form_urlencoded::parse(raw_query.as_bytes()).filter(|(key, _)| key != "continue");
     let mut query = form_urlencoded::Serializer::new(String::new());
-    query.extend_pairs(kept).append_pair("continue", &next.token());
+    query.extend_pairs(retained).append_pair("continue", &next.token());
     format!("<{path}?{}>; rel=\"next\"", query.finish())
 }
 

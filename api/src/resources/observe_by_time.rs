@@ -32,7 +32,7 @@ pub(crate) async fn observe_by_time(
     let outcome = timeout(api.limits().write_timeout(), pushed).await;
     match outcome {
         Ok(Ok(None | Some(Reply::Pushed { .. }))) => Ok(()),
-        Ok(Ok(Some(Reply::Rejected(why)))) => Err(rejection_error(&why, id)),
+        Ok(Ok(Some(Reply::Rejected(reason)))) => Err(rejection_error(&reason, id)),
         Ok(Ok(Some(other))) => Err(unexpected(&other)),
         Ok(Err(ProposeError::Unknown(_))) | Err(_) => {
             let detail = format!("outcome unknown; it is safe to retry with `observed_at` {at}");
@@ -123,13 +123,13 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn outdated_observation_is_rejected() {
-        let refused = |at| Ok(Some(Reply::Rejected(Rejection::Older(WallTime(at)))));
+        let rejected = |at| Ok(Some(Reply::Rejected(Rejection::Older(WallTime(at)))));
         assert_eq!(
             push_with([older(5)]).await,
-            refused(5),
+            rejected(5),
             "another observation has the same timestamp"
         );
-        assert_eq!(push_with([unknown(), older(6)]).await, refused(6));
+        assert_eq!(push_with([unknown(), older(6)]).await, rejected(6));
     }
 
     #[tokio::test(start_paused = true)]

@@ -105,14 +105,15 @@ pub(crate) async fn push_observations(
 ) -> Result<Response, ApiError> {
     let observations = read(&api, body)?;
     let all: usize = observations.values().map(Vec::len).sum();
-    let refused = ingest_all(&api, observations).await;
-    if all > 0 && refused.len() == all {
-        return Err(all_rejected(refused));
+    let rejected = ingest_all(&api, observations).await;
+    if all > 0 && rejected.len() == all {
+        return Err(all_rejected(rejected));
     }
-    let accepted = all - refused.len();
-    let refused = refused.into_iter().map(RefusedView::from).collect();
+    let accepted = all - rejected.len();
+    let rejected = rejected.into_iter().map(RefusedView::from).collect();
     let stamp = Stamp::committed(api.local_revision());
-    Ok((StatusCode::ACCEPTED, stamp, Json(ManyView { accepted, refused })).into_response())
+    Ok((StatusCode::ACCEPTED, stamp, Json(ManyView { accepted, refused: rejected }))
+        .into_response())
 }
 
 /// An observation with its index in the request.
@@ -153,7 +154,7 @@ async fn ingest_all(
 ) -> Vec<RejectedObservation> {
     let until = Instant::now() + api.limits().write_timeout();
     let each = observations.into_iter().map(|(id, observations)| async move {
-        let mut refused: Vec<RejectedObservation> = Vec::new();
+        let mut rejected: Vec<RejectedObservation> = Vec::new();
         // After a retryable failure, skip this resource's later observations. Timestamps must increase, so accepting
         // one would make the retry impossible.
         let mut blocked_by: Option<ApiError> = None;
@@ -165,15 +166,15 @@ async fn ingest_all(
             if let Err(error) = ingested {
                 blocked_by = blocked_by
                     .or_else(|| (error.kind() == Kind::Unavailable).then(|| error.clone()));
-                refused.push((index, id.clone(), error));
+                rejected.push((index, id.clone(), error));
             }
         }
-        refused
+        rejected
     });
-    let mut refused: Vec<RejectedObservation> =
+    let mut rejected: Vec<RejectedObservation> =
         stream::iter(each).buffer_unordered(MAX_CONCURRENT_RESOURCES).concat().await;
-    refused.sort_by_key(|(index, ..)| *index);
-    refused
+    rejected.sort_by_key(|(index, ..)| *index);
+    rejected
 }
 
 async fn ingest_one(
@@ -191,9 +192,9 @@ async fn ingest_one(
 }
 
 /// Builds the error for a batch that was rejected entirely, which a 202 would hide.
-fn all_rejected(refused: Vec<RejectedObservation>) -> ApiError {
-    let (all, first) = (refused.len(), refused[0].2.clone());
-    let errors = refused.into_iter().map(|(index, _, error)| Problem {
+fn all_rejected(rejected: Vec<RejectedObservation>) -> ApiError {
+    let (all, first) = (rejected.len(), rejected[0].2.clone());
+    let errors = rejected.into_iter().map(|(index, _, error)| Problem {
         pointer: format!("/{index}"),
         detail: error.detail().to_owned(),
     });

@@ -20,8 +20,8 @@ pub(super) async fn restore_secrets(
     }
     let current = api.shards().get(&spec.id, Consistency::Linearizable).await?.value;
     let current = current.map(|row| row.resource);
-    let former = current.as_ref().map(|resource| &resource.spec.check);
-    api.kinds().restore_redacted(&mut spec.check, former).map_err(ApiError::invalid)?;
+    let previous = current.as_ref().map(|resource| &resource.spec.check);
+    api.kinds().restore_redacted(&mut spec.check, previous).map_err(ApiError::invalid)?;
     Ok(match (expected, current) {
         (Precondition::None | Precondition::Exists, Some(current)) => {
             Precondition::Generation(current.identity.generation.0)

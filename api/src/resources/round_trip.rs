@@ -37,9 +37,9 @@ pub(super) struct NormalizedBody {
 /// Renames keys and removes read-only ones. Everything else is passed through.
 pub(super) fn declaration(body: Value, pointer: &str, problems: &Problems) -> NormalizedBody {
     let Value::Object(mut fields) = body else { return NormalizedBody { body, was_read: false } };
-    let was_read = RENAMED.iter().any(|(shown, _)| fields.contains_key(*shown));
-    for (shown, declared) in RENAMED {
-        rename(&mut fields, shown, declared, pointer, problems);
+    let was_read = RENAMED.iter().any(|(displayed, _)| fields.contains_key(*displayed));
+    for (displayed, declared) in RENAMED {
+        rename(&mut fields, displayed, declared, pointer, problems);
     }
     READ_ONLY_KEYS.iter().for_each(|key| drop(fields.remove(*key)));
     NormalizedBody { body: Value::Object(fields), was_read }
@@ -47,17 +47,18 @@ pub(super) fn declaration(body: Value, pointer: &str, problems: &Problems) -> No
 
 fn rename(
     fields: &mut Map<String, Value>,
-    shown: &str,
+    displayed: &str,
     declared: &str,
     pointer: &str,
     problems: &Problems,
 ) {
-    let Some(value) = fields.remove(shown) else { return };
+    let Some(value) = fields.remove(displayed) else { return };
     match fields.get(declared) {
         None | Some(Value::Null) => drop(fields.insert(declared.to_owned(), value)),
         Some(other) if *other == value => {}
         Some(_) => {
-            problems.report(child(pointer, shown), format!("differs from `{declared}`; remove it"));
+            problems
+                .report(child(pointer, displayed), format!("differs from `{declared}`; remove it"));
         }
     }
 }

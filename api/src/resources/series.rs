@@ -150,13 +150,13 @@ impl Span {
 /// Checks a selector against the labels that the resource had when a series was recorded. Series outlive their
 /// resource, so the same id may have belonged to another team before it was removed or relabelled.
 fn was_selected(selector: &Selector, series: &series::Labels, current: &Labels) -> bool {
-    let former = selector.keys().filter_map(|key| {
+    let previous = selector.keys().filter_map(|key| {
         let value = series.get(&label_name(key));
         // A series does not store empty labels, so only the current labels distinguish empty from absent.
         let is_set = !value.is_empty() || current.get(key).is_some_and(|now| now.is_empty());
         is_set.then(|| (key, value.into()))
     });
-    selector.matches(&former.collect())
+    selector.matches(&previous.collect())
 }
 
 /// Returns the metric history of a resource.

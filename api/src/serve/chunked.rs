@@ -119,17 +119,17 @@ mod tests {
 
     #[tokio::test]
     async fn size_hint_and_end_of_stream_track_the_chunks() {
-        let told = async {
+        let reported = async {
             let mut body = ChunkedBody::of(Body::from(vec![7; 2 * CHUNK_BYTES]));
-            let mut told = vec![(body.size_hint().exact(), body.is_end_stream())];
+            let mut reported = vec![(body.size_hint().exact(), body.is_end_stream())];
             while let Some(chunk) = body.frame().await {
                 chunk.unwrap();
-                told.push((body.size_hint().exact(), body.is_end_stream()));
+                reported.push((body.size_hint().exact(), body.is_end_stream()));
             }
-            told
+            reported
         };
         let [whole, half] = [2 * CHUNK_BYTES as u64, CHUNK_BYTES as u64].map(Some);
         let expected = [(whole, false), (half, false), (Some(0), true)];
-        assert_eq!(StallTracker::default().scoped(told).await, expected);
+        assert_eq!(StallTracker::default().scoped(reported).await, expected);
     }
 }

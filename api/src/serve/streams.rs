@@ -31,11 +31,11 @@ where
     F: Future<Output = ()> + Send + 'static,
 {
     fn execute(&self, stream: F) {
-        let (tracker, patience, mut timer) = (StallTracker::default(), self.timeout, None);
+        let (tracker, timeout, mut timer) = (StallTracker::default(), self.timeout, None);
         let mut stream = Box::pin(tracker.clone().scoped(stream));
         tokio::spawn(poll_fn(move |context| match stream.as_mut().poll(context) {
             Poll::Ready(()) => Poll::Ready(()),
-            Poll::Pending => tracker.poll_stalled(patience, &mut timer, context),
+            Poll::Pending => tracker.poll_stalled(timeout, &mut timer, context),
         }));
     }
 }

@@ -111,7 +111,7 @@ fn merged(
         view.shards.push(SinkShardView { shard, cursor_offset: cursor, head_offset: head });
     }
     let unreachable: Vec<(String, String)> =
-        survey.unreachable.into_iter().map(|(node, why)| (name(node), why)).collect();
+        survey.unreachable.into_iter().map(|(node, reason)| (name(node), reason)).collect();
     sinks.into_values().map(|sink| sink.with_unreachable(&unreachable)).collect()
 }
 
@@ -150,11 +150,11 @@ impl SinkView {
     }
 
     fn with_unreachable(mut self, unreachable: &[(String, String)]) -> Self {
-        self.nodes.extend(unreachable.iter().map(|(node, why)| SinkNodeView {
+        self.nodes.extend(unreachable.iter().map(|(node, reason)| SinkNodeView {
             node: node.clone(),
             state: None,
             events_per_second: 0.0,
-            last_error: Some(why.clone()),
+            last_error: Some(reason.clone()),
         }));
         self.nodes.sort_by(|a, b| a.node.cmp(&b.node));
         self

@@ -83,11 +83,11 @@ impl SituationSnapshot {
 
 impl Default for SituationCache {
     fn default() -> Self {
-        let (caches, desk, reachable) = Default::default();
+        let (caches, dispatcher, reachable) = Default::default();
         Self {
             scopes: caches,
             compute_permit: Arc::new(Semaphore::new(1)),
-            dispatcher: desk,
+            dispatcher,
             reachable_nodes: reachable,
         }
     }
@@ -196,13 +196,13 @@ async fn coverage(api: ApiState) -> Option<f64> {
 }
 
 async fn changes(api: ApiState) -> Option<Vec<Transition>> {
-    let shown = |event: Event| Transition {
+    let displayed = |event: Event| Transition {
         at: event.time.to_string(),
         resource_id: event.resource_id.to_string(),
         health_status: event.status.into(),
         reason: event.reason,
     };
-    Some(recent::transitions(&api, MAX_CHANGES).await.ok()?.into_iter().map(shown).collect())
+    Some(recent::transitions(&api, MAX_CHANGES).await.ok()?.into_iter().map(displayed).collect())
 }
 
 fn nodes(shards: &Shards, reachable: Option<&[NodeId]>) -> Vec<Node> {

@@ -135,8 +135,12 @@ pub(super) fn page(
             one.reason.clone(),
         ]
     });
-    let title = |what: &str, shown: usize, all: usize, which: &str| {
-        if shown < all { format!("{what}: the {shown} {which} of {all}") } else { what.to_owned() }
+    let title = |what: &str, displayed: usize, all: usize, which: &str| {
+        if displayed < all {
+            format!("{what}: the {displayed} {which} of {all}")
+        } else {
+            what.to_owned()
+        }
     };
     let body = [
         format!("<p>From {} to {}.</p>", local(period.start), local(period.end)),

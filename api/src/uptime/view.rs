@@ -10,7 +10,7 @@ use pager::Summary;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::view::shown_health;
+use crate::view::health_status_schema;
 
 /// Maximum number of spans in a timeline. The latest are returned.
 const MAX_SPANS: usize = 5_000;
@@ -70,7 +70,7 @@ pub struct SpanView {
     /// Length of the span.
     pub duration_seconds: f64,
     /// Health status.
-    #[schema(schema_with = shown_health)]
+    #[schema(schema_with = health_status_schema)]
     pub health_status: String,
     /// Reason for the status at the start of the span.
     pub reason: String,
@@ -226,7 +226,7 @@ impl TimelineView {
     ) -> Self {
         let UptimeView { uptime_percent, coverage_percent, seconds } =
             UptimeView::of(&UptimeTotals::of(spans, period.start), degraded);
-        let shown = spans[spans.len().saturating_sub(MAX_SPANS)..].iter();
+        let displayed = spans[spans.len().saturating_sub(MAX_SPANS)..].iter();
         Self {
             resource_id: id.to_string(),
             from: period.start.to_string(),
@@ -234,8 +234,8 @@ impl TimelineView {
             uptime_percent,
             coverage_percent,
             seconds,
-            timeline: shown.clone().map(|span| SpanView::of(id, span)).collect(),
-            incidents: shown
+            timeline: displayed.clone().map(|span| SpanView::of(id, span)).collect(),
+            incidents: displayed
                 .filter(|span| span.status == HealthStatus::Critical)
                 .map(|span| SpanView::of(id, span))
                 .collect(),

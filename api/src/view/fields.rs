@@ -137,8 +137,11 @@ mod tests {
     #[test]
     fn unknown_field_gets_a_suggestion() {
         assert_eq!(Fields::read("name, name"), Fields::read("resource_id,name"));
-        let why = Fields::read("name,lables").unwrap_err();
-        assert!(why.contains("`lables`") && why.contains("did you mean `labels`?"), "{why}");
+        let reason = Fields::read("name,lables").unwrap_err();
+        assert!(
+            reason.contains("`lables`") && reason.contains("did you mean `labels`?"),
+            "{reason}"
+        );
         assert!(Fields::read("").is_err());
     }
 }

@@ -26,7 +26,7 @@ pub(crate) enum Health {
 
 impl utoipa::PartialSchema for Health {
     fn schema() -> utoipa::openapi::RefOr<utoipa::openapi::Schema> {
-        shown_health().into()
+        health_status_schema().into()
     }
 }
 
@@ -48,12 +48,12 @@ pub(crate) fn health_statuses() -> Object {
 }
 
 /// Schema of a resource type in a response.
-pub(crate) fn shown_type() -> Object {
+pub(crate) fn resource_type_schema() -> Object {
     extensible_enum("Resource type", ResourceType::ALL.iter().map(|known| known.as_str()))
 }
 
 /// Schema of a health status in a response.
-pub(crate) fn shown_health() -> Object {
+pub(crate) fn health_status_schema() -> Object {
     extensible_enum("Health status", HealthStatus::ALL.into_iter().map(HealthStatus::as_str))
 }
 

@@ -278,9 +278,9 @@ impl<W: WatchEncoder> Feed<W> {
             }
             Err(error) => return Err(EndReason::Lost(error)),
         };
-        for (position, told) in &page.items {
+        for (position, reported) in &page.items {
             self.advance(shard, *position);
-            self.buffer_change(told);
+            self.buffer_change(reported);
             if self.out.bytes() >= MAX_BACKLOG_BYTES {
                 self.pending_shards.push_front(shard);
                 return Ok(true);

@@ -42,8 +42,8 @@ impl FieldFilter {
         if kind == Kind::Removed || !can_change {
             return true;
         }
-        let shown = serde_json::to_vec(&self.fields.of(&change.row, kinds)).ok();
-        let digest = self.hasher.hash_one(shown);
+        let displayed = serde_json::to_vec(&self.fields.of(&change.row, kinds)).ok();
+        let digest = self.hasher.hash_one(displayed);
         if self.last_sent.len() < MAX_TRACKED_RESOURCES {
             self.last_sent.insert(id, digest);
         }

@@ -46,7 +46,7 @@ impl Kind {
 pub(super) fn message_kind(filter: &Filter, change: &Change) -> Option<Kind> {
     let resource = &change.row.resource;
     let matches = filter.matches(resource);
-    let matched = change.former.as_ref().map_or(matches, |former| filter.matched(former));
+    let matched = change.former.as_ref().map_or(matches, |previous| filter.matched(previous));
     match change.kind {
         ChangeKind::Removed => (matches || matched).then_some(Kind::Removed),
         _ if !matches => matched.then_some(Kind::Removed),

@@ -62,9 +62,9 @@ async fn one_invalid_declaration_changes_nothing() {
     let app = App::start().await;
     app.configure("host:n1").await;
     put(&app, "?set=other", &some(&["z"])).await;
-    let mut wrong = some(&["a", "b", "a"]);
-    wrong[1]["failures"] = json!(0);
-    let response = app.json("PUT", RESOURCES, &[], &wrong).await;
+    let mut invalid = some(&["a", "b", "a"]);
+    invalid[1]["failures"] = json!(0);
+    let response = app.json("PUT", RESOURCES, &[], &invalid).await;
     response.problem(400);
     let errors = response.json()["errors"].clone();
     assert_eq!(
@@ -119,9 +119,9 @@ async fn batch_of_observations_is_ingested() {
         "{}",
         response.text()
     );
-    let refused = &response.json()["refused"][0];
-    assert_eq!((&refused["index"], &refused["status"]), (&json!(2), &json!(404)));
-    assert_eq!(refused["type"], "urn:bellwether:problem:not-found");
+    let rejected = &response.json()["refused"][0];
+    assert_eq!((&rejected["index"], &rejected["status"]), (&json!(2), &json!(404)));
+    assert_eq!(rejected["type"], "urn:bellwether:problem:not-found");
     let row = |id: &str| {
         let path = format!("{RESOURCES}/{id}");
         let app = &app;
@@ -140,8 +140,8 @@ async fn fully_rejected_batch_is_an_error() {
     assert_eq!(app.json("POST", OBSERVATIONS, &[], &timed).await.status, 202);
     let repeated = app.json("POST", OBSERVATIONS, &[], &timed).await;
     assert!(repeated.problem(409).contains("none of 1"), "{}", repeated.text());
-    let wrong = json!([{"resource_id": "svc:a", "outcome": "ok"}, {"outcome": "ok"}, {"resource_id": "svc:a"}]);
-    let response = app.json("POST", OBSERVATIONS, &[], &wrong).await;
+    let invalid = json!([{"resource_id": "svc:a", "outcome": "ok"}, {"outcome": "ok"}, {"resource_id": "svc:a"}]);
+    let response = app.json("POST", OBSERVATIONS, &[], &invalid).await;
     response.problem(400);
     let pointers: Vec<Value> = response.json()["errors"]
         .as_array()

@@ -152,9 +152,9 @@ async fn cross_site_requests_can_read_but_not_write() {
         [("origin", "null")],
     ] {
         for (method, path) in [("POST", "/-/reload"), ("DELETE", A), ("PUT", A)] {
-            let refused = app.send(request(method, path, &foreign)).await;
-            assert!(refused.problem(403).contains("a page on another site"), "{foreign:?}");
-            assert_eq!(refused.json()["type"], "urn:bellwether:problem:foreign-site");
+            let rejected = app.send(request(method, path, &foreign)).await;
+            assert!(rejected.problem(403).contains("a page on another site"), "{foreign:?}");
+            assert_eq!(rejected.json()["type"], "urn:bellwether:problem:foreign-site");
         }
         assert_eq!(app.get_with("/docs", &foreign).await.status, 200);
     }

@@ -49,8 +49,8 @@ async fn a_query_follows_dependencies_and_pages_as_rest_does() {
         json!({"nodes": [{"id": "db"}], "next": null})
     );
 
-    let wrong = post_query(&app, r#"{ resources(filter: {labels: "a b"}) { next } }"#).await;
-    assert_eq!(wrong["errors"][0]["extensions"]["status"], 400, "{wrong}");
+    let invalid = post_query(&app, r#"{ resources(filter: {labels: "a b"}) { next } }"#).await;
+    assert_eq!(invalid["errors"][0]["extensions"]["status"], 400, "{invalid}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -64,7 +64,7 @@ async fn oversized_queries_are_rejected_before_execution() {
     };
     let doubling: String =
         (0..40).map(|n| format!("fragment f{n} on Query {{ ...f{0} ...f{0} }}", n + 1)).collect();
-    for (query, why) in [
+    for (query, reason) in [
         (nested("suppressedBy {", 20), "too deep"),
         (nested("dependents(first: 1000) {", 12), "too complex"),
         ("{ resources(first: 1000) { nodes { uptime { to } } } }".to_owned(), "too complex"),
@@ -123,7 +123,7 @@ async fn oversized_queries_are_rejected_before_execution() {
     ] {
         let response = post_query(&app, &query).await;
         let message = response["errors"][0]["message"].as_str().unwrap_or_default();
-        assert!(message.contains(why), "{query:.60}: {response}");
+        assert!(message.contains(reason), "{query:.60}: {response}");
     }
     app.json("POST", "/graphql", &[], &json!([{"query": "{ __typename }"}])).await.problem(400);
 }

@@ -123,7 +123,7 @@ pub(crate) fn health(status: v1::HealthStatus) -> &'static str {
 
 /// Converts a gRPC resource to its REST representation.
 pub(crate) fn as_rest(resource: &v1::Resource) -> Value {
-    let mut shown = json!({
+    let mut displayed = json!({
         "resource_id": resource.resource_id, "resource_type": resource.resource_type,
         "name": resource.name, "namespace": resource.namespace, "cluster_id": resource.cluster_id,
         "labels": resource.labels, "region": resource.region,
@@ -148,16 +148,16 @@ pub(crate) fn as_rest(resource: &v1::Resource) -> Value {
     });
     // REST omits these fields when they are empty.
     if let Some(cause) = &resource.suppressed_by {
-        shown["suppressed_by"] =
+        displayed["suppressed_by"] =
             json!({"resource_id": cause.resource_id, "revision": cause.revision});
     }
     if let Some(region) = &resource.probe_region {
-        shown["probe_region"] = json!(region);
+        displayed["probe_region"] = json!(region);
     }
     if !resource.pending.is_empty() {
-        shown["pending"] = resource.pending.iter().map(pending).collect();
+        displayed["pending"] = resource.pending.iter().map(pending).collect();
     }
-    shown
+    displayed
 }
 
 fn pending(pending: &v1::PendingHealth) -> Value {
@@ -166,10 +166,10 @@ fn pending(pending: &v1::PendingHealth) -> Value {
 
 fn threshold((metric, limits): (&String, &v1::Threshold)) -> (String, Value) {
     let direction = limits.direction().as_str_name().trim_start_matches("DIRECTION_");
-    let shown = json!({"warning": limits.warning, "critical": limits.critical,
+    let displayed = json!({"warning": limits.warning, "critical": limits.critical,
         "direction": direction.to_lowercase(), "hysteresis": limits.hysteresis,
         "for": span(limits.hold)});
-    (metric.clone(), shown)
+    (metric.clone(), displayed)
 }
 
 fn span(span: Option<prost_types::Duration>) -> String {

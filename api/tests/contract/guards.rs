@@ -27,9 +27,9 @@ async fn full_disk_rejects_writes_with_507_and_a_remedy() {
     while !app.shards.disk_usage().unwrap().full {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
-    let refused = app.declare("b", json!({})).await;
-    assert_eq!(refused.json()["type"], "urn:bellwether:problem:disk-full");
-    let detail = refused.problem(507);
+    let rejected = app.declare("b", json!({})).await;
+    assert_eq!(rejected.json()["type"], "urn:bellwether:problem:disk-full");
+    let detail = rejected.problem(507);
     assert!(detail.contains("20 MiB left") && detail.contains("free space"), "{detail}");
     app.report("a", "ok", json!({})).await.problem(507);
     app.call("DELETE", &format!("{RESOURCES}/a")).await.problem(507);

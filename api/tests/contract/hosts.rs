@@ -102,11 +102,11 @@ async fn grpc_rejects_unknown_hosts_with_the_same_message() {
         let mut client = ResourceServiceClient::new(named.connect().await.unwrap());
         client.list_resources(ListResourcesRequest::default()).await
     };
-    let refused = list("evil.example:7421").await.unwrap_err();
-    assert_eq!(refused.code(), Code::PermissionDenied);
+    let rejected = list("evil.example:7421").await.unwrap_err();
+    assert_eq!(rejected.code(), Code::PermissionDenied);
     let over_rest = app.get_with(RESOURCES, &[("host", "evil.example")]).await;
-    assert_eq!(refused.message(), over_rest.problem(421));
-    let details = refused.get_error_details();
+    assert_eq!(rejected.message(), over_rest.problem(421));
+    let details = rejected.get_error_details();
     assert_eq!(details.error_info().unwrap().reason, "UNKNOWN_HOST");
     list("monitor.example").await.unwrap();
     list("n1:7421").await.unwrap();

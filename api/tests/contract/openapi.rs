@@ -209,15 +209,15 @@ async fn event_schema_matches_the_response() {
         let schema = &description["components"]["schemas"][schema];
         schema["properties"].as_object().unwrap().keys().cloned().collect()
     };
-    let shown = |value: &Value| -> BTreeSet<String> {
+    let displayed = |value: &Value| -> BTreeSet<String> {
         value.as_object().unwrap().keys().cloned().collect()
     };
     let (event, status) = (&events[0], &events[0]["data"]["infrastructure_status"]);
     let mut described = fields("Event");
     assert!(described.remove("suppressedby"), "it is an optional field of the schema");
-    assert_eq!(described, shown(event));
-    assert_eq!(fields("EventStatus"), shown(status));
-    assert_eq!(fields("EventMetrics"), shown(&status["metrics"]));
+    assert_eq!(described, displayed(event));
+    assert_eq!(fields("EventStatus"), displayed(status));
+    assert_eq!(fields("EventMetrics"), displayed(&status["metrics"]));
 }
 
 /// Generated clients reject values that an `enum` does not list.

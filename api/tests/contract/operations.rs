@@ -81,9 +81,9 @@ async fn invalid_reload_is_rejected_with_its_problems() {
     let done = app.call("POST", "/-/reload").await;
     assert_eq!((done.status.as_u16(), done.json()), (200, json!({"reloaded": true})));
     good.store(false, Ordering::Relaxed);
-    let refused = app.call("POST", "/-/reload").await;
-    assert!(refused.problem(422).contains("was not reloaded"));
-    assert_eq!(refused.json()["errors"][1]["detail"], "b.yaml:9: worse");
+    let rejected = app.call("POST", "/-/reload").await;
+    assert!(rejected.problem(422).contains("was not reloaded"));
+    assert_eq!(rejected.json()["errors"][1]["detail"], "b.yaml:9: worse");
 }
 
 #[tokio::test]
@@ -150,8 +150,8 @@ async fn sink_is_reset_if_its_kind_supports_it() {
     let shards = latest.json();
     let acknowledged = shards.as_array().unwrap().iter().map(|shard| &shard["cursor_offset"]);
     assert_eq!(acknowledged.filter_map(Value::as_u64).sum::<u64>(), 5);
-    let shown = app.get("/api/v1/sinks").await.json();
-    assert_eq!((&shown[1]["name"], &shown[1]["lag_events"]), (&json!("pulsar"), &json!(0)));
+    let displayed = app.get("/api/v1/sinks").await.json();
+    assert_eq!((&displayed[1]["name"], &displayed[1]["lag_events"]), (&json!("pulsar"), &json!(0)));
     let oldest = reset("pulsar", "?to=oldest").await.json();
     assert!(oldest.as_array().unwrap().iter().all(|shard| shard["cursor_offset"] == 0));
     assert_eq!(app.get("/api/v1/sinks").await.json()[1]["lag_events"], 5);
@@ -162,7 +162,7 @@ async fn sink_is_reset_if_its_kind_supports_it() {
     assert!(reset("file", "?to=oldest").await.problem(409).contains("cannot be reset"));
     assert!(reset("pulser", "?to=oldest").await.problem(404).contains("did you mean `pulsar`"));
     assert!(reset("pulsar", "?to=9:1").await.problem(404).contains("the shards are 0 to 3"));
-    for (bad, why) in [
+    for (bad, reason) in [
         ("", "SHARD:OFFSET"),
         ("?to=never", "SHARD:OFFSET"),
         ("?to=2:0", "SHARD:OFFSET"),
@@ -170,6 +170,6 @@ async fn sink_is_reset_if_its_kind_supports_it() {
         ("?from=oldest", "unknown parameter `from`"),
     ] {
         let detail = reset("pulsar", bad).await.problem(400);
-        assert!(detail.contains(why), "{bad}: {detail}");
+        assert!(detail.contains(reason), "{bad}: {detail}");
     }
 }

@@ -50,8 +50,8 @@ async fn token_is_stored_in_an_http_only_cookie() {
     let node = SecuredNode::start().await;
     let (token, _) = node.token(json!({"role": "viewer"})).await;
     assert_eq!(node.get("", "/auth/methods").await.json(), json!({"provider": false}));
-    let kept = node.send_as(&token, "POST", "/auth/token", json!({})).await;
-    let (cookie, listener_options) = kept.header("set-cookie").split_once(';').unwrap();
+    let retained = node.send_as(&token, "POST", "/auth/token", json!({})).await;
+    let (cookie, listener_options) = retained.header("set-cookie").split_once(';').unwrap();
     assert!(listener_options.contains("HttpOnly"), "{listener_options}");
     let ask = async |method, path| {
         node.both.rest.send(request(method, path, &[("cookie", cookie)])).await

@@ -142,9 +142,9 @@ async fn inline_secret_is_redacted_and_survives_a_round_trip() {
 
     // A caller cannot obtain a secret by pointing the check at another host.
     read["check"] = check("http://127.0.0.2:9/", "***");
-    let refused = app.json("PUT", &path, &[], &read).await.problem(400);
-    assert!(refused.contains("/check/http/headers/X-Api-Key"), "{refused}");
-    let refused = app.json("PUT", RESOURCES, &[], &json!([read])).await.problem(400);
-    assert!(refused.contains("/0/check/http/headers/X-Api-Key"), "{refused}");
+    let rejected = app.json("PUT", &path, &[], &read).await.problem(400);
+    assert!(rejected.contains("/check/http/headers/X-Api-Key"), "{rejected}");
+    let rejected = app.json("PUT", RESOURCES, &[], &json!([read])).await.problem(400);
+    assert!(rejected.contains("/0/check/http/headers/X-Api-Key"), "{rejected}");
     assert_eq!(stored().await, real);
 }

@@ -88,9 +88,9 @@ async fn twelve_causes_are_shown_and_all_are_counted() {
         let id = letter.to_string();
         assert!(app.declare(&id, json!({})).await.status.is_success());
         let outcome = if letter == 't' { "critical" } else { "warning" };
-        let said = json!({"outcome": outcome, "message": format!("fault-{letter}")});
+        let message = json!({"outcome": outcome, "message": format!("fault-{letter}")});
         let path = format!("{}/{id}/observations", crate::support::RESOURCES);
-        assert!(app.json("POST", &path, &[], &said).await.status.is_success());
+        assert!(app.json("POST", &path, &[], &message).await.status.is_success());
     }
     let found = until(&app, |now| now["problems"] == 20).await;
     assert_eq!(found["worst"], "CRITICAL");

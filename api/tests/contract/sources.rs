@@ -108,9 +108,9 @@ async fn discovered_resource_is_read_only() {
     let read = app.get(&path).await.json();
     assert_eq!(read["check"], json!({"source": {"feed": "deployments"}}));
     assert_eq!((&read["managed_by"], &read["problems"]), (&json!("source:prod"), &json!([])));
-    let refused = app.json("PUT", &path, &[], &read).await;
-    refused.problem(400);
-    assert!(refused.text().contains("cannot be declared"), "{}", refused.text());
+    let rejected = app.json("PUT", &path, &[], &read).await;
+    rejected.problem(400);
+    assert!(rejected.text().contains("cannot be declared"), "{}", rejected.text());
     app.json("PUT", &path, &[], &push_declaration("shop", json!({}))).await.problem(409);
     app.call("DELETE", &path).await.problem(409);
 }
@@ -166,9 +166,9 @@ async fn source_declared_over_the_api_can_use_secrets_but_not_files() {
         let source = json!({"type": "SERVICE", "name": "prod", "check": {"flock": flock}});
         app.json("PUT", &format!("{RESOURCES}/source:prod"), &[], &source).await
     };
-    let refused = put(json!({"gate_file": "/etc/gate"})).await;
+    let rejected = put(json!({"gate_file": "/etc/gate"})).await;
     let detail = "only the configuration file may name files of the node";
-    assert!(refused.problem(400).contains(detail), "{}", refused.text());
+    assert!(rejected.problem(400).contains(detail), "{}", rejected.text());
     assert!(put(json!({"key_secret": "other"})).await.problem(400).contains("has no `other`"));
     assert_eq!(put(json!({"key_secret": "gate"})).await.status, 201);
 }

@@ -59,9 +59,9 @@ async fn semantics_17_different_request_with_a_used_key_is_rejected() {
     ] {
         let done = app.json(method, path, &key, &first).await;
         assert!(done.status.is_success(), "{}", done.text());
-        let refused = app.json(method, path, &key, &other).await;
-        assert!(refused.problem(422).contains("Idempotency-Key was used"), "{}", refused.text());
-        assert_eq!(refused.json()["type"], "urn:bellwether:problem:idempotency-key-reused");
+        let rejected = app.json(method, path, &key, &other).await;
+        assert!(rejected.problem(422).contains("Idempotency-Key was used"), "{}", rejected.text());
+        assert_eq!(rejected.json()["type"], "urn:bellwether:problem:idempotency-key-reused");
         // The original response is still stored.
         let again = app.json(method, path, &key, &first).await;
         assert_eq!((again.status, again.json()), (done.status, done.json()));

@@ -12,9 +12,10 @@ pub(super) fn violations(history: &History) -> Vec<String> {
     for write in &history.writes {
         by_id.entry(&write.id).or_default().push(write);
     }
-    let refused = history.refused.iter().map(|reason| format!("a write never succeeded: {reason}"));
+    let rejected =
+        history.refused.iter().map(|reason| format!("a write never succeeded: {reason}"));
     let lost = by_id.iter().filter_map(|(id, writes)| violation(history, id, writes));
-    refused.chain(lost).collect()
+    rejected.chain(lost).collect()
 }
 
 fn violation(history: &History, id: &str, writes: &[&WriteRecord]) -> Option<String> {

@@ -10,13 +10,13 @@ const MAX_WRITE_STALL_MS: u64 = 3_000;
 
 pub(super) fn violations(history: &History) -> Vec<String> {
     let ends = history.ends.iter().filter(|process_exit| !process_exit.expected);
-    let told = |process_exit: &ProcessExit| {
+    let reported = |process_exit: &ProcessExit| {
         format!(
             "{} exited unexpectedly at {} ms: {}",
             process_exit.node, process_exit.at, process_exit.how
         )
     };
-    let mut problems: Vec<String> = ends.map(told).collect();
+    let mut problems: Vec<String> = ends.map(reported).collect();
     let peak = history.memory.iter().max_by_key(|memory_sample| memory_sample.1);
     if let Some(MemorySample(at, bytes, node)) = peak.filter(|peak| peak.1 > history.bounds.memory)
     {
@@ -45,7 +45,7 @@ fn spurious_elections(steady: &Steady) -> Vec<String> {
 /// Finds write stalls under memory pressure. Reads are shed so that writes can always continue.
 fn write_stalls(history: &History) -> Vec<String> {
     let stopped = |memory_pressure: &MemoryPressure| {
-        let MemoryPressure { from, until, refused, .. } = *memory_pressure;
+        let MemoryPressure { from, until, refused: rejected, .. } = *memory_pressure;
         let within = |at: &u64| (from..=until).contains(at);
         let acknowledged = history.writes.iter().filter_map(|write| write.acknowledged);
         let mut moments: Vec<u64> = acknowledged.filter(within).chain([from, until]).collect();
@@ -57,7 +57,9 @@ fn write_stalls(history: &History) -> Vec<String> {
             .windows(2)
             .find(|pair| pair[1] - pair[0] > MAX_WRITE_STALL_MS && !lagged(pair[0], pair[1]))?;
         let (from, until) = (stall[0], stall[1]);
-        Some(format!("no write succeeded from {from} to {until} ms; {refused} reads were rejected"))
+        Some(format!(
+            "no write succeeded from {from} to {until} ms; {rejected} reads were rejected"
+        ))
     };
     history.pressures.iter().filter_map(stopped).collect()
 }
@@ -77,9 +79,9 @@ fn elections(history: &History) -> Vec<String> {
         let highest = terms.last().copied().and_then(|term| usize::try_from(term).ok());
         (shard, if several { highest.unwrap_or(usize::MAX) } else { terms.len() })
     });
-    let told =
+    let reported =
         |(shard, terms)| format!("shard {shard} had {terms} terms, expected at most {max_terms}");
-    terms.filter(|(_, terms)| *terms > max_terms).map(told).collect()
+    terms.filter(|(_, terms)| *terms > max_terms).map(reported).collect()
 }
 
 #[cfg(test)]

@@ -42,13 +42,13 @@ mod tests {
     use super::*;
     use crate::invariants::fixture::valid_history;
 
-    fn damage(refused: Option<&str>, differences: &[&str]) -> Damage {
+    fn damage(rejected: Option<&str>, differences: &[&str]) -> Damage {
         Damage {
             round: 1,
             what: "000007.sst: bit 5 of byte 90 flipped".to_owned(),
             file: "000007.sst".to_owned(),
             found_by: None,
-            refused: refused.map(str::to_owned),
+            refused: rejected.map(str::to_owned),
             differences: differences.iter().map(|&d| d.to_owned()).collect(),
         }
     }

@@ -57,12 +57,17 @@ fn target(id: &str, always: Option<bool>, probes: &[(u64, bool)]) -> TargetLog {
     TargetLog { id: id.to_owned(), always, probes: probes.to_vec(), up: true, hit: false }
 }
 
-fn write(version: u64, asked: u64, acknowledged: Option<u64>) -> WriteRecord {
-    WriteRecord { id: "push:0".to_owned(), version, asked, acknowledged }
+fn write(version: u64, requested: u64, acknowledged: Option<u64>) -> WriteRecord {
+    WriteRecord { id: "push:0".to_owned(), version, asked: requested, acknowledged }
 }
 
-fn read(asked: u64, answered: u64, version: u64) -> ReadRecord {
-    ReadRecord { id: "push:0".to_owned(), asked, answered, version: Some(version) }
+fn read(requested: u64, responded: u64, version: u64) -> ReadRecord {
+    ReadRecord {
+        id: "push:0".to_owned(),
+        asked: requested,
+        answered: responded,
+        version: Some(version),
+    }
 }
 
 fn row(id: &str, sequence: u64, health: &str, version: Option<u64>) -> Row {

@@ -42,7 +42,7 @@ fn minority_violations(history: &History, minority: &Minority) -> Vec<String> {
 }
 
 fn wrong_response(minority: &Minority, minority_request: &MinorityRequest) -> Option<String> {
-    let MinorityRequest { what, at, answered, status, age } = minority_request;
+    let MinorityRequest { what, at, answered: responded, status, age } = minority_request;
     let alone = at.saturating_sub(minority.from);
     let right = match what {
         RequestKind::Fresh | RequestKind::Write => *status == 503,
@@ -50,7 +50,7 @@ fn wrong_response(minority: &Minority, minority_request: &MinorityRequest) -> Op
             *status == 200 && age.is_some_and(|age| age + ROUNDING_TOLERANCE_MS >= alone)
         }
     };
-    (!right && answered <= &minority.until).then(|| {
+    (!right && responded <= &minority.until).then(|| {
         format!(
             "{} had no quorum for {alone} ms when it got a {what:?} request at {at} ms: status {status}, age {age:?}",
             minority.node
@@ -60,18 +60,19 @@ fn wrong_response(minority: &Minority, minority_request: &MinorityRequest) -> Op
 
 /// Finds client operations that succeeded while there was no quorum.
 fn client_violations(history: &History, from: u64, until: u64) -> Vec<String> {
-    let within = |minority_request: u64, answered: u64| minority_request > from && answered < until;
+    let within =
+        |minority_request: u64, responded: u64| minority_request > from && responded < until;
     let reads = history.reads.iter().filter(|read| within(read.asked, read.answered));
     let writes = history.writes.iter();
     let written =
         writes.filter(|write| write.acknowledged.is_some_and(|at| within(write.asked, at)));
-    let told = |what: &str, id: &str, at: u64| {
+    let reported = |what: &str, id: &str, at: u64| {
         format!(
             "{what} of {id} at {at} ms succeeded, although there was no quorum from {from} to {until} ms"
         )
     };
-    let reads = reads.map(|read| told("a read", &read.id, read.asked));
-    reads.chain(written.map(|write| told("a write", &write.id, write.asked))).collect()
+    let reads = reads.map(|read| reported("a read", &read.id, read.asked));
+    reads.chain(written.map(|write| reported("a write", &write.id, write.asked))).collect()
 }
 
 #[cfg(test)]
@@ -79,15 +80,15 @@ mod tests {
     use super::*;
     use crate::invariants::fixture::valid_history;
 
-    fn asked(what: RequestKind, status: u16, age: Option<u64>) -> MinorityRequest {
+    fn minority_request(what: RequestKind, status: u16, age: Option<u64>) -> MinorityRequest {
         MinorityRequest { what, at: 2_500, answered: 2_600, status, age }
     }
 
     fn history_without_quorum() -> History {
         let minority_request = vec![
-            asked(RequestKind::Fresh, 503, None),
-            asked(RequestKind::Write, 503, None),
-            asked(RequestKind::Stale, 200, Some(1_510)),
+            minority_request(RequestKind::Fresh, 503, None),
+            minority_request(RequestKind::Write, 503, None),
+            minority_request(RequestKind::Stale, 200, Some(1_510)),
         ];
         let node = "n1".to_owned();
         let minority = Minority {

@@ -76,18 +76,23 @@ fn all(history: &History) -> Vec<Operation> {
 
 /// Converts the final inspection into a read of each shared resource, including deleted ones.
 fn last_reads(history: &History) -> Vec<Operation> {
-    let FinalState { asked, answered, rows, .. } = &history.state;
-    if *answered == 0 {
+    let FinalState { asked: requested, answered: responded, rows, .. } = &history.state;
+    if *responded == 0 {
         return Vec::new();
     }
-    let shown: BTreeMap<&str, Option<u64>> =
+    let displayed: BTreeMap<&str, Option<u64>> =
         rows.iter().map(|row| (row.id.as_str(), row.version)).collect();
     let resources = history.operations.iter().map(|one| one.key.as_str());
     let shared: BTreeSet<&str> = resources.filter(|key| key.contains(':')).collect();
     let read = |id: &str| {
-        let (asked, answered) = (*asked, *answered);
-        let version = shown.get(id).copied().flatten();
-        Operation::from_read(&ReadRecord { id: id.to_owned(), asked, answered, version })
+        let (requested, responded) = (*requested, *responded);
+        let version = displayed.get(id).copied().flatten();
+        Operation::from_read(&ReadRecord {
+            id: id.to_owned(),
+            asked: requested,
+            answered: responded,
+            version,
+        })
     };
     shared.into_iter().map(read).collect()
 }

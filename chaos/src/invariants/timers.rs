@@ -8,16 +8,16 @@ pub(super) fn violations(history: &History) -> Vec<String> {
 }
 
 fn violation(timer: &TimerRecord) -> Option<String> {
-    let TimerRecord { id, asked, since, hold, slack, told, until } = timer;
+    let TimerRecord { id, asked: requested, since, hold, slack, told: reported, until } = timer;
     let latest = since + hold + slack;
-    match told {
-        Some(told) if told < &(asked + hold) => Some(format!(
+    match reported {
+        Some(reported) if reported < &(requested + hold) => Some(format!(
             "{id}: reported after {} ms, but the hold time is {hold} ms",
-            told - asked
+            reported - requested
         )),
-        Some(told) if *told > latest => Some(format!(
+        Some(reported) if *reported > latest => Some(format!(
             "{id}: reported {} ms after the first violation, expected after {hold} ms",
-            told - since
+            reported - since
         )),
         None if *until > latest => {
             Some(format!("{id}: still not reported {} ms after the first violation", until - since))
@@ -33,7 +33,7 @@ mod tests {
 
     #[test]
     fn early_late_or_missing_report_is_detected() {
-        for (told, until, count) in [
+        for (reported, until, count) in [
             (Some(4_100), 4_100, 0),
             (Some(3_900), 3_900, 1),
             (Some(5_200), 5_200, 1),
@@ -43,8 +43,16 @@ mod tests {
             let mut history = valid_history();
             let (asked, since, hold, slack) = (1_000, 1_010, 3_000, 1_000);
             let id = "load:0".to_owned();
-            history.timers.push(TimerRecord { id, asked, since, hold, slack, told, until });
-            assert_eq!(violations(&history).len(), count, "{told:?} {until}");
+            history.timers.push(TimerRecord {
+                id,
+                asked,
+                since,
+                hold,
+                slack,
+                told: reported,
+                until,
+            });
+            assert_eq!(violations(&history).len(), count, "{reported:?} {until}");
         }
     }
 }

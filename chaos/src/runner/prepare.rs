@@ -41,7 +41,8 @@ pub(crate) async fn prepare<F>(
     let targets = TargetSet::start(scenario.workload, host).await?;
     let declared = targets.declare(&cluster.nodes[0].client()).await;
     let declared = declared.context("cannot declare the targets")?;
-    let moments = |[asked, done]: [Instant; 2]| (since(started_at, asked), since(started_at, done));
+    let moments =
+        |[requested, done]: [Instant; 2]| (since(started_at, requested), since(started_at, done));
     let clients = Clients::start(cluster.clients(), scenario.workload, options.seed, started_at);
     let history = History {
         scenario: scenario.name.to_owned(),
@@ -83,7 +84,7 @@ fn nodes(
     network: Option<&Network>,
 ) -> Result<Cluster> {
     let binary = match &options.binary {
-        asked if scenario.fail_points => fail_points::binary(asked.as_deref())?,
+        requested if scenario.fail_points => fail_points::binary(requested.as_deref())?,
         Some(binary) => binary.clone(),
         None => harness::binary::path()?,
     };

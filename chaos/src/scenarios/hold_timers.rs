@@ -46,13 +46,13 @@ impl Fault for PendingTimers {
             }
             let mut timers = Vec::new();
             for n in 0..RESOURCES {
-                let asked = testbed.now();
+                let requested = testbed.now();
                 push(&client, n, BAD).await?;
                 let (id, since) = (id(n), testbed.now());
                 let (hold, slack) = (HOLD, SLACK);
                 timers.push(TimerRecord {
                     id,
-                    asked,
+                    asked: requested,
                     since,
                     hold,
                     slack,

@@ -104,10 +104,10 @@ impl Survivor<'_> {
         while let Some(client) = self.next_client().await {
             let at = self.arena.now();
             let response = send_request(&client, what, at).await;
-            let answered = self.arena.now();
+            let responded = self.arena.now();
             if let Ok(response) = response {
                 let (status, age) = (response.status.as_u16(), age(&response));
-                all.push(MinorityRequest { what, at, answered, status, age });
+                all.push(MinorityRequest { what, at, answered: responded, status, age });
             }
         }
         all

@@ -79,11 +79,16 @@ impl Fault for MemoryLimit {
             wait_for_shedding(testbed, &readers).await?;
             let from = testbed.now();
             testbed.run_with_leader_changes(span).await?;
-            let (answered, refused) = readers.counts();
+            let (responded, rejected) = readers.counts();
             drop(readers);
-            testbed.record_fault(format!("{answered} lists were served, {refused} rejected"));
+            testbed.record_fault(format!("{responded} lists were served, {rejected} rejected"));
             let until = testbed.now();
-            testbed.history.pressures.push(MemoryPressure { from, until, answered, refused });
+            testbed.history.pressures.push(MemoryPressure {
+                from,
+                until,
+                answered: responded,
+                refused: rejected,
+            });
             // Let the node release memory, or the final inspection's reads would be shed too.
             testbed.run(Duration::from_secs(2)).await?;
             testbed.wait_until_formed().await

@@ -40,16 +40,23 @@ impl Fault for CorruptReplica {
             let corruption = (self.choose_corruption)(&disk, testbed.random())?;
             corruption.apply(&disk)?;
             testbed.record_fault(format!("kill -9 of {}, {corruption}, and a start", name(n)));
-            let (refused, differences) = match testbed.try_start_at(n).await? {
+            let (rejected, differences) = match testbed.try_start_at(n).await? {
                 Started::Exited(log_tail) => (Some(log_tail), Vec::new()),
                 Started::Ready => serve(testbed, n).await?,
             };
-            if let Some(log_tail) = &refused {
+            if let Some(log_tail) = &rejected {
                 testbed.record_fault(format!("the node failed with: {log_tail}"));
             }
             let (round, copy_fault) = (testbed.round(), CopyFault::Files(corruption));
             let (what, file, found_by) = (copy_fault.to_string(), copy_fault.file(), None);
-            testbed.record_damage(Damage { round, what, file, found_by, refused, differences });
+            testbed.record_damage(Damage {
+                round,
+                what,
+                file,
+                found_by,
+                refused: rejected,
+                differences,
+            });
             if testbed.nodes()[n].pid().is_some() {
                 testbed.kill_at(n)?;
             }

@@ -120,18 +120,25 @@ impl DiskCopy {
             CopyFault::Points(points) => fail_points::arm(victim.launcher(), points),
         }
         victim.start_process()?;
-        let (refused, differences) = if ready(&mut victim).await? {
+        let (rejected, differences) = if ready(&mut victim).await? {
             self.compare(&mut victim, may_lose_recent).await?
         } else {
             (Some(last_log_lines(&victim)), Vec::new())
         };
-        if let Some(words) = &refused {
+        if let Some(words) = &rejected {
             testbed.record_fault(format!("the node failed with: {words}"));
         }
         let (what, file, found_by) =
             (copy_fault.to_string(), copy_fault.file(), copy_fault.found_by());
         let round = testbed.round();
-        testbed.record_damage(Damage { round, what, file, found_by, refused, differences });
+        testbed.record_damage(Damage {
+            round,
+            what,
+            file,
+            found_by,
+            refused: rejected,
+            differences,
+        });
         Ok(victim.log_tail())
     }
 

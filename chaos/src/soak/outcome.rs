@@ -136,7 +136,7 @@ fn growth(all: &[Growth]) -> String {
     }
     let row = |growth: &Growth| {
         let number = |of: Option<f64>| of.map_or_else(|| "-".to_owned(), |of| format!("{of:.1}"));
-        let Growth { node, figure, trend, allowed, offence } = growth;
+        let Growth { node, figure: value, trend, allowed, offence } = growth;
         let word = match (trend, allowed, offence) {
             (None, ..) => "not checked",
             (.., Some(_)) => "NO",
@@ -145,7 +145,7 @@ fn growth(all: &[Growth]) -> String {
         };
         [
             node.clone(),
-            (*figure).to_owned(),
+            (*value).to_owned(),
             number(trend.map(|trend| trend.early)),
             number(trend.map(|trend| trend.late)),
             number(trend.map(|trend| trend.per_hour)),
@@ -165,14 +165,14 @@ fn uptime(uptime: &Uptime) -> String {
     let Uptime { ledger, outside, ok, failed, missed, .. } = uptime;
     let rows = [row("ledger", *ledger), row("outside", *outside)];
     let table = report::aligned(["UPTIME", "SLOTS DUE", "CHECKED", "SHARE"], rows);
-    let (unrecorded, most) = uptime.unrecorded();
+    let (unrecorded, limit) = uptime.unrecorded();
     let missed: Vec<String> =
         missed.iter().map(|(reason, slots)| format!("{slots} {reason}")).collect();
     let missed = if missed.is_empty() { "none".to_owned() } else { missed.join(", ") };
     let equal = if uptime.offences.is_empty() { "equal" } else { "NOT EQUAL" };
     let met = if ledger.uptime() >= MIN_UPTIME { "met" } else { "NOT met" };
     format!(
-        "{table}{equal}: {unrecorded} probed slots are not recorded, faults explain up to {most}\nchecked: {ok} passed, {failed} failed; missed: {missed}\nthe floor of {:.1} % is {met}\n",
+        "{table}{equal}: {unrecorded} probed slots are not recorded, faults explain up to {limit}\nchecked: {ok} passed, {failed} failed; missed: {missed}\nthe floor of {:.1} % is {met}\n",
         MIN_UPTIME * 100.0
     )
 }

@@ -157,7 +157,7 @@ fn growth(periods: &[Period], n: usize, usage_metric: &UsageMetric) -> Growth {
     let trend = Trend::of(&points);
     let allowed = trend.zip(usage_metric.flat).map(|(trend, flat)| flat.of(trend.early));
     let by_line = usage_metric.resets_on_restart && pids.len() == 1;
-    let problems = trend.zip(allowed).and_then(|(trend, most)| violation(&trend, most, by_line));
+    let problems = trend.zip(allowed).and_then(|(trend, limit)| violation(&trend, limit, by_line));
     let offence = problems.map(|problems| format!("{node}: {}: {problems}", usage_metric.name));
     Growth { node, figure: usage_metric.name, trend, allowed, offence }
 }

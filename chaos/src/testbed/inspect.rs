@@ -135,7 +135,7 @@ impl Testbed {
             let timed_out = started.elapsed() >= CONVERGENCE_TIMEOUT;
             match self.differences_of(n).await {
                 Err(reason) if timed_out => return Err(reason),
-                Ok(Err(refusal)) if timed_out => return Ok((Some(refusal), Vec::new())),
+                Ok(Err(rejection)) if timed_out => return Ok((Some(rejection), Vec::new())),
                 Ok(Ok(differences)) if timed_out || differences.is_empty() => {
                     return Ok((None, differences));
                 }

@@ -46,7 +46,7 @@ impl Testbed {
         let shards = shards_of(&self.cluster_status().await?, &name(n));
         let own = match rows(&self.nodes()[n].client(), "&consistency=stale").await {
             Ok(own) => own,
-            Err(refusal) => return Ok(Err(format!("{refusal:#}"))),
+            Err(rejection) => return Ok(Err(format!("{rejection:#}"))),
         };
         let held = |row: &&Row| shards.contains(&row.shard);
         let (all, own): (Vec<&Row>, Vec<&Row>) =

@@ -125,9 +125,9 @@ impl Caller {
             body: Some(declaration(&id, version)),
         };
         let index = {
-            let asked = self.now();
+            let requested = self.now();
             let mut log = self.shared.log.lock();
-            log.writes.push(WriteRecord { id, version, asked, acknowledged: None });
+            log.writes.push(WriteRecord { id, version, asked: requested, acknowledged: None });
             log.writes.len() - 1
         };
         let outcome = self.send_with_retries(&write, WRITE_TIMEOUT).await;
@@ -142,7 +142,7 @@ impl Caller {
     async fn read(mut self, pause: Duration) {
         loop {
             tokio::time::sleep(pause).await;
-            let (id, asked) = (self.resource(), self.now());
+            let (id, requested) = (self.resource(), self.now());
             let path = format!("/api/v1/infrastructure/resources/{id}?consistency=linearizable");
             // An error gives no information about the stored value.
             let Ok(response) = self.get_from_any_node(&path).await else { continue };
@@ -151,8 +151,13 @@ impl Caller {
                 404 => None,
                 _ => continue,
             };
-            let answered = self.now();
-            self.shared.log.lock().reads.push(ReadRecord { id, asked, answered, version });
+            let responded = self.now();
+            self.shared.log.lock().reads.push(ReadRecord {
+                id,
+                asked: requested,
+                answered: responded,
+                version,
+            });
         }
     }
 }

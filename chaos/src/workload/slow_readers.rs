@@ -53,8 +53,8 @@ impl SlowReaders {
 
     /// Returns the number of responses with status 200 and with status 503.
     pub(crate) fn counts(&self) -> (u64, u64) {
-        let ResponseCounts { answered, refused } = &*self.counts;
-        (answered.load(Ordering::SeqCst), refused.load(Ordering::SeqCst))
+        let ResponseCounts { answered: responded, refused: rejected } = &*self.counts;
+        (responded.load(Ordering::SeqCst), rejected.load(Ordering::SeqCst))
     }
 }
 

@@ -95,12 +95,15 @@ fn allow_list_needs_the_exact_address_of_a_metadata_service() {
 
 #[test]
 fn rejection_names_the_address_the_reason_and_the_remedy() {
-    let refused =
+    let rejected =
         |peer: &str| policy_allowing(&[]).permit(peer.parse().expect("an address and a port"));
     let detail = "checks that are declared over the API may not reach [::ffff:127.0.0.1]:80, a loopback address; to \
         allow it, list 127.0.0.1 in `targets.allow` of the node's configuration";
-    assert_eq!(refused("[::ffff:127.0.0.1]:80"), Err(ProbeError::missed(Miss::Permission, detail)));
-    let echo = refused("127.0.0.1:0").map_err(ProbeError::into_detail);
+    assert_eq!(
+        rejected("[::ffff:127.0.0.1]:80"),
+        Err(ProbeError::missed(Miss::Permission, detail))
+    );
+    let echo = rejected("127.0.0.1:0").map_err(ProbeError::into_detail);
     assert!(echo.is_err_and(|detail| detail.contains("may not reach 127.0.0.1, a loopback")));
-    assert_eq!(refused("10.0.0.1:80"), Ok(()));
+    assert_eq!(rejected("10.0.0.1:80"), Ok(()));
 }

@@ -98,8 +98,8 @@ impl Servers {
             let wait = if is_last { budget.remaining() } else { per_server };
             let until = (!is_last).then(|| Instant::now() + wait);
             let repeat = RETRANSMIT_INTERVAL.min(wait / self.settings.attempts);
-            let (asked, same) = (Arc::clone(server), Arc::clone(&question));
-            race.begin(index, async move { asked.query(&same, repeat, budget).await });
+            let (requested, same) = (Arc::clone(server), Arc::clone(&question));
+            race.begin(index, async move { requested.query(&same, repeat, budget).await });
             if let Some((answered_by, message)) = race.run(until).await {
                 let first = self.settings.rotate || Arc::ptr_eq(&order[answered_by], &self.list[0]);
                 return Ok(DnsResponse { message, from_fallback: !first });
@@ -153,8 +153,8 @@ impl Server {
         match self.send(question, repeat, budget).await {
             Err(error) => QueryResult::NoResponse(error),
             Ok(message) => match inconclusive_reason(&message) {
-                Some(why) => {
-                    QueryResult::Inconclusive(format!("the name server {} {why}", self.address))
+                Some(reason) => {
+                    QueryResult::Inconclusive(format!("the name server {} {reason}", self.address))
                 }
                 None => QueryResult::Conclusive(message),
             },
@@ -236,9 +236,9 @@ impl Race {
     fn record(&mut self, index: usize, result: QueryResult) -> bool {
         let message = match result {
             QueryResult::Conclusive(message) => message,
-            QueryResult::Inconclusive(why) => {
+            QueryResult::Inconclusive(reason) => {
                 self.pending.remove(&index);
-                self.error = Some(ProbeError::failed(why));
+                self.error = Some(ProbeError::failed(reason));
                 return false;
             }
             QueryResult::NoResponse(error) => {

@@ -185,8 +185,8 @@ async fn fallback_nxdomain_is_trusted_once_the_primary_is_unresponsive() {
 
 #[tokio::test]
 async fn positive_and_negative_answers_are_cached_for_their_ttl() {
-    let asked = std::sync::Arc::new(std::sync::atomic::AtomicU32::new(0));
-    let count = std::sync::Arc::clone(&asked);
+    let requested = std::sync::Arc::new(std::sync::atomic::AtomicU32::new(0));
+    let count = std::sync::Arc::clone(&requested);
     let server = server(move |name, _| {
         count.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
         match name {
@@ -201,21 +201,23 @@ async fn positive_and_negative_answers_are_cached_for_their_ttl() {
     for (name, times) in
         [("shop.example", 1), ("gone.example", 1), ("brief.example", 3), ("other.example", 3)]
     {
-        asked.store(0, std::sync::atomic::Ordering::Relaxed);
+        requested.store(0, std::sync::atomic::Ordering::Relaxed);
         for _ in 0..3 {
             resolve(&resolver, name).await.ok();
         }
-        assert_eq!(asked.load(std::sync::atomic::Ordering::Relaxed), times, "{name}");
+        assert_eq!(requested.load(std::sync::atomic::Ordering::Relaxed), times, "{name}");
     }
 }
 
 #[tokio::test]
 async fn query_falls_back_from_edns() {
     for rejection in [MockAnswer::Code(ResponseCode::FormErr), MockAnswer::Nothing] {
-        let server = raw_server(move |asked| match (&asked.edns, asked.queries[0].query_type()) {
-            (Some(_), _) => rejection.clone(),
-            (None, A) => MockAnswer::V4(9),
-            (None, _) => EMPTY,
+        let server = raw_server(move |requested| {
+            match (&requested.edns, requested.queries[0].query_type()) {
+                (Some(_), _) => rejection.clone(),
+                (None, A) => MockAnswer::V4(9),
+                (None, _) => EMPTY,
+            }
         })
         .await;
         let resolver = resolver(&[server], "options edns0");

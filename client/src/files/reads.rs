@@ -62,15 +62,17 @@ impl Reads {
     }
 
     async fn begin(&'static self, name: ReadKey) -> Content {
-        let shown = name.0.display().to_string();
+        let displayed = name.0.display().to_string();
         let work = move || {
             // Callers that arrive from now on need a new read.
             self.waiting.lock().remove(&name);
             read_up_to(&name.0, name.1)
         };
-        let content = self.threads.run(&shown, work).await;
+        let content = self.threads.run(&displayed, work).await;
         let content = content.unwrap_or_else(|join| Err(io::Error::other(join)));
-        content.map(Arc::from).map_err(|error| Arc::from(format!("cannot read {shown}: {error}")))
+        content
+            .map(Arc::from)
+            .map_err(|error| Arc::from(format!("cannot read {displayed}: {error}")))
     }
 }
 

@@ -74,13 +74,13 @@ impl ClientFiles {
         {
             return Ok(Arc::clone(read));
         }
-        let unusable = |path: &PathBuf, why: String| {
-            ProbeError::missed(Miss::Secret, format!("{} {why}", path.display()))
+        let unusable = |path: &PathBuf, reason: String| {
+            ProbeError::missed(Miss::Secret, format!("{} {reason}", path.display()))
         };
         let chain = pem::certificates(&certificates(&self.certificate).await?)
             .ok_or_else(|| unusable(&self.certificate, "contains no PEM certificate".to_owned()))?;
-        let key =
-            pem::key(&certificates(&self.key).await?).map_err(|why| unusable(&self.key, why))?;
+        let key = pem::key(&certificates(&self.key).await?)
+            .map_err(|reason| unusable(&self.key, reason))?;
         let key = provider.key_provider.load_private_key(key);
         let key = key.map_err(|_| {
             unusable(&self.key, "contains a key of an unknown type, or one that is too weak".into())

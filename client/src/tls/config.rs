@@ -21,10 +21,10 @@ use crate::file_threads::SINK_FILE_THREADS;
 
 /// A file of [`TlsFiles`] that cannot be used.
 #[derive(Debug, thiserror::Error)]
-#[error("{place}: {problem}; {remedy}")]
+#[error("{location}: {problem}; {remedy}")]
 pub struct TlsFilesError {
     /// The file, or another source of the problem.
-    pub place: String,
+    pub location: String,
     /// The problem.
     pub problem: String,
     /// The fix.
@@ -113,7 +113,7 @@ fn unreadable(path: &Path, problem: &str) -> TlsFilesError {
 }
 
 fn unusable(place: &str, problem: String, remedy: &'static str) -> TlsFilesError {
-    TlsFilesError { place: place.to_owned(), problem, remedy }
+    TlsFilesError { location: place.to_owned(), problem, remedy }
 }
 
 #[cfg(test)]

@@ -73,13 +73,13 @@ mod tests {
             utf_16(&format!("\u{feff}{pem}")),
         ];
         for form in forms {
-            let shown = String::from_utf8_lossy(&form).into_owned();
+            let displayed = String::from_utf8_lossy(&form).into_owned();
             assert_eq!(
                 certificates(&form).as_deref(),
                 Some(&[certificate.der().clone()][..]),
-                "{shown}"
+                "{displayed}"
             );
-            assert!(has_certificates(&form), "{shown}");
+            assert!(has_certificates(&form), "{displayed}");
             assert_eq!(
                 key(&form).map(|key| key.secret_der().to_vec()),
                 Ok(key_pair.serialize_der())
@@ -93,6 +93,6 @@ mod tests {
     #[test]
     fn encrypted_key_error_suggests_the_fix() {
         let encrypted = b"-----BEGIN RSA PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\n\nAAAA\n-----END RSA PRIVATE KEY-----";
-        assert!(key(encrypted).is_err_and(|why| why.contains("passphrase")));
+        assert!(key(encrypted).is_err_and(|reason| reason.contains("passphrase")));
     }
 }

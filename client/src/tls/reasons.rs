@@ -202,6 +202,6 @@ fn list_names(mut names: Vec<String>) -> String {
     }
     let more = names.len().saturating_sub(MAX_LISTED_NAMES);
     names.truncate(MAX_LISTED_NAMES);
-    let shown = names.join(", ");
-    if more == 0 { shown } else { format!("{shown} and {more} more") }
+    let displayed = names.join(", ");
+    if more == 0 { displayed } else { format!("{displayed} and {more} more") }
 }

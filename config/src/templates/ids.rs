@@ -18,7 +18,7 @@ pub(super) fn disambiguate(
     child_locations: &mut [LocationTree],
     default_namespace: Option<&str>,
 ) -> Vec<Problem> {
-    let mut remarks = Vec::new();
+    let mut notes = Vec::new();
     let mut first: HashMap<ResourceId, Option<String>> = HashMap::with_capacity(resources.len());
     for (n, (value, locations)) in resources.iter_mut().zip(child_locations).enumerate() {
         let Some(id) = declared_id(value) else { continue };
@@ -38,7 +38,7 @@ pub(super) fn disambiguate(
         let detail = format!(
             "gets the id `{id}`, because another resource has `{taken}`; write `id: {id}` to keep it even if the other one is removed"
         );
-        remarks.push(Problem { pointer: format!("/resources/{n}"), detail });
+        notes.push(Problem { pointer: format!("/resources/{n}"), detail });
         if let (Value::Object(map), Children::Map(child_locations)) =
             (value, &mut locations.children)
         {
@@ -47,5 +47,5 @@ pub(super) fn disambiguate(
         }
         first.entry(id).or_insert(Some(own));
     }
-    remarks
+    notes
 }

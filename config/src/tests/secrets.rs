@@ -20,7 +20,7 @@ fn check_that_sends_a_secret_outside_its_origins_is_reported() {
     let files = Files::new(&[("b.yaml", &text), ("token", "abc\n")]);
     let found: Vec<_> = files
         .load()
-        .concerns
+        .ineffective
         .iter()
         .map(|found| (found.key.clone(), found.detail.clone()))
         .collect();
@@ -53,8 +53,8 @@ fn plain_text_secret_gets_a_remark() {
          - {{type: ENDPOINT, name: a, check: {{http: {{url: \"https://x/\", {headers}}}}}}}\n"
     );
     let files = Files::new(&[("b.yaml", &text), ("token", "abc\n")]);
-    let remarks = files.load().remarks;
-    let found: Vec<String> = remarks.iter().map(ToString::to_string).collect();
+    let notes = files.load().notes;
+    let found: Vec<String> = notes.iter().map(ToString::to_string).collect();
     assert!(found.len() == 1 && found[0].contains("X-Api-Key: looks like a secret"), "{found:?}");
     assert!(!found[0].contains("k3y"), "{found:?}");
 }

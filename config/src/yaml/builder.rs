@@ -50,7 +50,7 @@ enum Kind {
     /// `merged` holds the mappings from `<<`, whose entries apply only to keys that are not otherwise set.
     Map {
         values: Map<String, Value>,
-        places: Entries,
+        locations: Entries,
         key: Key,
         merged: Vec<Tree>,
     },
@@ -114,9 +114,9 @@ impl<'b> Builder<'b> {
             }
             Event::MappingStart(anchor, tag) => {
                 self.reject_tag(tag.as_deref(), location);
-                let (values, places) = (Map::new(), Entries::new());
+                let (values, locations) = (Map::new(), Entries::new());
                 let (key, merged) = (Key::Expected, Vec::new());
-                self.open(anchor, location, Kind::Map { values, places, key, merged })
+                self.open(anchor, location, Kind::Map { values, places: locations, key, merged })
             }
             Event::SequenceEnd | Event::MappingEnd => self.close(),
             Event::Alias(anchor) => self.alias(anchor, location),
@@ -188,7 +188,7 @@ impl<'b> Builder<'b> {
             Kind::List(values, child_locations) => {
                 (Value::Array(values), Children::List(child_locations))
             }
-            Kind::Map { mut values, places: mut child_locations, merged, .. } => {
+            Kind::Map { mut values, locations: mut child_locations, merged, .. } => {
                 merged.into_iter().for_each(|from| merge(&mut values, &mut child_locations, from));
                 (Value::Object(values), Children::Map(LocationMap::new(child_locations)))
             }
@@ -282,9 +282,10 @@ impl<'b> Builder<'b> {
                 self.reject_value(location, detail.to_owned())
             }
             None => {
-                let shown = format!("{text:.40}");
-                let detail =
-                    format!("{shown:?} does not match its YAML tag, or the tag is not supported");
+                let displayed = format!("{text:.40}");
+                let detail = format!(
+                    "{displayed:?} does not match its YAML tag, or the tag is not supported"
+                );
                 self.reject_value(location, detail)
             }
         };
@@ -323,7 +324,7 @@ impl Frame {
                 child_locations.push(tree.locations);
                 None
             }
-            Kind::Map { values, places: child_locations, key, merged } => {
+            Kind::Map { values, locations: child_locations, key, merged } => {
                 match std::mem::replace(key, Key::Expected) {
                     Key::Rejected => None,
                     Key::Merged => take_merged(tree, merged),

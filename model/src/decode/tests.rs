@@ -10,8 +10,8 @@ fn number_without_a_fraction_is_an_integer() {
     assert_eq!(read(&json!(537)), Ok(537));
     assert_eq!(read(&json!(537.0)), Ok(537));
     assert_eq!(read(&json!(u64::MAX)), Ok(u64::MAX));
-    for wrong in [json!(0.5), json!(-1.0), json!(1e300), json!("1"), json!(-0.0)] {
-        assert!(read(&wrong).is_err(), "{wrong}");
+    for invalid in [json!(0.5), json!(-1.0), json!(1e300), json!("1"), json!(-0.0)] {
+        assert!(read(&invalid).is_err(), "{invalid}");
     }
 }
 

@@ -34,10 +34,10 @@ struct TrackedFault {
 }
 
 impl TrackedFault {
-    fn of(fault: Fault, previous: &[Self], now: ShardTime) -> Self {
-        let known = previous.iter().find(|tracked| tracked.fault.name == fault.name);
-        let lasted = known.map_or(fault.lasted, |known| known.lasted_by(now).max(fault.lasted));
-        Self { fault, lasted, seen: now, reached: 0 }
+    fn of(error: Fault, previous: &[Self], now: ShardTime) -> Self {
+        let known = previous.iter().find(|tracked| tracked.fault.name == error.name);
+        let lasted = known.map_or(error.lasted, |known| known.lasted_by(now).max(error.lasted));
+        Self { fault: error, lasted, seen: now, reached: 0 }
     }
 
     fn lasted_by(&self, now: ShardTime) -> Millis {
@@ -45,9 +45,9 @@ impl TrackedFault {
     }
 
     /// Returns true if `fault` is the same fault and did not start much earlier than recorded.
-    fn is(&self, fault: &Fault, now: ShardTime) -> bool {
+    fn is(&self, error: &Fault, now: ShardTime) -> bool {
         let known = Millis(self.lasted_by(now).0.saturating_add(START_TOLERANCE.0));
-        self.fault.same_as(fault) && fault.lasted <= known
+        self.fault.same_as(error) && error.lasted <= known
     }
 
     fn advance(&mut self, now: ShardTime) {
@@ -73,7 +73,7 @@ impl ObservedFaults {
     fn after(previous: Option<&Self>, observation: &SourceObservation, now: ShardTime) -> Self {
         let previous = previous.map_or(&[][..], |observed_faults| &observed_faults.faults);
         let faults =
-            observation.faults.iter().map(|fault| TrackedFault::of(fault.clone(), previous, now));
+            observation.faults.iter().map(|error| TrackedFault::of(error.clone(), previous, now));
         Self { note: observation.note.clone(), faults: faults.collect() }
     }
 
@@ -106,13 +106,13 @@ impl ObservedFaults {
     /// Returns the distinct reasons, worst first.
     pub(super) fn reasons(&self) -> impl Iterator<Item = String> {
         let mut listed = BTreeSet::new();
-        let reasons = self.active().into_iter().map(|(_, fault)| fault.reason.clone());
+        let reasons = self.active().into_iter().map(|(_, error)| error.reason.clone());
         reasons.filter(move |reason| listed.insert(reason.clone()))
     }
 
     /// Returns the name and status of each active fault, independent of its wording.
     pub(super) fn problems(&self) -> Vec<(Box<str>, HealthStatus)> {
-        self.active().into_iter().map(|(status, fault)| (fault.name.clone(), status)).collect()
+        self.active().into_iter().map(|(status, error)| (error.name.clone(), status)).collect()
     }
 }
 
@@ -143,7 +143,7 @@ impl Health {
     #[must_use]
     pub fn is_announced_maintenance(&self) -> bool {
         let mut faults = self.seen.iter().flat_map(|observed_faults| observed_faults.active());
-        self.maintenance.is_some() || faults.any(|(_, fault)| &*fault.name == Fault::ANNOUNCED)
+        self.maintenance.is_some() || faults.any(|(_, error)| &*error.name == Fault::ANNOUNCED)
     }
 
     pub(super) fn apply_observation(
@@ -204,7 +204,7 @@ impl Health {
         let mut pairs = observed_faults.faults.iter().zip(&observation.faults);
         observed_faults.note == observation.note
             && observed_faults.faults.len() == observation.faults.len()
-            && pairs.all(|(tracked, fault)| tracked.is(fault, now))
+            && pairs.all(|(tracked, error)| tracked.is(error, now))
     }
 
     /// Returns the resource that causes all of this resource's worst faults, or `None` if it has an equally bad fault
@@ -267,8 +267,8 @@ mod tests {
         steps.critical(minutes(5))
     }
 
-    fn seen(fault: Fault) -> Input {
-        Input::Seen(SourceObservation::default().with(fault))
+    fn seen(error: Fault) -> Input {
+        Input::Seen(SourceObservation::default().with(error))
     }
 
     #[test]

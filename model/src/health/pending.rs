@@ -22,10 +22,10 @@ impl Resource {
         let state = &self.state;
         let mut pending_problems = state.health.pending(&self.spec.policy, &state.metrics);
         pending_problems.sort_by_key(|(at, ..)| *at);
-        let shown = |at: ShardTime| state.last_updated.plus(at.since(state.heard));
+        let displayed = |at: ShardTime| state.last_updated.plus(at.since(state.heard));
         let pending_problems = pending_problems.into_iter();
         pending_problems
-            .map(|(at, status, reason)| Pending { status, at: shown(at), reason })
+            .map(|(at, status, reason)| Pending { status, at: displayed(at), reason })
             .collect()
     }
 }
@@ -127,11 +127,11 @@ mod tests {
 
     #[test]
     fn nothing_is_pending_while_stale_or_in_maintenance() {
-        let fault =
+        let error =
             SourceObservation::default().with(Fault::new("image", "no").warning(minutes(5)));
         for input in [Input::Silent("blind".to_owned()), Input::MaintenanceBegan("w".to_owned())] {
             let mut health = Health::with_rules(RULES);
-            health.observe(&policy(), ShardTime(0), &Input::Seen(fault.clone()));
+            health.observe(&policy(), ShardTime(0), &Input::Seen(error.clone()));
             health.observe(&policy(), ShardTime(1), &input);
             assert_eq!(health.pending(&policy(), &Metrics::default()), []);
         }

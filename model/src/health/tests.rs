@@ -47,40 +47,41 @@ fn cpu(value: f64) -> Input {
 /// Returns the reported status after each input, one second apart.
 fn run(policy: &Policy, inputs: &[Input]) -> (Health, Vec<&'static str>) {
     let mut health = Health::default();
-    let mut shown = Vec::new();
+    let mut displayed = Vec::new();
     for (second, input) in (0..).zip(inputs) {
         health.observe(policy, ShardTime(second * 1_000), input);
-        shown.push(health.status().as_str());
+        displayed.push(health.status().as_str());
     }
-    (health, shown)
+    (health, displayed)
 }
 
 #[test]
 fn it_takes_consecutive_failures_to_fall_and_one_pass_to_recover() {
-    let (health, shown) = run(&policy(), &[pass(), fail("a"), pass(), fail("b"), fail("refused")]);
-    assert_eq!(shown, ["HEALTHY", "HEALTHY", "HEALTHY", "HEALTHY", "CRITICAL"]);
+    let (health, displayed) =
+        run(&policy(), &[pass(), fail("a"), pass(), fail("b"), fail("refused")]);
+    assert_eq!(displayed, ["HEALTHY", "HEALTHY", "HEALTHY", "HEALTHY", "CRITICAL"]);
     assert_eq!(health.reason(), "refused");
 }
 
 #[test]
 fn a_new_resource_stays_unknown_until_its_failures_count() {
-    let (_, shown) = run(&policy(), &[fail("a"), fail("b"), pass()]);
-    assert_eq!(shown, ["UNKNOWN", "CRITICAL", "HEALTHY"]);
+    let (_, displayed) = run(&policy(), &[fail("a"), fail("b"), pass()]);
+    assert_eq!(displayed, ["UNKNOWN", "CRITICAL", "HEALTHY"]);
 }
 
 #[test]
 fn warnings_in_a_row_are_warning_and_criticals_win() {
-    let (_, shown) =
+    let (_, displayed) =
         run(&policy(), &[pass(), warn("w"), warn("w"), fail("c"), fail("c"), warn("w")]);
-    assert_eq!(shown, ["HEALTHY", "HEALTHY", "WARNING", "WARNING", "CRITICAL", "WARNING"]);
+    assert_eq!(displayed, ["HEALTHY", "HEALTHY", "WARNING", "WARNING", "CRITICAL", "WARNING"]);
 }
 
 #[test]
 fn threshold_determines_the_status_of_a_passing_check() {
     let mut policy = policy();
     policy.thresholds.insert("cpu_usage_percent".to_owned(), cpu_limit());
-    let (health, shown) = run(&policy, &[cpu(50.0), cpu(91.24), pass(), cpu(96.0), cpu(79.0)]);
-    assert_eq!(shown, ["HEALTHY", "WARNING", "WARNING", "CRITICAL", "HEALTHY"]);
+    let (health, displayed) = run(&policy, &[cpu(50.0), cpu(91.24), pass(), cpu(96.0), cpu(79.0)]);
+    assert_eq!(displayed, ["HEALTHY", "WARNING", "WARNING", "CRITICAL", "HEALTHY"]);
     assert_eq!(health.reason(), "");
     let (health, _) = run(&policy, &[cpu(91.24)]);
     assert_eq!(health.reason(), "cpu_usage_percent 91.2 above 85");
@@ -89,8 +90,9 @@ fn threshold_determines_the_status_of_a_passing_check() {
 #[test]
 fn stale_resource_is_unknown_and_its_streaks_reset() {
     let silent = Input::Silent("no result for 30s".to_owned());
-    let (health, shown) = run(&policy(), &[pass(), fail("a"), silent.clone(), fail("b"), pass()]);
-    assert_eq!(shown, ["HEALTHY", "HEALTHY", "UNKNOWN", "UNKNOWN", "HEALTHY"]);
+    let (health, displayed) =
+        run(&policy(), &[pass(), fail("a"), silent.clone(), fail("b"), pass()]);
+    assert_eq!(displayed, ["HEALTHY", "HEALTHY", "UNKNOWN", "UNKNOWN", "HEALTHY"]);
     assert_eq!(health.reason(), "");
     assert_eq!(run(&policy(), &[pass(), silent]).0.reason(), "no result for 30s");
 }
@@ -99,8 +101,8 @@ fn stale_resource_is_unknown_and_its_streaks_reset() {
 fn maintenance_overlays_the_status_without_changing_it() {
     let began = Input::MaintenanceBegan("upgrade".to_owned());
     let inputs = [pass(), began, fail("x"), fail("x"), Input::MaintenanceEnded];
-    let (health, shown) = run(&policy(), &inputs);
-    assert_eq!(shown, ["HEALTHY", "MAINTENANCE", "MAINTENANCE", "MAINTENANCE", "CRITICAL"]);
+    let (health, displayed) = run(&policy(), &inputs);
+    assert_eq!(displayed, ["HEALTHY", "MAINTENANCE", "MAINTENANCE", "MAINTENANCE", "CRITICAL"]);
     assert_eq!(health.reason(), "x");
     assert_eq!(run(&policy(), &inputs[..2]).0.reason(), "maintenance upgrade");
 }
@@ -115,10 +117,10 @@ fn flapping_holds_the_worst_until_it_is_calm() {
         inputs.extend([pass(), fail("down")]);
     }
     inputs.extend(std::iter::repeat_n(pass(), 12));
-    let (health, shown) = run(&policy, &inputs);
-    assert_eq!(shown[..4], ["HEALTHY", "CRITICAL", "HEALTHY", "CRITICAL"]);
-    assert_eq!(shown[4..8], ["CRITICAL"; 4]);
-    assert_eq!(shown.last(), Some(&"HEALTHY"));
+    let (health, displayed) = run(&policy, &inputs);
+    assert_eq!(displayed[..4], ["HEALTHY", "CRITICAL", "HEALTHY", "CRITICAL"]);
+    assert_eq!(displayed[4..8], ["CRITICAL"; 4]);
+    assert_eq!(displayed.last(), Some(&"HEALTHY"));
     assert!(!health.is_flapping());
 }
 
@@ -127,8 +129,8 @@ fn flapping_holds_the_worst_of_all_changes_and_not_of_the_last() {
     let mut policy = policy();
     policy.failures = 1;
     policy.flapping = Some(Flapping { changes: 4, window: Millis::from_secs(10) });
-    let (_, shown) = run(&policy, &[pass(), fail("down"), pass(), warn("slow"), pass()]);
-    assert_eq!(shown, ["HEALTHY", "CRITICAL", "HEALTHY", "WARNING", "CRITICAL"]);
+    let (_, displayed) = run(&policy, &[pass(), fail("down"), pass(), warn("slow"), pass()]);
+    assert_eq!(displayed, ["HEALTHY", "CRITICAL", "HEALTHY", "WARNING", "CRITICAL"]);
 }
 
 #[test]
@@ -136,12 +138,12 @@ fn a_limit_is_not_violated_while_its_metric_is_missing() {
     let mut policy = Policy { stale_after: Millis::from_secs(2), ..policy() };
     let limit = Threshold { hold: Millis::from_secs(3), ..cpu_limit() };
     policy.thresholds.insert("cpu_usage_percent".to_owned(), limit);
-    let (_, shown) = run(&policy, &[cpu(96.0), pass(), pass(), pass(), cpu(96.0), cpu(96.0)]);
-    assert_eq!(shown, ["HEALTHY"; 6]);
-    let (_, shown) = run(&policy, &[cpu(96.0), pass(), cpu(96.0), cpu(96.0)]);
-    assert_eq!(shown[3], "CRITICAL", "a briefly missing metric does not restart the hold time");
-    let (_, shown) = run(&policy, &[cpu(96.0), cpu(96.0), cpu(96.0), cpu(96.0), pass()]);
-    assert_eq!(shown[3..], ["CRITICAL"; 2], "an active level stays");
+    let (_, displayed) = run(&policy, &[cpu(96.0), pass(), pass(), pass(), cpu(96.0), cpu(96.0)]);
+    assert_eq!(displayed, ["HEALTHY"; 6]);
+    let (_, displayed) = run(&policy, &[cpu(96.0), pass(), cpu(96.0), cpu(96.0)]);
+    assert_eq!(displayed[3], "CRITICAL", "a briefly missing metric does not restart the hold time");
+    let (_, displayed) = run(&policy, &[cpu(96.0), cpu(96.0), cpu(96.0), cpu(96.0), pass()]);
+    assert_eq!(displayed[3..], ["CRITICAL"; 2], "an active level stays");
 }
 
 fn any_input() -> impl Strategy<Value = Input> {

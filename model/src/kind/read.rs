@@ -89,8 +89,8 @@ impl Reader<'_> {
 
     pub(super) fn value(&self, value_type: &ValueType, value: &Value, at: &str) -> Option<Value> {
         let read = match value_type {
-            ValueType::Text(most) => text(*most)(value).map(Value::from),
-            ValueType::Body(most) => body(*most)(value).map(Value::from),
+            ValueType::Text(limit) => text(*limit)(value).map(Value::from),
+            ValueType::Body(limit) => body(*limit)(value).map(Value::from),
             ValueType::Integer(from, to) => integer(*from, *to)(value).map(Value::from),
             ValueType::Size(from, to) => size(*from, *to)(value).map(Value::from),
             ValueType::Number(from, below) => within(value, *from, *below),
@@ -106,7 +106,7 @@ impl Reader<'_> {
             ValueType::Any | ValueType::Recursive => Ok(value.clone()),
             ValueType::Custom(form) => (form.read)(value),
             ValueType::Headers => return self.headers(value, at),
-            ValueType::List(most, item) => return self.list(*most, item, value, at),
+            ValueType::List(limit, item) => return self.list(*limit, item, value, at),
             ValueType::Map(max, item) => {
                 let all = entries(value, at, *max, self.problems)?.into_iter();
                 return Some(

@@ -68,8 +68,8 @@ pub fn of_key(key: &Key) -> Value {
 #[must_use]
 pub fn of_value(value_type: &ValueType) -> Value {
     match value_type {
-        ValueType::Text(most) => text(*most),
-        ValueType::Body(most) => json!({"type": "string", "maxLength": most}),
+        ValueType::Text(limit) => text(*limit),
+        ValueType::Body(limit) => json!({"type": "string", "maxLength": limit}),
         ValueType::Integer(from, to) => json!({"type": "integer", "minimum": from, "maximum": to}),
         ValueType::Size(from, to) => {
             json!({"type": ["string", "integer"], "pattern": SIZE, "minimum": from, "maximum": to})
@@ -87,8 +87,8 @@ pub fn of_value(value_type: &ValueType) -> Value {
         ValueType::File(_) => text(MAX_PATH),
         ValueType::Secret | ValueType::Entry => text(MAX_SECRET),
         ValueType::Headers => headers(),
-        ValueType::List(most, item) => {
-            json!({"type": ["array", "null"], "maxItems": most, "items": of_value(item)})
+        ValueType::List(limit, item) => {
+            json!({"type": ["array", "null"], "maxItems": limit, "items": of_value(item)})
         }
         ValueType::Object(keys) => of_keys("", keys),
         ValueType::Shorthand(keys) => json!({"anyOf": [of_key(&keys[0]), of_keys("", keys)]}),

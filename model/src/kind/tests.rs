@@ -44,10 +44,10 @@ fn equivalent_documents_have_one_canonical_form() {
 
 #[test]
 fn empty_value_of_the_wrong_type_is_rejected() {
-    for wrong in [json!({"headers": []}), json!({"status": {}}), json!({"ca_file": []})] {
+    for invalid in [json!({"headers": []}), json!({"status": {}}), json!({"ca_file": []})] {
         let mut document = json!({"url": "http://a/"});
-        document.as_object_mut().unwrap().extend(wrong.as_object().unwrap().clone());
-        assert!(read(Origin::Config, &json!({"http": document})).is_err(), "{wrong}");
+        document.as_object_mut().unwrap().extend(invalid.as_object().unwrap().clone());
+        assert!(read(Origin::Config, &json!({"http": document})).is_err(), "{invalid}");
     }
 }
 
@@ -78,18 +78,18 @@ fn redacted_values_that_are_sent_back_are_restored() {
     let previous = http(&declared);
     assert!(!format!("{previous:?}").contains("k3y"));
     assert_eq!(KINDS.plain_secrets(&previous), ["/headers/X-Api-Key"]);
-    let shown = KINDS.redacted(&previous)["http"].take();
+    let displayed = KINDS.redacted(&previous)["http"].take();
     assert_eq!(
-        shown,
+        displayed,
         json!({"url": "https://shop.example/a?page=1&api_key=***#top", "body_contains": "http://me:x@y",
         "headers": {"X-Api-Key": "***", "Accept": "text/html", "X-Token": {"secret": "shop"}}})
     );
-    let mut again = http(&shown);
+    let mut again = http(&displayed);
     assert!(KINDS.has_redacted(&again) && !KINDS.has_redacted(&previous));
     KINDS.restore_redacted(&mut again, Some(&previous)).unwrap();
     assert_eq!(again, previous);
 
-    let mut elsewhere = shown;
+    let mut elsewhere = displayed;
     elsewhere["url"] = json!("https://evil.example/");
     let mut elsewhere = http(&elsewhere);
     let problems = KINDS.restore_redacted(&mut elsewhere, Some(&previous)).unwrap_err();

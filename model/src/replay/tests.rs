@@ -117,17 +117,17 @@ fn removed_threshold_no_longer_applies() {
 fn inputs_have_a_readable_json_form() {
     let usual = policy(&[("cpu_usage_percent", limit(85.0, 0))]);
     let stored = run(&[(usual.clone(), cpu(50.0)), (usual, cpu(91.0))]);
-    let shown = serde_json::to_value(&stored[1].1.inputs).unwrap();
-    assert_eq!(shown["at"], 1_000);
-    assert_eq!(shown["input"]["kind"], "observed");
-    assert_eq!(shown["input"]["outcome"], json!({"passed": {"message": ""}}));
-    assert_eq!(shown["input"]["metrics"]["extra"], json!({"queue": 45.5}));
-    assert_eq!(shown["prior"]["beneath"], "HEALTHY");
-    assert_eq!(shown["prior"]["streak"]["verdict"], "passing");
+    let displayed = serde_json::to_value(&stored[1].1.inputs).unwrap();
+    assert_eq!(displayed["at"], 1_000);
+    assert_eq!(displayed["input"]["kind"], "observed");
+    assert_eq!(displayed["input"]["outcome"], json!({"passed": {"message": ""}}));
+    assert_eq!(displayed["input"]["metrics"]["extra"], json!({"queue": 45.5}));
+    assert_eq!(displayed["prior"]["beneath"], "HEALTHY");
+    assert_eq!(displayed["prior"]["streak"]["verdict"], "passing");
     let level = json!({"cpu_usage_percent":
         {"level": null, "warning_since": null, "critical_since": null, "seen": null}});
-    assert_eq!(shown["prior"]["thresholds"], level);
-    let mut newer = shown;
+    assert_eq!(displayed["prior"]["thresholds"], level);
+    let mut newer = displayed;
     newer["prior"]["mood"] = json!("good");
     assert!(serde_json::from_value::<Inputs>(newer).is_err());
     let failed = serde_json::to_value(Outcome::critical("refused")).unwrap();

@@ -173,8 +173,8 @@ fn label<'a>(alert: &'a AlertView, name: &str) -> &'a str {
 async fn fetch_explanation(id: &str, client: &Client) -> Result<Value, CliError> {
     const PATH: [&str; 3] = ["api", "v1", "why-not"];
     let json = client.get(&PATH, &[id], &Vec::new()).await?.body;
-    let WhyView { remarks, alerts, incidents } = decode(&json)?;
-    let is_empty = remarks.is_empty() && alerts.is_empty() && incidents.is_empty();
+    let WhyView { remarks: notes, alerts, incidents } = decode(&json)?;
+    let is_empty = notes.is_empty() && alerts.is_empty() && incidents.is_empty();
     if is_empty && let Ok(mut resource) = ResourceId::new(id) {
         short_names::resolve(slice::from_mut(&mut resource), client).await?;
         if resource.as_str() != id {
@@ -186,8 +186,8 @@ async fn fetch_explanation(id: &str, client: &Client) -> Result<Value, CliError>
 
 async fn why_not(id: &str, client: &Client, output: &Output) -> Result<Verdict, CliError> {
     let json = fetch_explanation(id, client).await?;
-    let WhyView { remarks, alerts, incidents } = decode(&json)?;
-    let mut parts = Vec::from_iter(Some(remarks).filter(|lines| !lines.is_empty()));
+    let WhyView { remarks: notes, alerts, incidents } = decode(&json)?;
+    let mut parts = Vec::from_iter(Some(notes).filter(|lines| !lines.is_empty()));
     for alert in &alerts {
         let head = format!("{} is {}:", alerts::format_labels(&alert.labels), alert.state);
         let reasons = alert.reasons.iter().map(|reason| format!("  - {reason}"));

@@ -146,7 +146,7 @@ fn known_heads(path: Option<&Path>) -> Result<Value, CliError> {
     let read = fs::read(path).map_err(|error| error.to_string());
     let read =
         read.and_then(|bytes| serde_json::from_slice(&bytes).map_err(|error| error.to_string()));
-    read.map_err(|why| CliError::Failed(format!("cannot read {}: {why}", path.display())))
+    read.map_err(|reason| CliError::Failed(format!("cannot read {}: {reason}", path.display())))
 }
 
 fn print_result(

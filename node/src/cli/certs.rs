@@ -91,8 +91,8 @@ fn make(args: &CertsArgs) -> Result<(Value, bool), CliError> {
 /// Also rejects names that differ only in case, because DNS names (RFC 4343) and some file systems ignore case.
 fn reject_duplicates(nodes: &[NodeSubject]) -> Result<(), CliError> {
     for (n, NodeSubject { name, .. }) in nodes.iter().enumerate() {
-        let mut former = nodes[..n].iter().map(|node| &node.name);
-        if let Some(other) = former.find(|other| other.eq_ignore_ascii_case(name)) {
+        let mut previous = nodes[..n].iter().map(|node| &node.name);
+        if let Some(other) = previous.find(|other| other.eq_ignore_ascii_case(name)) {
             return Err(CliError::Failed(format!(
                 "{other} and {name} are the same name; name each node once"
             )));

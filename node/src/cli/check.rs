@@ -41,26 +41,26 @@ fn check(file: &Path, output: &Output) -> Result<Verdict, CliError> {
         environment: std::env::vars_os().collect(),
         ..ConfigInputs::default()
     };
-    match Config::load_with_remarks(&config_inputs) {
-        Ok((config, _)) if !config.concerns.is_empty() => {
+    match Config::load_with_notes(&config_inputs) {
+        Ok((config, _)) if !config.ineffective.is_empty() => {
             warn(&config.warnings, output);
-            report_invalid(file, &InvalidConfig::new(config.concerns), output)
+            report_invalid(file, &InvalidConfig::new(config.ineffective), output)
         }
-        Ok((mut config, remarks)) => {
-            if let Some(why) = server_cert_error(&config) {
-                return Err(CliError::Failed(why));
+        Ok((mut config, notes)) => {
+            if let Some(reason) = server_cert_error(&config) {
+                return Err(CliError::Failed(reason));
             }
             if let Err(exposed) = config.listen.check_exposure(config.auth.is_some(), false) {
                 let detail = format!("`bellwether run` will exit: {exposed}");
                 config.warnings.push(ConfigProblem::of_file(file.display().to_string(), detail));
             }
             let mut value = summary(&config);
-            value["remarks"] = json!(remarks);
+            value["remarks"] = json!(notes);
             value["warnings"] = json!(config.warnings);
             output.show(&value, |_| ids(&config), |_| summary_line(file, &config))?;
             warn(&config.warnings, output);
             if matches!(output.format, Format::Table | Format::Wide | Format::Name) {
-                print_remarks(&remarks);
+                print_notes(&notes);
             }
             Ok(Verdict::Good)
         }
@@ -71,15 +71,15 @@ fn check(file: &Path, output: &Output) -> Result<Verdict, CliError> {
 /// Returns the error if the server certificate in `listen.tls` cannot be loaded.
 fn server_cert_error(config: &Config) -> Option<String> {
     let files = config.listen.tls.as_ref()?;
-    ServerCert::load(files).err().map(|why| format!("listen.tls: {why}"))
+    ServerCert::load(files).err().map(|reason| format!("listen.tls: {reason}"))
 }
 
 /// Prints remarks as notes. They do not fail validation.
-fn print_remarks(remarks: &[ConfigProblem]) {
-    for remark in remarks.iter().take(MAX_SHOWN_REMARKS) {
+fn print_notes(notes: &[ConfigProblem]) {
+    for remark in notes.iter().take(MAX_SHOWN_REMARKS) {
         note(&format!("note: {remark}"));
     }
-    let more = remarks.len().saturating_sub(MAX_SHOWN_REMARKS);
+    let more = notes.len().saturating_sub(MAX_SHOWN_REMARKS);
     if more > 0 {
         note(&format!("note: and {more} more; `-o json` lists all of them"));
     }

@@ -117,9 +117,9 @@ impl Client {
             }
             built => built,
         };
-        let refused = |e| CliError::Failed(format!("cannot set up HTTPS: {}", root_cause(&e)));
+        let rejected = |e| CliError::Failed(format!("cannot set up HTTPS: {}", root_cause(&e)));
         let (http, http_long_timeout) =
-            (build(IDLE_TIMEOUT).map_err(refused)?, build(APPLY_TIMEOUT).map_err(refused)?);
+            (build(IDLE_TIMEOUT).map_err(rejected)?, build(APPLY_TIMEOUT).map_err(rejected)?);
         Ok(Self { base, server, http, http_long_timeout, warned_stale: Arc::default() })
     }
 

@@ -111,10 +111,10 @@ fn format_rejection(last: &ConfigRefusal) -> String {
 /// Formats the added, changed and removed ids, one line for each non-empty group.
 fn changes(added: &ResourceIds, changed: &ResourceIds, removed: &ResourceIds) -> String {
     let line = |(name, ids): (&str, &ResourceIds)| {
-        let shown = first_ids(ids);
-        let more = ids.count().saturating_sub(shown.len()) as u64;
+        let displayed = first_ids(ids);
+        let more = ids.count().saturating_sub(displayed.len()) as u64;
         let more = if more > 0 { format!(" and {} more", grouped(more)) } else { String::new() };
-        format!("{name:10}{}{more}\n", shown.join(", "))
+        format!("{name:10}{}{more}\n", displayed.join(", "))
     };
     let kinds = [("Added", added), ("Changed", changed), ("Removed", removed)];
     kinds.into_iter().filter(|(_, ids)| ids.count() > 0).map(line).collect()
@@ -174,8 +174,8 @@ fn draft(file: &Path) -> Result<Local, CliError> {
     Ok(Local { document, digest })
 }
 
-fn invalid_file(file: &Path, why: &InvalidConfig) -> CliError {
-    CliError::Failed(format!("{} is not valid:\n{why}", file.display()).trim_end().to_owned())
+fn invalid_file(file: &Path, reason: &InvalidConfig) -> CliError {
+    CliError::Failed(format!("{} is not valid:\n{reason}", file.display()).trim_end().to_owned())
 }
 
 /// Loads a file with the node's environment and flag overrides, ignoring this shell's environment.

@@ -134,14 +134,14 @@ impl Report {
 
     fn of_waste(list: WasteListView) -> Self {
         let is_empty = list.resources.is_empty();
-        let remark = match is_empty {
+        let note = match is_empty {
             true => Some("no idle, unattached or oversized resources were found"),
             false => list.sources.is_empty().then_some(NO_BILL),
         };
         Self {
             names: names(&list.resources, |one| &one.resource_id),
             table: waste(&list),
-            remark: remark.map(str::to_owned),
+            remark: note.map(str::to_owned),
             is_empty,
             truncated: list.truncated,
             sources: list.sources,

@@ -68,7 +68,7 @@ pub(super) async fn run(
 
 fn page(output: &Output, all: &Description) -> String {
     let resource = &all.resource;
-    let no_result = no_result::why(resource, &all.coverage);
+    let no_result = no_result::explain(resource, &all.coverage);
     let mut page = head(output, resource, no_result, &all.causes);
     page.push_str(&cause::page(output, &all.consequences));
     let reader = Reader::of(resource, &all.policy);
@@ -100,7 +100,7 @@ fn head(
         ("Status", format!("{status} for {}, since {since}", age(since, now))),
         ("Reason", dash(&resource.reason)),
     ];
-    lines.extend(no_result.map(|why| ("No result", why)));
+    lines.extend(no_result.map(|reason| ("No result", reason)));
     for problem in &resource.problems {
         lines.push(("Problem", format!("{}: {}", dash(&problem.pointer), dash(&problem.detail))));
     }

@@ -209,9 +209,12 @@ mod tests {
         assert!(matches!(parse_selection(Some("pods")), Ok(Selection::Type(_))));
         assert!(matches!(parse_selection(Some("host:n1")), Ok(Selection::One(_))));
         assert!(matches!(parse_selection(Some("a b")), Err(CliError::Usage(_))));
-        let told = |id: &str| id_with_filter_error(&id.parse().unwrap());
-        assert_eq!(told("deploymnt"), "there is no type `deploymnt`, did you mean `deployment`?");
-        assert!(told("host:n1").starts_with("an id selects one resource"));
+        let reported = |id: &str| id_with_filter_error(&id.parse().unwrap());
+        assert_eq!(
+            reported("deploymnt"),
+            "there is no type `deploymnt`, did you mean `deployment`?"
+        );
+        assert!(reported("host:n1").starts_with("an id selects one resource"));
     }
 
     #[test]

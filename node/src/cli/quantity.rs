@@ -104,7 +104,7 @@ fn rounded(number: f64, digits: usize) -> f64 {
 fn are_distinguishable(numbers: &[f64], texts: &[String]) -> bool {
     let all = numbers.iter().zip(texts);
     let differs = |(number, text): (&f64, &String)| {
-        all.clone().all(|(other, shown)| (number == other) == (text == shown))
+        all.clone().all(|(other, displayed)| (number == other) == (text == displayed))
     };
     all.clone().all(differs)
 }
@@ -113,7 +113,7 @@ fn are_distinguishable(numbers: &[f64], texts: &[String]) -> bool {
 mod tests {
     use super::*;
 
-    fn shown(unit: &str, numbers: &[f64]) -> String {
+    fn formatted(unit: &str, numbers: &[f64]) -> String {
         Unit::declared(unit).unwrap().show(numbers).join(", ")
     }
 
@@ -144,7 +144,7 @@ mod tests {
             ("days", -3.4, "-3.4 days"),
             ("celsius", 36.64, "36.6 °C"),
         ] {
-            assert_eq!(shown(unit, &[number]), text, "{number} {unit}");
+            assert_eq!(formatted(unit, &[number]), text, "{number} {unit}");
         }
         assert_eq!(size(5 << 29), "2.5 GiB");
         assert_eq!(size(u64::MAX), "16384 PiB");
@@ -152,12 +152,15 @@ mod tests {
 
     #[test]
     fn a_value_near_its_limit_never_looks_equal_to_it() {
-        assert_eq!(shown("%", &[95.04, 85.0, 95.0]), "95.04 %, 85 %, 95 %");
-        assert_eq!(shown("%", &[99.97, 100.0]), "99.97 %, 100 %");
-        assert_eq!(shown("days", &[13.97, 14.0]), "13.97 days, 14 days");
-        assert_eq!(shown("bytes", &[1_073_741_823.0, 1_073_741_824.0]), "0.999999999 GiB, 1 GiB");
-        assert_eq!(shown("ms", &[500.000_01, 500.0, 0.5]), "500.00001 ms, 500 ms, 0.5 ms");
-        assert_eq!(shown("%", &[95.0, 95.0]), "95 %, 95 %");
+        assert_eq!(formatted("%", &[95.04, 85.0, 95.0]), "95.04 %, 85 %, 95 %");
+        assert_eq!(formatted("%", &[99.97, 100.0]), "99.97 %, 100 %");
+        assert_eq!(formatted("days", &[13.97, 14.0]), "13.97 days, 14 days");
+        assert_eq!(
+            formatted("bytes", &[1_073_741_823.0, 1_073_741_824.0]),
+            "0.999999999 GiB, 1 GiB"
+        );
+        assert_eq!(formatted("ms", &[500.000_01, 500.0, 0.5]), "500.00001 ms, 500 ms, 0.5 ms");
+        assert_eq!(formatted("%", &[95.0, 95.0]), "95 %, 95 %");
     }
 
     #[test]

@@ -54,8 +54,8 @@ impl TableView {
         table.set_header(self.headings.clone());
         for row in &self.rows {
             let cells = row.iter().enumerate().map(|(n, text)| {
-                let shown = if n == last { ellipsize(text, max_width) } else { text.clone() };
-                self.cell(n, shown)
+                let displayed = if n == last { ellipsize(text, max_width) } else { text.clone() };
+                self.cell(n, displayed)
             });
             table.add_row(cells.collect::<Vec<_>>());
         }

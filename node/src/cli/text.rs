@@ -37,8 +37,8 @@ pub(crate) fn sanitize_output(text: &str, styled: bool) -> String {
 /// in field values itself.
 pub(crate) fn log_line(line: &str) -> String {
     let text = line.strip_suffix('\n').unwrap_or(line);
-    let shown = text.chars().map(|c| if is_control(c) && c != '\u{1b}' { ' ' } else { c });
-    shown.chain(['\n']).collect()
+    let displayed = text.chars().map(|c| if is_control(c) && c != '\u{1b}' { ' ' } else { c });
+    displayed.chain(['\n']).collect()
 }
 
 /// Returns the escape sequence at the start of `text` if it is one that we emit: bold, a colour or a reset.
@@ -57,8 +57,8 @@ pub(crate) fn ellipsize(text: &str, width: usize) -> String {
     if text.chars().count() <= width {
         return text.to_owned();
     }
-    let kept: String = text.chars().take(width.saturating_sub(1)).collect();
-    format!("{}…", kept.trim_end())
+    let retained: String = text.chars().take(width.saturating_sub(1)).collect();
+    format!("{}…", retained.trim_end())
 }
 
 /// Formats an age such as `5m`, `1h30m` or `12d`. A second unit is added if the first count is below 10.
@@ -105,8 +105,8 @@ pub(crate) fn percent(part: u64, whole: u64) -> String {
         _ => 4,
     };
     let exact = format!("{}.{:04}", scaled / 10_000, scaled % 10_000);
-    let kept = exact[..exact.len() - 4 + decimals].trim_end_matches('0').trim_end_matches('.');
-    format!("{kept} %")
+    let retained = exact[..exact.len() - 4 + decimals].trim_end_matches('0').trim_end_matches('.');
+    format!("{retained} %")
 }
 
 /// Formats a count with thousands separators, such as `1,234,567`.

@@ -136,7 +136,8 @@ fn decode_oidc(table: &Table<'_>, resolve_path: PathResolver<'_>) -> Option<Oidc
         ca_file: file("ca_file"),
         also_audiences: table.value("audiences"),
     };
-    let provider = Provider::new(settings).map_err(|why| table.reject(why.to_string())).ok()?;
+    let provider =
+        Provider::new(settings).map_err(|reason| table.reject(reason.to_string())).ok()?;
     Some(OidcAuth { provider, groups, redirect_url })
 }
 

@@ -48,7 +48,7 @@ impl Network {
         stop: &CancellationToken,
     ) -> Result<Option<Self>, RunError> {
         let Some(files) = config.peers.tls.clone() else { return Ok(None) };
-        let unusable = |why: TlsError| RunError::Configuration(why.to_string());
+        let unusable = |reason: TlsError| RunError::Configuration(reason.to_string());
         let credentials = Credentials::load(files).map_err(unusable)?;
         let name = config.node.name.clone();
         credentials.check_name(&name).map_err(unusable)?;

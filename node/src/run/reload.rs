@@ -82,8 +82,8 @@ async fn store(
 }
 
 /// Logs the warnings of a configuration. They do not prevent loading it.
-fn warn_of_concerns(config: &Config) {
-    for problems in [&config.concerns, &config.warnings] {
+fn warn_of_ineffective(config: &Config) {
+    for problems in [&config.ineffective, &config.warnings] {
         for problem in problems.iter().take(MAX_LOGGED_WARNINGS) {
             warn!("{problem}");
         }
@@ -101,8 +101,8 @@ fn unserved_regions(shards: &Shards, config: &Config) -> impl Iterator<Item = St
     // This node may not have registered its own region yet.
     let wanted = wanted.filter(|(_, region)| config.node.region.as_ref() != Some(*region));
     wanted.filter_map(|(spec, region)| {
-        let why = shards.region(region).err()?;
-        Some(format!("{}: probe_region: {why}", spec.id))
+        let reason = shards.region(region).err()?;
+        Some(format!("{}: probe_region: {reason}", spec.id))
     })
 }
 
@@ -122,7 +122,7 @@ pub(super) async fn store_at_start(
     shards: &Shards,
     config: &Config,
 ) -> Result<(bool, Option<ConfigChanges>), ProposeError> {
-    warn_of_concerns(config);
+    warn_of_ineffective(config);
     // Only warn: the region's nodes may join later or be gone, and the other resources must still be monitored.
     for unserved in unserved_regions(shards, config).take(MAX_LOGGED_WARNINGS) {
         warn!("{unserved}");
@@ -155,7 +155,7 @@ pub(super) async fn store_at_start(
             Ok((false, None))
         }
         Err(full @ ProposeError::DiskFull { .. }) => match shards.config().await {
-            Ok(former) if former.value.version > 0 => {
+            Ok(previous) if previous.value.version > 0 => {
                 error!("{full}; the previous configuration remains active until a reload");
                 Ok((false, None))
             }
@@ -219,7 +219,7 @@ impl Reloader {
     ) -> Self {
         let overridden = config.overridden.clone();
         Self {
-            facts: Mutex::new(ConfigFacts { overridden, changes, refusal: None }),
+            facts: Mutex::new(ConfigFacts { overridden, changes, rejection: None }),
             origins: config_inputs,
             shards,
             configure_alerts,
@@ -259,7 +259,7 @@ impl Reloader {
         let outcome = self.try_reload().await;
         self.metrics.reloaded(outcome.is_ok());
         let rejection = outcome.as_ref().err();
-        self.facts.lock().unwrap_or_else(PoisonError::into_inner).refusal =
+        self.facts.lock().unwrap_or_else(PoisonError::into_inner).rejection =
             rejection.map(|problems| ConfigRefusal::new(self.shards.now(), problems));
         match &outcome {
             Ok(Some(changes)) => {
@@ -286,7 +286,7 @@ impl Reloader {
         if !unserved.is_empty() {
             return Err(unserved);
         }
-        warn_of_concerns(&config);
+        warn_of_ineffective(&config);
         let loaded = store(&self.shards, &config, |_, _| false).await.map_err(|error| {
             vec![format!(
                 "{error}; other shards may have the new resources already: reload again to finish"
@@ -365,8 +365,8 @@ mod tests {
         let reloader = Arc::new(reloader);
         reloader.reload().await.unwrap().unwrap();
         assert_eq!(shards.status()[0].resources, 1);
-        let told = || changes::summarize(&reloader.facts().changes.unwrap());
-        assert_eq!(told(), "1 added (service:a), none changed, none removed");
+        let reported = || changes::summarize(&reloader.facts().changes.unwrap());
+        assert_eq!(reported(), "1 added (service:a), none changed, none removed");
 
         write(&file, &["a", "b"]);
         // The client disconnects without waiting.
@@ -379,26 +379,26 @@ mod tests {
         timeout(Duration::from_secs(20), loaded).await.unwrap();
         // An identical reload changes nothing, and the last change is still reported.
         reloader.reload().await.unwrap().unwrap();
-        assert_eq!(told(), "1 added (service:b), none changed, none removed");
+        assert_eq!(reported(), "1 added (service:b), none changed, none removed");
         fs::write(
             &file,
             fs::read_to_string(&file).unwrap().replace("name: a,", "name: a, labels: {x: y},"),
         )
         .unwrap();
         reloader.reload().await.unwrap().unwrap();
-        assert!(told().contains("1 changed (service:a)"));
+        assert!(reported().contains("1 changed (service:a)"));
         write(&file, &["b"]);
         reloader.reload().await.unwrap().unwrap();
-        assert!(told().ends_with("1 removed (service:a)"));
-        assert_eq!(reloader.facts().refusal, None);
+        assert!(reported().ends_with("1 removed (service:a)"));
+        assert_eq!(reloader.facts().rejection, None);
 
         fs::write(&file, "resorces: []\n").unwrap();
         let problems = reloader.reload().await.unwrap().unwrap_err();
-        let rejection = reloader.facts().refusal.expect("the last load was rejected");
+        let rejection = reloader.facts().rejection.expect("the last load was rejected");
         assert_eq!(rejection, ConfigRefusal::new(rejection.at, &problems));
         write(&file, &["b"]);
         reloader.reload().await.unwrap().unwrap();
-        assert_eq!(reloader.facts().refusal, None, "the last load was accepted");
+        assert_eq!(reloader.facts().rejection, None, "the last load was accepted");
         shards.close().await;
     }
 }

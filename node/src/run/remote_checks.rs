@@ -121,9 +121,10 @@ impl Probe for RemoteHostProbe {
     fn run(&self, deadline: Instant) -> BoxFuture<'_, ProbeResult> {
         async move {
             let pending = self.call(deadline.saturating_duration_since(Instant::now()));
-            pending.await.unwrap_or_else(|why| {
-                let why = format!("cannot request a host check from node {}: {why}", self.node);
-                ProbeResult::Missed { reason: Miss::NoProber, detail: sanitize(&why) }
+            pending.await.unwrap_or_else(|reason| {
+                let reason =
+                    format!("cannot request a host check from node {}: {reason}", self.node);
+                ProbeResult::Missed { reason: Miss::NoProber, detail: sanitize(&reason) }
             })
         }
         .boxed()

@@ -60,9 +60,9 @@ impl ServerCert {
             match self.renew() {
                 Ok(true) => info!("the server certificate was renewed"),
                 Ok(false) => last_error.clear(),
-                Err(why) if why != last_error => {
-                    error!("the server certificate was not renewed: {why}");
-                    last_error = why;
+                Err(reason) if reason != last_error => {
+                    error!("the server certificate was not renewed: {reason}");
+                    last_error = reason;
                 }
                 Err(_) => {}
             }
@@ -125,12 +125,12 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let files = write(directory.path());
         let server_cert = ServerCert::load(&files).unwrap();
-        let former = server_cert.certificates()();
+        let previous = server_cert.certificates()();
         assert_eq!(server_cert.renew(), Ok(false));
         write(directory.path());
         assert_eq!(server_cert.renew(), Ok(true));
         let present = server_cert.certificates()();
-        assert!(!Arc::ptr_eq(&former, &present));
+        assert!(!Arc::ptr_eq(&previous, &present));
         fs::write(&files.cert, "nonsense").unwrap();
         assert!(server_cert.renew().unwrap_err().contains("a.pem contains no certificate"));
         assert!(Arc::ptr_eq(&present, &server_cert.certificates()()));

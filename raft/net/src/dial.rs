@@ -237,7 +237,7 @@ async fn poll_seed(
         unknown_peers.borrow_and_update();
         if let Ok(seed_info) = query_node(credentials, seed).await
             && let Standing::Member(there) = seed_info.standing
-            && links.is_cluster_member(&there, &seed_info.name, &seed_info.shown)
+            && links.is_cluster_member(&there, &seed_info.name, &seed_info.presented)
         {
             address_book.observed(there.node, seed.to_owned());
             let (node, address) = (there.node, seed.to_owned());

@@ -75,12 +75,12 @@ pub enum PeerRejection {
     )]
     DuplicateId(NodeId),
     /// The peer expected another node at this node's address.
-    #[error("found node {here} at this address, expected node {meant}")]
+    #[error("found node {here} at this address, expected node {expected}")]
     WrongNode {
         /// This node's id.
         here: NodeId,
         /// The expected id.
-        meant: NodeId,
+        expected: NodeId,
     },
     /// The peer is not admitted to the cluster.
     #[error("{0}")]

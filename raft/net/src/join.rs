@@ -72,7 +72,7 @@ pub async fn query_membership(
 pub(crate) struct QueriedNode {
     pub(crate) name: String,
     pub(crate) standing: Standing,
-    pub(crate) shown: CertIdentity,
+    pub(crate) presented: CertIdentity,
 }
 
 /// Like [`query_membership`], but also returns the certificate identity, which is verified to include the name.
@@ -97,7 +97,7 @@ pub(crate) async fn query_node(
         );
         return Err(DialError::Refused { address: address.to_owned(), detail });
     }
-    Ok(QueriedNode { name, standing, shown: cert_identity })
+    Ok(QueriedNode { name, standing, presented: cert_identity })
 }
 
 async fn with_timeout<T>(

@@ -50,7 +50,7 @@ type Outcome = Result<Bytes, String>;
 
 /// A connection to a peer.
 pub(crate) struct Link {
-    outlet: Outbound,
+    outbound: Outbound,
     pending: Arc<PendingCalls>,
     /// Admits one large call at a time, so that a small message never waits behind two.
     large: Arc<Semaphore>,
@@ -91,14 +91,7 @@ impl Link {
         let metrics = metrics.clone();
         let reconnect = Notify::new();
         (
-            Arc::new(Self {
-                outlet: outbound,
-                pending: pending_calls,
-                large,
-                ended,
-                reconnect,
-                metrics,
-            }),
+            Arc::new(Self { outbound, pending: pending_calls, large, ended, reconnect, metrics }),
             frames,
         )
     }
@@ -124,7 +117,7 @@ impl Link {
         let (id, group) = (slot.id, call.group);
         let (company, body) = (call.priority == Priority::Batched, call.body.into());
         let message = proto::Call { id, group, deadline_ms: deadline, body, company };
-        self.outlet
+        self.outbound
             .call(message, permit)
             .map_err(|Full| Failure::NotSent("the send queue is full".to_owned()))?;
         self.metrics.calls.inc();
@@ -147,7 +140,7 @@ impl Link {
 
     /// Requests that the peer, which dialled this link, reconnect.
     pub(crate) fn request_reconnect(&self) {
-        self.outlet.request_reconnect();
+        self.outbound.request_reconnect();
     }
 
     /// Signals the local dialer to reconnect.

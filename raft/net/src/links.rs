@@ -268,20 +268,20 @@ impl Links {
         self.0.peer_ips.lock().insert(node, peer.caller.address.ip().to_canonical());
         let connected = Connected { link: Arc::clone(link), since: Instant::now(), peer };
         let mut links = self.0.links.lock();
-        let former = links.insert(node, connected);
+        let previous = links.insert(node, connected);
         self.count(links.len());
         drop(links);
-        match former {
-            Some(former) if reconnect => self.replace(former),
-            Some(former) => former.link.end(),
+        match previous {
+            Some(previous) if reconnect => self.replace(previous),
+            Some(previous) => previous.link.end(),
             None => {}
         }
     }
 
     /// Closes a replaced connection after a grace period for its in-flight calls. At most one is retained per peer.
-    fn replace(&self, former: Connected) {
-        let link = Arc::clone(&former.link);
-        if let Some(older) = self.0.replaced.lock().insert(former.peer.node, former) {
+    fn replace(&self, previous: Connected) {
+        let link = Arc::clone(&previous.link);
+        if let Some(older) = self.0.replaced.lock().insert(previous.peer.node, previous) {
             older.link.end();
         }
         let ending = async move {
@@ -299,7 +299,7 @@ impl Links {
         self.count(links.len());
         drop(links);
         let mut replaced = self.0.replaced.lock();
-        if replaced.get(&node).is_some_and(|former| Arc::ptr_eq(&former.link, link)) {
+        if replaced.get(&node).is_some_and(|previous| Arc::ptr_eq(&previous.link, link)) {
             replaced.remove(&node);
         }
     }

@@ -96,8 +96,8 @@ impl peer_server::Peer for Service {
             let reason = self.reject(&caller, &rejection).message().to_owned();
             return Ok(Response::new(reply(Outcome::Rejected(reason))));
         }
-        let shown = caller.certificate.identity.clone();
-        Ok(Response::new(reply((host.join)(parse_join_request(join_request), shown).await)))
+        let displayed = caller.certificate.identity.clone();
+        Ok(Response::new(reply((host.join)(parse_join_request(join_request), displayed).await)))
     }
 
     async fn standing(

@@ -23,7 +23,7 @@ pub(crate) struct Context<'a> {
     batch: &'a mut Batch,
     pub(crate) term: Term,
     pub(crate) revision: Revision,
-    place: u32,
+    position: u32,
     dirty: BTreeSet<ResourceId>,
     /// The journal entry that this log entry produces for the TSDB.
     pub(super) journal: JournalEntry,
@@ -40,7 +40,18 @@ impl<'a> Context<'a> {
         (term, revision): (Term, Revision),
     ) -> Self {
         let (dirty, journal) = Default::default();
-        Self { state, view, keys, batch, term, revision, place: 0, dirty, journal, measured: None }
+        Self {
+            state,
+            view,
+            keys,
+            batch,
+            term,
+            revision,
+            position: 0,
+            dirty,
+            journal,
+            measured: None,
+        }
     }
 
     pub(crate) fn now(&self) -> ShardTime {
@@ -72,8 +83,8 @@ impl<'a> Context<'a> {
 
     /// Allocates the position of the next change within this entry.
     pub(crate) fn next_position(&mut self) -> Position {
-        let position = Position { index: self.revision.0, place: self.place };
-        self.place = self.place.saturating_add(1);
+        let position = Position { index: self.revision.0, place: self.position };
+        self.position = self.position.saturating_add(1);
         position
     }
 

@@ -181,7 +181,7 @@ pub(super) fn set_state(
 pub(super) fn replace(context: &mut Context<'_>, node: NodeId, seen: usize) -> Reply {
     match set_state(context, node, NodeStanding::Removed, seen) {
         Reply::Done => allow(context, node),
-        refused => refused,
+        rejected => rejected,
     }
 }
 

@@ -82,10 +82,10 @@ pub(super) fn record_metrics(
     observed_at: WallTime,
 ) {
     // Clamp the time, because the prober's clock may be ahead.
-    let shown = observed_at.min(context.wall());
-    context.measured = Some(shown);
+    let displayed = observed_at.min(context.wall());
+    context.measured = Some(displayed);
     resource.state.metrics = metrics.clone();
-    resource.state.last_updated = resource.state.last_updated.max(shown);
+    resource.state.last_updated = resource.state.last_updated.max(displayed);
     resource.state.heard = context.now();
     resource.state.missed = None;
 }

@@ -76,8 +76,8 @@ fn trim_changes(context: &mut Context<'_>) -> std::io::Result<()> {
                 return ControlFlow::Break(());
             }
         };
-        let kept = now.since(record.at) < CHANGE_RETENTION && bytes <= MAX_CHANGE_BYTES;
-        if kept || expired.len() >= MAX_DELETES_PER_PASS {
+        let retained = now.since(record.at) < CHANGE_RETENTION && bytes <= MAX_CHANGE_BYTES;
+        if retained || expired.len() >= MAX_DELETES_PER_PASS {
             return ControlFlow::Break(());
         }
         bytes = bytes.saturating_sub((key.len() + value.len()) as u64);

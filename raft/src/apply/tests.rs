@@ -185,8 +185,8 @@ fn semantics_6_push_slots_during_downtime_are_missed_for_restart() {
     assert!(matches!(log.at(1_000).push("p", 100), Reply::Pushed { .. }));
     log.new_term(10_000);
     assert!(matches!(log.at(3_500).push("p", 200), Reply::Pushed { .. }));
-    let missed = |why| {
-        let runs = log.runs("p").into_iter().filter(|run| run.ended == SlotResult::Missed(why));
+    let missed = |reason| {
+        let runs = log.runs("p").into_iter().filter(|run| run.ended == SlotResult::Missed(reason));
         runs.map(|run| run.to - run.from).sum::<u64>()
     };
     assert!(missed(Miss::Restart) >= 9, "{:?}", log.runs("p"));

@@ -27,11 +27,11 @@ impl ClusterManager {
         cert_identity: CertIdentity,
     ) -> Result<Result<NodeId, Rejection>, ProposeError> {
         let command = Command::JoinNode { key, facts: Box::new(facts), shown: cert_identity };
-        let answer = self.groups.meta().propose_or_forward(command.into()).await?;
-        match answer.reply {
+        let response = self.groups.meta().propose_or_forward(command.into()).await?;
+        match response.reply {
             Reply::Node(id) => Ok(Ok(id)),
             Reply::Rejected(rejection) => Ok(Err(rejection)),
-            _ => Err(ProposeError::Unknown(answer.shard)),
+            _ => Err(ProposeError::Unknown(response.shard)),
         }
     }
 
@@ -92,11 +92,11 @@ impl ClusterManager {
         &self,
         command: Command,
     ) -> Result<Result<(), Rejection>, ProposeError> {
-        let answer = self.groups.meta().propose_or_forward(command.into()).await?;
-        match answer.reply {
+        let response = self.groups.meta().propose_or_forward(command.into()).await?;
+        match response.reply {
             Reply::Done => Ok(Ok(())),
             Reply::Rejected(rejection) => Ok(Err(rejection)),
-            _ => Err(ProposeError::Unknown(answer.shard)),
+            _ => Err(ProposeError::Unknown(response.shard)),
         }
     }
 }

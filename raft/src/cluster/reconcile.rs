@@ -121,8 +121,8 @@ impl ClusterManager {
             };
             match done {
                 Ok(()) => info!(group, "an interrupted membership change was completed"),
-                Err(why) => {
-                    warn!(group, why, "an interrupted membership change is not complete yet");
+                Err(reason) => {
+                    warn!(group, reason, "an interrupted membership change is not complete yet");
                 }
             }
         }
@@ -137,8 +137,8 @@ impl ClusterManager {
             let request = NodeRequest::Change { group: step.group, action: step.action.clone() };
             self.request_node(leader, &request, STEP_TIMEOUT).await.map(drop)
         };
-        if let Err(why) = &done {
-            warn!(group = step.group, node = %leader, why, "moving a replica failed; retrying");
+        if let Err(reason) = &done {
+            warn!(group = step.group, node = %leader, reason, "moving a replica failed; retrying");
         }
         done.is_ok()
     }

@@ -128,11 +128,11 @@ impl ClusterManager {
         require_audit_rules(meta)?;
         let command: Command =
             self.groups.command_for(meta, AuditedAction::RestartLock(change), by)?;
-        let answer = meta.propose_or_forward(command.into()).await?;
-        match answer.reply {
+        let response = meta.propose_or_forward(command.into()).await?;
+        match response.reply {
             Reply::Done => Ok(Ok(())),
             Reply::Rejected(rejection) => Ok(Err(rejection)),
-            _ => Err(ProposeError::Unknown(answer.shard)),
+            _ => Err(ProposeError::Unknown(response.shard)),
         }
     }
 

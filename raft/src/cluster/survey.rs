@@ -106,8 +106,8 @@ impl ClusterManager {
         for (node, response) in join_all(requests).await {
             match response {
                 Ok(response) => responses.push((node, response)),
-                Err(why) => {
-                    silent.insert(node, why);
+                Err(reason) => {
+                    silent.insert(node, reason);
                 }
             }
         }

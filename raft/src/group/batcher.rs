@@ -195,16 +195,17 @@ impl Batcher {
             return true;
         }
         let data = self.raft.data_metrics();
-        let heard = data.borrow_watched().last_quorum_acked;
-        heard.is_some_and(|at| at.elapsed() < self.slowdown.scale(LEASE)) && !self.gate.is_closed()
+        let received = data.borrow_watched().last_quorum_acked;
+        received.is_some_and(|at| at.elapsed() < self.slowdown.scale(LEASE))
+            && !self.gate.is_closed()
     }
 
     /// Returns true if this node was just elected: it has no quorum response yet and has not opened its term, which
     /// will contact a quorum.
     fn is_new(&self, consensus: &RaftServerMetrics<TypeConfig>) -> bool {
-        let heard = self.raft.data_metrics().borrow_watched().last_quorum_acked;
+        let received = self.raft.data_metrics().borrow_watched().last_quorum_acked;
         let term = consensus.vote.leader_id.term;
-        heard.is_none() && self.leadership().is_none_or(|led| led.term.0 != term)
+        received.is_none() && self.leadership().is_none_or(|led| led.term.0 != term)
     }
 
     /// Returns true if the role needs no polling: this node is not the leader, or is the sole voter and has opened its

@@ -115,8 +115,8 @@ impl ElectionTimer {
     /// Returns the election deadline of the replica whose turn is number `turn` of `turns`.
     fn due(&self, turn: u32, turns: u32) -> Instant {
         let (factor, times) = (self.factor(), *self.times.lock());
-        let heard = times.leader.map_or(times.reset, |(_, at)| at.max(times.reset));
-        let silent = heard + self.lease() + factor.scale(MARGIN + TURN * turn);
+        let received = times.leader.map_or(times.reset, |(_, at)| at.max(times.reset));
+        let silent = received + self.lease() + factor.scale(MARGIN + TURN * turn);
         let voted = times.voted.map(|at| at + factor.scale(TURN));
         // Each replica retries at another interval, so a split vote does not repeat.
         let again = times.begun.map(|at| at + factor.scale(TURN * (turns + turn)));

@@ -63,8 +63,8 @@ impl HeartbeatGate {
 fn others_can_lead(raft: &Raft, lease: Duration) -> bool {
     let metrics = raft.metrics().borrow_watched().clone();
     let responds = |node: &u64| {
-        let heard = metrics.heartbeat.as_ref().and_then(|all| all.get(node).copied().flatten());
-        *node != metrics.id && heard.is_some_and(|at| at.elapsed() < lease)
+        let received = metrics.heartbeat.as_ref().and_then(|all| all.get(node).copied().flatten());
+        *node != metrics.id && received.is_some_and(|at| at.elapsed() < lease)
     };
     let suffice = |voters: &BTreeSet<u64>| {
         2 * voters.iter().filter(|node| responds(node)).count() > voters.len()

@@ -41,12 +41,12 @@ pub enum MembershipError {
         detail: String,
     },
     /// The operation timed out, and may still complete.
-    #[error("{}: {what} did not complete within {deadline:?}", GroupName::from(.group))]
+    #[error("{}: {operation} did not complete within {deadline:?}", GroupName::from(.group))]
     TimedOut {
         /// The group.
         group: u64,
         /// The operation.
-        what: &'static str,
+        operation: &'static str,
         /// The timeout.
         deadline: Duration,
     },
@@ -224,11 +224,11 @@ impl Group {
         {
             return Err(MembershipError::NotCaughtUp { group, node: to, detail });
         }
-        let refused = |e: openraft::errors::Fatal<_>| MembershipError::Rejected {
+        let rejected = |e: openraft::errors::Fatal<_>| MembershipError::Rejected {
             group,
             detail: e.to_string(),
         };
-        self.raft.trigger().transfer_leader(to.0).await.map_err(refused)?;
+        self.raft.trigger().transfer_leader(to.0).await.map_err(rejected)?;
         let gone = async {
             while self.raft.metrics().borrow_watched().current_leader == Some(node.0) {
                 sleep(self.scale(POLL_INTERVAL)).await;
@@ -256,9 +256,9 @@ impl Group {
             return Ok(Some(format!("it has replicated {has} of {last} entries")));
         }
         let metrics = self.raft.metrics().borrow_watched().clone();
-        let heard = metrics.heartbeat.and_then(|all| all.get(&to.0).copied().flatten());
+        let received = metrics.heartbeat.and_then(|all| all.get(&to.0).copied().flatten());
         let limit = self.scale(MAX_HEARTBEAT_AGE);
-        let lives = heard.is_some_and(|at| at.elapsed() < limit);
+        let lives = received.is_some_and(|at| at.elapsed() < limit);
         Ok((!lives).then(|| format!("it has not responded to a heartbeat for {limit:?}")))
     }
 }

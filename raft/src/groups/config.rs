@@ -142,19 +142,22 @@ impl Groups {
             }
             let replaces = applied.map_or(present, |applied| applied.replaces);
             let command = document_command(new, replaces, applied);
-            let answer = self.meta().propose_or_forward(command.into()).await?;
-            match answer.reply {
+            let response = self.meta().propose_or_forward(command.into()).await?;
+            match response.reply {
                 Reply::Version(version) => return Ok(Ok((version, true))),
                 Reply::Rejected(Rejection::Version(present)) if applied.is_some() => {
                     // The conflict may be this same document, if the reply to an earlier attempt was lost.
-                    self.meta().barrier().await.map_err(|_| ProposeError::Unknown(answer.shard))?;
+                    self.meta()
+                        .barrier()
+                        .await
+                        .map_err(|_| ProposeError::Unknown(response.shard))?;
                     let state = self.meta().replica.state.read();
                     let own = state.config.as_ref().filter(|stored| is_same(stored, new, applied));
                     return Ok(own.map(|stored| (stored.version, false)).ok_or(present));
                 }
                 // Another writer was faster: retry.
                 Reply::Rejected(Rejection::Version(_)) => {}
-                _ => return Err(ProposeError::Unknown(answer.shard)),
+                _ => return Err(ProposeError::Unknown(response.shard)),
             }
         }
     }

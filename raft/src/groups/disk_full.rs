@@ -60,7 +60,7 @@ impl Groups {
         if name.is_some_and(|name| name != watched) {
             return None;
         }
-        let mut shown = resource.clone();
+        let mut displayed = resource.clone();
         let reason = format!(
             "the disk of {} is full ({} MiB free, {} MiB reserved): this node records no check results until \
              space is freed",
@@ -68,8 +68,8 @@ impl Groups {
             full.free >> 20,
             full.reserve >> 20
         );
-        shown.state.health = shown.state.health.overlaid(&reason);
-        Some(Arc::new(shown))
+        displayed.state.health = displayed.state.health.overlaid(&reason);
+        Some(Arc::new(displayed))
     }
 
     /// Returns a group's resources for this node's host with the disk-full status overlaid. Empty unless the disk is

@@ -47,12 +47,12 @@ impl Groups {
         if !self.supports_samples() {
             return Err(ProposeError::OlderNodes(meta.shard));
         }
-        let answer = match command {
+        let response = match command {
             // Not forwarded, so that a deposed leader cannot move the cursor back.
             Command::Forwarded { .. } => meta.propose(command.into()).await,
             _ => meta.propose_or_forward(command.into()).await,
         };
-        answer.map(|answer| answer.revision.0)
+        response.map(|response| response.revision.0)
     }
 
     pub(crate) fn journal(

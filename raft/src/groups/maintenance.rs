@@ -50,13 +50,13 @@ impl Groups {
         let action =
             AuditedAction::SetMaintenance { name: name.to_owned(), window: window.clone() };
         let command = self.command_for(self.meta(), action, by)?;
-        let answer = self.meta().propose_or_forward(Envelope { request, command }).await?;
-        let version = match answer.reply {
+        let response = self.meta().propose_or_forward(Envelope { request, command }).await?;
+        let version = match response.reply {
             Reply::Version(version) => version,
             Reply::Rejected(rejection) => return Ok(Err(rejection)),
-            _ => return Err(ProposeError::Unknown(answer.shard)),
+            _ => return Err(ProposeError::Unknown(response.shard)),
         };
-        let Some(stored) = self.stored_window(name, answer.revision).await else {
+        let Some(stored) = self.stored_window(name, response.revision).await else {
             // A shard retains the first window that it gets for a version, so leave it to the shards' leaders to copy
             // it from `meta`.
             let missing = self.shard_ids().collect();
@@ -85,8 +85,11 @@ impl Groups {
         let all = self.shard_groups().iter().map(|group| {
             let command = adoption(name.to_owned(), stored.clone());
             async move {
-                let answer = group.propose_or_forward(command.into()).await;
-                (group.shard, matches!(answer.map(|answer| answer.reply), Ok(Reply::Version(_))))
+                let response = group.propose_or_forward(command.into()).await;
+                (
+                    group.shard,
+                    matches!(response.map(|response| response.reply), Ok(Reply::Version(_))),
+                )
             }
         });
         let adopted = futures_util::future::join_all(all).await;

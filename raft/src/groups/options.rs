@@ -76,7 +76,7 @@ impl Options {
             data_dir: None,
             accept_data_loss: false,
             clock: Arc::new(SystemClock::new()),
-            fatal: Arc::new(|why| panic!("{why}")),
+            fatal: Arc::new(|reason| panic!("{reason}")),
             disk: Some(Arc::new(MemoryDisk::new())),
             disk_reserve: None,
             memory_limit: None,

@@ -37,12 +37,12 @@ impl Shards {
                 return Err(ProposeError::OlderNodes(meta.shard));
             }
             let (is_own, command) = (change.term.is_some(), Command::Kv(Box::new(change)).into());
-            let answer = if is_own {
+            let response = if is_own {
                 meta.propose(command).await
             } else {
                 meta.propose_or_forward(command).await
             };
-            match answer?.reply {
+            match response?.reply {
                 Reply::Version(time) => Ok(ShardTime(time)),
                 _ => Err(ProposeError::NotLeader { shard: meta.shard, leader: None }),
             }

@@ -56,8 +56,8 @@ async fn a_check_that_older_nodes_cannot_decode_is_rejected_until_the_upgrade() 
     };
     set(2);
     assert!(declare(&shards, "b").await.is_ok(), "a supported check is accepted");
-    let refused = shards.declare(later(), None).await.unwrap_err();
-    assert_eq!(refused, ProposeError::OlderNodes(shard));
+    let rejected = shards.declare(later(), None).await.unwrap_err();
+    assert_eq!(rejected, ProposeError::OlderNodes(shard));
     let config = [ResourceSpec { check: check.clone(), ..spec("c") }];
     let loaded = shards.load_config("digest", "{}", "test", &config).await;
     assert!(loaded.is_ok(), "a single node raises its rules version: {loaded:?}");

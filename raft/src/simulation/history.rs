@@ -33,8 +33,10 @@ pub(super) async fn declare(cluster: &Cluster, id: &str) -> bool {
             let any = cluster.any();
             let attempt = any.declare(registration(spec(id.as_str())), request);
             // An isolated node never responds.
-            if let Ok(Ok(answer)) = timeout(Duration::from_secs(1), attempt).await {
-                let Reply::Declared { outcome, .. } = answer.reply else { panic!("{answer:?}") };
+            if let Ok(Ok(response)) = timeout(Duration::from_secs(1), attempt).await {
+                let Reply::Declared { outcome, .. } = response.reply else {
+                    panic!("{response:?}")
+                };
                 assert_eq!(outcome, DeclareOutcome::Created, "a retry gets the first reply");
                 return;
             }
@@ -134,8 +136,8 @@ pub(super) async fn history() -> HistorySummary {
         }
     }
     assert!(!acknowledged.is_empty(), "no write was acknowledged");
-    let wrong = seen.violations();
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    let invalid = seen.violations();
+    assert!(invalid.is_empty(), "{}", invalid.join("\n"));
     cluster.assert_equal();
     let first = cluster.node(NODES[0]);
     let applied = first.shard_ids().map(|shard| first.applied(shard).borrow().0).collect();

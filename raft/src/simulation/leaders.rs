@@ -50,8 +50,8 @@ impl Seen {
         self.0.lock().violations.clone()
     }
 
-    fn note(&self, wrong: String) {
-        self.0.lock().violations.push(wrong);
+    fn note(&self, invalid: String) {
+        self.0.lock().violations.push(invalid);
     }
 
     fn acknowledged(&self) -> Vec<ResourceId> {
@@ -175,23 +175,23 @@ fn report(resource: &Resource, term: Term, slot: u64, shards: &Shards) -> Report
 async fn submit_report(shards: Shards, shard: ShardId, report: Report, seen: Seen) {
     sleep(Duration::from_millis(random_in(1..MAX_PROBE_MILLIS))).await;
     let proposed = shards.propose(shard, Command::Observe(vec![report.clone()]));
-    let Ok(Ok(answer)) = timeout(PROPOSE_TIMEOUT, proposed).await else { return };
-    let Reply::Observed(replies) = answer.reply else {
-        return seen.note(format!("unexpected reply to a report: {:?}", answer.reply));
+    let Ok(Ok(response)) = timeout(PROPOSE_TIMEOUT, proposed).await else { return };
+    let Reply::Observed(replies) = response.reply else {
+        return seen.note(format!("unexpected reply to a report: {:?}", response.reply));
     };
     match &replies[..] {
         [ReportReply::Accepted] => {}
-        [ReportReply::Stale(why)] if why.contains("not due") => {
+        [ReportReply::Stale(reason)] if reason.contains("not due") => {
             return seen.note(format!(
-                "{}: the leader's time differs from the shard's: {why}",
+                "{}: the leader's time differs from the shard's: {reason}",
                 report.resource
             ));
         }
         _ => return,
     }
     let Report { resource, incarnation, term, epoch, slot, .. } = report;
-    if answer.term.0 != term {
-        seen.note(format!("{resource}: term {} accepted a result of term {term}", answer.term));
+    if response.term.0 != term {
+        seen.note(format!("{resource}: term {} accepted a result of term {term}", response.term));
     }
     let taken = (resource.clone(), incarnation, epoch, slot);
     if !seen.0.lock().taken.insert(taken) {

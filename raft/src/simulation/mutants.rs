@@ -120,22 +120,24 @@ async fn rejoin_after_disk_loss() {
     let cluster = Cluster::of(&NODES, SHARDS).await;
     let first = cluster.node(NODES[0]);
     for (node, name) in [(NODES[1], "n2"), (NODES[2], "n3")] {
-        let admitted = first.admit_node(format!("key of {node}"), facts(name), shown(name)).await;
+        let admitted =
+            first.admit_node(format!("key of {node}"), facts(name), cert_identity(name)).await;
         assert_eq!(admitted, Ok(Ok(node)));
     }
     cluster.kill(NODES[2]).await;
-    let again = first.admit_node("another key".to_owned(), facts("n3"), shown("n3")).await.unwrap();
+    let again =
+        first.admit_node("another key".to_owned(), facts("n3"), cert_identity("n3")).await.unwrap();
     assert!(again.is_err(), "a member's name was given to another node: {again:?}");
     let removed =
         first.set_node_state(NODES[2], NodeStanding::Removed, first.removed_node_count()).await;
     assert_eq!(removed, Ok(Ok(())));
     assert_eq!(first.allow_node(NODES[2]).await, Ok(Ok(())));
-    let again = first.admit_node("another key".to_owned(), facts("n3"), shown("n3")).await;
+    let again = first.admit_node("another key".to_owned(), facts("n3"), cert_identity("n3")).await;
     assert_eq!(again, Ok(Ok(NodeId(4))), "an id is used once");
     cluster.close().await;
 }
 
-fn shown(name: &str) -> CertIdentity {
+fn cert_identity(name: &str) -> CertIdentity {
     CertIdentity { names: vec![name.to_owned()], ..CertIdentity::default() }
 }
 

@@ -136,7 +136,10 @@ fn a_minority_acknowledges_nothing_and_catches_up() {
         let cut_off = cluster.node(NODES[0]);
         let lost = cut_off.declare(registration(spec("within")), None);
         let lost = timeout(Duration::from_secs(2), lost).await;
-        assert!(!lost.is_ok_and(|answer| answer.is_ok()), "nothing is acknowledged by a minority");
+        assert!(
+            !lost.is_ok_and(|response| response.is_ok()),
+            "nothing is acknowledged by a minority"
+        );
         cluster.wait_for_other_leaders(NODES[0]).await;
         let shard = ShardId::of(&"within".parse().unwrap(), SHARDS);
         sleep(Duration::from_millis(200)).await;

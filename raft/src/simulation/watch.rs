@@ -57,7 +57,7 @@ impl Watch for InOrder {
 
 impl<T: OptionalSend + OptionalSync> WatchSender<InOrder, T> for Sender<T> {
     fn send(&self, value: T) -> Result<(), SendError<T>> {
-        self.values.send(value).map_err(|refused| SendError(refused.0))?;
+        self.values.send(value).map_err(|rejected| SendError(rejected.0))?;
         self.waiting.notify_waiters();
         Ok(())
     }

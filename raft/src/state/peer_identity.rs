@@ -105,7 +105,7 @@ mod tests {
     use super::*;
     use crate::command::{KeyDigest, NodeDescription};
 
-    fn shown(name: &str, key: u8) -> CertIdentity {
+    fn cert_identity(name: &str, key: u8) -> CertIdentity {
         CertIdentity { names: vec![name.to_owned()], key: KeyDigest([key; 32]) }
     }
 
@@ -128,32 +128,45 @@ mod tests {
 
     #[test]
     fn an_unassigned_id_is_rejected_and_a_higher_one_is_not_yet_known() {
-        let asked = |node, name, key| verify_peer(&nodes(), NodeId(node), name, &shown(name, key));
-        assert_eq!(asked(1, "N1", 1), Ok(PeerMembership::Member));
-        assert_eq!(asked(1, "n1", 9), Ok(PeerMembership::Member), "the certificate was renewed");
-        assert_eq!(asked(4, "n3", 3), Err(NotAMember::UnknownId(NodeId(4))));
-        assert_eq!(asked(77, "n3", 3), Ok(PeerMembership::NotYetKnown));
-        assert!(matches!(asked(3, "n3", 3), Err(NotAMember::Removed(_))));
-        assert!(matches!(asked(1, "n3", 3), Err(NotAMember::NameMismatch { .. })));
+        let requested =
+            |node, name, key| verify_peer(&nodes(), NodeId(node), name, &cert_identity(name, key));
+        assert_eq!(requested(1, "N1", 1), Ok(PeerMembership::Member));
+        assert_eq!(
+            requested(1, "n1", 9),
+            Ok(PeerMembership::Member),
+            "the certificate was renewed"
+        );
+        assert_eq!(requested(4, "n3", 3), Err(NotAMember::UnknownId(NodeId(4))));
+        assert_eq!(requested(77, "n3", 3), Ok(PeerMembership::NotYetKnown));
+        assert!(matches!(requested(3, "n3", 3), Err(NotAMember::Removed(_))));
+        assert!(matches!(requested(1, "n3", 3), Err(NotAMember::NameMismatch { .. })));
     }
 
     #[test]
     fn a_removed_node_cannot_impersonate_its_replacement() {
-        let asked = |key| verify_peer(&nodes(), NodeId(5), "n2", &shown("n2", key));
-        assert_eq!(asked(5), Ok(PeerMembership::Member));
-        let refused = asked(2).unwrap_err().to_string();
-        assert!(refused.contains("bellwether cluster allow n2"), "{refused}");
+        let requested = |key| verify_peer(&nodes(), NodeId(5), "n2", &cert_identity("n2", key));
+        assert_eq!(requested(5), Ok(PeerMembership::Member));
+        let rejected = requested(2).unwrap_err().to_string();
+        assert!(rejected.contains("bellwether cluster allow n2"), "{rejected}");
     }
 
     #[test]
     fn a_certificate_is_banned_by_key_and_by_any_name_that_no_member_has() {
         let nodes = nodes();
-        assert_eq!(find_banned(&nodes, &shown("n3", 9)), Some((NodeId(3), "n3")), "renewed");
-        assert_eq!(find_banned(&nodes, &shown("n9", 3)), Some((NodeId(3), "n3")), "renamed");
+        assert_eq!(
+            find_banned(&nodes, &cert_identity("n3", 9)),
+            Some((NodeId(3), "n3")),
+            "renewed"
+        );
+        assert_eq!(
+            find_banned(&nodes, &cert_identity("n9", 3)),
+            Some((NodeId(3), "n3")),
+            "renamed"
+        );
         let several =
-            CertIdentity { names: vec!["n9".to_owned(), "N3".to_owned()], ..shown("", 9) };
+            CertIdentity { names: vec!["n9".to_owned(), "N3".to_owned()], ..cert_identity("", 9) };
         assert_eq!(find_banned(&nodes, &several), Some((NodeId(3), "n3")));
-        assert_eq!(find_banned(&nodes, &shown("n9", 9)), None);
-        assert_eq!(find_banned(&nodes, &shown("n2", 5)), None);
+        assert_eq!(find_banned(&nodes, &cert_identity("n9", 9)), None);
+        assert_eq!(find_banned(&nodes, &cert_identity("n2", 5)), None);
     }
 }

@@ -120,11 +120,11 @@ mod tests {
             requests.insert(id, ShardTime(at), &stored(at));
         }
         assert_eq!(requests.get("a", KEY), Ok(Some(Reply::Done)));
-        let kept = Requests::RETENTION.0;
-        assert!(expired(&mut requests, kept).is_empty());
-        assert_eq!(expired(&mut requests, kept + 1), ["a"]);
+        let retained = Requests::RETENTION.0;
+        assert!(expired(&mut requests, retained).is_empty());
+        assert_eq!(expired(&mut requests, retained + 1), ["a"]);
         assert_eq!(requests.get("a", KEY), Ok(None));
-        assert_eq!(expired(&mut requests, kept + 2), ["b", "c"]);
+        assert_eq!(expired(&mut requests, retained + 2), ["b", "c"]);
         assert_eq!(requests.bytes, 0);
     }
 

@@ -190,7 +190,7 @@ mod tests {
 
     const MIB: u64 = 1 << 20;
 
-    fn room(free: u64, total: u64, reserve: Option<u64>) -> Result<DiskSpace, OpenError> {
+    fn disk_space(free: u64, total: u64, reserve: Option<u64>) -> Result<DiskSpace, OpenError> {
         let gauge: DiskGauge = Arc::new(move || Ok(FsSpace { free, total }));
         DiskSpace::measure(Path::new("/nowhere"), reserve, &gauge)
     }
@@ -199,13 +199,13 @@ mod tests {
     fn the_reserve_is_a_twentieth_and_at_most_256_mib() {
         assert_eq!(default_reserve(100 * MIB), 5 * MIB);
         assert_eq!(default_reserve(1 << 40), 256 * MIB);
-        assert_eq!(room(1 << 39, 1 << 40, None).unwrap().now().reserve, 256 * MIB);
-        assert_eq!(room(1 << 39, 1 << 40, Some(MIB)).unwrap().now().reserve, MIB);
+        assert_eq!(disk_space(1 << 39, 1 << 40, None).unwrap().now().reserve, 256 * MIB);
+        assert_eq!(disk_space(1 << 39, 1 << 40, Some(MIB)).unwrap().now().reserve, MIB);
     }
 
     #[test]
     fn writes_are_rejected_below_the_reserve_and_resume_with_a_margin() {
-        let space = room(1_000 * MIB, 2_000 * MIB, Some(100 * MIB)).unwrap();
+        let space = disk_space(1_000 * MIB, 2_000 * MIB, Some(100 * MIB)).unwrap();
         assert!(space.rejection().is_none());
         assert_eq!(space.record(99 * MIB, 0), Verdict::Full);
         let rejection = space.rejection().unwrap().to_string();
@@ -231,8 +231,8 @@ mod tests {
 
     #[test]
     fn a_full_disk_is_not_opened_and_the_remedy_is_named() {
-        let refused = room(MIB, 1_000 * MIB, None).unwrap_err().to_string();
-        assert!(refused.contains("1 MiB") && refused.contains("free space"), "{refused}");
+        let rejected = disk_space(MIB, 1_000 * MIB, None).unwrap_err().to_string();
+        assert!(rejected.contains("1 MiB") && rejected.contains("free space"), "{rejected}");
         let directory = tempfile::tempdir().unwrap();
         std::fs::create_dir(directory.path().join("raft")).unwrap();
         std::fs::write(directory.path().join("raft/000004.log"), vec![0; 4096]).unwrap();

@@ -140,7 +140,7 @@ mod tests {
     #[test]
     fn an_error_page_does_not_reveal_the_query() {
         let url = "http://db/write?u=ann&p=hunter2".parse().unwrap();
-        let shown = without_query("Cannot POST /write?u=ann&amp;p=hunter2", &url);
-        assert_eq!(shown, "Cannot POST /write?u=***&amp;p=***");
+        let displayed = without_query("Cannot POST /write?u=ann&amp;p=hunter2", &url);
+        assert_eq!(displayed, "Cannot POST /write?u=***&amp;p=***");
     }
 }

@@ -30,14 +30,14 @@ pub(crate) async fn run(shared: Arc<Shared>, number: usize) {
     let mut last_logged = String::new();
     loop {
         if shared.shards.leads_meta()
-            && let Err(Unavailable(why)) = send_while_leader(&shared, number).await
-            && why != last_logged
+            && let Err(Unavailable(reason)) = send_while_leader(&shared, number).await
+            && reason != last_logged
         {
             warn!(
                 receiver = shared.settings.remote_write[number].name,
-                why, "remote write has paused"
+                reason, "remote write has paused"
             );
-            last_logged = why;
+            last_logged = reason;
         }
         sleep(POLL_INTERVAL).await;
     }

@@ -159,9 +159,9 @@ impl Shared {
 
             opened.map_err(|error| format!("the history in {} cannot be opened: {error}; repair or delete it, and restart the node", directory.display()))
         };
-        let opened = self.blocking(open).await.unwrap_or_else(|why| Err(why.0));
-        if let Err(why) = self.store.get_or_init(|| opened) {
-            error!("{why}");
+        let opened = self.blocking(open).await.unwrap_or_else(|reason| Err(reason.0));
+        if let Err(reason) = self.store.get_or_init(|| opened) {
+            error!("{reason}");
         }
         let shared = || Arc::clone(&self);
         self.threads.spawn(ingest::run(shared()));
@@ -181,7 +181,7 @@ impl Shared {
 
     fn store(&self) -> Result<&Store, Unavailable> {
         match self.store.get() {
-            Some(opened) => opened.as_ref().map_err(|why| Unavailable(why.clone())),
+            Some(opened) => opened.as_ref().map_err(|reason| Unavailable(reason.clone())),
             None => Err(Unavailable("this node is loading its history; try again".to_owned())),
         }
     }

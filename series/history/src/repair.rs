@@ -54,9 +54,9 @@ pub(crate) async fn run(shared: Arc<Shared>) {
     while repairer.shared.store().is_ok() {
         match repairer.repair_once().await {
             Ok(()) => last_logged.clear(),
-            Err(Unavailable(why)) if why != last_logged => {
-                warn!(why, "this node's history is missing samples, and cannot copy them yet");
-                last_logged = why;
+            Err(Unavailable(reason)) if reason != last_logged => {
+                warn!(reason, "this node's history is missing samples, and cannot copy them yet");
+                last_logged = reason;
             }
             Err(_) => {}
         }
@@ -123,10 +123,10 @@ impl Repairer {
                     partial.push((node, block_list));
                     continue;
                 }
-                Err(why) => Err(why),
+                Err(reason) => Err(reason),
             };
-            let Err(why) = copied else { return Ok(()) };
-            failure = Some(Unavailable(format!("node {node}: {why}")));
+            let Err(reason) = copied else { return Ok(()) };
+            failure = Some(Unavailable(format!("node {node}: {reason}")));
         }
         // While a node that may have everything is unreachable, copying from the others would only be repeated.
         failure.map_or(Ok(()), Err)?;

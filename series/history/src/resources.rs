@@ -31,7 +31,7 @@ pub(crate) fn samples(entry: &JournalEntry, late: Millis) -> Batch {
         for (index, (labels, _)) in
             before.as_deref().map(series).unwrap_or_default().iter().enumerate()
         {
-            if current.iter().all(|(kept, _)| kept != labels) {
+            if current.iter().all(|(retained, _)| retained != labels) {
                 points.insert((times[index.min(1)].unwrap_or(entry.at).0, labels.clone()), STALE);
             }
         }

@@ -223,9 +223,9 @@ pub(crate) async fn run_compaction(shared: Arc<Shared>) {
             Ok(())
         };
         if shared.store().is_ok()
-            && let Err(why) = shared.with_store(tidy).await
+            && let Err(reason) = shared.with_store(tidy).await
         {
-            warn!(%why, "history compaction failed; retrying");
+            warn!(%reason, "history compaction failed; retrying");
         }
     }
 }

@@ -103,10 +103,10 @@ pub(crate) async fn run(shared: Arc<Shared>, number: usize) {
     loop {
         for (discovery, (targets, last_logged)) in job.discoveries.iter().zip(&mut found) {
             let failure = discovery.refresh(&shared.settings, targets).await.err();
-            if let Some(why) = failure.as_ref().filter(|_| failure != *last_logged) {
+            if let Some(reason) = failure.as_ref().filter(|_| failure != *last_logged) {
                 warn!(
                     job = job.name,
-                    why, "service discovery failed; keeping the previous targets"
+                    reason, "service discovery failed; keeping the previous targets"
                 );
             }
             *last_logged = failure;
@@ -153,14 +153,14 @@ async fn scrape_loop(shared: Arc<Shared>, key: (usize, Target), gone: Cancellati
         } else {
             known.clear();
         }
-        let former = shared.targets.all.lock().insert(key.clone(), state.clone());
-        if let Some(why) =
-            state.error.filter(|_| former.is_none_or(|former| former.error.is_none()))
+        let previous = shared.targets.all.lock().insert(key.clone(), state.clone());
+        if let Some(reason) =
+            state.error.filter(|_| previous.is_none_or(|previous| previous.error.is_none()))
         {
             warn!(
                 job = job.name,
                 url = state.url,
-                why,
+                reason,
                 "a scrape has failed, or some of its samples were rejected"
             );
         }

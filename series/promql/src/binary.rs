@@ -48,14 +48,14 @@ fn between_floats(operator: TokenId, left: f64, right: f64) -> Outcome {
 }
 
 impl Outcome {
-    /// `kept` is the value that a true comparison passes through.
-    fn value(self, binary: &BinaryExpr, kept: Value) -> Option<Value> {
+    /// `retained` is the value that a true comparison passes through.
+    fn value(self, binary: &BinaryExpr, retained: Value) -> Option<Value> {
         match self {
             Self::Value(value) => Some(value),
             Self::Comparison(holds) if binary.return_bool() => {
                 Some(Value::Float(f64::from(u8::from(holds))))
             }
-            Self::Comparison(holds) => holds.then_some(kept),
+            Self::Comparison(holds) => holds.then_some(retained),
             Self::Undefined => None,
         }
     }

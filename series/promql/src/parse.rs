@@ -34,8 +34,8 @@ impl Query {
     ///
     /// Fails if the query is invalid or exceeds a limit.
     pub fn parse(text: &str) -> Result<Self> {
-        let invalid = |why: &str| {
-            Error::Invalid(format!("parse error: {}", why.replace([PATTERN, NEGATED], "~")))
+        let invalid = |reason: &str| {
+            Error::Invalid(format!("parse error: {}", reason.replace([PATTERN, NEGATED], "~")))
         };
         if text.len() > MAX_QUERY_BYTES {
             return Err(invalid("the query is longer than 64 KiB"));
@@ -48,7 +48,8 @@ impl Query {
         // The parser panics on durations of more than 2^64 seconds.
         let parsed = catch_unwind(|| promql_parser::parser::parse(&prepared));
         let parsed = parsed.map_err(|_| invalid("a duration is out of range"))?;
-        let expr = parsed.map_err(|why| invalid(&why.chars().take(300).collect::<String>()))?;
+        let expr =
+            parsed.map_err(|reason| invalid(&reason.chars().take(300).collect::<String>()))?;
         walk(&expr, 0, &mut |selector| matchers(selector).map(drop))?;
         Ok(Self(expr))
     }
@@ -179,7 +180,7 @@ fn is_invalid_fill(binary: &BinaryExpr) -> bool {
 }
 
 pub(crate) fn matchers(selector: &VectorSelector) -> Result<Vec<Matcher>> {
-    let invalid = |why: &str| Error::Invalid(format!("parse error: {why}"));
+    let invalid = |reason: &str| Error::Invalid(format!("parse error: {reason}"));
     if !selector.matchers.or_matchers.is_empty() {
         return Err(invalid("`or` joins expressions, not matchers"));
     }
@@ -196,7 +197,7 @@ pub(crate) fn matchers(selector: &VectorSelector) -> Result<Vec<Matcher>> {
                 (_, Some(pattern)) => (Operator::MatchesNot, pattern),
                 (None, None) => (Operator::Equal, &*written.value),
             };
-        all.push(Matcher::new(&written.name, operator, value).map_err(|why| invalid(&why))?);
+        all.push(Matcher::new(&written.name, operator, value).map_err(|reason| invalid(&reason))?);
     }
     if all.iter().all(|matcher| matcher.matches("")) {
         return Err(invalid("vector selector must contain at least one non-empty matcher"));

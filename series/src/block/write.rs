@@ -92,7 +92,7 @@ impl BlockWriter {
             return Ok(());
         }
         self.summary.samples += (times.len() + histograms.len()) as u64;
-        let former = self
+        let previous = self
             .locations
             .last()
             .map_or(0, |location| location.offset + u64::from(location.length));
@@ -103,7 +103,7 @@ impl BlockWriter {
             length: u32::try_from(length).map_err(io::Error::other)?,
         });
         self.page.sized(labels.packed().as_bytes());
-        self.page.unsigned(offset - former);
+        self.page.unsigned(offset - previous);
         self.page.unsigned(length);
         if self.page.len() >= PAGE_BYTES { self.flush_page() } else { Ok(()) }
     }

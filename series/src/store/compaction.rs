@@ -39,13 +39,13 @@ impl Store {
     ///
     /// Fails on an I/O error.
     pub fn expire(&self, now: i64, policy: &Policy) -> io::Result<u64> {
-        let (mut gone, mut kept): (Vec<_>, Vec<_>) = self
+        let (mut gone, mut retained): (Vec<_>, Vec<_>) = self
             .blocks()
             .into_iter()
             .partition(|block| block.summary.last < now - policy.retention);
-        kept.sort_by_key(|block| std::cmp::Reverse(block.summary.last));
+        retained.sort_by_key(|block| std::cmp::Reverse(block.summary.last));
         let (mut size, mut evicted_bytes) = (0, 0);
-        for block in kept {
+        for block in retained {
             size += block.size();
             if size > policy.disk_bytes {
                 evicted_bytes += block.size();

@@ -28,9 +28,9 @@ impl ExemplarsAndMetadata {
     pub(super) fn insert(&mut self, Entry { labels, time, datum }: Entry<'_>) {
         match datum {
             Datum::Exemplar(exemplar) => {
-                let kept = (labels.to_labels(), time, exemplar);
-                self.bytes += size(&kept);
-                self.exemplars.push_back(kept);
+                let retained = (labels.to_labels(), time, exemplar);
+                self.bytes += size(&retained);
+                self.exemplars.push_back(retained);
                 while self.bytes > MAX_EXEMPLAR_BYTES {
                     self.bytes -= self.exemplars.pop_front().as_ref().map_or(self.bytes, size);
                 }

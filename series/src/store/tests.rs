@@ -59,8 +59,8 @@ proptest! {
         let (mut store, mut expected) = (Store::open(directory.path()).unwrap(), BTreeMap::new());
         for (then, samples) in steps {
             for (time, value) in &samples {
-                let kept = expected.entry(*time).or_insert(0);
-                *kept = value.to_bits().max(*kept);
+                let retained = expected.entry(*time).or_insert(0);
+                *retained = value.to_bits().max(*retained);
             }
             put(&store, "m", samples);
             if then > 0 {

@@ -44,8 +44,11 @@ pub fn lines(
                 Some(comment) => Ok(parse_metadata(LineParser(comment))?),
                 None => line_parser.sample(is_open_metrics).map(Line::Sample),
             };
-            Some(line.map_err(|why| {
-                DecodeError::Malformed(format!("line {number}: {why}: {:?}", format!("{text:.80}")))
+            Some(line.map_err(|reason| {
+                DecodeError::Malformed(format!(
+                    "line {number}: {reason}: {:?}",
+                    format!("{text:.80}")
+                ))
             }))
         },
     );
@@ -234,7 +237,7 @@ mod tests {
 
     #[test]
     fn parse_error_names_its_line() {
-        for (line, why) in [
+        for (line, reason) in [
             ("<html>", "a name"),
             ("a{b=c} 1", "double quotes"),
             ("a{b=\"c} 1", "not closed"),
@@ -242,7 +245,7 @@ mod tests {
             ("a{", "a name"),
         ] {
             let message = samples(&format!("up 1\n{line}"), false).unwrap_err().to_string();
-            assert!(message.starts_with("line 2") && message.contains(why), "{message}");
+            assert!(message.starts_with("line 2") && message.contains(reason), "{message}");
         }
     }
 }

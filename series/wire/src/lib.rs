@@ -26,8 +26,8 @@ pub enum DecodeError {
 }
 
 impl DecodeError {
-    fn malformed(why: impl std::fmt::Display) -> Self {
-        Self::Malformed(why.to_string())
+    fn malformed(reason: impl std::fmt::Display) -> Self {
+        Self::Malformed(reason.to_string())
     }
 }
 

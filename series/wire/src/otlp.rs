@@ -38,8 +38,8 @@ pub fn parse(body: &[u8], is_json: bool) -> Result<Request, DecodeError> {
     } else {
         Request::decode(body).map_err(DecodeError::malformed)
     };
-    parsed.map_err(|why| {
-        DecodeError::Malformed(format!("the body is not an ExportMetricsServiceRequest: {why}"))
+    parsed.map_err(|reason| {
+        DecodeError::Malformed(format!("the body is not an ExportMetricsServiceRequest: {reason}"))
     })
 }
 
@@ -151,8 +151,8 @@ impl Translator<'_> {
             if kind == "gauge" && deltas.is_some() { "sum" } else { kind },
         );
         if let Some((DELTA, points)) = deltas {
-            let why = "delta temporality is not supported: export cumulative values, or use the deltatocumulative processor";
-            self.decoded.admission.reject(points as u64, why, || self.name.clone());
+            let reason = "delta temporality is not supported: export cumulative values, or use the deltatocumulative processor";
+            self.decoded.admission.reject(points as u64, reason, || self.name.clone());
             return Ok(());
         }
         let metadata = Metadata {

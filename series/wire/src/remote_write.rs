@@ -148,8 +148,8 @@ impl<'a> Reader<'a> {
     fn series(&mut self, message: &'a [u8], decoded: &mut Decoded) -> Result<(), DecodeError> {
         let (mut pairs, mut packer) =
             (std::mem::take(&mut self.pairs), std::mem::take(&mut self.packer));
-        if let Err(why) = self.labels(message, &mut pairs) {
-            decoded.admission.reject(1, &why.to_string(), || {
+        if let Err(reason) = self.labels(message, &mut pairs) {
+            decoded.admission.reject(1, &reason.to_string(), || {
                 format!("{:.200}", pairs.first().map_or("", |pair| pair.1))
             });
             return Ok(());
@@ -170,8 +170,10 @@ impl<'a> Reader<'a> {
                 (_, 2) => timed(bytes, 1).map(|(time, value)| (time, Datum::Float(value)))?,
                 (Version::V1, 4) | (Version::V2, 3) => match histogram::read(bytes) {
                     Ok(read) => read,
-                    Err(why) => {
-                        decoded.admission.reject(1, &why.to_string(), || format!("{metric:.200}"));
+                    Err(reason) => {
+                        decoded
+                            .admission
+                            .reject(1, &reason.to_string(), || format!("{metric:.200}"));
                         return Ok(());
                     }
                 },
@@ -185,7 +187,7 @@ impl<'a> Reader<'a> {
             };
             match &labels {
                 Ok(labels) => decoded.push(*labels, time, &datum)?,
-                Err(why) => decoded.admission.reject(1, why, || format!("{metric:.200}")),
+                Err(reason) => decoded.admission.reject(1, reason, || format!("{metric:.200}")),
             }
             Ok(())
         })?;

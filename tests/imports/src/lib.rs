@@ -107,10 +107,10 @@ fn expand<'a>(text: &'a str, module: &[String], found: &mut Vec<Vec<String>>) ->
 /// Removes comments and `#[cfg(test)]` items.
 fn strip(text: &str) -> String {
     let mut lines = text.lines().filter(|line| !line.trim_start().starts_with("//"));
-    let mut kept = String::new();
+    let mut retained = String::new();
     while let Some(line) = lines.next() {
         if line.trim_start() != "#[cfg(test)]" {
-            kept.extend([line, "\n"]);
+            retained.extend([line, "\n"]);
             continue;
         }
         let indent = line.len() - line.trim_start().len();
@@ -119,5 +119,5 @@ fn strip(text: &str) -> String {
         };
         lines.by_ref().find(|line| is_end(line));
     }
-    kept
+    retained
 }

@@ -94,8 +94,8 @@ fn check_property(property: &impl Fn(&[u8]), input: &[u8], origin: &str) {
 }
 
 /// Prints an input escaped so that `printf` can add it to the corpus.
-fn report(input: &[u8], origin: &str, why: &str) {
-    note(&format!("{origin}: {why} with b\"{}\"", input.escape_ascii()));
+fn report(input: &[u8], origin: &str, reason: &str) {
+    note(&format!("{origin}: {reason} with b\"{}\"", input.escape_ascii()));
 }
 
 /// Prints a line that libtest does not capture.

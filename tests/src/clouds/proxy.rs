@@ -213,14 +213,14 @@ impl Shared {
         }
     }
 
-    async fn forward(&self, url: &str, asked: &CloudRequest) -> Result<CloudResponse> {
-        let mut headers = asked.headers.clone();
+    async fn forward(&self, url: &str, requested: &CloudRequest) -> Result<CloudResponse> {
+        let mut headers = requested.headers.clone();
         headers.remove("content-length");
         let request = self
             .client
-            .request(asked.method.clone(), format!("{url}{}", asked.uri))
+            .request(requested.method.clone(), format!("{url}{}", requested.uri))
             .headers(headers);
-        let response = request.body(asked.body.clone()).send().await?;
+        let response = request.body(requested.body.clone()).send().await?;
         let (status, mut headers) = (response.status().as_u16(), response.headers().clone());
         headers.remove("date");
         Ok(CloudResponse { status, headers, body: response.bytes().await? })

@@ -29,7 +29,7 @@ impl Prometheus {
     pub async fn available() -> Option<PathBuf> {
         component::find("prometheus")
             .await
-            .map_err(|why| control::skip("prometheus", &why.to_string()))
+            .map_err(|reason| control::skip("prometheus", &reason.to_string()))
             .ok()
     }
 

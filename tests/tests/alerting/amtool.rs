@@ -93,7 +93,7 @@ async fn integration_alertmanager_a_file_that_amtool_rejects_is_rejected_with_a_
     let timed = |interval: &str| {
         format!("{}\ntime_intervals: [{{name: t, time_intervals: [{{{interval}}}]}}]", routed(""))
     };
-    let wrong = [
+    let invalid = [
         "receivers: [{name: a}]".to_owned(),
         "route: {}\nreceivers: [{name: a}]".to_owned(),
         "route: {receiver: a}\nreceivers: [{name: a}, {name: a}]".to_owned(),
@@ -144,7 +144,7 @@ async fn integration_alertmanager_a_file_that_amtool_rejects_is_rejected_with_a_
         "times: [{start_time: '10:00', end_time: '09:00'}]",
         "times: [{start_time: '10:00', end_time: '25:00'}]",
     ];
-    let all = wrong
+    let all = invalid
         .into_iter()
         .chain(routes.map(routed))
         .chain(receivers.map(received))

@@ -65,11 +65,11 @@ async fn a_rack_and_its_hosts_failing_in_any_order_cause_one_page_and_one_resolv
             node.launch().await?;
         }
     }
-    let told = |call: &bellwether_tests::receiver::Call| {
+    let reported = |call: &bellwether_tests::receiver::Call| {
         format!("{} {}", call.body["commonLabels"]["resource_id"], call.body["status"])
             .replace('"', "")
     };
-    let mut all: Vec<_> = calls(&to, "/team", 7).await?.iter().map(told).collect();
+    let mut all: Vec<_> = calls(&to, "/team", 7).await?.iter().map(reported).collect();
     all.sort();
     let racks = (0..3).flat_map(|number| {
         ["firing", "resolved"].map(|status| format!("host:rack{number} {status}"))

@@ -284,8 +284,8 @@ async fn unusable_settings_cause_warnings_in_checks_at_startup_and_on_reload() -
         ("alerts.alertmanagers[0].url_file: ", "peer.url: expected a URL"),
     ];
     let counts = |text: &str| {
-        expected.map(|(key, why)| {
-            text.lines().filter(|line| line.contains(key) && line.contains(why)).count()
+        expected.map(|(key, reason)| {
+            text.lines().filter(|line| line.contains(key) && line.contains(reason)).count()
         })
     };
     for (what, file, found) in [

@@ -92,18 +92,18 @@ async fn integration_prometheus_rule_files_and_their_unit_tests_pass_and_fail_as
         "{name: g, limit: many}",
         "{name: g, rule: []}",
     ];
-    for wrong in rules
+    for invalid in rules
         .map(|rule| format!("{{name: g, rules: [{{{rule}}}]}}"))
         .into_iter()
         .chain(groups.map(str::to_owned))
     {
-        files.write("wrong.yml", &format!("groups: [{wrong}]"))?;
-        agree(&["check", "rules", "wrong.yml"], false, &wrong)?;
+        files.write("wrong.yml", &format!("groups: [{invalid}]"))?;
+        agree(&["check", "rules", "wrong.yml"], false, &invalid)?;
     }
     files.write("rules.yml", include_str!("rules.yml"))?;
     agree(&["check", "rules", "rules.yml"], true, "the rules")?;
     let tests = include_str!("rules_test.yml");
-    for (right, wrong) in [
+    for (right, invalid) in [
         ("", ""),
         ("eval_time: 4m", "eval_time: 3m"),
         ("eval_time: 8m", "eval_time: 9m"),
@@ -111,8 +111,8 @@ async fn integration_prometheus_rule_files_and_their_unit_tests_pass_and_fail_as
         ("severity: page", "severity: mail"),
     ] {
         ensure!(tests.contains(right));
-        files.write("test.yml", &tests.replacen(right, wrong, 1))?;
-        agree(&["test", "rules", "test.yml"], right.is_empty(), wrong)?;
+        files.write("test.yml", &tests.replacen(right, invalid, 1))?;
+        agree(&["test", "rules", "test.yml"], right.is_empty(), invalid)?;
     }
     Ok(())
 }

@@ -137,5 +137,5 @@ pub(crate) fn run(program: &Path, arguments: &[&str], within: &Path) -> Result<O
 
 /// Locates a component. Reports a skip and returns `None` if it is not available.
 pub(crate) async fn program(name: &str) -> Option<PathBuf> {
-    component::find(name).await.map_err(|why| control::skip(name, &why.to_string())).ok()
+    component::find(name).await.map_err(|reason| control::skip(name, &reason.to_string())).ok()
 }

@@ -45,8 +45,12 @@ struct Monitor {
 
 impl Monitor {
     async fn start(directory: &Path, clock: &Arc<ManualClock>) -> Result<Self> {
-        let options =
-            Options::on_disk("test", 2, directory.join("data"), Arc::new(|why| panic!("{why}")));
+        let options = Options::on_disk(
+            "test",
+            2,
+            directory.join("data"),
+            Arc::new(|reason| panic!("{reason}")),
+        );
         let shards = Shards::open(Options { clock: clock.clone(), ..options }).await?;
         let (problems, place) = (Problems::default(), |_: &str, path: &str| path.into());
         let history_settings = history::Settings::decode(

@@ -14,12 +14,12 @@ fn ensure_no_false_alarms_or_leaks(fixture: &CloudFixture) -> Result<()> {
     let is_false = |line: &&str| {
         line.contains("resource.removed") || line.contains("\"health_status\":\"CRITICAL\"")
     };
-    let wrong: Vec<&str> = events
+    let invalid: Vec<&str> = events
         .lines()
         .filter(|line| !line.contains("\"subject\":\"source:"))
         .filter(is_false)
         .collect();
-    ensure!(wrong.is_empty(), "{wrong:#?}");
+    ensure!(invalid.is_empty(), "{invalid:#?}");
     ensure!(SECRETS.iter().all(|secret| !events.contains(secret) && !log.contains(secret)));
     Ok(())
 }

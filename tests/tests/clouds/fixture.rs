@@ -23,7 +23,8 @@ pub(crate) struct CloudFixture {
 
 /// Starts and populates the clouds, without a node. Returns `None` if they are not available.
 pub(crate) async fn clouds() -> Result<Option<(Clouds, World)>> {
-    let programs = Clouds::available().await.inspect_err(|why| skip("clouds", &why.to_string()));
+    let programs =
+        Clouds::available().await.inspect_err(|reason| skip("clouds", &reason.to_string()));
     let Ok(programs) = programs else { return Ok(None) };
     let clouds = Clouds::start(programs).await?;
     let world = clouds.populate().await?;

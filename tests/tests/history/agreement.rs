@@ -103,7 +103,7 @@ async fn queries_agree(both: [&Api; 2], from: i64) -> Result<()> {
         .await;
         match instant.and_then(|one| Ok(one | range.context("range")?)) {
             Ok(has_data) => with_data += usize::from(has_data),
-            Err(why) => differences.push(format!("{query}: {why:#}")),
+            Err(reason) => differences.push(format!("{query}: {reason:#}")),
         }
     }
     control::note(&format!(

@@ -12,11 +12,11 @@ use wire::otlp;
 
 use crate::support::{HOUR, api, body, config, start, until};
 
-async fn expect_rejected(api: &Api, body: Vec<u8>, (status, why): (u16, &str)) -> Result<()> {
+async fn expect_rejected(api: &Api, body: Vec<u8>, (status, reason): (u16, &str)) -> Result<()> {
     let response = api.send_samples(body).await?;
     ensure!(
-        response.status == status && response.text.contains(why),
-        "{why}: {} {:.400}",
+        response.status == status && response.text.contains(reason),
+        "{reason}: {} {:.400}",
         response.status,
         response.text
     );
@@ -31,13 +31,13 @@ async fn invalid_samples_are_rejected_with_a_reason_and_valid_ones_in_the_batch_
     api.write(&body("m", &[("nan", at, f64::NAN), ("good", at, 1.0)])).await?;
     // Resending an identical sample succeeds.
     api.write(&body("m", &[("good", at, 1.0)])).await?;
-    for (offset, (bad, why)) in (1..).zip([
+    for (offset, (bad, reason)) in (1..).zip([
         (("good", at + HOUR, 1.0), "future"),
         (("good", at - 365 * 24 * HOUR, 1.0), "too old"),
         (("nan", at, 2.0), "another value"),
         ((&*huge, at, 1.0), "longer than"),
     ]) {
-        expect_rejected(&api, body("m", &[bad, ("good", at + offset, 1.0)]), (400, why)).await?;
+        expect_rejected(&api, body("m", &[bad, ("good", at + offset, 1.0)]), (400, reason)).await?;
     }
     assert_eq!(api.value("count_over_time(m{id='good'}[1m])").await?, 5.0);
     assert!(api.value("m{id='nan'}").await?.is_nan());
@@ -72,7 +72,7 @@ async fn a_query_over_a_limit_is_rejected_in_the_prometheus_format() -> Result<(
     let ids: Vec<String> = (0..2_000).map(|id| id.to_string()).collect();
     api.write(&body("m", &ids.iter().map(|id| (&**id, now(), 1.0)).collect::<Vec<_>>())).await?;
     let [start, end] = [0, 300].map(|after| (now() / 1_000 + after).to_string());
-    for (query, step, status, why) in [
+    for (query, step, status, reason) in [
         ("m", "0.1", 422, "too many samples"),
         ("m", "0.001", 400, "11,000 points"),
         ("m{id=~'((a{99}){99}){99}'}", "60", 400, "size limit"),
@@ -88,7 +88,7 @@ async fn a_query_over_a_limit_is_rejected_in_the_prometheus_format() -> Result<(
             )
             .await?;
         ensure!(
-            response.status == status && response.text.contains(why),
+            response.status == status && response.text.contains(reason),
             "{query}: {:.300}",
             response.text
         );

@@ -42,8 +42,10 @@ async fn each_observation_is_a_sample_that_survives_a_kill_and_series_end_with_t
         node.cli(&["query", "bellwether_resource_cpu_usage_percent", "--range", "2m"])?.stdout,
     )?;
     assert!(chart.contains("resource_id=\"db\"") && chart.contains("20 ┤"), "{chart}");
-    let wrong = node.cli(&["query", "sum("])?;
-    assert!(!wrong.status.success() && String::from_utf8(wrong.stderr)?.contains("parse error"));
+    let invalid = node.cli(&["query", "sum("])?;
+    assert!(
+        !invalid.status.success() && String::from_utf8(invalid.stderr)?.contains("parse error")
+    );
     client.delete("db", "removed").await?.success()?;
     let gone = async || api.value("absent({resource_id='db'})").await;
     eventually("its series have ended", WAIT_TIMEOUT, gone).await.map(drop)

@@ -13,8 +13,8 @@ use crate::fixture::KubernetesFixture;
 async fn a_failed_instance_is_the_root_cause_of_its_node_failing() -> Result<()> {
     let clouds = match Clouds::available().await {
         Ok(programs) => Clouds::start(programs).await?,
-        Err(why) => {
-            skip("clouds", &why.to_string());
+        Err(reason) => {
+            skip("clouds", &reason.to_string());
             return Ok(());
         }
     };

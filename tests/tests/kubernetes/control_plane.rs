@@ -86,7 +86,7 @@ async fn until_allowed(reader: &Api, path: &str, allowed: bool) -> Result<()> {
     eventually(path, WAIT_TIMEOUT, async || {
         let response = reader.get(path).await;
         let forbidden =
-            response.as_ref().err().is_some_and(|why| why.to_string().starts_with("403"));
+            response.as_ref().err().is_some_and(|reason| reason.to_string().starts_with("403"));
         ensure!(forbidden != allowed && response.is_ok() == allowed, "{response:?}");
         Ok::<_, anyhow::Error>(())
     })

@@ -24,8 +24,8 @@ pub(crate) async fn plane() -> Result<Option<Plane>> {
     if plane.is_none() {
         let programs = match ControlPlane::available().await {
             Ok(programs) => programs,
-            Err(why) => {
-                skip("kubernetes", &why.to_string());
+            Err(reason) => {
+                skip("kubernetes", &reason.to_string());
                 return Ok(None);
             }
         };

@@ -117,8 +117,8 @@ fn owner(version: &str, kind: &str, name: &str) -> Value {
 async fn every_row_holds_for_an_object_of_a_real_api_server() -> Result<()> {
     let programs = match ControlPlane::available().await {
         Ok(programs) => programs,
-        Err(why) => {
-            skip("kubernetes", &why.to_string());
+        Err(reason) => {
+            skip("kubernetes", &reason.to_string());
             return Ok(());
         }
     };
@@ -126,7 +126,7 @@ async fn every_row_holds_for_an_object_of_a_real_api_server() -> Result<()> {
     let rows: Vec<Row> = machines::rows().chain(workloads::rows()).collect();
     let mut rejected = Vec::new();
     for row in &rows {
-        rejected.extend(row.make(&plane).await.err().map(|why| why.to_string()));
+        rejected.extend(row.make(&plane).await.err().map(|reason| reason.to_string()));
     }
     ensure!(rejected.is_empty(), "{}", rejected.join("\n"));
     let kubeconfig = plane.kubeconfig(User::Admin, None)?;
@@ -134,8 +134,9 @@ async fn every_row_holds_for_an_object_of_a_real_api_server() -> Result<()> {
     let node = Node::start(&Config::new().extra(&format!("sources: [{source}]"))).await?;
     eventually("all resources match the table", WAIT_TIMEOUT, async || {
         let resources = node.client().list("limit=500").await?;
-        let wrong: Vec<String> = rows.iter().filter_map(|row| row.difference(&resources)).collect();
-        ensure!(wrong.is_empty(), "{}", wrong.join("\n"));
+        let invalid: Vec<String> =
+            rows.iter().filter_map(|row| row.difference(&resources)).collect();
+        ensure!(invalid.is_empty(), "{}", invalid.join("\n"));
         Ok::<_, anyhow::Error>(())
     })
     .await?;

@@ -55,7 +55,7 @@ async fn restorable_state(client: &Client) -> Result<Value> {
     for row in &mut rows {
         let id = row["resource_id"].as_str().context("no id")?.to_owned();
         // Omit event ids: they contain the cluster incarnation, which a restore changes.
-        let told = |event: &Value| {
+        let reported = |event: &Value| {
             json!([
                 event["type"],
                 event["time"],
@@ -64,7 +64,7 @@ async fn restorable_state(client: &Client) -> Result<Value> {
                 event["data"]["infrastructure_status"]
             ])
         };
-        events.push(client.events(&id, 0).await?.iter().map(told).collect::<Vec<_>>());
+        events.push(client.events(&id, 0).await?.iter().map(reported).collect::<Vec<_>>());
         let fields = row.as_object_mut().context("not an object")?;
         // The other fields depend on the Raft term of the last update.
         fields.retain(|key, _| {
@@ -113,8 +113,8 @@ async fn semantics_12_a_cluster_that_has_lost_all_disks_is_restored_by_any_of_it
     let restoring = ["backup", "restore", location, "--config", config.as_str()];
     let restored = cli_ok(&cluster.nodes[1], &restoring)?;
     ensure!(restored.contains("12 resources"), "{restored}");
-    let why = cli_error(&cluster.nodes[1], &restoring)?;
-    ensure!(why.contains("is not empty"), "{why}");
+    let reason = cli_error(&cluster.nodes[1], &restoring)?;
+    ensure!(reason.contains("is not empty"), "{reason}");
     cluster.nodes[1].launch().await?;
     ensure!(
         restorable_state(&cluster.nodes[1].client()).await? == before,
@@ -188,15 +188,15 @@ async fn an_incomplete_or_damaged_backup_is_rejected_with_a_remedy() -> Result<(
     let location = backups.to_str().context("the path is not UTF-8")?;
     let config = node.config_file().display().to_string();
     let restore = ["backup", "restore", location, "--config", config.as_str()];
-    let why = cli_error(
+    let reason = cli_error(
         &node,
         &["backup", "verify", node.dir().to_str().context("the path is not UTF-8")?],
     )?;
-    ensure!(why.contains("contains no backup") && why.contains("backup create"), "{why}");
+    ensure!(reason.contains("contains no backup") && reason.contains("backup create"), "{reason}");
     let created = cli_ok(&node, &["backup", "create", location, "-o", "name"])?;
     let backup = Path::new(created.trim());
-    let why = cli_error(&node, &restore)?;
-    ensure!(why.contains("in use by another process"), "{why}");
+    let reason = cli_error(&node, &restore)?;
+    ensure!(reason.contains("in use by another process"), "{reason}");
     node.kill()?;
     fs::remove_dir_all(node.data_dir())?;
 
@@ -208,24 +208,24 @@ async fn an_incomplete_or_damaged_backup_is_rejected_with_a_remedy() -> Result<(
     {
         fs::write(part(backup), bytes)?;
         for arguments in [&restore[..], &["backup", "verify", location]] {
-            let why = cli_error(&node, arguments)?;
-            ensure!(why.contains("shard-001.zst") && why.contains(expected), "{why}");
+            let reason = cli_error(&node, arguments)?;
+            ensure!(reason.contains("shard-001.zst") && reason.contains(expected), "{reason}");
         }
         ensure!(!node.data_dir().exists(), "the failed restore left a data directory");
     }
     fs::write(part(backup), &intact)?;
     cli_ok(&node, &["backup", "verify", location])?;
     node.configure(&Config::new().shards(3))?;
-    let why = cli_error(&node, &restore)?;
-    ensure!(why.contains("set cluster.shards to 2"), "{why}");
+    let reason = cli_error(&node, &restore)?;
+    ensure!(reason.contains("set cluster.shards to 2"), "{reason}");
     node.configure(&Config::new().shards(2).cluster("other"))?;
-    let why = cli_error(&node, &restore)?;
-    ensure!(why.contains("cluster.name"), "{why}");
+    let reason = cli_error(&node, &restore)?;
+    ensure!(reason.contains("cluster.name"), "{reason}");
     fs::remove_file(backup.join("manifest.json"))?;
     let listed = cli_ok(&node, &["backup", "list", location])?;
     ensure!(listed.contains("unfinished"), "{listed}");
-    let why = cli_error(&node, &restore)?;
-    ensure!(why.contains("only unfinished ones"), "{why}");
+    let reason = cli_error(&node, &restore)?;
+    ensure!(reason.contains("only unfinished ones"), "{reason}");
     Ok(())
 }
 

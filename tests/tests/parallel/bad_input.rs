@@ -58,14 +58,14 @@ impl Case {
 async fn every_bad_request_gets_a_problem_that_names_what_is_wrong() -> Result<()> {
     let node = Node::start(&Config::new()).await?;
     let client = node.client();
-    let mut wrong = Vec::new();
+    let mut invalid = Vec::new();
     let cases = [unreadable(), declarations(), queries(), paths(), other_bodies()];
     for case in cases.into_iter().flatten() {
-        if let Err(why) = case.check(&client).await {
-            wrong.push(format!("{}: {why:#}", case.what));
+        if let Err(reason) = case.check(&client).await {
+            invalid.push(format!("{}: {reason:#}", case.what));
         }
     }
-    oracle::none("bad requests", &wrong)?;
+    oracle::none("bad requests", &invalid)?;
     ensure!(client.is_ready().await, "the node is no longer ready");
     let rows = client.list("").await?;
     ensure!(rows.is_empty(), "an invalid request declared a resource: {rows:?}");
@@ -224,8 +224,8 @@ async fn an_invalid_configuration_reports_all_errors_with_their_lines_and_starts
         ensure!(output.status.code() == Some(1), "{arguments:?} exited with {}", output.status);
         for (part, line) in problems() {
             let location = format!(":{line}: ");
-            let shown = text.lines().any(|l| l.contains(part) && l.contains(&location));
-            ensure!(shown, "{arguments:?} does not show {part:?} at line {line}:\n{text}");
+            let displayed = text.lines().any(|l| l.contains(part) && l.contains(&location));
+            ensure!(displayed, "{arguments:?} does not show {part:?} at line {line}:\n{text}");
         }
     }
     ensure!(!node.data_dir().exists(), "a node was started despite the errors");

@@ -18,8 +18,8 @@ use serde_json::json;
 async fn program(test: &str, name: &str) -> Option<PathBuf> {
     match component::find(name).await {
         Ok(program) => Some(program),
-        Err(why) => {
-            skip(test, &why.to_string());
+        Err(reason) => {
+            skip(test, &reason.to_string());
             None
         }
     }

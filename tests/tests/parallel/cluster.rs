@@ -36,12 +36,12 @@ async fn declare(node: &Node, count: usize) -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_founder_bootstraps_automatically_but_not_again_after_losing_its_disk() -> Result<()> {
     let mut cluster = Cluster::prepare(3, &config().founder("n2"))?;
-    let waits = async |node: &Node, why: &str| {
+    let waits = async |node: &Node, reason: &str| {
         eventually("the founder logs why it is not bootstrapping", WAIT_TIMEOUT, async || {
             let log = node.log(usize::MAX);
             ensure!(
                 log.contains("is cluster.founder, but cannot create the cluster yet")
-                    && log.contains(why),
+                    && log.contains(reason),
                 "{log}"
             );
             Ok(())

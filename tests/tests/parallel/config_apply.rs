@@ -21,9 +21,9 @@ fn config_ok(node: &Node, arguments: &[&str]) -> Result<String> {
     Ok(text)
 }
 
-fn config_error(node: &Node, arguments: &[&str], why: &str) -> Result<()> {
+fn config_error(node: &Node, arguments: &[&str], reason: &str) -> Result<()> {
     let (ok, text) = config(node, arguments)?;
-    ensure!(!ok && text.contains(why), "{arguments:?}: {text}");
+    ensure!(!ok && text.contains(reason), "{arguments:?}: {text}");
     Ok(())
 }
 
@@ -70,11 +70,11 @@ async fn semantics_19_a_cluster_has_one_configuration_that_any_node_can_apply() 
     config_ok(one, &["diff", first])?;
 
     // All errors in the file are reported at once, and nothing is changed.
-    let wrong = write(
+    let invalid = write(
         "wrong.yaml",
         "node: { name: n1 }\n\nresources:\n- { type: HOST, name: n1, check: { host: {} } }\n- { type: HOSTS, name: a }\n",
     )?;
-    let (ok, text) = config(two, &["apply", wrong.to_str().unwrap_or_default()])?;
+    let (ok, text) = config(two, &["apply", invalid.to_str().unwrap_or_default()])?;
     for part in [
         "wrong.yaml:1: node: is node-specific",
         "wrong.yaml:4",

@@ -103,8 +103,8 @@ impl Grpcurl {
 async fn integration_clients_grpcurl_finds_every_method_by_reflection_and_calls_it() -> Result<()> {
     let program = match component::find("grpcurl").await {
         Ok(program) => program,
-        Err(why) => {
-            skip("grpcurl", &why.to_string());
+        Err(reason) => {
+            skip("grpcurl", &reason.to_string());
             return Ok(());
         }
     };

@@ -44,13 +44,13 @@ async fn semantics_18_after_the_response_the_only_transition_is_to_maintenance()
 
     let file = EventFile::read(&node.events_file())?;
     oracle::none("the event file", &file.violations())?;
-    let wrong: Vec<String> = file
+    let invalid: Vec<String> = file
         .events
         .iter()
         .filter(|event| is_shop(event) && is_after(event, acknowledged_at) && pages(event))
         .map(ToString::to_string)
         .collect();
-    oracle::none("transitions after the response", &wrong)?;
+    oracle::none("transitions after the response", &invalid)?;
     let rows = client.list("labels=team%3Dshop").await?;
     ensure!(rows.len() == SHOP + 1, "{} resources with team=shop", rows.len());
     for row in &rows {

@@ -128,7 +128,7 @@ async fn semantics_21_a_resource_is_checked_from_the_region_that_it_names() -> R
     for id in &ids {
         client.put_until_acknowledged(id, &from("us-1"), id, WAIT_TIMEOUT).await?;
     }
-    let all_are = async |status: &str, why: &str| {
+    let all_are = async |status: &str, reason: &str| {
         eventually(
             "all resources have the health observed from their region",
             WAIT_TIMEOUT,
@@ -136,7 +136,7 @@ async fn semantics_21_a_resource_is_checked_from_the_region_that_it_names() -> R
                 for id in &ids {
                     let row = client.resource(id).await?;
                     let is_match = row["health_status"] == status && row["probe_region"] == "us-1";
-                    ensure!(is_match && row["reason"].to_string().contains(why), "{row}");
+                    ensure!(is_match && row["reason"].to_string().contains(reason), "{row}");
                 }
                 Ok(())
             },

@@ -98,12 +98,13 @@ impl Fixture {
 
 /// Writes the fixture's configuration with this test's own addresses.
 fn configure(node: &Node, name: &str, has_auth: bool, webhook: &Receiver) -> Result<()> {
-    let former = fs::read_to_string(released(name).join("bellwether.yaml"))?;
+    let previous = fs::read_to_string(released(name).join("bellwether.yaml"))?;
     let listen = format!(
         "listen: {{ http: \"{}\", grpc: \"127.0.0.1:0\", peer: \"127.0.0.1:0\" }}",
         node.address()
     );
-    let lines = former.lines().map(|line| if line.starts_with("listen:") { &listen } else { line });
+    let lines =
+        previous.lines().map(|line| if line.starts_with("listen:") { &listen } else { line });
     let text = lines.chain(has_auth.then_some("auth: {}")).collect::<Vec<_>>().join("\n");
     fs::write(node.config_file(), text.replace("{DIR}", &node.disk().display().to_string()))?;
     let routes_file = node.disk().join("alertmanager.yml");

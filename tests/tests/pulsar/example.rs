@@ -21,8 +21,8 @@ pub(crate) async fn prints_each_event_once(
 ) -> Result<()> {
     let python = match Consumer::available() {
         Ok(python) => python,
-        Err(why) => {
-            skip("pulsar-client", &why.to_string());
+        Err(reason) => {
+            skip("pulsar-client", &reason.to_string());
             return Ok(());
         }
     };

@@ -125,8 +125,8 @@ async fn foreign_messages_in_the_topic_are_skipped() -> Result<()> {
     let Some(broker) = shared().await? else { return Ok(()) };
     let python = match Consumer::available() {
         Ok(python) => python,
-        Err(why) => {
-            skip("pulsar-client", &why.to_string());
+        Err(reason) => {
+            skip("pulsar-client", &reason.to_string());
             return Ok(());
         }
     };

@@ -53,7 +53,7 @@ async fn a_reset_does_not_let_a_rolled_back_shard_publish_conflicting_events() -
     let home = tempfile::tempdir()?;
     let (data, older) = (home.path().join("data"), home.path().join("older"));
     let open = || {
-        let fatal = Arc::new(|why: &str| panic!("{why}"));
+        let fatal = Arc::new(|reason: &str| panic!("{reason}"));
         Shards::open(Options::on_disk("home", SHARDS, data.clone(), fatal))
     };
     for (numbers, copy_to) in [(0..20, Some(&older)), (20..60, None)] {

@@ -33,8 +33,8 @@ pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
 async fn program() -> Result<Option<PathBuf>> {
     match Broker::available().await {
         Ok(program) => Ok(Some(program)),
-        Err(why) => {
-            skip("pulsar", &why.to_string());
+        Err(reason) => {
+            skip("pulsar", &reason.to_string());
             Ok(None)
         }
     }

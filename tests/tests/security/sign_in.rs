@@ -27,8 +27,8 @@ fn config(issuer: &str) -> Config {
 async fn integration_oidc_users_sign_in_and_get_the_permissions_of_their_groups() -> Result<()> {
     let program = match IdentityProvider::available().await {
         Ok(program) => program,
-        Err(why) => {
-            skip("security::people_sign_in", &why.to_string());
+        Err(reason) => {
+            skip("security::people_sign_in", &reason.to_string());
             return Ok(());
         }
     };

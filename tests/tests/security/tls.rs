@@ -37,10 +37,13 @@ async fn certificate_renewal_closes_no_connection() -> Result<()> {
     );
     let mut watch = client.watch(None, "").await?;
     watch.snapshot(READY_TIMEOUT).await?;
-    let former = server_certificate(&node, &url).await?;
+    let previous = server_certificate(&node, &url).await?;
     certify(&node, &["--renew"])?;
     eventually("the node presents the new certificate", RENEWAL_TIMEOUT, async || {
-        ensure!(server_certificate(&node, &url).await? != former, "it still presents the old one");
+        ensure!(
+            server_certificate(&node, &url).await? != previous,
+            "it still presents the old one"
+        );
         anyhow::Ok(())
     })
     .await?;

@@ -42,7 +42,7 @@ fn probes() -> Vec<DnsProbe> {
             expect: vec!["192.0.2.1".to_owned(), "10 mail.example".to_owned()],
         };
         let probe = DnsProbe::new(Arc::clone(&shared), check, Origin::Config);
-        probe.unwrap_or_else(|why| panic!("{why}"))
+        probe.unwrap_or_else(|reason| panic!("{reason}"))
     };
     RECORD_TYPES.into_iter().map(probe).collect()
 }

@@ -244,9 +244,9 @@ async fn silent_or_unreachable_configured_server_is_a_failure() {
 
 #[tokio::test]
 async fn lost_query_is_retried() {
-    let asked = std::sync::atomic::AtomicU32::new(0);
+    let requested = std::sync::atomic::AtomicU32::new(0);
     let server = server(move |question| {
-        if asked.fetch_add(1, std::sync::atomic::Ordering::Relaxed) == 0 {
+        if requested.fetch_add(1, std::sync::atomic::Ordering::Relaxed) == 0 {
             return Vec::new();
         }
         let records = vec![record("shop.example.", RData::A(A::new(192, 0, 2, 1)))];
@@ -263,9 +263,9 @@ async fn system_resolver_error_is_a_miss() {
     for (servers, word) in [(&[broken][..], "SERVFAIL"), (&[silent], "timed out"), (&[], "no name")]
     {
         let probes = crate::testing::probes_with(servers);
-        let asked = json!({"dns": {"name": "shop.example"}});
-        let (why, detail) = miss(run_check_within(&probes, asked, BRIEF).await);
-        assert_eq!(why, Miss::Resolver);
+        let requested = json!({"dns": {"name": "shop.example"}});
+        let (reason, detail) = miss(run_check_within(&probes, requested, BRIEF).await);
+        assert_eq!(reason, Miss::Resolver);
         assert!(detail.contains(word), "{detail}");
     }
     let good = server_of(
@@ -274,15 +274,15 @@ async fn system_resolver_error_is_a_miss() {
     )
     .await;
     let probes = crate::testing::probes_with(&[broken, good]);
-    let asked = json!({"dns": {"name": "shop.example"}});
-    assert_passed(&run_check_within(&probes, asked, TEST_TIMEOUT).await);
+    let requested = json!({"dns": {"name": "shop.example"}});
+    assert_passed(&run_check_within(&probes, requested, TEST_TIMEOUT).await);
 }
 
 #[tokio::test]
 async fn an_address_is_looked_up_in_the_reverse_zones() {
     let server = server(|question| {
-        let asked = Message::from_vec(question).expect("the query is valid");
-        assert_eq!(asked.queries[0].name().to_string(), "1.2.0.192.in-addr.arpa.");
+        let requested = Message::from_vec(question).expect("the query is valid");
+        assert_eq!(requested.queries[0].name().to_string(), "1.2.0.192.in-addr.arpa.");
         vec![encoded(&answer(question, ResponseCode::NXDomain, Vec::new()))]
     })
     .await;
@@ -292,22 +292,22 @@ async fn an_address_is_looked_up_in_the_reverse_zones() {
 
 #[tokio::test]
 async fn server_of_an_api_check_is_subject_to_the_address_policy() {
-    let (heard, mut hears) = tokio::sync::mpsc::unbounded_channel();
+    let (received, mut hears) = tokio::sync::mpsc::unbounded_channel();
     let server = server(move |question| {
-        heard.send(()).expect("the test listens");
+        received.send(()).expect("the test listens");
         let records = vec![record("shop.example.", RData::A(A::new(192, 0, 2, 1)))];
         vec![encoded(&answer(question, ResponseCode::NoError, records))]
     })
     .await;
-    let asked = async |allow: &[&str], check: Value| {
+    let requested = async |allow: &[&str], check: Value| {
         let node = Probes::new(shared_with_policy(allow, &[server]), &KINDS);
         run_check_from(&node, Origin::Api, check, TEST_TIMEOUT).await
     };
-    let (why, detail) = miss(asked(&[], check(server, "A", &[])).await);
-    assert_eq!(why, Miss::Permission);
+    let (reason, detail) = miss(requested(&[], check(server, "A", &[])).await);
+    assert_eq!(reason, Miss::Permission);
     assert!(detail.contains("`targets.allow`"), "{detail}");
     assert!(hears.try_recv().is_err(), "nothing is sent");
-    assert_passed(&asked(&["127.0.0.1"], check(server, "A", &[])).await);
+    assert_passed(&requested(&["127.0.0.1"], check(server, "A", &[])).await);
     // The system's name server is exempt from the address policy.
-    assert_passed(&asked(&[], json!({"dns": {"name": "shop.example"}})).await);
+    assert_passed(&requested(&[], json!({"dns": {"name": "shop.example"}})).await);
 }

@@ -137,9 +137,9 @@ mod tests {
     #[test]
     fn number_of_metrics_is_limited() {
         let many: String = (0..100).rev().map(|n| format!("m{n}={n} ")).collect();
-        let kept = recorded(&many);
-        assert_eq!(kept.len(), MAX_EXTRA);
-        assert!(kept.iter().all(|(_, value)| *value >= 36.0), "the first ones are kept");
+        let retained = recorded(&many);
+        assert_eq!(retained.len(), MAX_EXTRA);
+        assert!(retained.iter().all(|(_, value)| *value >= 36.0), "the first ones are kept");
     }
 
     proptest! {

@@ -84,10 +84,10 @@ mod tests {
     use super::*;
 
     fn found(mountinfo: &str) -> Vec<(String, bool, bool)> {
-        let shown = |mount: Mount| {
+        let displayed = |mount: Mount| {
             (mount.point.display().to_string(), mount.is_read_only, mount.is_forced_read_only)
         };
-        disks(mountinfo, |point| !point.ends_with("hosts")).into_iter().map(shown).collect()
+        disks(mountinfo, |point| !point.ends_with("hosts")).into_iter().map(displayed).collect()
     }
 
     #[test]

@@ -150,8 +150,8 @@ fn read_only_disk_fails_without_a_threshold() {
 
 #[tokio::test]
 async fn host_of_another_node_is_a_miss() {
-    let (why, detail) = miss(run_check(json!({"host": {"node": "n2"}})).await);
-    assert_eq!((why, detail.as_str()), (Miss::NoProber, "only the node n2 can check its host"));
+    let (reason, detail) = miss(run_check(json!({"host": {"node": "n2"}})).await);
+    assert_eq!((reason, detail.as_str()), (Miss::NoProber, "only the node n2 can check its host"));
 }
 
 #[tokio::test]

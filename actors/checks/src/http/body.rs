@@ -71,44 +71,44 @@ impl BodyCheck {
         Ok(contains.into_iter().chain(matches).chain(finds).collect())
     }
 
-    fn contains(body_text: &str) -> Result<Self, String> {
-        let built = RegexBuilder::new(&regex::escape(body_text)).size_limit(MAX_PATTERN).build();
-        let finder = built.map_err(|error| format!("cannot search for {body_text:?}: {error}"))?;
-        Ok(Self::Contains { text: body_text.to_owned(), finder })
+    fn contains(text: &str) -> Result<Self, String> {
+        let built = RegexBuilder::new(&regex::escape(text)).size_limit(MAX_PATTERN).build();
+        let finder = built.map_err(|error| format!("cannot search for {text:?}: {error}"))?;
+        Ok(Self::Contains { text: text.to_owned(), finder })
     }
 
-    fn matches(body_text: &str) -> Result<Self, String> {
-        let pattern = Pattern::new(body_text, MAX_PATTERN, true)?;
-        Ok(Self::Matches { text: body_text.to_owned(), pattern })
+    fn matches(text: &str) -> Result<Self, String> {
+        let pattern = Pattern::new(text, MAX_PATTERN, true)?;
+        Ok(Self::Matches { text: text.to_owned(), pattern })
     }
 
-    fn finds(body_text: &str, equals: Option<&str>) -> Result<Self, String> {
-        let path = path::parse(body_text)?;
+    fn finds(text: &str, equals: Option<&str>) -> Result<Self, String> {
+        let path = path::parse(text)?;
         let equals = equals.map(serde_json::from_str).transpose();
         let equals = equals.map_err(|error| format!("`equals` is not JSON: {error}"))?;
-        Ok(Self::Finds { path, text: body_text.to_owned(), equals })
+        Ok(Self::Finds { path, text: text.to_owned(), equals })
     }
 
     fn evaluate(&self, body: &BodyText<'_>, until: Clock) -> Result<(), ProbeError> {
         let mismatch = match self {
-            Self::Contains { text: body_text, finder } => {
-                let is_there = body.texts().any(|body_text| finder.is_match(body_text));
-                (!is_there).then(|| format!("body does not contain {body_text:?}"))
+            Self::Contains { text, finder } => {
+                let is_there = body.texts().any(|text| finder.is_match(text));
+                (!is_there).then(|| format!("body does not contain {text:?}"))
             }
-            Self::Matches { text: body_text, pattern } => {
+            Self::Matches { text, pattern } => {
                 let mut found = false;
                 for body in body.texts() {
                     found = found || pattern.is_match(body, until)?;
                 }
-                (!found).then(|| format!("body does not match {body_text:?}"))
+                (!found).then(|| format!("body does not match {text:?}"))
             }
-            Self::Finds { path, text: body_text, equals } => {
+            Self::Finds { path, text, equals } => {
                 // JSON is UTF-8 by specification, regardless of the headers.
                 let json: Value = serde_json::from_slice(body.raw)
                     .or_else(|_| serde_json::from_slice(&body.decoded))
                     .map_err(|error| ProbeError::failed(format!("body is not JSON: {error}")))?;
-                let found = query(path, body_text, &json, until)?;
-                find(&found, body_text, equals.as_ref()).err()
+                let found = query(path, text, &json, until)?;
+                find(&found, text, equals.as_ref()).err()
             }
         };
         mismatch.map_or(Ok(()), |reason| Err(ProbeError::failed(reason)))
@@ -188,7 +188,7 @@ pub(super) async fn drain(response: &mut HttpResponse, budget: Budget) -> Result
         match timeout_at(deadline, response.next_chunk()).await {
             Ok(Ok(Some(chunk))) => received += chunk.len(),
             Ok(Ok(None)) => return Ok(()),
-            Ok(Err(fault)) => return if response.is_framed() { Err(fault) } else { Ok(()) },
+            Ok(Err(error)) => return if response.is_framed() { Err(error) } else { Ok(()) },
             Err(_) if announced && last_read.elapsed() > STREAM_IDLE_TIMEOUT => {
                 return Err(timeout_error(response));
             }
@@ -248,17 +248,17 @@ fn evaluate_all(checks: &[BodyCheck], body: RawBody, until: Clock) -> Result<(),
     let bytes = decompress::decompress(&body.encodings, body.bytes).map_err(ProbeError::failed)?;
     let body = RawBody { bytes, ..body };
     let decoded = charset::to_utf8(&body.bytes, body.content_type.as_deref());
-    let body_text = BodyText { decoded, raw: &body.bytes };
-    checks.iter().try_for_each(|check| check.evaluate(&body_text, until))
+    let text = BodyText { decoded, raw: &body.bytes };
+    checks.iter().try_for_each(|check| check.evaluate(&text, until))
 }
 
-fn find(found: &NodeList<'_>, body_text: &str, equals: Option<&Value>) -> Result<(), String> {
+fn find(found: &NodeList<'_>, text: &str, equals: Option<&Value>) -> Result<(), String> {
     let Some(first) = found.first() else {
-        return Err(format!("{body_text} matches nothing"));
+        return Err(format!("{text} matches nothing"));
     };
     match equals {
         Some(expected) if !found.iter().any(|value| same(value, expected)) => {
-            Err(format!("{body_text} is {}, not {}", abbreviate(first), abbreviate(expected)))
+            Err(format!("{text} is {}, not {}", abbreviate(first), abbreviate(expected)))
         }
         _ => Ok(()),
     }
@@ -273,10 +273,10 @@ fn same(left: &Value, right: &Value) -> bool {
 }
 
 fn abbreviate(value: &Value) -> String {
-    let body_text = value.to_string();
-    match body_text.char_indices().nth(MAX_VALUE_CHARS) {
-        Some((end, _)) => format!("{}…", &body_text[..end]),
-        None => body_text,
+    let text = value.to_string();
+    match text.char_indices().nth(MAX_VALUE_CHARS) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text,
     }
 }
 

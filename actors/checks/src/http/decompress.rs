@@ -149,9 +149,12 @@ mod tests {
         );
         assert!(unpack(&["gzip", "gzip"], gzip(&bomb)).is_err());
         assert!(
-            unpack(&["gzip"], b"<html>".to_vec()).is_err_and(|why| why.contains("is not gzip"))
+            unpack(&["gzip"], b"<html>".to_vec())
+                .is_err_and(|reason| reason.contains("is not gzip"))
         );
         assert!(unpack(&["gzip"], gzip(b"welcome")[..12].to_vec()).is_err());
-        assert!(unpack(&["compress"], b"x".to_vec()).is_err_and(|why| why.contains("compress")));
+        assert!(
+            unpack(&["compress"], b"x".to_vec()).is_err_and(|reason| reason.contains("compress"))
+        );
     }
 }

@@ -86,7 +86,7 @@ impl Requester<'_> {
             if self.http2.load(Ordering::Relaxed) { Version::Http2 } else { Version::Http1 };
         let first = Box::pin(self.send_with_version(known, url, request.clone(), stats)).await;
         let version = match first {
-            Ok(answer) => return Ok(answer),
+            Ok(response) => return Ok(response),
             Err(AttemptError::ProbeError(error)) => {
                 self.http2.store(false, Ordering::Relaxed);
                 return Err(error);

@@ -58,7 +58,7 @@ impl Harness {
         let probe = |check| {
             let probe =
                 HttpProbe::new(Arc::clone(&shared), BodyThreads::default(), &check, Origin::Config);
-            probe.unwrap_or_else(|why| panic!("{why}"))
+            probe.unwrap_or_else(|reason| panic!("{reason}"))
         };
         let probes = checks().into_iter().map(probe).collect();
         Self { runtime, probes }
@@ -130,20 +130,20 @@ async fn exchange(
     let request = plan.request(&step, &plan.headers, None)?;
     let address: SocketAddr = ([127, 0, 0, 1], 80).into();
     let late = || ProbeError::timed_out(Phase::Waiting, address);
-    let answer = http1::send(near, request, Peer::plain(address));
-    let answer = budget.run(answer, late).await?;
-    measurements.status = Some(answer.status());
+    let response = http1::send(near, request, Peer::plain(address));
+    let response = budget.run(response, late).await?;
+    measurements.status = Some(response.status());
     let mut cookie_jar = CookieJar::default();
-    cookie_jar.store(answer.headers(), &step);
+    cookie_jar.store(response.headers(), &step);
     let mut redirect_chain = RedirectChain::new(step, None, plan.redirects);
-    match redirect_chain.follow(&answer, |next| cookie_jar.header(&plan.headers, next)) {
-        Ok(false) => probe.evaluate(redirect_chain.step(), answer, budget, measurements).await,
+    match redirect_chain.follow(&response, |next| cookie_jar.header(&plan.headers, next)) {
+        Ok(false) => probe.evaluate(redirect_chain.step(), response, budget, measurements).await,
         Ok(true) => {
-            answer.finish(budget).await;
+            response.finish(budget).await;
             check_next_request(probe, &redirect_chain)
         }
         Err(error) => {
-            answer.finish(budget).await;
+            response.finish(budget).await;
             Err(error)
         }
     }

@@ -37,11 +37,11 @@ pub(super) async fn send(
         connection.await.ok();
     });
     let mut client = connection.drive(client.ready()).await.map_err(broken)?;
-    let (answer, mut sending) = client.send_request(request, body.is_empty()).map_err(broken)?;
+    let (response, mut sending) = client.send_request(request, body.is_empty()).map_err(broken)?;
     if !body.is_empty() {
         sending.send_data(body, true).map_err(broken)?;
     }
-    let (head, body) = connection.drive(answer).await.map_err(broken)?.into_parts();
+    let (head, body) = connection.drive(response).await.map_err(broken)?.into_parts();
     let head = hyper::Response::from_parts(head, ());
     Ok(HttpResponse::new(head, Body::Http2(body), connection, peer))
 }

@@ -43,11 +43,11 @@ async fn healthy_response_passes_and_is_measured() {
 
 #[tokio::test]
 async fn request_has_a_user_agent_and_requests_identity_encoding() {
-    let (heard, mut hears) = tokio::sync::mpsc::unbounded_channel();
+    let (received, mut hears) = tokio::sync::mpsc::unbounded_channel();
     let address = serve(move |mut stream| {
-        let heard = heard.clone();
+        let received = received.clone();
         async move {
-            heard.send(read_head(&mut stream).await).expect("the test listens");
+            received.send(read_head(&mut stream).await).expect("the test listens");
         }
     })
     .await;
@@ -109,14 +109,14 @@ async fn a_token_comes_from_a_file_that_may_appear_later() {
     let check = check(address, json!({"bearer_token_file": path}));
     let probe = probes().build(&spec(&check), Origin::Config);
     let deadline = || tokio::time::Instant::now() + crate::testing::TEST_TIMEOUT;
-    let (why, detail) = miss(probe.run(deadline()).await);
-    assert_eq!(why, Miss::Secret);
+    let (reason, detail) = miss(probe.run(deadline()).await);
+    assert_eq!(reason, Miss::Secret);
     assert!(detail.contains("token"), "{detail}");
     std::fs::write(&path, "s3cret\n").expect("it can be written");
     assert_passed(&probe.run(deadline()).await);
     std::fs::write(&path, "two\nlines").expect("it can be written");
-    let (why, detail) = miss(probe.run(deadline()).await);
-    assert_eq!(why, Miss::Secret);
+    let (reason, detail) = miss(probe.run(deadline()).await);
+    assert_eq!(reason, Miss::Secret);
     assert!(!detail.contains("lines"), "{detail}");
 }
 
@@ -124,7 +124,7 @@ async fn a_token_comes_from_a_file_that_may_appear_later() {
 async fn check_that_cannot_be_built_is_a_miss_with_a_reason() {
     let address = closed_port().await;
     let check = check(address, json!({"headers": {"Connection": "keep-alive"}}));
-    let (why, detail) = miss(run_check(check).await);
-    assert_eq!(why, Miss::NoProber);
+    let (reason, detail) = miss(run_check(check).await);
+    assert_eq!(reason, Miss::NoProber);
     assert!(detail.contains("connection"), "{detail}");
 }

@@ -134,13 +134,13 @@ fn type_and_source(packet: &IcmpPacket) -> (u8, IpAddr) {
 
 fn reply(packet: &IcmpPacket, time: Duration, address: IpAddr) -> Reply {
     let (kind, from) = type_and_source(packet);
-    let said = |what| Reply::Unreachable(format!("{what}: {address} (reported by {from})"));
+    let message = |what| Reply::Unreachable(format!("{what}: {address} (reported by {from})"));
     match kind {
         kind if ECHO_REPLY.contains(&kind) => Reply::After(time),
         kind if UNREACHABLE.contains(&kind) && address.is_ipv4() == (kind == UNREACHABLE[0]) => {
-            said("host unreachable")
+            message("host unreachable")
         }
-        kind if TIME_EXCEEDED.contains(&kind) => said("too many hops"),
+        kind if TIME_EXCEEDED.contains(&kind) => message("too many hops"),
         _ => Reply::Lost,
     }
 }

@@ -174,10 +174,10 @@ impl IcmpProbe {
         let plural = if count == 1 { "" } else { "s" };
         let address = address.ip();
         let reason = match (&ping_stats.unreachable_reason, ping_stats.received()) {
-            (Some(refusal), 0) => refusal.clone(),
+            (Some(rejection), 0) => rejection.clone(),
             (None, 0) => format!("no reply to {count} echo request{plural} ({address})"),
-            (_, answered) => {
-                let lost = usize::from(count) - answered;
+            (_, responded) => {
+                let lost = usize::from(count) - responded;
                 format!("{lost} of {count} echo requests were lost ({address})")
             }
         };

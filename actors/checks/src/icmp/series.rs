@@ -76,8 +76,8 @@ impl PingStats {
 
     /// Returns the packet loss, from 0 to 100.
     pub(super) fn loss_percent(&self) -> f64 {
-        let answered = u16::try_from(self.received()).unwrap_or(self.sent);
-        let lost = self.sent.saturating_sub(answered);
+        let responded = u16::try_from(self.received()).unwrap_or(self.sent);
+        let lost = self.sent.saturating_sub(responded);
         100.0 * f64::from(lost) / f64::from(self.sent.max(1))
     }
 

@@ -49,9 +49,9 @@ async fn many_pingers_of_one_address_do_not_confuse_each_other() {
 
 #[tokio::test]
 async fn a_refused_connection_is_a_sign_of_life() {
-    let refused = closed_port().await;
+    let rejected = closed_port().await;
     let open = serve(|stream| async { drop(stream) }).await;
-    for ports in [&[refused.port()][..], &[open.port()]] {
+    for ports in [&[rejected.port()][..], &[open.port()]] {
         let ping_stats =
             tcp_ping_ports(HERE, 3, budget(TEST_TIMEOUT), ports).await.expect("it lives");
         assert_eq!((ping_stats.received(), ping_stats.loss_percent()), (3, 0.0));
@@ -82,8 +82,8 @@ async fn semantics_4_requests_with_a_local_error_are_not_counted() {
     let error = || Err(ProbeError::missed(Miss::NoRoute, "no route"));
     let none = vec![std::future::ready(error()), std::future::ready(Ok(Reply::Lost))];
     assert_eq!(PingStats::run(none, budget(BRIEF)).await.err(), error().map(|_: Reply| ()).err());
-    let answered = Ok(Reply::After(Duration::from_millis(1)));
-    let some = vec![std::future::ready(error()), std::future::ready(answered)];
+    let responded = Ok(Reply::After(Duration::from_millis(1)));
+    let some = vec![std::future::ready(error()), std::future::ready(responded)];
     let ping_stats = PingStats::run(some, budget(BRIEF)).await.expect("one got a reply");
     assert_eq!((ping_stats.sent, ping_stats.received(), ping_stats.loss_percent()), (1, 1, 0.0));
     assert!(ping_stats.local_error.is_some());
@@ -128,13 +128,13 @@ fn one_lost_packet_is_no_outage_unless_configured() {
         let check = open(&spec(&json!({"icmp": icmp})).check).expect("it is one");
         let both = (Arc::new(shared()), Arc::new(EchoSockets::new()));
         let probe = IcmpProbe::new(both, &check, Origin::Config, has_thresholds);
-        for (answers, expected) in by_answers.into_iter().enumerate() {
-            let severity = match probe.check_loss(&series(answers, None), HERE) {
+        for (responses, expected) in by_answers.into_iter().enumerate() {
+            let severity = match probe.check_loss(&series(responses, None), HERE) {
                 Ok(()) => None,
                 Err(ProbeError::Failed { severity, .. }) => Some(severity),
                 Err(missed) => panic!("{missed:?}"),
             };
-            assert_eq!(severity, expected, "{declared:?} {has_thresholds} {answers}");
+            assert_eq!(severity, expected, "{declared:?} {has_thresholds} {responses}");
         }
     }
 }
@@ -142,7 +142,7 @@ fn one_lost_packet_is_no_outage_unless_configured() {
 #[test]
 fn next_address_is_tried_only_after_total_loss() {
     let probe = self::probe(3, 0.0);
-    let verdict = |answered| probe.verdict(&series(answered, None), HERE, Outcome::passed());
+    let verdict = |responded| probe.verdict(&series(responded, None), HERE, Outcome::passed());
     assert!(verdict(0).is_err(), "the next address may reply");
     assert!(verdict(1).is_ok_and(|verdict| verdict.is_err()), "the next one would hide the loss");
     assert_eq!(verdict(3), Ok(Ok(Outcome::passed())));
@@ -157,11 +157,11 @@ async fn jitter_is_the_mean_difference_of_consecutive_round_trips() {
     assert_eq!(series(1, None).jitter(), None);
 }
 
-fn series(answered: usize, refusal: Option<&str>) -> PingStats {
+fn series(responded: usize, rejection: Option<&str>) -> PingStats {
     PingStats {
         sent: 3,
-        times: vec![Duration::from_millis(1); answered],
-        unreachable_reason: refusal.map(str::to_owned),
+        times: vec![Duration::from_millis(1); responded],
+        unreachable_reason: rejection.map(str::to_owned),
         local_error: None,
     }
 }

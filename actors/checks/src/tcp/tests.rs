@@ -37,9 +37,9 @@ async fn a_name_is_resolved_and_all_of_its_addresses_are_tried() {
 #[tokio::test]
 async fn expected_text_may_arrive_in_chunks_after_send() {
     let address = serve(|mut stream| async move {
-        let mut asked = [0; 4];
-        stream.read_exact(&mut asked).await.expect("the probe sends four bytes");
-        assert_eq!(&asked, b"PING");
+        let mut requested = [0; 4];
+        stream.read_exact(&mut requested).await.expect("the probe sends four bytes");
+        assert_eq!(&requested, b"PING");
         for piece in ["noise PO", "NG"] {
             stream.write_all(piece.as_bytes()).await.expect("the probe reads");
             stream.flush().await.expect("the probe reads");
@@ -67,7 +67,7 @@ async fn unexpected_response_is_quoted() {
 
 #[tokio::test]
 async fn unexpected_greeting_is_quoted_while_the_connection_stays_open() {
-    for (greeting, shown) in [
+    for (greeting, displayed) in [
         (&b"554 5.3.2 no service here\r\n"[..], r#""554 5.3.2 no service here\r\n""#),
         (b"\x1b[2Jcaf\xc3\xa9", r#""\u{1b}[2Jcafé""#),
         (b"J\0\0\0\n8.0\xff", r#""J\x00\x00\x00\n8.0\xff""#),
@@ -85,7 +85,7 @@ async fn unexpected_greeting_is_quoted_while_the_connection_stays_open() {
         assert_eq!(
             reason,
             format!(
-                r#"the response from {address} does not contain "220 ": it begins with {shown}"#
+                r#"the response from {address} does not contain "220 ": it begins with {displayed}"#
             )
         );
     }

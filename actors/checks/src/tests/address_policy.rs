@@ -43,8 +43,9 @@ fn node(allow: &[&str]) -> Probes {
 
 /// Asserts that the policy rejects a check from the API, and returns the detail.
 async fn rejection(node: &Probes, check: Value) -> String {
-    let (why, detail) = miss(run_check_from(node, Origin::Api, check.clone(), TEST_TIMEOUT).await);
-    assert_eq!(why, Miss::Permission, "{check}: {detail}");
+    let (reason, detail) =
+        miss(run_check_from(node, Origin::Api, check.clone(), TEST_TIMEOUT).await);
+    assert_eq!(reason, Miss::Permission, "{check}: {detail}");
     assert!(detail.contains("`targets.allow`"), "{check}: {detail}");
     detail
 }

@@ -64,8 +64,8 @@ async fn a_resolver_that_is_silent_or_absent_is_a_miss_of_every_check() {
             json!({"http": {"url": "http://shop.example/"}}),
             json!({"icmp": {"host": "shop.example"}}),
         ] {
-            let (why, detail) = miss(run_check_within(&probes, check, BRIEF).await);
-            assert_eq!(why, Miss::Resolver);
+            let (reason, detail) = miss(run_check_within(&probes, check, BRIEF).await);
+            assert_eq!(reason, Miss::Resolver);
             assert!(detail.contains("shop.example"), "{detail}");
         }
     }

@@ -65,7 +65,7 @@ pub(super) async fn negotiate(
         };
         result.map_err(|failure| match failure {
             UpgradeError::Io(error) => ProbeError::io(&error, Phase::Waiting, peer),
-            UpgradeError::Protocol(why) => ProbeError::failed(format!("STARTTLS: {why}")),
+            UpgradeError::Protocol(reason) => ProbeError::failed(format!("STARTTLS: {reason}")),
         })
     };
     let late = || {

@@ -99,12 +99,13 @@ async fn untrusted_issuer_is_reported() {
 
 #[tokio::test]
 async fn self_signed_certificate_is_trusted_if_in_ca_file() {
-    for (name, wrong) in [("shop.example", None), ("other.example", Some("is for other.example"))] {
+    for (name, invalid) in [("shop.example", None), ("other.example", Some("is for other.example"))]
+    {
         let (issued, file) = self_signed(name);
         let result = run_check(check(server(issued).await, file.path())).await;
-        match wrong {
+        match invalid {
             None => assert_passed(&result),
-            Some(wrong) => assert!(reason(result).contains(wrong)),
+            Some(invalid) => assert!(reason(result).contains(invalid)),
         }
     }
     let (stranger, _) = self_signed("shop.example");
@@ -136,8 +137,8 @@ async fn a_certificate_file_that_appears_later_counts_from_then_on() {
     let probes = probes();
     let probe = probes.build(&spec(&check(address, &path)), Origin::Config);
     let deadline = || Instant::now() + TEST_TIMEOUT;
-    let (why, detail) = miss(probe.run(deadline()).await);
-    assert_eq!(why, Miss::Secret);
+    let (reason, detail) = miss(probe.run(deadline()).await);
+    assert_eq!(reason, Miss::Secret);
     assert!(detail.starts_with("cannot read ") && detail.contains("ca.pem"), "{detail}");
     std::fs::write(&path, "no certificate").expect("it can be written");
     assert_eq!(miss(probe.run(deadline()).await).0, Miss::Secret);
@@ -219,10 +220,10 @@ async fn earliest_expiry_in_the_chain_is_reported() {
 
 #[tokio::test]
 async fn expiry_of_an_unneeded_cross_certificate_is_ignored() {
-    let (root, former) = (TestCa::named("new root"), TestCa::named("former root"));
+    let (root, previous) = (TestCa::named("new root"), TestCa::named("former root"));
     let middle = root.intermediate("middle", 900);
     // A new root cross-signed by an older one that browsers no longer need.
-    let crossed = root.cross_signed_by("new root", &former, 3);
+    let crossed = root.cross_signed_by("new root", &previous, 3);
     assert_eq!(verdict_on(&root, &[&middle, &crossed]).await, "");
 }
 
@@ -242,7 +243,7 @@ async fn nonstandard_certificate_is_accepted_if_in_ca_file() {
     let pem = include_str!("tests/odd.pem");
     let (named, others) = (tempfile::NamedTempFile::new().expect("a file"), TestCa::new().file());
     std::fs::write(named.path(), pem).expect("it can be written");
-    for (which, wrong) in ODD.into_iter().enumerate() {
+    for (which, invalid) in ODD.into_iter().enumerate() {
         let address = server(Issued::of_file(pem, which)).await;
         let result = run_check(check(address, named.path())).await;
         assert_passed(&result);
@@ -250,7 +251,7 @@ async fn nonstandard_certificate_is_accepted_if_in_ca_file() {
         let result = run_check(check(address, others.path())).await;
         assert!(metric(&result, "certificate_expiry_days").is_some_and(|days| days > 30_000.0));
         let found = reason(result);
-        assert!(found.contains(wrong) || found.contains("self-signed"), "{found}");
+        assert!(found.contains(invalid) || found.contains("self-signed"), "{found}");
         let url = format!("https://{address}/");
         let unverified =
             run_check(json!({"http": {"url": url, "verify": false, "status": [500]}})).await;

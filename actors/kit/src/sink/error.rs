@@ -9,20 +9,20 @@ use std::{
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SinkError {
     /// Nothing was acknowledged. Wait, read the sink's tail, and resend from there.
-    #[error("{place} is not accepting events: {problem}; {remedy}")]
+    #[error("{location} is not accepting events: {problem}; {remedy}")]
     Unavailable {
         /// The file or address.
-        place: String,
+        location: String,
         /// The problem.
         problem: String,
         /// The fix, for the operator.
         remedy: &'static str,
     },
     /// The sink is misconfigured; retrying alone does not help.
-    #[error("{place} cannot be a sink: {problem}; {remedy}")]
+    #[error("{location} cannot be a sink: {problem}; {remedy}")]
     Misconfigured {
         /// The address or topic.
-        place: String,
+        location: String,
         /// The problem.
         problem: String,
         /// The fix, for the operator.
@@ -52,7 +52,7 @@ pub enum SinkError {
 
 impl From<client::tls::TlsFilesError> for SinkError {
     fn from(error: client::tls::TlsFilesError) -> Self {
-        Self::Misconfigured { place: error.place, problem: error.problem, remedy: error.remedy }
+        Self::Misconfigured { place: error.location, problem: error.problem, remedy: error.remedy }
     }
 }
 

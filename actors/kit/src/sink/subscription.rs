@@ -48,10 +48,10 @@ pub enum SubscriptionError {
         remedy: &'static str,
     },
     /// The sink did not perform the operation, and it is not retried.
-    #[error("{place}: {problem}; {remedy}, and run this again")]
+    #[error("{location}: {problem}; {remedy}, and run this again")]
     Unavailable {
         /// The address.
-        place: String,
+        location: String,
         /// The problem.
         problem: String,
         /// The fix, for the operator.
@@ -65,9 +65,9 @@ pub enum SubscriptionError {
 impl From<SinkError> for SubscriptionError {
     fn from(error: SinkError) -> Self {
         match error {
-            SinkError::Unavailable { place, problem, remedy } => {
+            SinkError::Unavailable { location, problem, remedy } => {
                 let remedy = remedy.trim_end_matches("; retrying automatically");
-                Self::Unavailable { place, problem, remedy }
+                Self::Unavailable { place: location, problem, remedy }
             }
             error => Self::Sink(error),
         }

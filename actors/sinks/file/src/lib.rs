@@ -71,7 +71,7 @@ impl FileSettings {
 /// A sink that appends events to a file. All shards of a node share it, and so share each fsync.
 pub struct FileSink {
     name: String,
-    place: String,
+    location: String,
     cluster: ClusterIdentity,
     queue: Mutex<Option<mpsc::Sender<Request>>>,
     /// Held while scanning rotated files.
@@ -102,7 +102,7 @@ impl FileSink {
         let started = writer::start(store);
         let (queue, ended) = started.map_err(|error| SinkError::io(&path, &error))?;
         let (queue, scan_lock) = (Mutex::new(Some(queue)), tokio::sync::Mutex::default());
-        Ok(Self { name, place: sink_dir, cluster, queue, scan_lock, ended })
+        Ok(Self { name, location: sink_dir, cluster, queue, scan_lock, ended })
     }
 
     /// Returns the last event of a shard in the file or its rotated files.
@@ -176,7 +176,7 @@ impl EventSink for FileSink {
     }
 
     fn destination(&self) -> String {
-        self.place.clone()
+        self.location.clone()
     }
 
     fn can_be_reset(&self) -> bool {

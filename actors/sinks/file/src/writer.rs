@@ -22,7 +22,7 @@ const MAX_GROUP_BYTES: usize = 4 << 20;
 /// A request to the writer thread.
 pub(super) enum Request {
     /// Looks up a shard's tail, including all batches queued earlier.
-    Tail { shard: ShardId, answer: ReplySender<TailLookup> },
+    Tail { shard: ShardId, reply: ReplySender<TailLookup> },
     /// Records the tails of a rotated file. The scan takes seconds, so it runs on another thread.
     RecordScan { path: PathBuf, tails: Tails },
     /// Appends lines.
@@ -77,7 +77,7 @@ fn serve(store: &mut Store, group: Vec<Request>) {
     for request in group {
         match request {
             Request::Append(append) => appends.push(append),
-            Request::Tail { shard, answer: reply } => tails.push((shard, reply)),
+            Request::Tail { shard, reply } => tails.push((shard, reply)),
             Request::RecordScan { path, tails } => store.record_scan(&path, tails),
         }
     }

@@ -324,16 +324,16 @@ impl AdminClient<'_> {
     }
 
     fn misconfigured(&self, path: &str, problem: String, remedy: &'static str) -> SinkError {
-        SinkError::Misconfigured { place: self.place(path), problem, remedy }
+        SinkError::Misconfigured { place: self.display_url(path), problem, remedy }
     }
 
-    fn place(&self, path: &str) -> String {
+    fn display_url(&self, path: &str) -> String {
         format!("{}/admin/v2/{path}", self.base.as_str().trim_end_matches('/'))
     }
 
     fn failed(&self, path: &str, problem: String) -> SinkError {
         SinkError::Unavailable {
-            place: self.place(path),
+            place: self.display_url(path),
             problem,
             remedy: "check that the broker is running and that the namespace exists; retrying automatically",
         }

@@ -276,11 +276,11 @@ impl Issuer {
             .map_err(|problem| self.failed(problem))?;
         let text = text.unwrap_or_default();
         if !status.is_success() {
-            let why = serde_json::from_str(&text).map(|denied: TokenErrorResponse| {
+            let reason = serde_json::from_str(&text).map(|denied: TokenErrorResponse| {
                 format!(": {} {}", denied.error, denied.error_description)
             });
-            let why = super::wire::first_line(&why.unwrap_or_default());
-            return Err(self.failed(format!("{status}{why}")));
+            let reason = super::wire::first_line(&reason.unwrap_or_default());
+            return Err(self.failed(format!("{status}{reason}")));
         }
         serde_json::from_str(&text)
             .map_err(|_| self.failed("it returned an unexpected response".to_owned()))

@@ -79,7 +79,7 @@ impl Subscriptions for PulsarSink {
                     match from {
                         SubscribeFrom::Time(_) => reset(&admin, &path, name, from)
                             .await
-                            .map_err(|why| created_but_not_reset(name, &why)),
+                            .map_err(|reason| created_but_not_reset(name, &reason)),
                         SubscribeFrom::Oldest | SubscribeFrom::Latest => Ok(()),
                     }
                 }
@@ -147,7 +147,7 @@ impl PulsarSink {
     async fn is_gone(&self, admin: &AdminClient<'_>, name: &str) -> Result<(), SubscriptionError> {
         match self.find_subscription(admin, name).await {
             Err(SubscriptionError::NotFound(_)) => Ok(()),
-            Err(why) => Err(why),
+            Err(reason) => Err(reason),
             Ok(_) => {
                 Err(conflict(name, "a part of it is still there".to_owned(), "delete it again"))
             }
@@ -212,8 +212,8 @@ async fn reset(
     send_change(admin, name, AdminRequest::new(Method::POST, &path)).await
 }
 
-fn created_but_not_reset(name: &str, why: &SubscriptionError) -> SubscriptionError {
-    let problem = format!("it was created, but starts at the oldest event ({why})");
+fn created_but_not_reset(name: &str, reason: &SubscriptionError) -> SubscriptionError {
+    let problem = format!("it was created, but starts at the oldest event ({reason})");
     let remedy = "reset it to the time at which it should start";
     SubscriptionError::Conflict { name: name.to_owned(), problem, remedy }
 }

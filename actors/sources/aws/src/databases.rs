@@ -61,18 +61,18 @@ fn status_health(status: &str) -> State {
 
 /// Health of replication. A read replica stays `available` after its replication has stopped.
 fn replication(info: &DbInstanceStatusInfo) -> State {
-    let why = info.message().map(|message| format!(": {message}")).unwrap_or_default();
+    let reason = info.message().map(|message| format!(": {message}")).unwrap_or_default();
     match info.status().unwrap_or_default() {
         _ if info.normal() == Some(true) => State::default(),
         "replicating" => State::default(),
         status @ ("error" | "terminated") => {
-            State::critical(format!("replication has failed ({status}){why}"))
+            State::critical(format!("replication has failed ({status}){reason}"))
         }
         status @ ("stopped"
         | "replication degraded"
         | "replication stop point set"
         | "replication stop point reached") => {
-            State::warning(format!("replica is falling behind ({status}){why}"))
+            State::warning(format!("replica is falling behind ({status}){reason}"))
         }
         other => State::unrecognized("replication", other),
     }

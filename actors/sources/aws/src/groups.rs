@@ -31,7 +31,7 @@ pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, 
             listing.record(last_activity(session, caller, name).await)
         };
         let state = match last {
-            Err(why) if size.status() == HealthStatus::Healthy => Err(why),
+            Err(reason) if size.status() == HealthStatus::Healthy => Err(reason),
             last => Ok(size.and(last.ok().flatten().as_ref().map(activity).unwrap_or_default())),
         };
         let id = Kind::Group.id(&caller.account, &format!("{}:{name}", caller.region));

@@ -121,7 +121,7 @@ impl Session {
         for home in &self.home_regions {
             match self.call(&caller.in_region(home), what, &send).await {
                 Ok(response) => return Ok(response),
-                Err(trouble) => first = first.or(Some(trouble)),
+                Err(error) => first = first.or(Some(error)),
             }
         }
         Err(first.expect("there is at least one home region"))
@@ -164,7 +164,7 @@ impl Session {
         let assume = async {
             let assumed = match self.assume(&caller.in_region(&caller.region), role).await {
                 // An administrator can deactivate STS in a region that is in use.
-                Err(why) if why.to_string().contains("RegionDisabled") => {
+                Err(reason) if reason.to_string().contains("RegionDisabled") => {
                     self.assume(&caller.in_region(&self.home_regions[0]), role).await
                 }
                 assumed => assumed,
@@ -183,9 +183,9 @@ impl Session {
                 .role_arn(&role.role_arn)
                 .role_session_name("bellwether")
                 .set_external_id(role.external_id.clone());
-            let refused =
+            let rejected =
                 |error| from_sdk_error(&self.transport.http, &error).context("AssumeRole");
-            let response = Box::pin(request.send()).await.map_err(refused);
+            let response = Box::pin(request.send()).await.map_err(rejected);
             if response
                 .as_ref()
                 .is_err_and(|call_error| call_error.cause == ErrorClass::Credentials)

@@ -58,13 +58,13 @@ impl TimeSource for SdkTransport {
 
 impl SdkTransport {
     async fn send(&self, request: HttpRequest) -> Result<HttpResponse, CallError> {
-        let wrong = |error: &(dyn Error + 'static)| {
+        let invalid = |error: &(dyn Error + 'static)| {
             CallError::from_error(ErrorClass::Permanent, "cannot build the request", error)
         };
-        let method = request.method().parse().map_err(|error| wrong(&error))?;
+        let method = request.method().parse().map_err(|error| invalid(&error))?;
         let body = request.body().bytes().unwrap_or_default();
         let mut sent =
-            self.http.request(method, request.uri().parse().map_err(|error| wrong(&error))?);
+            self.http.request(method, request.uri().parse().map_err(|error| invalid(&error))?);
         sent = request.headers().iter().fold(sent, |sent, (name, value)| sent.header(name, value));
         if let Some(timeout) = self.timeout {
             sent = sent.timeout(timeout);

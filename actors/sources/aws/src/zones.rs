@@ -43,8 +43,10 @@ where
     if lists.iter().all(Result::is_err) {
         return Err(error);
     }
-    let lists =
-        lists.into_iter().zip(zones).map(|(list, zone)| list.map_err(|why| why.context(zone)));
+    let lists = lists
+        .into_iter()
+        .zip(zones)
+        .map(|(list, zone)| list.map_err(|reason| reason.context(zone)));
     Ok(lists.filter_map(|list| listing.record(list).ok()).flatten().collect())
 }
 

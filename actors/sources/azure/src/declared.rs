@@ -146,12 +146,12 @@ sources:
 /// nowhere else.
 pub(crate) fn container_of(url: &str) -> Option<(&str, &str, &str)> {
     let (account, path) = url.strip_prefix("https://")?.split_once(".blob.core.windows.net/")?;
-    let (container, folder) = path.split_once('/').unwrap_or((path, ""));
+    let (container, dir) = path.split_once('/').unwrap_or((path, ""));
     let is_name = |name: &str| {
         !name.is_empty() && name.bytes().all(|c| c.is_ascii_alphanumeric() || c == b'-')
     };
-    (is_name(account) && is_name(container) && !folder.contains('?'))
-        .then_some((account, container, folder))
+    (is_name(account) && is_name(container) && !dir.contains('?'))
+        .then_some((account, container, dir))
 }
 
 const ID: CustomType = CustomType {

@@ -130,8 +130,8 @@ fn no_credentials(what: &str) -> CallError {
 #[async_trait]
 impl HttpClient for SdkTransport {
     async fn execute_request(&self, request: &Request) -> azure_core::Result<AsyncRawResponse> {
-        let failed = |why: &dyn std::fmt::Display| {
-            azure_core::Error::with_message(ErrorKind::Other, why.to_string())
+        let failed = |reason: &dyn std::fmt::Display| {
+            azure_core::Error::with_message(ErrorKind::Other, reason.to_string())
         };
         let method = request.method().as_str().parse().map_err(|error| failed(&error))?;
         let mut sent =

@@ -98,7 +98,7 @@ pub(crate) async fn measure(
                 series.name.eq_ignore_ascii_case(text(&metric["name"]["value"]))
             });
             match (metric_error(metric), metric_target.zip(series)) {
-                (Some(why), _) => error = Some(why),
+                (Some(reason), _) => error = Some(reason),
                 (None, Some(index)) => {
                     let key = if batch.series[index.1].is_sum { "total" } else { "average" };
                     points.insert(

@@ -104,7 +104,7 @@ impl Azure {
 
     async fn container(&self) -> Result<Export, CallError> {
         let named = self.settings.cost.as_ref().and_then(|cost| container_of(&cost.export));
-        let (account, container, folder) = named.ok_or_else(|| {
+        let (account, container, dir) = named.ok_or_else(|| {
             CallError::new(ErrorClass::Permanent, "`cost.export` does not name a container")
         })?;
         let store = MicrosoftAzureBuilder::new()
@@ -120,7 +120,7 @@ impl Azure {
         let store = store
             .build()
             .map_err(|error| CallError::from_error(ErrorClass::Permanent, container, &error))?;
-        Ok(Export::Files(Arc::new(store), Path::from(folder)))
+        Ok(Export::Files(Arc::new(store), Path::from(dir)))
     }
 }
 

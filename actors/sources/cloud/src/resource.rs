@@ -175,8 +175,8 @@ impl CloudResource {
                 || settings.uses_tag(key)
         };
         let (needed, others): (Vec<_>, Vec<_>) = labels.iter().partition(|(key, _)| is_needed(key));
-        let kept = needed.into_iter().chain(others).take(MAX_LABELS);
-        kept.map(|(key, value)| (key, value.clone())).collect()
+        let retained = needed.into_iter().chain(others).take(MAX_LABELS);
+        retained.map(|(key, value)| (key, value.clone())).collect()
     }
 }
 

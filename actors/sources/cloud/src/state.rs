@@ -95,11 +95,11 @@ impl State {
     }
 
     pub(crate) fn to_observation(&self) -> SourceObservation {
-        let fault = |(status, reason): &(HealthStatus, String)| {
+        let error = |(status, reason): &(HealthStatus, String)| {
             Fault::new(&status.to_string(), reason).then(Millis(0), *status)
         };
         SourceObservation {
-            faults: self.faults.iter().map(fault).collect(),
+            faults: self.faults.iter().map(error).collect(),
             ..SourceObservation::healthy(&self.note)
         }
     }

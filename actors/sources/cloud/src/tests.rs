@@ -366,13 +366,13 @@ async fn empty_region_is_polled_infrequently_unless_configured_explicitly() {
 
 #[tokio::test(start_paused = true)]
 async fn takeover_removes_nothing_after_one_listing_and_reuses_metrics() {
-    let former = Fixture::of(&[
+    let previous = Fixture::of(&[
         ("east", complete(&["a", "b"])),
         ("dropped", complete(&["d"])),
         ("closed", complete(&["c"])),
     ])
     .await;
-    let left = ["a", "b", "c", "d"].map(|name| former.row(name));
+    let left = ["a", "b", "c", "d"].map(|name| previous.row(name));
     let fixture =
         Fixture::start(&json!({"metrics": {"every": "1d"}}), &[("east", complete(&["a"]))], &left)
             .await;

@@ -54,12 +54,12 @@ async fn accounts(cloud: &Arc<Cloud>) {
 }
 
 fn check_account_count(accounts: Vec<String>) -> Result<Vec<String>, CallError> {
-    let refused = |text| Err(CallError::new(ErrorClass::Permanent, text));
+    let rejected = |text| Err(CallError::new(ErrorClass::Permanent, text));
     match accounts.len() {
-        0 => refused("the credentials have access to no account; grant them a role".to_owned()),
+        0 => rejected("the credentials have access to no account; grant them a role".to_owned()),
         1..=MAX_ACCOUNTS => Ok(accounts),
         many => {
-            refused(format!("too many accounts ({many}); list at most {MAX_ACCOUNTS} per source"))
+            rejected(format!("too many accounts ({many}); list at most {MAX_ACCOUNTS} per source"))
         }
     }
 }
@@ -147,8 +147,8 @@ fn rounds(cloud: &Cloud, scope: &Scope, failures: u32) -> u32 {
 /// Logs when a listing starts or stops failing. Returns the number of consecutive failures.
 fn log_result(scope: &Scope, error: Option<&CallError>, failures: u32) -> u32 {
     match (error, failures) {
-        (Some(why), 0) => warn!(listing = %scope, %why, "cloud listing failed"),
-        (Some(why), _) => debug!(listing = %scope, %why, "cloud listing is still failing"),
+        (Some(reason), 0) => warn!(listing = %scope, %reason, "cloud listing failed"),
+        (Some(reason), _) => debug!(listing = %scope, %reason, "cloud listing is still failing"),
         (None, 1..) => info!(listing = %scope, "cloud listing recovered"),
         (None, 0) => {}
     }

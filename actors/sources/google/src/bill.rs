@@ -165,6 +165,8 @@ mod tests {
         assert!(
             matches!(read_claiming("2").await, Ok(Export::Queried(_, dollars)) if (dollars - 6.25).abs() < 1e-9)
         );
-        assert!(read_claiming("3").await.is_err_and(|why| why.to_string().contains("missing")));
+        assert!(
+            read_claiming("3").await.is_err_and(|reason| reason.to_string().contains("missing"))
+        );
     }
 }

@@ -36,7 +36,7 @@ pub(crate) async fn zonal(
             .session
             .list(caller, COMPUTE, (&url, KIND), |page| take_array(page, "items"))
             .await
-            .map_err(|why| why.context(zone))
+            .map_err(|reason| reason.context(zone))
     };
     let mut lists = join_all(google.zones.iter().map(one)).await;
     if lists.iter().all(Result::is_err) {

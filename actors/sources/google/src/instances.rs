@@ -39,7 +39,7 @@ pub(crate) async fn list(google: &Google, caller: &Caller) -> Result<Listing, Ca
             |one: &&Value| time(&one["insertTime"]) >= time(&instance["lastStartTimestamp"]);
         let ending = newest.get(text(&instance["id"])).copied().filter(is_since_start);
         let state = match &operations_listing.partial_error {
-            Some(why) if is_stopped(instance) && ending.is_none() => Err(why.clone()),
+            Some(reason) if is_stopped(instance) && ending.is_none() => Err(reason.clone()),
             _ => {
                 Ok(instance_health(instance, ending.map_or("", |one| text(&one["operationType"]))))
             }

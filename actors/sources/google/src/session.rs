@@ -150,7 +150,7 @@ fn load(file: Option<&Path>) -> Result<Credentials, CallError> {
             .map_err(|error| CallError::from_error(ErrorClass::Denied, NO_TOKEN, &error));
     };
     let unusable =
-        |why: &str| CallError::new(ErrorClass::Denied, format!("{} {why}", file.display()));
+        |reason: &str| CallError::new(ErrorClass::Denied, format!("{} {reason}", file.display()));
     let bytes =
         std::fs::read(file).map_err(|error| unusable(&format!("cannot be read: {error}")))?;
     // The parse error is not quoted, because the file contains a key.

@@ -190,21 +190,21 @@ fn kubelet_config(config: &Config) -> Option<Config> {
 /// Returns the expiry time of the kubeconfig's client certificate.
 fn client_certificate_expiry(config: &Config) -> Option<WallTime> {
     let resolver = config.rustls_client_config().ok()?.client_auth_cert_resolver;
-    let shown = resolver.resolve(&[], &[])?;
-    let (_, read) = x509_parser::parse_x509_certificate(shown.cert.first()?).ok()?;
+    let displayed = resolver.resolve(&[], &[])?;
+    let (_, read) = x509_parser::parse_x509_certificate(displayed.cert.first()?).ok()?;
     Some(WallTime(read.validity().not_after.timestamp().saturating_mul(1_000)))
 }
 
 /// Describes a kubeconfig error without leaking secrets: the parser's own message would quote whole lines.
 fn describe_kubeconfig_error(error: &KubeconfigError) -> String {
     match error {
-        KubeconfigError::ReadConfig(why, path) if why.kind() == io::ErrorKind::NotFound => {
+        KubeconfigError::ReadConfig(reason, path) if reason.kind() == io::ErrorKind::NotFound => {
             format!("there is no kubeconfig at {}; set `kubeconfig_file`", path.display())
         }
-        KubeconfigError::ReadConfig(why, path) => {
-            format!("the kubeconfig {} cannot be read: {why}", path.display())
+        KubeconfigError::ReadConfig(reason, path) => {
+            format!("the kubeconfig {} cannot be read: {reason}", path.display())
         }
-        KubeconfigError::Parse(why) => match why.location() {
+        KubeconfigError::Parse(reason) => match reason.location() {
             Some(place) => format!("the kubeconfig is malformed in line {}", place.line()),
             None => "the kubeconfig is malformed".to_owned(),
         },
@@ -221,7 +221,7 @@ fn describe_kubeconfig_error(error: &KubeconfigError) -> String {
 fn describe_client_error(error: &kube::Error, exec: Option<&ExecConfig>) -> String {
     let program = exec.and_then(|exec| exec.command.as_deref()).unwrap_or_default();
     match cause::<AuthError>(error) {
-        Some(AuthError::AuthExecStart(why)) if why.kind() == io::ErrorKind::NotFound => {
+        Some(AuthError::AuthExecStart(reason)) if reason.kind() == io::ErrorKind::NotFound => {
             let hint = exec.and_then(|exec| exec.install_hint.as_deref()).unwrap_or_default();
             format!(
                 "the kubeconfig uses the exec plugin {program:?}, which is not installed on this node. {hint}"

@@ -31,8 +31,8 @@ impl Overrides {
         let mut overrides = Self::default();
         for (name, value) in annotations.iter() {
             let Some(name) = name.strip_prefix(PREFIX) else { continue };
-            if let Err(why) = overrides.read_one(name, value.trim(), own) {
-                overrides.errors.push(format!("annotation {PREFIX}{name}: {why}"));
+            if let Err(reason) = overrides.read_one(name, value.trim(), own) {
+                overrides.errors.push(format!("annotation {PREFIX}{name}: {reason}"));
             }
         }
         overrides
@@ -183,7 +183,7 @@ mod tests {
     #[test]
     fn invalid_annotation_is_reported() {
         let plain = found(&json!({}));
-        for (name, value, why) in [
+        for (name, value, reason) in [
             ("ignore", "yes", "\"yes\" is neither true nor false"),
             (
                 "maintenance-until",
@@ -205,7 +205,7 @@ mod tests {
         ] {
             let name = format!("bellwether.dev/{name}");
             let mut found = found(&json!({&name: value}));
-            let fault = Fault::new("annotations", format!("annotation {name}: {why}"));
+            let fault = Fault::new("annotations", format!("annotation {name}: {reason}"));
             assert_eq!(found.sighting.faults.remove(0), fault.warning(Millis(0)));
             assert_eq!(found, plain, "nothing else changes");
         }

@@ -83,7 +83,7 @@ impl<K: Kind> Object<K> {
         without_metadata.drop_unused();
         let mut annotations = metadata.annotations.unwrap_or_default();
         annotations.retain(|name, _| {
-            RETAINED_ANNOTATIONS.iter().any(|kept| name.starts_with(kept))
+            RETAINED_ANNOTATIONS.iter().any(|retained| name.starts_with(retained))
                 || K::retains_annotation(name)
         });
         let owners = metadata.owner_references.into_iter().flatten();

@@ -55,11 +55,11 @@ impl Session {
     pub(crate) async fn ping(&self, time_limit: Duration) -> Result<Ping, ApiError> {
         let began = Instant::now();
         let request = Request::get("/livez").body(Body::empty()).expect("the path is valid");
-        let answer = async {
+        let response = async {
             let (head, body) = self.client.send(request).await?.into_parts();
             body.collect_bytes().await.map(|_| head)
         };
-        let head = self.with_timeout(time_limit, answer).await?;
+        let head = self.with_timeout(time_limit, response).await?;
         match head.status.as_u16() {
             401 => Err(self.unauthorized()),
             502..=504 => Err(ApiError::Remote(format!("{} returned {}", self.server, head.status))),

@@ -95,8 +95,8 @@ async fn semantics_10_events_lost_by_the_sink_are_sent_again() {
         caught_up(&shards, "memory").await;
         running.stop().await;
     }
-    let kept = sink.batches.lock()[0].last().unwrap().0;
-    sink.truncate(kept);
+    let retained = sink.batches.lock()[0].last().unwrap().0;
+    sink.truncate(retained);
     let running = Running::start(publisher(&shards, Arc::clone(&sink) as Arc<dyn EventSink>));
     declare(&shards, 20..30).await;
     caught_up(&shards, "memory").await;

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, path::Path, sync::Arc};
 
 use alerts::{
     Acknowledgement, DispatchConfig, Dispatcher, EscalationConfig, LeaderRequest, Notification,
-    Now, Outcome, Silence, SilenceMatcher, pages,
+    Now, Outcome, Silence, SilenceMatcher, records,
 };
 use model::{
     CheckSpec, Generation, Health, HealthStatus, Incarnation, Metrics, Millis, Owner, Resource,
@@ -75,7 +75,7 @@ fn id(name: &str) -> ResourceId {
 
 struct Simulation {
     settings: Settings,
-    desk: Dispatcher,
+    dispatcher: Dispatcher,
     health: HealthAlerts,
     rows: BTreeMap<ResourceId, Arc<Resource>>,
     store: BTreeMap<String, Arc<[u8]>>,
@@ -90,15 +90,7 @@ impl Simulation {
             wall: WallTime::parse_rfc3339("2027-01-04T08:00:00Z").unwrap(),
         };
         let (dispatcher, health, rows, store) = Default::default();
-        Self {
-            settings: settings(config),
-            desk: dispatcher,
-            health,
-            rows,
-            store,
-            bytes_written: 0,
-            now,
-        }
+        Self { settings: settings(config), dispatcher, health, rows, store, bytes_written: 0, now }
     }
 
     /// Modifies a resource, declaring it first if it is new.
@@ -160,15 +152,15 @@ impl Simulation {
             comment: String::new(),
         };
         self.store.insert(
-            format!("{}{name}", pages::SILENCE),
+            format!("{}{name}", records::SILENCE),
             serde_json::to_vec(&silence).unwrap().into(),
         );
-        self.desk.read_silences(&Vec::from_iter(self.store.clone()));
+        self.dispatcher.read_silences(&Vec::from_iter(self.store.clone()));
     }
 
     /// Returns the open incident of a resource.
     fn incident(&self, name: &str) -> Option<&alerts::Incident> {
-        self.desk
+        self.dispatcher
             .incidents()
             .values()
             .find(|one| one.cause == id(name).as_str() && one.ended.is_none())
@@ -178,7 +170,7 @@ impl Simulation {
         let how = Acknowledgement { by: "ann".to_owned(), comment: String::new(), lasts: None };
         let leader_request =
             LeaderRequest::TakeIncident(self.incident(name).map_or(0, |one| one.id), how);
-        self.desk.apply_request(
+        self.dispatcher.apply_request(
             String::new(),
             &serde_json::to_vec(&leader_request).unwrap(),
             self.now,
@@ -190,8 +182,8 @@ impl Simulation {
         let mut next = settings(config);
         next.retain_removed_channels(&self.settings);
         (self.settings, self.health) = (next, HealthAlerts::default());
-        self.desk.reconfigure(&self.settings.dispatch, self.now);
-        self.desk.retry(true);
+        self.dispatcher.reconfigure(&self.settings.dispatch, self.now);
+        self.dispatcher.retry(true);
     }
 
     /// Simulates a failover, which loses all unstored state.
@@ -202,12 +194,12 @@ impl Simulation {
             self.now,
         );
         assert!(unread.is_empty());
-        (self.desk, self.health) = (dispatcher, HealthAlerts::default());
-        self.desk.take_over(self.now.time.0, "secret".to_owned(), self.now);
+        (self.dispatcher, self.health) = (dispatcher, HealthAlerts::default());
+        self.dispatcher.take_over(self.now.time.0, "secret".to_owned(), self.now);
     }
 
     fn save(&mut self) {
-        for (key, value) in self.desk.take_changes().live {
+        for (key, value) in self.dispatcher.take_changes().live {
             self.bytes_written += value.as_ref().map_or(0, |value| value.len());
             self.store.remove(&key);
             self.store.extend(value.map(|value| (key, value)));
@@ -224,9 +216,9 @@ impl Simulation {
             lookup: &|id| self.rows.get(id).cloned(),
             is_upgraded: true,
         };
-        self.health.raise(&mut self.desk, &resource_view, &self.settings, self.now);
-        self.desk.advance(&self.settings.dispatch, self.now);
-        let notifications = self.desk.due_notifications(&self.settings.dispatch, self.now);
+        self.health.raise(&mut self.dispatcher, &resource_view, &self.settings, self.now);
+        self.dispatcher.advance(&self.settings.dispatch, self.now);
+        let notifications = self.dispatcher.due_notifications(&self.settings.dispatch, self.now);
         self.save();
         notifications
     }
@@ -236,7 +228,7 @@ impl Simulation {
         let mut all = Vec::new();
         for _ in 0..seconds {
             for notification in self.step(1) {
-                self.desk.record_outcome(
+                self.dispatcher.record_outcome(
                     &notification.receipt.clone().with_outcome(Outcome::Sent),
                     self.now,
                 );

@@ -98,7 +98,7 @@ pub(super) fn resolved_annotations(alert: &Alert, is_removed: bool, now: WallTim
 
 /// Percent-encodes an id for use in a dashboard URL.
 pub(super) fn path_segment(id: &str) -> impl std::fmt::Display {
-    const KEPT: &AsciiSet =
+    const ESCAPED: &AsciiSet =
         &NON_ALPHANUMERIC.remove(b':').remove(b'-').remove(b'_').remove(b'.').remove(b'@');
-    utf8_percent_encode(id, KEPT)
+    utf8_percent_encode(id, ESCAPED)
 }

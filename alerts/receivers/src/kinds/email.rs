@@ -104,7 +104,7 @@ async fn send(rendered_message: &RenderedMessage) -> SendResult {
         );
     }
     let mail = mail(rendered_message, to)
-        .map_err(|why| Outcome::Refused(format!("cannot build the email: {why}")))?;
+        .map_err(|reason| Outcome::Refused(format!("cannot build the email: {reason}")))?;
     let delivery = smtp::Delivery::new(rendered_message, &mail);
     // This message supersedes the previous one, which must not arrive after it.
     deferred::cancel(channel, &rendered_message.notification.group_id);
@@ -170,7 +170,7 @@ fn mail(rendered_message: &RenderedMessage, to: Vec<Mailbox>) -> Result<Message,
         .text("from")
         .trim()
         .parse::<Mailbox>()
-        .map_err(|why| format!("`from`: {why}"))?;
+        .map_err(|reason| format!("`from`: {reason}"))?;
     if to.is_empty() {
         return Err("`to` has no valid mail address".into());
     }

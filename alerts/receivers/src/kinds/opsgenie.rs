@@ -94,10 +94,10 @@ async fn send(rendered_message: &RenderedMessage) -> SendResult {
     .await
     {
         // The alert was already closed in Opsgenie.
-        Err(Outcome::Refused(why))
+        Err(Outcome::Refused(reason))
             if ["does not exist", "already closed", "no open alert"]
                 .iter()
-                .any(|text| why.contains(text)) =>
+                .any(|text| reason.contains(text)) =>
         {
             Ok(())
         }
@@ -125,12 +125,12 @@ async fn create_or_update(rendered_message: &RenderedMessage) -> SendResult {
         );
         match call(update.json(&json!({field: alert[field]}))).await?.ensure_success() {
             // The alert exists, and a retry would be rejected too.
-            Err(Outcome::Refused(why)) => {
+            Err(Outcome::Refused(reason)) => {
                 let channel = &rendered_message.integration.channel.name;
                 warn!(
                     channel,
                     field,
-                    why,
+                    reason,
                     "Opsgenie rejected the update of an open alert; check that the API key may update alerts"
                 );
             }

@@ -96,7 +96,7 @@ async fn find_open(
         |outcome| {
             match outcome {
                 // A lookup has no side effects.
-                Outcome::Unknown(why) => Outcome::NotSent(why, None),
+                Outcome::Unknown(reason) => Outcome::NotSent(reason, None),
                 other => other,
             }
         },

@@ -23,7 +23,7 @@ fn mail(to: &str, from: &str) -> Value {
 #[test]
 fn a_setting_that_cannot_work_gets_one_warning_with_its_key() {
     let http = |config: Value| json!({"url": URL, "http_config": config});
-    for (kind, config, key, why) in [
+    for (kind, config, key, reason) in [
         ("webhook", json!({"url_file": "absent"}), "url_file", "absent: No such file"),
         ("webhook", json!({"url_file": "."}), "url_file", "directory"),
         ("webhook", json!({"url": URL, "timeout": "5m"}), "timeout", "maximum of 2m"),
@@ -74,7 +74,7 @@ fn a_setting_that_cannot_work_gets_one_warning_with_its_key() {
     ] {
         let found = warnings(&json!({}), kind, &config);
         let [warning] = &found[..] else { panic!("{config}: {found:?}") };
-        assert!(warning.contains(&format!("/{key}: ")) && warning.contains(why), "{warning}");
+        assert!(warning.contains(&format!("/{key}: ")) && warning.contains(reason), "{warning}");
         assert!(!warning.contains("hunter2"), "{warning}");
     }
 }

@@ -107,13 +107,13 @@ async fn a_bad_recipient_blocks_no_other_and_a_deferred_one_alone_is_retried() {
 async fn mail_without_an_accepted_recipient_fails_and_names_the_recipients() {
     let outcome = Server::plain(json!({"to": "left@example.org"})).await.send().await;
     assert!(
-        matches!(&outcome, Outcome::Refused(why) if why.contains("left@example.org")),
+        matches!(&outcome, Outcome::Refused(reason) if reason.contains("left@example.org")),
         "{outcome:?}"
     );
     let outcome =
         Server::plain(json!({"to": "left@example.org, grey@example.org"})).await.send().await;
     assert!(
-        matches!(&outcome, Outcome::NotSent(why, _) if why.contains("grey@example.org")),
+        matches!(&outcome, Outcome::NotSent(reason, _) if reason.contains("grey@example.org")),
         "{outcome:?}"
     );
 }

@@ -212,8 +212,8 @@ impl Progress {
         if is_retryable || self.response.refusals.len() - self.retryable < MAX_REPORTED_REJECTIONS {
             let status = Status::from(error);
             let (code, message) = (status.code().into(), status.message().to_owned());
-            let refused = v1::RefusedObservation { index, resource_id, code, message };
-            self.response.refusals.push(refused);
+            let rejected = v1::RefusedObservation { index, resource_id, code, message };
+            self.response.refusals.push(rejected);
         }
     }
 
@@ -266,10 +266,10 @@ fn metrics_to_json(metrics: &v1::Metrics) -> Value {
         ("ready_replicas", metrics.ready_replicas.map(Value::from)),
     ];
     let named = named.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?)));
-    let mut shown: Map<String, Value> = named.collect();
+    let mut displayed: Map<String, Value> = named.collect();
     let extra = metrics.extra.iter().map(|(name, value)| (name.clone(), number(*value)));
-    shown.insert("extra".to_owned(), Value::Object(extra.collect()));
-    Value::Object(shown)
+    displayed.insert("extra".to_owned(), Value::Object(extra.collect()));
+    Value::Object(displayed)
 }
 
 #[cfg(test)]

@@ -47,8 +47,8 @@ impl Plan {
         let mut unknown = Vec::new();
         for (index, mut spec) in specs.into_iter().enumerate() {
             let current = api.shards().get(&spec.id, Consistency::Stale).await?.value;
-            let former = current.as_ref().map(|row| &row.resource.spec.check);
-            if let Err(found) = api.kinds().restore_redacted(&mut spec.check, former) {
+            let previous = current.as_ref().map(|row| &row.resource.spec.check);
+            if let Err(found) = api.kinds().restore_redacted(&mut spec.check, previous) {
                 let at = |found: Problem| Problem {
                     pointer: format!("/{index}{}", found.pointer),
                     ..found
@@ -174,21 +174,21 @@ fn change(
     set: Option<&str>,
 ) -> Result<ResourceChange, String> {
     let Some(current) = current else { return Ok(ResourceChange::Created) };
-    let (owner, former) = (&current.resource.identity.owner, &current.resource.spec);
+    let (owner, previous) = (&current.resource.identity.owner, &current.resource.spec);
     if *owner != OWNER {
         return Err(format!("{} is managed by {owner}; change it where it is declared", spec.id));
     }
     let other =
-        former.labels.get(SET_LABEL).filter(|other| set.is_some_and(|set| ***other != *set));
+        previous.labels.get(SET_LABEL).filter(|other| set.is_some_and(|set| ***other != *set));
     if let Some(other) = other {
         return Err(format!("{} belongs to the set {other:?}; remove it there first", spec.id));
     }
-    Ok(if **former == *spec { ResourceChange::Unchanged } else { ResourceChange::Changed })
+    Ok(if **previous == *spec { ResourceChange::Unchanged } else { ResourceChange::Changed })
 }
 
 fn to_prune(set: Vec<Row>, declared: &[(ResourceSpec, ResourceChange)]) -> Vec<(ResourceId, u64)> {
-    let kept: BTreeSet<&ResourceId> = declared.iter().map(|(spec, _)| &spec.id).collect();
+    let retained: BTreeSet<&ResourceId> = declared.iter().map(|(spec, _)| &spec.id).collect();
     let ours = set.into_iter().filter(|row| row.resource.identity.owner == OWNER);
-    let others = ours.filter(|row| !kept.contains(row.resource.id()));
+    let others = ours.filter(|row| !retained.contains(row.resource.id()));
     others.map(|row| (row.resource.id().clone(), row.resource.identity.generation.0)).collect()
 }

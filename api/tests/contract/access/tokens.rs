@@ -15,16 +15,16 @@ async fn invalid_token_is_rejected_with_a_reason() {
     assert_eq!(node.get(&token, RESOURCES).await.status, 200);
     let forged = token.replace(&id, "000000000000");
     let cut = &token[..token.len() - 4];
-    for (bad, why) in [
+    for (bad, reason) in [
         (forged.as_str(), "copy it again"),
         (cut, "copy it again"),
         ("ghp_0123", "start with bw_"),
         ("e30.e30.e30", "start with bw_"),
     ] {
-        let refused = node.get(bad, RESOURCES).await;
-        assert!(refused.problem(401).contains(why), "{bad}: {}", refused.text());
-        assert!(refused.header("www-authenticate").starts_with("Bearer"));
-        assert!(!refused.text().contains(bad), "credentials are not echoed");
+        let rejected = node.get(bad, RESOURCES).await;
+        assert!(rejected.problem(401).contains(reason), "{bad}: {}", rejected.text());
+        assert!(rejected.header("www-authenticate").starts_with("Bearer"));
+        assert!(!rejected.text().contains(bad), "credentials are not echoed");
     }
     let headers = [("authorization", "Basic YTpi")];
     assert!(node.both.rest.get_with(RESOURCES, &headers).await.problem(401).contains("Bearer"));
@@ -63,9 +63,10 @@ async fn revoking_a_token_stops_its_observation_stream() {
         node.send_as(&admin, "PUT", &path, push_declaration("job", json!({}))).await.status,
         201
     );
-    let (say, said) = tokio::sync::mpsc::channel(1);
-    let said = stream::unfold(said, async |mut said| Some((said.recv().await?, said)));
-    let mut req = tonic::Request::new(said);
+    let (say, message) = tokio::sync::mpsc::channel(1);
+    let message =
+        stream::unfold(message, async |mut message| Some((message.recv().await?, message)));
+    let mut req = tonic::Request::new(message);
     req.metadata_mut().insert("authorization", format!("Bearer {token}").parse().unwrap());
     let mut resources = node.both.resources();
     let pushing = tokio::spawn(async move { resources.push_observations(req).await });
@@ -84,8 +85,8 @@ async fn revoking_a_token_stops_its_observation_stream() {
     assert_eq!(revoked.status, 204);
     // Sending fails if the stream has already ended.
     _ = say.send(observed(Outcome::Critical)).await;
-    let refused = pushing.await.unwrap().unwrap_err();
-    assert_eq!(refused.code(), tonic::Code::Unauthenticated);
+    let rejected = pushing.await.unwrap().unwrap_err();
+    assert_eq!(rejected.code(), tonic::Code::Unauthenticated);
     assert_eq!(health().await, "HEALTHY");
 }
 

@@ -101,8 +101,8 @@ async fn cursors_are_interchangeable_with_rest() {
 async fn socket_follows_the_protocol() {
     let app = App::start().await;
     let (address, _stop) = serve(&app).await;
-    let refused = Socket::from(address, "http://elsewhere.example").await.err();
-    assert!(matches!(refused, Some(Error::Http(response)) if response.status() == 403));
+    let rejected = Socket::from(address, "http://elsewhere.example").await.err();
+    assert!(matches!(rejected, Some(Error::Http(response)) if response.status() == 403));
     let mut hasty = Socket::from(address, &format!("http://{address}")).await.unwrap();
     hasty.subscribe("1", "{ __typename }").await;
     assert_eq!(hasty.receive().await, 4401);
@@ -111,13 +111,13 @@ async fn socket_follows_the_protocol() {
     socket.subscribe("1", "{ __typename }").await;
     assert_eq!(socket.receive().await["payload"], json!({"data": {"__typename": "Query"}}));
     assert_eq!(socket.receive().await, json!({"type": "complete", "id": "1"}));
-    for wrong in [
+    for invalid in [
         "{ nothing }",
         "subscription { watch { resource { coverage { ok } } } }",
         r#"subscription { watch(cursor: "x") { kind } }"#,
     ] {
-        socket.subscribe("1", wrong).await;
-        assert_eq!(socket.receive().await["type"], "error", "{wrong}");
+        socket.subscribe("1", invalid).await;
+        assert_eq!(socket.receive().await["type"], "error", "{invalid}");
     }
     for n in 0..=100 {
         socket.subscribe(&n.to_string(), "subscription { watch { kind } }").await;

@@ -72,9 +72,9 @@ async fn oversized_message_is_rejected() {
         declaration: Some(document(&large)),
         precondition: None,
     };
-    let refused = node.resources().put_resource(req).await.unwrap_err();
-    assert_eq!(refused.code(), Code::ResourceExhausted, "{refused}");
-    assert!(refused.message().contains("exceeds this node's size limit"), "{refused}");
+    let rejected = node.resources().put_resource(req).await.unwrap_err();
+    assert_eq!(rejected.code(), Code::ResourceExhausted, "{rejected}");
+    assert!(rejected.message().contains("exceeds this node's size limit"), "{rejected}");
 }
 
 #[tokio::test]
@@ -87,26 +87,26 @@ async fn stream_ended_by_an_oversized_message_reports_its_counts() {
         ..Default::default()
     };
     let sent = stream::iter([String::new(), "m".repeat(2 << 20)].map(observation));
-    let refused = node.resources().push_observations(sent).await.unwrap_err();
-    assert_eq!(refused.code(), Code::ResourceExhausted, "{refused}");
+    let rejected = node.resources().push_observations(sent).await.unwrap_err();
+    assert_eq!(rejected.code(), Code::ResourceExhausted, "{rejected}");
     let reported = ["bellwether-accepted", "bellwether-refused"];
-    assert_eq!(reported.map(|name| refused.metadata().get(name).unwrap()), ["0", "1"]);
+    assert_eq!(reported.map(|name| rejected.metadata().get(name).unwrap()), ["0", "1"]);
 }
 
 #[tokio::test]
 async fn exceeded_limits_return_resource_exhausted() {
     let limits = Limits { in_flight: 0, watches: 1, ..Limits::default() };
     let node = GrpcApp::with(Hooks { limits, ..Hooks::default() }).await;
-    let refused = node.resources().get_resource(get()).await.unwrap_err();
-    assert_eq!(refused.code(), Code::ResourceExhausted, "{refused}");
+    let rejected = node.resources().get_resource(get()).await.unwrap_err();
+    assert_eq!(rejected.code(), Code::ResourceExhausted, "{rejected}");
     let req = HealthCheckRequest { service: String::new() };
     let health = HealthClient::new(node.channel.clone()).check(req).await;
     assert!(health.is_ok(), "a busy node still responds to health checks: {health:?}");
     let watch = || v1::WatchResourcesRequest::default();
     let _one = node.resources().watch_resources(watch()).await.unwrap();
-    let refused = node.resources().watch_resources(watch()).await.err().unwrap();
-    assert_eq!(refused.code(), Code::ResourceExhausted, "{refused}");
-    assert!(refused.message().contains("watches are open"), "{refused}");
+    let rejected = node.resources().watch_resources(watch()).await.err().unwrap();
+    assert_eq!(rejected.code(), Code::ResourceExhausted, "{rejected}");
+    assert!(rejected.message().contains("watches are open"), "{rejected}");
 }
 
 #[tokio::test]
@@ -120,19 +120,19 @@ async fn idle_streams_count_toward_their_limit_and_do_not_block_calls() {
     let push = tokio::spawn(async move { resources.push_observations(stream::pending()).await });
     let req = HealthCheckRequest { service: String::new() };
     let mut health = HealthClient::new(node.channel.clone());
-    let refused = loop {
+    let rejected = loop {
         // The observation stream may not have been opened yet.
         let reported = match health.watch(req.clone()).await {
             Ok(reported) => reported,
-            Err(refused) => break refused,
+            Err(rejected) => break rejected,
         };
-        if let Err(refused) = watch().await {
+        if let Err(rejected) = watch().await {
             drop(reported);
-            break refused;
+            break rejected;
         }
     };
-    assert_eq!(refused.code(), Code::ResourceExhausted, "{refused}");
-    assert!(refused.message().contains("3 streams are open"), "{refused}");
+    assert_eq!(rejected.code(), Code::ResourceExhausted, "{rejected}");
+    assert!(rejected.message().contains("3 streams are open"), "{rejected}");
     assert_eq!(node.resources().get_resource(get()).await.unwrap_err().code(), Code::NotFound);
     drop(one);
     push.abort();
@@ -140,9 +140,9 @@ async fn idle_streams_count_toward_their_limit_and_do_not_block_calls() {
 }
 
 /// Waits until a released permit is available again.
-async fn wait_for_permit(refused: impl AsyncFn() -> Option<tonic::Status>) {
+async fn wait_for_permit(rejected: impl AsyncFn() -> Option<tonic::Status>) {
     let free = async {
-        while let Some(status) = refused().await {
+        while let Some(status) = rejected().await {
             assert_eq!(status.code(), Code::ResourceExhausted, "{status}");
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
@@ -155,8 +155,8 @@ async fn cancelled_call_releases_its_permit() {
     let limits = Limits { in_flight: 1, watches: 1, ..Limits::default() };
     let node = GrpcApp::with(Hooks { limits, ..Hooks::default() }).await;
     let busy = async || {
-        let refused = node.resources().get_resource(get()).await.unwrap_err();
-        Some(refused).filter(|refused| refused.code() != Code::NotFound)
+        let rejected = node.resources().get_resource(get()).await.unwrap_err();
+        Some(rejected).filter(|rejected| rejected.code() != Code::NotFound)
     };
     let half = stream::iter([Bytes::from_static(&[0, 0, 0, 0, 9, 10])]).chain(stream::pending());
     let call = tokio::spawn(raw(node.address, "PutResource", &[GRPC], half));
@@ -206,8 +206,8 @@ async fn unknown_protobuf_field_is_ignored() {
         declaration: Some(document(&push_declaration("svc:b", json!({"intervall": "1s"})))),
         precondition: None,
     };
-    let refused = node.resources().put_resource(req).await.unwrap_err();
-    assert!(refused.message().contains("intervall"), "{refused}");
+    let rejected = node.resources().put_resource(req).await.unwrap_err();
+    assert!(rejected.message().contains("intervall"), "{rejected}");
 }
 
 #[tokio::test]
@@ -215,8 +215,8 @@ async fn memory_pressure_sheds_lists_but_not_single_reads() {
     let short = |_| Some("3 MiB are left".to_owned());
     let hooks = Hooks { memory_pressure: std::sync::Arc::new(short), ..Hooks::default() };
     let node = GrpcApp::with(hooks).await;
-    let refused = node.resources().list_resources(v1::ListResourcesRequest::default()).await;
-    assert_eq!(refused.unwrap_err().code(), Code::Unavailable);
+    let rejected = node.resources().list_resources(v1::ListResourcesRequest::default()).await;
+    assert_eq!(rejected.unwrap_err().code(), Code::Unavailable);
     assert_eq!(node.resources().get_resource(get()).await.unwrap_err().code(), Code::NotFound);
 }
 

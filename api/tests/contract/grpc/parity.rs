@@ -79,8 +79,8 @@ async fn resource_declared_over_grpc_is_read_over_rest() {
         rest.header("bellwether-revision")
     );
     assert_eq!(req.metadata().get("bellwether-consistency").unwrap(), "linearizable");
-    let shown = req.into_inner().resource.unwrap();
-    assert_eq!(as_rest(&shown), rest.json());
+    let displayed = req.into_inner().resource.unwrap();
+    assert_eq!(as_rest(&displayed), rest.json());
     let stale =
         v1::GetResourceRequest { consistency: v1::Consistency::Stale.into(), ..get("svc:a") };
     let stale = node.resources().get_resource(stale).await.unwrap();
@@ -96,7 +96,7 @@ async fn resource_declared_over_grpc_is_read_over_rest() {
 
     let removal = v1::DeleteResourceRequest {
         resource_id: "svc:a".to_owned(),
-        if_generation: Some(shown.generation),
+        if_generation: Some(displayed.generation),
     };
     node.resources().delete_resource(removal).await.unwrap();
     node.rest.get(&format!("{RESOURCES}/svc:a")).await.problem(404);
@@ -111,15 +111,15 @@ async fn semantics_14_and_17_conditions_and_keys_hold_over_both() {
         ..put("svc:a", &declaration)
     };
     use v1::put_resource_request::Precondition::{IfAbsent, IfGeneration, IfPresent};
-    let refused = node.resources().put_resource(req(IfPresent(()))).await.unwrap_err();
+    let rejected = node.resources().put_resource(req(IfPresent(()))).await.unwrap_err();
     let path = format!("{RESOURCES}/svc:a");
     let rest = node.rest.json("PUT", &path, &[("if-match", "*")], &declaration).await;
-    assert_same_error(&rest, &refused);
-    assert_eq!(refused.code(), tonic::Code::Aborted);
+    assert_same_error(&rest, &rejected);
+    assert_eq!(rejected.code(), tonic::Code::Aborted);
     node.resources().put_resource(req(IfAbsent(()))).await.unwrap();
-    let refused = node.resources().put_resource(req(IfGeneration(9))).await.unwrap_err();
+    let rejected = node.resources().put_resource(req(IfGeneration(9))).await.unwrap_err();
     let rest = node.rest.json("PUT", &path, &[("if-match", "\"g9.r1\"")], &declaration).await;
-    assert_same_error(&rest, &refused);
+    assert_same_error(&rest, &rejected);
 
     // A key first used over REST returns the original response over gRPC.
     let changed = push_declaration("renamed", json!({}));
@@ -146,16 +146,16 @@ async fn errors_are_the_same_over_both_protocols() {
         json!({"type": "SERVICE", "name": "a", "check": {"push": {"ttl": 5}}, "labels": {"a": 1}}),
         json!({"type": "SERVICE", "name": "a", "check": {"flock": {"gate_file": "/etc/gate"}}}),
     ] {
-        let refused = node.resources().put_resource(put("svc:a", &bad)).await.unwrap_err();
+        let rejected = node.resources().put_resource(put("svc:a", &bad)).await.unwrap_err();
         let rest = node.rest.json("PUT", &path("svc:a"), &[], &bad).await;
-        assert_same_error(&rest, &refused);
-        assert_eq!(refused.code(), tonic::Code::InvalidArgument);
+        assert_same_error(&rest, &rejected);
+        assert_eq!(rejected.code(), tonic::Code::InvalidArgument);
     }
     node.rest.configure("host:n1").await;
     let removal =
         v1::DeleteResourceRequest { resource_id: "host:n1".to_owned(), if_generation: None };
-    let refused = node.resources().delete_resource(removal).await.unwrap_err();
-    assert_same_error(&node.rest.call("DELETE", &path("host:n1")).await, &refused);
+    let rejected = node.resources().delete_resource(removal).await.unwrap_err();
+    assert_same_error(&node.rest.call("DELETE", &path("host:n1")).await, &rejected);
     let listed = v1::ListResourcesRequest {
         filter: Some(v1::ResourceFilter {
             resource_type: "HOSTS".to_owned(),
@@ -166,9 +166,9 @@ async fn errors_are_the_same_over_both_protocols() {
         page_token: "x".to_owned(),
         ..v1::ListResourcesRequest::default()
     };
-    let refused = node.resources().list_resources(listed).await.unwrap_err();
+    let rejected = node.resources().list_resources(listed).await.unwrap_err();
     let query = "?resource_type=HOSTS&labels=a+b&limit=9999&continue=x";
-    assert_same_error(&node.rest.get(&format!("{RESOURCES}{query}")).await, &refused);
+    assert_same_error(&node.rest.get(&format!("{RESOURCES}{query}")).await, &rejected);
 }
 
 #[tokio::test]
@@ -198,8 +198,8 @@ async fn page_tokens_are_interchangeable() {
     let rest = node.rest.get(&path).await;
     assert_eq!(rest.header("bellwether-cursor"), first.cursor);
     let second = node.resources().list_resources(req(token)).await.unwrap().into_inner();
-    let shown: Vec<Value> = second.resources.iter().map(as_rest).collect();
-    assert_eq!(Value::Array(shown), rest.json());
+    let displayed: Vec<Value> = second.resources.iter().map(as_rest).collect();
+    assert_eq!(Value::Array(displayed), rest.json());
     assert_eq!(
         (ids(&second), second.cursor),
         (vec!["svc:4".to_owned(), "svc:6".to_owned()], first.cursor)
@@ -215,17 +215,17 @@ async fn events_metrics_coverage_and_health_match_rest() {
 
     let req = v1::ListEventsRequest { resource_id: "node:a".to_owned(), ..Default::default() };
     let events = both.resources().list_events(req.clone()).await.unwrap().into_inner();
-    let shown: Vec<Value> = events.events.iter().map(object).collect();
+    let displayed: Vec<Value> = events.events.iter().map(object).collect();
     let rest = both.rest.get(&format!("{RESOURCES}/node:a/events")).await.json();
-    assert_eq!((Value::Array(shown), events.next_after), (rest, None));
+    assert_eq!((Value::Array(displayed), events.next_after), (rest, None));
     let inputs = v1::ListEventsRequest { decided_from: true, ..req.clone() };
     let inputs = both.resources().list_events(inputs).await.unwrap().into_inner();
-    let shown = object(&inputs.events[1])["data"]["decided_from"].clone();
+    let displayed = object(&inputs.events[1])["data"]["decided_from"].clone();
     let rest = both.rest.get(&format!("{RESOURCES}/node:a/events?decided_from=true")).await.json();
     let rest = &rest[1]["data"]["decided_from"];
-    assert_eq!((&shown["prior"], &shown["at"]), (&rest["prior"], &rest["at"]));
+    assert_eq!((&displayed["prior"], &displayed["at"]), (&rest["prior"], &rest["at"]));
     assert_eq!(
-        (&shown["input"]["kind"], &rest["input"]["kind"]),
+        (&displayed["input"]["kind"], &rest["input"]["kind"]),
         (&json!("observed"), &json!("observed"))
     );
     let policy =
@@ -234,8 +234,8 @@ async fn events_metrics_coverage_and_health_match_rest() {
     let rest = both.rest.get(&format!("{RESOURCES}/node:a/policy")).await.json();
     assert_eq!(object(&policy.policy.unwrap()), rest);
     let many = v1::ListEventsRequest { page_size: 1_001, ..req.clone() };
-    let refused = both.resources().list_events(many).await.unwrap_err();
-    assert!(refused.message().starts_with("page_size: "), "{refused}");
+    let rejected = both.resources().list_events(many).await.unwrap_err();
+    assert!(rejected.message().starts_with("page_size: "), "{rejected}");
     let one = v1::ListEventsRequest { page_size: 1, ..req };
     let one = both.resources().list_events(one).await.unwrap().into_inner();
     assert_eq!((one.events.len(), one.next_after), (1, Some(1)));
@@ -268,17 +268,18 @@ async fn events_metrics_coverage_and_health_match_rest() {
     );
     assert_eq!(json!(sums.missed), rest["missed"]);
     let req = v1::GetCoverageRequest { since, resource_id: "node:b".to_owned() };
-    let refused = both.coverage().get_coverage(req).await.unwrap_err();
+    let rejected = both.coverage().get_coverage(req).await.unwrap_err();
     let rest = both.rest.get("/api/v1/coverage?since=1m&resource_id=node:b").await;
-    assert_same_error(&rest, &refused);
+    assert_same_error(&rest, &rejected);
 
-    let shown = both.clusters().get_cluster(v1::GetClusterRequest {}).await.unwrap().into_inner();
+    let displayed =
+        both.clusters().get_cluster(v1::GetClusterRequest {}).await.unwrap().into_inner();
     let rest = both.rest.get("/api/v1/cluster").await.json();
     assert_eq!(
-        (json!(shown.id), json!(shown.node_id)),
+        (json!(displayed.id), json!(displayed.node_id)),
         (rest["id"].clone(), rest["node_id"].clone())
     );
-    let [node] = &shown.nodes[..] else { panic!("{shown:?}") };
+    let [node] = &displayed.nodes[..] else { panic!("{displayed:?}") };
     let one = &rest["nodes"][0];
     assert_eq!((json!(node.name), json!(node.leads)), (one["name"].clone(), one["leads"].clone()));
     let of = |shard: &v1::ClusterShard| {
@@ -290,12 +291,12 @@ async fn events_metrics_coverage_and_health_match_rest() {
         json!({"shard": shard["shard"], "leader": shard["leader"], "term": shard["term"],
             "voters": shard["voters"], "resources": shard["resources"]})
     };
-    let shards: Vec<Value> = shown.shards.iter().map(of).collect();
+    let shards: Vec<Value> = displayed.shards.iter().map(of).collect();
     let listed: Vec<Value> = rest["shards"].as_array().unwrap().iter().map(wanted).collect();
     assert_eq!(shards, listed);
     let req = v1::DrainNodeRequest { node: "none".to_owned() };
-    let refused = both.clusters().drain_node(req).await.unwrap_err();
-    assert_same_error(&both.rest.call("POST", "/api/v1/cluster/nodes/none/drain").await, &refused);
+    let rejected = both.clusters().drain_node(req).await.unwrap_err();
+    assert_same_error(&both.rest.call("POST", "/api/v1/cluster/nodes/none/drain").await, &rejected);
 }
 
 #[tokio::test]
@@ -327,16 +328,16 @@ async fn maintenance_is_the_same_over_both_protocols() {
     let set = [set];
     assert_eq!(all.into_inner().windows, set);
 
-    let wrong = v1::PutMaintenanceRequest { name: "wrong".to_owned(), ..Default::default() };
-    let refused = node.windows().put_maintenance(wrong).await.unwrap_err();
+    let invalid = v1::PutMaintenanceRequest { name: "wrong".to_owned(), ..Default::default() };
+    let rejected = node.windows().put_maintenance(invalid).await.unwrap_err();
     assert_same_error(
         &node.rest.json("PUT", &format!("{path}/wrong"), &[], &json!({})).await,
-        &refused,
+        &rejected,
     );
     let gone = v1::DeleteMaintenanceRequest { name: "upgrade".to_owned() };
     node.windows().delete_maintenance(gone.clone()).await.unwrap();
-    let refused = node.windows().delete_maintenance(gone).await.unwrap_err();
-    assert_same_error(&node.rest.call("DELETE", &format!("{path}/upgrade")).await, &refused);
+    let rejected = node.windows().delete_maintenance(gone).await.unwrap_err();
+    assert_same_error(&node.rest.call("DELETE", &format!("{path}/upgrade")).await, &rejected);
     let req = v1::GetMaintenanceRequest { name: "a b".to_owned() };
     assert_eq!(
         node.windows().get_maintenance(req).await.unwrap_err().code(),
@@ -368,7 +369,7 @@ async fn windows_are_paginated() {
     assert_eq!(found, names);
     for (page_size, page_token) in [(5_001, ""), (0, "%"), (0, "YSBi")] {
         let req = v1::ListMaintenanceRequest { page_size, page_token: page_token.to_owned() };
-        let refused = node.windows().list_maintenance(req).await.unwrap_err();
-        assert_eq!(refused.code(), tonic::Code::InvalidArgument, "{refused}");
+        let rejected = node.windows().list_maintenance(req).await.unwrap_err();
+        assert_eq!(rejected.code(), tonic::Code::InvalidArgument, "{rejected}");
     }
 }

@@ -128,8 +128,8 @@ async fn calls_are_counted_by_method_and_status() {
         ),
     ];
     for _ in 0..100 {
-        let shown = node.rest.get("/metrics").await.text();
-        if expected.iter().all(|line| shown.contains(line)) {
+        let displayed = node.rest.get("/metrics").await.text();
+        if expected.iter().all(|line| displayed.contains(line)) {
             return;
         }
         tokio::time::sleep(Duration::from_millis(50)).await;

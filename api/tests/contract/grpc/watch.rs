@@ -101,13 +101,13 @@ async fn semantics_13_cursors_are_interchangeable_with_rest() {
     // The gRPC cursor yields both changes; the list's cursor yields only the second.
     let mut first = Watch::open(&node, &cursor, "").await.unwrap();
     let statuses = [first.next_event().await, first.next_event().await]
-        .map(|told| told.resource.unwrap().health_status());
+        .map(|reported| reported.resource.unwrap().health_status());
     assert_eq!(statuses, [v1::HealthStatus::Healthy, v1::HealthStatus::Warning]);
     let mut second = Watch::open(&node, &listed, "").await.unwrap();
-    let told = second.next_event().await;
-    assert_eq!(told.resource.unwrap().health_status(), v1::HealthStatus::Warning);
+    let reported = second.next_event().await;
+    assert_eq!(reported.resource.unwrap().health_status(), v1::HealthStatus::Warning);
     // Resuming over REST from the gRPC cursor repeats nothing.
-    let place = percent(&told.cursor);
+    let place = percent(&reported.cursor);
     let mut sse =
         crate::watch::Watch::open(&node.rest, &format!("{WATCH}?cursor={place}"), &[]).await;
     node.rest.report("svc:a", "critical", json!({})).await;
@@ -156,9 +156,9 @@ async fn shutdown_sends_a_cursor_to_resume_from() {
 #[tokio::test]
 async fn malformed_or_foreign_cursor_is_rejected() {
     let node = GrpcApp::start().await;
-    let refused = Watch::open(&node, "nonsense", "").await.err().unwrap();
-    assert_eq!(refused.code(), Code::InvalidArgument);
+    let rejected = Watch::open(&node, "nonsense", "").await.err().unwrap();
+    assert_eq!(rejected.code(), Code::InvalidArgument);
     let foreign = model::cursor::Cursor { cluster_incarnation: 99, ..Default::default() };
-    let refused = Watch::open(&node, &foreign.to_string(), "").await.err().unwrap();
-    assert_eq!(refused.code(), Code::OutOfRange, "{refused}");
+    let rejected = Watch::open(&node, &foreign.to_string(), "").await.err().unwrap();
+    assert_eq!(rejected.code(), Code::OutOfRange, "{rejected}");
 }

@@ -134,8 +134,8 @@ impl RateResults {
         match (side, &sample) {
             (Side::Ours, _) => {
                 let name = format!("events-{}-{pair}", self.rate);
-                let (figures, seen) = measure_ours(plan, &setup.broker, &name, self.rate).await?;
-                self.ours.push(figures);
+                let (values, seen) = measure_ours(plan, &setup.broker, &name, self.rate).await?;
+                self.ours.push(values);
                 sample.get_or_insert(seen);
             }
             (Side::Peer, Some(sample)) if setup.missing.is_none() => {

@@ -76,8 +76,8 @@ async fn restart(node: &mut Ours, resources: usize) -> Result<Round> {
 
 async fn first_read(address: &str, started_at: Instant) -> Result<Duration> {
     loop {
-        let answered = async { Connection::open(address).await?.get(READ).await.map(<[u8]>::len) };
-        if let Ok(Ok(length)) = tokio::time::timeout(RESTART_TIMEOUT, answered).await {
+        let responded = async { Connection::open(address).await?.get(READ).await.map(<[u8]>::len) };
+        if let Ok(Ok(length)) = tokio::time::timeout(RESTART_TIMEOUT, responded).await {
             ensure!(length > 2, "the first read returned no resource");
             return Ok(started_at.elapsed());
         }

@@ -61,14 +61,14 @@ async fn next_evaluation_ms(api: &Api) -> Result<f64> {
     let group = async || {
         anyhow::Ok(api.get("rules", &[]).await?.success()?.json()["data"]["groups"][0].take())
     };
-    let former = group().await?["lastEvaluation"].take();
+    let previous = group().await?["lastEvaluation"].take();
     eventually("the rules are evaluated", Duration::from_secs(120), async || {
         // Poll rarely, because polling also uses CPU.
         tokio::time::sleep(Duration::from_secs(3)).await;
         let found = group().await?;
         let rules = || found["rules"].as_array().into_iter().flatten();
         ensure!(
-            found["lastEvaluation"] != former && rules().all(|rule| rule["health"] == "ok"),
+            found["lastEvaluation"] != previous && rules().all(|rule| rule["health"] == "ok"),
             "not yet"
         );
         ensure!(

@@ -127,8 +127,8 @@ mod tests {
         let row = Row::new("w", "writes/s")
             .target(Target::RatioAtLeast(1.5))
             .samples(vec![20.0, 40.0, 30.0], vec![10.0, 10.0, 10.0]);
-        let shown = cells(&row);
-        assert_eq!(shown[4..], ["3.00", "2.00..4.00", ">= 1.5 x", "met"]);
+        let displayed = cells(&row);
+        assert_eq!(displayed[4..], ["3.00", "2.00..4.00", ">= 1.5 x", "met"]);
     }
 
     #[test]

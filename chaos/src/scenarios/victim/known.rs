@@ -109,8 +109,8 @@ impl KnownState {
         }
         for (id, target) in &self.targets {
             if let Some(events) = comparison.ok_or_record(client.events(id, 0).await) {
-                let kept = events.starts_with(&target.events);
-                comparison.require(kept, || format!("{id} has different events"));
+                let retained = events.starts_with(&target.events);
+                comparison.require(retained, || format!("{id} has different events"));
             }
             if let Some(now) = comparison.ok_or_record(ledger(client, id).await) {
                 let before = &target.ledger;

@@ -239,8 +239,8 @@ impl Publisher {
             }
             sending.replace(env.sink);
         }
-        let told = sending.last_proposal.and_then(|told| env.proposals.outcome(told));
-        if matches!(told, Some(Err(_))) {
+        let reported = sending.last_proposal.and_then(|reported| env.proposals.outcome(reported));
+        if matches!(reported, Some(Err(_))) {
             return self.outdated();
         }
         // The visible state shows that a newer session has started.

@@ -111,14 +111,14 @@ async fn replay(
         };
         let labels = &alert.labels;
         let routes = matching_routes(routing, labels, at);
-        let shown = |route: &Value| {
+        let displayed = |route: &Value| {
             format!(
                 "{}{}",
                 text(route, "receiver"),
                 if items(&route["muted_by"]).is_empty() { "" } else { " (muted)" }
             )
         };
-        let would = items(&routes).iter().map(shown).collect::<Vec<_>>().join(",");
+        let would = items(&routes).iter().map(displayed).collect::<Vec<_>>().join(",");
         table.row([
             &incident.id.to_string(),
             &format!("{:.19}Z", at.to_string()),

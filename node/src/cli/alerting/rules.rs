@@ -107,17 +107,17 @@ impl CheckFiles {
 fn suite(file: &Path) -> Result<(Suite, Vec<Group>), InvalidConfig> {
     let mut read = None;
     let problems = document(file, &mut |root| read = Some(Suite::decode(root)));
-    let wrong = |why: String| {
-        InvalidConfig::new(vec![ConfigProblem::of_file(file.display().to_string(), why)])
+    let invalid = |reason: String| {
+        InvalidConfig::new(vec![ConfigProblem::of_file(file.display().to_string(), reason)])
     };
     let suite = ok_if_valid(read, problems)?.filter(|suite| !suite.cases.is_empty());
-    let suite = suite.ok_or_else(|| wrong("has no `tests`".to_owned()))?;
+    let suite = suite.ok_or_else(|| invalid("has no `tests`".to_owned()))?;
     let found = suite
         .rule_files
         .iter()
         .map(|pattern| pager::files(&file.with_file_name("").join(pattern)))
         .collect::<Result<Vec<_>, _>>();
-    Ok((suite, groups(&found.map_err(wrong)?.concat())?))
+    Ok((suite, groups(&found.map_err(invalid)?.concat())?))
 }
 
 pub(super) fn test(
@@ -133,8 +133,8 @@ pub(super) fn test(
         for (index, case) in suite.cases.iter().enumerate() {
             let store = tempfile::tempdir()
                 .and_then(|directory| Ok((series::Store::open(directory.path())?, directory)));
-            let (store, _directory) = store.map_err(|why| {
-                CliError::Failed(format!("cannot create a temporary store for samples: {why}; set TMPDIR to a writable directory"))
+            let (store, _directory) = store.map_err(|reason| {
+                CliError::Failed(format!("cannot create a temporary store for samples: {reason}; set TMPDIR to a writable directory"))
             })?;
             let failures = rules::with_stack(|| suite.run(case, &groups, &store));
             let name =

@@ -69,10 +69,10 @@ pub(super) async fn run(
         let summary: SummaryView = decode(&response)?;
         (summary_tables(&summary), summary.incidents)
     };
-    let shown = |output: &Output| {
+    let displayed = |output: &Output| {
         tables.iter().map(|table| output.table(table)).collect::<Vec<_>>().join("\n")
     };
-    output.show(&response, |_| names(&incidents, |span| &span.resource_id), shown)?;
+    output.show(&response, |_| names(&incidents, |span| &span.resource_id), displayed)?;
     Ok(Verdict::Good)
 }
 

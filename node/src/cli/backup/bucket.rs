@@ -34,8 +34,9 @@ pub(super) struct Bucket {
 impl Bucket {
     /// Opens the bucket and prefix of a URL such as `s3://backups/bellwether`.
     pub(super) fn open(url: &str) -> Result<Self, CliError> {
-        let usage =
-            |why: &str| CliError::Usage(format!("expected s3://BUCKET/PREFIX, found {url}: {why}"));
+        let usage = |reason: &str| {
+            CliError::Usage(format!("expected s3://BUCKET/PREFIX, found {url}: {reason}"))
+        };
         let parsed = Url::parse(url).map_err(|error| usage(&error.to_string()))?;
         let bucket = parsed.host_str().ok_or_else(|| usage("the bucket name is missing"))?;
         let prefix =

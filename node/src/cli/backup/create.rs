@@ -58,8 +58,9 @@ pub(super) async fn run(
     // Backup names have a resolution of one second. A listing error is ignored, because bucket credentials may be
     // write-only.
     if store.directories().await.is_ok_and(|folders| folders.contains(&directory)) {
-        let why = format!("{} already exists; retry in a second", store.display_path(&directory));
-        return Err(CliError::Failed(why));
+        let reason =
+            format!("{} already exists; retry in a second", store.display_path(&directory));
+        return Err(CliError::Failed(reason));
     }
     if let Err(error) = save(store.as_ref(), &source, &mut manifest, (first, response)).await {
         // Remove the partial backup, which would waste space. If this run wrote no part, the directory may belong to
@@ -101,8 +102,8 @@ async fn save(
             None => source.request_part(shard).await?,
         };
         if metadata.cluster != manifest.cluster {
-            let why = "the node switched to another cluster during the backup; retry";
-            return Err(CliError::Failed(why.to_owned()));
+            let reason = "the node switched to another cluster during the backup; retry";
+            return Err(CliError::Failed(reason.to_owned()));
         }
         let name = shard.map_or("meta.zst".to_owned(), |shard| format!("shard-{shard:03}.zst"));
         let part =
@@ -152,8 +153,8 @@ impl Source<'_> {
             file.write(bytes).await?;
         }
         if hexadecimal(&digest.finalize()) != sha256 {
-            let why = format!("{name} was corrupted in transit (SHA-256 mismatch); retry");
-            return Err(CliError::Failed(why));
+            let reason = format!("{name} was corrupted in transit (SHA-256 mismatch); retry");
+            return Err(CliError::Failed(reason));
         }
         file.finish().await?;
         Ok(Part { name, size, sha256, contents: backup_summary })

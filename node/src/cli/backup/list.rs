@@ -50,7 +50,7 @@ fn described(state: &State) -> Value {
             })
         }
         State::Unfinished => json!({"state": "unfinished"}),
-        State::Unusable(why) => json!({"state": why}),
+        State::Unusable(reason) => json!({"state": reason}),
     }
 }
 

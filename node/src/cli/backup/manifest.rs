@@ -121,7 +121,7 @@ impl Manifest {
     ) -> Result<Option<Result<Self, String>>, CliError> {
         let path = path(directory, NAME);
         let bytes = store.read(&path, MAX_MANIFEST_BYTES).await?;
-        let named = |why: String| format!("{} {why}", store.display_path(&path));
+        let named = |reason: String| format!("{} {reason}", store.display_path(&path));
         Ok(bytes.map(|bytes| Self::decode(&bytes).map_err(named)))
     }
 }
@@ -185,8 +185,8 @@ mod tests {
 
     #[test]
     fn newer_format_is_rejected_and_unknown_fields_are_ignored() {
-        let why = Manifest::decode(br#"{"format": 9, "other": true}"#).unwrap_err();
-        assert!(why.contains("format 9") && why.contains("later"), "{why}");
+        let reason = Manifest::decode(br#"{"format": 9, "other": true}"#).unwrap_err();
+        assert!(reason.contains("format 9") && reason.contains("later"), "{reason}");
         let text = serde_json::to_string(&manifest()).unwrap();
         let text = text.replacen('{', "{\"new\": 1, ", 1);
         let text = text.replacen(DIGEST_PLACEHOLDER, &digest(&text), 1);

@@ -101,7 +101,7 @@ pub(super) async fn newest(store: &dyn Store) -> Result<(String, Manifest), CliE
     }
     match state {
         State::Complete(manifest) => Ok((directory, *manifest)),
-        State::Unusable(why) => Err(CliError::Failed(why)),
+        State::Unusable(reason) => Err(CliError::Failed(reason)),
         State::Unfinished => unreachable!("unfinished backups were filtered out"),
     }
 }
@@ -113,8 +113,9 @@ pub(super) async fn part(
     part: &Part,
 ) -> Result<GroupBackup, CliError> {
     let path = path(directory, &part.name);
-    let shown = store.display_path(&path);
-    let invalid = |why: &str| CliError::Failed(format!("{shown} {why}; use another backup"));
+    let displayed = store.display_path(&path);
+    let invalid =
+        |reason: &str| CliError::Failed(format!("{displayed} {reason}; use another backup"));
     let bytes = store.read(&path, part.size).await?.ok_or_else(|| invalid("is missing"))?;
     if bytes.len() as u64 != part.size {
         return Err(invalid("is truncated, or larger than the manifest states"));

@@ -35,11 +35,11 @@ pub(super) async fn run(
     let failed = CliError::Failed;
     let config = Config::load(config_inputs).map_err(|invalid| failed(invalid.to_string()))?;
     let store = store::open(location)?;
-    let (folder, manifest) = pick::newest(store.as_ref()).await?;
-    let backup = store.display_path(&folder);
-    check_compatible(&manifest, &config).map_err(|why| failed(format!("{backup} {why}")))?;
+    let (dir, manifest) = pick::newest(store.as_ref()).await?;
+    let backup = store.display_path(&dir);
+    check_compatible(&manifest, &config).map_err(|reason| failed(format!("{backup} {reason}")))?;
     let directory = &config.node.data_dir;
-    let restored = restore(store.as_ref(), (&folder, &manifest), &config).await?;
+    let restored = restore(store.as_ref(), (&dir, &manifest), &config).await?;
     chown_to_owner(directory).map_err(|error| {
         failed(format!("{} is restored, but is still owned by root: {error}", directory.display()))
     })?;
@@ -57,18 +57,18 @@ pub(super) async fn run(
 
 async fn restore(
     store: &dyn Store,
-    (folder, manifest): (&str, &Manifest),
+    (dir, manifest): (&str, &Manifest),
     config: &Config,
 ) -> Result<ClusterIdentity, CliError> {
     let failed = |error: RestoreError| CliError::Failed(error.to_string());
     let (cluster, directory) = ((&manifest.cluster, manifest.shards), &config.node.data_dir);
     let mut backup_restorer =
         BackupRestorer::begin(directory, cluster, &config.node.name, now()).map_err(failed)?;
-    note(&format!("restoring {} into {}", store.display_path(folder), directory.display()));
+    note(&format!("restoring {} into {}", store.display_path(dir), directory.display()));
     for part in &manifest.files {
-        let packed = pick::part(store, folder, part).await?;
+        let packed = pick::part(store, dir, part).await?;
         let named = |error: RestoreError| {
-            let file = store.display_path(&path(folder, &part.name));
+            let file = store.display_path(&path(dir, &part.name));
             CliError::Failed(format!("{file}: {error}; nothing was restored"))
         };
         backup_restorer.add_group(&packed).map_err(named)?;
@@ -118,8 +118,8 @@ fn chown_to_owner(directory: &Path) -> io::Result<()> {
         return Ok(());
     }
     let mut waiting = vec![directory.to_owned()];
-    while let Some(folder) = waiting.pop() {
-        for entry in fs::read_dir(folder)? {
+    while let Some(dir) = waiting.pop() {
+        for entry in fs::read_dir(dir)? {
             let path = entry?.path();
             lchown(&path, Some(owner.uid()), Some(owner.gid()))?;
             waiting.extend(Some(path).filter(|path| path.is_dir() && !path.is_symlink()));

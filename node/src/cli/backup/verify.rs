@@ -15,11 +15,11 @@ pub(super) async fn run(location: &str, output: &Output) -> Result<Verdict, CliE
     let mut faults = Vec::new();
     for part in &manifest.files {
         let verified = match pick::part(store.as_ref(), &directory, part).await {
-            Ok(packed) => packed.verify().map_err(|why| {
+            Ok(packed) => packed.verify().map_err(|reason| {
                 let file = store.display_path(&store::path(&directory, &part.name));
-                format!("{file} cannot be restored: {why}")
+                format!("{file} cannot be restored: {reason}")
             }),
-            Err(CliError::Failed(why)) => Err(why),
+            Err(CliError::Failed(reason)) => Err(reason),
             Err(other) => return Err(other),
         };
         faults.extend(verified.err());

@@ -45,7 +45,7 @@ impl Node {
         let failed = |e: &dyn std::fmt::Display| {
             CliError::Failed(format!("cannot open the benchmark store: {e}"))
         };
-        let fatal = Arc::new(|why: &str| panic!("{why}"));
+        let fatal = Arc::new(|reason: &str| panic!("{reason}"));
         let options = Options::on_disk("bench", shards, directory.join("data"), fatal);
         let shards = Shards::open(options).await.map_err(|e| failed(&e))?;
         let declared = (0..RESOURCES).map(|number| declare(&shards, number));

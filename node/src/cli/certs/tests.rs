@@ -113,12 +113,15 @@ fn existing_files_are_replaced_only_with_renew() {
 
 #[test]
 fn incomplete_ca_is_rejected() {
-    for (missing, kept) in [("ca.pem", "ca.key"), ("ca.key", "ca.pem")] {
+    for (missing, retained) in [("ca.pem", "ca.key"), ("ca.key", "ca.pem")] {
         let dir = with_n1();
         fs::remove_file(dir.path().join(missing)).unwrap();
         let before = contents(dir.path());
         let error = certs(dir.path(), "n2").unwrap_err();
-        assert!(error.contains(&format!("{kept} exists")) && error.contains(missing), "{error}");
+        assert!(
+            error.contains(&format!("{retained} exists")) && error.contains(missing),
+            "{error}"
+        );
         assert_eq!(contents(dir.path()), before);
     }
 }
@@ -175,7 +178,7 @@ fn output_explains_how_to_install_the_files() {
     let advice = advice(&args, found);
     let section = "tls:\n  ca_file: ca.pem\n  cert_file: n2.pem\n  key_file: n2.key\n";
     assert!(advice.contains(section) && advice.contains("ca.key away"), "{advice}");
-    let shown = table(&rows).render(false, None);
-    assert!(shown.starts_with("NAME"), "{shown}");
-    assert_eq!(shown.lines().count(), 3);
+    let displayed = table(&rows).render(false, None);
+    assert!(displayed.starts_with("NAME"), "{displayed}");
+    assert_eq!(displayed.lines().count(), 3);
 }

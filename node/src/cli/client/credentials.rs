@@ -64,8 +64,11 @@ impl Credentials {
 
     pub(super) fn ca_certificates(&self) -> Result<Option<Vec<Certificate>>, CliError> {
         let Some(path) = &self.ca_file else { return Ok(None) };
-        let unusable = |why: String| {
-            CliError::Failed(format!("{} contains no usable CA certificate: {why}", path.display()))
+        let unusable = |reason: String| {
+            CliError::Failed(format!(
+                "{} contains no usable CA certificate: {reason}",
+                path.display()
+            ))
         };
         let pem = fs::read(path).map_err(|error| unusable(error.to_string()))?;
         parse_ca_certificates(&pem).map(Some).map_err(unusable)

@@ -17,8 +17,8 @@ pub(super) fn certificate_remedy(cause: &str) -> Option<&'static str> {
 
 /// Removes the user name and password from a URL, because output gets copied and logged.
 pub(super) fn without_credentials(url: &Url) -> Url {
-    let mut shown = url.clone();
+    let mut displayed = url.clone();
     // These setters fail only for URLs without a host.
-    let _ = shown.set_username("").and_then(|()| shown.set_password(None));
-    shown
+    let _ = displayed.set_username("").and_then(|()| displayed.set_password(None));
+    displayed
 }

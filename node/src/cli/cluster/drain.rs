@@ -69,7 +69,10 @@ impl StallDetector {
         let seen = Some((progress.leads, progress.votes));
         let has_changed = self.seen != seen;
         if has_changed
-            || progress.blocked.iter().any(|why| CATCHING_UP.iter().any(|text| why.contains(text)))
+            || progress
+                .blocked
+                .iter()
+                .any(|reason| CATCHING_UP.iter().any(|text| reason.contains(text)))
         {
             self.since = now;
         }
@@ -90,12 +93,12 @@ impl Progress {
             0 => "nothing".to_owned(),
             leads => format!("{leads} groups"),
         };
-        let why = match self.blocked.is_empty() {
+        let reason = match self.blocked.is_empty() {
             true => "see `bellwether cluster status`".to_owned(),
             false => self.blocked.iter().map(String::as_str).collect::<Vec<_>>().join("; "),
         };
         format!(
-            "{node} leads {leads} and votes in {}, and the drain has stalled: {why}",
+            "{node} leads {leads} and votes in {}, and the drain has stalled: {reason}",
             self.votes
         )
     }

@@ -28,10 +28,10 @@ pub(super) async fn wait(client: &Client) -> Result<Verdict, CliError> {
                 if rejection.status == StatusCode::SERVICE_UNAVAILABLE =>
             {
                 // The later lines (retry delay and request id) change on every request.
-                let why = rejection.detail.lines().next().unwrap_or_default();
-                if why != last_reason {
-                    note(why);
-                    last_reason = why.to_owned();
+                let reason = rejection.detail.lines().next().unwrap_or_default();
+                if reason != last_reason {
+                    note(reason);
+                    last_reason = reason.to_owned();
                 }
             }
             Err(error) => return Err(error),

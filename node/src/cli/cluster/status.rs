@@ -33,23 +33,23 @@ pub(super) async fn show(client: &Client, output: &Output) -> Result<Verdict, Cl
 
 /// Prints the status whenever its text form changes.
 pub(super) async fn watch(client: &Client, output: &Output) -> Result<Verdict, CliError> {
-    let mut shown = String::new();
+    let mut displayed = String::new();
     loop {
         match fetch_cluster(client).await {
             Ok((cluster, json)) => {
                 let seen = format_status(&cluster, output);
-                if seen != shown {
+                if seen != displayed {
                     note(&format!("\n{}", now()));
                     output.show_one(&json, &cluster.name, |_| seen.clone())?;
-                    shown = seen;
+                    displayed = seen;
                 }
             }
             Err(error @ (CliError::Closed(_) | CliError::Failed(_))) => return Err(error),
             Err(error) => {
                 let seen = error.to_string();
-                if seen != shown {
+                if seen != displayed {
                     note(&format!("\n{}  {seen}", now()));
-                    shown = seen;
+                    displayed = seen;
                 }
             }
         }

@@ -33,7 +33,7 @@ pub(crate) async fn apply(
     output: &Output,
 ) -> Result<Verdict, CliError> {
     let invalid =
-        |why| CliError::Failed(format!("nothing was changed:\n{why}").trim_end().to_owned());
+        |reason| CliError::Failed(format!("nothing was changed:\n{reason}").trim_end().to_owned());
     let draft = Draft::read(&args.files, standard_input).map_err(invalid)?;
     let mut query = as_query(args.how);
     let names: Vec<String> = args.files.iter().map(|file| file.display().to_string()).collect();

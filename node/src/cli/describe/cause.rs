@@ -39,8 +39,8 @@ pub(super) async fn causes(resource: &Resource, client: &Client) -> Result<Vec<V
         }
         let cause = match client.get(&RESOURCES, &[&id], &Query::new()).await {
             Ok(response) => response.body,
-            Err(CliError::Api(refusal)) => {
-                json!({"resource_id": id, "reason": lookup_error(refusal)})
+            Err(CliError::Api(rejection)) => {
+                json!({"resource_id": id, "reason": lookup_error(rejection)})
             }
             Err(error) => return Err(error),
         };

@@ -75,9 +75,9 @@ impl<'a> Reader<'a> {
         let thresholds = self.thresholds().filter(|(limit, _)| matches_metric(limit, name));
         let limits = thresholds.flat_map(|(_, limit)| [limit.warning, limit.critical]).flatten();
         let numbers: Vec<f64> = std::iter::once(value).chain(limits).collect();
-        let shown = self.show(name, &numbers).swap_remove(0);
+        let displayed = self.show(name, &numbers).swap_remove(0);
         let declared = self.declared.iter().find(|metric| metric.name == name);
-        (printable(name), shown, declared.map_or("", |metric| metric.about))
+        (printable(name), displayed, declared.map_or("", |metric| metric.about))
     }
 
     /// Returns the thresholds that this version can decode.
@@ -102,9 +102,9 @@ impl<'a> Reader<'a> {
             return numbers.iter().map(f64::to_string).collect();
         };
         let all = [numbers, &self.in_check, &[FULL_PERCENT]].concat();
-        let mut shown = unit.show(&all);
-        shown.truncate(numbers.len());
-        shown
+        let mut displayed = unit.show(&all);
+        displayed.truncate(numbers.len());
+        displayed
     }
 
     fn unit(&self, metric: &str) -> Option<&'static Unit> {
@@ -144,13 +144,19 @@ mod tests {
         let metrics = json!({"cpu_usage_percent": 95.04, "pod_count": null, "extra": {"cpu_count": 2.0,
             "disk_usage_percent:_var": 99.97, "memory_total_bytes": 25_234_567_890.0_f64,
             "uptime_seconds": 1_074_000.0}});
-        let shown = page(&check, &metrics, None);
-        let row = |name: &str| shown.lines().find(|line| line.contains(name)).unwrap();
-        assert!(row("cpu_usage").starts_with("  cpu_usage_percent        95.04 %   "), "{shown}");
-        assert!(row("cpu_count").starts_with("  cpu_count                2         "), "{shown}");
+        let displayed = page(&check, &metrics, None);
+        let row = |name: &str| displayed.lines().find(|line| line.contains(name)).unwrap();
+        assert!(
+            row("cpu_usage").starts_with("  cpu_usage_percent        95.04 %   "),
+            "{displayed}"
+        );
+        assert!(
+            row("cpu_count").starts_with("  cpu_count                2         "),
+            "{displayed}"
+        );
         assert_eq!(row("disk"), "  disk_usage_percent:_var  99.97 %");
-        assert!(row("memory").contains("  23.5 GiB  "), "{shown}");
-        assert!(row("uptime").contains("  12 days   "), "{shown}");
+        assert!(row("memory").contains("  23.5 GiB  "), "{displayed}");
+        assert!(row("uptime").contains("  12 days   "), "{displayed}");
         let narrow = page(&check, &metrics, Some(50));
         assert!(narrow.lines().all(|line| line.chars().count() <= 50), "{narrow}");
         assert_eq!(page(&check, &json!({"extra": {}}), None), "  none measured yet\n");

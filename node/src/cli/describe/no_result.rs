@@ -11,7 +11,7 @@ use super::{
 };
 
 /// Returns an explanation if no check in the last hour had a result.
-pub(super) fn why(resource: &Resource, coverage: &CoverageView) -> Option<String> {
+pub(super) fn explain(resource: &Resource, coverage: &CoverageView) -> Option<String> {
     // A resource that a source reports on already has the explanation in its reason.
     if is_reported_by_source(resource)
         || resource.health_status != "UNKNOWN"
@@ -79,17 +79,18 @@ mod tests {
             |check: Value| json!({"health_status": "UNKNOWN", "interval": "10s", "check": check});
         let tcp = row(json!({"tcp": {"address": "h:1"}}));
         let none = json!({"expected": 0, "ok": 0, "failed": 0, "missed": {}});
-        let why = |row: &Value, coverage: &Value| why(&fixture(row), &fixture(coverage));
-        let told = |row: &Value, coverage: &Value| why(row, coverage).unwrap_or_default();
-        assert!(told(&tcp, &none).starts_with("no check has finished yet"));
+        let why = |row: &Value, coverage: &Value| explain(&fixture(row), &fixture(coverage));
+        let reported = |row: &Value, coverage: &Value| why(row, coverage).unwrap_or_default();
+        assert!(reported(&tcp, &none).starts_with("no check has finished yet"));
         let missed = json!({"expected": 3, "missed": {"restart": 1, "no_prober": 2}});
         let host = row(json!({"host": {"node": "n7"}}));
         assert_eq!(
-            told(&host, &missed),
+            reported(&host, &missed),
             "node `n7`, which must run this host check, is unreachable"
         );
         assert!(
-            told(&row(json!({"push": {"ttl": "1h"}})), &missed).starts_with("has never reported")
+            reported(&row(json!({"push": {"ttl": "1h"}})), &missed)
+                .starts_with("has never reported")
         );
         assert_eq!(why(&tcp, &json!({"ok": 1})), None);
         assert_eq!(why(&row(json!({"source": {"feed": "pods"}})), &none), None);

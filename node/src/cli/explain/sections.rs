@@ -151,9 +151,9 @@ fn type_name(value_type: &ValueType) -> String {
 
 fn schema_type(schema: &Value) -> String {
     if let Some(values) = schema["enum"].as_array() {
-        let shown =
+        let displayed =
             values.iter().map(|value| if value == "" { "''".to_owned() } else { plain(value) });
-        return format!("one of {}", shown.collect::<Vec<_>>().join(", "));
+        return format!("one of {}", displayed.collect::<Vec<_>>().join(", "));
     }
     // Of several JSON types, the first is the usual one.
     let json_type = schema["type"].as_str().or(schema["type"][0].as_str());

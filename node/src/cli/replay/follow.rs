@@ -39,9 +39,9 @@ pub(super) async fn follow(
     client: &Client,
 ) -> Result<Verdict, CliError> {
     let on_its_own = || {
-        let shown = printable(name);
+        let displayed = printable(name);
         note(&format!(
-            "the replay continues in the background; `bellwether sinks` shows the progress of {shown}"
+            "the replay continues in the background; `bellwether sinks` shows the progress of {displayed}"
         ));
     };
     let verdict = tokio::select! {

@@ -38,7 +38,7 @@ impl ReplaySummary {
     pub(super) fn line(&self) -> String {
         let transitions = counted(usize::try_from(self.transitions).unwrap_or(0), "transition");
         let of = format!("of {transitions} of {}", counted(self.resources, "resource"));
-        let (skipped, why) = (self.earlier + self.unreadable, self.why());
+        let (skipped, why) = (self.earlier + self.unreadable, self.skip_reasons());
         if skipped > 0 && skipped == self.transitions {
             return format!("none {of} can be re-evaluated: {why}");
         }
@@ -51,7 +51,7 @@ impl ReplaySummary {
     }
 
     /// Lists the reasons why transitions could not be re-evaluated.
-    fn why(&self) -> String {
+    fn skip_reasons(&self) -> String {
         let reasons = [
             (self.earlier, "evaluated with an earlier declaration, whose policy is not stored"),
             (self.unreadable, "stored without inputs that this version can read"),
@@ -68,7 +68,7 @@ fn were(count: u64) -> &'static str {
 
 /// Formats the error for a transition that the current policy does not reproduce.
 pub(super) fn mismatch_error(difference: &Value) -> String {
-    let said = |key: &str| {
+    let message = |key: &str| {
         let decision = &difference[key];
         format!(
             "{} ({})",
@@ -82,8 +82,8 @@ pub(super) fn mismatch_error(difference: &Value) -> String {
         format_scalar(&difference["sequence"]),
         printable(text(difference, "resource_id")),
         printable(text(difference, "time")),
-        said("decided"),
-        said("would_be")
+        message("decided"),
+        message("would_be")
     )
 }
 

@@ -48,7 +48,7 @@ impl Lifecycles {
         };
         let before = self.0.insert(key, lifecycle);
         let over_gap = before.as_ref().is_some_and(|before| before.offset < lost_until);
-        let wrong = match &before {
+        let invalid = match &before {
             None => check_first_event(event, from_start),
             Some(before) if before.incarnation < event.incarnation && over_gap => {
                 check_first_event(event, false)
@@ -62,8 +62,8 @@ impl Lifecycles {
             )),
             Some(before) => check_next_event(event, before, over_gap),
         };
-        if let Some(wrong) = wrong {
-            findings.report(event.at, || format!("{}: {wrong}", event.subject));
+        if let Some(invalid) = invalid {
+            findings.report(event.at, || format!("{}: {invalid}", event.subject));
         }
     }
 }

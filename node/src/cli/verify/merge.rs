@@ -116,10 +116,10 @@ pub(super) fn next_line(
 ) -> io::Result<Option<Line>> {
     while let Some((number, line)) = lines.next()? {
         let line_ref = LineRef { file, line: number };
-        let wrong = match line {
+        let invalid = match line {
             reader::Line::Complete(text) => match Line::parse(text, line_ref) {
                 Ok(line) => return Ok(Some(line)),
-                Err(wrong) => wrong,
+                Err(invalid) => invalid,
             },
             reader::Line::Torn => {
                 "the last line is incomplete: it does not end in a line break".to_owned()
@@ -127,7 +127,7 @@ pub(super) fn next_line(
             reader::Line::TooLong => "the line is longer than any event".to_owned(),
         };
         if let Some(findings) = findings.as_deref_mut() {
-            findings.report(line_ref, || wrong);
+            findings.report(line_ref, || invalid);
         }
     }
     Ok(None)

@@ -84,10 +84,10 @@ impl Stream {
 
     /// Emits the next due item. An event takes precedence over a gap from another file that covers it.
     pub(super) fn pop_due(&mut self) -> Option<Passed> {
-        if let Some(told) = self.waiting.remove(&self.next) {
-            self.remember(told.fingerprint);
+        if let Some(reported) = self.waiting.remove(&self.next) {
+            self.remember(reported.fingerprint);
             self.next += 1;
-            return Some(Passed::Event(told));
+            return Some(Passed::Event(reported));
         }
         let gap = self.gap_at_next()?;
         let event = self.waiting.first_key_value().map(|(offset, _)| offset - 1);
@@ -101,7 +101,7 @@ impl Stream {
     /// Skips to the first buffered line, and returns its location and the missing offsets. Call this only when nothing
     /// is due.
     pub(super) fn skip_missing(&mut self) -> Option<(LineRef, RangeInclusive<u64>)> {
-        let event = self.waiting.first_key_value().map(|(offset, told)| (*offset, told.at));
+        let event = self.waiting.first_key_value().map(|(offset, reported)| (*offset, reported.at));
         let gap = self.gaps.first_key_value().map(|(from, gap)| (*from, gap.at));
         let (offset, line_ref) = event.into_iter().chain(gap).min_by_key(|(offset, _)| *offset)?;
         let missing = self.next..=offset - 1;

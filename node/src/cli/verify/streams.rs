@@ -97,7 +97,7 @@ impl Streams {
         let before = stream.buffered();
         let is_gap = matches!(line, Line::Gap(_));
         let is_new = match line {
-            Line::Event(told) => stream.add_event(told, findings),
+            Line::Event(reported) => stream.add_event(reported, findings),
             Line::Gap(gap) => stream.add_gap(gap),
         };
         self.waiting = self.waiting + stream.buffered() - before;
@@ -124,7 +124,7 @@ impl Streams {
     fn is_in_order(&mut self, line: &Line, findings: &mut Findings) -> bool {
         let key = (line.at().file, line.stream());
         let (shard, offset) = (key.1.shard, line.last_offset());
-        let wrong = match self.in_file.get(&key).copied() {
+        let invalid = match self.in_file.get(&key).copied() {
             Some(last) if offset == last => format!("repeats offset {offset} of shard {shard}"),
             Some(last) if offset < last => {
                 format!("goes back to offset {offset} of shard {shard} after {last}")
@@ -139,7 +139,7 @@ impl Streams {
                 return true;
             }
         };
-        findings.report(line.at(), || wrong);
+        findings.report(line.at(), || invalid);
         false
     }
 

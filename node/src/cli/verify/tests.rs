@@ -84,8 +84,8 @@ fn report_of(files: &[Vec<String>]) -> (Report, Vec<String>) {
         fs::File::create(path).unwrap().write_all(lines.concat().as_bytes()).unwrap();
     }
     let report = verify(&paths).unwrap();
-    let shown = shown(&report);
-    (report, shown)
+    let displayed = shown(&report);
+    (report, displayed)
 }
 
 fn shown(report: &Report) -> Vec<String> {
@@ -128,22 +128,25 @@ fn malformed_empty_and_overlong_lines_are_found() {
     lines.push("\n".to_owned());
     lines.push("x".repeat(2 << 20) + "\n");
     lines.push("not json\n".to_owned());
-    let (report, shown) = report_of(&[lines]);
+    let (report, displayed) = report_of(&[lines]);
     assert_eq!(report.events, 7);
-    assert!(shown[0].starts_with("0:8: is not a Bellwether event: missing field"), "{shown:?}");
-    assert_eq!(shown[1], "0:9: an empty line");
-    assert_eq!(shown[2], "0:10: the line is longer than any event");
-    assert!(shown[3].starts_with("0:11: is not a Bellwether event"), "{shown:?}");
+    assert!(
+        displayed[0].starts_with("0:8: is not a Bellwether event: missing field"),
+        "{displayed:?}"
+    );
+    assert_eq!(displayed[1], "0:9: an empty line");
+    assert_eq!(displayed[2], "0:10: the line is longer than any event");
+    assert!(displayed[3].starts_with("0:11: is not a Bellwether event"), "{displayed:?}");
 }
 
 #[test]
 fn maximum_offset_or_sequence_is_rejected() {
     for field in ["offset", "sequence"] {
-        let shown = found(|h| h.events[6][field] = u64::MAX.to_string().into());
-        assert_eq!(shown.len(), 1, "{shown:?}");
+        let displayed = found(|h| h.events[6][field] = u64::MAX.to_string().into());
+        assert_eq!(displayed.len(), 1, "{displayed:?}");
         assert!(
-            shown[0].starts_with("0:7: is not a Bellwether event: expected a number"),
-            "{shown:?}"
+            displayed[0].starts_with("0:7: is not a Bellwether event: expected a number"),
+            "{displayed:?}"
         );
     }
 }
@@ -172,14 +175,14 @@ fn a_lost_line_is_a_gap_of_its_shard_and_of_its_resource() {
 
 #[test]
 fn swapped_and_repeated_lines_are_found() {
-    let shown = found(|h| h.events.swap(4, 5));
-    assert_eq!(shown[0], "0:5: offset 3 of shard 0 is missing before this line");
+    let displayed = found(|h| h.events.swap(4, 5));
+    assert_eq!(displayed[0], "0:5: offset 3 of shard 0 is missing before this line");
     assert!(
-        shown.contains(&"0:6: goes back to offset 3 of shard 0 after 4".to_owned()),
-        "{shown:?}"
+        displayed.contains(&"0:6: goes back to offset 3 of shard 0 after 4".to_owned()),
+        "{displayed:?}"
     );
-    let shown = found(|h| h.events.insert(3, h.events[2].clone()));
-    assert_eq!(shown, ["0:4: repeats offset 2 of shard 0"]);
+    let displayed = found(|h| h.events.insert(3, h.events[2].clone()));
+    assert_eq!(displayed, ["0:4: repeats offset 2 of shard 0"]);
 }
 
 #[test]
@@ -198,12 +201,12 @@ fn file_that_starts_later_may_start_mid_incarnation() {
     history.events.drain(..2);
     assert_eq!(report_of(&[history.lines()]).1, [""; 0]);
     // Offset 1 is present, so the incarnation must be complete.
-    let shown = found(|h| {
+    let displayed = found(|h| {
         h.events.remove(1);
         h.events[2]["offset"] = "1".into();
         h.events[5]["offset"] = "2".into();
     });
-    assert_eq!(shown, ["0:3: b: begins with sequence 2; the events from 1 on are missing"]);
+    assert_eq!(displayed, ["0:3: b: begins with sequence 2; the events from 1 on are missing"]);
 }
 
 #[test]
@@ -219,24 +222,24 @@ fn lost_transition_is_detected_by_previous_status() {
 
 #[test]
 fn nothing_comes_after_removed_and_nothing_is_declared_before_it() {
-    let shown = found(|h| {
+    let displayed = found(|h| {
         h.events[5]["incarnation"] = "1.0".into();
         h.events[5]["sequence"] = "4".into();
     });
-    assert_eq!(shown, ["0:6: a: has sequence 4 after it was removed"]);
-    let shown = found(|h| h.events[4]["type"] = h.events[2]["type"].clone());
-    assert_eq!(shown, ["0:6: a: begins incarnation 5.0, but incarnation 1.0 was not removed"]);
-    let shown = found(|h| h.events[5]["incarnation"] = "0.0".into());
-    assert_eq!(shown, ["0:6: a: goes back to incarnation 0.0 after 1.0"]);
+    assert_eq!(displayed, ["0:6: a: has sequence 4 after it was removed"]);
+    let displayed = found(|h| h.events[4]["type"] = h.events[2]["type"].clone());
+    assert_eq!(displayed, ["0:6: a: begins incarnation 5.0, but incarnation 1.0 was not removed"]);
+    let displayed = found(|h| h.events[5]["incarnation"] = "0.0".into());
+    assert_eq!(displayed, ["0:6: a: goes back to incarnation 0.0 after 1.0"]);
 }
 
 #[test]
 fn an_id_is_used_once() {
-    let shown = found(|h| {
+    let displayed = found(|h| {
         h.events[3]["id"] = h.events[2]["id"].clone();
         h.events[3]["data"]["event_id"] = h.events[2]["id"].clone();
     });
-    assert_eq!(shown, ["0:4: b: has the same id as an earlier event"]);
+    assert_eq!(displayed, ["0:4: b: has the same id as an earlier event"]);
 }
 
 #[test]
@@ -292,8 +295,8 @@ fn files_whose_clocks_disagree_are_still_put_in_order() {
 
 #[test]
 fn only_the_first_problems_are_shown_and_all_are_counted() {
-    let (report, shown) = report_of(&[vec!["x\n".to_owned(); 50]]);
-    assert_eq!((report.findings.count, shown.len()), (50, 20));
+    let (report, displayed) = report_of(&[vec!["x\n".to_owned(); 50]]);
+    assert_eq!((report.findings.count, displayed.len()), (50, 20));
     assert!(
         report.to_text().contains("and 30 more\n0 events of 0 resources in 0 shards: 50 problems")
     );
@@ -344,7 +347,7 @@ fn events_deleted_by_rotation_are_not_reported_as_lost() {
         (report.totals.deleted, shown(&report))
     };
     assert_eq!(found("n1/e.000003.jsonl"), (2, Vec::new()));
-    let (deleted, shown) = found("n1/e.000001.jsonl");
+    let (deleted, displayed) = found("n1/e.000001.jsonl");
     assert_eq!(deleted, 0);
-    assert!(shown[0].contains("offset 3 to 4 of shard 0 is missing"), "{shown:?}");
+    assert!(displayed[0].contains("offset 3 to 4 of shard 0 is missing"), "{displayed:?}");
 }

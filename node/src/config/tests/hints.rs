@@ -67,6 +67,6 @@ fn host_threshold_on_a_ping_explains_the_alternatives() {
         let thresholds = format!("thresholds: {{{metric}: {{warning: 85}}}}");
         let text = format!("resources: [{{type: HOST, name: a, host: a.example, {thresholds}}}]");
         let config = Files::new(&[("b.yaml", text.as_str())]).load();
-        assert!(config.concerns[0].detail.contains(hint), "{:?}", config.concerns);
+        assert!(config.ineffective[0].detail.contains(hint), "{:?}", config.ineffective);
     }
 }

@@ -51,11 +51,11 @@ async fn join(
     let Joining { key, member, facts, .. } = request;
     let name = facts.name.clone();
     let mut admitted = shards.admit_node(key.clone(), facts.clone(), certificate.clone()).await;
-    if let Ok(Err(Rejection::NodeNameTaken(_, former))) = &admitted
+    if let Ok(Err(Rejection::NodeNameTaken(_, previous))) = &admitted
         && lost_members.auto_replace
     {
-        if let Err(why) = lost_members.replace(shards, *former, &certificate).await {
-            return Outcome::RetryLater(format!("node {former} is already named {name}: {why}"));
+        if let Err(why) = lost_members.replace(shards, *previous, &certificate).await {
+            return Outcome::RetryLater(format!("node {previous} is already named {name}: {why}"));
         }
         admitted = shards.admit_node(key, facts, certificate).await;
     }
@@ -116,8 +116,8 @@ mod tests {
         assert_eq!(try_join(&shards, known.clone()).await, Some(NodeId(1)));
         let again = Joining { member: false, ..known.clone() };
         let response = join(&shards, &LostMembers::default(), again, CertIdentity::default()).await;
-        let Outcome::Rejected(why) = response else { panic!("{response:?}") };
-        assert!(why.contains("bellwether cluster replace n1"), "{why}");
+        let Outcome::Rejected(reason) = response else { panic!("{response:?}") };
+        assert!(reason.contains("bellwether cluster replace n1"), "{reason}");
         // A node that missed the response retries, and is not a voter yet.
         let facts = NodeDescription { name: "n2".to_owned(), ..NodeDescription::default() };
         let fresh = Joining { key: "k2".to_owned(), member: false, facts, ..known };

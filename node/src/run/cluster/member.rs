@@ -125,11 +125,11 @@ async fn announce(network: Network, shards: Shards, joining: Joining) {
         }
         for seed in &network.seeds {
             let response = request_join(&network.credentials, seed, joining.clone()).await;
-            if let Ok(Outcome::Rejected(why)) = response
-                && why != last_error
+            if let Ok(Outcome::Rejected(reason)) = response
+                && reason != last_error
             {
-                error!("the cluster no longer accepts this node: {why}");
-                last_error = why;
+                error!("the cluster no longer accepts this node: {reason}");
+                last_error = reason;
             }
         }
     }
@@ -139,8 +139,8 @@ async fn announce(network: Network, shards: Shards, joining: Joining) {
 /// removed.
 async fn register_key(shards: Shards, credentials: Credentials) {
     loop {
-        if let Err(why) = shards.register_key(credentials.key()).await {
-            debug!(%why, "cannot register this node's certificate with the cluster yet");
+        if let Err(reason) = shards.register_key(credentials.key()).await {
+            debug!(%reason, "cannot register this node's certificate with the cluster yet");
         }
         sleep(ANNOUNCE_INTERVAL).await;
     }
@@ -155,8 +155,10 @@ async fn register_metadata(shards: Shards, facts: NodeDescription) {
                 error!("the cluster rejected this node's configuration: {rejection}");
                 return;
             }
-            Err(why @ raft::ProposeError::DiskFull { .. }) => warn!("{why}"),
-            Err(why) => debug!(%why, "cannot register this node's address with the cluster yet"),
+            Err(reason @ raft::ProposeError::DiskFull { .. }) => warn!("{reason}"),
+            Err(reason) => {
+                debug!(%reason, "cannot register this node's address with the cluster yet")
+            }
         }
         sleep(RETRY_DELAY).await;
     }

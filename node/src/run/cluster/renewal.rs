@@ -25,9 +25,9 @@ pub(super) async fn watch_certificate(links: Links, credentials: Credentials, na
                 last_error.clear();
             }
             Ok(false) => last_error.clear(),
-            Err(why) if why.to_string() != last_error => {
-                error!("this node's certificate could not be renewed: {why}");
-                last_error = why.to_string();
+            Err(reason) if reason.to_string() != last_error => {
+                error!("this node's certificate could not be renewed: {reason}");
+                last_error = reason.to_string();
             }
             Err(_) => {}
         }

@@ -125,11 +125,11 @@ impl Waiting {
     /// Returns the peer handlers of a waiting node, which only report that it is waiting.
     fn host(self: &Arc<Self>) -> Host {
         let waiting = Arc::clone(self);
-        let refusal = || "it is not a member of a cluster yet".to_owned();
+        let rejection = || "it is not a member of a cluster yet".to_owned();
         Host {
             name: self.name.clone(),
-            handle_call: Arc::new(move |_, _, _| ready(Err(refusal())).boxed()),
-            admit: Arc::new(move |_, _, _| Err(refusal())),
+            handle_call: Arc::new(move |_, _, _| ready(Err(rejection())).boxed()),
+            admit: Arc::new(move |_, _, _| Err(rejection())),
             ban_reason: Arc::new(|_| None),
             on_reachable: Arc::new(|_| {}),
             join: Arc::new(|_, _| ready(Outcome::Waiting).boxed()),
@@ -200,9 +200,11 @@ impl Waiting {
         loop {
             match self.bootstrap(self.check_no_cluster_exists(credentials, false)).await {
                 Ok(_) => return pending().await,
-                Err(why) if why != notified => {
-                    info!("this node is cluster.founder, but cannot create the cluster yet: {why}");
-                    notified = why;
+                Err(reason) if reason != notified => {
+                    info!(
+                        "this node is cluster.founder, but cannot create the cluster yet: {reason}"
+                    );
+                    notified = reason;
                 }
                 Err(_) => {}
             }

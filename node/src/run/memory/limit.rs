@@ -58,10 +58,10 @@ mod tests {
     #[test]
     fn both_versions_are_looked_up_from_the_group_to_the_root() {
         let membership = "9:cpu,cpuacct:/x\n8:memory:/docker/abc\n0::/system.slice/b.service\n";
-        let shown: Vec<String> =
+        let displayed: Vec<String> =
             files(membership, Path::new("/c")).iter().map(|f| f.display().to_string()).collect();
         assert_eq!(
-            shown,
+            displayed,
             [
                 "/c/memory/docker/abc/memory.limit_in_bytes",
                 "/c/memory/docker/memory.limit_in_bytes",

@@ -10,10 +10,10 @@ pub(super) fn summarize(changes: &ConfigChanges) -> String {
     let part = |ids: &ResourceIds, what: &str| match ids.count() {
         0 => format!("none {what}"),
         count => {
-            let shown = ids.first().iter().take(MAX_LOGGED_IDS).map(ToString::to_string);
-            let shown = shown.collect::<Vec<_>>().join(", ");
+            let displayed = ids.first().iter().take(MAX_LOGGED_IDS).map(ToString::to_string);
+            let displayed = displayed.collect::<Vec<_>>().join(", ");
             let more = if count > MAX_LOGGED_IDS { ", …" } else { "" };
-            format!("{count} {what} ({shown}{more})")
+            format!("{count} {what} ({displayed}{more})")
         }
     };
     let ConfigChanges { added, changed, removed, .. } = changes;

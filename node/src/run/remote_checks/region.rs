@@ -87,9 +87,9 @@ impl RegionProbe {
 impl Probe for RegionProbe {
     fn run(&self, deadline: Instant) -> BoxFuture<'_, ProbeResult> {
         async move {
-            self.call_region(deadline).await.unwrap_or_else(|why| ProbeResult::Missed {
+            self.call_region(deadline).await.unwrap_or_else(|reason| ProbeResult::Missed {
                 reason: Miss::NoProber,
-                detail: sanitize(&why),
+                detail: sanitize(&reason),
             })
         }
         .boxed()
@@ -112,8 +112,8 @@ impl RegionCheckRunner {
     pub(super) async fn run_check(&self, document: &Value, deadline: Instant) -> ProbeResult {
         let spec = match self.decode_spec(document) {
             Ok(spec) => spec,
-            Err(why) => {
-                return ProbeResult::Missed { reason: Miss::NoProber, detail: sanitize(&why) };
+            Err(reason) => {
+                return ProbeResult::Missed { reason: Miss::NoProber, detail: sanitize(&reason) };
             }
         };
         // The pool distinguishes a stall of this node from a slow target.

@@ -99,7 +99,7 @@ impl Link {
         };
         // If the response cannot be queued, drop it. The caller times out.
         let response = proto::Answer { id, outcome: Some(outcome) };
-        if let Err(Full) = self.outlet.respond(response, batchable) {
+        if let Err(Full) = self.outbound.respond(response, batchable) {
             self.metrics.responses_dropped.inc();
         }
     }

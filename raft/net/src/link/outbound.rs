@@ -52,7 +52,7 @@ impl Stream for Frames {
 
 enum Message {
     Call(proto::Call),
-    Answer(proto::Answer),
+    Response(proto::Answer),
     Reconnect,
 }
 
@@ -142,7 +142,7 @@ impl Outbound {
             false if is_batchable => Lane::Batchable,
             false => Lane::Small,
         };
-        self.queue(Message::Answer(response), size, lane)
+        self.queue(Message::Response(response), size, lane)
     }
 
     /// Queues a reconnect request. A failure is ignored, because the peer reopens a stuck link anyway.
@@ -206,7 +206,7 @@ impl FrameBuilder {
 fn put(frame: &mut proto::Frame, queued: Queued) -> usize {
     match queued.message {
         Message::Call(call) => frame.calls.push(call),
-        Message::Answer(response) => frame.answers.push(response),
+        Message::Response(response) => frame.answers.push(response),
         Message::Reconnect => frame.anew = true,
     }
     queued.size

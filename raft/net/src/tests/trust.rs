@@ -74,9 +74,9 @@ async fn connection_closes_when_the_peer_certificate_expires() {
 
 #[tokio::test]
 async fn connection_closes_when_the_peer_ca_is_no_longer_trusted() {
-    let (former, next) = (Pki::new(), Pki::new());
-    let n1 = Node::start(&former, 1, "n1", 7).await;
-    let n2 = Node::start(&former, 2, "n2", 7).await;
+    let (previous, next) = (Pki::new(), Pki::new());
+    let n1 = Node::start(&previous, 1, "n1", 7).await;
+    let n2 = Node::start(&previous, 2, "n2", 7).await;
     n1.dial(&[&n2], Vec::new());
     n1.until_connected(2).await;
     next.renew(&n1.files, &CertificateSpec { names: &["n1"], ..CertificateSpec::valid() });

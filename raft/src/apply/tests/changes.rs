@@ -58,13 +58,13 @@ impl Watcher {
 }
 
 /// Normalises rows for comparison: the rules version is not visible to watchers.
-fn shown(rows: &BTreeMap<ResourceId, Arc<Resource>>) -> Vec<Resource> {
-    let shown = rows.values().map(|row| {
+fn normalised(rows: &BTreeMap<ResourceId, Arc<Resource>>) -> Vec<Resource> {
+    let displayed = rows.values().map(|row| {
         let mut row = Resource::clone(row);
         row.state.health.set_rules(model::health::RULES);
         row
     });
-    shown.collect()
+    displayed.collect()
 }
 
 fn watched(script: &Script, limits: &[usize], pause: usize) -> Result<(), TestCaseError> {
@@ -78,10 +78,10 @@ fn watched(script: &Script, limits: &[usize], pause: usize) -> Result<(), TestCa
         }
     }
     watcher.read_all(&log, limits.next().unwrap())?;
-    prop_assert_eq!(shown(&watcher.rows), shown(&log.state.resources));
+    prop_assert_eq!(normalised(&watcher.rows), normalised(&log.state.resources));
     let mut at_once = Watcher::default();
     at_once.read_all(&log, 100_000)?;
-    prop_assert_eq!(shown(&at_once.rows), shown(&log.state.resources));
+    prop_assert_eq!(normalised(&at_once.rows), normalised(&log.state.resources));
     prop_assert_eq!(watcher.recorded(), at_once.recorded());
     Ok(())
 }
@@ -129,10 +129,14 @@ fn semantics_13_a_cursor_older_than_retention_is_gone() {
     let before = Position { index: floor.index - 1, place: u32::MAX };
     assert_eq!(read(&log, before, 10), None);
     assert_eq!(read(&log, Position::default(), 10), None);
-    let kept = read(&log, floor, 10).unwrap();
+    let retained = read(&log, floor, 10).unwrap();
     let declared = |change: &Change| change.kind == ChangeKind::Declared;
-    let ids: Vec<_> =
-        kept.changes.iter().filter(|c| declared(c)).map(|c| c.row.resource.id().as_str()).collect();
+    let ids: Vec<_> = retained
+        .changes
+        .iter()
+        .filter(|c| declared(c))
+        .map(|c| c.row.resource.id().as_str())
+        .collect();
     assert_eq!(ids, ["b"]);
 }
 

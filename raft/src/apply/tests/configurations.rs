@@ -43,8 +43,8 @@ fn semantics_28_an_applied_configuration_replaces_a_file_and_may_be_empty() {
     assert_eq!(owner(&log, "a"), Owner::Config);
     // Parts staged for a file do not count for an applied configuration with the same version.
     log.apply(Command::StageConfig { version: 2, part: 0, specs: vec![harness::spec("file")] });
-    let refused = apply(&mut log, ApplyConfigStep::Adopt { version: 2, parts: 1 });
-    assert_eq!(refused, Reply::Rejected(Rejection::NotStaged(2)));
+    let rejected = apply(&mut log, ApplyConfigStep::Adopt { version: 2, parts: 1 });
+    assert_eq!(rejected, Reply::Rejected(Rejection::NotStaged(2)));
     apply(&mut log, ApplyConfigStep::Stage { version: 2, part: 0, specs: specs() });
     log.reload();
     assert_eq!(apply(&mut log, ApplyConfigStep::Adopt { version: 2, parts: 1 }), Reply::Version(2));

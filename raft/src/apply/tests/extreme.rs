@@ -405,10 +405,10 @@ impl Any {
 
     fn sighting(&mut self) -> SourceObservation {
         let faults = (0..self.below(3)).map(|_| {
-            let fault = Fault::new(&self.text(), self.text()).lasting(self.millis());
-            let fault = fault.then(self.millis(), self.pick(&HealthStatus::ALL));
-            let fault = fault.then(self.millis(), self.pick(&HealthStatus::ALL));
-            if self.below(2) == 0 { fault } else { fault.because(self.id()) }
+            let error = Fault::new(&self.text(), self.text()).lasting(self.millis());
+            let error = error.then(self.millis(), self.pick(&HealthStatus::ALL));
+            let error = error.then(self.millis(), self.pick(&HealthStatus::ALL));
+            if self.below(2) == 0 { error } else { error.because(self.id()) }
         });
         let faults = faults.collect();
         SourceObservation { note: self.text(), faults, metrics: self.metrics() }

@@ -63,8 +63,8 @@ fn pod(name: &str, object: &str) -> Box<ResourceSpec> {
 }
 
 fn pending() -> SourceObservation {
-    let fault = Fault::new("scheduled", "no node has room").warning(Millis(10 * MINUTE));
-    SourceObservation::default().with(fault)
+    let error = Fault::new("scheduled", "no node has room").warning(Millis(10 * MINUTE));
+    SourceObservation::default().with(error)
 }
 
 fn discovered(name: &str, source_observation: SourceObservation) -> SourceUpdate {
@@ -116,10 +116,10 @@ fn semantics_20_an_old_epoch_is_rejected_and_a_duplicate_batch_is_ignored() {
     let mut log = with_current_rules();
     let mut old = Source::start(&mut log);
     let mut new = Source::start(&mut log);
-    let refused = Reply::Rejected(Rejection::SourceReplaced);
+    let rejected = Reply::Rejected(Rejection::SourceReplaced);
     assert_eq!(
         old.send(&mut log, vec![discovered("a", SourceObservation::default())], None),
-        refused
+        rejected
     );
     let batch = new.batch(vec![discovered("a", SourceObservation::default())], None);
     log.apply(batch.clone());

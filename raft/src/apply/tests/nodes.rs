@@ -81,8 +81,8 @@ fn one_of_two_concurrent_removals_is_rejected() {
 #[test]
 fn shards_reject_membership_commands() {
     let mut shard = Harness::bootstrapped();
-    let wrong = Reply::Rejected(Rejection::WrongGroup);
-    assert_eq!(admit(&mut shard, "k2", "n2"), wrong);
+    let invalid = Reply::Rejected(Rejection::WrongGroup);
+    assert_eq!(admit(&mut shard, "k2", "n2"), invalid);
 }
 
 #[test]
@@ -122,8 +122,8 @@ fn only_the_latest_keys_of_a_node_are_retained() {
     for key in 0..20 {
         assert_eq!(meta.apply(show(key)), Reply::Done);
     }
-    let kept = &meta.state.nodes[&NodeId(2)].keys;
-    assert_eq!((kept.len(), kept.last()), (8, Some(&KeyDigest([19; 32]))));
+    let retained = &meta.state.nodes[&NodeId(2)].keys;
+    assert_eq!((retained.len(), retained.last()), (8, Some(&KeyDigest([19; 32]))));
 }
 
 #[test]

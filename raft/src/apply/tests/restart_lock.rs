@@ -33,18 +33,18 @@ fn meta() -> Harness {
 #[test]
 fn only_one_of_two_waiting_nodes_gets_the_lock() {
     let mut meta = meta();
-    let refused = Reply::Rejected(Rejection::NotFound);
+    let rejected = Reply::Rejected(Rejection::NotFound);
     assert_eq!(
         change(&mut meta, RestartLockChange::Grant(run(1))),
-        refused,
+        rejected,
         "the node has not requested the lock"
     );
     assert_eq!(change(&mut meta, RestartLockChange::Grant(run(3))), Reply::Done);
-    assert_eq!(change(&mut meta, RestartLockChange::Grant(run(2))), refused);
+    assert_eq!(change(&mut meta, RestartLockChange::Grant(run(2))), rejected);
     meta.reload();
     assert!(meta.state.restart_lock.is_held_by(run(3)));
     assert_eq!(change(&mut meta, RestartLockChange::Release(NodeId(3))), Reply::Done);
-    assert_eq!(change(&mut meta, RestartLockChange::Release(NodeId(3))), refused);
+    assert_eq!(change(&mut meta, RestartLockChange::Release(NodeId(3))), rejected);
     assert_eq!(change(&mut meta, RestartLockChange::Grant(run(2))), Reply::Done);
 }
 

@@ -156,9 +156,9 @@ fn an_hourly_check_is_rescheduled_after_maintenance_and_its_actor_is_notified() 
     let all = Position::default();
     let page = page(&log.disk, log.keys, &log.state, ShardId(0), all, 100).unwrap().unwrap();
     let declared = page.changes.iter().filter(|change| change.kind == ChangeKind::Declared);
-    let heard: Vec<u32> =
+    let received: Vec<u32> =
         declared.map(|change| change.row.resource.state.ledger.epoch().number).collect();
-    assert_eq!(heard.last(), Some(&ledger.epoch().number), "watchers get the new schedule");
+    assert_eq!(received.last(), Some(&ledger.epoch().number), "watchers get the new schedule");
 }
 
 #[test]
@@ -193,11 +193,11 @@ fn a_second_problem_publishes_an_event_that_names_both() {
     measured(&mut log, 2_000, disks(96.0, 30.0));
     measured(&mut log, 3_000, disks(96.0, 85.0));
     measured(&mut log, 4_000, disks(20.0, 85.0));
-    let told = status_events(&log);
-    let told: Vec<_> =
-        told.iter().map(|(status, reason)| (status.as_str(), reason.as_str())).collect();
+    let reported = status_events(&log);
+    let reported: Vec<_> =
+        reported.iter().map(|(status, reason)| (status.as_str(), reason.as_str())).collect();
     assert_eq!(
-        told,
+        reported,
         [
             ("CRITICAL", "disk_usage_percent:_ 95 above 90"),
             ("CRITICAL", "disk_usage_percent:_ 96 above 90; disk_usage_percent:_var 85 above 80"),

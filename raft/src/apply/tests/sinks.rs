@@ -49,9 +49,9 @@ fn semantics_10_only_the_latest_session_moves_the_cursor() {
         (1, Some("m1")),
         "the sink has lost an event"
     );
-    let kept = log.state.sinks["file"].clone();
+    let retained = log.state.sinks["file"].clone();
     log.reload();
-    assert_eq!(log.state.sinks["file"], kept);
+    assert_eq!(log.state.sinks["file"], retained);
 }
 
 #[test]
@@ -131,8 +131,8 @@ fn a_reset_is_clamped_to_retention_and_ends_the_session() {
     );
     // Retention has deleted the first event.
     log.state.head.outbox_floor = Offset(2);
-    let kept = taken(log.sink("file", 0, Change::Reset { offset: Offset(0) }));
-    assert_eq!((kept.epoch, kept.offset), (2, Offset(1)));
+    let retained = taken(log.sink("file", 0, Change::Reset { offset: Offset(0) }));
+    assert_eq!((retained.epoch, retained.offset), (2, Offset(1)));
 }
 
 #[test]

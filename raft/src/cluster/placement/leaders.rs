@@ -21,7 +21,7 @@ pub(super) struct MovableLeader {
 pub(super) struct Transfer {
     pub(super) group: u64,
     pub(super) to: NodeId,
-    pub(super) why: String,
+    pub(super) reason: String,
 }
 
 /// How many groups each node leads.
@@ -76,8 +76,8 @@ impl<'a> LeaderCounts<'a> {
                 self.best_successor(&movable_leader.eligible).filter(|to| self.preferred(*to))?;
             Some((movable_leader.group, to))
         });
-        let why = format!("leaders: the preferred region is {region}");
-        found.map(|(group, to)| Transfer { group, to, why })
+        let reason = format!("leaders: the preferred region is {region}");
+        found.map(|(group, to)| Transfer { group, to, reason })
     }
 
     fn to_balance(&self, seats: &[MovableLeader]) -> Option<Transfer> {
@@ -98,7 +98,11 @@ impl<'a> LeaderCounts<'a> {
             next.retain(|(_, to)| seen.insert(*to));
             let end = next.iter().min_by_key(|(_, to)| (self.leads(*to), *to));
             if let Some((group, to)) = end.filter(|(_, to)| self.leads(*to) + 1 < self.leads(top)) {
-                return Some(Transfer { group: *group, to: *to, why: self.why(top, *to) });
+                return Some(Transfer {
+                    group: *group,
+                    to: *to,
+                    reason: self.transfer_reason(top, *to),
+                });
             }
             queue.extend(next.into_iter().map(|(_, to)| to));
         }
@@ -115,7 +119,7 @@ impl<'a> LeaderCounts<'a> {
         .collect()
     }
 
-    fn why(&self, top: NodeId, end: NodeId) -> String {
+    fn transfer_reason(&self, top: NodeId, end: NodeId) -> String {
         let says = |id| format!("{} leads {}", self.cluster.name(id), self.leads(id));
         format!("leaders: {}, {}", says(top), says(end))
     }

@@ -91,7 +91,7 @@ impl<'a> Schedule<'a> {
             Next::Blocked(reason) => {
                 self.plan.blocked.push(Blocked { group: group_move.number, reason });
             }
-            Next::HandOver { heirs: successors, why: reason } => {
+            Next::HandOver { heirs: successors, reason } => {
                 match self.leads.best_successor(&successors) {
                     Some(to) if self.transfers > 0 => self.transfer(group_move.number, to, reason),
                     _ => self.plan.waiting += 1,
@@ -140,7 +140,7 @@ impl<'a> Schedule<'a> {
         {
             self.seats.retain(|movable_leader| movable_leader.group != next.group);
             self.plan.blocked.retain(|blocked| blocked.group != next.group);
-            self.transfer(next.group, next.to, next.why);
+            self.transfer(next.group, next.to, next.reason);
         }
     }
 

@@ -13,7 +13,7 @@ pub(super) fn voters(cluster: &Cluster<'_>, number: u64, group: &Group) -> usize
         return wanted;
     }
     // Fewer voters tolerate fewer failures, so do not shrink while a remaining voter is down.
-    if away(cluster, group) > 0 {
+    if down_voters(cluster, group) > 0 {
         return now;
     }
     if wanted >= 3 || wanted == wanted_by_policy {
@@ -39,11 +39,11 @@ pub(super) fn configured(cluster: &Cluster<'_>, number: u64) -> usize {
 
 /// Counts the nodes that may retain a voter or can take one.
 fn holders(cluster: &Cluster<'_>, group: &Group) -> usize {
-    cluster.candidates.len() + away(cluster, group)
+    cluster.candidates.len() + down_voters(cluster, group)
 }
 
 /// Counts the voters that are temporarily down.
-fn away(cluster: &Cluster<'_>, group: &Group) -> usize {
+fn down_voters(cluster: &Cluster<'_>, group: &Group) -> usize {
     let back_soon = |id: &NodeId| cluster.may_hold(*id) && !cluster.is_alive(*id);
     group.voters.iter().filter(|id| back_soon(id)).count()
 }

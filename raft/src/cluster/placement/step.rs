@@ -13,7 +13,7 @@ pub(super) enum Next {
     /// Leadership must be transferred first.
     HandOver {
         heirs: Vec<NodeId>,
-        why: String,
+        reason: String,
     },
     Do(Action, String),
 }
@@ -40,10 +40,14 @@ impl GroupMove<'_> {
         };
         let successors = self.successors(&self.aim.voters);
         match cluster.leaving(leader).or_else(|| self.is_full(leader, &successors)) {
-            Some(why) if !successors.is_empty() => Next::HandOver { heirs: successors, why },
+            Some(reason) if !successors.is_empty() => {
+                Next::HandOver { heirs: successors, why: reason }
+            }
             _ if self.is_at_target() => self.learners(),
             _ => match self.towards(leader) {
-                Next::Blocked(why) => self.drop_surplus_learner().unwrap_or(Next::Blocked(why)),
+                Next::Blocked(reason) => {
+                    self.drop_surplus_learner().unwrap_or(Next::Blocked(reason))
+                }
                 next => next,
             },
         }
@@ -143,7 +147,7 @@ impl GroupMove<'_> {
         let able = voters.iter().filter(able).count();
         if 2 * able <= voters.len() {
             let all = voters.len();
-            let why = &self.aim.why;
+            let why = &self.aim.reason;
             let reason =
                 format!("{why}: only {able} of the next {all} voters are alive and caught up");
             return Next::Blocked(reason);
@@ -163,13 +167,13 @@ impl GroupMove<'_> {
             let label = cluster.label(leader);
             return Next::Blocked(format!("{label} leads, and no other voter can take over"));
         }
-        Next::HandOver { heirs: successors, why: target.why.clone() }
+        Next::HandOver { heirs: successors, why: target.reason.clone() }
     }
 
     fn not_caught_up(&self, missing: &[NodeId], ready: &[NodeId]) -> Next {
         let late = missing.iter().find(|id| !ready.contains(id));
         let label = late.map(|id| self.cluster.label(*id)).unwrap_or_default();
-        Next::Blocked(format!("{label} has not caught up yet: {}", self.aim.why))
+        Next::Blocked(format!("{label} has not caught up yet: {}", self.aim.reason))
     }
 
     /// Adds or removes learners once the voters match the target.
@@ -179,12 +183,12 @@ impl GroupMove<'_> {
             |id: &&NodeId| !group.learners.contains_key(id) && self.cluster.is_alive(**id);
         if let Some(node) = target.learners.iter().find(is_missing) {
             let beside = "the group has only one voter and needs a second copy";
-            let why = match self.number {
+            let reason = match self.number {
                 META => "every node holds a replica of meta",
                 _ if self.cluster.policy.everywhere => "every node serves every shard",
                 _ => beside,
             };
-            return Next::Do(Action::AddLearner { node: *node }, why.to_owned());
+            return Next::Do(Action::AddLearner { node: *node }, reason.to_owned());
         }
         self.drop_surplus_learner()
             .unwrap_or_else(|| target.blocked_by.clone().map_or(Next::Nothing, Next::Blocked))
@@ -192,8 +196,8 @@ impl GroupMove<'_> {
 
     fn drop_surplus_learner(&self) -> Option<Next> {
         let node = self.surplus()?;
-        let why = self.cluster.leaving(node).unwrap_or_else(|| "it is not needed".to_owned());
-        Some(Next::Do(Action::DropLearner { node }, why))
+        let reason = self.cluster.leaving(node).unwrap_or_else(|| "it is not needed".to_owned());
+        Some(Next::Do(Action::DropLearner { node }, reason))
     }
 
     /// Returns an unneeded learner. A learner may still be needed while a voter is lagging or down, while it is down
@@ -209,6 +213,6 @@ impl GroupMove<'_> {
     }
 
     fn act(&self, action: Action) -> Next {
-        Next::Do(action, self.aim.why.clone())
+        Next::Do(action, self.aim.reason.clone())
     }
 }

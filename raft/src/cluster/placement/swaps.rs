@@ -67,7 +67,7 @@ fn quiet(cluster: &Cluster<'_>, targets: &BTreeMap<u64, Target>) -> bool {
 
 fn apply(cluster: &Cluster<'_>, swap: &Swap, targets: &mut BTreeMap<u64, Target>, load: &mut Load) {
     let Some(target) = targets.get_mut(&swap.number) else { return };
-    target.why = why(cluster, swap, target, load);
+    target.reason = swap_reason(cluster, swap, target, load);
     target.is_rebalance = swap.is_rebalance();
     load.take(swap.number, [&swap.out]);
     load.add(swap.number, [&swap.new]);
@@ -146,7 +146,7 @@ fn less(left: usize, right: usize) -> isize {
     left.cast_signed() - right.cast_signed()
 }
 
-fn why(cluster: &Cluster<'_>, swap: &Swap, target: &Target, load: &Load) -> String {
+fn swap_reason(cluster: &Cluster<'_>, swap: &Swap, target: &Target, load: &Load) -> String {
     let near = crowding(cluster, swap.out, &target.voters);
     let all = target.voters.len();
     let place = |of: fn(&super::Node) -> &str| cluster.node(swap.out).map_or("", of);

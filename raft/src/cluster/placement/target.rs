@@ -17,7 +17,7 @@ pub(super) struct Target {
     /// Learners that are not meant to become voters.
     pub(super) learners: BTreeSet<NodeId>,
     /// The reason why the voters must change.
-    pub(super) why: String,
+    pub(super) reason: String,
     /// True if a lost or leaving voter must be replaced.
     pub(super) urgent: bool,
     /// True if voters move only to balance replica counts.
@@ -52,9 +52,9 @@ fn target_of(cluster: &Cluster<'_>, number: u64, group: &Group, load: &Load) -> 
     left.sort_by_key(|id| (cluster.is_alive(**id), **id));
     let left = left.into_iter().find_map(|id| cluster.leaving(*id));
     let urgent = left.is_some();
-    let why = left.unwrap_or_else(|| resized(group, &voters));
+    let reason = left.unwrap_or_else(|| resized(group, &voters));
     let blocked_by = stays(cluster, group, &voters);
-    Target { voters, learners, why, urgent, is_rebalance: false, blocked_by }
+    Target { voters, learners, reason, urgent, is_rebalance: false, blocked_by }
 }
 
 /// Returns the current membership as the target, so that a group that cannot change does not affect the others' plans.
@@ -63,7 +63,7 @@ fn unchanged(group: &Group) -> Target {
     Target {
         voters,
         learners: copies,
-        why: String::new(),
+        reason: String::new(),
         urgent: false,
         is_rebalance: false,
         blocked_by: None,
@@ -116,8 +116,8 @@ fn copies(
         return BTreeSet::new();
     }
     let has = group.learners.keys().filter(|id| cluster.may_hold(**id) && !voters.contains(id));
-    let kept = has.copied().min_by_key(|id| (!cluster.is_alive(*id), *id));
-    kept.or_else(|| best(cluster, group, load, voters)).into_iter().collect()
+    let retained = has.copied().min_by_key(|id| (!cluster.is_alive(*id), *id));
+    retained.or_else(|| best(cluster, group, load, voters)).into_iter().collect()
 }
 
 fn everywhere(cluster: &Cluster<'_>, group: &Group, voters: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
@@ -136,7 +136,8 @@ fn resized(group: &Group, voters: &BTreeSet<NodeId>) -> String {
 }
 
 fn stays(cluster: &Cluster<'_>, group: &Group, voters: &BTreeSet<NodeId>) -> Option<String> {
-    let (id, why) = voters.iter().find_map(|id| cluster.leaving(*id).map(|why| (*id, why)))?;
+    let (id, reason) =
+        voters.iter().find_map(|id| cluster.leaving(*id).map(|reason| (*id, reason)))?;
     let rest = group.voters.len() - 1;
     let ways_out = if rest == 0 || cluster.removed(id) {
         "add one".to_owned()
@@ -145,5 +146,5 @@ fn stays(cluster: &Cluster<'_>, group: &Group, voters: &BTreeSet<NodeId>) -> Opt
             "add one, or remove the node (bellwether cluster remove NODE) to continue with {rest}"
         )
     };
-    Some(format!("{why}: no node to take its replica; {ways_out}"))
+    Some(format!("{reason}: no node to take its replica; {ways_out}"))
 }

@@ -83,8 +83,9 @@ impl Arbiter<'_> {
 
     /// Explains why a node is unreachable.
     pub(super) fn explain_unreachable(&self, node: NodeId) -> String {
-        let why = self.survey.unreachable.get(&node).map_or("it is not known yet", String::as_str);
-        format!("{} does not respond: {why}", self.name(node))
+        let reason =
+            self.survey.unreachable.get(&node).map_or("it is not known yet", String::as_str);
+        format!("{} does not respond: {reason}", self.name(node))
     }
 
     /// Returns the reason why the cluster cannot spare a node now.

@@ -25,11 +25,11 @@ pub(crate) struct RejectionLog(Arc<Mutex<Option<Instant>>>);
 const WARN_INTERVAL: Duration = Duration::from_secs(60);
 
 impl RejectionLog {
-    pub(super) fn warn(&self, group: u64, node: NodeId, why: &str) {
+    pub(super) fn warn(&self, group: u64, node: NodeId, reason: &str) {
         let mut last_warned = self.0.lock();
         if last_warned.is_none_or(|at| at.elapsed() > WARN_INTERVAL) {
             *last_warned = Some(Instant::now());
-            warn!(group, %node, "rejected a message from another node: {why}");
+            warn!(group, %node, "rejected a message from another node: {reason}");
         }
     }
 }
@@ -100,8 +100,8 @@ mod tests {
         );
         assert!(check_term(vote(7 + MAX_TERM_JUMP), 7, MAX_TERM_JUMP).is_ok());
         for far in [8 + MAX_TERM_JUMP, IMPOSSIBLE, u64::MAX - 1, u64::MAX] {
-            let why = check_term(vote(far), 7, MAX_TERM_JUMP).unwrap_err();
-            assert!(why.contains("restart the node"), "{why}");
+            let reason = check_term(vote(far), 7, MAX_TERM_JUMP).unwrap_err();
+            assert!(reason.contains("restart the node"), "{reason}");
         }
         let entry = StoredLogId { term: 7, index: 1 };
         assert!(

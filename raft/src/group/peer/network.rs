@@ -327,7 +327,9 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             last: request.last_log_id().map(|id| (*id).into()),
         };
         match self.request(&Request::Transfer(transfer), self.slowdown.scale(DISK_TIMEOUT)).await? {
-            Response::Transferred(outcome) => Ok(outcome.map_err(|why| not_transferred(&why))),
+            Response::Transferred(outcome) => {
+                Ok(outcome.map_err(|reason| not_transferred(&reason)))
+            }
             other => Err(self.unexpected_response(&other).into()),
         }
     }
@@ -359,8 +361,8 @@ pub(super) fn unreachable(error: &PeerError) -> Unreachable<TypeConfig> {
     Unreachable::new(&AnyError::new(error))
 }
 
-fn not_transferred(why: &NotTransferred) -> TransferLeaderError<TypeConfig> {
-    match *why {
+fn not_transferred(reason: &NotTransferred) -> TransferLeaderError<TypeConfig> {
+    match *reason {
         NotTransferred::VoteChanged { expected, actual } => {
             TransferLeaderError::VoteChanged { expected: expected.into(), actual: actual.into() }
         }

@@ -53,7 +53,8 @@ impl Group {
             ));
         }
         let request = decode(body).map_err(|error| error.to_string())?;
-        let log_rejection = |why: &String| self.peers.rejections.warn(self.peers.group, from, why);
+        let log_rejection =
+            |reason: &String| self.peers.rejections.warn(self.peers.group, from, reason);
         self.validate_request(from, &request).inspect_err(log_rejection)?;
         let response = match request {
             Request::Append(append) => self.append(append).await,
@@ -190,7 +191,7 @@ impl Group {
         self.check_disk_space()?;
         let leader = NodeId(chunk.vote.node);
         let log_rejection =
-            |why: &String| self.peers.rejections.warn(self.peers.group, leader, why);
+            |reason: &String| self.peers.rejections.warn(self.peers.group, leader, reason);
         let (whole, reserved) =
             match self.snapshot_receiver.add_chunk(&chunk).inspect_err(log_rejection)? {
                 Step::Received(bytes) => return Ok(Response::Received(bytes)),
@@ -224,8 +225,8 @@ impl Group {
         let ours = |seen: &ServerMetrics| StoredVote::from(&seen.borrow_watched().vote);
         if ours(&seen) != leader {
             let _early = self.snapshot_receiver.early_lock()?;
-            let heard = async { while ours(&seen) != leader && seen.changed().await.is_ok() {} };
-            let _ = timeout(HEARTBEAT_WAIT, heard).await;
+            let received = async { while ours(&seen) != leader && seen.changed().await.is_ok() {} };
+            let _ = timeout(HEARTBEAT_WAIT, received).await;
         }
         let now = ours(&self.raft.server_metrics());
         (now == leader).then_some(()).ok_or_else(|| {
@@ -255,7 +256,7 @@ impl Group {
         let request = TransferLeaderRequest::new(transfer.vote.into(), transfer.to, last);
         let response =
             self.raft.handle_transfer_leader(request).await.map_err(|e| e.to_string())?;
-        Ok(Response::Transferred(response.map_err(|why| not_transferred(&why))))
+        Ok(Response::Transferred(response.map_err(|reason| not_transferred(&reason))))
     }
 }
 
@@ -277,8 +278,8 @@ fn voted(response: &VoteResponse<TypeConfig>) -> Response {
     }
 }
 
-fn not_transferred(why: &TransferLeaderError<TypeConfig>) -> NotTransferred {
-    match why {
+fn not_transferred(reason: &TransferLeaderError<TypeConfig>) -> NotTransferred {
+    match reason {
         TransferLeaderError::VoteChanged { expected, actual } => {
             NotTransferred::VoteChanged { expected: expected.into(), actual: actual.into() }
         }

@@ -219,8 +219,8 @@ mod tests {
             SnapshotReceiver::new(snapshot_memory),
         );
         assert!(matches!(one.add_chunk(&piece(1, 70, 0)), Ok(Step::Received(10))));
-        let why = other.add_chunk(&piece(1, 40, 0)).err().unwrap();
-        assert!(why.contains("node.memory_limit"), "{why}");
+        let reason = other.add_chunk(&piece(1, 40, 0)).err().unwrap();
+        assert!(reason.contains("node.memory_limit"), "{reason}");
         assert!(
             one.add_chunk(&piece(1, u64::MAX, 0)).is_err(),
             "an oversized snapshot is rejected"

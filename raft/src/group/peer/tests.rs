@@ -39,9 +39,12 @@ async fn send_from(
     Ok(decode(&response).unwrap())
 }
 
-async fn assert_rejected(cluster: &Cluster, to: NodeId, request: &Request, why: &str) {
+async fn assert_rejected(cluster: &Cluster, to: NodeId, request: &Request, reason: &str) {
     let response = send_as_faulty(cluster, to, request).await;
-    assert!(response.as_ref().is_err_and(|text| text.contains(why)), "{request:?}: {response:?}");
+    assert!(
+        response.as_ref().is_err_and(|text| text.contains(reason)),
+        "{request:?}: {response:?}"
+    );
 }
 
 fn term(cluster: &Cluster, node: NodeId) -> u64 {
@@ -164,7 +167,7 @@ fn unknown_versions_and_leader_only_commands_are_rejected() {
         let cluster = Cluster::of(&NODES, 1).await;
         let (name, window) = ("w".to_owned(), None);
         let (specs, parts) = (Vec::new(), 0);
-        for (command, why) in [
+        for (command, reason) in [
             (Command::AdoptConfig { version: u64::MAX, parts }, "no configuration has version"),
             (Command::AdoptConfig { version: 1, parts }, "no configuration has version"),
             (Command::StageConfig { version: 1, part: 0, specs }, "no configuration has version"),
@@ -180,7 +183,7 @@ fn unknown_versions_and_leader_only_commands_are_rejected() {
             let request = Request::Propose(command.into());
             let response = send_from(&cluster, (LEADER, FOLLOWER), &request).await;
             assert!(
-                response.as_ref().is_err_and(|text| text.contains(why)),
+                response.as_ref().is_err_and(|text| text.contains(reason)),
                 "{request:?}: {response:?}"
             );
         }

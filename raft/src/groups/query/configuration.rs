@@ -40,9 +40,9 @@ impl From<StoredConfig> for ConfigVersion {
 impl Groups {
     /// Returns all retained versions, newest first, without their documents.
     pub(crate) async fn config_history(&self) -> Result<Vec<ConfigVersion>, ReadError> {
-        let mut kept = self.stored_configs(0, u64::MAX, false).await?;
-        kept.reverse();
-        Ok(kept)
+        let mut retained = self.stored_configs(0, u64::MAX, false).await?;
+        retained.reverse();
+        Ok(retained)
     }
 
     /// Returns one version with its document.

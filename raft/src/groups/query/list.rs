@@ -206,8 +206,9 @@ impl Gathered {
         let here = |id: &ResourceId| query.after.as_ref().is_none_or(|after| id > after);
         let overlaid: BTreeMap<_, _> = overlaid.into_iter().map(|r| (r.id().clone(), r)).collect();
         let stored = found.into_iter().filter(|resource| !overlaid.contains_key(resource.id()));
-        let shown = overlaid.values().filter(|r| here(r.id()) && query.filter.matches(r)).cloned();
-        for resource in stored.chain(shown) {
+        let displayed =
+            overlaid.values().filter(|r| here(r.id()) && query.filter.matches(r)).cloned();
+        for resource in stored.chain(displayed) {
             let row = Row { stale_since, ..row(state, shard, &resource) };
             self.rows.insert(resource.id().clone(), row);
             // One extra row shows that there is another page; further rows are dropped to save memory.

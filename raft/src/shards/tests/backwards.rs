@@ -48,9 +48,9 @@ async fn semantics_26_a_rolled_back_log_is_rejected_until_the_loss_is_accepted()
     went_back(path, &clock).await;
     // A failed start must not write, so the second attempt fails the same way.
     for _ in 0..2 {
-        let refused = Shards::open(on_disk(path, 1, &clock)).await.err().unwrap();
-        assert!(matches!(refused, OpenError::LogWentBackwards { .. }), "{refused}");
-        let text = refused.to_string();
+        let rejected = Shards::open(on_disk(path, 1, &clock)).await.err().unwrap();
+        assert!(matches!(rejected, OpenError::LogWentBackwards { .. }), "{rejected}");
+        let text = rejected.to_string();
         assert!(text.contains("lost acknowledged entries"), "{text}");
         assert!(text.contains("--accept-data-loss"), "{text}");
     }
@@ -74,8 +74,8 @@ async fn semantics_26_an_emptied_database_is_rejected() {
     let (path, clock) = (directory.path(), Arc::new(ManualClock::default()));
     went_back(path, &clock).await;
     fs::remove_dir_all(path.join("raft")).unwrap();
-    let refused = Shards::open(on_disk(path, 1, &clock)).await.err().unwrap();
-    assert!(matches!(refused, OpenError::LogWentBackwards { found: 0, .. }), "{refused}");
+    let rejected = Shards::open(on_disk(path, 1, &clock)).await.err().unwrap();
+    assert!(matches!(rejected, OpenError::LogWentBackwards { found: 0, .. }), "{rejected}");
 }
 
 /// This happens after a crash between installing a snapshot and purging the log, or before writing an entry that others
@@ -128,8 +128,8 @@ async fn data_loss_cannot_be_accepted_if_there_are_other_voters() {
     disk.sync().unwrap();
     drop(disk);
     let accepting = Options { accept_data_loss: true, ..on_disk(path, 1, &clock) };
-    let refused = Shards::open(accepting).await.err().unwrap();
-    assert!(matches!(refused, OpenError::NotSoleVoter { other: NodeId(2), .. }), "{refused}");
+    let rejected = Shards::open(accepting).await.err().unwrap();
+    assert!(matches!(rejected, OpenError::NotSoleVoter { other: NodeId(2), .. }), "{rejected}");
     assert_eq!(
         Identity::read(path).unwrap().unwrap().cluster_incarnation,
         1,

@@ -47,7 +47,7 @@ async fn commit_in_meta_alone(shards: &Shards, replaces: u64, digest: &str) -> R
         .reply
 }
 
-fn shown(shards: &Shards, id: &str) -> HealthStatus {
+fn status_of(shards: &Shards, id: &str) -> HealthStatus {
     let id: ResourceId = id.parse().unwrap();
     let state = shards.groups().group(shards.shard_of(&id)).replica.state.read();
     state.resources[&id].state.health.status()
@@ -95,10 +95,10 @@ async fn semantics_18_shards_missing_a_window_are_reported_and_catch_up_from_met
     let reply = set_in_meta_alone(&shards, Some(window.clone())).await;
     let listed = shards.maintenance().await.unwrap().value;
     assert_eq!(listed[0].missing, shards.shard_ids().collect::<Vec<_>>());
-    assert_ne!(shown(&shards, "web"), HealthStatus::Maintenance);
+    assert_ne!(status_of(&shards, "web"), HealthStatus::Maintenance);
     catch_up(&shards).await;
     assert_eq!(shards.maintenance().await.unwrap().value[0].missing, []);
-    assert_eq!(shown(&shards, "web"), HealthStatus::Maintenance);
+    assert_eq!(status_of(&shards, "web"), HealthStatus::Maintenance);
     let again = shards.set_maintenance("upgrade", Some(window), None).await.unwrap().unwrap();
     assert_eq!((Reply::Version(again.version), again.missing), (reply, Vec::new()));
     shards.close().await;
@@ -112,21 +112,21 @@ async fn semantics_18_a_deletion_that_a_shard_missed_ends_the_window_and_it_stay
     let set = shards.set_maintenance("upgrade", Some(window.clone()), None).await.unwrap();
     set_in_meta_alone(&shards, None).await;
     assert_eq!(shards.maintenance().await.unwrap().value, []);
-    assert_eq!(shown(&shards, "web"), HealthStatus::Maintenance);
+    assert_eq!(status_of(&shards, "web"), HealthStatus::Maintenance);
     catch_up(&shards).await;
-    assert_ne!(shown(&shards, "web"), HealthStatus::Maintenance);
+    assert_ne!(status_of(&shards, "web"), HealthStatus::Maintenance);
     let (name, version) = ("upgrade".to_owned(), set.unwrap().version);
     let late = Command::AdoptMaintenance { name, version, window: Some(window) };
     shards.propose(shards.shard_of(&"web".parse().unwrap()), late).await.unwrap();
-    assert_ne!(shown(&shards, "web"), HealthStatus::Maintenance);
+    assert_ne!(status_of(&shards, "web"), HealthStatus::Maintenance);
     shards.close().await;
 }
 
 #[tokio::test]
 async fn deleting_an_unknown_window_fails() {
     let shards = open(1).await;
-    let refused = shards.set_maintenance("upgrade", None, None).await.unwrap();
-    assert_eq!(refused, Err(Rejection::NotFound));
+    let rejected = shards.set_maintenance("upgrade", None, None).await.unwrap();
+    assert_eq!(rejected, Err(Rejection::NotFound));
     assert_eq!(shards.maintenance().await.unwrap().value, []);
     shards.close().await;
 }
@@ -187,8 +187,8 @@ async fn semantics_19_a_partly_applied_configuration_is_detected_and_completed()
     let late =
         shards.apply_config(late, ConfigApplyParams { by: "bob", replaces: 0 }).await.unwrap();
     assert_eq!((late, declared(&shards).len()), (Err(1), 4));
-    let kept = shards.config_history().await.unwrap();
-    assert_eq!((kept.len(), kept[0].applied_by.as_deref()), (1, Some("ann")));
+    let retained = shards.config_history().await.unwrap();
+    assert_eq!((retained.len(), retained[0].applied_by.as_deref()), (1, Some("ann")));
     assert_eq!(shards.config_version(1).await.unwrap().unwrap().document, "{}");
     assert_eq!(shards.config_version(2).await.unwrap(), None);
     shards.close().await;
@@ -234,8 +234,8 @@ async fn the_last_twenty_configurations_are_retained_and_the_newest_survives_a_r
     }
     let replica = &shards.groups().meta().replica;
     let (from, _) = replica.keys.all(Kind::Config);
-    let kept = stored(replica.disk.as_ref(), Space::State, replica.keys);
-    assert_eq!(kept.iter().filter(|(key, _)| key.starts_with(&from)).count(), 20);
+    let retained = stored(replica.disk.as_ref(), Space::State, replica.keys);
+    assert_eq!(retained.iter().filter(|(key, _)| key.starts_with(&from)).count(), 20);
     shards.close().await;
     drop(shards);
     let shards = Shards::open(on_disk(path, 1, &clock)).await.unwrap();
@@ -253,12 +253,12 @@ async fn semantics_19_a_log_with_the_maximum_version_replays_and_the_next_is_ado
     let options = Options { fatal: Arc::new(|_| {}), ..in_memory(1, disk, &clock) };
     let shards = Shards::open(options).await.unwrap();
     let highest = Command::AdoptConfig { version: u64::MAX, parts: 0 };
-    let answer = shards.groups().group(ShardId(0)).propose(highest.into()).await.unwrap();
-    assert!(matches!(answer.reply, Reply::Rejected(_)), "{answer:?}");
+    let response = shards.groups().group(ShardId(0)).propose(highest.into()).await.unwrap();
+    assert!(matches!(response.reply, Reply::Rejected(_)), "{response:?}");
     // The applied state is lost, but the log is not.
     power.cut();
     let shards = Shards::open(in_memory(1, memory, &clock)).await.unwrap();
-    assert!(*shards.applied(ShardId(0)).borrow() >= answer.revision);
+    assert!(*shards.applied(ShardId(0)).borrow() >= response.revision);
     let loaded = shards.load_config("digest", "{}", "test", &[spec("a")]).await.unwrap();
     assert_eq!((loaded.version, declared(&shards)), (1, vec!["a".to_owned()]));
     shards.close().await;

@@ -40,8 +40,8 @@ async fn a_full_disk_rejects_writes_serves_reads_and_recovers() {
     declare(&shards, "a").await.unwrap();
     free.store(49, SeqCst);
     until(&shards, true).await;
-    let refused = declare(&shards, "b").await.unwrap_err();
-    assert!(matches!(refused, ProposeError::DiskFull { free, .. } if free == 49 << 20));
+    let rejected = declare(&shards, "b").await.unwrap_err();
+    assert!(matches!(rejected, ProposeError::DiskFull { free, .. } if free == 49 << 20));
     let read = shards.get(&"a".parse().unwrap(), Consistency::Linearizable).await.unwrap();
     assert!(read.value.is_some(), "reads still work");
     free.store(63, SeqCst);
@@ -127,6 +127,6 @@ async fn slots_that_could_not_be_recorded_are_missed_for_overload() {
 #[tokio::test]
 async fn a_node_does_not_start_on_a_full_disk() {
     let (free, clock) = (Arc::new(AtomicU64::new(1)), Arc::default());
-    let refused = Shards::open(gauged(&free, &clock)).await.err().unwrap();
-    assert!(matches!(refused, OpenError::DiskFull { .. }), "{refused}");
+    let rejected = Shards::open(gauged(&free, &clock)).await.err().unwrap();
+    assert!(matches!(rejected, OpenError::DiskFull { .. }), "{rejected}");
 }

@@ -30,13 +30,13 @@ type Acknowledged = Arc<Mutex<AckedWrites>>;
 async fn write(shards: Shards, clock: Arc<ManualClock>, acked: Acknowledged, name: String) {
     for number in 0.. {
         let id: ResourceId = format!("{name}-{number}").parse().unwrap();
-        let Ok(answer) = declare(&shards, id.as_str()).await else { return };
-        let Reply::Declared { outcome, resource } = answer.reply else { panic!("{answer:?}") };
+        let Ok(response) = declare(&shards, id.as_str()).await else { return };
+        let Reply::Declared { outcome, resource } = response.reply else { panic!("{response:?}") };
         assert_eq!(outcome, DeclareOutcome::Created);
         {
             let mut acked = acked.lock();
-            let newest = acked.revision.entry(answer.shard).or_default();
-            *newest = answer.revision.0.max(*newest);
+            let newest = acked.revision.entry(response.shard).or_default();
+            *newest = response.revision.0.max(*newest);
             acked.declared.insert(id.clone(), resource.identity.generation);
         }
         for passed in [true, false, number % 2 == 0] {

@@ -89,8 +89,8 @@ async fn a_failed_restore_leaves_nothing_behind() {
         let mut damaged = parts.clone();
         damaged[0].bytes[at] ^= 16;
         assert!(damaged[0].verify().is_err(), "byte {at}");
-        let refused = restore(&path, &shards, &damaged).unwrap_err().to_string();
-        assert!(refused.contains("shard 0 cannot be restored"), "{refused}");
+        let rejected = restore(&path, &shards, &damaged).unwrap_err().to_string();
+        assert!(rejected.contains("shard 0 cannot be restored"), "{rejected}");
         assert_eq!(
             fs::read_dir(&path).unwrap().count(),
             0,
@@ -98,14 +98,14 @@ async fn a_failed_restore_leaves_nothing_behind() {
         );
     }
     fs::write(path.join("notes"), "").unwrap();
-    let refused = restore(&path, &shards, &parts).unwrap_err().to_string();
-    assert!(refused.contains("it contains notes"), "{refused}");
+    let rejected = restore(&path, &shards, &parts).unwrap_err().to_string();
+    assert!(rejected.contains("it contains notes"), "{rejected}");
     assert_eq!(fs::read_dir(&path).unwrap().count(), 1);
     fs::remove_file(path.join("notes")).unwrap();
 
     let node = Shards::open(on_disk(&path, 1, &clock)).await.unwrap();
-    let refused = restore(&path, &shards, &parts).unwrap_err();
-    assert!(matches!(refused, RestoreError::Open(OpenError::InUse(_))), "{refused}");
+    let rejected = restore(&path, &shards, &parts).unwrap_err();
+    assert!(matches!(rejected, RestoreError::Open(OpenError::InUse(_))), "{rejected}");
     node.close().await;
 }
 
@@ -114,6 +114,6 @@ async fn a_node_does_not_start_on_a_restore_that_was_interrupted() {
     let directory = tempfile::tempdir().unwrap();
     let (path, clock) = (directory.path(), Arc::new(ManualClock::default()));
     fs::create_dir(path.join("raft")).unwrap();
-    let refused = Shards::open(on_disk(path, 1, &clock)).await.err().unwrap();
-    assert!(refused.to_string().contains("bellwether backup restore"), "{refused}");
+    let rejected = Shards::open(on_disk(path, 1, &clock)).await.err().unwrap();
+    assert!(rejected.to_string().contains("bellwether backup restore"), "{rejected}");
 }

@@ -42,9 +42,9 @@ mod tests {
             let mut bytes = intact.clone();
             bytes[bit / 8] ^= 1 << (bit % 8);
             fs::write(&current, &bytes).unwrap();
-            let refused = RocksDisk::open(directory.path()).err().unwrap();
-            assert_eq!(refused.kind(), io::ErrorKind::InvalidData, "bit {bit}: {refused}");
-            assert!(refused.to_string().contains("CURRENT names"), "bit {bit}: {refused}");
+            let rejected = RocksDisk::open(directory.path()).err().unwrap();
+            assert_eq!(rejected.kind(), io::ErrorKind::InvalidData, "bit {bit}: {rejected}");
+            assert!(rejected.to_string().contains("CURRENT names"), "bit {bit}: {rejected}");
         }
         fs::write(&current, &intact).unwrap();
         assert!(RocksDisk::open(directory.path()).is_ok());

@@ -306,8 +306,8 @@ mod tests {
         let mut record = record_of(1, &[7; 3_000]);
         let len = record.len();
         record[len - 5..].fill(0);
-        let refused = repaired(&record).unwrap_err().to_string();
-        assert!(refused.contains("000004.log: the record at byte 0"), "{refused}");
+        let rejected = repaired(&record).unwrap_err().to_string();
+        assert!(rejected.contains("000004.log: the record at byte 0"), "{rejected}");
     }
 
     #[test]
@@ -317,8 +317,8 @@ mod tests {
         for bit in 0..first.len() * 8 {
             let mut bytes = intact.clone();
             bytes[bit / 8] ^= 1 << (bit % 8);
-            let refused = repaired(&bytes).unwrap_err().to_string();
-            assert!(refused.contains("000004.log: the record at byte 0"), "bit {bit}: {refused}");
+            let rejected = repaired(&bytes).unwrap_err().to_string();
+            assert!(rejected.contains("000004.log: the record at byte 0"), "bit {bit}: {rejected}");
         }
     }
 
@@ -331,8 +331,8 @@ mod tests {
         bytes[kind] |= 4;
         bytes[kind] = bytes[kind].max(5);
         fs::write(&log, bytes).unwrap();
-        let refused = RocksDisk::open(directory.path()).err().unwrap();
-        assert_eq!(refused.kind(), io::ErrorKind::InvalidData, "{refused}");
+        let rejected = RocksDisk::open(directory.path()).err().unwrap();
+        assert_eq!(rejected.kind(), io::ErrorKind::InvalidData, "{rejected}");
     }
 
     #[test]

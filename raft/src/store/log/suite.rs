@@ -55,7 +55,7 @@ impl StoreBuilder<TypeConfig, LogStore, Machine, Guard> for OnRocks {
 }
 
 fn built(disk: Arc<dyn Disk>, directory: Option<tempfile::TempDir>) -> (Guard, LogStore, Machine) {
-    let fatal: Fatal = Arc::new(|why| panic!("{why}"));
+    let fatal: Fatal = Arc::new(|reason| panic!("{reason}"));
     let sync = SyncQueue::start(Arc::clone(&disk), Arc::clone(&fatal)).unwrap();
     let purger = LogPurger::start(Arc::clone(&disk), sync.clone()).unwrap();
     let guard = Guard { sync, purger, _directory: directory };

@@ -147,20 +147,20 @@ async fn an_installed_snapshot_equals_the_source_state() {
     assert_eq!(other.content(), node.content());
     let state = other.replica.state.read().clone();
     assert_eq!((state.resources.len(), state.sinks.len(), state.maintenance.len()), (3, 1, 1));
-    let asked = |node: &Node| {
+    let requested = |node: &Node| {
         let key = node.replica.keys.text(Kind::Request, "key-z");
         node.replica.state.read().requests.get("key-z", &key).unwrap()
     };
-    let Some(Reply::Declared { resource, .. }) = asked(&node) else {
+    let Some(Reply::Declared { resource, .. }) = requested(&node) else {
         panic!("expected the reply to a declaration")
     };
     assert_eq!(resource.id().as_str(), "z");
-    assert_eq!(asked(&other), asked(&node));
+    assert_eq!(requested(&other), requested(&node));
     assert_eq!(other.replica.revision().0, 9);
     assert_eq!(other.snapshot().await.meta, snapshot.meta);
     let restarted = other.restarted();
     assert_eq!(restarted.content(), node.content());
-    assert_eq!(asked(&restarted), asked(&node));
+    assert_eq!(requested(&restarted), requested(&node));
 }
 
 #[tokio::test]

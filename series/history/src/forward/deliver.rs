@@ -59,9 +59,9 @@ impl<'a> RemoteWriter<'a> {
                     waiting.extend([(from.midpoint(to), to), (from, from.midpoint(to))]);
                     splits += 1;
                 }
-                Some(why) => {
+                Some(reason) => {
                     self.shared.counts.rejected_by_receiver.fetch_add((to - from) as u64, Relaxed);
-                    self.warn("the remote write receiver rejected samples; dropping them", &why);
+                    self.warn("the remote write receiver rejected samples; dropping them", &reason);
                 }
             }
         }
@@ -77,11 +77,11 @@ impl<'a> RemoteWriter<'a> {
                     info!(receiver = self.receiver.name, "remote write has resumed");
                 }
                 SendOutcome::Accepted => {}
-                SendOutcome::Rejected(why) => return Ok(Some(why)),
-                SendOutcome::Retry(why, requested_delay) => {
+                SendOutcome::Rejected(reason) => return Ok(Some(reason)),
+                SendOutcome::Retry(reason, requested_delay) => {
                     self.is_resending = true;
                     self.shared.counts.failed_sends.fetch_add(1, Relaxed);
-                    self.warn("remote write has failed; the samples stay queued", &why);
+                    self.warn("remote write has failed; the samples stay queued", &reason);
                     let pause = backoff.next_delay();
                     sleep(requested_delay.unwrap_or(pause).clamp(pause, MAX_PAUSE)).await;
                     continue;
@@ -100,7 +100,7 @@ impl<'a> RemoteWriter<'a> {
             Ok(request) => request
                 .header(CONTENT_TYPE, "application/x-protobuf")
                 .header(CONTENT_ENCODING, "snappy"),
-            Err(why) => return SendOutcome::Retry(why, None),
+            Err(reason) => return SendOutcome::Retry(reason, None),
         };
         let response = match request
             .header("X-Prometheus-Remote-Write-Version", "0.1.0")
@@ -115,20 +115,20 @@ impl<'a> RemoteWriter<'a> {
         };
         let requested_delay = retry_after(&response, self.shared.shards.now());
         let status = response.status();
-        let why = endpoint::describe_error(response).await;
+        let reason = endpoint::describe_error(response).await;
         match status {
             StatusCode::BAD_REQUEST
             | StatusCode::CONFLICT
             | StatusCode::PAYLOAD_TOO_LARGE
-            | StatusCode::UNPROCESSABLE_ENTITY => SendOutcome::Rejected(why),
-            _ => SendOutcome::Retry(why, requested_delay),
+            | StatusCode::UNPROCESSABLE_ENTITY => SendOutcome::Rejected(reason),
+            _ => SendOutcome::Retry(reason, requested_delay),
         }
     }
 
-    fn warn(&mut self, what: &str, why: &str) {
+    fn warn(&mut self, what: &str, reason: &str) {
         if self.warned_at.is_none_or(|at| at.elapsed() > MAX_PAUSE) {
             self.warned_at = Some(Instant::now());
-            warn!(receiver = self.receiver.name, why, "{what}");
+            warn!(receiver = self.receiver.name, reason, "{what}");
         }
     }
 }

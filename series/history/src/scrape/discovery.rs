@@ -105,8 +105,8 @@ fn files(
     };
     let (mut all, mut outcome) = (Vec::new(), Ok(()));
     for path in paths.flatten() {
-        all.extend(read(&path).unwrap_or_else(|why| {
-            outcome = Err(format!("{}: {why}", path.display()));
+        all.extend(read(&path).unwrap_or_else(|reason| {
+            outcome = Err(format!("{}: {reason}", path.display()));
             known
                 .iter()
                 .filter(|labels| labels.get(FILE) == path.to_string_lossy())

@@ -42,7 +42,7 @@ struct ScrapeResult {
     /// Series that get a staleness marker if they are missing from the next scrape.
     series: HashSet<Labels>,
     scraped: usize,
-    kept: usize,
+    retained: usize,
 }
 
 /// Scrapes a target, and returns the duration and any error. `known` holds the series of the previous scrape.
@@ -73,7 +73,7 @@ pub(super) async fn scrape(
             let Ok(result) = shared.blocking(read).await else { return (seconds, None) };
             (result, Some(permit))
         }
-        Err(why) => (Err(why), None),
+        Err(reason) => (Err(reason), None),
     };
     let failure = result.as_ref().err().cloned();
     let batch =
@@ -212,8 +212,8 @@ impl ScrapeResult {
             job.metric_relabel.labels(labels.view())
         };
         let Some(labels) = labels else { return Ok(()) };
-        self.kept += 1;
-        if self.kept > job.sample_limit {
+        self.retained += 1;
+        if self.retained > job.sample_limit {
             return Err(format!(
                 "the response has more than the {} samples of sample_limit",
                 job.sample_limit
@@ -243,9 +243,10 @@ fn finish(
     (time, seconds, is_up): (i64, f64, bool),
     known: &mut HashSet<Labels>,
 ) -> Batch {
-    let ScrapeResult { samples: Decoded { mut batch, .. }, mut series, scraped, kept } = result;
+    let ScrapeResult { samples: Decoded { mut batch, .. }, mut series, scraped, retained } = result;
     let added = series.difference(known).count();
-    let values = [f64::from(u8::from(is_up)), seconds, scraped as f64, kept as f64, added as f64];
+    let values =
+        [f64::from(u8::from(is_up)), seconds, scraped as f64, retained as f64, added as f64];
     for (name, value) in REPORT_SERIES.into_iter().zip(values) {
         let labels = target.labels.with(NAME, name);
         batch.push_float(&labels, time, value);

@@ -41,7 +41,7 @@ impl Target {
             "{scheme}://{address}/{path}{}{query}",
             if query.is_empty() { "" } else { "?" }
         );
-        let kept = all.iter().filter(|(name, _)| !name.starts_with("__"));
-        Some(Self { labels: Labels::of([("instance", address)].into_iter().chain(kept)), url })
+        let retained = all.iter().filter(|(name, _)| !name.starts_with("__"));
+        Some(Self { labels: Labels::of([("instance", address)].into_iter().chain(retained)), url })
     }
 }

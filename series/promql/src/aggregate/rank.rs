@@ -46,7 +46,7 @@ impl Engine<'_> {
     }
 
     fn check(&self, aggregate: &AggregateExpr, value: f64) -> Result {
-        let rejected = |why: &str| Err(Error::Execution(why.to_owned()));
+        let rejected = |reason: &str| Err(Error::Execution(reason.to_owned()));
         match aggregate.op.id() {
             T_QUANTILE => self.annotations.check_quantile(value),
             T_LIMIT_RATIO if value.is_nan() => return rejected("Ratio value is NaN"),

@@ -19,7 +19,7 @@ impl Engine<'_> {
     pub(super) fn relabel(&self, call: &Call, steps: Steps, sink: Sink<'_>) -> Result {
         let (name, words) =
             (call.func.name, call.args.args[1..].iter().map(|word| text(word)).collect::<Vec<_>>());
-        let rejected = |why: String| Error::Execution(format!("{why} in {name}()"));
+        let rejected = |reason: String| Error::Execution(format!("{reason} in {name}()"));
         if words[0].is_empty() {
             return Err(rejected("invalid destination label name".to_owned()));
         }

@@ -81,7 +81,9 @@ fn run(path: &Path) -> (usize, Vec<String>) {
                 let verdict = Expected::read(word, &body)
                     .check(steps, |steps| run_query(&store, query, steps));
                 failures.extend(
-                    verdict.err().map(|why| format!("{}:{number}: {query}: {why}", path.display())),
+                    verdict
+                        .err()
+                        .map(|reason| format!("{}:{number}: {query}: {reason}", path.display())),
                 );
             }
         }

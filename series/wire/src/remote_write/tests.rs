@@ -71,15 +71,15 @@ fn version_2_refers_to_labels_by_symbol() {
         twice.batch.is_empty()
             && twice.admission.rejection_message().unwrap().contains("job occurs twice")
     );
-    for (references, why) in [(&[1, 9][..], "symbol"), (&[1], "no value")] {
+    for (references, reason) in [(&[1, 9][..], "symbol"), (&[1], "no value")] {
         assert!(
             read(Version::V2, &v2_message(references))
                 .unwrap()
                 .admission
                 .rejection_message()
                 .unwrap()
-                .contains(why),
-            "{why}"
+                .contains(reason),
+            "{reason}"
         );
     }
     assert!(read(Version::V1, &v2_message(&[])).unwrap_err().to_string().contains("2.0"));

@@ -15,14 +15,14 @@ fn replicas(ready: u32, conditions: &[Value]) -> Value {
 }
 
 fn replicated() -> Vec<Row> {
-    let deployment = |name, (ready, wanted), said| {
-        Row::of(objects::deployment(NAMESPACE, name, wanted), replicas(ready, &[said]))
+    let deployment = |name, (ready, wanted), message| {
+        Row::of(objects::deployment(NAMESPACE, name, wanted), replicas(ready, &[message]))
     };
     let unavailable =
         |minutes| condition("Available", "False", "MinimumReplicasUnavailable", minutes);
     let stuck = || condition("Progressing", "False", "ProgressDeadlineExceeded", 1);
-    let mut refused = condition("ReplicaFailure", "True", "FailedCreate", 3);
-    refused["message"] = "pods \"a\" is forbidden: exceeded quota: small".into();
+    let mut rejected = condition("ReplicaFailure", "True", "FailedCreate", 3);
+    rejected["message"] = "pods \"a\" is forbidden: exceeded quota: small".into();
     let mut agent = object("apps/v1", "DaemonSet", "agent");
     for key in ["selector", "template"] {
         agent["spec"][key] = objects::deployment(NAMESPACE, "agent", 1)["spec"][key].take();
@@ -34,7 +34,7 @@ fn replicated() -> Vec<Row> {
         deployment("none", (0, 1), unavailable(3)).is("CRITICAL", "0 of 1 available"),
         deployment("stuck", (1, 1), stuck()).is("WARNING", "rollout stuck"),
         deployment("paused", (1, 1), stuck()).with("spec.paused", true).is("HEALTHY", "paused"),
-        deployment("refused", (1, 2), refused).is("WARNING", "exceeded quota: small"),
+        deployment("refused", (1, 2), rejected).is("WARNING", "exceeded quota: small"),
         Row::of(stateful_set(NAMESPACE, "db", 3), replicas(2, &[])).will_be("WARNING", "2 of 3"),
         Row::of(agent, missing).will_be("WARNING", "pod unavailable on"),
     ]
@@ -42,11 +42,11 @@ fn replicated() -> Vec<Row> {
 
 fn jobs() -> Vec<Row> {
     let failed = |name| {
-        let said =
+        let message =
             ["FailureTarget", "Failed"].map(|it| condition(it, "True", "BackoffLimitExceeded", 1));
         Row::of(
             objects::job(NAMESPACE, name, IMAGE),
-            json!({"startTime": ago(2), "conditions": said}),
+            json!({"startTime": ago(2), "conditions": message}),
         )
     };
     let cron = |name, minutes| {

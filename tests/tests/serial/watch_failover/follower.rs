@@ -103,8 +103,8 @@ impl Follower {
     ) -> Result<WatchSummary> {
         eventually("the watch has delivered all events", timeout, async || {
             let watch_summary = self.seen.lock().clone();
-            if let Some(wrong) = &watch_summary.violation {
-                bail!("{wrong}");
+            if let Some(invalid) = &watch_summary.violation {
+                bail!("{invalid}");
             }
             ensure!(
                 watch_summary.sequences == *wanted,

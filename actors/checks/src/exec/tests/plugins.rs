@@ -207,11 +207,11 @@ fn parts(result: ProbeResult) -> (&'static str, String, Metrics) {
 #[tokio::test]
 async fn debians_plugins_work() {
     if !Path::new(PLUGIN_DIR).join("check_dummy").exists() {
-        let why = "install the package monitoring-plugins-basic";
-        let _ = writeln!(std::io::stderr(), "skipped: debians_plugins_work: {why}");
+        let reason = "install the package monitoring-plugins-basic";
+        let _ = writeln!(std::io::stderr(), "skipped: debians_plugins_work: {reason}");
         return;
     }
-    let (files, mut wrong) = (files(), Vec::new());
+    let (files, mut invalid) = (files(), Vec::new());
     for case in CASES.lines() {
         let [verdict, line, text, metric] = case.split('|').map(str::trim).collect::<Vec<_>>()[..]
         else {
@@ -229,8 +229,8 @@ async fn debians_plugins_work() {
             None => metric.is_empty() || metrics.get(metric).is_some(),
         };
         if !(is_judged && is_measured && output.contains(text)) {
-            wrong.push(format!("{case}: {found}: {output} {:?}", metrics.extra));
+            invalid.push(format!("{case}: {found}: {output} {:?}", metrics.extra));
         }
     }
-    assert!(wrong.is_empty(), "{wrong:#?}");
+    assert!(invalid.is_empty(), "{invalid:#?}");
 }

@@ -60,9 +60,10 @@ fn one_status_may_be_written_in_several_ways() {
         http(&json!({"url": "http://a/", "status": [200, "301", "400 - 404"], "method": "head"}));
     assert_eq!(check.document()["status"], json!(["200", "301", "400-404"]));
     assert_eq!(check.document()["method"], "HEAD");
-    for wrong in [json!([99]), json!(["300-200"]), json!(["ok"]), json!([200.5]), json!([null])] {
+    for invalid in [json!([99]), json!(["300-200"]), json!(["ok"]), json!([200.5]), json!([null])] {
         assert!(
-            read(Origin::Config, &json!({"http": {"url": "http://a/", "status": wrong}})).is_err()
+            read(Origin::Config, &json!({"http": {"url": "http://a/", "status": invalid}}))
+                .is_err()
         );
     }
 }
@@ -158,8 +159,8 @@ fn redacted_value_is_not_restored_for_another_server() {
         (json!({"headers": {"X-Other-Key": "***"}}), false),
     ] {
         let mut again = http(&with(&KINDS.redacted(&previous)["http"], &more));
-        let kept = KINDS.restore_redacted(&mut again, Some(&previous));
-        assert_eq!(kept.is_ok(), is_kept, "{more}: {kept:?}");
+        let retained = KINDS.restore_redacted(&mut again, Some(&previous));
+        assert_eq!(retained.is_ok(), is_kept, "{more}: {retained:?}");
     }
 }
 

@@ -58,7 +58,7 @@ fn body(check: &HttpCheck, found: &mut KeyProblems) {
         ("body_regex", check.body_regex.is_some()),
         ("json_path", check.json_path.is_some()),
     ];
-    let why = if check.method == "HEAD" {
+    let reason = if check.method == "HEAD" {
         "never passes: a response to HEAD has no body; use GET"
     } else if only(&check.status, &WITHOUT_BODY) {
         "never passes: a response with this `status` has no body"
@@ -66,7 +66,7 @@ fn body(check: &HttpCheck, found: &mut KeyProblems) {
         return;
     };
     for (key, _) in is_set.into_iter().filter(|(_, is_set)| *is_set) {
-        found.add(key, why);
+        found.add(key, reason);
     }
 }
 

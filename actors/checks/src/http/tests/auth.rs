@@ -56,9 +56,9 @@ async fn proxy(target: SocketAddr) -> SocketAddr {
             .to_lowercase()
             .contains(&format!("proxy-authorization: {}", KNOWN[1]).to_lowercase())
         {
-            let refusal =
+            let rejection =
                 b"HTTP/1.1 407 Proxy Authentication Required\r\nContent-Length: 0\r\n\r\n";
-            stream.write_all(refusal).await.ok();
+            stream.write_all(rejection).await.ok();
             return;
         }
         let mut target = TcpStream::connect(target).await.expect("the target listens");
@@ -90,8 +90,8 @@ async fn request_goes_through_the_proxy() {
         if url.starts_with("https") {
             http["ca_file"] = json!(file.path());
         }
-        let (why, detail) = miss(run_check(json!({"http": http})).await);
-        assert_eq!(why, Miss::Permission);
+        let (reason, detail) = miss(run_check(json!({"http": http})).await);
+        assert_eq!(reason, Miss::Permission);
         assert!(detail.contains("proxy_auth"), "{detail}");
         http["proxy_auth"] = json!({"username": "me", "password_file": secret.path()});
         assert_passed(&run_check(json!({"http": http})).await);

@@ -90,13 +90,13 @@ async fn unrequested_compression_is_decoded_before_evaluation() {
     let result =
         run_check(check(serve_response(response(packed(b"all ok"))).await, keys.clone())).await;
     assert_passed(&result);
-    for (text, wrong) in [
+    for (text, invalid) in [
         (b"sorry".to_vec(), r#"body does not contain "ok""#),
         (vec![b' '; 2 << 20], "body exceeds 1 MiB after decompression"),
     ] {
         let address = serve_response(response(packed(&text))).await;
         let result = run_check(check(address, keys.clone())).await;
-        assert_eq!(reason(result), format!("GET http://{address}/: {wrong}"));
+        assert_eq!(reason(result), format!("GET http://{address}/: {invalid}"));
     }
 }
 

@@ -146,7 +146,7 @@ async fn informational_responses_are_skipped() {
 
 #[tokio::test]
 async fn non_http_response_is_malformed() {
-    for answer in [
+    for response in [
         "SSH-2.0-OpenSSH_9.9\r\n",
         "HTTP/9.9 200 OK\r\n\r\n",
         "HTTP/1.1 twohundred OK\r\n\r\n",
@@ -156,9 +156,9 @@ async fn non_http_response_is_malformed() {
         "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nxyz\r\nok\r\n0\r\n\r\n",
         "\0\u{1}\u{2}\u{3}\r\n\r\n",
     ] {
-        let address = serve_response(answer).await;
+        let address = serve_response(response).await;
         let reason = reason(run_check(check(address, json!({"body_contains": "ok"}))).await);
-        assert!(reason.starts_with("malformed HTTP response: "), "{answer:?}: {reason}");
+        assert!(reason.starts_with("malformed HTTP response: "), "{response:?}: {reason}");
     }
 }
 
@@ -166,8 +166,8 @@ async fn non_http_response_is_malformed() {
 async fn huge_heads_are_cut_off() {
     let one_long = format!("HTTP/1.1 200 OK\r\nX-Long: {}\r\n\r\n", "x".repeat(70_000));
     let many = format!("HTTP/1.1 200 OK\r\n{}\r\n", "X-More: x\r\n".repeat(101));
-    for answer in [one_long, many] {
-        let address = serve_response(answer).await;
+    for response in [one_long, many] {
+        let address = serve_response(response).await;
         let reason = reason(run_check(check(address, json!({}))).await);
         assert_eq!(reason, "the response head exceeds 64 KiB or 100 headers");
     }

@@ -59,7 +59,7 @@ async fn unfollowed_redirect_is_the_final_response() {
 #[tokio::test]
 async fn location_in_a_reason_is_bounded_and_has_no_secrets() {
     let long = format!("/{}", "x".repeat(1_000));
-    for (location, shown) in [
+    for (location, displayed) in [
         ("https://me:k3y@shop.example/login?id=k3y#k3y", "https://shop.example/login".to_owned()),
         ("/login;jsessionid=k3y", "/login".to_owned()),
         (long.as_str(), format!("{}...", &long[..77])),
@@ -67,7 +67,7 @@ async fn location_in_a_reason_is_bounded_and_has_no_secrets() {
         let address = leading_to(location).await;
         assert_eq!(
             reason(run_check(check(address, json!({}))).await),
-            format!("GET http://{address}/ was redirected (302) to {shown}; {HINT}")
+            format!("GET http://{address}/ was redirected (302) to {displayed}; {HINT}")
         );
     }
 }
@@ -98,11 +98,11 @@ async fn redirect_to_a_non_http_url_fails() {
 
 /// Starts a server that reports the head of each request on a channel.
 async fn listening() -> (std::net::SocketAddr, tokio::sync::mpsc::UnboundedReceiver<String>) {
-    let (heard, hears) = tokio::sync::mpsc::unbounded_channel();
+    let (received, hears) = tokio::sync::mpsc::unbounded_channel();
     let address = serve(move |mut stream| {
-        let heard = heard.clone();
+        let received = received.clone();
         async move {
-            heard.send(read_head(&mut stream).await).expect("the test listens");
+            received.send(read_head(&mut stream).await).expect("the test listens");
             stream.write_all(b"HTTP/1.1 204 No Content\r\n\r\n").await.ok();
         }
     })
@@ -136,9 +136,9 @@ async fn a_body_goes_to_no_other_server() {
     for (status, method) in [(307, "POST"), (308, "PUT"), (301, "PUT")] {
         let address = serve_response(moved(status)).await;
         let keys = json!({"method": method, "body": "passw0rd", "follow_redirects": 1});
-        let (why, detail) = miss(run_check(check(address, keys)).await);
+        let (reason, detail) = miss(run_check(check(address, keys)).await);
         assert_eq!(
-            why,
+            reason,
             Miss::Permission,
             "a request that the monitor declines to send is not a failure of the target"
         );

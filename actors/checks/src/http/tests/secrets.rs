@@ -28,11 +28,11 @@ fn node(file: &tempfile::NamedTempFile, origins: &[String]) -> Probes {
 
 /// Starts a server that reports the head of each request on a channel.
 async fn listening() -> (SocketAddr, UnboundedReceiver<String>) {
-    let (heard, hears) = unbounded_channel();
+    let (received, hears) = unbounded_channel();
     let address = serve(move |mut stream| {
-        let heard = heard.clone();
+        let received = received.clone();
         async move {
-            heard.send(read_head(&mut stream).await).expect("the test listens");
+            received.send(read_head(&mut stream).await).expect("the test listens");
             stream.write_all(b"HTTP/1.1 204 No Content\r\n\r\n").await.ok();
         }
     })
@@ -65,8 +65,8 @@ async fn semantics_28_api_check_cannot_send_a_secret_to_an_unlisted_server() {
         let definition = check(address, way);
         for origins in [vec![], vec!["https://shop.example".to_owned()]] {
             let node = node(&file, &origins);
-            let (why, detail) = miss(found(&node, Origin::Api, definition.clone()).await);
-            assert_eq!(why, Miss::Secret);
+            let (reason, detail) = miss(found(&node, Origin::Api, definition.clone()).await);
+            assert_eq!(reason, Miss::Secret);
             assert!(detail.contains("`secrets.shop.origins`"), "{detail}");
         }
         assert!(hears.try_recv().is_err(), "nothing is sent");
@@ -106,8 +106,8 @@ async fn secret_is_not_sent_if_an_unlisted_party_could_read_it() {
         json!({"url": "https://shop.example/", "proxy_url": through, "bearer_token_secret": "shop",
             "headers": {"HOST": "shop.example", "Host": "evil.example"}}),
     ] {
-        let (why, detail) = miss(found(&node, Origin::Api, json!({"http": http})).await);
-        assert_eq!(why, Miss::Secret, "{http}: {detail}");
+        let (reason, detail) = miss(found(&node, Origin::Api, json!({"http": http})).await);
+        assert_eq!(reason, Miss::Secret, "{http}: {detail}");
         assert!(detail.contains("`secrets.shop.origins`"), "{detail}");
     }
     assert!(hears.try_recv().is_err(), "nothing is sent");
@@ -117,8 +117,8 @@ async fn secret_is_not_sent_if_an_unlisted_party_could_read_it() {
 async fn secret_header_never_follows_a_redirect_to_another_server() {
     let file = tempfile::NamedTempFile::new().expect("a temporary file");
     let (other, mut hears) = listening().await;
-    let answer = format!("HTTP/1.1 307 Moved\r\nLocation: http://{other}/\r\n\r\n");
-    let address = serve_response(answer).await;
+    let response = format!("HTTP/1.1 307 Moved\r\nLocation: http://{other}/\r\n\r\n");
+    let address = serve_response(response).await;
     let node = node(&file, &[format!("http://{address}"), format!("http://{other}")]);
     let headers = json!({"User-Agent": {"secret": "shop"}, "X-Api-Key": {"secret": "shop"}});
     let definition = check(address, json!({"follow_redirects": 1, "headers": headers}));

@@ -18,8 +18,8 @@ const GOOD: [(i32, u8, u8); 2] = [(2020, 1, 1), (2100, 1, 1)];
 async fn server(issued: Issued) -> SocketAddr {
     serve_tls(issued, |mut session| async move {
         read_head(&mut session).await;
-        let answer = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok";
-        session.write_all(answer).await.ok();
+        let response = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok";
+        session.write_all(response).await.ok();
         session.shutdown().await.ok();
     })
     .await
@@ -114,7 +114,7 @@ async fn the_name_to_verify_follows_the_host_header_or_server_name() {
 async fn complete_response_needs_no_close_notify() {
     let test_ca = TestCa::new();
     let file = test_ca.file();
-    for (answer, whole) in [
+    for (response, whole) in [
         ("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok", true),
         ("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n", true),
         ("HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nok", false),
@@ -124,7 +124,7 @@ async fn complete_response_needs_no_close_notify() {
         let issued = test_ca.issue("localhost", GOOD);
         let address = serve_tls(issued, move |mut session| async move {
             read_head(&mut session).await;
-            session.write_all(answer.as_bytes()).await.ok();
+            session.write_all(response.as_bytes()).await.ok();
             session.flush().await.ok();
             let (mut stream, _) = session.into_inner();
             stream.shutdown().await.ok();
@@ -135,7 +135,7 @@ async fn complete_response_needs_no_close_notify() {
         if whole {
             assert_passed(&result);
         } else {
-            assert!(reason(result).contains("in the body"), "{answer}");
+            assert!(reason(result).contains("in the body"), "{response}");
         }
     }
 }

@@ -74,9 +74,9 @@ async fn http2_over_tls_works_with_and_without_alpn() {
     for protocols in [&[&b"h2"[..]][..], &[]] {
         let (address, file) = secure(protocols).await;
         let url = format!("https://localhost:{}/", address.port());
-        let asked =
+        let requested =
             json!({"url": url, "ca_file": file.path(), "body_contains": "GET https://local"});
-        assert_passed(&run_check(json!({"http": asked})).await);
+        assert_passed(&run_check(json!({"http": requested})).await);
     }
 }
 

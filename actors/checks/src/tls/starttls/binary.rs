@@ -107,9 +107,9 @@ pub(super) async fn mysql(
 
 /// Returns the lower 16 capability flags from the server's greeting ("Protocol::HandshakeV10").
 fn mysql_capabilities(greeting: &[u8]) -> Result<u16, UpgradeError> {
-    if let [MYSQL_ERROR, _, _, why @ ..] = greeting {
-        let why = String::from_utf8_lossy(why);
-        return Err(UpgradeError::Protocol(format!("the server responded {why:?}")));
+    if let [MYSQL_ERROR, _, _, reason @ ..] = greeting {
+        let reason = String::from_utf8_lossy(reason);
+        return Err(UpgradeError::Protocol(format!("the server responded {reason:?}")));
     }
     let after_version = greeting.split(|byte| *byte == 0).next().map(|version| version.len() + 1);
     // Skip the connection id, the first part of the salt, and a filler byte.

@@ -24,11 +24,11 @@ async fn server(test_ca: &TestCa, script: Script) -> SocketAddr {
         async move {
             for (say, hear) in script {
                 stream.write_all(say).await.expect("it is heard");
-                let mut heard = vec![0; hear.len()];
-                if stream.read_exact(&mut heard).await.is_err() {
+                let mut received = vec![0; hear.len()];
+                if stream.read_exact(&mut received).await.is_err() {
                     return;
                 }
-                assert_eq!(&heard, hear, "{}", String::from_utf8_lossy(&heard));
+                assert_eq!(&received, hear, "{}", String::from_utf8_lossy(&received));
             }
             if let Ok(mut session) = rules.accept(stream).await {
                 session.read_u8().await.ok();

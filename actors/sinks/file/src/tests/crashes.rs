@@ -28,12 +28,12 @@ impl Disk for PowerCut {
         let len = file.metadata()?.len();
         if power.syncs_left == 0 {
             let synced = power.synced;
-            let kept = power.rng.random_range(synced..=len);
+            let retained = power.rng.random_range(synced..=len);
             let mut bytes = fs::read(self.image.with_file_name("events.jsonl"))?;
-            bytes.truncate(usize::try_from(kept).unwrap());
+            bytes.truncate(usize::try_from(retained).unwrap());
             // Blocks are written in any order, and an unwritten block reads as zeros.
-            let mut block = || power.rng.random_range(synced..=kept).next_multiple_of(512);
-            for at in (block()..block()).filter(|at| *at < kept) {
+            let mut block = || power.rng.random_range(synced..=retained).next_multiple_of(512);
+            for at in (block()..block()).filter(|at| *at < retained) {
                 bytes[usize::try_from(at).unwrap()] = 0;
             }
             if !self.image.exists() {

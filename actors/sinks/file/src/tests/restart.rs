@@ -53,8 +53,8 @@ async fn semantics_11_it_resumes_at_the_later_of_the_cursor_and_its_own_tail() {
 #[tokio::test]
 async fn semantics_12_lines_of_another_incarnation_or_cluster_are_ignored() {
     let sink_dir = SinkDir::new();
-    for former in [cluster(1, 1), cluster(2, 2)] {
-        let sink = FileSink::open(sink_dir.settings(), former).await.unwrap();
+    for previous in [cluster(1, 1), cluster(2, 2)] {
+        let sink = FileSink::open(sink_dir.settings(), previous).await.unwrap();
         sink.append(&batch(0, 1..=9)).await.unwrap();
         sink.close().await;
     }

@@ -42,10 +42,10 @@ async fn only_the_newest_rotated_files_are_kept() {
     }
     let files = rotated(&sink_dir);
     assert_eq!(files.len(), 2);
-    let mut kept: Vec<_> = files.iter().flat_map(|path| positions(path)).collect();
-    kept.extend(positions(&sink_dir.path()));
-    let first = kept[0].1;
-    assert_eq!(kept, of_shard(0, first..=20));
+    let mut retained: Vec<_> = files.iter().flat_map(|path| positions(path)).collect();
+    retained.extend(positions(&sink_dir.path()));
+    let first = retained[0].1;
+    assert_eq!(retained, of_shard(0, first..=20));
 }
 
 #[tokio::test]

@@ -128,12 +128,12 @@ async fn token_is_cached_until_the_broker_rejects_it() {
 async fn issuer_with_a_private_ca_requires_ca_file() {
     let directory = tempfile::tempdir().unwrap();
     let own = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
-    let client_credentials = PrivateKeyDer::try_from(own.signing_key.serialize_der()).unwrap();
+    let key = PrivateKeyDer::try_from(own.signing_key.serialize_der()).unwrap();
     let config = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
         .with_safe_default_protocol_versions()
         .unwrap()
         .with_no_client_auth()
-        .with_single_cert(vec![own.cert.der().clone()], client_credentials)
+        .with_single_cert(vec![own.cert.der().clone()], key)
         .unwrap();
     let tls = Some(TlsAcceptor::from(Arc::new(config)));
     let issuer = Server::behind(tls, "200 OK", r#"{"access_token": "abc"}"#).await;

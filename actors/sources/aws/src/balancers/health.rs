@@ -6,17 +6,17 @@ use model::HealthStatus;
 
 /// Health of the load balancer itself.
 pub(super) fn balancer(balancer: &LoadBalancer) -> State {
-    let why = balancer
+    let reason = balancer
         .state()
         .and_then(|state| state.reason())
-        .map(|why| format!(": {why}"))
+        .map(|reason| format!(": {reason}"))
         .unwrap_or_default();
     match balancer.state().and_then(|state| state.code()).map_or("", |code| code.as_str()) {
         "active" | "provisioning" => State::default(),
         "active_impaired" => State::warning(format!(
-            "load balancer is active_impaired: it routes traffic but cannot scale{why}"
+            "load balancer is active_impaired: it routes traffic but cannot scale{reason}"
         )),
-        "failed" => State::critical(format!("load balancer provisioning failed{why}")),
+        "failed" => State::critical(format!("load balancer provisioning failed{reason}")),
         other => State::unrecognized("state", other),
     }
 }

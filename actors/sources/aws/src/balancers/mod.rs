@@ -68,7 +68,7 @@ fn to_resources(
     for (group, found) in pools {
         let (pool, found) = (
             required(group.target_group_name())?,
-            found.as_ref().inspect_err(|why| health_error = Some((*why).clone())),
+            found.as_ref().inspect_err(|reason| health_error = Some((*reason).clone())),
         );
         let found = found.map_or(&[][..], Vec::as_slice);
         serving += found.iter().filter(|one| health::is_serving(one)).count();

@@ -52,8 +52,12 @@ pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, 
             .spot_instance_request_id()
             .map(|id| spot.as_ref().map(|all| all.get(id).copied()));
         let status = statuses.get(id).copied().ok_or_else(|| listing.partial_error.clone());
-        let state =
-            state(instance, status, request.unwrap_or(Ok(None)).map_err(|why| (*why).clone()), now);
+        let state = state(
+            instance,
+            status,
+            request.unwrap_or(Ok(None)).map_err(|reason| (*reason).clone()),
+            now,
+        );
         // EC2 lists terminated instances for another hour.
         let is_over = matches!(health::phase(instance), "terminated")
             && state.as_ref().is_ok_and(|state| state.status() == HealthStatus::Healthy);
@@ -87,8 +91,8 @@ fn state(
     if health::phase(instance) != "running" {
         return Ok(life.and(events));
     }
-    let status = status.map_err(|why| {
-        why.unwrap_or_else(|| {
+    let status = status.map_err(|reason| {
+        reason.unwrap_or_else(|| {
             CallError::new(ErrorClass::Transient, "status checks are not reported")
         })
     })?;
@@ -99,7 +103,7 @@ fn state(
     }
     let state = life.and(health::checks(status)).and(events);
     match spot {
-        Err(why) if state.status() == HealthStatus::Healthy => Err(why),
+        Err(reason) if state.status() == HealthStatus::Healthy => Err(reason),
         spot => Ok(state.and(spot.ok().flatten().map(health::spot).unwrap_or_default())),
     }
 }

@@ -185,8 +185,8 @@ fn server_health(server: &Value) -> State {
 }
 
 fn state(row: &Value, targets: &[Target]) -> State {
-    if let Some(why) = unchecked(row) {
-        return State::healthy(why);
+    if let Some(reason) = unchecked(row) {
+        return State::healthy(reason);
     }
     if targets.is_empty() {
         return State::unknown("Azure reports no health for any backend");

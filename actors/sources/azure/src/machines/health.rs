@@ -86,22 +86,22 @@ fn availability(status: &Value, annotation: Option<&Value>) -> State {
     let reports = || annotation.filter(explains).into_iter().chain([status]);
     let has =
         |key: &str, word: &str| reports().any(|one| text(&one[key]).eq_ignore_ascii_case(word));
-    let why = reports()
+    let reason = reports()
         .flat_map(|one| [&one["reason"], &one["summary"]])
         .find_map(Value::as_str)
-        .map(|why| format!(": {why}"))
+        .map(|reason| format!(": {reason}"))
         .unwrap_or_default();
     match text(&status["availabilityState"]) {
         "Available" => State::default(),
         "Unavailable" if has("category", "Planned") || has("reasonType", "Planned") => {
-            State::maintenance(format!("planned maintenance in progress{why}"))
+            State::maintenance(format!("planned maintenance in progress{reason}"))
         }
         // The power state changes slightly later.
         "Unavailable" if has("context", "Customer Initiated") => {
-            State::maintenance(format!("a user is restarting or stopping the VM{why}"))
+            State::maintenance(format!("a user is restarting or stopping the VM{reason}"))
         }
-        "Unavailable" => State::critical(format!("VM is unavailable{why}")),
-        "Degraded" => State::warning(format!("VM is degraded{why}")),
+        "Unavailable" => State::critical(format!("VM is unavailable{reason}")),
+        "Degraded" => State::warning(format!("VM is degraded{reason}")),
         "Unknown" => State::unknown("Resource Health reports the availability as Unknown"),
         other => State::unrecognized("availability", other),
     }

@@ -101,7 +101,7 @@ async fn vm_states_map_to_health() {
     for (n, (power, availability, annotation, ..)) in rows.iter().enumerate() {
         let machine = row(MACHINE, &format!("Web-{n}"), powered(power));
         all.extend((!availability.is_empty()).then(|| status(&machine, availability)));
-        all.extend(annotation.clone().map(|said| report(ANNOTATION, &machine, said)));
+        all.extend(annotation.clone().map(|message| report(ANNOTATION, &machine, message)));
         all.push(machine);
     }
     let resources = listed("resources", &all, &[]).await.resources;

@@ -119,10 +119,10 @@ impl Caller {
             self.limits.total.fetch_add(1, Relaxed);
             let began = Instant::now();
             let error = match Box::pin(attempt()).await {
-                Ok(answer) => {
+                Ok(response) => {
                     limiter.on_success();
                     self.successful_calls.fetch_add(1, Relaxed);
-                    return Ok(answer);
+                    return Ok(response);
                 }
                 Err(error) => error,
             };

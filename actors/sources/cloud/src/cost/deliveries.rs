@@ -151,35 +151,35 @@ fn is_being_written(
 
 /// Returns `None` if the path is not a billing file.
 fn delivery_key(path: &str) -> Option<DeliveryKey> {
-    let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
+    let (dir, name) = path.rsplit_once('/').unwrap_or(("", path));
     let name = name.to_lowercase();
     let stem = name.strip_suffix(".gz").unwrap_or(&name).strip_suffix(".csv")?;
     // Temporary files of editors and file managers.
     if stem.starts_with(['.', '~']) {
         return None;
     }
-    let folders: Vec<&str> = folder.split('/').collect();
+    let folders: Vec<&str> = dir.split('/').collect();
     Some(match folders.iter().enumerate().find_map(|(depth, name)| Some((depth, month(name)?))) {
         Some((depth, month)) => DeliveryKey {
             export: folders[..depth].join("/"),
             month: Some(month),
-            delivery: format!("{folder}/{}", strip_part_number(stem, true)),
+            delivery: format!("{dir}/{}", strip_part_number(stem, true)),
         },
         None => DeliveryKey {
             export: String::new(),
             month: None,
-            delivery: format!("{folder}/{}", strip_part_number(stem, false)),
+            delivery: format!("{dir}/{}", strip_part_number(stem, false)),
         },
     })
 }
 
 /// Parses a month directory: `BILLING_PERIOD=2026-12` on AWS, `20261201-20261231` on Azure.
-fn month(folder: &str) -> Option<Day> {
-    if let Some(month) = folder.to_lowercase().strip_prefix("billing_period=") {
+fn month(dir: &str) -> Option<Day> {
+    if let Some(month) = dir.to_lowercase().strip_prefix("billing_period=") {
         return format!("{month}-01").parse().ok();
     }
     let (first, _) =
-        folder.split_once('-').filter(|(first, last)| first.len() == 8 && last.len() == 8)?;
+        dir.split_once('-').filter(|(first, last)| first.len() == 8 && last.len() == 8)?;
     format!("{}-{}-01", first.get(..4)?, first.get(4..6)?).parse().ok()
 }
 

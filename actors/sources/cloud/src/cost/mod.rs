@@ -114,10 +114,10 @@ async fn read(
     deliveries: &mut Deliveries,
 ) -> Result<(Bill, f64), CallError> {
     let export = match &cost.folder {
-        Some(folder) => {
-            let store = LocalFileSystem::new_with_prefix(folder);
+        Some(dir) => {
+            let store = LocalFileSystem::new_with_prefix(dir);
             let store = store.map_err(|error| {
-                CallError::from_error(ErrorClass::Permanent, &folder.display().to_string(), &error)
+                CallError::from_error(ErrorClass::Permanent, &dir.display().to_string(), &error)
             })?;
             Export::Files(Arc::new(store), Path::default())
         }

@@ -62,10 +62,10 @@ fn gzip(bytes: &[u8]) -> Vec<u8> {
 
 /// Builds a bill from files written in the given order.
 async fn bill_from_files(files: &[(&str, String)]) -> Result<Bill, CallError> {
-    let (folder, now) =
+    let (dir, now) =
         (tempfile::tempdir().unwrap(), WallTime::parse_rfc3339("2026-12-11T10:00:00Z").unwrap());
     for ((name, rows), second) in files.iter().zip(1..) {
-        let (path, text) = (folder.path().join(name), format!("{HEADER}{rows}"));
+        let (path, text) = (dir.path().join(name), format!("{HEADER}{rows}"));
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(
             &path,
@@ -80,7 +80,7 @@ async fn bill_from_files(files: &[(&str, String)]) -> Result<Bill, CallError> {
             )
             .unwrap();
     }
-    let store = LocalFileSystem::new_with_prefix(folder.path()).unwrap();
+    let store = LocalFileSystem::new_with_prefix(dir.path()).unwrap();
     let sheets = Deliveries::default().read(&store, &Path::default(), "owner", now).await?;
     Ok(Bill::new(sheets, today(), str::to_lowercase))
 }

@@ -166,16 +166,16 @@ async fn read(
                         inventory.set_reading(id, name, value, until);
                     });
                 }
-                Err(why) => {
-                    let is_refunded = was_free(why.cause, cost_estimate)
+                Err(reason) => {
+                    let is_refunded = was_free(reason.cause, cost_estimate)
                         && cloud.spend.charge(&cloud, -cost_estimate.dollars).is_ok();
                     if is_refunded
-                        || why.cause != ErrorClass::Permanent
+                        || reason.cause != ErrorClass::Permanent
                             && cloud.spend.can_afford(&cloud, cost_estimate.dollars)
                     {
                         failed.push(batch);
                     }
-                    error = Some(why.context(&scope.account));
+                    error = Some(reason.context(&scope.account));
                 }
             }
         }

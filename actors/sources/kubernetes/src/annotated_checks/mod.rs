@@ -96,7 +96,7 @@ pub(crate) fn read<K: Kind>(
 ) -> Result<Option<ResourceSpec>, String> {
     let Some(value) = object.annotations.get(CHECK) else { return Ok(None) };
     let check = K::address(object, cluster_state).and_then(|address| check(value.trim(), &address));
-    let check = check.map_err(|why| format!("annotation {CHECK}: {why}"))?;
+    let check = check.map_err(|reason| format!("annotation {CHECK}: {reason}"))?;
     let mut declared = json!({"type": "ENDPOINT", "name": "check", "check": check});
     if let Some(interval) = object.annotations.get(INTERVAL) {
         declared["interval"] = json!(interval.trim());

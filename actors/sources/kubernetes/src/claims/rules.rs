@@ -144,9 +144,12 @@ mod tests {
     #[test]
     fn pending_claim_reports_what_it_is_waiting_for() {
         let pending = |reason: &str| Fault::new("pending", reason).warning(minutes(10));
-        let asked = pending("Pending: waiting for ebs.csi.aws.com to provision a volume");
-        assert_eq!(unbound("now", Some("ebs.csi.aws.com")), [asked.clone().lasting(minutes(60))]);
-        assert_eq!(unbound("late", Some("ebs.csi.aws.com")), [asked]);
+        let requested = pending("Pending: waiting for ebs.csi.aws.com to provision a volume");
+        assert_eq!(
+            unbound("now", Some("ebs.csi.aws.com")),
+            [requested.clone().lasting(minutes(60))]
+        );
+        assert_eq!(unbound("late", Some("ebs.csi.aws.com")), [requested]);
         assert_eq!(unbound("fast", None), [pending("Pending: storage class fast does not exist")]);
         let none = pending("Pending: no matching PersistentVolume, and no storage class is set");
         assert_eq!(unbound("", None), [none]);

@@ -71,8 +71,8 @@ fn pod_limits_apply_to_faults_inherited_by_the_workload() {
 
 #[test]
 fn invalid_or_empty_limit_is_rejected() {
-    let refusal = |limit: Value| limits(&json!([limit])).err().unwrap_or_default().join("\n");
-    let unknown = refusal(json!({"rule": "pod.schedule", "after": "1h"}));
+    let rejection = |limit: Value| limits(&json!([limit])).err().unwrap_or_default().join("\n");
+    let unknown = rejection(json!({"rule": "pod.schedule", "after": "1h"}));
     assert!(
         unknown.contains("/limits/0/rule: unknown rule, did you mean `pod.scheduling`?"),
         "{unknown}"
@@ -90,6 +90,6 @@ fn invalid_or_empty_limit_is_rejected() {
         ),
         (json!({"after": "1h"}), "/limits/0: `rule` is missing"),
     ] {
-        assert_eq!(refusal(limit), expected);
+        assert_eq!(rejection(limit), expected);
     }
 }

@@ -265,8 +265,8 @@ fn pod_on_an_unreachable_node_is_unknown() {
         .with::<Node>(&node("Unknown"))
         .with::<Pod>(&pod(&[("/status/phase", json!("Succeeded"))]));
     assert_eq!(done.evaluated::<Pod>(&name).0.faults, [], "a completed pod stays healthy");
-    let heard = ClusterState::new("prod").with::<Node>(&node("True")).with::<Pod>(&pod(&[]));
-    assert_eq!(heard.evaluated::<Pod>(&name).0.faults, []);
+    let received = ClusterState::new("prod").with::<Node>(&node("True")).with::<Pod>(&pod(&[]));
+    assert_eq!(received.evaluated::<Pod>(&name).0.faults, []);
 }
 
 #[test]

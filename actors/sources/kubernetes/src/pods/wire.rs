@@ -194,15 +194,15 @@ fn failure_reason(status: &Status) -> Option<Box<str>> {
     let target = status.conditions.get_true("DisruptionTarget");
     let is_evicted = &*status.reason == "Evicted" || target.is_some();
     let message = if status.message.is_empty() { &status.reason } else { &status.message };
-    let why = target.map_or("", Condition::text);
-    let why = if message.is_empty() { why } else { message };
+    let reason = target.map_or("", Condition::text);
+    let reason = if message.is_empty() { reason } else { message };
     // "The node was low on resource: memory. Threshold quantity: 100Mi, available: 88Mi. …"
-    let short = why.strip_prefix("The node was low on resource: ");
-    let why = short.and_then(|rest| rest.split('.').next()).unwrap_or(why).trim();
-    match (is_evicted, why) {
-        (true, _) => Some(sanitize(&format!("evicted: {why}")).into()),
+    let short = reason.strip_prefix("The node was low on resource: ");
+    let reason = short.and_then(|rest| rest.split('.').next()).unwrap_or(reason).trim();
+    match (is_evicted, reason) {
+        (true, _) => Some(sanitize(&format!("evicted: {reason}")).into()),
         (false, "") => None,
-        (false, _) => Some(sanitize(&format!("failed: {why}")).into()),
+        (false, _) => Some(sanitize(&format!("failed: {reason}")).into()),
     }
 }
 
@@ -261,15 +261,15 @@ fn restart_backoff(status: &ContainerStatus) -> Millis {
 
 fn termination(termination: &Terminated) -> Termination {
     let is_named = matches!(&*termination.reason, "StartError" | "ContainerCannotRun");
-    let why = termination
+    let reason = termination
         .message
         .rsplit_once("container process: ")
-        .map_or(&*termination.message, |(_, why)| why);
+        .map_or(&*termination.message, |(_, reason)| reason);
     Termination {
         started_at: termination.started_at,
         at: termination.finished_at.unwrap_or_default(),
         exit_code: termination.exit_code,
-        start_error: (is_named && !why.is_empty()).then(|| sanitize(why).into()),
+        start_error: (is_named && !reason.is_empty()).then(|| sanitize(reason).into()),
         is_oom_killed: &*termination.reason == "OOMKilled",
     }
 }
@@ -289,10 +289,13 @@ fn wait(waiting: Option<&Waiting>, image: &str) -> Wait {
 /// Extracts the root cause of an image pull error, without the wrapping messages that each quote the image.
 fn image_pull_cause<'a>(message: &'a str, image: &str) -> &'a str {
     let message = message.rsplit_once("ErrImagePull: ").map_or(message, |(_, message)| message);
-    let why = match message.rsplit_once("\": ") {
-        Some((_, why)) => why,
+    let reason = match message.rsplit_once("\": ") {
+        Some((_, reason)) => reason,
         None if message.starts_with("Back-off") => "",
         None => message,
     };
-    why.split_once(": ").filter(|(head, _)| head.contains(image)).map_or(why, |(_, rest)| rest)
+    reason
+        .split_once(": ")
+        .filter(|(head, _)| head.contains(image))
+        .map_or(reason, |(_, rest)| rest)
 }

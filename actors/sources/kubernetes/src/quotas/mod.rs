@@ -111,19 +111,19 @@ mod tests {
 
     #[test]
     fn workload_blocked_by_a_quota_names_it() {
-        let refused = |why: &str| {
-            let message = format!("pods \"shop-7d9f-\" is forbidden: {why}");
+        let rejected = |reason: &str| {
+            let message = format!("pods \"shop-7d9f-\" is forbidden: {reason}");
             let manifest: Value = json!([{"type": "ReplicaFailure", "status": "True", "reason": "FailedCreate",
                 "message": message, "lastTransitionTime": ago(minutes(3))}]);
             blocked_by_quota(&serde_json::from_value(manifest).unwrap(), now())
         };
-        for why in [
+        for reason in [
             "exceeded quota: team, requested: pods=1, used: pods=10, limited: pods=10",
             "failed quota: team: must specify limits.cpu for: app",
         ] {
-            let expected = Fault::new("quota", why).warning(minutes(2)).lasting(minutes(3));
-            assert_eq!(refused(why), Some(expected));
+            let expected = Fault::new("quota", reason).warning(minutes(2)).lasting(minutes(3));
+            assert_eq!(rejected(reason), Some(expected));
         }
-        assert_eq!(refused("violates PodSecurity \"restricted:latest\""), None);
+        assert_eq!(rejected("violates PodSecurity \"restricted:latest\""), None);
     }
 }

@@ -192,7 +192,7 @@ mod tests {
         let limits = [amount("1", "1Gi"), Amount { cpu: None, ..amount("1", "1Gi") }];
         let mut metrics = Metrics::default();
         amount("500m", "512Mi").add_to_metrics(limits.into_iter().sum(), &mut metrics);
-        let shown: Vec<_> = metrics.iter().collect();
-        assert_eq!(shown, [("memory_usage_percent", 25.0), ("cpu_usage_cores", 0.5)]);
+        let displayed: Vec<_> = metrics.iter().collect();
+        assert_eq!(displayed, [("memory_usage_percent", 25.0), ("cpu_usage_cores", 0.5)]);
     }
 }

@@ -109,7 +109,7 @@ async fn query_kubelets(
                 has_response = true;
                 found.extend(rooms);
             }
-            Err(why) => error = Some(why),
+            Err(reason) => error = Some(reason),
         }
     }
     (found, error.filter(|_| !has_response))

@@ -142,7 +142,7 @@ impl Deployment {
         let text = self.status.conditions.get_true("ReplicaFailure")?.text();
         // Drop the pod name, which differs with each attempt.
         let of_pod = text.strip_prefix("pods \"").and_then(|text| text.split_once("\" is "));
-        Some(of_pod.map_or(text, |(_, why)| why))
+        Some(of_pod.map_or(text, |(_, reason)| reason))
     }
 }
 

@@ -34,21 +34,21 @@ impl Replicas {
         self.available.unwrap_or(self.ready)
     }
 
-    /// There are fewer replicas than desired; `why` adds the reason, if known.
-    pub(super) fn few(self, why: Option<&str>) -> Option<Fault> {
-        let fault = || Fault::new("few", self.reason(why)).warning(minutes(10));
+    /// There are fewer replicas than desired; `reason` adds the reason, if known.
+    pub(super) fn few(self, reason: Option<&str>) -> Option<Fault> {
+        let fault = || Fault::new("few", self.reason(reason)).warning(minutes(10));
         (self.serving() < self.desired).then(fault)
     }
 
     /// There are no replicas. This has its own timer: with the timer of `few`, a brief gap could count as an outage at
     /// once.
-    pub(super) fn none(self, why: Option<&str>, grace_period: Millis) -> Option<Fault> {
-        let fault = || Fault::new("none", self.reason(why)).critical(grace_period);
+    pub(super) fn none(self, reason: Option<&str>, grace_period: Millis) -> Option<Fault> {
+        let fault = || Fault::new("none", self.reason(reason)).critical(grace_period);
         (self.serving() <= 0 && self.desired > 0).then(fault)
     }
 
-    fn reason(self, why: Option<&str>) -> String {
-        why.map_or(self.to_string(), |why| format!("{self}: {why}"))
+    fn reason(self, reason: Option<&str>) -> String {
+        reason.map_or(self.to_string(), |reason| format!("{self}: {reason}"))
     }
 
     pub(super) fn metrics(self) -> Metrics {

@@ -161,7 +161,7 @@ impl History {
         let level = Level::of(severity);
         truth.critical = if level == Level::CRITICAL { Some(now) } else { truth.critical };
         if truth.is_acknowledged
-            && self.sim.desk.alerts().all(|(_, alert)| {
+            && self.sim.dispatcher.alerts().all(|(_, alert)| {
                 alert.label("resource_id") != id(name).as_str() || alert.taken_by.is_none()
             })
         {
@@ -215,7 +215,9 @@ impl History {
                 self.receive(&notification)?;
             }
             // The outcome is stored only by the next pass, so that a failover may lose it.
-            self.sim.desk.record_outcome(&notification.receipt.with_outcome(outcome), self.sim.now);
+            self.sim
+                .dispatcher
+                .record_outcome(&notification.receipt.with_outcome(outcome), self.sim.now);
         }
         NAMES.into_iter().try_for_each(|name| self.check(name))
     }
@@ -232,8 +234,9 @@ fn run(seed: u64) -> Result<usize, String> {
         open_alerts: OpenAlerts::new(),
         checked: 0,
     };
-    (0..700)
-        .try_for_each(|step| history.step(false).map_err(|why| format!("step {step}: {why}")))?;
+    (0..700).try_for_each(|step| {
+        history.step(false).map_err(|reason| format!("step {step}: {reason}"))
+    })?;
     NAMES.into_iter().for_each(|name| history.sim.set(name, HealthStatus::Healthy));
     (0..130).try_for_each(|_| history.step(true))?;
     match history.open_alerts.first_key_value() {
@@ -248,6 +251,6 @@ fn every_unmuted_outage_is_notified_and_nothing_is_resolved_while_it_is_unhealth
     let first = number("BELLWETHER_SEED").unwrap_or(0);
     let seeds = first..first + number("BELLWETHER_HISTORIES").unwrap_or(40);
     let checked: usize =
-        seeds.map(|seed| run(seed).unwrap_or_else(|why| panic!("seed {seed}: {why}"))).sum();
+        seeds.map(|seed| run(seed).unwrap_or_else(|reason| panic!("seed {seed}: {reason}"))).sum();
     assert!(checked > 0);
 }

@@ -58,15 +58,15 @@ async fn run(delivery: Delivery, mut to: Vec<Address>) {
                 return info!(channel = delivery.channel, "a deferred mail was sent");
             }
             Ok(Ok(deferred)) => to = deferred,
-            Ok(Err(Outcome::Refused(why))) => return give_up(&delivery, &to, &why),
+            Ok(Err(Outcome::Refused(reason))) => return give_up(&delivery, &to, &reason),
             Ok(Err(_)) | Err(_) => {}
         }
     }
     give_up(&delivery, &to, "it was deferred for half an hour");
 }
 
-fn give_up(delivery: &Delivery, to: &[Address], why: &str) {
+fn give_up(delivery: &Delivery, to: &[Address], reason: &str) {
     for recipient in to {
-        warn!(channel = delivery.channel, %recipient, why, "gave up delivering a mail to a recipient");
+        warn!(channel = delivery.channel, %recipient, reason, "gave up delivering a mail to a recipient");
     }
 }

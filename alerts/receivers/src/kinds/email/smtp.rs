@@ -64,7 +64,7 @@ impl Delivery {
         let preparing = async {
             let mut connection = self.connect().await?;
             let deferred = self.envelope(&mut connection, to).await?;
-            connection.command(Data).await.map_err(|why| failed(&why))?;
+            connection.command(Data).await.map_err(|reason| failed(&reason))?;
             Ok::<_, Outcome>((connection, deferred))
         };
         // Times out before the attempt's deadline, which would leave the outcome unknown.
@@ -77,8 +77,12 @@ impl Delivery {
                 )
             })??;
         // Without a response to the end of the data, the server may have accepted the mail (RFC 1047).
-        connection.message(&self.content).await.map_err(|why| {
-            if why.status().is_some() { failed(&why) } else { Outcome::Unknown(why.to_string()) }
+        connection.message(&self.content).await.map_err(|reason| {
+            if reason.status().is_some() {
+                failed(&reason)
+            } else {
+                Outcome::Unknown(reason.to_string())
+            }
         })?;
         // The mail is accepted regardless of the response to QUIT.
         let _ = timeout(Duration::from_millis(200), connection.quit()).await;
@@ -100,39 +104,44 @@ impl Delivery {
             has_8_bits.then_some(MailParameter::Body(MailBodyParameter::EightBitMime)),
         ];
         let sender = Mail::new(self.from.clone(), options.into_iter().flatten().collect());
-        connection.command(sender).await.map_err(|why| failed(&why))?;
+        connection.command(sender).await.map_err(|reason| failed(&reason))?;
         let (mut deferred, mut failures) = (Vec::new(), Vec::new());
         for recipient in to {
-            let (why, is_deferred) = if has_utf8 || is_ascii(recipient) {
+            let (reason, is_deferred) = if has_utf8 || is_ascii(recipient) {
                 match connection.command(Rcpt::new(recipient.clone(), Vec::new())).await {
                     Ok(_) => continue,
-                    Err(why) if why.status().is_some() => {
-                        (truncate(&why.to_string(), 200), why.is_transient())
+                    Err(reason) if reason.status().is_some() => {
+                        (truncate(&reason.to_string(), 200), reason.is_transient())
                     }
-                    Err(why) => return Err(failed(&why)),
+                    Err(reason) => return Err(failed(&reason)),
                 }
             } else {
                 ("the server does not support SMTPUTF8".to_owned(), false)
             };
             if is_deferred {
-                warn!(channel = self.channel, %recipient, why, "the mail server deferred a recipient; retrying");
+                warn!(channel = self.channel, %recipient, reason, "the mail server deferred a recipient; retrying");
                 deferred.push(recipient.clone());
             } else {
-                warn!(channel = self.channel, %recipient, why, "the mail server rejected a recipient; fix or remove the address");
+                warn!(channel = self.channel, %recipient, reason, "the mail server rejected a recipient; fix or remove the address");
             }
-            failures.push(format!("{recipient}: {why}"));
+            failures.push(format!("{recipient}: {reason}"));
         }
         if failures.len() < to.len() {
             return Ok(deferred);
         }
-        let why = truncate(&failures.join("; "), 600);
-        Err(if deferred.is_empty() { Outcome::Refused(why) } else { Outcome::NotSent(why, None) })
+        let reason = truncate(&failures.join("; "), 600);
+        Err(if deferred.is_empty() {
+            Outcome::Refused(reason)
+        } else {
+            Outcome::NotSent(reason, None)
+        })
     }
 
     async fn connect(&self) -> Result<AsyncSmtpConnection, Outcome> {
         let (host, port) = self.smarthost.rsplit_once(':').unwrap_or_default();
         let tls = || {
-            self.tls(host.trim_matches(['[', ']'])).map_err(|why| Outcome::Refused(why.to_string()))
+            self.tls(host.trim_matches(['[', ']']))
+                .map_err(|reason| Outcome::Refused(reason.to_string()))
         };
         let is_implicit = self.implicit_tls.unwrap_or(port == "465");
         let implicit = is_implicit.then(tls).transpose()?;
@@ -146,7 +155,7 @@ impl Delivery {
             None,
         )
         .await
-        .map_err(|why| failed(&why))?;
+        .map_err(|reason| failed(&reason))?;
         if !is_implicit && self.require_tls {
             if !connection.can_starttls() {
                 return Err(Outcome::Refused(
@@ -154,7 +163,7 @@ impl Delivery {
                         .to_owned(),
                 ));
             }
-            connection.starttls(tls()?, &self.hello).await.map_err(|why| failed(&why))?;
+            connection.starttls(tls()?, &self.hello).await.map_err(|reason| failed(&reason))?;
         }
         self.authenticate(&mut connection, host).await?;
         Ok(connection)
@@ -182,7 +191,7 @@ impl Delivery {
         } else {
             connection.auth(&[mechanism], &Credentials::new(user.clone(), password.clone())).await
         };
-        response.map(drop).map_err(|why| failed(&why))
+        response.map(drop).map_err(|reason| failed(&reason))
     }
 
     fn tls(&self, host: &str) -> Result<TlsParameters, BoxError> {
@@ -202,10 +211,10 @@ impl Delivery {
     }
 }
 
-fn failed(why: &smtp::Error) -> Outcome {
-    if why.is_permanent() || why.is_client() {
-        Outcome::Refused(why.to_string())
+fn failed(reason: &smtp::Error) -> Outcome {
+    if reason.is_permanent() || reason.is_client() {
+        Outcome::Refused(reason.to_string())
     } else {
-        Outcome::NotSent(why.to_string(), None)
+        Outcome::NotSent(reason.to_string(), None)
     }
 }

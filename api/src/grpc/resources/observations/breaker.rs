@@ -61,11 +61,11 @@ mod tests {
 
     /// Simulates a request that fails as unavailable after the given time.
     async fn fail_after(shard_breaker: &ShardBreaker, time_limit: Duration) {
-        let refused = async {
+        let rejected = async {
             sleep(time_limit).await;
             Err::<(), _>(ApiError::new(Kind::Unavailable, "nothing was changed"))
         };
-        assert!(shard_breaker.call(SHARD, refused).await.is_err());
+        assert!(shard_breaker.call(SHARD, rejected).await.is_err());
     }
 
     #[tokio::test(start_paused = true)]

@@ -70,7 +70,7 @@ mod tests {
 
     #[test]
     fn side_that_does_not_keep_up_has_no_results() {
-        let figures = |behind| DeliveryResults {
+        let values = |behind| DeliveryResults {
             p50_ms: 1.0,
             p99_ms: 2.0,
             deliveries_per_second: 3.0,
@@ -80,8 +80,8 @@ mod tests {
         let size = |behind| Size {
             watchers: 200,
             wire: Transport::Sse,
-            ours: vec![figures(0)],
-            peers: vec![figures(behind)],
+            ours: vec![values(0)],
+            peers: vec![values(behind)],
             failed: None,
         };
         let late = rows(&size(9), None);

@@ -23,9 +23,9 @@ pub(super) fn comment(indent: usize, text: &str) -> String {
 /// Joins the first `max` items and appends the number of remaining ones.
 pub(super) fn truncated_list(items: impl ExactSizeIterator<Item = String>, max: usize) -> String {
     let beyond = items.len().saturating_sub(max);
-    let shown: Vec<String> = items.take(max).collect();
+    let displayed: Vec<String> = items.take(max).collect();
     let more = if beyond > 0 { format!(" and {beyond} more") } else { String::new() };
-    shown.join(", ") + &more
+    displayed.join(", ") + &more
 }
 
 #[cfg(test)]

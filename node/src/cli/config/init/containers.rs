@@ -236,10 +236,10 @@ mod tests {
 
     #[test]
     fn invalid_response_is_reported() {
-        let told = |response: &str| found(response.to_owned()).errors.concat();
-        let rejected = told("HTTP/1.1 500 Oops\r\ncontent-length: 0\r\n\r\n");
+        let reported = |response: &str| found(response.to_owned()).errors.concat();
+        let rejected = reported("HTTP/1.1 500 Oops\r\ncontent-length: 0\r\n\r\n");
         assert!(rejected.ends_with("the request returned 500 Internal Server Error"), "{rejected}");
-        let other = told("HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}");
+        let other = reported("HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}");
         assert!(other.contains("docker.sock: invalid type"), "{other}");
     }
 

@@ -22,8 +22,8 @@ pub(super) fn truncated(text: &str) -> String {
 pub(super) fn name(text: &str) -> Option<String> {
     let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
     let text: String = text.chars().map(|c| if allowed(c) { c } else { '-' }).collect();
-    let kept: String = text.trim_matches(['-', '.']).chars().take(MAX_NAME_CHARS).collect();
-    (!kept.is_empty()).then_some(kept)
+    let retained: String = text.trim_matches(['-', '.']).chars().take(MAX_NAME_CHARS).collect();
+    (!retained.is_empty()).then_some(retained)
 }
 
 #[cfg(test)]

@@ -34,7 +34,7 @@ impl HostInventory {
     pub(super) fn file(&self, data_dir: &str) -> String {
         let services = match &self.services {
             Ok(services) => services::section(services),
-            Err(why) => paragraphs([comment(2, &plain(why))]),
+            Err(reason) => paragraphs([comment(2, &plain(reason))]),
         };
         let disks = disks::thresholds(&self.disks);
         // Any JSON string is also a valid YAML string.
@@ -46,10 +46,10 @@ impl HostInventory {
     pub(super) fn summary(&self) -> String {
         let (services, missing) = match &self.services {
             Ok(all) => (all.watched.len() + all.over_limit, unnamed(all)),
-            Err(why) => (0, Some(why.clone())),
+            Err(reason) => (0, Some(reason.clone())),
         };
         let notes = self.containers.errors.iter().cloned().chain(missing);
-        let notes: String = notes.map(|why| format!("\nnote: {why}")).collect();
+        let notes: String = notes.map(|reason| format!("\nnote: {reason}")).collect();
         format!(
             "found {}, {} and {}{notes}",
             counted(self.disks.len(), "disk"),
@@ -71,7 +71,7 @@ fn containers(containers: &Containers) -> String {
         quiet.map(|one| format!("{} ({})", truncated(&one.name), truncated(&one.image))).collect();
     let unseen = containers.errors.iter();
     let mut notes: Vec<String> =
-        unseen.map(|why| format!("Cannot list containers: {}", plain(why))).collect();
+        unseen.map(|reason| format!("Cannot list containers: {}", plain(reason))).collect();
     if !quiet.is_empty() {
         let quiet = truncated_list(quiet.into_iter(), MAX_LISTED);
         notes.push(format!("Containers that publish no TCP port, and so have no check: {quiet}."));

@@ -137,8 +137,8 @@ fn semantics_11_events_in_another_file_are_not_lost() {
     let late = |from, to| line(0, from, to).to_string() + "\n";
     let own = vec![late(2, 3), lines[5].clone()];
     let others = |drop: &[usize]| -> Vec<String> {
-        let kept = lines.iter().enumerate().filter(|(n, _)| *n != 5 && !drop.contains(n));
-        kept.map(|(_, line)| line.clone()).collect()
+        let retained = lines.iter().enumerate().filter(|(n, _)| *n != 5 && !drop.contains(n));
+        retained.map(|(_, line)| line.clone()).collect()
     };
     let (report, found) = report_of(&[own.clone(), others(&[])]);
     assert_eq!(found, [""; 0]);

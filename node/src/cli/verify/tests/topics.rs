@@ -15,8 +15,8 @@ fn verdict(offsets: &[usize]) -> (Report, Vec<String>) {
     }
     let report = verify(&runs.files().unwrap()).unwrap();
     let report = runs.map_to_topic(report);
-    let shown = shown(&report);
-    (report, shown)
+    let displayed = shown(&report);
+    (report, displayed)
 }
 
 #[test]

@@ -67,7 +67,7 @@ fn leadership_moves_via_an_intermediate_node_if_no_group_is_shared() {
     let leader_counts = LeaderCounts::now(&cluster);
     let seats = view.groups.iter().filter_map(|(number, group)| leader_counts.seat(*number, group));
     let next = leader_counts.transfer(&seats.collect::<Vec<_>>()).unwrap();
-    let text = format!("{}: transfer to {}: {}", GroupName(next.group), next.to, next.why);
+    let text = format!("{}: transfer to {}: {}", GroupName(next.group), next.to, next.reason);
     assert_eq!(text, "shard 2: transfer to 3: leaders: n1 leads 3, n3 leads 1");
 }
 

@@ -29,7 +29,7 @@ pub(super) fn failed(
     });
     let mut failures: Vec<_> = failures.filter(|(at, _)| Some(*at) > success).collect();
     failures.sort_unstable();
-    let ((first, _), (_, why)) = (failures.first()?, failures.last()?);
+    let ((first, _), (_, reason)) = (failures.first()?, failures.last()?);
     let runs = match failures.len() {
         1 => "last run failed".to_owned(),
         count => format!("last {count} runs failed"),
@@ -37,7 +37,7 @@ pub(super) fn failed(
     // By default the history retains only one failed Job, so the count alone can understate the problem.
     let since =
         success.map(|at| format!(", none succeeded since {}", format_time(at))).unwrap_or_default();
-    let fault = Fault::new("failed", format!("{runs}{since}: {why}"));
+    let fault = Fault::new("failed", format!("{runs}{since}: {reason}"));
     Some(fault.warning(Millis(0)).lasting(elapsed_since(Some(*first), now)))
 }
 

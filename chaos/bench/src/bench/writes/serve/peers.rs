@@ -138,12 +138,12 @@ fn host(shards: &Shards, name: &str) -> Host {
         admit: Arc::new(|_, _, _| Ok(PeerMembership::Member)),
         ban_reason: Arc::new(|_| None),
         on_reachable: Arc::new(move |node| reaching.on_reconnect(node)),
-        join: Arc::new(move |request, shown| {
+        join: Arc::new(move |request, displayed| {
             let shards = joining.clone();
             async move {
-                match shards.admit_node(request.key, request.facts, shown).await {
+                match shards.admit_node(request.key, request.facts, displayed).await {
                     Ok(Ok(node)) => Outcome::Joined(membership(&shards, node)),
-                    Ok(Err(refusal)) => Outcome::Rejected(refusal.to_string()),
+                    Ok(Err(rejection)) => Outcome::Rejected(rejection.to_string()),
                     Err(error) => Outcome::RetryLater(error.to_string()),
                 }
             }

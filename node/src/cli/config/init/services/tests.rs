@@ -24,8 +24,8 @@ fn container(name: &str, image: &str, published: &[(&str, u16)]) -> Container {
 }
 
 fn watched(services: &Services) -> Vec<(String, String, Protocol)> {
-    let told = |s: &Service| (s.name.clone(), s.open.address.to_string(), s.protocol);
-    services.watched.iter().map(told).collect()
+    let reported = |s: &Service| (s.name.clone(), s.open.address.to_string(), s.protocol);
+    services.watched.iter().map(reported).collect()
 }
 
 fn service_row(name: &str, address: &str, protocol: Protocol) -> (String, String, Protocol) {

@@ -16,9 +16,9 @@ fn read(text: &str) -> Config {
     let file = directory.path().join("b.yaml");
     std::fs::write(&file, text).unwrap();
     let config_inputs = ConfigInputs { file: Some(file), ..ConfigInputs::default() };
-    let (config, remarks) =
-        Config::load_with_remarks(&config_inputs).unwrap_or_else(|e| panic!("{e}\n{text}"));
-    assert_eq!((&config.concerns[..], &remarks[..]), (&[][..], &[][..]), "{text}");
+    let (config, notes) =
+        Config::load_with_notes(&config_inputs).unwrap_or_else(|e| panic!("{e}\n{text}"));
+    assert_eq!((&config.ineffective[..], &notes[..]), (&[][..], &[][..]), "{text}");
     config
 }
 

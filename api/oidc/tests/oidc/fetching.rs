@@ -38,12 +38,12 @@ async fn unknown_keys_cause_one_fetch_per_minute() {
 
 #[tokio::test]
 async fn new_key_is_accepted_within_a_minute_and_withdrawn_key_for_an_hour() {
-    let (former, new) = (Signer::new("a"), Signer::new("b"));
-    let mock = Mock::start(&[former.public()]).await;
+    let (previous, new) = (Signer::new("a"), Signer::new("b"));
+    let mock = Mock::start(&[previous.public()]).await;
     let (provider, claims) = (provider(&mock.url), claims(&mock.url));
-    let (by_former, by_new) = (former.token(&claims), new.token(&claims));
+    let (by_former, by_new) = (previous.token(&claims), new.token(&claims));
     provider.authenticate(&by_former).await.unwrap();
-    mock.publish_keys(&[former.public(), new.public()]);
+    mock.publish_keys(&[previous.public(), new.public()]);
     assert_eq!(provider.authenticate(&by_new).await, Err(InvalidCredentials::UnknownKey.into()));
     advance_clock(MINUTE).await;
     provider.authenticate(&by_new).await.unwrap();

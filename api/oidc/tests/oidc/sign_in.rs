@@ -118,9 +118,9 @@ async fn response_to_another_sign_in_is_rejected() {
     let fixture = Fixture::new().await;
     let (secrets, other) = (fixture.begin().await, fixture.begin().await);
     let without_code = Callback { code: None, ..callback_for(&secrets) };
-    for wrong in [callback_for(&other), Callback::default(), without_code] {
+    for invalid in [callback_for(&other), Callback::default(), without_code] {
         assert_eq!(
-            fixture.finish(&secrets, wrong).await,
+            fixture.finish(&secrets, invalid).await,
             Err(InvalidCredentials::SignInMismatch.into())
         );
     }
@@ -161,10 +161,10 @@ async fn provider_errors_are_redacted() {
     assert_eq!(auth_error, InvalidCredentials::Denied("access_denied".to_owned()).into());
     let verifier = secret_field(&secrets, "verifier");
     for error in ["invalid_grant", "invalid_client", "server_error"] {
-        let why = format!("the-code, hu&sh or {verifier} is wrong");
+        let reason = format!("the-code, hu&sh or {verifier} is wrong");
         fixture.mock.set_response(
             TOKEN,
-            MockResponse::Json(400, json!({"error": error, "error_description": why})),
+            MockResponse::Json(400, json!({"error": error, "error_description": reason})),
         );
         let auth_error = fixture.finish(&secrets, callback_for(&secrets)).await.unwrap_err();
         let is_for_the_person =

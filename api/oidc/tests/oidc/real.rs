@@ -25,8 +25,8 @@ struct Fixture {
 async fn setup(name: &str) -> Option<Fixture> {
     let program = match IdentityProvider::available().await {
         Ok(program) => program,
-        Err(why) => {
-            skip(name, &why.to_string());
+        Err(reason) => {
+            skip(name, &reason.to_string());
             return None;
         }
     };
@@ -73,9 +73,10 @@ impl Fixture {
             .append_pair("client_secret", IdentityProvider::CLIENT_SECRET)
             .finish();
         let http = reqwest::Client::builder().no_proxy().build().unwrap();
-        let asked = http.post(format!("{}/token", self.real.issuer())).body(form);
-        let asked = asked.header("content-type", "application/x-www-form-urlencoded").send().await;
-        let response: Value = asked.unwrap().json().await.unwrap();
+        let requested = http.post(format!("{}/token", self.real.issuer())).body(form);
+        let requested =
+            requested.header("content-type", "application/x-www-form-urlencoded").send().await;
+        let response: Value = requested.unwrap().json().await.unwrap();
         response["id_token"].as_str().unwrap_or_else(|| panic!("{response}")).to_owned()
     }
 }
@@ -107,14 +108,14 @@ async fn integration_oidc_tokens_stay_valid_during_key_rotation_and_outage() {
         return;
     };
     let provider = fixture.provider();
-    let former = fixture.id_token("viewer").await;
-    assert_eq!(provider.authenticate(&former).await.unwrap().groups, ["viewers", "everybody"]);
+    let previous = fixture.id_token("viewer").await;
+    assert_eq!(provider.authenticate(&previous).await.unwrap().groups, ["viewers", "everybody"]);
     fixture.real.rotate_keys().await.unwrap();
     let new = fixture.id_token("admin").await;
     assert_eq!(provider.authenticate(&new).await, Err(InvalidCredentials::UnknownKey.into()));
     advance_clock(Duration::from_secs(60)).await;
     assert_eq!(provider.authenticate(&new).await.unwrap().subject, "admin");
-    assert_eq!(provider.authenticate(&former).await.unwrap().subject, "viewer");
+    assert_eq!(provider.authenticate(&previous).await.unwrap().subject, "viewer");
 
     fixture.real.rotate_keys().await.unwrap();
     let newest = fixture.id_token("admin").await;

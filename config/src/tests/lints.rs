@@ -20,7 +20,7 @@ fn thresholds_that_never_fire_are_accepted_with_a_warning() {
     assert_eq!(config.value.resources.len(), 2);
     let directory = format!("{}/", files.0.path().display());
     let concerns: Vec<_> =
-        config.concerns.iter().map(|found| found.to_string().replace(&directory, "")).collect();
+        config.ineffective.iter().map(|found| found.to_string().replace(&directory, "")).collect();
     assert_eq!(concerns.len(), 2, "{concerns:?}");
     assert!(
         concerns[0].starts_with(
@@ -47,11 +47,11 @@ fn lint_reports_settings_that_may_be_unintended() {
          - {type: SERVICE, name: q, check: {push: {ttl: 1h}}}\n\
          - {type: SERVICE, name: q, namespace: z, check: {push: {ttl: 1h}}}\n",
     )]);
-    let remarks = files.load().remarks;
+    let notes = files.load().notes;
     let directory = format!("{}/", files.0.path().display());
-    let remarks: Vec<_> = remarks.iter().map(|r| r.to_string().replace(&directory, "")).collect();
+    let notes: Vec<_> = notes.iter().map(|r| r.to_string().replace(&directory, "")).collect();
     assert_eq!(
-        remarks,
+        notes,
         [
             "b.yaml:3: resources[1]: checks the same target as `service:a` (b.yaml:2)",
             "b.yaml:4: resources[2].check.host: has results only if a node `n7` is in the cluster; this node is `n1`",

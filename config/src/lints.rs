@@ -7,7 +7,7 @@ use model::{CheckSpec, Kinds, ResourceSpec, decode::Problems};
 use super::resources::LocationFormatter;
 
 /// Reports settings that have no effect but are accepted because the first release accepted them.
-pub(crate) fn concerns(kinds: Kinds, specs: &[(String, ResourceSpec)], found: &Problems) {
+pub(crate) fn report_ineffective(kinds: Kinds, specs: &[(String, ResourceSpec)], found: &Problems) {
     for (pointer, spec) in specs {
         for concern in spec.warnings(kinds) {
             found.report(format!("{pointer}{}", concern.pointer), concern.detail);
@@ -16,7 +16,7 @@ pub(crate) fn concerns(kinds: Kinds, specs: &[(String, ResourceSpec)], found: &P
 }
 
 /// Reports settings that are valid but may be unintended.
-pub(crate) fn remarks(
+pub(crate) fn report_notes(
     kinds: Kinds,
     specs: &[(String, ResourceSpec)],
     node: &str,
