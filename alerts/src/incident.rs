@@ -193,7 +193,7 @@ impl Incident {
             ("Ended", self.ended.map(|ended| ended.wall.to_string())),
             ("Duration", Some(lasted(self).to_string())),
             ("Notified", Some(Vec::from_iter(self.notified.iter().cloned()).join(", "))),
-            ("Taken by", acknowledged),
+            ("Acknowledged by", acknowledged),
             ("Runbook", self.runbook.clone()),
         ];
         let mut out = format!("# Incident {}: {}\n\n", self.id, escape_markdown(&self.title));

@@ -29,11 +29,12 @@ impl Drop for Node {
     }
 }
 
+/// The gRPC port is ephemeral, because the quick start test, which runs in parallel, needs the default one.
 fn write_config(directory: &Path, port: u16, node: &str, resources: &str) -> String {
     let file = directory.join("b.yaml");
     let text = format!(
         "cluster: {{name: home, shards: 2}}\nnode: {{name: n1, data_dir: ./data, {node}}}\n\
-         listen: {{http: \"127.0.0.1:{port}\"}}\nresources: [{resources}]\n"
+         listen: {{http: \"127.0.0.1:{port}\", grpc: \"127.0.0.1:0\"}}\nresources: [{resources}]\n"
     );
     std::fs::write(&file, text).unwrap();
     file.to_str().unwrap().to_owned()

@@ -16,8 +16,12 @@ async fn post_query(app: &App, query: &str) -> Value {
 #[tokio::test]
 async fn the_schema_in_the_repository_is_the_one_that_is_served() {
     let served = App::start().await.get("/graphql").await.text();
-    let remedy = "api/schema.graphql is out of date; regenerate it: curl -s http://127.0.0.1:7420/graphql > api/schema.graphql";
-    assert!(served == include_str!("../../schema.graphql"), "{remedy}");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/schema.graphql");
+    if std::env::var_os("BELLWETHER_UPDATE").is_some() {
+        std::fs::write(path, &served).unwrap();
+    }
+    let stored = std::fs::read_to_string(path).unwrap();
+    assert!(stored == served, "api/schema.graphql is out of date; run `make fix`");
 }
 
 #[tokio::test(flavor = "multi_thread")]

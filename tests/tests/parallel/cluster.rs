@@ -202,7 +202,7 @@ async fn a_node_with_a_certificate_from_another_ca_is_rejected_and_counted() -> 
     let (client, first) = (node.client(), ours.nodes[0].client());
     eventually("both sides report the rejection", WAIT_TIMEOUT, async || {
         let message = client.get("/readyz").await?.text;
-        ensure!(message.contains("same cluster?"), "{message}");
+        ensure!(message.contains("not signed by a CA"), "{message}");
         let reported = first.get("/metrics").await?.success()?.text;
         let counted = "bellwether_peer_connections_refused_total{reason=\"foreign_authority\"}";
         let count = reported.lines().find_map(|line| line.strip_prefix(counted));

@@ -145,5 +145,5 @@ async fn semantics_21_a_resource_is_checked_from_the_region_that_it_names() -> R
     };
     all_are("HEALTHY", "").await?;
     cluster.nodes[2].kill()?;
-    all_are("UNKNOWN", "no node of region us-1 answers").await
+    all_are("UNKNOWN", "no node of region us-1 is reachable").await
 }

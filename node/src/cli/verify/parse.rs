@@ -231,7 +231,7 @@ impl<'de> Deserialize<'de> for Number {
             type Value = Number;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a whole number")
+                f.write_str("an integer")
             }
 
             fn visit_u64<E: de::Error>(self, number: u64) -> Result<Number, E> {
@@ -242,7 +242,7 @@ impl<'de> Deserialize<'de> for Number {
             }
 
             fn visit_str<E: de::Error>(self, text: &str) -> Result<Number, E> {
-                let number: u64 = text.parse().map_err(|_| E::custom("expected a whole number"))?;
+                let number: u64 = text.parse().map_err(|_| E::custom("expected an integer"))?;
                 self.visit_u64(number)
             }
         }
