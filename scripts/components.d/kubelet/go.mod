@@ -154,7 +154,7 @@ require (
 	sigs.k8s.io/yaml v1.6.0 // indirect
 )
 
-// Kubernetes requires these staging modules at an unpublished version, so they are replaced with released ones.
+// Kubernetes keeps these libraries in its own tree, and names them there by a version that nobody has published.
 replace (
 	k8s.io/api => k8s.io/api v0.35.4
 	k8s.io/apiextensions-apiserver => k8s.io/apiextensions-apiserver v0.35.4
