@@ -23,6 +23,6 @@ fn main() -> ExitCode {
         return ExitCode::from(2);
     }
     #[cfg(feature = "chaos")]
-    kit::chaos::strike_by(raft::chaos::strike);
+    kit::chaos::set_hook(raft::chaos::strike);
     cli::execute(cli::help::parse())
 }

@@ -77,6 +77,8 @@ pub(crate) fn apply(
 }
 
 /// Runs a command once per idempotency key; a retry gets the stored reply (SEMANTICS 17).
+///
+/// Replicas of different versions may store different wording in a rejection. No decision depends on that text.
 fn dispatch_idempotent(context: &mut Context<'_>, envelope: &Envelope) -> std::io::Result<Reply> {
     let Some(request) = &envelope.request else {
         return Ok(dispatch(context, &envelope.command));

@@ -72,7 +72,7 @@ impl Role {
     }
 }
 
-/// A term that this node leads, and the mapping from its boot clock to shard time.
+/// A Raft term in which this node is leader, and the mapping from its boot clock to the shard's replicated clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Leadership {
     /// The fencing token.

@@ -210,7 +210,7 @@ impl MemorySink {
 
 fn unavailable() -> SinkError {
     SinkError::Unavailable {
-        place: "memory".to_owned(),
+        location: "memory".to_owned(),
         problem: "injected failure".to_owned(),
         remedy: "disable the injection",
     }

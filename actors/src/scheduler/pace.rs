@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use crate::admission::Admission;
 
-/// First checks per second and CPU; a fraction of a CPU's capacity.
+/// Rate of initial checks, per second for each CPU. It uses only a fraction of what a CPU can do.
 const CHECKS_PER_SECOND_PER_CPU: u32 = 1_500;
 
 /// Rate limiter for the first checks of all shards of a node. Clones share it.

@@ -80,7 +80,7 @@ impl RuleContext<'_> {
             });
             render_context.query_results.insert(query, samples.collect::<Vec<_>>().into());
         }
-        Err(format!("the template makes {MAX_TEMPLATE_QUERIES} queries or more"))
+        Err(format!("a template must make fewer than {MAX_TEMPLATE_QUERIES} queries"))
     }
 }
 

@@ -34,7 +34,7 @@ pub(super) fn restrict_to_scope(
     Ok(Maintenance { selector, ..window })
 }
 
-/// Checks the total number of listed ids, because every shard stores a copy of them.
+/// Limits the total number of resource ids in all maintenance windows, because every shard stores a copy.
 ///
 /// # Errors
 ///

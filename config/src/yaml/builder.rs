@@ -116,7 +116,7 @@ impl<'b> Builder<'b> {
                 self.reject_tag(tag.as_deref(), location);
                 let (values, locations) = (Map::new(), Entries::new());
                 let (key, merged) = (Key::Expected, Vec::new());
-                self.open(anchor, location, Kind::Map { values, places: locations, key, merged })
+                self.open(anchor, location, Kind::Map { values, locations, key, merged })
             }
             Event::SequenceEnd | Event::MappingEnd => self.close(),
             Event::Alias(anchor) => self.alias(anchor, location),

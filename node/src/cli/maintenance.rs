@@ -26,7 +26,7 @@ pub(super) async fn run(
 ) -> Result<Verdict, CliError> {
     match command {
         MaintenanceCommand::Add(args) => {
-            add(&complete(args, client).await?, client, output).await?
+            add(&complete(args, client).await?, client, output).await?;
         }
         MaintenanceCommand::List => list(client, output).await?,
         MaintenanceCommand::End { name } => {

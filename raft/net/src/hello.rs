@@ -166,7 +166,7 @@ impl LocalNode {
         }
         // Accepting the connection would replace the working link to that peer.
         if hello.to != 0 && hello.to != self.node.0 {
-            return Err(PeerRejection::WrongNode { here: self.node, meant: NodeId(hello.to) });
+            return Err(PeerRejection::WrongNode { here: self.node, expected: NodeId(hello.to) });
         }
         Ok(Peer { node, name, version, is_reconnect: reconnect, caller: caller.clone() })
     }

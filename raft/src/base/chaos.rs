@@ -222,7 +222,7 @@ impl Point {
         Some(Self {
             percent: percent.parse().ok()?,
             after: after.parse().ok()?,
-            most: max.parse().ok()?,
+            max_hits: max.parse().ok()?,
             kind,
             value: value.parse().ok()?,
             passed: AtomicU64::new(0),
@@ -235,7 +235,9 @@ impl Point {
         let pass = self.passed.fetch_add(1, Relaxed);
         let drawn = xxh3_64_with_seed(&pass.to_le_bytes(), seed) % 1_000_000;
         let drawn = f64::from(u32::try_from(drawn).unwrap_or(0)) / 10_000.0;
-        pass >= self.after && drawn < self.percent && self.struck.fetch_add(1, Relaxed) < self.most
+        pass >= self.after
+            && drawn < self.percent
+            && self.struck.fetch_add(1, Relaxed) < self.max_hits
     }
 }
 

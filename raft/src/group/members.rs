@@ -235,7 +235,8 @@ impl Group {
             }
         };
         let deadline = self.scale(TRANSFER_TIMEOUT);
-        let late = MembershipError::TimedOut { group, what: "the leadership transfer", deadline };
+        let late =
+            MembershipError::TimedOut { group, operation: "the leadership transfer", deadline };
         timeout(deadline, gone).await.map_err(|_| late)
     }
 
@@ -271,6 +272,8 @@ async fn with_timeout<T, E: std::fmt::Display>(
     match timeout(MEMBERSHIP_TIMEOUT, work).await {
         Ok(Ok(_)) => Ok(()),
         Ok(Err(error)) => Err(MembershipError::Rejected { group, detail: error.to_string() }),
-        Err(_) => Err(MembershipError::TimedOut { group, what, deadline: MEMBERSHIP_TIMEOUT }),
+        Err(_) => {
+            Err(MembershipError::TimedOut { group, operation: what, deadline: MEMBERSHIP_TIMEOUT })
+        }
     }
 }

@@ -60,7 +60,7 @@ pub enum RestoreError {
     /// A group's backup is damaged or cannot be written.
     #[error("{} cannot be restored: {source}", GroupName(*.group))]
     Group {
-        /// The group.
+        /// The number of the Raft group.
         group: u64,
         /// The underlying error.
         source: io::Error,

@@ -103,7 +103,7 @@ fn is_shop(event: &ParsedEvent) -> bool {
     number.is_some_and(|n| n == "late" || n.parse::<usize>().is_ok_and(|n| n < SHOP))
 }
 
-/// Timestamps have millisecond precision, so an event in the same millisecond as the response may precede it.
+/// Timestamps have millisecond precision, so events in the response's millisecond cannot be ordered against it.
 fn is_after(event: &ParsedEvent, moment: WallTime) -> bool {
     WallTime::parse_rfc3339(&event.time).is_some_and(|time| time.0 > moment.0)
 }

@@ -61,7 +61,7 @@ async fn integration_oidc_users_sign_in_and_get_the_permissions_of_their_groups(
     ensure!(status == 403 && body.contains("lists no groups for you"), "{status} {body}");
 
     provider.kill()?;
-    // The node still redirects to the provider, so it is the browser that reports the provider as unreachable.
+    // The node redirects to the OIDC provider even while it is down, so the browser reports the failure.
     let response = Browser::new()?.open(&url(&node, "/auth/sign-in")?).await?;
     ensure!(response.status() == 303, "{}", response.status());
     for browser in &mut signed_in {

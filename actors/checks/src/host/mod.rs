@@ -62,7 +62,7 @@ impl HostProbe {
 
     async fn execute(&self, budget: Budget) -> Result<Sample, ProbeError> {
         if let Some(node) = &self.other_node {
-            let detail = format!("only the node {node} can check its host");
+            let detail = format!("this host check can only run on node {node}");
             return Err(ProbeError::missed(Miss::NoProber, detail));
         }
         let late = || {

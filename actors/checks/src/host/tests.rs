@@ -151,7 +151,10 @@ fn read_only_disk_fails_without_a_threshold() {
 #[tokio::test]
 async fn host_of_another_node_is_a_miss() {
     let (reason, detail) = miss(run_check(json!({"host": {"node": "n2"}})).await);
-    assert_eq!((reason, detail.as_str()), (Miss::NoProber, "only the node n2 can check its host"));
+    assert_eq!(
+        (reason, detail.as_str()),
+        (Miss::NoProber, "this host check can only run on node n2")
+    );
 }
 
 #[tokio::test]

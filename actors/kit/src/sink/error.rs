@@ -52,7 +52,11 @@ pub enum SinkError {
 
 impl From<client::tls::TlsFilesError> for SinkError {
     fn from(error: client::tls::TlsFilesError) -> Self {
-        Self::Misconfigured { place: error.location, problem: error.problem, remedy: error.remedy }
+        Self::Misconfigured {
+            location: error.location,
+            problem: error.problem,
+            remedy: error.remedy,
+        }
     }
 }
 
@@ -60,8 +64,8 @@ impl SinkError {
     /// Converts a file error, with a remedy that depends on its kind.
     #[must_use]
     pub fn io(path: &Path, error: &Error) -> Self {
-        let place = path.display().to_string();
-        Self::Unavailable { place, problem: error.to_string(), remedy: remedy(error.kind()) }
+        let location = path.display().to_string();
+        Self::Unavailable { location, problem: error.to_string(), remedy: remedy(error.kind()) }
     }
 }
 

@@ -85,9 +85,9 @@ impl SinkKind {
             open: |document, context| match typed::<S>(document) {
                 Ok(declared) => declared.open(context),
                 Err(error) => {
-                    let (place, problem) = (context.name, error.to_string());
+                    let (location, problem) = (context.name, error.to_string());
                     let remedy = "run the version that wrote the configuration";
-                    ready(Err(SinkError::Misconfigured { place, problem, remedy })).boxed()
+                    ready(Err(SinkError::Misconfigured { location, problem, remedy })).boxed()
                 }
             },
         }

@@ -67,7 +67,7 @@ impl From<SinkError> for SubscriptionError {
         match error {
             SinkError::Unavailable { location, problem, remedy } => {
                 let remedy = remedy.trim_end_matches("; retrying automatically");
-                Self::Unavailable { place: location, problem, remedy }
+                Self::Unavailable { location, problem, remedy }
             }
             error => Self::Sink(error),
         }

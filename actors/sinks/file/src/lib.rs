@@ -109,7 +109,7 @@ impl FileSink {
     async fn tail(&self, shard: ShardId) -> Result<Option<Tail>, SinkError> {
         let mut guard = None;
         loop {
-            let receiver = self.call(|reply| Request::Tail { shard, answer: reply }).await?;
+            let receiver = self.call(|reply| Request::Tail { shard, reply }).await?;
             match self.unwrap_reply(receiver.await)? {
                 TailLookup::Tail(tail) => return Ok(tail),
                 // Check again: the previous holder of the lock may have found the tail.

@@ -30,7 +30,7 @@ pub(super) async fn with_timeout<T>(
         }
     }
     Err(SinkError::Unavailable {
-        place: file.path.display().to_string(),
+        location: file.path.display().to_string(),
         problem: format!("sink {} did not open within {} s", file.name, limit.as_secs()),
         remedy: "check the disk or mount that the file is on, or choose another path for the sink",
     })

@@ -123,7 +123,7 @@ async fn load_token(path: &Path) -> Result<String, SinkError> {
 
 fn unreadable(path: &Path, error: &dyn Display) -> SinkError {
     SinkError::Misconfigured {
-        place: path.display().to_string(),
+        location: path.display().to_string(),
         problem: format!("cannot read the token: {error}"),
         remedy: "make token_file readable by the node's user",
     }

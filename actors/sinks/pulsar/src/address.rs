@@ -22,14 +22,14 @@ impl Address {
     /// The URL is not a valid broker address.
     pub(super) fn parse(url: &str) -> Result<Self, SinkError> {
         let invalid = |problem: String| SinkError::Misconfigured {
-            place: redact(url),
+            location: redact(url),
             problem,
             remedy: "write the broker's address as pulsar://HOST:PORT or pulsar+ssl://HOST:PORT",
         };
         let parsed = Url::parse(url).map_err(|error| invalid(error.to_string()))?;
         if !parsed.username().is_empty() || parsed.password().is_some() {
             return Err(SinkError::Misconfigured {
-                place: "the broker's address".to_owned(),
+                location: "the broker's address".to_owned(),
                 problem: "it contains a user or password".to_owned(),
                 remedy: "put a token in a file and set token_file",
             });

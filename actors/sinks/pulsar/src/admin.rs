@@ -80,7 +80,7 @@ pub(super) fn of(target: &PulsarTarget) -> Result<Admin, SinkError> {
 impl Admin {
     pub(super) fn new(url: &str) -> Result<Self, SinkError> {
         let invalid = |problem: String| SinkError::Misconfigured {
-            place: redact(url),
+            location: redact(url),
             problem,
             remedy: "write the admin URL as http://HOST:PORT or https://HOST:PORT",
         };
@@ -90,7 +90,7 @@ impl Admin {
         }
         if !base.username().is_empty() || base.password().is_some() {
             return Err(SinkError::Misconfigured {
-                place: "the admin URL".to_owned(),
+                location: "the admin URL".to_owned(),
                 problem: "it contains a user or password".to_owned(),
                 remedy: "put a token in a file and set token_file",
             });
@@ -105,7 +105,7 @@ impl Admin {
         let Self { base, incarnation_lock } = self;
         let tls = if base.scheme() == "https" { Some(access.tls().await?) } else { None };
         let http = http::client(tls.as_ref()).map_err(|problem| SinkError::Unavailable {
-            place: base.to_string(),
+            location: base.to_string(),
             problem,
             remedy: "check the node's log; retrying automatically",
         })?;
@@ -127,14 +127,14 @@ impl AdminClient<'_> {
         };
         if present == 0 {
             return Err(SinkError::Misconfigured {
-                place: topic.to_string(),
+                location: topic.to_string(),
                 problem: "there is a topic of this name without partitions".to_owned(),
                 remedy: "delete it (a consumer that connected first may have created it), or give the sink another topic",
             });
         }
         if present != shards {
             return Err(SinkError::Misconfigured {
-                place: topic.to_string(),
+                location: topic.to_string(),
                 problem: format!("it has {present} partitions, the cluster has {shards} shards"),
                 remedy: "give the sink another topic",
             });
@@ -324,7 +324,7 @@ impl AdminClient<'_> {
     }
 
     fn misconfigured(&self, path: &str, problem: String, remedy: &'static str) -> SinkError {
-        SinkError::Misconfigured { place: self.display_url(path), problem, remedy }
+        SinkError::Misconfigured { location: self.display_url(path), problem, remedy }
     }
 
     fn display_url(&self, path: &str) -> String {
@@ -333,7 +333,7 @@ impl AdminClient<'_> {
 
     fn failed(&self, path: &str, problem: String) -> SinkError {
         SinkError::Unavailable {
-            place: self.display_url(path),
+            location: self.display_url(path),
             problem,
             remedy: "check that the broker is running and that the namespace exists; retrying automatically",
         }
@@ -365,11 +365,11 @@ fn new_incarnation() -> String {
 /// Returns the last confirmed position in a partition's statistics, if its ledger has since been deleted.
 fn trimmed_position(stats: &Value) -> Option<MessageId> {
     let written = stats["lastConfirmedEntry"].as_str()?;
-    let (_, place) = MessageId::decode(&format!(":{written}"))?;
+    let (_, location) = MessageId::decode(&format!(":{written}"))?;
     let ledgers = stats["ledgers"].as_array().into_iter().flatten();
-    let mut of_place = ledgers.filter(|one| one["ledgerId"].as_u64() == Some(place.ledger));
+    let mut of_place = ledgers.filter(|one| one["ledgerId"].as_u64() == Some(location.ledger));
     let is_listed = of_place.any(|one| one["entries"].as_u64() > Some(0));
-    (!is_listed).then_some(place)
+    (!is_listed).then_some(location)
 }
 
 #[cfg(test)]

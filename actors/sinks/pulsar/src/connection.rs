@@ -80,7 +80,7 @@ impl<'a> PulsarConnection<'a> {
     }
 
     fn held(&self) -> SinkPosition {
-        let position = self.in_flight.position().map(|place| place.encode(&self.incarnation));
+        let position = self.in_flight.position().map(|location| location.encode(&self.incarnation));
         SinkPosition { offset: self.in_flight.acknowledged(), position }
     }
 

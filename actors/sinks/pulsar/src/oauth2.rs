@@ -138,7 +138,7 @@ impl TokenSource {
             (url.scheme() == "https" || is_open) && is_bare
         });
         parsed.map(drop).ok_or_else(|| SinkError::Misconfigured {
-            place: redact(issuer),
+            location: redact(issuer),
             problem: "it is not a valid issuer URL".to_owned(),
             remedy: "write the issuer's address as https://HOST",
         })
@@ -179,7 +179,7 @@ fn spawn_token_request(issuer: Arc<Issuer>) -> PendingToken {
         Ok(access_token)
     });
     let lost = |panic: tokio::task::JoinError| SinkError::Unavailable {
-        place: "the issuer".to_owned(),
+        location: "the issuer".to_owned(),
         problem: panic.to_string(),
         remedy: "check the node's log; retrying automatically",
     };
@@ -248,7 +248,7 @@ impl Issuer {
         let path = self.settings.key_file.clone();
         let name = path.display().to_string();
         let invalid = |problem: String| SinkError::Misconfigured {
-            place: self.settings.key_file.display().to_string(),
+            location: self.settings.key_file.display().to_string(),
             problem,
             remedy: "key_file must contain JSON with client_id and client_secret",
         };
@@ -288,7 +288,7 @@ impl Issuer {
 
     fn failed(&self, problem: String) -> SinkError {
         SinkError::Unavailable {
-            place: self.settings.issuer_url.clone(),
+            location: self.settings.issuer_url.clone(),
             problem,
             remedy: "check the issuer, the CAs in oauth2.ca_file and the credentials in oauth2.key_file; retrying \
              automatically",

@@ -43,14 +43,14 @@ impl TopicReader {
         let topic = TopicName::parse(&target.topic)?;
         if target.leaves_tls_unused() {
             return Err(SinkError::Misconfigured {
-                place: target.url.clone(),
+                location: target.url.clone(),
                 problem: "TLS files are configured, but no connection would use TLS".to_owned(),
                 remedy: "write it as pulsar+ssl://HOST:PORT",
             });
         }
         if target.sends_token_in_clear_text() {
             return Err(SinkError::Misconfigured {
-                place: target.admin_url.clone().unwrap_or_default(),
+                location: target.admin_url.clone().unwrap_or_default(),
                 problem: "the token would be sent in the clear".to_owned(),
                 remedy: "write it as https://HOST:PORT",
             });
@@ -76,7 +76,7 @@ impl TopicReader {
         let count = self.admin.client(&self.access).await?.partitions(&self.topic).await?;
         if count == 0 {
             return Err(SinkError::Misconfigured {
-                place: self.topic.to_string(),
+                location: self.topic.to_string(),
                 problem: "there is no such topic with partitions".to_owned(),
                 remedy: "check its name; the sink creates it when it starts",
             });
@@ -182,7 +182,7 @@ impl ReadPosition {
         match self.0 {
             At::Oldest => (MessageId::EARLIEST, None),
             At::Latest => (MessageId::LATEST, None),
-            At::After(place) => (place, Some(place)),
+            At::After(location) => (location, Some(location)),
         }
     }
 }

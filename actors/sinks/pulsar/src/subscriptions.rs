@@ -126,7 +126,7 @@ impl PulsarSink {
         let silent = all.saturating_sub(stats.partitions.len());
         if silent > 0 {
             return Err(SubscriptionError::Unavailable {
-                place: self.topic.to_string(),
+                location: self.topic.to_string(),
                 problem: format!("{silent} of its {all} partitions do not respond"),
                 remedy: "check the brokers",
             });

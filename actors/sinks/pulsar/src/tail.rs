@@ -70,20 +70,20 @@ pub(super) async fn read(
     let wanted = cursor.position.filter(|_| same);
     let mut consumer = Consumer::open(broker_connection, partition_ref.topic, wanted, 1).await?;
     let mut first = consumer.next(broker_connection).await?;
-    let mut place = delivery::SinkBounds { same, found: None, oldest: None, end: consumer.last };
+    let mut location = delivery::SinkBounds { same, found: None, oldest: None, end: consumer.last };
     if let Some(position) = wanted {
-        place.found = first.as_ref().map(|(position, _)| *position);
-        if place.found != Some(position) {
+        location.found = first.as_ref().map(|(position, _)| *position);
+        if location.found != Some(position) {
             consumer.close(broker_connection).await?;
             consumer = Consumer::open(broker_connection, partition_ref.topic, None, 2).await?;
             first = consumer.next(broker_connection).await?;
             if first.is_none() {
-                place.end = partition_ref.admin.last_position(partition_ref.topic).await?;
+                location.end = partition_ref.admin.last_position(partition_ref.topic).await?;
             }
         }
     }
-    place.oldest = first.as_ref().map(|(position, _)| *position);
-    let (mut reading, from) = SinkScan::begin(cursor, &place);
+    location.oldest = first.as_ref().map(|(position, _)| *position);
+    let (mut reading, from) = SinkScan::begin(cursor, &location);
     if matches!(from, ReadFrom::After(_)) {
         if let Some((position, payload)) = &first
             && let Some(sent) =
@@ -134,7 +134,7 @@ fn decode_cursor(
         .as_deref()
         .map(|text| MessageId::decode(text).unwrap_or(("", MessageId::EARLIEST)));
     let same = read.is_none_or(|(of, _)| of == incarnation);
-    let position = read.map(|(_, place)| place);
+    let position = read.map(|(_, location)| location);
     (delivery::SinkCursor { epoch, session, offset, position }, same)
 }
 

@@ -21,7 +21,7 @@ impl TopicName {
     /// The name is invalid, or the topic is not persistent.
     pub(super) fn parse(text: &str) -> Result<Self, SinkError> {
         let invalid = || SinkError::Misconfigured {
-            place: text.to_owned(),
+            location: text.to_owned(),
             problem: "it is not the name of a persistent topic".to_owned(),
             remedy: "write it as persistent://TENANT/NAMESPACE/NAME",
         };
@@ -119,8 +119,8 @@ mod tests {
 
     #[test]
     fn message_id_round_trips() {
-        let place = MessageId { ledger: 12, entry: 3 };
-        assert_eq!(MessageId::decode(&place.encode("a-life")), Some(("a-life", place)));
+        let location = MessageId { ledger: 12, entry: 3 };
+        assert_eq!(MessageId::decode(&location.encode("a-life")), Some(("a-life", location)));
         for text in ["", "12:3", "life:12", "life:x:3", "life:12:-1"] {
             assert_eq!(MessageId::decode(text), None, "{text}");
         }

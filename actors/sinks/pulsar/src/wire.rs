@@ -104,16 +104,16 @@ impl<'a> BrokerConnection<'a> {
     ) -> Result<Self, SinkError> {
         let channel = dial(&Address::parse(url)?, tls.as_ref()).await;
         let channel = channel.map_err(|problem| SinkError::Unavailable {
-            place: url.to_owned(),
+            location: url.to_owned(),
             problem,
             remedy: "check that the broker is running and reachable; retrying automatically",
         })?;
         let framed = Framed::new(channel, BoundedCodec::default());
-        let (place, last_received, pending_reply) =
+        let (location, last_received, pending_reply) =
             (url.to_owned(), Instant::now(), PendingReply::Nothing);
         let mut broker_connection = Self {
             framed,
-            url: place,
+            url: location,
             access,
             tls,
             requests: 0,
@@ -315,7 +315,7 @@ impl<'a> BrokerConnection<'a> {
     }
 
     pub(super) fn failed(&self, problem: &str, remedy: &'static str) -> SinkError {
-        SinkError::Unavailable { place: self.url.clone(), problem: problem.to_owned(), remedy }
+        SinkError::Unavailable { location: self.url.clone(), problem: problem.to_owned(), remedy }
     }
 
     pub(super) fn server_error(&self, error: i32, text: &str) -> SinkError {
@@ -360,12 +360,12 @@ mod tests {
     /// Builds a connection without the `CONNECT` handshake.
     fn wire(access: &Access, near: DuplexStream) -> BrokerConnection<'_> {
         let channel: Box<dyn Channel> = Box::new(near);
-        let (place, last_received, pending_reply) =
+        let (location, last_received, pending_reply) =
             ("pulsar://b.example".to_owned(), Instant::now(), PendingReply::Nothing);
         let framed = Framed::new(channel, BoundedCodec::default());
         BrokerConnection {
             framed,
-            url: place,
+            url: location,
             access,
             tls: None,
             requests: 0,

@@ -42,7 +42,9 @@ pub(super) fn has_never_reported(resource: &Resource) -> bool {
     resource.check.get("push").is_some()
         && resource.health_status == "UNKNOWN"
         && (reason.starts_with("not checked yet")
-            || reason.ends_with("; this check has never reported"))
+            || reason.ends_with("; this check has never reported")
+            // The wording of 0.2.0, and of clusters that still have such a node.
+            || reason.ends_with(", and none before"))
 }
 
 fn describe_miss_reason(reason: &str, resource: &Resource) -> String {

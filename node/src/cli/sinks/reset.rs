@@ -99,7 +99,7 @@ fn consequence(name: &str, to: ResetTo, sink: &SinkView) -> String {
         ResetTo::Next(shard, next) => {
             let (next, acknowledged) = (next.0, acknowledged(sink, shard));
             match next.checked_sub(acknowledged + 1) {
-                Some(0) => format!("shard {shard} already continues with event {next} for {name}"),
+                Some(0) => format!("no change: event {next} of shard {shard} is next for {name}"),
                 Some(passed) => format!(
                     "{} events of shard {shard} will never be sent to {name}",
                     grouped(passed)
@@ -145,7 +145,7 @@ mod tests {
     fn prompt_describes_the_effect_of_the_reset() {
         assert_eq!(prompt_for("oldest"), "all stored events will be sent to pulsar again");
         assert_eq!(prompt_for("latest"), "1,234 events will never be sent to pulsar");
-        assert_eq!(prompt_for("1:8"), "shard 1 already continues with event 8 for pulsar");
+        assert_eq!(prompt_for("1:8"), "no change: event 8 of shard 1 is next for pulsar");
         assert_eq!(prompt_for("1:10"), "2 events of shard 1 will never be sent to pulsar");
         assert_eq!(prompt_for("1:7"), "1 events of shard 1 will be sent to pulsar again");
         assert_eq!(prompt_for("1:1"), "7 events of shard 1 will be sent to pulsar again");

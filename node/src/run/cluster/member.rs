@@ -157,7 +157,7 @@ async fn register_metadata(shards: Shards, facts: NodeDescription) {
             }
             Err(reason @ raft::ProposeError::DiskFull { .. }) => warn!("{reason}"),
             Err(reason) => {
-                debug!(%reason, "cannot register this node's address with the cluster yet")
+                debug!(%reason, "cannot register this node's address with the cluster yet");
             }
         }
         sleep(RETRY_DELAY).await;

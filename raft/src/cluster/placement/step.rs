@@ -40,9 +40,7 @@ impl GroupMove<'_> {
         };
         let successors = self.successors(&self.aim.voters);
         match cluster.leaving(leader).or_else(|| self.is_full(leader, &successors)) {
-            Some(reason) if !successors.is_empty() => {
-                Next::HandOver { heirs: successors, why: reason }
-            }
+            Some(reason) if !successors.is_empty() => Next::HandOver { heirs: successors, reason },
             _ if self.is_at_target() => self.learners(),
             _ => match self.towards(leader) {
                 Next::Blocked(reason) => {
@@ -167,7 +165,7 @@ impl GroupMove<'_> {
             let label = cluster.label(leader);
             return Next::Blocked(format!("{label} leads, and no other voter can take over"));
         }
-        Next::HandOver { heirs: successors, why: target.reason.clone() }
+        Next::HandOver { heirs: successors, reason: target.reason.clone() }
     }
 
     fn not_caught_up(&self, missing: &[NodeId], ready: &[NodeId]) -> Next {

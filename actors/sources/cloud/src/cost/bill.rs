@@ -22,7 +22,7 @@ pub(super) struct Bill {
     per_day: HashMap<String, Vec<(String, f64)>>,
 }
 
-/// A delivery and the days that are taken from it.
+/// One billing export from the provider, and the days for which the bill uses its rows.
 #[derive(Debug)]
 struct BillPart {
     sheet: Arc<CostSheet>,
