@@ -24,6 +24,15 @@ const KEYS: &[(&str, &str, &str)] = &[
     ("history", "scrape_configs", "move it to `history.scrape_configs`"),
     ("history", "remote_write", "move it to `history.remote_write`"),
     ("history", "retention", "set the retention of samples in `history.retention`"),
+    (
+        "history",
+        "global",
+        "set `scrape_interval` and `scrape_timeout` on each job in `history.scrape_configs`, and \
+         `evaluation_interval` and `external_labels` under `alerts`",
+    ),
+    ("history", "modules", "set the options of a probe under `check`, on each item of `resources`"),
+    ("history", "web", "set the address of the dashboard and the API in `listen.http`"),
+    ("history", "storage", "use `node.data_dir` and `history.retention`"),
     ("resources", "monitors endpoints checks targets", "list what to monitor under `resources`"),
     (
         "resources depends_on",
@@ -58,8 +67,32 @@ const KEYS: &[(&str, &str, &str)] = &[
         "valid_status_codes accepted_statuscodes expected_status status_code status_codes",
         "use `status`, such as `status: [200, 301]`",
     ),
+    (
+        "body_contains",
+        "authorization bearer_token token",
+        "use `bearer_token_file` or `bearer_token_secret`; for a password, use `basic_auth`",
+    ),
+    (
+        "body_contains",
+        "fail_if_ssl fail_if_not_ssl",
+        "remove it; the scheme of `url` selects TLS, and redirects are not followed by default",
+    ),
+    (
+        "body_contains send starttls",
+        "preferred_ip_protocol ip_protocol_fallback ipFamily",
+        "remove it; IPv4 addresses are tried first, then IPv6",
+    ),
     ("body_contains", "keyword contains expect", "use `body_contains`"),
-    ("body_regex", "fail_if_body_not_matches_regexp regex", "use `body_regex`"),
+    (
+        "body_regex",
+        "fail_if_body_not_matches_regexp fail_if_not_matches_regexp regex regexp",
+        "use `body_regex`",
+    ),
+    (
+        "body_regex",
+        "fail_if_body_matches_regexp fail_if_matches_regexp invertKeyword",
+        "a check cannot fail on a match; use `body_regex` for what a healthy body must match",
+    ),
     ("body_contains", "conditions", "use `status`, `body_contains`, or `json_path` with `equals`"),
     ("json_path", "jsonPath expectedValue", "use `json_path` with `equals`"),
     (
@@ -68,6 +101,7 @@ const KEYS: &[(&str, &str, &str)] = &[
         "use `follow_redirects`, the number of redirects to follow (0 by default)",
     ),
     ("send", "query_response", "use `send` and `expect`"),
+    ("send", "tls ssl starttls", "to check a TLS port, use a `tls` check instead of `tcp`"),
     ("expect", "query_name query-name", "in a `dns` check, use `name`"),
     (
         "expect",
@@ -77,6 +111,11 @@ const KEYS: &[(&str, &str, &str)] = &[
     ("server", "dns_resolve_server resolver nameserver", "use `server`"),
     ("expect", "validate_answer_rrs conditions", "use `expect`"),
     ("ttl", "heartbeat period grace", "use `ttl`, the maximum time between reports"),
+    (
+        "ttl",
+        "schedule cron tz timezone",
+        "a `push` check has no schedule; set `ttl` to the longest gap between runs plus a margin",
+    ),
 ];
 
 /// Rows of a check kind, the usual resource type for it, and the names that users try for it.

@@ -99,24 +99,27 @@ fn hint(parent: Option<&str>, word: &str) -> Option<String> {
                 "to validate a configuration, run `bellwether check config {word}`"
             ));
         }
-        (None, "add") => {
+        (None, "add" | "create") => {
             return Some(format!(
                 "declare the resource under `resources:` in the configuration file (see `bellwether explain \
                  resource`), then {RELOAD}"
             ));
         }
-        (None, "delete") => {
+        (None, "delete" | "remove" | "rm") => {
             return Some(format!(
                 "remove the resource from the configuration file, then {RELOAD}; for a resource that was \
                  declared through the API, send DELETE /api/v1/infrastructure/resources/ID"
             ));
+        }
+        (Some("describe" | "get"), _) => {
+            "name one resource with one word: its ID, such as `endpoint:shop`, or its short name, such as `shop`"
         }
         (None | Some("config"), "reload") => RELOAD,
         (None, "status") => {
             "`bellwether get` shows the health of resources, `bellwether cluster status` the nodes, and \
              `bellwether config status` the active configuration"
         }
-        (None, "silence") => {
+        (None, "silence" | "mute" | "pause") => {
             "silence an incident on the dashboard's Alerts page, or use `amtool silence add`; for planned work, \
              run `bellwether maintenance add ID --for 1h`"
         }
@@ -188,6 +191,11 @@ mod tests {
         for (line, tip) in [
             ("add https://shop.example", "`resources:`"),
             ("delete shop", "DELETE /api"),
+            ("create", "`resources:`"),
+            ("rm shop", "DELETE /api"),
+            ("pause shop", "`bellwether maintenance add"),
+            ("describe endpoint shop", "`endpoint:shop`"),
+            ("get endpoint shop", "`endpoint:shop`"),
             ("-o json status", "`bellwether get`"),
             ("reload", "SIGHUP"),
             ("silence", "amtool"),
