@@ -98,7 +98,7 @@ fn group_reasons(
     let route = group.route.map(|index| &config.routing.routes[index]);
     let path = route.map_or("(since removed)", |route| &route.path);
     let mut lines = vec![format!(
-        "the route {path} sends it to {}, in the group {} of {}",
+        "the route {path} sends it to the receiver {} (group labels: {}, alerts in the group: {})",
         group.receiver,
         format_labels(&group.labels),
         group.members.len().max(1)
@@ -120,7 +120,7 @@ fn group_reasons(
             route.map(|route| format!(", every {}", route.group_interval)).unwrap_or_default();
         lines.extend(match (&delivery.error, delivery.told_at) {
             (Some(error), _) if delivery.owed.is_some() => Some(format!(
-                "{name} has failed {} times, and is being retried: {error}",
+                "{name} is being retried (failed attempts: {}): {error}",
                 delivery.failures
             )),
             (_, Some(at)) if delivery.told.contains(&fingerprint) && alert.is_firing() => {

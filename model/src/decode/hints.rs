@@ -131,9 +131,16 @@ const KINDS: &[(&str, ResourceType, &str)] = &[
 
 /// Returns the hint for an unknown key of a mapping that allows the keys in `allowed`.
 pub(crate) fn for_key(key: &str, allowed: &[&str]) -> Option<&'static str> {
+    // Long names may have one typo; short ones would be confused with each other.
+    let is_match = |name: &str| {
+        name == key
+            || (name.len() >= 12
+                && key.len().abs_diff(name.len()) <= 1
+                && strsim::osa_distance(key, name) == 1
+                && !allowed.iter().any(|known| strsim::osa_distance(key, known) <= 1))
+    };
     let row = KEYS.iter().find(|(markers, names, _)| {
-        names.split(' ').any(|name| name == key)
-            && markers.split(' ').any(|marker| allowed.contains(&marker))
+        names.split(' ').any(is_match) && markers.split(' ').any(|marker| allowed.contains(&marker))
     });
     row.map(|(_, _, hint)| *hint)
 }

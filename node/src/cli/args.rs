@@ -399,13 +399,13 @@ pub(crate) struct AddArgs {
     #[arg(short = 'l', long, value_name = "SELECTOR", value_parser = selector)]
     pub(crate) selector: Option<String>,
     /// Start, in local time ("2027-01-31 22:00") or RFC 3339; the past does not count as maintenance [default: now]
-    #[arg(long, value_name = "TIME", value_parser = super::time::parse)]
+    #[arg(long, alias = "start", value_name = "TIME", value_parser = super::time::parse)]
     pub(crate) starts: Option<WallTime>,
     /// Length of the window
-    #[arg(long = "for", value_name = "DURATION", group = "end")]
+    #[arg(long = "for", alias = "duration", value_name = "DURATION", group = "end")]
     pub(crate) lasts: Option<Millis>,
     /// End, in local time or RFC 3339
-    #[arg(long, value_name = "TIME", group = "end", value_parser = super::time::parse)]
+    #[arg(long, aliases = ["end", "ends"], value_name = "TIME", group = "end", value_parser = super::time::parse)]
     pub(crate) until: Option<WallTime>,
     /// Reason for the maintenance
     #[arg(long, value_name = "TEXT")]

@@ -187,10 +187,20 @@ fn unknown(name: &str) -> CliError {
         return CliError::Failed(format!("`{parent}` has no key `{key}`{}", nearest(key, &known)));
     }
     let sections = section_topics();
-    let known: Vec<&str> = topics()
+    let mut known: Vec<&str> = topics()
         .map(|topic| topic.name)
         .chain(sections.iter().filter_map(|topic| topic["name"].as_str()))
         .collect();
+    known.sort_unstable();
+    known.dedup();
+    let paths: Vec<String> = known
+        .iter()
+        .map(|topic| format!("{topic}.{name}"))
+        .filter(|path| !rows_named(path).is_empty())
+        .collect();
+    if !paths.is_empty() {
+        return CliError::Failed(format!("`{name}` is a key; name it as {}", paths.join(" or ")));
+    }
     CliError::Failed(format!(
         "there is no check, source, sink, section or receiver `{name}`{}",
         nearest(name, &known)

@@ -131,6 +131,9 @@ async fn with_hint(id: &ResourceId, rejection: ErrorResponse, client: &Client) -
     let rows: Vec<Resource> = first_page.and_then(|page| decode(&page.body)).unwrap_or_default();
     let mut known: Vec<&str> = type_filter::known().collect();
     known.splice(0..0, rows.iter().map(|row| &*row.resource_id));
+    if !id.as_str().contains(':') {
+        known.extend(rows.iter().filter_map(|row| row.resource_id.rsplit(':').next()));
+    }
     let hint = nearest(id.as_str(), &known);
     let hint = if hint.starts_with(", did") { hint } else { "; `bellwether get` lists all".into() };
     ErrorResponse { detail: format!("there is no resource `{id}`{hint}"), ..rejection }

@@ -4,6 +4,7 @@ mod preflight;
 
 use api::response::WindowView;
 use model::{ResourceId, WallTime};
+use reqwest::StatusCode;
 use serde_json::{Value, json};
 
 use super::{
@@ -30,13 +31,40 @@ pub(super) async fn run(
         }
         MaintenanceCommand::List => list(client, output).await?,
         MaintenanceCommand::End { name } => {
-            client.write(&MAINTENANCE, name, None).await?;
+            let name = end(name, client).await?;
             note(&format!(
                 "{name} has ended; its resources show their own health from the next check on"
             ));
         }
     }
     Ok(Verdict::Good)
+}
+
+/// Ends the window with this name, or else the only window that was added for a resource of this id or short name.
+/// Returns the window's name.
+async fn end(name: &str, client: &Client) -> Result<String, CliError> {
+    let missing = match client.write(&MAINTENANCE, name, None).await {
+        Err(CliError::Api(error)) if error.status == StatusCode::NOT_FOUND => CliError::Api(error),
+        other => return other.map(|_| name.to_owned()),
+    };
+    let Ok(response) = client.get(&MAINTENANCE, &[], &Query::new()).await else {
+        return Err(missing);
+    };
+    let windows: Vec<WindowView> = decode(&response.body)?;
+    let is_generated_for = |window: &&WindowView| {
+        matches!(window.resource_ids.as_slice(), [id] if window.name.starts_with(&format!("{id}-"))
+            && (id == name || id.rsplit(':').next() == Some(name)))
+    };
+    let found: Vec<&str> =
+        windows.iter().filter(is_generated_for).map(|window| window.name.as_str()).collect();
+    match found.as_slice() {
+        [] => Err(missing),
+        [only] => client.write(&MAINTENANCE, only, None).await.map(|_| (*only).to_owned()),
+        several => Err(CliError::Failed(format!(
+            "`{name}` has several maintenance windows; name one of them: {}",
+            printable(&several.join(", "))
+        ))),
+    }
 }
 
 /// Resolves short names. A lone argument without a selector is the resource, and its window gets a generated name.

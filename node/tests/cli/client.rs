@@ -3,7 +3,7 @@
 use crate::support::{Canned, Server, bellwether};
 use serde_json::json;
 
-fn row(id: &str, status: &str) -> serde_json::Value {
+pub(crate) fn row(id: &str, status: &str) -> serde_json::Value {
     json!({"resource_id": id, "resource_type": "HOST", "name": id, "health_status": status,
         "reason": "cpu_usage_percent 91.2 above 85", "health_since": "2026-01-01T00:00:00.000Z",
         "last_updated": "2026-01-01T00:00:00.000Z", "sequence": 2, "labels": {"team": "shop"},

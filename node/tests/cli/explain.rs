@@ -49,3 +49,9 @@ fn an_unknown_page_is_an_error() {
     let run = bellwether(&["explain", "--page", "cly"]);
     assert!(run.code == 1 && run.stderr.contains("`cli`"), "{run:?}");
 }
+
+#[test]
+fn a_bare_key_is_pointed_to_its_topic() {
+    let run = bellwether(&["explain", "body_contains"]);
+    assert!(run.code == 1 && run.stderr.contains("http.body_contains"), "{run:?}");
+}

@@ -119,3 +119,30 @@ fn describe_shows_that_a_push_resource_never_reported() {
         assert!(run.stdout.contains("/resources/job:a/observations"), "{run:?}");
     }
 }
+
+#[test]
+fn a_misspelt_short_name_gets_a_suggestion() {
+    let row = crate::client::row("endpoint:shpo", "HEALTHY");
+    let page = route(&format!("{RESOURCES}?limit=5000"), &json!([row]));
+    let run = node_with(&["endpoint:shpo"], vec![page]).run(&["describe", "shop"]);
+    assert!(run.stderr.contains("did you mean `shpo`?"), "{run:?}");
+}
+
+#[test]
+fn a_generated_window_is_ended_by_its_resource() {
+    const WINDOWS: &str = "/api/v1/infrastructure/maintenance";
+    let end = |names: &[&str]| {
+        let window = |name| json!({"name": name, "resource_ids": ["endpoint:shop"]});
+        let server = Server::start(vec![
+            (format!("{WINDOWS}/shop"), Canned::empty(404)),
+            route(WINDOWS, &names.iter().map(window).collect()),
+            (format!("{WINDOWS}/endpoint:shop-1"), Canned::empty(204)),
+        ]);
+        server.run(&["maintenance", "end", "shop"])
+    };
+    let run = end(&["endpoint:shop-1", "upgrade"]);
+    assert!(run.code == 0 && run.stderr.starts_with("endpoint:shop-1 has ended"), "{run:?}");
+    let run = end(&["endpoint:shop-1", "endpoint:shop-2"]);
+    assert!(run.code == 1 && run.stderr.contains("endpoint:shop-1, endpoint:shop-2"), "{run:?}");
+    assert_eq!(end(&["upgrade"]).code, 1);
+}

@@ -134,7 +134,8 @@ impl HttpProbe {
             let hop = redirect_chain.step().clone();
             let request =
                 self.plan.request(&hop, &own_headers, cookie_jar.header(&own_headers, &hop))?;
-            let response = self.send(&hop, request, budget, measurements).await?;
+            let response = self.send(&hop, request, budget, measurements).await;
+            let response = response.map_err(|error| reasons::with_scheme_hint(&hop, error))?;
             cookie_jar.store(response.headers(), &hop);
             match redirect_chain.follow(&response, |next| cookie_jar.header(&own_headers, next)) {
                 Ok(false) => return self.evaluate(&hop, response, budget, measurements).await,

@@ -3,7 +3,7 @@
 //! Invariant: URLs in reasons have no credentials, query or fragment, and are short enough that the hint after them
 //! fits into [`model::outcome::MAX_REASON`].
 
-use client::ProbeError;
+use client::{ProbeError, tls::NOT_TLS};
 use hyper::{StatusCode, header::LOCATION};
 use url::Url;
 
@@ -58,6 +58,17 @@ pub(super) fn with_request(hop: &Hop, error: ProbeError) -> ProbeError {
             ProbeError::Failed { severity, reason }
         }
         missed => missed,
+    }
+}
+
+/// Suggests `http://` if an `https://` URL points to a plain-text port.
+pub(super) fn with_scheme_hint(hop: &Hop, error: ProbeError) -> ProbeError {
+    match error {
+        ProbeError::Failed { severity, reason } if reason == NOT_TLS => {
+            let reason = format!("{reason}; check the port, or use an http:// URL");
+            with_request(hop, ProbeError::Failed { severity, reason })
+        }
+        other => other,
     }
 }
 

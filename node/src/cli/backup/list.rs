@@ -13,15 +13,17 @@ use crate::cli::{
     quantity::size,
     rows::{format_scalar, items, text},
     table::TableView,
-    text::{age_of, grouped, now},
+    text::{age_of, counted, grouped, now},
 };
 
 /// Formats a one-line summary of a backup.
 pub(super) fn summary(manifest: &Manifest) -> String {
-    let (cluster, shards) = (&manifest.cluster.name, manifest.shards);
-    let (resources, events) = (grouped(manifest.resources()), grouped(manifest.events()));
+    let count = |count: u64, noun| counted(usize::try_from(count).unwrap_or(usize::MAX), noun);
+    let (cluster, shards) = (&manifest.cluster.name, count(manifest.shards.into(), "shard"));
+    let resources = count(manifest.resources(), "resource");
+    let events = count(manifest.events(), "event");
     let bytes = size(manifest.size());
-    format!("cluster {cluster}, {shards} shards, {resources} resources, {events} events, {bytes}")
+    format!("cluster {cluster}, {shards}, {resources}, {events}, {bytes}")
 }
 
 /// Lists all backups in a location, oldest first.

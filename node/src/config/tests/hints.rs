@@ -39,6 +39,7 @@ fn keys_of_a_resource_point_to_the_right_key() {
         ("insecure: true", "under `check.http`, set `verify: false`"),
         ("check: {http: {insecure_skip_verify: true}}", "set `verify: false`"),
         ("check: {http: {valid_status_codes: [200]}}", "use `status`"),
+        ("check: {http: {vaild_status_codes: [200]}}", "use `status`"),
         ("check: {http: {authorization: {}}}", "use `bearer_token_file`"),
         ("check: {http: {fail_if_not_ssl: true}}", "the scheme of `url`"),
         ("check: {http: {preferred_ip_protocol: ip4}}", "IPv4 addresses are tried first"),

@@ -157,3 +157,20 @@ async fn reason_mentions_a_required_client_certificate() {
     let with = json!({"client_cert_file": own.path()});
     assert_passed(&run_check(check(address, file.path(), with)).await);
 }
+
+#[tokio::test]
+async fn https_to_a_plain_port_names_the_url_and_the_remedy() {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("https://{}/", listener.local_addr().unwrap());
+    tokio::spawn(async move {
+        let (mut stream, _) = listener.accept().await.unwrap();
+        stream.write_all(b"HTTP/1.1 400 Bad Request\r\n\r\n").await.unwrap();
+        // Closing with unread input would reset the connection.
+        tokio::io::copy(&mut stream, &mut tokio::io::sink()).await.ok();
+    });
+    let found = reason(run_check(json!({"http": {"url": url, "verify": false}})).await);
+    assert!(
+        found.starts_with(&format!("GET {url}: ")) && found.ends_with("http:// URL"),
+        "{found}"
+    );
+}
