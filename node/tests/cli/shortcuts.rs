@@ -132,7 +132,10 @@ fn a_misspelt_short_name_gets_a_suggestion() {
 fn a_generated_window_is_ended_by_its_resource() {
     const WINDOWS: &str = "/api/v1/infrastructure/maintenance";
     let end = |names: &[&str]| {
-        let window = |name| json!({"name": name, "resource_ids": ["endpoint:shop"]});
+        let window = |name| {
+            json!({"name": name, "resource_ids": ["endpoint:shop"], "starts_at": "", "ends_at": "",
+                "reason": "", "version": 1, "missing_shards": [], "covers": 1, "unknown_ids": []})
+        };
         let server = Server::start(vec![
             (format!("{WINDOWS}/shop"), Canned::empty(404)),
             route(WINDOWS, &names.iter().map(window).collect()),
