@@ -128,7 +128,7 @@ impl Store {
         })
     }
 
-    /// Appends a batch. Queries see it immediately, and it is durable after the next [`Self::seal`].
+    /// Appends a batch. Queries see it immediately, and it is durable after the next [`Self::flush`].
     pub fn append(&self, batch: &Batch) {
         self.append_within(batch, usize::MAX);
     }

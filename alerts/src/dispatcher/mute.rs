@@ -14,7 +14,7 @@ pub struct MuteReason {
     pub silenced_by: Vec<String>,
     /// An alert that inhibits it.
     pub inhibited_by: Option<Fingerprint>,
-    /// See [`crate::Wanted::suppression`].
+    /// See [`crate::DesiredAlert::suppression`].
     pub suppression: Option<String>,
 }
 

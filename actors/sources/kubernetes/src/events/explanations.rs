@@ -73,7 +73,7 @@ impl Explanations {
         oldest.inspect(|name| self.forget(name)).is_some()
     }
 
-    /// See [`crate::World::event_message`].
+    /// See [`crate::state::ClusterState::event_message`].
     pub(super) fn of(&self, name: &Name, about: &[&str]) -> Option<&str> {
         let events = self.objects.get(name)?;
         let is_current = |entry: &&EventMessage| events.last.since(entry.at) < HOLD_TIME;
