@@ -69,7 +69,7 @@ pub struct ConfigShardView {
 impl ConfigView {
     fn of(status: ConfigStatus, facts: ConfigFacts, kinds: Kinds) -> Self {
         let shard = |(shard, version)| ConfigShardView { shard, version };
-        // Version 0 means that there is no document, so ignore the placeholder.
+        // Version 0 means that no configuration is stored, so its document and load time are meaningless.
         let loaded = status.version > 0;
         let text = if loaded { status.document } else { String::new() };
         Self {

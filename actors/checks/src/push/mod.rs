@@ -48,7 +48,7 @@ curl http://127.0.0.1:7420/api/v1/infrastructure/resources/service:backup/observ
 /// The `push` check kind.
 pub const KIND: CheckKind = CheckKind::of::<Push>();
 
-/// Builds placeholder probes for resources whose results are pushed.
+/// A push check has nothing to probe: its results arrive through the API. Running its probe reports a missed check.
 struct Push;
 
 impl Prober for Push {
