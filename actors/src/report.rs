@@ -4,7 +4,7 @@ mod collector;
 mod commit;
 
 use kit::ProbeResult;
-use model::{Metrics as Measured, Miss, Outcome, ShardId, Term};
+use model::{Metrics as Measured, Miss, Outcome, ShardId, Term, diagnosis::DIAGNOSIS_RULES};
 use raft::{Report, ReportBody, Shards, bug};
 use tokio::sync::oneshot;
 use tracing::debug;
@@ -84,8 +84,9 @@ impl Reporter {
 
     fn count(&self, resource: &ScheduledResource, body: &ReportBody) {
         let outcome = match body {
-            ReportBody::Result { outcome: Outcome::Passed { .. }, .. } => "ok",
-            ReportBody::Result { outcome: Outcome::Failed { .. }, .. } => "failed",
+            ReportBody::Result { outcome, .. } | ReportBody::Diagnosed { outcome, .. } => {
+                if outcome.is_passed() { "ok" } else { "failed" }
+            }
             ReportBody::Missed { reason }
             | ReportBody::CaughtUp { reason }
             | ReportBody::Unchecked { reason, .. } => {
@@ -115,7 +116,13 @@ pub(crate) fn body_of(
             let outcome = Outcome::critical(detail);
             ReportBody::Result { outcome, metrics: Measured::default(), observed_at: shards.now() }
         }
-        ProbeResult::Concluded { outcome, metrics } => {
+        ProbeResult::Diagnosed { outcome, metrics, diagnosis }
+            if shards.rules_version() >= DIAGNOSIS_RULES =>
+        {
+            ReportBody::Diagnosed { outcome, metrics, observed_at: shards.now(), diagnosis }
+        }
+        ProbeResult::Concluded { outcome, metrics }
+        | ProbeResult::Diagnosed { outcome, metrics, .. } => {
             ReportBody::Result { outcome, metrics, observed_at: shards.now() }
         }
         ProbeResult::Missed { reason, detail } => {

@@ -223,6 +223,7 @@ impl Legacy for ResourceState {
             suppressed_by: rest.suppressed_by,
             term: Term(0),
             missed: None,
+            diagnosis: None,
         })
     }
 }

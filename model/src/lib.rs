@@ -13,6 +13,8 @@ pub mod coverage;
 pub mod cursor;
 pub mod decode;
 pub mod delivery;
+pub mod details;
+pub mod diagnosis;
 pub mod event;
 #[doc(hidden)]
 pub mod fuzzing;

@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Generation, Health, HealthStatus, Incarnation, Metrics, Miss, Pairs, ResourceId, ResourceSpec,
-    Revision, Sequence, ShardTime, Term, WallTime, schema_evolution, slots::Ledger,
+    Revision, Sequence, ShardTime, Term, WallTime, diagnosis::Diagnosis, schema_evolution,
+    slots::Ledger,
 };
 
 /// Labels by key, as in Kubernetes.
@@ -189,6 +190,8 @@ pub struct ResourceState {
     pub term: Term,
     /// The reason that the last slot had no result, if it had none.
     pub missed: Option<Miss>,
+    /// The findings of the last check, for the kinds that have any.
+    pub diagnosis: Option<Arc<Diagnosis>>,
 }
 
 schema_evolution::marked!(ResourceState, "ResourceState");

@@ -13,6 +13,9 @@ pub(crate) const CHECKS: &[CheckKind] = &[
     checks::tls::KIND,
     checks::push::KIND,
     checks::exec::KIND,
+    databases::postgres::KIND,
+    databases::mysql::KIND,
+    databases::redis::KIND,
     #[cfg(feature = "kubernetes")]
     source_kubernetes::KIND,
     #[cfg(feature = "aws")]

@@ -5,6 +5,7 @@ mod admin_socket;
 mod banner;
 mod cluster;
 mod cost;
+mod diagnosis_store;
 mod health_log;
 mod hooks;
 mod limits;
@@ -250,7 +251,8 @@ async fn serve(
     signals.loaded();
     let client = wiring::client(&config, config.auth.is_some())?;
     let series = series_store::HistoryStore { history: history.clone(), shards: shards.clone() };
-    let probes = wiring::probes(&config, Arc::clone(&client), Some(Arc::new(series)));
+    let diagnoses = Arc::new(diagnosis_store::LocalDiagnoses::new(shards));
+    let probes = wiring::probes(&config, Arc::clone(&client), Some((Arc::new(series), diagnoses)));
     // The concurrency limit for probes run on behalf of other nodes, in addition to those of this node's shards.
     let remote_probe_limit = (descriptors.probes / 4).max(16);
     let sources = cost::Sources::default();

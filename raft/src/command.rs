@@ -14,7 +14,8 @@ use std::sync::Arc;
 
 use model::{
     Incarnation, Metrics, Miss, NodeId, Offset, Outcome, Owner, ResourceId, ResourceSpec, Revision,
-    WallTime, delivery, event::ClusterIdentity, maintenance::Maintenance, selector::Selector,
+    WallTime, delivery, diagnosis::Diagnosis, event::ClusterIdentity, maintenance::Maintenance,
+    selector::Selector,
 };
 use serde::{Deserialize, Serialize};
 
@@ -343,6 +344,31 @@ pub enum ReportBody {
         /// The explanation for users.
         detail: String,
     },
+    /// A result with a diagnosis. Requires [`model::diagnosis::DIAGNOSIS_RULES`].
+    Diagnosed {
+        /// The result of the check.
+        outcome: Outcome,
+        /// The measured values.
+        metrics: Metrics,
+        /// The time of the probe, by the prober's wall clock.
+        observed_at: WallTime,
+        /// The findings that the next check continues from.
+        diagnosis: Arc<Diagnosis>,
+    },
+}
+
+impl ReportBody {
+    /// Returns the outcome, if the target was probed.
+    #[must_use]
+    pub fn outcome(&self) -> Option<&Outcome> {
+        match self {
+            Self::Result { outcome, .. } | Self::Diagnosed { outcome, .. } => Some(outcome),
+            Self::Missed { .. }
+            | Self::CaughtUp { .. }
+            | Self::Parked { .. }
+            | Self::Unchecked { .. } => None,
+        }
+    }
 }
 
 /// A client's report for a resource with a push check.

@@ -121,7 +121,7 @@ pub(crate) fn reason(result: ProbeResult) -> String {
 pub(crate) fn miss(result: ProbeResult) -> (Miss, String) {
     match result {
         ProbeResult::Missed { reason, detail } => (reason, detail),
-        other @ ProbeResult::Concluded { .. } => panic!("expected a miss: {other:?}"),
+        other => panic!("expected a miss: {other:?}"),
     }
 }
 
@@ -129,7 +129,7 @@ pub(crate) fn miss(result: ProbeResult) -> (Miss, String) {
 pub(crate) fn metric(result: &ProbeResult, name: &str) -> Option<f64> {
     match result {
         ProbeResult::Concluded { metrics, .. } => metrics.get(name),
-        ProbeResult::Missed { .. } => None,
+        _ => None,
     }
 }
 

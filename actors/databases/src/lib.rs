@@ -1,1 +1,23 @@
-//! Database checks.
+//! Checks of database servers: PostgreSQL, MySQL and MariaDB, Redis and Valkey.
+//!
+//! Each kind has a directory that implements `Driver`. The other modules are shared: they own the connection, evaluate
+//! the rules, follow the replication topology and write the series.
+//!
+//! Invariant: a check has at most one connection to its server, and runs one query at a time.
+
+pub mod mysql;
+pub mod postgres;
+pub mod redis;
+
+mod collection;
+mod driver;
+mod literals;
+mod probe;
+mod queries;
+mod rows;
+mod rules;
+mod series;
+mod settings;
+mod statements;
+mod target;
+mod topology;

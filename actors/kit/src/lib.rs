@@ -4,6 +4,7 @@
 
 #[cfg(feature = "chaos")]
 pub mod chaos;
+pub mod diagnoses;
 pub mod host_names;
 pub mod keys;
 pub mod series;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use client::ProbeError;
 use futures_util::future::BoxFuture;
-use model::{Metrics, Miss, Outcome, outcome::sanitize};
+use model::{Metrics, Miss, Outcome, details::Details, diagnosis::Diagnosis, outcome::sanitize};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
@@ -27,6 +27,15 @@ pub enum ProbeResult {
         /// The message for the user.
         detail: String,
     },
+    /// The target was checked, and the check has findings to store with the resource.
+    Diagnosed {
+        /// The outcome of the check.
+        outcome: Outcome,
+        /// The measurements; times are in milliseconds.
+        metrics: Metrics,
+        /// The findings; see [`crate::diagnoses`].
+        diagnosis: Arc<Diagnosis>,
+    },
 }
 
 /// One check of one resource, built once (patterns compiled, TLS configured) and run repeatedly.
@@ -38,6 +47,11 @@ pub trait Probe: Send + Sync + 'static {
     /// Returns the discovery source, if any, that runs for as long as this resource is checked. The probe then reports
     /// the health of that source.
     fn source(&self) -> Option<Arc<dyn Source>> {
+        None
+    }
+
+    /// Returns the details of the last run that reached the target, for the kinds that collect any.
+    fn details(&self) -> Option<Arc<Details>> {
         None
     }
 }

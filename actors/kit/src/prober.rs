@@ -10,7 +10,7 @@ use model::{
 };
 use serde_json::{Map, Value};
 
-use crate::{probe::Probe, series::SeriesStore};
+use crate::{diagnoses::DiagnosisStore, probe::Probe, series::SeriesStore};
 
 /// The state that all probes of a node share.
 pub struct Shared {
@@ -24,10 +24,12 @@ pub struct Shared {
     pub kinds: Kinds,
     /// The store for labelled series; `None` if there is none, as in a dry run.
     pub series: Option<Arc<dyn SeriesStore>>,
+    /// The stored diagnoses; `None` if there are none, as in a dry run.
+    pub diagnoses: Option<Arc<dyn DiagnosisStore>>,
 }
 
 impl Shared {
-    /// Creates the state from a client, without a node name, sections, kinds or series store.
+    /// Creates the state from a client, without a node name, sections, kinds or stores.
     #[must_use]
     pub fn new(client: impl Into<Arc<Client>>) -> Self {
         Self {
@@ -36,6 +38,7 @@ impl Shared {
             sections: BTreeMap::new(),
             kinds: Kinds::default(),
             series: None,
+            diagnoses: None,
         }
     }
 }

@@ -18,16 +18,10 @@ pub(crate) enum ResultKind {
 impl ResultKind {
     /// Returns the kind of a report; `None` if it has no result for the target.
     pub(super) fn of(body: &ReportBody) -> Option<Self> {
-        match body {
-            ReportBody::Result { outcome: Outcome::Passed { .. }, .. } => Some(Self::Passed),
-            ReportBody::Result { outcome: Outcome::Failed { severity, .. }, .. } => {
-                Some(Self::Failed(*severity))
-            }
-            ReportBody::Missed { .. }
-            | ReportBody::CaughtUp { .. }
-            | ReportBody::Parked { .. }
-            | ReportBody::Unchecked { .. } => None,
-        }
+        body.outcome().map(|outcome| match outcome {
+            Outcome::Passed { .. } => Self::Passed,
+            Outcome::Failed { severity, .. } => Self::Failed(*severity),
+        })
     }
 }
 

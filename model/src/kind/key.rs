@@ -43,6 +43,8 @@ pub enum ValueType {
     Text(usize),
     /// A string of at most this length, which may contain line breaks and tabs.
     Body(usize),
+    /// A [`Self::Body`] that the target executes, which only the configuration file may contain (SEMANTICS 28).
+    Code(usize),
     /// An integer in this inclusive range.
     Integer(u64, u64),
     /// A number of bytes or a string such as `2GiB`, in this inclusive range. It is stored as a number.

@@ -90,7 +90,10 @@ impl Reader<'_> {
     pub(super) fn value(&self, value_type: &ValueType, value: &Value, at: &str) -> Option<Value> {
         let read = match value_type {
             ValueType::Text(limit) => text(*limit)(value).map(Value::from),
-            ValueType::Body(limit) => body(*limit)(value).map(Value::from),
+            ValueType::Code(_) if self.context.origin == Origin::Api => {
+                Err("only the node's configuration file may contain queries".to_owned())
+            }
+            ValueType::Body(limit) | ValueType::Code(limit) => body(*limit)(value).map(Value::from),
             ValueType::Integer(from, to) => integer(*from, *to)(value).map(Value::from),
             ValueType::Size(from, to) => size(*from, *to)(value).map(Value::from),
             ValueType::Number(from, below) => within(value, *from, *below),

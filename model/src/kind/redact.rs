@@ -95,11 +95,14 @@ impl Kinds {
 }
 
 impl Kind {
-    /// Returns true if a check uses a file on the node.
+    /// Returns true if a check uses a file on the node, or contains code. Only the configuration file may do either.
     #[must_use]
     pub fn names_file(&self, check: &CheckSpec) -> bool {
         let mut found = false;
-        self.files(&mut check.clone(), |_, _, _| found = true);
+        visit(self.keys, &mut check.document(), "", &mut |value_type, _, value| {
+            found |=
+                value.is_string() && matches!(value_type, ValueType::File(_) | ValueType::Code(_));
+        });
         found
     }
 

@@ -69,7 +69,9 @@ pub fn of_key(key: &Key) -> Value {
 pub fn of_value(value_type: &ValueType) -> Value {
     match value_type {
         ValueType::Text(limit) => text(*limit),
-        ValueType::Body(limit) => json!({"type": "string", "maxLength": limit}),
+        ValueType::Body(limit) | ValueType::Code(limit) => {
+            json!({"type": "string", "maxLength": limit})
+        }
         ValueType::Integer(from, to) => json!({"type": "integer", "minimum": from, "maximum": to}),
         ValueType::Size(from, to) => {
             json!({"type": ["string", "integer"], "pattern": SIZE, "minimum": from, "maximum": to})

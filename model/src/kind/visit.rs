@@ -17,6 +17,11 @@ pub(super) fn visit(
         let pointer = child(pointer, key.name);
         match &key.value_type {
             ValueType::Object(keys) => visit(keys, value, &pointer, each),
+            ValueType::List(_, ValueType::Object(keys)) => {
+                for (n, item) in value.as_array_mut().into_iter().flatten().enumerate() {
+                    visit(keys, item, &format!("{pointer}/{n}"), each);
+                }
+            }
             value_type => each(value_type, &pointer, value),
         }
     }

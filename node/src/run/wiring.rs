@@ -6,6 +6,7 @@ use client::{AddressPolicy, Client, dns::Resolver, secrets::Secret, tls::SetupEr
 use history::History;
 use kit::{
     Probes, Shared,
+    diagnoses::DiagnosisStore,
     series::SeriesStore,
     sink::{EventSink, SinkContext, SinkError},
 };
@@ -30,10 +31,11 @@ pub(crate) fn client(config: &Config, guarded: bool) -> Result<Arc<Client>, Setu
 pub(crate) fn probes(
     config: &Config,
     client: Arc<Client>,
-    series: Option<Arc<dyn SeriesStore>>,
+    stores: Option<(Arc<dyn SeriesStore>, Arc<dyn DiagnosisStore>)>,
 ) -> Probes {
+    let (series, diagnoses) = stores.unzip();
     let (node, sections) = (config.node.name.clone(), config.sections.clone());
-    Probes::new(Shared { client, node, sections, kinds: KINDS, series }, CHECKS)
+    Probes::new(Shared { client, node, sections, kinds: KINDS, series, diagnoses }, CHECKS)
 }
 
 fn address_policy(config: &Config) -> AddressPolicy {

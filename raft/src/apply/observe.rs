@@ -3,6 +3,8 @@
 //! A duplicate result for a slot, or a result for another incarnation or generation or from an older term, is rejected.
 //! The caller counts it, and it does not affect health (SEMANTICS 6).
 
+use std::sync::Arc;
+
 use model::{
     Metrics, Miss, Outcome, Resource, WallTime,
     health::Input,
@@ -30,13 +32,16 @@ fn apply_report(context: &mut Context<'_>, report: &Report) -> ReportReply {
         return ReportReply::Stale("the resource was removed and declared again".to_owned());
     }
     let current = resource.identity.generation.0 == report.generation;
-    let resource = (*resource).clone();
+    let mut resource = (*resource).clone();
     let slot = (report.epoch, report.slot);
     let outcome = match &report.body {
         ReportBody::Missed { reason } => missed(context, resource, slot, *reason),
         ReportBody::CaughtUp { reason } => caught_up(context, resource, slot, *reason),
         // The slot is closed, but the result belongs to a previous generation.
-        ReportBody::Result { .. } | ReportBody::Parked { .. } | ReportBody::Unchecked { .. }
+        ReportBody::Result { .. }
+        | ReportBody::Diagnosed { .. }
+        | ReportBody::Parked { .. }
+        | ReportBody::Unchecked { .. }
             if !current =>
         {
             missed(context, resource, slot, Miss::Changed)
@@ -47,7 +52,12 @@ fn apply_report(context: &mut Context<'_>, report: &Report) -> ReportReply {
         ReportBody::Unchecked { reason, detail } => {
             parked(context, resource, slot, (*reason, detail.clone()))
         }
-        ReportBody::Result { outcome, metrics, observed_at } => {
+        ReportBody::Result { outcome, metrics, observed_at }
+        | ReportBody::Diagnosed { outcome, metrics, observed_at, .. } => {
+            resource.state.diagnosis = match &report.body {
+                ReportBody::Diagnosed { diagnosis, .. } => Some(Arc::clone(diagnosis)),
+                _ => resource.state.diagnosis.map(|last| Arc::new(last.unreachable())),
+            };
             let seen = (outcome.clone().sanitized(), metrics.clone().sanitized());
             result(context, resource, slot, seen, *observed_at)
         }

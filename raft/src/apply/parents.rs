@@ -93,6 +93,12 @@ pub(super) fn cause_of(
     if let Some(cause) = resource.state.health.cause() {
         return Some((cause.resource.clone(), cause.revision));
     }
+    // An UNKNOWN resource has had no result since its diagnosis, so that no longer explains it.
+    let diagnosis = resource.state.diagnosis.as_ref();
+    let diagnosis = diagnosis.filter(|_| resource.status() != HealthStatus::Unknown);
+    if let Some(cause) = diagnosis.and_then(|diagnosis| diagnosis.cause.clone()) {
+        return Some(cause);
+    }
     let down = &context.state.parents_down;
     resource.spec.depends_on.iter().find_map(|id| Some((id.clone(), *down.get(id)?)))
 }

@@ -119,6 +119,7 @@ fn fresh(context: &mut Context<'_>, spec: ResourceSpec, owner: Owner) -> Resourc
             suppressed_by: None,
             term: context.term,
             missed: None,
+            diagnosis: None,
         },
         spec: Arc::new(spec),
     }
@@ -142,6 +143,9 @@ fn replace(
     let previous = FilterFields::of(&resource);
     context.state.index.remove(&resource);
     let interval = spec.slot_interval();
+    if resource.spec.check.kind() != spec.check.kind() {
+        resource.state.diagnosis = None;
+    }
     resource.spec = Arc::new(spec);
     resource.identity.owner = owner;
     resource.identity.generation = Generation(context.revision.0);

@@ -53,7 +53,7 @@ fn check_response(probe: &DnsProbe, sent: &[u8]) {
         ProbeResult::Concluded { outcome: Outcome::Failed { reason, .. }, .. } => {
             assert!(!reason.is_empty() && reason == sanitize(&reason), "{reason:?}");
         }
-        ProbeResult::Concluded { .. } => {}
+        ProbeResult::Concluded { .. } | ProbeResult::Diagnosed { .. } => {}
         ProbeResult::Missed { .. } => {
             panic!("a response from the configured server was classified as a miss")
         }

@@ -253,6 +253,7 @@ impl Fixture {
             suppressed_by: None,
             term: Default::default(),
             missed: None,
+            diagnosis: None,
         };
         Arc::new(Resource { spec: Arc::new(spec), identity, state })
     }

@@ -285,6 +285,7 @@ fn declared(name: &str, now: Now) -> Resource {
             suppressed_by: None,
             term: Term(1),
             missed: None,
+            diagnosis: None,
         },
         spec: Arc::new(spec),
     }

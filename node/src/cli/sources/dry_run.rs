@@ -86,16 +86,14 @@ async fn run_source(spec: &ResourceSpec, probe: &dyn Probe) -> Value {
         None => probe.run(Instant::now()).await,
     };
     let (status, reason, metrics) = match result {
-        ProbeResult::Concluded { outcome: Outcome::Passed { message }, metrics } => {
-            (HealthStatus::Healthy, message, metrics)
-        }
-        ProbeResult::Concluded {
-            outcome: Outcome::Failed { severity: Severity::Warning, reason },
-            metrics,
-        } => (HealthStatus::Warning, reason, metrics),
-        ProbeResult::Concluded { outcome: Outcome::Failed { reason, .. }, metrics } => {
-            (HealthStatus::Critical, reason, metrics)
-        }
+        ProbeResult::Concluded { outcome, metrics }
+        | ProbeResult::Diagnosed { outcome, metrics, .. } => match outcome {
+            Outcome::Passed { message } => (HealthStatus::Healthy, message, metrics),
+            Outcome::Failed { severity: Severity::Warning, reason } => {
+                (HealthStatus::Warning, reason, metrics)
+            }
+            Outcome::Failed { reason, .. } => (HealthStatus::Critical, reason, metrics),
+        },
         ProbeResult::Missed { detail, .. } => (HealthStatus::Unknown, detail, Metrics::default()),
     };
     let resources = source

@@ -55,6 +55,7 @@ fn resource(id: &str, sketch: &Sketch) -> Arc<Resource> {
             suppressed_by: None,
             term: model::Term(0),
             missed: None,
+            diagnosis: None,
         },
         spec: Arc::new(spec),
     })

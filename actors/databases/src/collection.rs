@@ -1,0 +1,151 @@
+//! The results of a check's queries.
+//!
+//! Invariant: a query that fails loses its own metrics and nothing else. Its findings outlast it for a while, so that a
+//! timeout does not resolve an incident.
+
+use std::{sync::Arc, time::Duration};
+
+use kit::series::Samples;
+use model::details::Table;
+use tokio::time::Instant;
+
+use crate::{
+    rules::{Finding, Limits, Rule},
+    topology::Replication,
+};
+
+/// The time for which the findings of a failing query still count.
+const FINDINGS_TTL: Duration = Duration::from_secs(900);
+/// The longest wait before an expensive query that failed is retried.
+const RETRY_INTERVAL: Duration = Duration::from_secs(60);
+
+/// The result of one query, or of a few that belong together.
+#[derive(Debug, Default)]
+pub(crate) struct Collection {
+    /// Metrics of the resource; the kind declares their names.
+    pub(crate) metrics: Vec<(String, f64)>,
+    /// Labelled series for the history.
+    pub(crate) samples: Samples,
+    /// Single values for the resource's page, with their titles.
+    pub(crate) facts: Vec<(String, String)>,
+    pub(crate) tables: Vec<Table>,
+    /// Explanations of missing data that leave the health known.
+    pub(crate) notes: Vec<String>,
+    pub(crate) findings: Vec<Finding>,
+    /// The message of a healthy resource, such as `PostgreSQL 17.2, primary`.
+    pub(crate) summary: Option<String>,
+    pub(crate) replication: Option<Replication>,
+    /// A privilege without which the health is unknown, with the statement that grants it.
+    pub(crate) missing_grant: Option<String>,
+}
+
+impl Collection {
+    /// Sets a metric of the resource, if there is a value.
+    pub(crate) fn metric(&mut self, name: &str, value: impl Into<Option<f64>>) {
+        self.metrics.extend(value.into().map(|value| (name.to_owned(), value)));
+    }
+
+    /// Adds a sample, if there is a value.
+    pub(crate) fn sample(
+        &mut self,
+        name: &str,
+        labels: &[(&str, &str)],
+        value: impl Into<Option<f64>>,
+    ) {
+        if let Some(value) = value.into() {
+            self.samples.push(name, labels, value);
+        }
+    }
+
+    pub(crate) fn fact(&mut self, title: &str, value: impl Into<String>) {
+        self.facts.push((title.to_owned(), value.into()));
+    }
+
+    /// Records a rule's value. The reason is shown if it reaches a limit.
+    pub(crate) fn measure(&mut self, rule: Rule, value: f64, reason: String) -> &mut Finding {
+        self.add(Finding { rule, value: Some(value), reason, follows_upstream: false })
+    }
+
+    /// Records that a rule's condition holds. The rule's value is the time for which it has held.
+    pub(crate) fn condition(&mut self, rule: Rule, reason: String) -> &mut Finding {
+        self.add(Finding { rule, value: None, reason, follows_upstream: false })
+    }
+
+    fn add(&mut self, finding: Finding) -> &mut Finding {
+        let index = self.findings.len();
+        self.findings.push(finding);
+        &mut self.findings[index]
+    }
+}
+
+struct Section {
+    name: String,
+    collection: Collection,
+    /// The samples, moved out of the collection so that each write can share them.
+    samples: Arc<Samples>,
+    attempted_at: Instant,
+    succeeded_at: Instant,
+    has_failed: bool,
+}
+
+/// The latest result of each query, in the order in which they first ran.
+pub(crate) struct Sections {
+    all: Vec<Section>,
+    pub(crate) limits: Limits,
+}
+
+impl Sections {
+    pub(crate) fn new(limits: Limits) -> Self {
+        Self { all: Vec::new(), limits }
+    }
+
+    /// Returns true if a query that runs at this interval is due. Its last result applies in between.
+    pub(crate) fn is_due(&self, name: &str, interval: Duration) -> bool {
+        self.all.iter().find(|section| section.name == name).is_none_or(|section| {
+            let wait = if section.has_failed { interval.min(RETRY_INTERVAL) } else { interval };
+            // Without slack, a query with the check's own interval would run only every other time.
+            section.attempted_at.elapsed() >= wait.mul_f64(0.95)
+        })
+    }
+
+    /// Stores the result of a query, or the error that it ended with.
+    pub(crate) fn store(&mut self, name: &str, result: Result<Collection, String>) {
+        let now = Instant::now();
+        let index = self.all.iter().position(|section| section.name == name);
+        let has_failed = result.is_err();
+        let (mut collection, succeeded_at) = match result {
+            Ok(collection) => (collection, now),
+            Err(error) => {
+                let notes = vec![format!("cannot read {name}: {error}")];
+                let mut collection = Collection { notes, ..Collection::default() };
+                let previous = index.map(|index| &mut self.all[index]);
+                let succeeded_at = previous.as_ref().map_or(now, |last| last.succeeded_at);
+                if let Some(last) = previous.filter(|_| succeeded_at.elapsed() < FINDINGS_TTL) {
+                    collection.findings = std::mem::take(&mut last.collection.findings);
+                }
+                (collection, succeeded_at)
+            }
+        };
+        let samples = Arc::new(std::mem::take(&mut collection.samples));
+        let section = Section {
+            name: name.to_owned(),
+            collection,
+            samples,
+            attempted_at: now,
+            succeeded_at,
+            has_failed,
+        };
+        match index {
+            Some(index) => self.all[index] = section,
+            None => self.all.push(section),
+        }
+    }
+
+    pub(crate) fn collections(&self) -> impl Iterator<Item = &Collection> {
+        self.all.iter().map(|section| &section.collection)
+    }
+
+    pub(crate) fn samples(&self) -> impl Iterator<Item = Arc<Samples>> {
+        self.all.iter().map(|section| Arc::clone(&section.samples))
+    }
+}

@@ -1,0 +1,107 @@
+//! Turns the findings of a check into its result.
+//!
+//! Invariant: a failing rule is reported even if a grant is missing, and a missing grant is never HEALTHY.
+
+use std::sync::Arc;
+
+use kit::{ProbeResult, conclude};
+use model::{
+    HealthStatus, Metrics, Outcome, Resource, ResourceId, Severity, WallTime,
+    diagnosis::{Diagnosis, Member},
+};
+
+use crate::{
+    collection::Sections,
+    rules::{Conditions, Finding},
+    target::rejected,
+    topology::Topology,
+};
+
+/// The state that one result passes to the next.
+#[derive(Default)]
+pub(super) struct Judge {
+    conditions: Conditions,
+    member: Option<Member>,
+    has_started: bool,
+}
+
+impl Judge {
+    /// Evaluates the rules. `rows` are the resources with a stored diagnosis.
+    pub(super) fn decide(
+        &mut self,
+        (id, kind, address): (&ResourceId, &str, &str),
+        sections: &Sections,
+        metrics: Metrics,
+        rows: &[Arc<Resource>],
+        now: WallTime,
+    ) -> ProbeResult {
+        self.resume(id, rows);
+        let topology = Topology::new(id, kind, rows);
+        if let Some(own) = sections.collections().find_map(|one| one.replication.as_ref()) {
+            self.member = Some(topology.place(own, address, self.member.as_ref()));
+        }
+        let findings = sections.collections().flat_map(|one| one.findings.iter().cloned());
+        let split = self.member.as_ref().and_then(|member| topology.two_primaries(member));
+        let findings: Vec<_> = findings.chain(split).collect();
+        let mut failing = sections.limits.evaluate(&findings, &mut self.conditions, now);
+
+        let upstream =
+            self.member.as_ref().and_then(|member| topology.peer(member.upstream.as_ref()?));
+        let mut cause = None;
+        if let Some(upstream) = upstream.filter(|upstream| upstream.is_down()).map(|peer| peer.row)
+        {
+            let is_own = |(_, finding): &(Severity, &Finding)| !finding.follows_upstream;
+            let is_reported =
+                matches!(upstream.status(), HealthStatus::Critical | HealthStatus::Maintenance);
+            // A problem of the replica's own pages by itself, and must not share an alert with the upstream's outage.
+            if failing.iter().any(is_own) || upstream.status() == HealthStatus::Healthy {
+                failing.retain(is_own);
+            } else if is_reported && !failing.is_empty() {
+                cause = Some((upstream.id().clone(), upstream.revision()));
+            }
+        }
+
+        let missing_grant = sections.collections().find_map(|one| one.missing_grant.as_ref());
+        let outcome = match (failing.first(), missing_grant) {
+            (Some((severity, _)), _) => {
+                Outcome::Failed { severity: *severity, reason: reason(&failing) }
+            }
+            (None, Some(grant)) => return conclude(Err(rejected(grant)), metrics),
+            (None, None) => {
+                let summary = sections.collections().find_map(|one| one.summary.clone());
+                Outcome::Passed { message: summary.unwrap_or_default() }
+            }
+        };
+        let conditions = self.conditions.clone().into_iter().collect();
+        let diagnosis =
+            Diagnosis { is_reachable: true, conditions, cause, member: self.member.clone() };
+        ProbeResult::Diagnosed {
+            outcome: outcome.sanitized(),
+            metrics: metrics.sanitized(),
+            diagnosis: Arc::new(diagnosis),
+        }
+    }
+
+    /// Continues from the stored diagnosis, so that a failover or restart of the monitor resolves no incident.
+    fn resume(&mut self, id: &ResourceId, rows: &[Arc<Resource>]) {
+        if std::mem::replace(&mut self.has_started, true) {
+            return;
+        }
+        let row = rows.iter().find(|row| row.id() == id);
+        if let Some(stored) = row.and_then(|row| row.state.diagnosis.as_deref()) {
+            self.conditions = stored.conditions.iter().cloned().collect();
+            self.member.clone_from(&stored.member);
+        }
+    }
+}
+
+/// Gives the worst finding in full and the other rules by name, because reasons are short.
+fn reason(failing: &[(Severity, &Finding)]) -> String {
+    let Some(((_, worst), rest)) = failing.split_first() else { return String::new() };
+    let mut others: Vec<&str> = rest.iter().map(|(_, finding)| finding.rule.name).collect();
+    others.retain(|name| *name != worst.rule.name);
+    others.dedup();
+    let also =
+        if others.is_empty() { String::new() } else { format!(" (also {})", others.join(", ")) };
+    format!("{}{also}: {}", worst.rule.name, worst.reason)
+}

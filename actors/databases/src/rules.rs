@@ -1,0 +1,223 @@
+//! Named health rules: their default limits, the `rules` key that changes them, and their evaluation.
+
+use std::{cmp::Reverse, collections::BTreeMap};
+
+use model::{
+    Millis, Severity, WallTime, decode,
+    kind::{CustomType, KeyProblems, ValueType},
+};
+use serde_json::{Map, Value, json};
+
+/// The limit that turns a level off.
+const NEVER: &str = "never";
+const LEVELS: [&str; 2] = ["warning", "critical"];
+const MAX_DURATION: Millis = Millis::from_secs(366 * 86_400);
+
+/// The unit of a rule's value and limits.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Unit {
+    Percent,
+    /// Seconds; limits are written as durations.
+    Duration,
+    Bytes,
+    Count,
+}
+
+/// A rule: it fails when a value reaches a limit. Declare it with [`rules!`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Rule {
+    pub(crate) name: &'static str,
+    pub(crate) unit: Unit,
+    /// The default limits for WARNING and CRITICAL, as users write them.
+    pub(crate) defaults: [&'static str; 2],
+}
+
+/// Declares a constant for each rule, `RULES` with all of them, and the key `RULES_KEY`. The rule
+/// [`crate::topology::TWO_PRIMARIES`] comes first.
+macro_rules! rules {
+    ($($constant:ident = $name:literal, $unit:ident, $warning:literal, $critical:literal, $about:literal;)*) => {
+        $(pub(super) const $constant: $crate::rules::Rule = $crate::rules::Rule {
+            name: $name,
+            unit: $crate::rules::Unit::$unit,
+            defaults: [$warning, $critical],
+        };)*
+
+        pub(super) const RULES: &[$crate::rules::Rule] = &[$crate::topology::TWO_PRIMARIES, $($constant),*];
+
+        pub(super) const RULES_KEY: model::kind::Key = model::kind::Key::new(
+            "rules",
+            model::kind::ValueType::Object(&[
+                $crate::topology::TWO_PRIMARIES_KEY,
+                $(model::kind::Key::new(
+                    $name,
+                    $crate::rules::LIMITS,
+                    concat!($about, " WARNING: ", $warning, ". CRITICAL: ", $critical, "."),
+                )),*
+            ]),
+            "Changes to the health rules: `false` turns one off, and `{ warning: 70, critical: never }` sets its limits.",
+        );
+    };
+}
+pub(crate) use rules;
+
+/// The value of one rule in `rules`. [`validate`] checks the limits, because their syntax depends on the rule.
+pub(crate) const LIMITS: ValueType = ValueType::Custom(&CustomType {
+    read: |value| match value {
+        Value::Bool(_) => Ok(value.clone()),
+        Value::Object(levels) if levels.keys().all(|key| LEVELS.contains(&key.as_str())) => {
+            Ok(value.clone())
+        }
+        _ => Err("expected `false`, or an object with `warning`, `critical` or both".to_owned()),
+    },
+    schema: || {
+        let limit = json!({"type": ["number", "string", "boolean"]});
+        json!({
+            "title": "false or limits",
+            "type": ["object", "boolean"],
+            "properties": {"warning": limit, "critical": limit},
+            "additionalProperties": false,
+        })
+    },
+});
+
+impl Unit {
+    /// Parses a limit; `None` turns its level off.
+    fn parse(self, value: &Value) -> Result<Option<f64>, String> {
+        if *value == NEVER || *value == false {
+            return Ok(None);
+        }
+        let number = || {
+            let text = value.as_str().map(|text| text.trim_end_matches('%').trim_end());
+            value.as_f64().or_else(|| text?.parse().ok())
+        };
+        let limit = match self {
+            Self::Duration => {
+                decode::duration(Millis(0), MAX_DURATION)(value)?.as_duration().as_secs_f64()
+            }
+            Self::Bytes => decode::size(0, u64::MAX)(value)? as f64,
+            Self::Percent => number()
+                .filter(|percent| (0.0..=100.0).contains(percent))
+                .ok_or("expected a percentage from 0 to 100, or `never`")?,
+            Self::Count => number()
+                .filter(|count| count.is_finite() && *count >= 0.0)
+                .ok_or("expected a number of at least 0, or `never`")?,
+        };
+        Ok(Some(limit))
+    }
+}
+
+impl Rule {
+    /// Returns the limits for WARNING and CRITICAL, given the rule's value in `rules`.
+    fn limits(&self, declared: &Value) -> Result<[Option<f64>; 2], String> {
+        if *declared == false {
+            return Ok([None, None]);
+        }
+        let limit = |n: usize| {
+            let default = Value::from(self.defaults[n]);
+            let written = declared.get(LEVELS[n]).unwrap_or(&default);
+            self.unit.parse(written).map_err(|detail| format!("`{}`: {detail}", LEVELS[n]))
+        };
+        match [limit(0)?, limit(1)?] {
+            // The default CRITICAL limit would hide the raised WARNING limit, and page where the user wants less.
+            [Some(warning), Some(critical)]
+                if warning > critical && declared.get("warning").is_some() =>
+            {
+                let written = declared.get("critical").map(Value::to_string);
+                let critical = written.unwrap_or_else(|| self.defaults[1].to_owned());
+                Err(format!(
+                    "`warning` is above `critical` ({critical}); raise that, or set it to `never`"
+                ))
+            }
+            limits => Ok(limits),
+        }
+    }
+}
+
+/// Reports the invalid limits in a check's `rules`.
+pub(crate) fn validate(rules: &[Rule], declared: Option<&Value>, found: &mut KeyProblems) {
+    for rule in rules {
+        if let Some(Err(detail)) = declared.map(|declared| rule.limits(&declared[rule.name])) {
+            found.add(&format!("rules/{}", rule.name), detail);
+        }
+    }
+}
+
+/// One measurement for a rule.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Finding {
+    pub(crate) rule: Rule,
+    /// The value in the rule's unit. `None` for a condition that holds: its value is the time for which it has.
+    pub(crate) value: Option<f64>,
+    /// The problem and what to do about it, for the case that the rule fails.
+    pub(crate) reason: String,
+    /// True if an outage of the upstream server would explain it.
+    pub(crate) follows_upstream: bool,
+}
+
+/// The limits of one check, in the order of its kind's rules.
+pub(crate) struct Limits(Vec<(Rule, [Option<f64>; 2])>);
+
+/// The start time of each condition that holds, by the name of its rule.
+pub(crate) type Conditions = BTreeMap<String, WallTime>;
+
+impl Limits {
+    pub(crate) fn new(rules: &[Rule], declared: &Map<String, Value>) -> Result<Self, String> {
+        let limits = |rule: &Rule| {
+            Ok((*rule, rule.limits(declared.get(rule.name).unwrap_or(&Value::Null))?))
+        };
+        rules.iter().map(limits).collect::<Result<_, String>>().map(Self)
+    }
+
+    /// Returns true unless the user has turned the rule off.
+    pub(crate) fn is_enabled(&self, rule: Rule) -> bool {
+        self.0.iter().any(|(known, limits)| *known == rule && *limits != [None, None])
+    }
+
+    /// Returns the findings that fail, worst first, and updates the start times of the conditions.
+    pub(crate) fn evaluate<'a>(
+        &self,
+        findings: &'a [Finding],
+        conditions: &mut Conditions,
+        now: WallTime,
+    ) -> Vec<(Severity, &'a Finding)> {
+        let previous = std::mem::take(conditions);
+        let mut failing = Vec::new();
+        for (rule, [warning, critical]) in &self.0 {
+            for finding in findings.iter().filter(|finding| finding.rule == *rule) {
+                let value = finding.value.unwrap_or_else(|| {
+                    // The clock may have stepped back, or be behind that of the previous leader.
+                    let since = previous.get(rule.name).map_or(now, |since| now.min(*since));
+                    conditions.insert(rule.name.to_owned(), since);
+                    now.0.abs_diff(since.0) as f64 / 1_000.0
+                });
+                let levels = [(Severity::Critical, critical), (Severity::Warning, warning)];
+                let reached =
+                    levels.into_iter().find(|(_, limit)| limit.is_some_and(|at| value >= at));
+                failing.extend(reached.map(|(severity, _)| (severity, finding)));
+            }
+        }
+        failing.sort_by_key(|(severity, _)| Reverse(*severity));
+        failing
+    }
+}
+
+/// Formats seconds for a reason, such as `45s` or `3h12m`.
+pub(crate) fn format_seconds(seconds: f64) -> String {
+    let seconds = seconds as u64;
+    match seconds {
+        0..120 => format!("{seconds}s"),
+        120..3_600 => format!("{}m", seconds / 60),
+        3_600..172_800 => format!("{}h{:02}m", seconds / 3_600, seconds % 3_600 / 60),
+        _ => format!("{}d", seconds / 86_400),
+    }
+}
+
+/// Formats bytes for a reason, such as `1.5 GiB`.
+pub(crate) fn format_bytes(bytes: f64) -> String {
+    let units = [("TiB", 40), ("GiB", 30), ("MiB", 20), ("KiB", 10)];
+    let scaled = units.map(|(unit, shift)| (unit, bytes / (1_u64 << shift) as f64));
+    match scaled.into_iter().find(|(_, value)| *value >= 1.0) {
+        Some((unit, value)) => format!("{value:.1} {unit}"),
+        None => format!("{bytes:.0} B"),
+    }
+}

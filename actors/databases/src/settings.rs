@@ -1,0 +1,107 @@
+//! The configuration keys that database checks share.
+
+use std::marker::PhantomData;
+
+use client::dial::Endpoint;
+use kit::{host_names, keys};
+use model::{
+    kind::{Check, FileContent, Key, KeyProblems, Metric, ValueType},
+    origins::SecretDestination,
+};
+use serde::Deserialize;
+use serde_json::{Map, Value};
+
+use crate::{driver::Driver, queries::Query};
+
+pub(crate) const USER: Key = Key::new("user", ValueType::Text(128), "The user to log in as.");
+pub(crate) const PASSWORD_FILE: Key = Key::new(
+    "password_file",
+    ValueType::File(FileContent::Anything),
+    "A file that contains the password. It is read at each login.",
+);
+pub(crate) const PASSWORD_SECRET: Key =
+    Key::new("password_secret", ValueType::Secret, "The entry of `secrets:` with the password.");
+pub(crate) const SERVER_NAME: Key = Key::new(
+    "server_name",
+    ValueType::Text(253),
+    "The name that the certificate must have; the host of `address` if absent.",
+);
+/// The `tls` key of the protocols that negotiate encryption.
+pub(crate) const TLS: Key = Key::new(
+    "tls",
+    ValueType::Bool,
+    "Require TLS, or never use it. A certificate key implies true; otherwise TLS is used unverified if offered.",
+);
+pub(crate) const VERIFY: Key =
+    Key { about: "Verify the server's certificate if TLS is required.", ..keys::VERIFY };
+
+/// The keys that only have an effect with TLS.
+const TLS_KEYS: [&str; 3] = ["ca_file", "client_cert_file", "server_name"];
+
+/// A declared check of any kind of database.
+#[derive(Deserialize)]
+pub(crate) struct Settings<D> {
+    pub(crate) address: String,
+    pub(crate) user: Option<String>,
+    pub(crate) password_file: Option<String>,
+    pub(crate) password_secret: Option<String>,
+    pub(crate) database: Option<String>,
+    pub(crate) tls: Option<bool>,
+    pub(crate) verify: Option<bool>,
+    pub(crate) ca_file: Option<String>,
+    pub(crate) server_name: Option<String>,
+    pub(crate) client_cert_file: Option<String>,
+    pub(crate) client_key_file: Option<String>,
+    #[serde(default)]
+    pub(crate) rules: Map<String, Value>,
+    #[serde(default)]
+    pub(crate) queries: Vec<Query>,
+    #[serde(skip)]
+    driver: PhantomData<D>,
+}
+
+impl<D> Settings<D> {
+    /// Returns the `tls` key, or true if another key implies it.
+    pub(crate) fn requires_tls(&self) -> Option<bool> {
+        let implied = [&self.ca_file, &self.client_cert_file, &self.server_name];
+        self.tls.or(implied.into_iter().any(Option::is_some).then_some(true))
+    }
+}
+
+impl<D: Driver> Check for Settings<D> {
+    const NAME: &'static str = D::NAME;
+    const ABOUT: &'static str = D::ABOUT;
+    const EXAMPLE: &'static str = D::EXAMPLE;
+    const KEYS: &'static [Key] = D::KEYS;
+    const METRICS: Option<&'static [Metric]> = Some(D::METRICS);
+
+    fn validate(document: &Map<String, Value>, found: &mut KeyProblems) {
+        keys::validate_client_key(document, found);
+        if document.contains_key("password_file") && document.contains_key("password_secret") {
+            found.add("password_secret", "conflicts with password_file; remove one of them");
+        }
+        if document.get("tls") == Some(&Value::Bool(false)) {
+            for key in TLS_KEYS.into_iter().filter(|key| document.contains_key(*key)) {
+                found.add(key, "has no effect with `tls: false`; remove one of them");
+            }
+        }
+        crate::rules::validate(D::RULES, document.get("rules"), found);
+        crate::queries::validate(document.get("queries"), found);
+    }
+
+    fn normalize(document: &mut Map<String, Value>) {
+        keys::normalize_client_key(document);
+    }
+
+    fn warnings(&self, found: &mut KeyProblems) {
+        host_names::address(&self.address, found);
+        keys::server_name(self.server_name.as_deref(), found);
+        keys::warn_unused_ca_file(self.verify != Some(false), self.ca_file.as_deref(), found);
+    }
+
+    fn secrets_used(&self) -> Vec<(String, SecretDestination)> {
+        let destinations = Endpoint::parse(&self.address).map(|to| to.destinations());
+        let pair = |to| Some((self.password_secret.clone()?, to));
+        destinations.into_iter().flatten().filter_map(pair).collect()
+    }
+}
