@@ -29,7 +29,12 @@ use tokio::{
 };
 use tokio_rustls::{TlsConnector, client::TlsStream};
 
-use self::{accept::DeferredVerifier, client::ClientAuth, roots::Roots, verifier::ChainVerifier};
+use self::{
+    accept::{HandshakeVerifier, Verification},
+    client::ClientAuth,
+    roots::Roots,
+    verifier::ChainVerifier,
+};
 use crate::{
     budget::Budget,
     error::{Phase, ProbeError, cause},
@@ -85,7 +90,7 @@ pub struct Peer {
 /// A session whose certificate has not been verified yet.
 pub struct Session {
     stream: TlsStream<TcpStream>,
-    proof: Arc<DeferredVerifier>,
+    proof: Arc<HandshakeVerifier>,
     peer: Peer,
 }
 
@@ -163,7 +168,12 @@ impl Tls {
     ) -> Result<Session, ProbeError> {
         let started = Instant::now();
         let provider = Arc::clone(self.base_config.crypto_provider());
-        let proof = Arc::new(DeferredVerifier::new(provider, credentials.verifier.is_some()));
+        let verification = if credentials.verifier.is_some() {
+            Verification::Deferred
+        } else {
+            Verification::Never
+        };
+        let proof = Arc::new(HandshakeVerifier::new(provider, verification));
         let client_auth = Arc::new(ClientAuth::new(credentials.client.clone()));
         let peer = Peer { address, client_auth: Some(Arc::clone(&client_auth)) };
         let mut config = self.base_config.clone();
@@ -320,7 +330,7 @@ impl Session {
 }
 
 fn base_config(provider: &Arc<CryptoProvider>) -> Result<ClientConfig, rustls::Error> {
-    let accept_any = Arc::new(DeferredVerifier::new(Arc::clone(provider), true));
+    let accept_any = Arc::new(HandshakeVerifier::new(Arc::clone(provider), Verification::Deferred));
     let mut config = ClientConfig::builder_with_provider(Arc::clone(provider))
         .with_safe_default_protocol_versions()?
         .dangerous()

@@ -1,4 +1,4 @@
-//! A certificate verifier that accepts any certificate and records whether the server proved possession of its key.
+//! The verifier that rustls calls during a handshake. It verifies the server at once, later, or never.
 
 use std::sync::{
     Arc,
@@ -8,28 +8,38 @@ use std::sync::{
 use rustls::{
     DigitallySignedStruct, Error, SignatureScheme,
     client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
-    crypto::CryptoProvider,
+    crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature},
     pki_types::{CertificateDer, ServerName, SubjectPublicKeyInfoDer, UnixTime},
 };
 use webpki::{EndEntityCert, RawPublicKeyEntity};
 
-use super::certificate;
+use super::{certificate, options::Trust};
 
-/// The verifier for one session.
+/// The time at which a server is verified.
 #[derive(Debug)]
-pub(super) struct DeferredVerifier {
+pub(super) enum Verification {
+    /// Any server is accepted.
+    Never,
+    /// The handshake completes, and the caller verifies the certificate and the possession of its key.
+    Deferred,
+    /// The handshake fails unless the server is trusted.
+    Immediate(Trust),
+}
+
+/// The verifier. With deferred verification, it serves one session.
+#[derive(Debug)]
+pub(super) struct HandshakeVerifier {
     provider: Arc<CryptoProvider>,
-    /// True if the certificate will be verified after the handshake.
-    will_verify: bool,
+    verification: Verification,
     unproven: AtomicBool,
 }
 
-impl DeferredVerifier {
-    pub(super) fn new(provider: Arc<CryptoProvider>, will_verify: bool) -> Self {
-        Self { provider, will_verify, unproven: AtomicBool::new(false) }
+impl HandshakeVerifier {
+    pub(super) fn new(provider: Arc<CryptoProvider>, verification: Verification) -> Self {
+        Self { provider, verification, unproven: AtomicBool::new(false) }
     }
 
-    /// Returns false if verification is enabled and the handshake signature was invalid.
+    /// Returns false if verification is deferred and the handshake signature was invalid.
     pub(super) fn is_key_proven(&self) -> bool {
         !self.unproven.load(Ordering::Relaxed)
     }
@@ -40,7 +50,8 @@ impl DeferredVerifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> HandshakeSignatureValid {
-        if self.will_verify && !self.proves(message, certificate, signature).unwrap_or(false) {
+        let is_deferred = matches!(self.verification, Verification::Deferred);
+        if is_deferred && !self.proves(message, certificate, signature).unwrap_or(false) {
             self.unproven.store(true, Ordering::Relaxed);
         }
         HandshakeSignatureValid::assertion()
@@ -72,15 +83,18 @@ pub(super) fn key_of(certificate: &CertificateDer<'_>) -> Option<SubjectPublicKe
     Some(SubjectPublicKeyInfoDer::from(read.public_key().raw.to_vec()))
 }
 
-impl ServerCertVerifier for DeferredVerifier {
+impl ServerCertVerifier for HandshakeVerifier {
     fn verify_server_cert(
         &self,
-        _leaf: &CertificateDer<'_>,
-        _others: &[CertificateDer<'_>],
-        _name: &ServerName<'_>,
+        leaf: &CertificateDer<'_>,
+        others: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
         _ocsp: &[u8],
         _now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
+        if let Verification::Immediate(trust) = &self.verification {
+            trust.verify(leaf, others, name)?;
+        }
         Ok(ServerCertVerified::assertion())
     }
 
@@ -90,7 +104,13 @@ impl ServerCertVerifier for DeferredVerifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        Ok(self.record_signature(message, certificate, signature))
+        let algorithms = &self.provider.signature_verification_algorithms;
+        match self.verification {
+            Verification::Immediate(_) => {
+                verify_tls12_signature(message, certificate, signature, algorithms)
+            }
+            _ => Ok(self.record_signature(message, certificate, signature)),
+        }
     }
 
     fn verify_tls13_signature(
@@ -99,12 +119,18 @@ impl ServerCertVerifier for DeferredVerifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        Ok(self.record_signature(message, certificate, signature))
+        let algorithms = &self.provider.signature_verification_algorithms;
+        match self.verification {
+            Verification::Immediate(_) => {
+                verify_tls13_signature(message, certificate, signature, algorithms)
+            }
+            _ => Ok(self.record_signature(message, certificate, signature)),
+        }
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         let mut schemes = self.provider.signature_verification_algorithms.supported_schemes();
-        if !self.will_verify {
+        if matches!(self.verification, Verification::Never) {
             // Old devices support nothing else, and the signature is not verified here.
             schemes.extend([SignatureScheme::RSA_PKCS1_SHA1, SignatureScheme::ECDSA_SHA1_Legacy]);
         }

@@ -4,17 +4,16 @@
 use std::sync::Arc;
 
 use rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, Error, OtherError, SignatureScheme,
-    client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
-    crypto::{CryptoProvider, aws_lc_rs, verify_tls12_signature, verify_tls13_signature},
-    pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime},
+    CertificateError, ClientConfig, Error, OtherError,
+    crypto::{CryptoProvider, aws_lc_rs},
+    pki_types::{CertificateDer, PrivateKeyDer, ServerName},
     sign::{CertifiedKey, SingleCertAndKey},
     version::{TLS12, TLS13},
 };
 
 use super::{
     Identity,
-    accept::{DeferredVerifier, key_of},
+    accept::{HandshakeVerifier, Verification, key_of},
     pem, reasons,
     verifier::ChainVerifier,
 };
@@ -62,13 +61,13 @@ impl TlsOptions {
     fn build(&self, describes_errors: bool) -> Result<ClientConfig, String> {
         let provider = Arc::new(aws_lc_rs::default_provider());
         let versions = [(!self.no_tls12).then_some(&TLS12), (!self.no_tls13).then_some(&TLS13)];
+        let verification = self.verification(&provider, describes_errors)?;
+        let verifier = HandshakeVerifier::new(Arc::clone(&provider), verification);
         let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_protocol_versions(&versions.into_iter().flatten().collect::<Vec<_>>())
             .map_err(|error| error.to_string())?
             .dangerous()
-            .with_custom_certificate_verifier(
-                self.verifier(Arc::clone(&provider), describes_errors)?,
-            );
+            .with_custom_certificate_verifier(Arc::new(verifier));
         let Some((certificate, key)) = &self.client else {
             return Ok(builder.with_no_client_auth());
         };
@@ -76,24 +75,24 @@ impl TlsOptions {
         Ok(builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(key))))
     }
 
-    fn verifier(
+    fn verification(
         &self,
-        provider: Arc<CryptoProvider>,
+        provider: &CryptoProvider,
         describes_errors: bool,
-    ) -> Result<Arc<dyn ServerCertVerifier>, String> {
+    ) -> Result<Verification, String> {
         if self.insecure_skip_verify {
-            return Ok(Arc::new(DeferredVerifier::new(provider, false)));
+            return Ok(Verification::Never);
         }
         let chain = match &self.ca {
             Some(ca) => Some(
                 pem::certificates(ca)
-                    .and_then(|found| ChainVerifier::from_ca_file(found, &provider))
+                    .and_then(|found| ChainVerifier::from_ca_file(found, provider))
                     .ok_or("the CA file contains no usable PEM certificate")?,
             ),
-            None => ChainVerifier::of(&rustls_native_certs::load_native_certs().certs, &provider),
+            None => ChainVerifier::of(&rustls_native_certs::load_native_certs().certs, provider),
         };
         let name = self.server_name.as_deref().map(Identity::new).transpose()?;
-        Ok(Arc::new(Verifier { provider, chain, name, describes_errors }))
+        Ok(Verification::Immediate(Trust { chain, name, describes_errors }))
     }
 }
 
@@ -129,24 +128,22 @@ fn typed(error: webpki::Error) -> CertificateError {
     }
 }
 
+/// The CAs and the name that a server must have.
 #[derive(Debug)]
-struct Verifier {
-    provider: Arc<CryptoProvider>,
+pub(super) struct Trust {
     /// Absent on a system without CAs, which must still reach servers without TLS.
     chain: Option<ChainVerifier>,
     name: Option<Identity>,
     describes_errors: bool,
 }
 
-impl ServerCertVerifier for Verifier {
-    fn verify_server_cert(
+impl Trust {
+    pub(super) fn verify(
         &self,
         leaf: &CertificateDer<'_>,
         others: &[CertificateDer<'_>],
         host: &ServerName<'_>,
-        _ocsp: &[u8],
-        _now: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
+    ) -> Result<(), Error> {
         let no_roots =
             "this system has no root certificates; install ca-certificates or set ca_file";
         let verifier = self.chain.as_ref().ok_or_else(|| Error::General(no_roots.to_owned()))?;
@@ -154,36 +151,12 @@ impl ServerCertVerifier for Verifier {
         let mut chain = vec![leaf.clone().into_owned()];
         chain.extend(others.iter().map(|other| other.clone().into_owned()));
         match verifier.verify(&chain, &name) {
-            Ok(_) => Ok(ServerCertVerified::assertion()),
+            Ok(_) => Ok(()),
             Err(error) if !self.describes_errors => Err(typed(error).into()),
             Err(error) => {
                 Err(Error::General(reasons::invalid_certificate(&error, &chain, &name.to_str())))
             }
         }
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        let algorithms = &self.provider.signature_verification_algorithms;
-        verify_tls12_signature(message, certificate, signature, algorithms)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        let algorithms = &self.provider.signature_verification_algorithms;
-        verify_tls13_signature(message, certificate, signature, algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.provider.signature_verification_algorithms.supported_schemes()
     }
 }
 
