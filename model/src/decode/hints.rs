@@ -2,10 +2,12 @@
 //!
 //! Hints only change error messages; they never make a document valid. Names in the tables are separated by spaces.
 
-use crate::ResourceType::{self, Endpoint, Host, Service};
+use crate::ResourceType::{self, Database, Endpoint, Host, Service};
 
 /// One key of each probing check kind that no other mapping has.
 const CHECKS: &str = "body_contains send starttls max_loss_percent";
+/// A key that all database check kinds have.
+const DATABASES: &str = "rules";
 
 /// Rows of marker keys, unknown keys, and the hint. A row applies only to a mapping that allows one of its markers.
 const KEYS: &[(&str, &str, &str)] = &[
@@ -116,6 +118,36 @@ const KEYS: &[(&str, &str, &str)] = &[
         "schedule cron tz timezone",
         "a `push` check has no schedule; set `ttl` to the longest gap between runs plus a margin",
     ),
+    // Database checks.
+    (
+        "send",
+        "user username password password_file database dbname",
+        "a `tcp` check does not log in; for a database, use a `postgres`, `mysql` or `redis` check",
+    ),
+    ("password_secret", "interval timeout failures", "set it on the resource, next to `check`"),
+    (
+        DATABASES,
+        "password pass passwd auth requirepass",
+        "put the password in a file and set `password_file`, or use `password_secret`",
+    ),
+    (DATABASES, "username login role", "use `user`"),
+    ("database", "dbname db db_name", "use `database`"),
+    (DATABASES, "database dbname db", "remove it; the check covers all databases of the server"),
+    (
+        DATABASES,
+        "sslmode ssl_mode ssl-mode ssl",
+        "use `tls: true` to require TLS, with `verify: false` to skip certificate verification, or \
+         `tls: false` to turn TLS off",
+    ),
+    (DATABASES, "sslrootcert ssl_ca ssl-ca cacert", "use `ca_file`"),
+    (DATABASES, "sslcert ssl_cert ssl-cert", "use `client_cert_file`"),
+    (DATABASES, "sslkey ssl_key ssl-key", "use `client_key_file`"),
+    (DATABASES, "socket unix_socket", "Unix sockets are not supported; use `address`"),
+    (
+        DATABASES,
+        "url uri dsn connection_string data_source_name",
+        "use `address` and `user`; a configuration file also accepts `url` next to `check`",
+    ),
 ];
 
 /// Rows of a check kind, the usual resource type for it, and the names that users try for it.
@@ -127,6 +159,9 @@ const KINDS: &[(&str, ResourceType, &str)] = &[
     ("icmp", Host, "icmp ping"),
     ("push", Service, "push heartbeat cron"),
     ("exec", Service, "exec script nagios command"),
+    ("postgres", Database, "postgres postgresql pg pgsql psql"),
+    ("mysql", Database, "mysql mariadb"),
+    ("redis", Database, "redis valkey"),
 ];
 
 /// Returns the hint for an unknown key of a mapping that allows the keys in `allowed`.
