@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use crate::watch::Watch;
 
-const RESOURCES: &str = "/api/v1/infrastructure/resources";
+pub(crate) const RESOURCES: &str = "/api/v1/infrastructure/resources";
 const MAINTENANCE: &str = "/api/v1/infrastructure/maintenance";
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum number of pages fetched for one list.

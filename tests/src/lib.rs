@@ -12,6 +12,7 @@ pub mod component;
 pub mod config;
 pub mod consumer;
 pub mod control;
+pub mod databases;
 pub mod faketime;
 pub mod flood;
 pub mod history;

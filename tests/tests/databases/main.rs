@@ -1,0 +1,5 @@
+//! End-to-end tests of the database checks, against real servers.
+
+mod mysql;
+mod postgres;
+mod redis;

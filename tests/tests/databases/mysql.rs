@@ -1,0 +1,1 @@
+//! The `mysql` check against real MySQL and MariaDB servers.

@@ -1,0 +1,1 @@
+//! The `postgres` check against real PostgreSQL servers and PgBouncer.

@@ -1,0 +1,1 @@
+//! The `redis` check against real Redis and Valkey servers.
