@@ -30,13 +30,17 @@ pub(crate) fn redact(sql: &str, dialect: Dialect) -> String {
 fn token(text: &str, first: char, dialect: Dialect) -> (usize, Option<&'static str>) {
     let is_mysql = dialect == Dialect::Mysql;
     let run = |is_part: fn(char) -> bool| text.find(|c| !is_part(c)).unwrap_or(text.len());
-    let line = || (text.find('\n').unwrap_or(text.len()), Some(" "));
+    let is_line_end = |c| c == '\n' || (c == '\r' && !is_mysql);
+    let line = || (text.find(is_line_end).unwrap_or(text.len()), Some(" "));
     match first {
         '\'' => (string(text, first), Some("?")),
         '"' if is_mysql => (string(text, first), Some("?")),
         '"' => (identifier(text, first), None),
         '`' if is_mysql => (identifier(text, first), None),
-        '-' if text.starts_with("--") => line(),
+        // In MySQL, `1--1` is arithmetic.
+        '-' if text.starts_with("--") && !(is_mysql && text[2..].starts_with(|c| c > ' ')) => {
+            line()
+        }
         '#' if is_mysql => line(),
         '/' if text.starts_with("/*") => (comment(text, !is_mysql), Some(" ")),
         '$' if !is_mysql => dollar(text),
