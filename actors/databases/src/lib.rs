@@ -5,6 +5,8 @@
 //!
 //! Invariant: a check has at most one connection to its server, and runs one query at a time.
 
+#[doc(hidden)]
+pub mod fuzzing;
 pub mod mysql;
 pub mod postgres;
 pub mod redis;

@@ -1,6 +1,24 @@
-//! The `redis` check.
+//! The `redis` check, for Redis and Valkey.
+//!
+//! Invariant: it reads no key, and each of its commands takes a time that is independent of the amount of data. The
+//! server has no timeout for commands.
 
+pub(crate) mod fuzzing;
+
+mod cluster;
+mod commands;
+mod connection;
+mod info;
+mod rejections;
+mod replication;
+mod resp;
 mod rules;
+mod series;
+mod server;
+#[cfg(test)]
+mod tests;
+
+use std::time::{Duration, UNIX_EPOCH};
 
 use client::{
     Budget, ProbeError,
@@ -10,30 +28,54 @@ use kit::{CheckKind, keys};
 use model::kind::{Key, Metric};
 
 use crate::{
-    collection::Sections,
+    collection::{Collection, Sections},
     driver::Driver,
     probe::Database,
     rules::Rule,
     settings,
-    target::{Target, rejected},
+    statements::Ranking,
+    target::Target,
 };
+use connection::{Connection, explain};
+use info::Info;
+use rejections::Rejections;
+use resp::Reply;
 
 /// The `redis` check kind.
 pub const KIND: CheckKind = CheckKind::of::<Database<Redis>>();
 
+const CLUSTER: &str = "the cluster's state";
+const STATISTICS: &str = "the command statistics";
+const SLOW_LOG: &str = "the slow log";
+/// The wait after the server has denied the slow log, because each attempt counts as an error there.
+const DENIED_INTERVAL: Duration = Duration::from_secs(60);
+
 #[derive(Default)]
-struct Redis;
+struct Redis {
+    rejections: Rejections,
+    ranking: Ranking,
+    slow_log_interval: Duration,
+}
 
 impl Driver for Redis {
     const NAME: &'static str = "redis";
-    const ABOUT: &'static str = "A Redis server.";
-    const EXAMPLE: &'static str = "";
+    const ABOUT: &'static str = "A Redis or Valkey server: its memory, clients, persistence, replication, cluster state and slow commands.";
+    const EXAMPLE: &'static str = "\
+resources:
+  - type: DATABASE
+    name: cache
+    check:
+      redis: { address: \"cache.example:6379\" }
+";
     const KEYS: &'static [Key] = &[
         keys::ADDRESS,
-        settings::USER,
+        Key { about: "The ACL user to log in as; the default user if absent.", ..settings::USER },
         settings::PASSWORD_FILE,
         settings::PASSWORD_SECRET,
-        settings::TLS,
+        Key {
+            about: "Use TLS. It is off unless this or a certificate key is set.",
+            ..settings::TLS
+        },
         settings::VERIFY,
         keys::CA_FILE,
         settings::SERVER_NAME,
@@ -41,30 +83,137 @@ impl Driver for Redis {
         keys::CLIENT_KEY_FILE,
         rules::RULES_KEY,
     ];
-    const METRICS: &'static [Metric] =
-        &[timings::DURATION, timings::RESOLVE, timings::CONNECT, timings::TLS];
+    const METRICS: &'static [Metric] = &[
+        timings::DURATION,
+        timings::RESOLVE,
+        timings::CONNECT,
+        timings::TLS,
+        Metric::new("connections", "", "Connections of clients, replicas and cluster nodes."),
+        Metric::new("max_connections", "", "The value of `maxclients`, from Redis 6.2."),
+        Metric::new("connections_percent", "%", "Share of `maxclients` in use."),
+        Metric::new("is_replica", "", "1 on a replica, 0 on a primary."),
+        Metric::new("replicas", "", "Connected replicas."),
+        Metric::new(
+            "replication_lag_seconds",
+            "s",
+            "Time since a connected replica received data; 0 up to the 10 s between heartbeats.",
+        ),
+        Metric::new("size_bytes", "bytes", "Memory in use."),
+        Metric::new("maxmemory_percent", "%", "Share of `maxmemory` in use, if that is set."),
+        Metric::new("keys", "", "Keys in all databases."),
+        Metric::new("commands_per_second", "", "Current rate of commands."),
+    ];
     const RULES: &'static [Rule] = rules::RULES;
     const PREFIX: &'static str = "redis";
 
-    type Connection = ();
+    type Connection = Connection;
 
-    async fn connect(&mut self, _: &Target, _: Budget, _: &mut Timings) -> Result<(), ProbeError> {
-        Err(rejected("this build has no driver"))
+    async fn connect(
+        &mut self,
+        target: &Target,
+        budget: Budget,
+        timings: &mut Timings,
+    ) -> Result<Connection, ProbeError> {
+        Connection::open(target, budget, timings).await
     }
 
     async fn collect(
         &mut self,
-        _: &mut (),
-        _: &Target,
-        _: Budget,
-        _: &mut Sections,
+        connection: &mut Connection,
+        target: &Target,
+        budget: Budget,
+        sections: &mut Sections,
     ) -> Result<(), ProbeError> {
-        Err(rejected("this build has no driver"))
+        let mut session = Session { connection, target, budget };
+        let text = session.text("INFO").await?;
+        let info = Info::parse(&text);
+        if info.text("redis_version").is_empty() && info.text("role").is_empty() {
+            return Err(session.connection.not_redis());
+        }
+        let is_cluster = info.is_set("cluster_enabled");
+        let cluster = if is_cluster { session.cluster().await? } else { Collection::default() };
+        sections.store("the server's state", Ok(server::collect(&info, &mut self.rejections)));
+        sections.store(CLUSTER, Ok(cluster));
+        if info.mode() != "sentinel" {
+            // The health is known by now, so these must end well before the check times out.
+            session.budget = budget.share(2);
+            self.collect_commands(session, &info, sections).await;
+        }
+        Ok(())
     }
 
-    fn is_usable(_: &()) -> bool {
-        false
+    fn is_usable(connection: &Connection) -> bool {
+        connection.is_idle()
     }
 
-    async fn close(_: ()) {}
+    async fn close(connection: Connection) {
+        connection.close().await;
+    }
+}
+
+impl Redis {
+    async fn collect_commands(
+        &mut self,
+        mut session: Session<'_>,
+        info: &Info<'_>,
+        sections: &mut Sections,
+    ) {
+        let text = session.text("INFO commandstats").await.map_err(ProbeError::into_detail);
+        let statistics =
+            text.map(|text| commands::statistics(&Info::parse(&text), &mut self.ranking));
+        sections.store(STATISTICS, statistics);
+        if sections.is_due(SLOW_LOG, self.slow_log_interval) {
+            let slow_log = session.slow_log(server_time(info)).await;
+            let is_denied = slow_log.as_ref().is_err_and(|error| !error.is_failure());
+            self.slow_log_interval = if is_denied { DENIED_INTERVAL } else { Duration::ZERO };
+            sections.store(SLOW_LOG, slow_log.map_err(ProbeError::into_detail));
+        }
+    }
+}
+
+/// Returns the server's time in seconds since 1970, or ours before Redis 6.2.
+fn server_time(info: &Info<'_>) -> f64 {
+    let own = || UNIX_EPOCH.elapsed().unwrap_or_default().as_secs_f64();
+    info.number("server_time_usec").map_or_else(own, |micros| micros / 1e6)
+}
+
+/// A connection during one check.
+struct Session<'a> {
+    connection: &'a mut Connection,
+    target: &'a Target,
+    budget: Budget,
+}
+
+impl Session<'_> {
+    async fn call(&mut self, command: &str) -> Result<Reply, ProbeError> {
+        let arguments: Vec<_> = command.split(' ').map(str::as_bytes).collect();
+        match self.connection.call(&arguments, self.budget).await? {
+            Reply::Error(error) => Err(explain(&error, command, self.target)),
+            reply => Ok(reply),
+        }
+    }
+
+    async fn text(&mut self, command: &str) -> Result<String, ProbeError> {
+        match self.call(command).await? {
+            Reply::Bulk(text) => Ok(text),
+            _ => Err(self.connection.not_redis()),
+        }
+    }
+
+    async fn cluster(&mut self) -> Result<Collection, ProbeError> {
+        match self.text("CLUSTER INFO").await {
+            Ok(text) => Ok(cluster::collect(&Info::parse(&text))),
+            Err(ProbeError::Missed { detail, .. }) => {
+                Ok(Collection { missing_grant: Some(detail), ..Collection::default() })
+            }
+            Err(failure) => Err(failure),
+        }
+    }
+
+    async fn slow_log(&mut self, now: f64) -> Result<Collection, ProbeError> {
+        match self.call("SLOWLOG GET 10").await? {
+            Reply::Array(entries) => Ok(commands::slow_log(&entries, now)),
+            _ => Err(ProbeError::failed("the response is not a list")),
+        }
+    }
 }

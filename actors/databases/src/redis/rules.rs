@@ -1,5 +1,15 @@
 //! The health rules of `redis` checks.
 
 crate::rules::rules! {
-    CONNECTIONS = "connections", Percent, "80", "95", "Share of the allowed connections in use, in percent.";
+    SAVING = "saving", Duration, "never", "0s", "Time for which snapshots or writes to the append-only file have failed.";
+    CLUSTER = "cluster", Duration, "never", "0s", "Time for which the node has seen its cluster, or some of its slots, as failed.";
+    MEMORY = "memory", Percent, "85", "95", "Share of `maxmemory` in use on a primary that cannot evict keys, in percent.";
+    REJECTED_WRITES = "rejected_writes", Count, "1", "100", "Writes rejected in the last minute, for lack of memory or of replicas.";
+    CONNECTIONS = "connections", Percent, "80", "95", "Share of `maxclients` in use, in percent.";
+    REPLICA_DISCONNECTED = "replica_disconnected", Duration, "30s", "5m", "Time for which a replica has had no link to its primary.";
+    REPLICA_LAG = "replica_lag", Duration, "30s", "5m", "Time for which a connected replica has received nothing from its primary.";
+    REPLICA_SYNCING = "replica_syncing", Duration, "0s", "1h", "Time for which a replica has been copying all data from its primary.";
+    LOADING = "loading", Duration, "0s", "15m", "Time for which the server has been loading its data from disk.";
+    AOF_REWRITE = "aof_rewrite", Duration, "0s", "never", "Time for which rewrites of the append-only file have failed.";
+    SENTINEL = "sentinel", Duration, "0s", "never", "Time for which a Sentinel has seen a primary as down, or has been in TILT mode.";
 }
