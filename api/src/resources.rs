@@ -3,6 +3,7 @@
 mod declaration;
 mod declare;
 mod declare_many;
+pub(crate) mod details;
 mod list;
 mod metrics;
 mod observation;
@@ -21,6 +22,7 @@ mod write;
 pub(crate) use declaration::check_regions;
 pub(crate) use declare::*;
 pub(crate) use declare_many::*;
+pub(crate) use details::*;
 pub(crate) use list::*;
 pub(crate) use metrics::*;
 pub(crate) use observe::*;

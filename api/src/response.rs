@@ -23,6 +23,9 @@ pub use crate::{
     error::problem::{FieldView, ProblemView},
     events::view::{EventDataView, EventMetricsView, EventStatusView, EventView},
     maintenance::view::WindowView,
+    resources::details::view::{
+        ColumnView, DetailsTableView, DetailsView, FactView, ReplicationPeerView, ReplicationView,
+    },
     resources::policy::PolicyView,
     sinks::list::{SinkNodeView, SinkShardView, SinkView},
     sinks::reset::SinkResetView,

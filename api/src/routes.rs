@@ -64,6 +64,7 @@ fn standard_routes(api: &ApiState) -> OpenApiRouter<ApiState> {
         .add(Call::PutResource, routes!(resources::put_resource))
         .add(Call::DeleteResource, routes!(resources::delete_resource))
         .add(Call::GetResourcePolicy, routes!(resources::get_resource_policy))
+        .add(Call::GetResourceDetails, routes!(resources::get_resource_details))
         .add(Call::PushObservation, routes!(resources::push_observation))
         .add(Call::PushObservations, routes!(resources::push_observations))
         .add(Call::GetNodeMetrics, routes!(resources::get_node_metrics))

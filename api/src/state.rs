@@ -23,6 +23,7 @@ use crate::{
     limits::Limits,
     metrics::{GrpcMetrics, HttpMetrics, ResourceCountCache},
     pages::Pages,
+    resources::DetailsHook,
     serve::Certificates,
     sinks::{SubscriptionHook, SubscriptionHookError},
     situation::SituationCache,
@@ -88,6 +89,8 @@ pub struct Hooks {
     pub subscriptions: SubscriptionHook,
     /// Queries a source for cost data.
     pub cost: CostHook,
+    /// Queries a check for its details.
+    pub details: DetailsHook,
     /// The history service. Without it, time series queries are rejected.
     pub history: Option<history::History>,
     /// The alerting service. Without it, alert and uptime queries are rejected.
@@ -177,6 +180,7 @@ impl Default for Hooks {
                 Box::pin(async { Err(SubscriptionHookError::NotFound(detail)) })
             }),
             cost: Arc::new(|_, _| Box::pin(async { Err("this node runs no sources".to_owned()) })),
+            details: Arc::new(|_| Box::pin(async { Ok(None) })),
             history: None,
             pager: None,
             pages: &[],

@@ -116,7 +116,8 @@ pub struct ResourceView<'a> {
     pub depends_on: Vec<Cow<'a, str>>,
     /// Problems in the declaration that did not prevent it from being accepted, each with its location.
     pub problems: Vec<FieldView>,
-    /// The dependency that suppresses notifications for this resource; absent if there is none.
+    /// The dependency that suppresses notifications for this resource; absent if there is none. It need not be in
+    /// `depends_on`: a replica also depends on the server that it replicates from.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub suppressed_by: Option<SuppressedBy<'a>>,
     /// Problems that will worsen the health status if they persist, earliest first; absent if there are none.

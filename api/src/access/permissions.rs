@@ -46,6 +46,7 @@ calls! {
     ListResources: Requirement::Scoped(Read),
     WatchResources: Requirement::Scoped(Read),
     GetResourcePolicy: Requirement::Scoped(Read),
+    GetResourceDetails: Requirement::Scoped(Read),
     GetResourceMetrics: Requirement::Scoped(Read),
     GetNodeMetrics: Requirement::Scoped(Read),
     GetResourceSeries: Requirement::Scoped(Read),
