@@ -7,7 +7,7 @@ use client::{
     dial::Endpoint,
     secrets::SecretRef,
     timings::Timings,
-    tls::{ClientCertificate, ClientFiles, Identity, Peer, Trust},
+    tls::{ClientCertificate, ClientFiles, Identity, Peer, Session, TlsCredentials, Trust},
 };
 use model::{Miss, spec::Origin};
 use tokio::net::TcpStream;
@@ -93,6 +93,36 @@ impl Target {
         timings: &mut Timings,
     ) -> Result<(TcpStream, SocketAddr), ProbeError> {
         self.client.dialer(self.origin).dial(&self.endpoint, budget, timings).await
+    }
+
+    /// Returns true if the server's certificate must be valid.
+    pub(crate) fn verifies_tls(&self) -> bool {
+        !matches!(self.trust, Trust::Unverified)
+    }
+
+    /// Reads the certificate files for [`Self::tls_handshake`].
+    pub(crate) async fn tls_credentials(
+        &self,
+        budget: Budget,
+    ) -> Result<TlsCredentials, ProbeError> {
+        self.client.tls.credentials(&self.trust, self.client_files.as_ref(), budget).await
+    }
+
+    /// Like [`Self::start_tls`], but returns a session that failed verification along with the error, so that the
+    /// caller can end its protocol. Such a session must carry no secret.
+    pub(crate) async fn tls_handshake(
+        &self,
+        connection: (TcpStream, SocketAddr),
+        credentials: &TlsCredentials,
+        budget: Budget,
+        timings: &mut Timings,
+    ) -> Result<(Session, Option<ProbeError>), ProbeError> {
+        let invalid = |detail: &String| ProbeError::missed(Miss::NoProber, detail);
+        let (tls, identity) = (&self.client.tls, self.identity.as_ref().map_err(invalid)?);
+        let session =
+            tls.handshake(connection, (identity, credentials), &[], budget, timings).await?;
+        let distrust = session.verify(credentials, identity).1.err();
+        Ok((session, distrust))
     }
 
     /// Starts TLS on a connection, and verifies the server if the check requires that.
