@@ -1,0 +1,121 @@
+//! The top statements, from `pg_stat_statements`.
+//!
+//! Invariant: the ranking reads only counters. The server loads its file of texts only when a statement enters the top.
+
+use std::{collections::HashMap, time::Duration};
+
+use super::{
+    run::{ALWAYS, MINUTE, Run, is_set},
+    session::Statement,
+};
+use crate::{
+    collection::Collection,
+    literals::{Dialect, redact},
+    rows::{MAX_ROWS, Row, Rows},
+    statements::{Ranking, Top, Totals},
+};
+
+const SECTION: &str = "top statements";
+/// The interval grows with the cost of a reading, up to a minute at 3,000 statements.
+const INTERVAL_PER_STATEMENT: Duration = Duration::from_millis(20);
+
+/// The columns depend on the extension's version, which an upgrade of the server does not change.
+const EXTENSION_SQL: &str = "\
+SELECT extnamespace::regnamespace AS schema, current_database() AS datname,
+  'total_exec_time' = ANY (proargnames) AS has_exec_time, 'toplevel' = ANY (proargnames) AS has_toplevel
+FROM (SELECT) AS one LEFT JOIN pg_extension ON extname = 'pg_stat_statements'
+LEFT JOIN pg_proc ON proname = 'pg_stat_statements' AND pronamespace = extnamespace";
+
+/// The state between readings.
+#[derive(Default)]
+pub(super) struct Statements {
+    ranking: Ranking,
+    /// The database and the redacted text of each statement in the top.
+    texts: HashMap<String, (String, String)>,
+    interval: Duration,
+}
+
+impl Statements {
+    pub(super) async fn collect(&mut self, run: &mut Run<'_>) {
+        let found = run.fetch((SECTION, self.interval), Statement::BuiltIn(EXTENSION_SQL)).await;
+        let Some(extension) = found.as_ref().and_then(Rows::first) else { return };
+        self.interval = MINUTE;
+        let mut collection = Collection::default();
+        if extension.get("schema").is_none() {
+            collection.notes.push(format!(
+                "for top statements, add pg_stat_statements to shared_preload_libraries, and run in database {}: CREATE EXTENSION pg_stat_statements;",
+                extension.text("datname")
+            ));
+            return run.sections.store(SECTION, Ok(collection));
+        }
+        let sql = counters_sql(extension);
+        let Some(rows) = run.fetch((SECTION, ALWAYS), Statement::BuiltIn(&sql)).await else {
+            return;
+        };
+        let count = rows.iter().count();
+        let Some(top) = self.ranking.update(totals(&rows), count < MAX_ROWS) else {
+            // The first reading is only the baseline, so the next check reads again.
+            self.interval = ALWAYS;
+            return run.sections.store(SECTION, Ok(collection));
+        };
+        if self.read_texts(run, extension, &top).await.is_some() {
+            self.interval = (INTERVAL_PER_STATEMENT * count as u32).min(MINUTE);
+            collection.tables.push(top.table(|key| self.texts.get(key).cloned()));
+            run.sections.store(SECTION, Ok(collection));
+        }
+    }
+
+    async fn read_texts(&mut self, run: &mut Run<'_>, extension: Row<'_>, top: &Top) -> Option<()> {
+        let keys = || top.statements.iter().map(|(key, _)| key.as_str());
+        if keys().all(|key| self.texts.contains_key(key)) {
+            return Some(());
+        }
+        let sql = texts_sql(extension, keys());
+        let rows = run.fetch((SECTION, ALWAYS), Statement::BuiltIn(&sql)).await?;
+        // Utility statements such as CREATE ROLE are stored with their literals.
+        let entry = |row: Row<'_>| {
+            let text = redact(row.text("query"), Dialect::Postgres);
+            (row.text("key").to_owned(), (row.text("datname").to_owned(), text))
+        };
+        self.texts = rows.iter().take(top.statements.len()).map(entry).collect();
+        Some(())
+    }
+}
+
+/// Omits nested statements, whose time is part of their caller's, and our own if the role exists for monitoring.
+fn counters_sql(extension: Row<'_>) -> String {
+    let time = if is_set(extension, "has_exec_time") { "total_exec_time" } else { "total_time" };
+    let is_top_level = if is_set(extension, "has_toplevel") { "toplevel" } else { "true" };
+    format!(
+        "\
+SELECT dbid || ':' || queryid AS key, sum(calls) AS calls, sum({time}) AS milliseconds, sum(rows) AS rows
+FROM {}.pg_stat_statements(false)
+WHERE {is_top_level} AND queryid IS NOT NULL AND userid NOT IN (
+  SELECT member FROM pg_auth_members WHERE roleid = 'pg_monitor'::regrole AND pg_get_userbyid(member) = current_user)
+GROUP BY dbid, queryid ORDER BY milliseconds DESC LIMIT {MAX_ROWS}",
+        extension.text("schema")
+    )
+}
+
+fn texts_sql<'a>(extension: Row<'_>, keys: impl Iterator<Item = &'a str>) -> String {
+    format!(
+        "\
+SELECT DISTINCT ON (key) dbid || ':' || queryid AS key, datname, left(query, 2000) AS query
+FROM {}.pg_stat_statements(true) LEFT JOIN pg_database ON pg_database.oid = dbid
+WHERE dbid || ':' || queryid = ANY ('{{{}}}'::text[])",
+        extension.text("schema"),
+        keys.collect::<Vec<_>>().join(",")
+    )
+}
+
+/// Accepts only keys that are numbers, because they become part of the query for texts.
+fn totals(rows: &Rows) -> HashMap<String, Totals> {
+    let is_key = |key: &&str| key.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b':' | b'-'));
+    let entry = |row: Row<'_>| {
+        let [calls, milliseconds, rows] =
+            ["calls", "milliseconds", "rows"].map(|name| row.number(name));
+        let totals = Totals { calls: calls?, milliseconds: milliseconds?, rows: rows? };
+        Some((row.get("key").filter(is_key)?.to_owned(), totals))
+    };
+    rows.iter().filter_map(entry).collect()
+}
