@@ -15,6 +15,9 @@ mod top;
 mod transactions;
 mod wal;
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeSet;
 
 use client::{
