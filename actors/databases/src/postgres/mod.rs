@@ -132,7 +132,8 @@ resources:
         sections.store("server", Ok(server::collect(row)));
 
         let Self { system, replay, statements, unsupported } = self;
-        let (mut run, server) = (Run { session, sections, budget, unsupported }, Server::of(row));
+        let mut run = Run { session, sections, budget, unsupported, is_incomplete: false };
+        let server = Server::of(row);
         topology(&mut run, row, system, replay).await;
         health(&mut run, server).await;
         counters(&mut run, server).await;
@@ -141,6 +142,7 @@ resources:
             run.user_query(query).await;
         }
         sizes(&mut run, server).await;
+        run.finish();
         Ok(())
     }
 

@@ -31,6 +31,8 @@ pub(super) struct Run<'a> {
     pub(super) budget: Budget,
     /// The sections that the server does not support. Each attempt adds an error to its log, so they are retried rarely.
     pub(super) unsupported: &'a mut BTreeSet<String>,
+    /// True if a query was due, but did not run.
+    pub(super) is_incomplete: bool,
 }
 
 impl Run<'_> {
@@ -73,6 +75,15 @@ impl Run<'_> {
         self.sections.store(&name, result);
     }
 
+    pub(super) fn finish(self) {
+        let mut collection = Collection::default();
+        if self.is_incomplete {
+            let note = "some queries were postponed; if this persists, raise the check's `timeout`";
+            collection.notes.push(note.to_owned());
+        }
+        self.sections.store("postponed queries", Ok(collection));
+    }
+
     /// Returns the rows of a query if it is due and succeeds. Stores its error otherwise.
     pub(super) async fn fetch(
         &mut self,
@@ -84,10 +95,13 @@ impl Run<'_> {
             return None;
         }
         let remaining = self.budget.remaining();
-        if remaining < MIN_REMAINING || !self.session.is_usable() {
+        // With only a moment left, an expensive query would time out, and then wait long for its retry.
+        let needed = if wait == ALWAYS { MIN_REMAINING } else { self.budget.elapsed() / 3 };
+        if remaining < needed || !self.session.is_usable() {
+            self.is_incomplete = true;
             // An expensive query stays due, and its last result still applies.
             if wait == ALWAYS {
-                self.sections.store(name, Err("an earlier query ended the check".to_owned()));
+                self.sections.store(name, Err("the check ended before this query".to_owned()));
             }
             return None;
         }

@@ -93,12 +93,16 @@ impl Session {
             result = &mut response => return result,
             ended = &mut self.socket => ended,
         };
-        // The server's last message, if it sent one, says more than the closed socket.
+        // The server's last response, if it sent one, says more than the closed socket.
         let closed = || ProbeError::closed(Phase::Waiting, self.peer.address());
-        Err(QueryError::Broken(match response.now_or_never() {
-            Some(Err(QueryError::Broken(error))) if error != closed() => error,
-            _ => ended.err().map_or_else(closed, |error| classify(&error, &self.peer)),
-        }))
+        match response.now_or_never() {
+            Some(result) if !matches!(&result, Err(QueryError::Broken(error)) if *error == closed()) => {
+                result
+            }
+            _ => Err(QueryError::Broken(
+                ended.err().map_or_else(closed, |error| classify(&error, &self.peer)),
+            )),
+        }
     }
 
     /// Sends Terminate.
