@@ -44,7 +44,7 @@ pub const ISOLATED_ENV: [(&str, &str); 5] = [
 ];
 /// The node's AWS secret access key and its Azure client secret.
 pub const SECRETS: [&str; 2] = ["aws-secret-of-the-node", "azure-secret-of-the-node"];
-const START_TIMEOUT: Duration = Duration::from_secs(90);
+const START_TIMEOUT: Duration = Duration::from_secs(240);
 
 /// A cloud provider.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -4,6 +4,7 @@ use std::fs;
 
 use anyhow::{Result, ensure};
 use bellwether_tests::clouds::{ACCOUNTS, Cloud, Fault, Rule, SECRETS, World};
+use serde_json::json;
 
 use crate::fixture::CloudFixture;
 
@@ -26,7 +27,9 @@ fn ensure_no_false_alarms_or_leaks(fixture: &CloudFixture) -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failing_region_zone_or_account_does_not_affect_the_others() -> Result<()> {
-    let Some(fixture) = CloudFixture::open().await? else { return Ok(()) };
+    // States must expire during the test.
+    let keys = json!({"refresh": "3s", "ttl": "24s"});
+    let Some(fixture) = CloudFixture::open(&keys).await? else { return Ok(()) };
     fixture.clouds.proxy.set([
         Rule::new(Cloud::Aws, Fault::Dark).only("us-east-1"),
         Rule::new(Cloud::Aws, Fault::Revoked).only(ACCOUNTS[1]),
@@ -35,9 +38,9 @@ async fn a_failing_region_zone_or_account_does_not_affect_the_others() -> Result
     ]);
     fixture.until(&fixture.world.instance("api-1"), "UNKNOWN", "before that HEALTHY").await?;
     fixture.until(&fixture.world.instance("test-1"), "UNKNOWN", "authentication failed").await?;
-    fixture
-        .until("instance:shop-prod:us-east1-c:cache-1", "UNKNOWN", "us-east1-c: compute: failed")
-        .await?;
+    // A resource retains its first error, which on a busy machine can be a timeout; the source shows the latest.
+    fixture.until("instance:shop-prod:us-east1-c:cache-1", "UNKNOWN", "compute: ").await?;
+    fixture.until("source:google", "WARNING", "us-east1-c: compute: failed").await?;
     fixture.until("source:azure", "CRITICAL", "throttled").await?;
     fixture.until("source:aws", "WARNING", "listings are failing").await?;
     // Two AWS instances with their volumes, one Google instance, and all Azure resources.
@@ -50,7 +53,7 @@ async fn a_failing_region_zone_or_account_does_not_affect_the_others() -> Result
 #[tokio::test(flavor = "multi_thread")]
 async fn the_source_recovers_from_the_faults_it_can_and_reports_the_rest_as_unknown() -> Result<()>
 {
-    let Some(fixture) = CloudFixture::open().await? else { return Ok(()) };
+    let Some(fixture) = CloudFixture::open(&json!({})).await? else { return Ok(()) };
     let everywhere = |faults: &[Fault]| {
         fixture.clouds.proxy.set(
             faults.iter().flat_map(|fault| Cloud::ALL.map(|cloud| Rule::new(cloud, fault.clone()))),

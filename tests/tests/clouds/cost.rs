@@ -43,6 +43,17 @@ async fn until_row(client: &Client, id: &str, matches_row: impl Fn(&Value) -> bo
     .await
 }
 
+/// Returns the index of the node that runs the AWS source.
+async fn source_leader(client: &Client) -> Result<usize> {
+    let shard = client.resource("source:aws").await?["shard"].as_u64().context("no shard")?;
+    let status = bellwether_tests::cluster::status(client).await?;
+    let mut nodes = status["nodes"].as_array().into_iter().flatten();
+    let leader = nodes.find(|node| node["node_id"] == status["shards"][shard as usize]["leader"]);
+    (0..3)
+        .find(|n| leader.is_some_and(|node| node["name"] == bellwether_tests::cluster::name(*n)))
+        .context("the shard has no leader")
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn every_node_reports_costs_also_after_a_restated_bill_and_a_failover() -> Result<()> {
     let Some((clouds, world)) = clouds().await? else { return Ok(()) };
@@ -63,7 +74,7 @@ async fn every_node_reports_costs_also_after_a_restated_bill_and_a_failover() ->
     ] {
         let (id, check) = (
             format!("source:{}", cloud.kind()),
-            source(cloud, &json!({"cost": cost, "refresh": "5s", "ttl": "1m"})),
+            source(cloud, &json!({"cost": cost, "refresh": "5s"})),
         );
         clients[0]
             .put_until_acknowledged(
@@ -125,16 +136,8 @@ async fn every_node_reports_costs_also_after_a_restated_bill_and_a_failover() ->
         json!([["data", "USD", 180.0]]),
     );
     until_spent(&clients[0], &of_batch, &doubled).await?;
-    let shard = clients[0].resource("source:aws").await?["shard"].as_u64().context("no shard")?;
-    let cluster_status = bellwether_tests::cluster::status(&clients[0]).await?;
-    let leader = cluster_status["nodes"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .find(|node| node["node_id"] == cluster_status["shards"][shard as usize]["leader"]);
-    let leader = (0..3)
-        .find(|n| leader.is_some_and(|node| node["name"] == bellwether_tests::cluster::name(*n)))
-        .context("the shard has no leader")?;
+    let leader =
+        eventually("the source has a leader", WAIT_TIMEOUT, || source_leader(&clients[0])).await?;
     cluster.nodes[leader].kill()?;
     until_spent(&clients[(leader + 1) % 3], &of_batch, &doubled).await
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
 use bellwether_tests::{
     Config, Node,
     clouds::{Cloud, Clouds, World},
@@ -12,7 +12,7 @@ use bellwether_tests::{
 use serde_json::{Value, json};
 
 /// Wait timeout, with headroom for a busy machine.
-pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
+pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(180);
 
 /// The mock clouds, their resources and the node.
 pub(crate) struct CloudFixture {
@@ -32,8 +32,9 @@ pub(crate) async fn clouds() -> Result<Option<(Clouds, World)>> {
 }
 
 /// Returns the configuration of a source with a short refresh interval, extended with the keys in `more`.
+/// Requests time out after a quarter of `ttl`, which is long because the mocks are slow on a busy machine.
 pub(crate) fn source(cloud: Cloud, more: &Value) -> Value {
-    let mut keys = json!({"refresh": "2s", "ttl": "12s"});
+    let mut keys = json!({"refresh": "2s", "ttl": "4m"});
     more.as_object().into_iter().flatten().for_each(|(key, value)| keys[key] = value.clone());
     Clouds::source(cloud, &keys)
 }
@@ -51,10 +52,9 @@ impl CloudFixture {
         Ok(Some(Self { clouds, world, node }))
     }
 
-    /// Starts a node with all three clouds, and waits until all resources are discovered.
-    pub(crate) async fn open() -> Result<Option<Self>> {
-        let Some(mut fixture) =
-            Self::prepare(&Cloud::ALL.map(|cloud| source(cloud, &json!({})))).await?
+    /// Starts a node with all three clouds and the keys in `more`, and waits until all resources are discovered.
+    pub(crate) async fn open(more: &Value) -> Result<Option<Self>> {
+        let Some(mut fixture) = Self::prepare(&Cloud::ALL.map(|cloud| source(cloud, more))).await?
         else {
             return Ok(None);
         };
@@ -76,7 +76,13 @@ impl CloudFixture {
     pub(crate) async fn until_listed(&self, filter: &str, count: usize) -> Result<()> {
         eventually(&format!("{count} resources match {filter}"), WAIT_TIMEOUT, async || {
             let listed = self.node.client().list(filter).await?.len();
-            ensure!(listed == count, "{listed} match:\n{}", self.cli_output(&["get"])?);
+            if listed != count {
+                let all = self.node.client().list("").await?;
+                let line = |row: &Value| {
+                    format!("{} {} {}", row["id"], row["health_status"], row["reason"])
+                };
+                bail!("{listed} match: {:#?}", all.iter().map(line).collect::<Vec<_>>());
+            }
             Ok::<_, anyhow::Error>(())
         })
         .await

@@ -8,7 +8,7 @@ use crate::fixture::{CloudFixture, config, source};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn stopped_failing_and_terminated_instances_are_reported_alike_in_all_clouds() -> Result<()> {
-    let Some(fixture) = CloudFixture::open().await? else { return Ok(()) };
+    let Some(fixture) = CloudFixture::open(&json!({})).await? else { return Ok(()) };
     let (world, moto) = (&fixture.world, fixture.clouds.moto.within(ACCOUNTS[0], "eu-west-1"));
     let web = fixture
         .row(&world.instance("web-1"), |row| row["metrics"]["cpu_usage_percent"] == 62.0)
@@ -55,20 +55,20 @@ async fn narrowing_a_source_removes_resources_and_its_limits_apply_to_the_rest()
     };
     fixture.node.launch().await?;
     fixture.until_listed("managed_by=source:aws", World::SIZES[0]).await?;
+    // The next run reads no metrics before the next round if it inherits any, so this one must be stored.
+    let web = fixture.world.instance("web-1");
+    fixture.row(&web, |row| row["metrics"]["cpu_usage_percent"] == 62.0).await?;
     let fewer = json!({"regions": ["eu-west-1"], "kinds": ["instances"], "tags": "env=prod", "limits": {"cpu_usage_percent": {"warning": 50}}});
     fixture.node.kill()?;
     fixture.node.configure(&config(&[source(Cloud::Aws, &fewer)]))?;
     fixture.node.launch().await?;
     fixture.until_listed("managed_by=source:aws", 3).await?;
-    fixture
-        .until(&fixture.world.instance("web-1"), "WARNING", "cpu_usage_percent 62")
-        .await
-        .map(drop)
+    fixture.until(&web, "WARNING", "cpu_usage_percent 62").await.map(drop)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dry_run_estimates_the_cost_and_makes_no_paid_calls() -> Result<()> {
-    let all_regions = json!({"aws": {"kinds": ["databases"], "name": "own"}});
+    let all_regions = json!({"aws": {"kinds": ["databases"], "name": "own", "ttl": "4m"}});
     let sources = [
         source(Cloud::Aws, &json!({"cost": {"export": World::AWS_BILL}})),
         source(Cloud::Azure, &json!({})),

@@ -70,7 +70,9 @@ pub(crate) async fn measure(
             .filter(|code| !["Complete", "PartialData"].contains(code))
     }
     let error = results.iter().find_map(failure).map(|code| {
-        CallError::from_api(ErrorClass::Permanent, code, "").context("cloudwatch: GetMetricData")
+        let class =
+            if code == "InternalError" { ErrorClass::Transient } else { ErrorClass::Permanent };
+        CallError::from_api(class, code, "").context("cloudwatch: GetMetricData")
     });
     let mut points = Points::new();
     for result in results.iter().filter(|result| failure(result).is_none()) {
@@ -134,4 +136,35 @@ fn data_query(
         .stat(if series.is_sum { "Sum" } else { "Average" })
         .build();
     MetricDataQuery::builder().id(id).metric_stat(stat).build()
+}
+
+#[cfg(test)]
+mod tests {
+    use cloud::testing::{Server, caller, metric_query};
+
+    use super::*;
+    use crate::{
+        declared::Role,
+        testing::{ACCOUNT, aws, error},
+    };
+
+    #[tokio::test]
+    async fn a_role_that_cannot_be_assumed_leaves_the_read_free_to_be_retried() {
+        let failures = [(500, "InternalFailure"), (400, "Throttling"), (403, "AccessDenied")];
+        let tried = failures.map(async |(status, code)| {
+            let server = Server::start(move |_| error(status, code)).await;
+            let role = Role {
+                role_arn: format!("arn:aws:iam::{ACCOUNT}:role/monitor"),
+                external_id: None,
+            };
+            let (aws, query) = (
+                aws(&server, vec![role]),
+                metric_query("instance", &["i-1"], METRIC_MAPPINGS[0].series),
+            );
+            let failure =
+                measure(&aws.session, &caller(ACCOUNT, "eu-west-1"), &query).await.unwrap_err();
+            assert_eq!(failure.cause, ErrorClass::NoCredentials, "{failure}");
+        });
+        futures_util::future::join_all(tried).await;
+    }
 }

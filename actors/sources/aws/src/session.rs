@@ -89,12 +89,7 @@ impl Session {
         F: Future<Output = Result<T, SdkError<E, HttpResponse>>>,
     {
         let attempt = async || {
-            // The STS call has already been retried.
-            let last = |mut call_error: CallError| {
-                call_error.cause = ErrorClass::Permanent;
-                call_error
-            };
-            let config = Box::pin(self.config(caller)).await.map_err(last)?;
+            let config = Box::pin(self.config(caller)).await?;
             let response = Box::pin(send(&config)).await;
             response.map_err(|error| {
                 self.invalidate_if_rejected(
@@ -138,12 +133,12 @@ impl Session {
         let config = loader.load().await;
         let provider = config
             .credentials_provider()
-            .ok_or_else(|| CallError::new(ErrorClass::Denied, NO_CREDENTIALS))?;
+            .ok_or_else(|| CallError::new(ErrorClass::NoCredentials, NO_CREDENTIALS))?;
         let credentials = provider.provide_credentials().await.map_err(|error| match error {
             CredentialsError::CredentialsNotLoaded(_) => {
-                CallError::new(ErrorClass::Denied, NO_CREDENTIALS)
+                CallError::new(ErrorClass::NoCredentials, NO_CREDENTIALS)
             }
-            error => CallError::from_error(ErrorClass::Denied, "no credentials", &error),
+            error => CallError::from_error(ErrorClass::NoCredentials, "no credentials", &error),
         })?;
         // `Caller` handles retries, and `TokenCache` caches credentials.
         let config = config

@@ -91,7 +91,7 @@ impl Identity {
         // Entra ID errors start with an AADSTS code, followed by text that names the application.
         match words.find("AADSTS") {
             Some(at) => CallError::from_api(ErrorClass::Denied, &what, &words[at..]),
-            None => CallError::from_error(ErrorClass::Denied, &what, error),
+            None => CallError::from_error(ErrorClass::NoCredentials, &what, error),
         }
     }
 
@@ -124,7 +124,7 @@ fn env_var(name: &str) -> Option<String> {
 }
 
 fn no_credentials(what: &str) -> CallError {
-    CallError::new(ErrorClass::Denied, format!("no credentials: {what}"))
+    CallError::new(ErrorClass::NoCredentials, format!("no credentials: {what}"))
 }
 
 #[async_trait]

@@ -123,7 +123,10 @@ pub(crate) async fn measure(
 /// Returns the error of one metric in an otherwise successful response.
 pub(crate) fn metric_error(metric: &Value) -> Option<CallError> {
     let code = metric["errorCode"].as_str().filter(|code| *code != "Success")?;
-    Some(CallError::from_api(ErrorClass::Permanent, code, text(&metric["errorMessage"])))
+    let is_temporary =
+        ["Throttl", "Internal", "Timeout", "Unavailable"].iter().any(|word| code.contains(word));
+    let class = if is_temporary { ErrorClass::Transient } else { ErrorClass::Permanent };
+    Some(CallError::from_api(class, code, text(&metric["errorMessage"])))
 }
 
 fn url(
@@ -174,7 +177,10 @@ mod tests {
         let (points, error) =
             measure(&mock_azure.azure.session, &caller("sub", "all"), &batch).await.unwrap();
         assert_eq!(points, Points::from([((1, 0), vec![7.5]), ((1, 1), vec![300.0])]));
-        assert!(error.unwrap().to_string().contains("Throttled"));
+        assert!(
+            error.is_some_and(|error| error.cause == ErrorClass::Transient
+                && error.to_string().contains("Throttled"))
+        );
     }
 
     #[test]

@@ -116,7 +116,7 @@ impl Session {
             .await;
             let response = result.map_err(|_| {
                 CallError::new(
-                    ErrorClass::Denied,
+                    ErrorClass::NoCredentials,
                     "cannot get a token: the request timed out; check `identity`",
                 )
             })?;
@@ -204,7 +204,9 @@ mod tests {
     async fn revoked_secret_is_reported_with_the_entra_id_error() {
         let mock_azure = MockAzure::start(|_| MockResponse::new(200, page(&[]))).await;
         std::fs::write(&mock_azure.secret, "revoked").unwrap();
-        let error = mock_azure.list("resources").await.unwrap_err().to_string();
+        let error = mock_azure.list("resources").await.unwrap_err();
+        assert_eq!(error.cause, cloud::ErrorClass::NoCredentials);
+        let error = error.to_string();
         assert!(error.contains("AADSTS7000215") && !error.contains("revoked"), "{error}");
     }
 }

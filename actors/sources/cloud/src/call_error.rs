@@ -24,6 +24,8 @@ pub enum ErrorClass {
     Transient,
     /// Refresh the credentials and retry once.
     Credentials,
+    /// No credentials could be obtained, so the request was not sent. The cause may be temporary: retry later.
+    NoCredentials,
     /// A permission is missing: do not retry.
     Denied,
     /// Do not retry: the region or service is disabled, or the request is invalid.
@@ -43,7 +45,7 @@ impl CallError {
         let what = match error_class {
             ErrorClass::Throttled(_) => "throttled",
             ErrorClass::Transient => "failed",
-            ErrorClass::Credentials => "authentication failed",
+            ErrorClass::Credentials | ErrorClass::NoCredentials => "authentication failed",
             ErrorClass::Denied => "permission denied",
             ErrorClass::Permanent => "rejected",
         };

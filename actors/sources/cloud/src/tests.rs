@@ -42,7 +42,7 @@ const TTL: Duration = Duration::from_secs(121);
 
 /// The mock response of a region.
 #[derive(Clone)]
-enum RegionResponse {
+pub(crate) enum RegionResponse {
     Complete(Vec<CloudResource>),
     Some(Vec<CloudResource>),
     /// All resources, but with some health data missing.
@@ -53,12 +53,14 @@ enum RegionResponse {
 }
 
 #[derive(Default)]
-struct MockCloud {
+pub(crate) struct MockCloud {
     regions: Mutex<BTreeMap<&'static str, RegionResponse>>,
     listed: Mutex<BTreeMap<String, usize>>,
-    measured: AtomicUsize,
+    pub(crate) measured: AtomicUsize,
+    /// If set, metric queries fail with this error.
+    pub(crate) metrics_failure: Mutex<Option<CallError>>,
     /// If set, metric queries return this error and no data points.
-    metrics_gap: Mutex<Option<CallError>>,
+    pub(crate) metrics_gap: Mutex<Option<CallError>>,
 }
 
 impl Provider for Arc<MockCloud> {
@@ -131,6 +133,9 @@ impl Provider for Arc<MockCloud> {
         query: &'a MetricQuery,
     ) -> BoxFuture<'a, Result<PartialPoints, CallError>> {
         self.measured.fetch_add(1, Relaxed);
+        if let Some(error) = self.metrics_failure.lock().clone() {
+            return ready(Err(error)).boxed();
+        }
         if let Some(error) = self.metrics_gap.lock().clone() {
             return ready(Ok((crate::Points::new(), Some(error)))).boxed();
         }
@@ -153,14 +158,14 @@ impl Listener for NoopListener {
     fn feed_changed(&self) {}
 }
 
-struct Fixture {
-    provider: Arc<MockCloud>,
-    source: CloudSource,
+pub(crate) struct Fixture {
+    pub(crate) provider: Arc<MockCloud>,
+    pub(crate) source: CloudSource,
     _watching: AbortOnDropHandle<()>,
 }
 
 impl Fixture {
-    async fn start(
+    pub(crate) async fn start(
         keys: &Value,
         regions: &[(&'static str, RegionResponse)],
         left: &[Arc<Resource>],
@@ -202,7 +207,7 @@ impl Fixture {
         self.source.lookup(&Kind::Instance.id("a", name))
     }
 
-    fn found(&self, name: &str) -> DiscoveredResource {
+    pub(crate) fn found(&self, name: &str) -> DiscoveredResource {
         let ResourceLookup::Present(found) = self.look(name) else {
             panic!("{name} is {:?}", self.look(name))
         };
@@ -225,7 +230,7 @@ impl Fixture {
     }
 
     /// Returns a resource as the shards would store it.
-    fn row(&self, name: &str) -> Arc<Resource> {
+    pub(crate) fn row(&self, name: &str) -> Arc<Resource> {
         let DiscoveredResource { spec, sighting, .. } = self.found(name);
         let mut health = Health::with_rules(model::health::RULES);
         health.observe(&spec.policy, model::ShardTime(0), &Input::Seen(sighting.clone()));
@@ -259,7 +264,7 @@ impl Fixture {
     }
 }
 
-fn instance(name: &str) -> CloudResource {
+pub(crate) fn instance(name: &str) -> CloudResource {
     let mut resource = CloudResource::new(
         Kind::Instance,
         Kind::Instance.id("a", name),
@@ -270,7 +275,7 @@ fn instance(name: &str) -> CloudResource {
     resource
 }
 
-fn complete(names: &[&str]) -> RegionResponse {
+pub(crate) fn complete(names: &[&str]) -> RegionResponse {
     RegionResponse::Complete(names.iter().map(|name| instance(name)).collect())
 }
 
@@ -417,19 +422,6 @@ async fn metrics_are_batched_and_missing_series_are_omitted() {
         panic!("the check has no outcome")
     };
     assert_eq!(metrics.get("usd_per_day"), Some(0.576), "two batches every five minutes");
-}
-
-#[tokio::test(start_paused = true)]
-async fn incomplete_metrics_are_reported_and_leave_the_last_values() {
-    let fixture = Fixture::of(&[("east", complete(&["a"]))]).await;
-    *fixture.provider.metrics_gap.lock() = Some(CallError::new(ErrorClass::Transient, "fog"));
-    // Rounds follow the provider's clock.
-    fixture.source.cloud.clock.observe_date("Thu, 01 Jan 2099 00:00:00 GMT");
-    sleep(ROUND).await;
-    let scope = Scope::new("a", "east", "instances");
-    let error = fixture.source.cloud.inventory.read().listings[&scope].metrics_error.clone();
-    assert_eq!(error.unwrap().to_string(), "a: fog");
-    assert_eq!(fixture.found("a").sighting.metrics.cpu_usage_percent, Some(45.0));
 }
 
 #[test]

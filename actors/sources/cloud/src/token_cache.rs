@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::{sync::Mutex, time::Instant};
 
-use crate::CallError;
+use crate::{CallError, ErrorClass};
 
 /// Minimum time between two fetches, because hundreds of calls may notice bad credentials at once.
 pub(crate) const MIN_REFETCH_INTERVAL: Duration = Duration::from_secs(2);
@@ -31,7 +31,8 @@ impl<T: Clone> TokenCache<T> {
     ///
     /// # Errors
     ///
-    /// Returns the error of this fetch or of a very recent one.
+    /// Returns the error of this fetch or of a very recent one, as [`ErrorClass::NoCredentials`]: its original class
+    /// describes the request for credentials, not the call that needs them.
     pub async fn get(
         &self,
         fetch: impl Future<Output = Result<(T, Duration), CallError>>,
@@ -43,7 +44,10 @@ impl<T: Clone> TokenCache<T> {
         {
             return cached.value.clone();
         }
-        let fetched = fetch.await;
+        let fetched = fetch.await.map_err(|mut error| {
+            error.cause = ErrorClass::NoCredentials;
+            error
+        });
         let lifetime = fetched.as_ref().map_or(Duration::ZERO, |(_, lifetime)| *lifetime);
         let value = fetched.map(|(value, _)| value);
         *cached = Some(Fetched { value: value.clone(), at: Instant::now(), lifetime });

@@ -1,7 +1,10 @@
 //! Reads the bill with one BigQuery query over the detailed usage cost export. The query sums by day and uses FOCUS
 //! column names.
 
-use std::hash::{BuildHasher, RandomState};
+use std::{
+    hash::{BuildHasher, RandomState},
+    time::Duration,
+};
 
 use cloud::{
     CallError, Caller, ErrorClass, Paginator, Service,
@@ -27,6 +30,8 @@ const KIND: &str = "bigquery#";
 const PRICE: f64 = 6.25 / 1_099_511_627_776.0;
 /// A query that would process more bytes is rejected free of charge. This many cost 0.61 US dollars.
 const MAX_BYTES_BILLED: u64 = 100 << 30;
+/// Retries use the same job for this long. A job that failed inside BigQuery returns its error forever.
+const JOB_REUSE_PERIOD: Duration = Duration::from_secs(3_600);
 const PAGE_ROWS: &str = "20000";
 
 pub(crate) async fn read(google: &Google, caller: &Caller) -> Result<Export, CallError> {
@@ -34,30 +39,32 @@ pub(crate) async fn read(google: &Google, caller: &Caller) -> Result<Export, Cal
         CallError::new(ErrorClass::Permanent, "`cost.export` does not name a table")
     })?;
     let project = cost.export.rsplitn(3, '.').last().unwrap_or_default();
-    let job = create_job(&google.session, caller, project, cost).await?;
-    // The query may have been billed, so it is not retried before the next scheduled read. One that was denied is free.
-    let last = |mut error: CallError| {
-        if error.cause != ErrorClass::Denied {
-            error.cause = ErrorClass::Permanent;
-        }
-        error
-    };
-    results(&google.session, caller, project, &job).await.map_err(last)
+    let (session, mut pending) = (&google.session, google.session.pending_job.lock().await);
+    pending.take_if(|(_, began)| began.elapsed() > JOB_REUSE_PERIOD);
+    let (id, _) = pending.get_or_insert_with(|| {
+        // The hash is random, so that two sources never choose the same id.
+        let (now, random) = (session.http.clock.now().0, RandomState::new().hash_one(0));
+        (format!("bellwether-{now}-{random:x}"), Instant::now())
+    });
+    let job = create_job(session, caller, project, cost, id).await?;
+    let read = results(session, caller, project, &job).await;
+    // After a temporary error, the retry reads the result of the same job, which is free.
+    let is_final =
+        |error: &CallError| matches!(error.cause, ErrorClass::Denied | ErrorClass::Permanent);
+    if read.as_ref().err().is_none_or(is_final) {
+        *pending = None;
+    }
+    read
 }
 
-/// Starts the query and returns its job reference. Retries use the same job id, which BigQuery accepts only once, so a
-/// lost response is not billed twice.
+/// Starts the query and returns its job reference. BigQuery accepts a job id only once, so a retry is not billed.
 async fn create_job(
     session: &Session,
     caller: &Caller,
     project: &str,
     cost: &Cost,
+    id: &str,
 ) -> Result<Value, CallError> {
-    let mut unconfirmed = session.unconfirmed_job.lock().await;
-    let id = unconfirmed.get_or_insert_with(|| {
-        // The hash is random, so that two sources never choose the same id.
-        format!("bellwether-{}-{:x}", session.http.clock.now().0, RandomState::new().hash_one(0))
-    });
     let body = json!({"jobReference": {"projectId": project, "jobId": id},
         "configuration": {"query": query(&cost.export, &cost.owner_tag)}});
     let url = BIGQUERY.url(&[project, "jobs"], &[]);
@@ -72,7 +79,7 @@ async fn create_job(
         }
         Err(error) => return Err(error),
     };
-    Ok(json!({"jobId": unconfirmed.take(), "location": location}))
+    Ok(json!({"jobId": id, "location": location}))
 }
 
 /// Polls a job and reads all pages of its result.
@@ -217,6 +224,32 @@ mod tests {
             settings(&json!({"cost": {"export": "billing-1.export.detailed"}}));
         assert!(mock_google.google.export(&caller("", "all")).await.is_err());
         assert_eq!(mock_google.google.export(&caller("", "all")).await.err(), None);
-        assert_eq!(*mock_google.google.session.unconfirmed_job.lock().await, None);
+        assert_eq!(*mock_google.google.session.pending_job.lock().await, None);
+    }
+
+    #[tokio::test]
+    async fn result_that_could_not_be_downloaded_is_read_again_from_the_same_job() {
+        let jobs = std::sync::Mutex::new(Vec::new());
+        let mut mock_google = MockGoogle::start(move |request| {
+            let mut jobs = jobs.lock().unwrap();
+            if request.path.ends_with("/jobs") {
+                jobs.push(request.body.clone());
+            }
+            match &jobs[..] {
+                [_] if request.path.contains("/queries/") => error(503, "backendError"),
+                [first, second] if first != second => error(400, "billedTwice"),
+                [_, _] if request.path.ends_with("/jobs") => error(409, "duplicate"),
+                _ => MockResponse::new(
+                    200,
+                    json!({"kind": "bigquery#", "jobComplete": true, "totalRows": "0"}),
+                ),
+            }
+        })
+        .await;
+        mock_google.google.settings =
+            settings(&json!({"cost": {"export": "billing-1.export.detailed"}}));
+        let failure = mock_google.google.export(&caller("", "all")).await.err().unwrap();
+        assert_eq!(failure.cause, ErrorClass::Transient);
+        assert_eq!(mock_google.google.export(&caller("", "all")).await.err(), None);
     }
 }

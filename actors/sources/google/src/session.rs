@@ -15,6 +15,7 @@ use google_cloud_auth::credentials::{
 };
 use reqwest::{Method, Url, header::HeaderMap};
 use serde_json::Value;
+use tokio::time::Instant;
 
 /// The credentials file is reloaded at this interval, in case the key was rotated. The library refreshes tokens itself.
 const CREDENTIALS_TTL: Duration = Duration::from_secs(3_600);
@@ -31,8 +32,8 @@ pub(crate) struct Api {
 /// Credentials and HTTP client of a source.
 pub(crate) struct Session {
     pub(crate) http: Http,
-    /// Id of a BigQuery job whose creation was not confirmed.
-    pub(crate) unconfirmed_job: tokio::sync::Mutex<Option<String>>,
+    /// Id and start of a BigQuery job that may exist, and whose result has not been read.
+    pub(crate) pending_job: tokio::sync::Mutex<Option<(String, Instant)>>,
     endpoint: Option<Url>,
     file: Option<PathBuf>,
     credentials: TokenCache<Credentials>,
@@ -52,13 +53,7 @@ impl Api {
 
 impl Session {
     pub(crate) fn new(http: Http, endpoint: Option<Url>, file: Option<PathBuf>) -> Self {
-        Self {
-            http,
-            unconfirmed_job: None.into(),
-            endpoint,
-            file,
-            credentials: TokenCache::default(),
-        }
+        Self { http, pending_job: None.into(), endpoint, file, credentials: TokenCache::default() }
     }
 
     /// Makes a call (POST if there is a body). The response's `kind` must start with `kind`, which may be empty.
@@ -130,12 +125,13 @@ impl Session {
         let trouble = match result {
             Ok(Ok(CacheableResource::New { data, .. })) => return Ok(data),
             Ok(Ok(CacheableResource::NotModified)) => {
-                CallError::new(ErrorClass::Denied, "no token")
+                CallError::new(ErrorClass::NoCredentials, "no token")
             }
-            Ok(Err(error)) => CallError::from_error(ErrorClass::Denied, NO_TOKEN, &error),
-            Err(_) => {
-                CallError::new(ErrorClass::Denied, format!("{NO_TOKEN}: the request timed out"))
-            }
+            Ok(Err(error)) => CallError::from_error(ErrorClass::NoCredentials, NO_TOKEN, &error),
+            Err(_) => CallError::new(
+                ErrorClass::NoCredentials,
+                format!("{NO_TOKEN}: the request timed out"),
+            ),
         };
         // The library never retries credentials that were rejected.
         self.credentials.invalidate();
@@ -155,10 +151,11 @@ fn load(file: Option<&Path>) -> Result<Credentials, CallError> {
     let Some(file) = file else {
         return credentials::Builder::default()
             .build()
-            .map_err(|error| CallError::from_error(ErrorClass::Denied, NO_TOKEN, &error));
+            .map_err(|error| CallError::from_error(ErrorClass::NoCredentials, NO_TOKEN, &error));
     };
-    let unusable =
-        |reason: &str| CallError::new(ErrorClass::Denied, format!("{} {reason}", file.display()));
+    let unusable = |reason: &str| {
+        CallError::new(ErrorClass::NoCredentials, format!("{} {reason}", file.display()))
+    };
     let bytes =
         std::fs::read(file).map_err(|error| unusable(&format!("cannot be read: {error}")))?;
     // The parse error is not quoted, because the file contains a key.

@@ -79,7 +79,9 @@ impl CallLimits {
     fn count(&self, error_class: ErrorClass) {
         let counter = match error_class {
             ErrorClass::Throttled(_) => &self.throttled,
-            ErrorClass::Credentials | ErrorClass::Denied => &self.denied,
+            ErrorClass::Credentials | ErrorClass::NoCredentials | ErrorClass::Denied => {
+                &self.denied
+            }
             ErrorClass::Transient | ErrorClass::Permanent => &self.failed,
         };
         counter.fetch_add(1, Relaxed);
@@ -176,7 +178,7 @@ fn should_retry(error_class: ErrorClass, attempts: u32) -> bool {
         }
         ErrorClass::Transient => attempts < MAX_ATTEMPTS,
         ErrorClass::Credentials => attempts < 2,
-        ErrorClass::Denied | ErrorClass::Permanent => false,
+        ErrorClass::NoCredentials | ErrorClass::Denied | ErrorClass::Permanent => false,
     }
 }
 

@@ -6,7 +6,9 @@ use kit::source::{DiscoveredResource, ResourceLookup};
 use model::{HealthStatus, Metrics, Resource, ResourceSpec};
 use tokio::time::Instant;
 
-use crate::{CallError, CloudResource, SharedCost, State, Usage, cost::PER_DAY, names};
+use crate::{
+    CallError, CloudResource, SharedCost, State, Usage, cost::PER_DAY, metrics::Round, names,
+};
 
 /// A resource and its last known state.
 #[derive(Debug)]
@@ -51,8 +53,8 @@ impl TrackedResource {
         }
     }
 
-    /// Inherits the state of a previous run, so that its metrics are not paid for again. Returns true if there are any.
-    pub(super) fn inherit(&mut self, row: &Resource, until: Instant) -> bool {
+    /// Inherits the state of a previous run, so that its metrics are not paid for again. Returns their rounds.
+    pub(super) fn inherit(&mut self, row: &Resource, until: Instant) -> Vec<Round> {
         if self.known.is_none() {
             self.inherited = Some((row.status(), row.state.health.reason()));
         }
@@ -65,7 +67,7 @@ impl TrackedResource {
             .iter()
             .filter_map(|(name, value)| Some((name.strip_prefix(PER_DAY)?.to_owned(), value)));
         self.inherited_cost = cost.collect();
-        !self.readings.is_empty()
+        self.readings.iter().map(|(name, ..)| Round::of(name)).collect()
     }
 
     /// Updates the resource from a listing. Returns true if it may have changed.

@@ -6,7 +6,10 @@ use kit::source::FeedState;
 use model::{Millis, ResourceId};
 use tokio::time::Instant;
 
-use crate::{CallError, Scope, metrics::MetricTargets};
+use crate::{
+    CallError, Scope,
+    metrics::{MetricTargets, Round},
+};
 
 /// Timeout for the first response. Shorter than the minute after which the shards give up on a silent feed without
 /// knowing the reason.
@@ -31,8 +34,8 @@ pub(crate) struct ListingState {
     /// Calls and US dollars per round, and the time until the next round.
     pub(crate) round: (u64, f64, Duration),
     pub(crate) meters: Arc<MetricTargets>,
-    /// True if a previous run has already paid for metrics.
-    pub(crate) has_inherited_metrics: bool,
+    /// The kinds of metrics that a previous run has already paid for.
+    pub(crate) inherited_rounds: BTreeSet<Round>,
     /// The error of the last metrics query, if it failed.
     pub(crate) metrics_error: Option<CallError>,
 }
@@ -50,7 +53,7 @@ impl Default for ListingState {
             status: FeedState::Syncing,
             round: (0, 0.0, Duration::MAX),
             meters: Arc::default(),
-            has_inherited_metrics: false,
+            inherited_rounds: BTreeSet::new(),
             metrics_error: None,
         }
     }

@@ -110,7 +110,7 @@ impl Inventory {
             .items
             .entry(row.id().clone())
             .or_insert_with(|| TrackedResource::new(Arc::clone(&row.spec)));
-        listing_state.has_inherited_metrics |= tracked_resource.inherit(row, until);
+        listing_state.inherited_rounds.extend(tracked_resource.inherit(row, until));
         listing_state.members.insert(row.id().clone());
     }
 

@@ -83,6 +83,13 @@ pub(crate) enum Round {
     Peaks,
 }
 
+impl Round {
+    /// Returns the round that reads a metric.
+    pub(crate) fn of(metric: &str) -> Self {
+        if metric == names::CPU_PEAK { Self::Peaks } else { Self::Means }
+    }
+}
+
 /// The resources of a listing that have metrics.
 #[derive(Debug, Default)]
 pub(crate) struct MetricTargets {

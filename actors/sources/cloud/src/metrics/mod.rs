@@ -6,6 +6,8 @@
 mod batch;
 pub mod names;
 mod plan;
+#[cfg(test)]
+mod tests;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -17,14 +19,17 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;
 
-pub(crate) use self::{batch::MetricTargets, plan::Plan};
-use self::{batch::Round, plan::DAY};
+use self::{batch::Batch, plan::DAY};
 pub use self::{
     batch::{MetricMapping, MetricQuery, MetricTarget, PartialPoints, Points, Series},
     plan::CostEstimate,
 };
+pub(crate) use self::{
+    batch::{MetricTargets, Round},
+    plan::Plan,
+};
 use crate::{
-    CallError, ErrorClass, Scope,
+    CallError, Caller, ErrorClass, Scope,
     inventory::{Inventory, ListingState},
     source::Cloud,
     watch::catch_panic,
@@ -37,6 +42,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const FIRST_PLAN_TIMEOUT: Duration = Duration::from_secs(120);
 /// Maximum backoff for a failed batch, which is retried if it was free or the budget allows.
 const MAX_BACKOFF: Duration = Duration::from_secs(300);
+/// Maximum number of attempts for one batch and round that may have been billed.
+const MAX_BILLED_ATTEMPTS: u32 = 5;
 
 /// Tracks today's spend on metrics. The plan alone stays within the budget only while the resources do not change.
 #[derive(Debug, Default)]
@@ -121,8 +128,11 @@ pub(crate) async fn run(cloud: &Arc<Cloud>) {
                 if cost_estimate.calls == 0.0 {
                     continue;
                 }
-                let first = if listing_state.has_inherited_metrics { now } else { WallTime(0) };
+                let first =
+                    if listing_state.inherited_rounds.contains(&round) { now } else { WallTime(0) };
                 let (at, task) = last.entry((scope.clone(), round)).or_insert((first, None));
+                // A clock that was ahead must not suspend the rounds until that time has come.
+                *at = now.min(*at);
                 let number = |time: WallTime| time.0.unsigned_abs() / Millis::of(period).0;
                 if number(now) > number(*at) {
                     let read = read(
@@ -148,62 +158,76 @@ async fn read(
     period: Duration,
 ) {
     let caller = cloud.limits.caller(&scope.account, &scope.region);
-    let mut batches = metric_targets.batches(&cloud, round, Millis::of(period));
-    let mut backoff = Backoff::new(cloud.settings.refresh * 2, MAX_BACKOFF);
+    let (batches, refresh) =
+        (metric_targets.batches(&cloud, round, Millis::of(period)), cloud.settings.refresh);
+    let mut pending: Vec<_> = batches.into_iter().map(|batch| (batch, 0)).collect();
+    let (mut backoff, mut final_error) =
+        (Backoff::new(refresh * 2, MAX_BACKOFF.min(refresh * 10)), None);
     loop {
-        let (mut failed, mut error) = (Vec::new(), None::<CallError>);
-        for batch in batches {
-            let cost_estimate = cloud.provider.estimate_cost(&batch.query);
-            let measured = async {
-                cloud.spend.charge(&cloud, cost_estimate.dollars)?;
-                cloud.provider.query_metrics(&caller, &batch.query).await
+        let mut error = None;
+        for (batch, billed) in std::mem::take(&mut pending) {
+            let Err((reason, was_billed)) = read_batch(&cloud, &caller, &batch, period).await
+            else {
+                continue;
             };
-            match catch_panic(measured).await {
-                Ok((points, partial_error)) => {
-                    let (until, mut inventory) =
-                        (Instant::now() + period * VALID_PERIODS, cloud.inventory.write());
-                    for (id, name, value) in batch.readings(&points) {
-                        // A value that an incomplete response omits stays until it expires.
-                        if value.is_some() || partial_error.is_none() {
-                            inventory.set_reading(id, name, value, until);
-                        }
-                    }
-                    error = error.or_else(|| Some(partial_error?.context(&scope.account)));
-                }
-                Err(reason) => {
-                    let is_refunded = was_free(reason.cause, cost_estimate)
-                        && cloud.spend.charge(&cloud, -cost_estimate.dollars).is_ok();
-                    if is_refunded
-                        || reason.cause != ErrorClass::Permanent
-                            && cloud.spend.can_afford(&cloud, cost_estimate.dollars)
-                    {
-                        failed.push(batch);
-                    }
-                    error = Some(reason.context(&scope.account));
-                }
+            let (reason, billed) = (reason.context(&scope.account), billed + u32::from(was_billed));
+            let is_retried = !was_billed
+                || reason.cause != ErrorClass::Permanent
+                    && billed < MAX_BILLED_ATTEMPTS
+                    && cloud
+                        .spend
+                        .can_afford(&cloud, cloud.provider.estimate_cost(&batch.query).dollars);
+            if is_retried {
+                pending.push((batch, billed));
+                error = Some(reason);
+            } else {
+                final_error = Some(reason);
             }
         }
         if let Some(listing_state) =
             cloud.inventory.write().listings.get_mut(&scope).filter(|_| round == Round::Means)
         {
-            listing_state.metrics_error = error;
+            listing_state.metrics_error = error.or_else(|| final_error.clone());
         }
-        if failed.is_empty() {
+        if pending.is_empty() {
             return;
         }
-        batches = failed;
         sleep(backoff.next_delay()).await;
     }
 }
 
-/// Returns true if the failed batch was certainly not billed. A lost response may have been, as were the calls of a
-/// batch that preceded a throttled one.
-fn was_free(error_class: ErrorClass, cost_estimate: CostEstimate) -> bool {
-    match error_class {
-        ErrorClass::Credentials | ErrorClass::Denied => true,
-        ErrorClass::Throttled(_) => cost_estimate.calls <= 1.0,
-        ErrorClass::Transient | ErrorClass::Permanent => false,
+/// Reads one batch and stores its values. If any are missing, returns the cause, and false if the attempt was refunded.
+async fn read_batch(
+    cloud: &Cloud,
+    caller: &Caller,
+    batch: &Batch,
+    period: Duration,
+) -> Result<(), (CallError, bool)> {
+    let (dollars, calls) =
+        (cloud.provider.estimate_cost(&batch.query).dollars, caller.successful_calls());
+    let measured = async {
+        cloud.spend.charge(cloud, dollars)?;
+        cloud.provider.query_metrics(caller, &batch.query).await
+    };
+    let (points, partial_error) = catch_panic(measured).await.map_err(|reason| {
+        let is_refunded = is_free(reason.cause)
+            && caller.successful_calls() == calls
+            && cloud.spend.charge(cloud, -dollars).is_ok();
+        (reason, !is_refunded)
+    })?;
+    let (until, mut inventory) = (Instant::now() + period * VALID_PERIODS, cloud.inventory.write());
+    for (id, name, value) in batch.readings(&points) {
+        // A value that an incomplete response omits stays until it expires.
+        if value.is_some() || partial_error.is_none() {
+            inventory.set_reading(id, name, value, until);
+        }
     }
+    partial_error.map_or(Ok(()), |reason| Err((reason, true)))
+}
+
+/// Returns true if a failed call was certainly not billed. One whose response was lost may have been.
+fn is_free(error_class: ErrorClass) -> bool {
+    !matches!(error_class, ErrorClass::Transient | ErrorClass::Permanent)
 }
 
 /// Lifetime of a value inherited from a previous run, once the plan is known.
