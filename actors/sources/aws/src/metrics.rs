@@ -50,6 +50,9 @@ pub(crate) const METRIC_MAPPINGS: &[MetricMapping] = &[
     // The lag is -1 while replication is not active.
     MetricMapping::new(&["replica"], names::LAG, &[Series::mean("ReplicaLag")])
         .converted(|lag, _| (lag >= 0.0).then_some(lag)),
+    // In milliseconds. The writer of a cluster has no data points.
+    MetricMapping::new(&["aurora"], names::LAG, &[Series::mean("AuroraReplicaLag")])
+        .converted(|lag, _| (lag >= 0.0).then_some(lag / 1_000.0)),
 ];
 
 #[expect(clippy::cast_precision_loss, reason = "a batch has at most 500")]
@@ -166,5 +169,15 @@ mod tests {
             assert_eq!(failure.cause, ErrorClass::NoCredentials, "{failure}");
         });
         futures_util::future::join_all(tried).await;
+    }
+
+    #[test]
+    fn replica_lag_is_in_seconds_for_every_engine() {
+        for (class, reported) in [("replica", 1.5), ("aurora", 1_500.0)] {
+            let lag = METRIC_MAPPINGS
+                .iter()
+                .find(|one| one.metric == names::LAG && one.classes.contains(&class));
+            assert_eq!((lag.unwrap().value)(reported, None), Some(1.5));
+        }
     }
 }

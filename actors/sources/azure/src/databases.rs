@@ -43,12 +43,28 @@ pub(crate) fn to_resource(database: &Value) -> Result<Option<CloudResource>, Cal
 /// Maps the states of all three engines to health.
 fn state_health(state: &str) -> State {
     match state {
-        "Online" | "Ready" | "Paused" | "Pausing" | "Resuming" | "Stopped" | "Stopping"
-        | "Starting" | "Creating" | "Provisioning" | "Copying" | "Restoring" | "Scaling"
-        | "Updating" | "Dropping" | "Standby" | "AutoClosed" => {
-            State::healthy(state.to_lowercase())
-        }
+        "Online"
+        | "Ready"
+        | "Paused"
+        | "Pausing"
+        | "Resuming"
+        | "Stopped"
+        | "Stopping"
+        | "Starting"
+        | "Creating"
+        | "Provisioning"
+        | "Copying"
+        | "Restoring"
+        | "Scaling"
+        | "Updating"
+        | "Dropping"
+        | "Standby"
+        | "AutoClosed"
+        | "OnlineChangingDwPerformanceTiers" => State::healthy(state.to_lowercase()),
         "Restarting" => State::maintenance("database is restarting"),
+        "UpgradingMajorVersion" | "OfflineChangingDwPerformanceTiers" => {
+            State::maintenance("database is being upgraded")
+        }
         "Recovering" => State::warning("database is recovering"),
         "Offline" | "OfflineSecondary" | "Suspect" | "EmergencyMode" | "RecoveryPending"
         | "Inaccessible" | "Disabled" | "Shutdown" => {
@@ -61,7 +77,7 @@ fn state_health(state: &str) -> State {
 #[cfg(test)]
 mod tests {
     use cloud::testing::assert_states;
-    use model::HealthStatus::{Critical, Healthy, Unknown};
+    use model::HealthStatus::{Critical, Healthy, Maintenance, Unknown};
     use serde_json::json;
 
     use super::*;
@@ -75,6 +91,7 @@ mod tests {
             (SQL, "status", "Suspect", Critical),
             (POSTGRES, "state", "Ready", Healthy),
             (POSTGRES, "state", "Inaccessible", Critical),
+            (POSTGRES, "state", "UpgradingMajorVersion", Maintenance),
             (MYSQL, "state", "Stopped", Healthy),
             (MYSQL, "state", "Brewing", Unknown),
         ];

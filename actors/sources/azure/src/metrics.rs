@@ -82,15 +82,21 @@ pub(crate) async fn measure(
     let Some(first) = batch.meters.first() else { return Ok(PartialPoints::default()) };
     let ids: Vec<&str> =
         batch.meters.iter().map(|metric_target| metric_target.handle.as_str()).collect();
-    let response = session
-        .call(
-            &caller.in_region(&first.group),
-            MONITOR,
-            &url(caller, first, batch)?,
-            Some(&json!({"resourceids": ids})),
-        )
-        .await?;
-    let (mut points, mut error) = (Points::new(), None);
+    let (caller, body) = (caller.in_region(&first.group), json!({"resourceids": ids}));
+    let (mut points, mut error, mut wanted) = (Points::new(), None, batch.clone());
+    let response = loop {
+        let url = url(&caller, first, &wanted)?;
+        let reason = match session.call(&caller, MONITOR, &url, Some(&body)).await {
+            Ok(response) => break response,
+            Err(reason) => reason,
+        };
+        // One metric that a resource does not have fails the whole query.
+        match unknown_metric(&reason, &wanted.series).filter(|_| wanted.series.len() > 1) {
+            Some(index) => wanted.series.remove(index),
+            None => return Err(reason),
+        };
+        error = Some(reason);
+    };
     for resource in response["values"]
         .as_array()
         .ok_or_else(|| CallError::invalid_response("`values` is missing"))?
@@ -102,7 +108,7 @@ pub(crate) async fn measure(
                 series.name.eq_ignore_ascii_case(text(&metric["name"]["value"]))
             });
             match (metric_error(metric), metric_target.zip(series)) {
-                (Some(reason), _) => error = Some(reason),
+                (Some(reason), _) => error = Some(reason.context(MONITOR.name)),
                 (None, Some(index)) => {
                     let key = if batch.series[index.1].is_sum { "total" } else { "average" };
                     points.insert(
@@ -117,7 +123,15 @@ pub(crate) async fn measure(
             }
         }
     }
-    Ok((points, error.map(|error| error.context(MONITOR.name))))
+    Ok((points, error))
+}
+
+/// Finds the series that an error names as unknown. The message may be truncated within the name.
+fn unknown_metric(error: &CallError, series: &[Series]) -> Option<usize> {
+    let text = error.to_string();
+    let (_, rest) = text.split_once("find metric configuration")?.1.split_once("metric: ")?;
+    let name = rest.split([',', ')']).next().filter(|name| !name.is_empty())?;
+    series.iter().position(|series| series.name.starts_with(name))
 }
 
 /// Returns the error of one metric in an otherwise successful response.
@@ -195,5 +209,25 @@ mod tests {
             let url = url(&caller("sub", "all"), &target, &metric_query(SQL, &[], &[])).unwrap();
             assert!(url.query_pairs().any(|(key, value)| key == "metricnamespace" && value == SQL));
         }
+    }
+
+    #[tokio::test]
+    async fn unknown_metric_is_reported_and_the_others_are_read() {
+        let mock_azure = MockAzure::start(|request| {
+            if request.query.contains("storage_percent") {
+                let message = "Failed to find metric configuration for provider: Microsoft.Sql, resource Type: \
+                    servers/databases, metric: storage_percent, Valid metrics: cpu_percent";
+                return MockResponse::new(400, json!({"code": "BadRequest", "message": message}));
+            }
+            let cpu = json!({"name": {"value": "cpu_percent"}, "timeseries": [{"data": [{"average": 4}]}]});
+            MockResponse::new(200, json!({"values": [{"resourceid": "/a", "value": [cpu]}]}))
+        })
+        .await;
+        let batch =
+            metric_query(SQL, &["/a"], &["storage_percent", "cpu_percent"].map(Series::mean));
+        let (points, error) =
+            measure(&mock_azure.azure.session, &caller("sub", "all"), &batch).await.unwrap();
+        assert_eq!(points, Points::from([((0, 1), vec![4.0])]));
+        assert!(error.unwrap().to_string().contains("storage_percent"));
     }
 }

@@ -104,7 +104,16 @@ pub(crate) async fn measure(
     };
     let (mut points, mut error) = (Points::new(), None);
     for (place, series) in batch.series.iter().enumerate() {
-        for found in list_time_series(session, caller, batch, *series, label, &mut error).await? {
+        let listed =
+            match list_time_series(session, caller, batch, *series, label, &mut error).await {
+                // A metric that the project does not have must not cost it the others.
+                Err(reason) if reason.cause == ErrorClass::Permanent => {
+                    error = error.or(Some(reason));
+                    continue;
+                }
+                listed => listed?,
+            };
+        for found in listed {
             let Some(meter) = indexes.get(text(&found["resource"]["labels"][label])) else {
                 continue;
             };
@@ -209,5 +218,24 @@ mod tests {
             assert_eq!(points.len(), 1);
             assert!(error.unwrap().to_string().contains(expected));
         }
+    }
+
+    #[tokio::test]
+    async fn rejected_metric_is_reported_and_the_others_are_read() {
+        let series = json!({"resource": {"labels": {"instance_id": "11"}}, "points": [{"value": {"doubleValue": 0.5}}]});
+        let mock_google = MockGoogle::start(move |request| match request.query.contains(MEMORY) {
+            true => crate::testing::error(404, "notFound"),
+            false => MockResponse::new(200, json!({"timeSeries": [series]})),
+        })
+        .await;
+        let batch = metric_query(
+            "instance",
+            &["11"],
+            &[Series::mean(MEMORY), METRIC_MAPPINGS[0].series[0]],
+        );
+        let (points, error) =
+            measure(&mock_google.google.session, &caller("shop", "all"), &batch).await.unwrap();
+        assert_eq!(points, Points::from([((0, 1), vec![0.5])]));
+        assert!(error.unwrap().to_string().contains("notFound"));
     }
 }

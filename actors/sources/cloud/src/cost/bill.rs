@@ -1,7 +1,7 @@
 //! The current bill, merged from the deliveries of the billing exports.
 //!
-//! Invariant: each day of an export comes entirely from the newest delivery that contains it. Providers restate days
-//! until they are invoiced, so summing deliveries would count charges repeatedly.
+//! Invariant: an account's day in an export comes entirely from the newest delivery that contains it. Providers restate
+//! days until they are invoiced, so summing deliveries would count charges repeatedly.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -64,7 +64,7 @@ impl Bill {
                 .collect();
             bill.parts.push(BillPart { sheet: cost_sheet, units, payers });
         }
-        bill.last_day = taken.iter().map(|(_, (day, _))| *day).max();
+        bill.last_day = taken.iter().map(|(_, (day, ..))| *day).max();
         bill.per_day =
             bill.last_complete_day().map(|day| bill.by_resource(day)).unwrap_or_default();
         bill
@@ -82,7 +82,7 @@ impl Bill {
             .parts
             .iter()
             .flat_map(|bill_part| bill_part.units.iter().map(move |unit| (bill_part, unit)));
-        units.filter(move |(_, (day, _))| days.contains(day)).flat_map(|(bill_part, unit)| {
+        units.filter(move |(_, (day, ..))| days.contains(day)).flat_map(|(bill_part, unit)| {
             bill_part.sheet.days[unit].iter().map(|(number, (effective, billed))| {
                 let (payer, billed_as) = &bill_part.payers[*number];
                 LineItem { day: unit.0, payer, billed_as, effective: *effective, billed: *billed }

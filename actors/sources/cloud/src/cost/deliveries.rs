@@ -36,7 +36,7 @@ pub(super) struct Deliveries(Vec<(Vec<ObjectMeta>, Arc<CostSheet>)>);
 /// Identifies the delivery that a file belongs to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct DeliveryKey {
-    /// The path before the month's directory. Charges from different exports are summed.
+    /// The path before the month's directory, and any partitions by a dimension. Charges from different exports are summed.
     export: String,
     month: Option<Day>,
     delivery: String,
@@ -163,20 +163,38 @@ fn delivery_key(path: &str) -> Option<DeliveryKey> {
         return None;
     }
     let folders: Vec<&str> = dir.split('/').collect();
-    Some(match folders.iter().enumerate().find_map(|(depth, name)| Some((depth, month(name)?))) {
-        Some((depth, month)) => DeliveryKey {
-            export: folders[..depth].join("/"),
-            month: Some(month),
-            delivery: format!("{dir}/{}", strip_part_number(stem, true)),
-            format,
-        },
-        None => DeliveryKey {
-            export: String::new(),
-            month: None,
-            delivery: format!("{dir}/{}", strip_part_number(stem, false)),
-            format,
-        },
+    let of_month = folders.iter().enumerate().find_map(|(depth, name)| Some((depth, month(name)?)));
+    let mut export = folders[..of_month.map_or(0, |(depth, _)| depth)].to_vec();
+    export.extend(folders.iter().filter(|name| is_dimension_partition(name)));
+    // Oracle Cloud writes only new charges to each file.
+    if folders.iter().any(|name| ["FOCUS Reports", "FOCUS-Reports"].contains(name)) {
+        export.push(path);
+    }
+    let has_parts = of_month.is_some() || folders.iter().any(|name| name.contains('='));
+    Some(DeliveryKey {
+        export: export.join("/"),
+        month: of_month.map(|(_, month)| month),
+        delivery: format!("{dir}/{}", strip_part_number(stem, has_parts)),
+        format,
     })
+}
+
+/// Returns true for a Hive partition such as `SubAccountId=1`, whose rows no other partition has. One by another key,
+/// such as a date or a run, may be a newer copy of the same rows.
+fn is_dimension_partition(dir: &str) -> bool {
+    const DIMENSIONS: [&str; 8] = [
+        "account",
+        "subscription",
+        "project",
+        "provider",
+        "service",
+        "region",
+        "category",
+        "currency",
+    ];
+    dir.to_lowercase()
+        .split_once('=')
+        .is_some_and(|(key, _)| DIMENSIONS.iter().any(|word| key.contains(word)))
 }
 
 /// Splits a name such as `bill.csv.gz` or `bill.snappy.parquet` into its stem and format.
@@ -201,14 +219,15 @@ fn month(dir: &str) -> Option<Day> {
     format!("{}-{}-01", first.get(..4)?, first.get(4..6)?).parse().ok()
 }
 
-/// Strips the part number from a file name: `bill-00001`, `part_0_0001`, `part-00000-ID`. Outside a month directory,
-/// other numbers may be dates or versions.
-fn strip_part_number(stem: &str, is_of_month: bool) -> &str {
+/// Strips the part number from a file name: `bill-00001`, `part_0_0001`, `part-00000-ID`, `data_1`. Outside the
+/// directory of a month or partition, other numbers may be dates or versions.
+fn strip_part_number(stem: &str, has_parts: bool) -> &str {
     let rest = stem.trim_end_matches(|c: char| c.is_ascii_digit());
     match &stem[rest.len()..] {
+        number if number.len() <= 3 && ["part-", "data_"].contains(&rest) => "part",
         _ if stem.starts_with("part_") || stem.starts_with("part-0") => "part",
         number if number.starts_with("00") => rest,
-        number if is_of_month && number.len() <= 5 && rest.ends_with(['-', '_']) => rest,
+        number if has_parts && number.len() <= 5 && rest.ends_with(['-', '_']) => rest,
         _ => stem,
     }
 }

@@ -123,12 +123,13 @@ fn amount(raw: &str, has_decimal_commas: bool) -> Result<Option<f64>, CallError>
 }
 
 /// Extracts the owner tag. Tags are either a JSON object, in which AWS prefixes keys with `user:` or `user_`, or a list
-/// of key-value pairs.
+/// of key-value pairs. Bills converted from Azure's older format have no braces around the object.
 fn owner(tags: &str, wanted: &str) -> Result<String, CallError> {
     if tags.is_empty() {
         return Ok(String::new());
     }
     let read: Value = serde_json::from_str(tags)
+        .or_else(|_| serde_json::from_str(&format!("{{{tags}}}")))
         .map_err(|_| invalid(format!("the tags {:?} are not valid JSON", truncate(tags))))?;
     let listed = json::items(&read).iter().map(|tag| (json::text(&tag["key"]), &tag["value"]));
     let mut all = read

@@ -1,6 +1,9 @@
 //! The charges of one delivery of a billing export, summed by day.
 
-use std::collections::{BTreeMap, HashMap};
+use std::{
+    collections::{BTreeMap, HashMap},
+    hash::{DefaultHasher, Hash, Hasher},
+};
 
 use model::cost::Day;
 
@@ -49,8 +52,8 @@ pub(super) struct Payer {
     pub(super) is_fee: bool,
 }
 
-/// The unit that a newer delivery replaces: a usage day within one billing period.
-pub(super) type BillingDay = (Day, Option<Day>);
+/// The unit that a newer delivery replaces: a usage day within one billing period and one account, given by its hash.
+pub(super) type BillingDay = (Day, Option<Day>, u64);
 
 /// Charges summed by day and payer.
 #[derive(Debug)]
@@ -111,15 +114,19 @@ impl CostSheet {
             currency: charge.currency.to_uppercase().into(),
             is_fee: charge.is_fee,
         };
+        let mut account = DefaultHasher::new();
+        payer.account.to_lowercase().hash(&mut account);
         let next = self.payers.len();
         let payer = *self.payers.entry(payer).or_insert(next);
-        let sum =
-            self.days.entry((charge.day, charge.period)).or_default().entry(payer).or_insert_with(
-                || {
-                    self.amounts += 1;
-                    (0.0, 0.0)
-                },
-            );
+        let sum = self
+            .days
+            .entry((charge.day, charge.period, account.finish()))
+            .or_default()
+            .entry(payer)
+            .or_insert_with(|| {
+                self.amounts += 1;
+                (0.0, 0.0)
+            });
         *sum = (sum.0 + charge.effective, sum.1 + charge.billed);
         check_limits(self.amounts, self.payers.len())
     }

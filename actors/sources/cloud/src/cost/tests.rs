@@ -349,3 +349,47 @@ fn members_without_charges_share_the_cost_of_their_group() {
     assert_eq!(bill.cost_of(Some("set/0"), Some(&shared)), [("EUR".to_owned(), 3.0)]);
     assert_eq!(bill.cost_of(Some("set/1"), Some(&shared)), [("EUR".to_owned(), 2.0)]);
 }
+
+#[tokio::test]
+async fn parts_and_partitions_are_summed_but_copies_are_not() {
+    for (first, second, total) in [
+        ("part-0.csv", "part-1.csv", 3.0),
+        ("20261201-20261231/part-0.csv", "20261201-20261231/part-1.csv", 3.0),
+        ("data_0.csv", "data_1.csv", 3.0),
+        ("month=12/rows_0.csv", "month=12/rows_1.csv", 3.0),
+        ("SubAccountId=1/9f3a-0.csv", "SubAccountId=2/9f3a-0.csv", 3.0),
+        ("billing_period=2026-12/region=a/x.csv", "billing_period=2026-12/region=b/x.csv", 3.0),
+        ("FOCUS Reports/2026/12/01/0001.csv", "FOCUS Reports/2026/12/02/0002.csv", 3.0),
+        ("run_date=2026-12-02/x.csv", "run_date=2026-12-03/x.csv", 2.0),
+        ("month=12/bill-20261202.csv", "month=12/bill-20261203.csv", 2.0),
+        ("data_20261202.csv", "data_20261203.csv", 2.0),
+    ] {
+        let files = [(first, row(1, "a", "", 1.0)), (second, row(1, "a", "", 2.0))];
+        let bill = bill_from_files(&files).await.unwrap();
+        assert_eq!(bill.per_day("a"), [("EUR".to_owned(), total)], "{first}");
+    }
+}
+
+#[test]
+fn a_newer_file_replaces_only_the_accounts_that_it_contains() {
+    let sheet = |account: &str, cost: u8| {
+        let text = format!(
+            "ChargePeriodStart,SubAccountId,ResourceId,BilledCost,BillingCurrency\n2026-12-01,{account},a,{cost},EUR"
+        );
+        let mut cost_sheet = CostSheet::new(today());
+        csv::read(text.as_bytes(), "owner", &mut cost_sheet).unwrap();
+        (String::new(), Arc::new(cost_sheet))
+    };
+    let bill = Bill::new(
+        vec![sheet("shop", 1), sheet("data", 2), sheet("SHOP", 4)],
+        today(),
+        str::to_lowercase,
+    );
+    assert_eq!(lines(&bill), ["2026-12-01 a  1", "2026-12-01 a  2"]);
+}
+
+#[test]
+fn tags_need_no_braces() {
+    let text = format!("{HEADER}{}", row(1, "a", "shop", 1.0).replace(['{', '}'], ""));
+    assert_eq!(lines(&bill_of(text.as_bytes()).unwrap()), ["2026-12-01 a shop 1"]);
+}
