@@ -13,6 +13,24 @@ use serde_json::{Value, json};
 use super::{DAY, LABELS, MAX_ENTRIES, SettingsContext, access, labels};
 use crate::scrape::discovery::{Cloud, Discovery, MAX_PAUSE};
 
+/// Declares a section that has targets. The keys that [`discoveries`] reads take the place of the semicolon, and the
+/// HTTP keys come last.
+macro_rules! with_target_keys {
+    ($($before:expr),*; $($after:expr),* $(,)?) => {
+        $crate::settings::access::with_http_keys![
+            $($before,)*
+            $crate::settings::discovery::STATIC_CONFIGS,
+            $crate::settings::discovery::FILE_SD_CONFIGS,
+            $crate::settings::discovery::DNS_SD_CONFIGS,
+            $crate::settings::discovery::HTTP_SD_CONFIGS,
+            $crate::settings::discovery::KUBERNETES_SD_CONFIGS,
+            $crate::settings::discovery::EC2_SD_CONFIGS,
+            $($after,)*
+        ]
+    };
+}
+pub(super) use with_target_keys;
+
 pub(super) const STATIC_CONFIGS: Key = Key::new(
     "static_configs",
     ValueType::List(MAX_ENTRIES, &ValueType::Object(STATIC)),

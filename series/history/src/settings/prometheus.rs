@@ -64,18 +64,12 @@ const ALERTING: &[Key] = &[
     ALERT_RELABEL_CONFIGS,
 ];
 
-const ALERTMANAGER: &[Key] = access::with_http_keys![
+const ALERTMANAGER: &[Key] = discovery::with_target_keys![
     Key::new("scheme", ValueType::OneOf("scheme", &["http", "https"]), "URL scheme.")
         .defaults_to("http"),
     Key::new("path_prefix", ValueType::Text(2_048), "URL path before /api/v2/alerts."),
     Key::new("timeout", ValueType::Duration(Millis(1), DAY), "Timeout of a request.")
-        .defaults_to("10s"),
-    discovery::STATIC_CONFIGS,
-    discovery::FILE_SD_CONFIGS,
-    discovery::DNS_SD_CONFIGS,
-    discovery::HTTP_SD_CONFIGS,
-    discovery::KUBERNETES_SD_CONFIGS,
-    discovery::EC2_SD_CONFIGS,
+        .defaults_to("10s");
     Key::new("relabel_configs", scrape::RELABEL, "Steps that change or drop Alertmanagers."),
     ALERT_RELABEL_CONFIGS
 ];

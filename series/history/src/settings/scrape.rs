@@ -23,7 +23,7 @@ const fn limit(name: &'static str, about: &'static str) -> Key {
     Key::new(name, ValueType::Integer(0, MAX_COUNT), about).defaults_to("0")
 }
 
-pub(super) const JOB: &[Key] = access::with_http_keys![
+pub(super) const JOB: &[Key] = discovery::with_target_keys![
     Key::new(
         "job_name",
         ValueType::Text(200),
@@ -127,13 +127,7 @@ pub(super) const JOB: &[Key] = access::with_http_keys![
         "native_histogram_min_bucket_factor",
         ValueType::Number(0.0, 1e9),
         "A native histogram whose buckets grow by less than this factor loses resolution.",
-    ),
-    discovery::STATIC_CONFIGS,
-    discovery::FILE_SD_CONFIGS,
-    discovery::DNS_SD_CONFIGS,
-    discovery::HTTP_SD_CONFIGS,
-    discovery::KUBERNETES_SD_CONFIGS,
-    discovery::EC2_SD_CONFIGS,
+    );
     Key::new("relabel_configs", RELABEL, "Relabeling steps that change or drop targets."),
     Key::new(
         "metric_relabel_configs",
