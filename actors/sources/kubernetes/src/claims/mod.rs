@@ -17,7 +17,7 @@ use crate::{
 /// Annotation that names the provisioner. It is set once provisioning has been requested.
 const PROVISIONER: &str = "volume.kubernetes.io/storage-provisioner";
 /// Legacy annotation for the storage class, which predates `storageClassName`.
-const CLASS: &str = "volume.beta.kubernetes.io/storage-class";
+pub(crate) const CLASS: &str = "volume.beta.kubernetes.io/storage-class";
 /// Re-evaluation interval for a Pending PVC while StorageClasses are not synced.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(60);
 

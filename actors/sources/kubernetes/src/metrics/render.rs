@@ -2,6 +2,8 @@
 //!
 //! Invariant: a field of an unexpected type counts as absent.
 
+use std::collections::BTreeMap;
+
 use chrono::DateTime;
 use kit::series::Samples;
 use serde_json::Value;
@@ -158,10 +160,30 @@ impl Series {
     /// Adds `labels`, with the object's labels.
     pub(super) fn labels(&mut self, object: &Value) {
         let own = entries(object, "/metadata/labels").take(MAX_LABELS);
-        let own: Vec<_> = own.map(|(key, value)| (label_name(key), text(value, ""))).collect();
+        let own = unique_names(&own.map(|(key, value)| (key, text(value, ""))).collect());
         let labels: Vec<_> = own.iter().map(|(name, value)| (name.as_str(), *value)).collect();
         self.add("labels", &labels, 1.0);
     }
+}
+
+/// Converts the keys to label names. Keys with the same name get the suffixes `_conflict1`, `_conflict2` and so on,
+/// because a name that occurs twice makes the whole report invalid.
+fn unique_names<'a>(labels: &BTreeMap<&str, &'a str>) -> Vec<(String, &'a str)> {
+    let mut by_name = BTreeMap::<_, Vec<_>>::new();
+    for (key, value) in labels {
+        by_name.entry(label_name(key)).or_default().push(*value);
+    }
+    let mut unique = Vec::new();
+    for (name, values) in &by_name {
+        if let [only] = values[..] {
+            unique.push((name.clone(), only));
+            continue;
+        }
+        let numbered = (1..=MAX_LABELS).map(|number| format!("{name}_conflict{number}"));
+        let free = numbered.filter(|name| !by_name.contains_key(name));
+        unique.extend(free.zip(values.iter().copied()));
+    }
+    unique
 }
 
 /// Converts `example.com/costCenter` to `label_example_com_cost_center`.

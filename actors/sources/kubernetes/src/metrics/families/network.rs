@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::metrics::render::{Series, items, label, text};
+use crate::metrics::render::{Series, items, label, number, text};
 
 pub(super) fn service(series: &mut Series, object: &Value) {
     let info = [
@@ -32,14 +32,14 @@ pub(super) fn endpoints(series: &mut Series, object: &Value) {
 }
 
 fn addresses(series: &mut Series, subset: &Value, port: &Value) {
-    let number = label(port, "/port");
+    let port_number = label(port, "/port");
     for (path, ready) in [("/addresses", "true"), ("/notReadyAddresses", "false")] {
         for address in items(subset, path) {
             let labels = [
                 ("ip", text(address, "/ip")),
                 ("ready", ready),
                 ("port_name", text(port, "/name")),
-                ("port_number", number.as_str()),
+                ("port_number", port_number.as_str()),
                 ("port_protocol", text(port, "/protocol")),
             ];
             series.add("address", &labels, 1.0);
@@ -65,13 +65,19 @@ pub(super) fn ingress(series: &mut Series, object: &Value) {
 }
 
 fn ingress_path(series: &mut Series, host: &str, path: &Value) {
-    let port = label(path, "/backend/service/port/number");
+    // A port that is given by name has the number 0.
+    let service = path.pointer("/backend/service");
+    let port =
+        service.map(|service| number(service, "/port/number").unwrap_or_default().to_string());
     let labels = [
         ("host", host),
         ("path", text(path, "/path")),
         ("path_type", text(path, "/pathType")),
         ("service_name", text(path, "/backend/service/name")),
-        ("service_port", port.as_str()),
+        ("service_port", port.as_deref().unwrap_or_default()),
+        ("resource_api_group", text(path, "/backend/resource/apiGroup")),
+        ("resource_kind", text(path, "/backend/resource/kind")),
+        ("resource_name", text(path, "/backend/resource/name")),
     ];
     series.add("path", &labels, 1.0);
 }

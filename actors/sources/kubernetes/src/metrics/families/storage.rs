@@ -2,7 +2,10 @@
 
 use serde_json::Value;
 
-use crate::metrics::render::{Series, items, text};
+use crate::{
+    claims::CLASS,
+    metrics::render::{Series, items, text},
+};
 
 pub(super) fn volume(series: &mut Series, object: &Value) {
     let info = [
@@ -30,12 +33,13 @@ pub(super) fn volume(series: &mut Series, object: &Value) {
 }
 
 pub(super) fn claim(series: &mut Series, object: &Value) {
+    let annotated = object["metadata"]["annotations"][CLASS].as_str();
     let info = [
-        ("storageclass", "/spec/storageClassName"),
-        ("volumename", "/spec/volumeName"),
-        ("volumemode", "/spec/volumeMode"),
+        ("storageclass", annotated.unwrap_or_else(|| text(object, "/spec/storageClassName"))),
+        ("volumename", text(object, "/spec/volumeName")),
+        ("volumemode", text(object, "/spec/volumeMode")),
     ];
-    series.info("info", object, &info);
+    series.add("info", &info, 1.0);
     let phase = text(object, "/status/phase");
     series.states("status_phase", "phase", &["Pending", "Bound", "Lost"], phase);
     let request = [("resource_requests_storage_bytes", "/spec/resources/requests/storage")];

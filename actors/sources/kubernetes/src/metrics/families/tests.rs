@@ -115,3 +115,44 @@ fn fields_of_unexpected_types_cost_only_their_own_series() {
         assert_has(family.resource.kind, &odd, &[&format!("{}_created 5", family.name)]);
     }
 }
+
+#[test]
+fn label_keys_with_the_same_name_are_numbered() {
+    let labels = json!({"tier.id": "2", "tier-id": "1", "tierId": "3", "tier_id_conflict2": "4", "app": "a"});
+    let expected = concat!(
+        r#"node_labels{label_app="a",label_tier_id_conflict1="1",label_tier_id_conflict3="2","#,
+        r#"label_tier_id_conflict4="3",label_tier_id_conflict2="4"} 1"#
+    );
+    assert_has("Node", &json!({"metadata": {"labels": labels}}), &[expected]);
+}
+
+#[test]
+fn ingress_paths_name_every_kind_of_backend() {
+    let bucket =
+        json!({"resource": {"apiGroup": "example.com", "kind": "Bucket", "name": "icons"}});
+    let named = json!({"service": {"name": "shop", "port": {"name": "web"}}});
+    let numbered = json!({"service": {"name": "shop", "port": {"number": 8080}}});
+    let paths = [bucket, named, numbered].map(|backend| json!({"backend": backend}));
+    let expected = [
+        r#"ingress_path{resource_api_group="example.com",resource_kind="Bucket",resource_name="icons"} 1"#,
+        r#"ingress_path{service_name="shop",service_port="0"} 1"#,
+        r#"ingress_path{service_name="shop",service_port="8080"} 1"#,
+    ];
+    assert_has("Ingress", &json!({"spec": {"rules": [{"http": {"paths": paths}}]}}), &expected);
+}
+
+#[test]
+fn claim_takes_its_class_from_the_beta_annotation() {
+    let mut claim = json!({"spec": {"storageClassName": "fast"}});
+    assert_has(
+        "PersistentVolumeClaim",
+        &claim,
+        &[r#"persistentvolumeclaim_info{storageclass="fast"} 1"#],
+    );
+    claim["metadata"] = json!({"annotations": {"volume.beta.kubernetes.io/storage-class": "nfs"}});
+    assert_has(
+        "PersistentVolumeClaim",
+        &claim,
+        &[r#"persistentvolumeclaim_info{storageclass="nfs"} 1"#],
+    );
+}

@@ -51,15 +51,21 @@ pub(super) fn lost(
     let active = unfinished.count().max(cron.status.active.len());
     let since = success.max(cron.reconfigured).or(cron.created)?;
     let run = |index| cron.runs_after(since).take_while(|due| *due <= last).nth(index);
-    let is_lost = match cron.spec.job_template.spec.ttl_seconds_after_finished {
-        Some(0) => success.is_some() && run(active + MIN_LOST_RUNS_WITHOUT_TTL - 1).is_some(),
-        _ => active == 0 || run(active).is_some(),
+    let is_deleted_at_once = cron.spec.job_template.spec.ttl_seconds_after_finished == Some(0);
+    let is_lost = if is_deleted_at_once {
+        run(active + MIN_LOST_RUNS_WITHOUT_TTL - 1).is_some()
+    } else {
+        active == 0 || run(active).is_some()
     };
     if !is_lost || cron.spec.suspend {
         return None;
     }
     let since = success.map(|at| format!(" since {}", format_time(at))).unwrap_or_default();
-    let reason = format!("no run has succeeded{since}, and no failed Job is left to show why");
+    let reason = if is_deleted_at_once {
+        format!("no success is recorded{since}; raise ttlSecondsAfterFinished above 0 to see why")
+    } else {
+        format!("no run has succeeded{since}, and no failed Job is left to show why")
+    };
     Some(Fault::new("failed", reason).warning(Millis(0)).lasting(now.since(run(0).unwrap_or(last))))
 }
 
@@ -155,6 +161,20 @@ mod tests {
             faults::<CronJob>(&cron).len()
         };
         assert_eq!([count(2), count(3)], [0, 1]);
+    }
+
+    #[test]
+    fn cron_job_whose_jobs_are_deleted_at_once_and_never_succeed_has_failed() {
+        let reasons = |age| {
+            let mut cron = hourly(0, 1, 0);
+            cron["metadata"]["creationTimestamp"] = json!(ago(minutes(age)));
+            cron["spec"]["jobTemplate"] = json!({"spec": {"ttlSecondsAfterFinished": 0}});
+            cron["status"]["lastSuccessfulTime"] = Value::Null;
+            Vec::from_iter(faults::<CronJob>(&cron).into_iter().map(|fault| fault.reason))
+        };
+        assert!(reasons(90).is_empty(), "two runs are too few");
+        let expected = "no success is recorded; raise ttlSecondsAfterFinished above 0 to see why";
+        assert_eq!(reasons(150), [expected]);
     }
 
     #[test]
