@@ -117,6 +117,12 @@ impl RestoredHistory {
         Store::open(directory).map(Self)
     }
 
+    /// Returns the time of the oldest sample that has been added.
+    #[must_use]
+    pub fn oldest(&self) -> Option<i64> {
+        self.0.usage().oldest
+    }
+
     /// Returns the path to which the next block is to be written.
     #[must_use]
     pub fn temp_path(&self) -> PathBuf {

@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use raft::JournalPage;
 use series::Store;
 use tokio::time::sleep;
 use tracing::warn;
@@ -48,13 +49,17 @@ pub(crate) async fn run(shared: Arc<Shared>) {
 /// Returns the time up to which this node has every sample. On a node that is catching up, active series would look
 /// inactive by the current time.
 fn complete_until(shared: &Shared) -> io::Result<i64> {
-    let mut until = shared.confirmed_now();
     let ingested = shared.ingested.borrow().clone();
-    for (group, upto) in ingested.into_iter().enumerate() {
-        let waiting = shared.shards.journal(group, upto, 1)?;
-        until = waiting.entries.first().map_or(until, |(_, entry)| until.min(entry.at.0));
-    }
-    Ok(shared.missing_since().map_or(until, |since| until.min(since)))
+    let next_page = |(group, upto)| shared.shards.journal(group, upto, 1);
+    let waiting =
+        ingested.into_iter().enumerate().map(next_page).collect::<io::Result<Vec<_>>>()?;
+    Ok(first_absent(&waiting, shared.missing_since(), shared.confirmed_now()))
+}
+
+/// Returns the time of the oldest sample that is waiting in a journal or is missing, and at most `now`.
+fn first_absent(waiting: &[JournalPage], missing_since: Option<i64>, now: i64) -> i64 {
+    let firsts = waiting.iter().filter_map(|page| page.entries.first());
+    firsts.map(|(_, entry)| entry.at.0).chain(missing_since).fold(now, i64::min)
 }
 
 /// Evicts series down to `target` bytes. Returns false if none is inactive.
@@ -74,4 +79,37 @@ fn evict(shared: &Shared, store: &Store, target: usize) -> io::Result<bool> {
         "inactive series were deleted to free memory for new ones: see `bellwether series top`, or raise history.memory"
     );
     shared.purge(store).map(|()| true)
+}
+
+#[cfg(test)]
+mod tests {
+    use model::WallTime;
+    use raft::JournalEntry;
+    use series::{Batch, Datum, Labels, NAME};
+
+    use super::*;
+
+    const HOUR: i64 = 3_600_000;
+
+    /// Returns the metrics that are evicted at hour 10, of `old` and `recent`, whose last samples are from hours 1 and 5.
+    fn evicted(waiting_from: Option<i64>, missing_since: Option<i64>) -> Vec<String> {
+        let directory = tempfile::tempdir().unwrap();
+        let (store, mut batch) = (Store::open(directory.path()).unwrap(), Batch::default());
+        for (name, time) in [("old", HOUR), ("recent", 5 * HOUR)] {
+            batch.push(Labels::of([(NAME, name)]).view(), time, &Datum::Float(1.0));
+        }
+        store.append(&batch);
+        let entry = |at| (1, JournalEntry { at: WallTime(at), ..JournalEntry::default() });
+        let entries = Vec::from_iter(waiting_from.map(entry));
+        let pages = [JournalPage::default(), JournalPage { entries, ..JournalPage::default() }];
+        let until = first_absent(&pages, missing_since, 10 * HOUR);
+        store.evict_inactive(until, usize::MAX).unwrap().into_keys().collect()
+    }
+
+    #[test]
+    fn node_that_is_catching_up_keeps_the_series_that_may_be_active() {
+        assert_eq!(evicted(None, None), ["old", "recent"]);
+        assert_eq!(evicted(Some(5 * HOUR), None), ["old"]);
+        assert_eq!(evicted(Some(9 * HOUR), Some(5 * HOUR)), ["old"]);
+    }
 }

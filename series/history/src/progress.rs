@@ -1,11 +1,17 @@
 //! Progress that the history persists across restarts, in a file next to its blocks.
 
-use std::{fs, io, path::PathBuf};
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+};
 
 use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 
 const NAME: &str = "PROGRESS";
+/// A second file with the same contents. Without either, all deletions are replayed, which also removes samples that
+/// were written after them.
+const COPY: &str = "PROGRESS.copy";
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Progress {
@@ -18,23 +24,19 @@ pub(crate) struct Progress {
 }
 
 pub(crate) struct ProgressFile {
-    path: PathBuf,
+    directory: PathBuf,
     current: Mutex<Progress>,
     writing: Mutex<()>,
 }
 
 impl ProgressFile {
-    /// Reads the file. If it is missing or corrupt, a node that `may_have_had` samples treats all of them as lost.
-    pub(crate) fn read(directory: &std::path::Path, applied: &[u64], may_have_had: bool) -> Self {
-        let path = directory.join(NAME);
-        let stored = fs::read(&path).ok().and_then(|bytes| {
-            let (sum, rest) = bytes.split_first_chunk()?;
-            postcard::from_bytes(rest)
-                .ok()
-                .filter(|_| xxhash_rust::xxh3::xxh3_64(rest) == u64::from_le_bytes(*sum))
+    /// Reads the file or its copy. If the file is missing or corrupt, a node that `may_have_had` samples treats all of
+    /// them as lost.
+    pub(crate) fn read(directory: &Path, applied: &[u64], may_have_had: bool) -> Self {
+        let mut now = load(&directory.join(NAME)).unwrap_or_else(|| {
+            let copy = load(&directory.join(COPY)).unwrap_or_default();
+            Progress { lost: may_have_had.then_some(0).or(copy.lost), ..copy }
         });
-        let mut now =
-            stored.unwrap_or(Progress { lost: may_have_had.then_some(0), ..Progress::default() });
         for indexes in [&mut now.flushed, &mut now.dropped] {
             // A log that has lost its tail reuses those indexes.
             *indexes = (0..)
@@ -44,7 +46,11 @@ impl ProgressFile {
                 })
                 .collect();
         }
-        Self { path, current: Mutex::new(now), writing: Mutex::default() }
+        Self {
+            directory: directory.to_owned(),
+            current: Mutex::new(now),
+            writing: Mutex::default(),
+        }
     }
 
     pub(crate) fn get(&self) -> MutexGuard<'_, Progress> {
@@ -56,11 +62,9 @@ impl ProgressFile {
         let _one = self.writing.lock();
         change(&mut self.get());
         let bytes = postcard::to_stdvec(&*self.get()).map_err(io::Error::other)?;
-        raft::replace_atomically(
-            &self.path,
-            &[&xxhash_rust::xxh3::xxh3_64(&bytes).to_le_bytes()[..], &bytes].concat(),
-        )
-        .map(drop)
+        let bytes = [&xxhash_rust::xxh3::xxh3_64(&bytes).to_le_bytes()[..], &bytes].concat();
+        let write = |name| raft::replace_atomically(&self.directory.join(name), &bytes).map(drop);
+        write(COPY).and(write(NAME))
     }
 
     /// Records that samples from this time on must be copied from a peer.
@@ -69,4 +73,11 @@ impl ProgressFile {
             progress.lost = Some(progress.lost.map_or(since, |known| known.min(since)));
         })
     }
+}
+
+fn load(path: &Path) -> Option<Progress> {
+    let bytes = fs::read(path).ok()?;
+    let (sum, rest) = bytes.split_first_chunk()?;
+    let is_intact = xxhash_rust::xxh3::xxh3_64(rest) == u64::from_le_bytes(*sum);
+    postcard::from_bytes(rest).ok().filter(|_| is_intact)
 }

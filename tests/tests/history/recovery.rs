@@ -134,6 +134,33 @@ async fn a_deletion_reaches_a_node_that_was_offline_and_survives_restart_and_rep
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_restored_history_keeps_backfilled_samples_if_its_progress_file_is_lost() -> Result<()> {
+    let backups = tempfile::tempdir()?;
+    let location = backups.path().to_str().context("the path is not UTF-8")?;
+    let ((mut node, api), at) = (start(&json!({"late": "4d"})).await?, now());
+    write_sales(&api, "north", at).await?;
+    delete(&api, "sales").await?;
+    write_sales(&api, "north", at).await?;
+    back_up(&node, location, &[]).await?;
+    node.kill()?;
+    fs::remove_dir_all(node.data_dir())?;
+
+    let config_file = node.config_file().display().to_string();
+    node.configure(&config(&json!({"retention": "12h"})))?;
+    let output = node.cli(&["backup", "restore", location, "--config", &config_file])?;
+    let notes = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success() && notes.contains("raise history.retention"), "{notes}");
+    node.configure(&config(&json!({})))?;
+    fs::remove_file(node.data_dir().join("history/PROGRESS"))?;
+    node.launch().await?;
+    // Once a new sample is visible, all earlier entries of the log have been replayed.
+    let marker = body("marker", &[("a", now(), 1.0)]);
+    eventually("a sample is written", WAIT_TIMEOUT, || api.write(&marker)).await?;
+    until(&api, "marker", 1.0).await?;
+    until(&api, "count_over_time(sales[4d])", 72.0).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_start_with_a_clock_that_is_years_ahead_deletes_and_rolls_up_nothing() -> Result<()> {
     let Some(library) = faketime::library() else {
         writeln!(std::io::stderr(), "skipped: wrong clock: libfaketime is not installed")?;
