@@ -53,6 +53,9 @@ pub(crate) fn routes() -> Vec<(Call, &'static str, MethodRouter<ApiState>)> {
         (Call::WriteSamples, "/api/v1/otlp/v1/metrics", post(write::otlp)),
         (Call::WriteSamples, "/metrics/job/{*group}", push()),
         (Call::WriteSamples, "/metrics/job@base64/{*group}", push()),
+        // Clients append the path to an address that may end in a slash, which Pushgateway tolerates.
+        (Call::WriteSamples, "//metrics/job/{*group}", push()),
+        (Call::WriteSamples, "//metrics/job@base64/{*group}", push()),
         (Call::CompactHistory, "/api/v1/admin/tsdb/compact", post(admin::compact)),
         (
             Call::DeleteSeries,

@@ -104,7 +104,9 @@ pub(super) async fn push(
     RequestContext(api): RequestContext,
     request: Request,
 ) -> Result<StatusCode, ApiError> {
-    let key = push::grouping_key(request.uri().path()).map_err(history::WriteError::from)?;
+    let path = request.uri().path();
+    let path = path.strip_prefix('/').filter(|rest| rest.starts_with('/')).unwrap_or(path);
+    let key = push::grouping_key(path).map_err(history::WriteError::from)?;
     let (method, status) = match *request.method() {
         Method::PUT => (PushMethod::Replace, StatusCode::OK),
         Method::POST => (PushMethod::Merge, StatusCode::OK),

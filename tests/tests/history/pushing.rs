@@ -36,7 +36,7 @@ async fn deltas_and_pushed_groups_reach_any_node_and_survive_a_failover() -> Res
         send_delta(node, time, value).await?;
     }
     send(&cluster.nodes[0], (Method::PUT, group), "files 3\nbytes 5\n", 200).await?;
-    send(&cluster.nodes[1], (Method::POST, group), "files 4\n", 200).await?;
+    send(&cluster.nodes[1], (Method::POST, &format!("/{group}")), "files 4\n", 200).await?;
     send(&cluster.nodes[2], (Method::PUT, group), "files 9\nbytes many\n", 400).await?;
 
     let leader = leader_of_meta(&cluster.nodes[0].client()).await?;
