@@ -1,31 +1,28 @@
 //! Backups in Amazon S3 or an S3-compatible server.
 //!
-//! Settings come from the standard variables `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`, `AWS_REGION` and
-//! `AWS_ENDPOINT_URL`. Without credentials in the environment, the machine's instance role is used.
-//!
 //! Invariant: timeouts limit stalls, and never the duration of a whole transfer.
 
-use std::{env, ops::Range, sync::Arc, time::Duration};
+mod settings;
+#[cfg(test)]
+mod tests;
+
+use std::{iter::successors, ops::Range, sync::Arc, time::Duration};
 
 use futures_util::future::{BoxFuture, FutureExt as _};
 use hyper::body::Bytes;
 use object_store::{
-    ClientConfigKey, Error, ObjectStore, ObjectStoreExt as _, RetryConfig, WriteMultipart,
-    aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey},
-    path::Path,
+    Error, ObjectStore, ObjectStoreExt as _, WriteMultipart, aws::AmazonS3, path::Path,
 };
 use reqwest::Url;
 
-use super::store::{PartWriter, Store};
-use crate::cli::{error::CliError, output::note};
+use self::settings::Variables;
+pub(super) use self::settings::environment;
+use super::store::{PartWriter, ReadError, Store};
+use crate::cli::error::CliError;
 
 /// The part size of multipart uploads. A file can have up to 10,000 parts.
 const PART_SIZE: usize = 8 << 20;
 const MAX_CONCURRENT_PARTS: usize = 2;
-/// Retries are limited in number, because a user is waiting. A download resumes where it stalled.
-const MAX_RETRIES: usize = 4;
-/// Stands for no limit on the duration of a request and its retries.
-const UNLIMITED: Duration = Duration::from_secs(7 * 86_400);
 /// Maximum time without a byte of the response.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// The same for uploads and copies, whose response begins only after the work. It allows 150 kbit/s.
@@ -42,7 +39,7 @@ pub(super) struct Bucket {
 
 impl Bucket {
     /// Opens the bucket and prefix of a URL such as `s3://backups/bellwether`.
-    pub(super) fn open(url: &str) -> Result<Self, CliError> {
+    pub(super) fn open(url: &str, variables: &Variables) -> Result<Self, CliError> {
         let usage = |reason: &str| {
             CliError::Usage(format!("expected s3://BUCKET/PREFIX, found {url}: {reason}"))
         };
@@ -50,26 +47,9 @@ impl Bucket {
         let bucket = parsed.host_str().ok_or_else(|| usage("the bucket name is missing"))?;
         let prefix =
             Path::from_url_path(parsed.path()).map_err(|error| usage(&error.to_string()))?;
-        let endpoint = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT"];
-        let endpoint = endpoint.into_iter().find_map(|name| env::var(name).ok());
-        let retries = RetryConfig {
-            max_retries: MAX_RETRIES,
-            retry_timeout: UNLIMITED,
-            ..RetryConfig::default()
-        };
-        let mut builder = AmazonS3Builder::from_env().with_bucket_name(bucket).with_retry(retries);
-        // An explicit `http://` endpoint opts out of TLS.
-        if endpoint.is_some_and(|endpoint| endpoint.starts_with("http://")) {
-            builder = builder.with_allow_http(true);
-        }
-        if env::var_os("AWS_PROFILE").is_some() && env::var_os("AWS_ACCESS_KEY_ID").is_none() {
-            note(
-                "AWS_PROFILE is not read; to use a profile, first run: eval \"$(aws configure export-credentials --format env)\"",
-            );
-        }
-        let builder = with_timeout(builder, ClientConfigKey::Timeout, UNLIMITED);
+        let builder = settings::builder(variables)?.with_bucket_name(bucket);
         let build = |stall| {
-            let builder = with_timeout(builder.clone(), ClientConfigKey::ReadTimeout, stall);
+            let builder = settings::with_read_timeout(builder.clone(), variables, stall);
             builder.build().map_err(|error| s3_error("use", url, &error))
         };
         let (store, uploads) = (build(STALL_TIMEOUT)?, build(UPLOAD_TIMEOUT)?);
@@ -116,18 +96,6 @@ impl Bucket {
     }
 }
 
-/// Sets a timeout, unless a variable such as `AWS_READ_TIMEOUT` does.
-fn with_timeout(
-    builder: AmazonS3Builder,
-    key: ClientConfigKey,
-    timeout: Duration,
-) -> AmazonS3Builder {
-    if env::var_os(format!("AWS_{}", key.as_ref().to_uppercase())).is_some() {
-        return builder;
-    }
-    builder.with_config(AmazonS3ConfigKey::Client(key), format!("{}s", timeout.as_secs()))
-}
-
 impl Store for Bucket {
     fn display_path(&self, path: &str) -> String {
         if path.is_empty() { self.url.to_string() } else { format!("{}/{path}", self.url) }
@@ -142,8 +110,11 @@ impl Store for Bucket {
         &'a self,
         path: &'a str,
         max: u64,
-    ) -> BoxFuture<'a, Result<Option<Vec<u8>>, CliError>> {
-        let failed = move |error| s3_error("read", &self.display_path(path), &error);
+    ) -> BoxFuture<'a, Result<Option<Vec<u8>>, ReadError>> {
+        let failed = move |error| ReadError {
+            error: s3_error("read", &self.display_path(path), &error),
+            is_denied: matches!(error, Error::PermissionDenied { .. }),
+        };
         async move { self.read_at(path, max).await.map_err(failed) }.boxed()
     }
 
@@ -214,20 +185,43 @@ impl PartWriter for Upload {
         }
         .boxed()
     }
+
+    /// The parts of an unfinished upload are billed, although no listing shows them.
+    fn abort(self: Box<Self>) -> BoxFuture<'static, ()> {
+        tokio::time::timeout(STALL_TIMEOUT, self.upload.abort()).map(drop).boxed()
+    }
 }
 
+/// Remedies by a text in the error or its cause.
+const REMEDIES: [(&str, &str); 4] = [
+    ("NoSuchBucket", "the bucket does not exist; create it, or check its name"),
+    ("InvalidObjectState", "it is in an archive storage class; restore it in S3 first"),
+    ("Object Lock", "the bucket has Object Lock; set AWS_CHECKSUM_ALGORITHM=sha256"),
+    (
+        "invalid peer certificate",
+        "the server's certificate is not trusted; check its name, or set AWS_CA_BUNDLE to its CA",
+    ),
+];
+
 fn s3_error(what: &str, name: &str, error: &Error) -> CliError {
-    let message = error.to_string();
+    let causes = successors(Some(error as &dyn std::error::Error), |error| error.source());
+    let (full, cause) =
+        (error.to_string(), causes.last().map(ToString::to_string).unwrap_or_default());
+    let known = REMEDIES.iter().find(|(text, _)| full.contains(text) || cause.contains(text));
     // The remaining lines are the server's full response, which adds nothing.
-    let message = message.lines().next().unwrap_or_default();
-    let remedy = match error {
-        _ if error.to_string().contains("NoSuchBucket") => {
-            "the bucket does not exist; create it, or check its name"
-        }
+    let mut message = full.lines().next().unwrap_or_default().to_owned();
+    if !full.contains(&cause) {
+        message = format!("{message}: {cause}");
+    }
+    let remedy = known.map_or_else(|| general_remedy(error), |(_, remedy)| remedy);
+    CliError::Failed(format!("cannot {what} {name}: {remedy}\n  {message}"))
+}
+
+fn general_remedy(error: &Error) -> &'static str {
+    match error {
         Error::PermissionDenied { .. } | Error::Unauthenticated { .. } => {
             "check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and their permissions"
         }
         _ => "check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_ENDPOINT_URL and AWS_REGION",
-    };
-    CliError::Failed(format!("cannot {what} {name}: {remedy}\n  {message}"))
+    }
 }

@@ -152,20 +152,42 @@ impl Source<'_> {
         store: &dyn Store,
         path: &str,
         name: String,
-        (metadata, mut response): (PartMetadata, Response),
+        (metadata, response): (PartMetadata, Response),
     ) -> Result<Part, CliError> {
         let PartMetadata { size, sha256, contents: backup_summary, .. } = metadata;
-        let (mut file, mut digest) = (store.create(path).await?, Sha256::new());
-        while let Some(bytes) = response.chunk().await.map_err(|e| self.client.unreachable(&e))? {
+        let verify = |_, digest: &str| {
+            let reason = || format!("{name} was corrupted in transit (SHA-256 mismatch); retry");
+            (digest == sha256).then_some(()).ok_or_else(reason)
+        };
+        transfer((self.client, response), (store, path), verify).await?;
+        Ok(Part { name, size, sha256, contents: backup_summary })
+    }
+}
+
+/// Streams a response into a new file, which is finished only if `verify` accepts its length and digest. Returns the
+/// digest.
+pub(super) async fn transfer(
+    (client, mut response): (&Client, Response),
+    (store, path): (&dyn Store, &str),
+    verify: impl FnOnce(u64, &str) -> Result<(), String>,
+) -> Result<String, CliError> {
+    let mut file = store.create(path).await?;
+    let write = async {
+        let (mut length, mut digest) = (0, Sha256::new());
+        while let Some(bytes) = response.chunk().await.map_err(|e| client.unreachable(&e))? {
             digest.update(&bytes);
+            length += bytes.len() as u64;
             file.write(bytes).await?;
         }
-        if hexadecimal(&digest.finalize()) != sha256 {
-            let reason = format!("{name} was corrupted in transit (SHA-256 mismatch); retry");
-            return Err(CliError::Failed(reason));
+        let digest = hexadecimal(&digest.finalize());
+        verify(length, &digest).map(|()| digest).map_err(CliError::Failed)
+    };
+    match write.await {
+        Ok(digest) => file.finish().await.map(|()| digest),
+        Err(error) => {
+            file.abort().await;
+            Err(error)
         }
-        file.finish().await?;
-        Ok(Part { name, size, sha256, contents: backup_summary })
     }
 }
 

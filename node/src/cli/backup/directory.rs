@@ -13,7 +13,7 @@ use std::{
 use futures_util::future::{BoxFuture, FutureExt as _, ready};
 use hyper::body::Bytes;
 
-use super::store::{PartWriter, Store};
+use super::store::{PartWriter, ReadError, Store};
 use crate::cli::error::CliError;
 
 /// A backup store in a local directory.
@@ -68,8 +68,13 @@ impl Store for DirectoryStore {
         &'a self,
         path: &'a str,
         max: u64,
-    ) -> BoxFuture<'a, Result<Option<Vec<u8>>, CliError>> {
-        self.read_range(path, 0..max.saturating_add(1))
+    ) -> BoxFuture<'a, Result<Option<Vec<u8>>, ReadError>> {
+        let path = self.0.join(path);
+        let failed = |error: io::Error| ReadError {
+            error: io_error("read", &path, &error),
+            is_denied: error.kind() == ErrorKind::PermissionDenied,
+        };
+        ready(read(&path, 0..max.saturating_add(1)).map_err(failed)).boxed()
     }
 
     fn read_range<'a>(
@@ -119,7 +124,17 @@ impl FileWriter {
     /// Syncs the file and its directory entry.
     fn sync(&self) -> io::Result<()> {
         self.file.sync_all()?;
-        File::open(self.path.parent().unwrap_or(Path::new(".")))?.sync_all()
+        sync_directory(self.path.parent().unwrap_or(Path::new(".")))
+    }
+}
+
+/// Syncs a directory if its file system can, which SMB shares and some FUSE mounts cannot.
+fn sync_directory(path: &Path) -> io::Result<()> {
+    match File::open(path)?.sync_all() {
+        Err(error) if matches!(error.kind(), ErrorKind::InvalidInput | ErrorKind::Unsupported) => {
+            Ok(())
+        }
+        synced => synced,
     }
 }
 
@@ -143,4 +158,16 @@ fn io_error(what: &str, path: &Path, error: &io::Error) -> CliError {
         _ => "",
     };
     CliError::Failed(format!("cannot {what} {}: {error}{remedy}", path.display()))
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn directory_that_cannot_be_synced_is_no_error() {
+        // Like an SMB share, procfs rejects the call with EINVAL.
+        sync_directory(Path::new("/proc")).unwrap();
+        assert!(sync_directory(Path::new("/proc/absent")).is_err());
+    }
 }

@@ -25,9 +25,10 @@ pub(super) fn summary(manifest: &Manifest) -> String {
     let bytes = size(manifest.size());
     let samples = manifest.samples.as_ref().map_or("without samples".to_owned(), |samples| {
         format!(
-            "with {} of samples ({} new)",
+            "with {} of samples ({} new{})",
             size(manifest.sample_bytes()),
-            size(samples.downloaded)
+            size(samples.downloaded),
+            if samples.complete { "" } else { "; some were missing on the node" }
         )
     });
     format!("cluster {cluster}, {shards}, {resources}, {events}, {bytes} {samples}")

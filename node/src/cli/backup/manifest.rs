@@ -8,8 +8,7 @@ use raft::BackupSummary;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use super::store::{Store, path};
-use crate::cli::error::CliError;
+use super::store::{ReadError, Store, path};
 
 /// The file name.
 pub(super) const NAME: &str = "manifest.json";
@@ -160,7 +159,7 @@ impl Manifest {
     pub(super) async fn read(
         store: &dyn Store,
         directory: &str,
-    ) -> Result<Option<Result<Self, String>>, CliError> {
+    ) -> Result<Option<Result<Self, String>>, ReadError> {
         let path = path(directory, NAME);
         let bytes = store.read(&path, MAX_MANIFEST_BYTES).await?;
         let named = |reason: String| format!("{} {reason}", store.display_path(&path));

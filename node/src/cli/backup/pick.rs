@@ -25,7 +25,7 @@ pub(super) enum State {
     Complete(Box<Manifest>),
     /// The backup was started but has no manifest.
     Unfinished,
-    /// The manifest is invalid. Holds the error, which names the file.
+    /// The manifest is invalid or inaccessible. Holds the error, which names the file.
     Unusable(String),
 }
 
@@ -36,13 +36,26 @@ pub(super) async fn all(store: &dyn Store) -> Result<Vec<BackupEntry>, CliError>
     }
     let mut found = Vec::new();
     for directory in store.directories().await? {
-        match Manifest::read(store, &directory).await? {
-            Some(read) => found.push(BackupEntry { directory, state: State::of(read) }),
-            None if is_backup_name(&directory) => {
-                found.push(BackupEntry { directory, state: State::Unfinished });
+        let state = match Manifest::read(store, &directory).await {
+            Ok(Some(read)) => State::of(read),
+            Ok(None) if is_backup_name(&directory) => State::Unfinished,
+            Ok(None) => continue,
+            Err(failure) if !failure.is_denied => return Err(failure.into()),
+            // An archived backup, or that of another user, must not hide the others.
+            Err(failure) if is_backup_name(&directory) => {
+                let reason = failure.error.to_string();
+                State::Unusable(reason.lines().next().unwrap_or_default().to_owned())
             }
-            None => {}
-        }
+            Err(_) if directory == "lost+found" => continue,
+            Err(_) => {
+                note(&format!(
+                    "skipping {}: access is denied",
+                    printable(&store.display_path(&directory))
+                ));
+                continue;
+            }
+        };
+        found.push(BackupEntry { directory, state });
     }
     found.sort_by_cached_key(BackupEntry::time);
     Ok(found)

@@ -6,7 +6,7 @@ use std::{
     path::Path,
 };
 
-use model::{event::ClusterIdentity, health::RULES};
+use model::{Millis, WallTime, event::ClusterIdentity, health::RULES};
 use raft::{BackupRestorer, GroupName, RestoreError};
 use rustix::process::geteuid;
 use serde_json::json;
@@ -25,6 +25,9 @@ use crate::{
     },
     config::{Config, ConfigInputs},
 };
+
+/// Samples expire by whole days, so any history has some that are slightly older than its retention.
+const RETENTION_SLACK: Millis = Millis(2 * 86_400_000);
 
 /// Restores a backup into the data directory of a configuration.
 pub(super) async fn run(
@@ -75,8 +78,22 @@ async fn restore(
         };
         backup_restorer.add_group(&packed).map_err(named)?;
     }
-    samples::restore(store, (dir, manifest), directory).await?;
-    backup_restorer.finish().map_err(failed)
+    let oldest = samples::restore(store, (dir, manifest), directory).await?;
+    let restored = backup_restorer.finish().map_err(failed)?;
+    if let Some(oldest) = oldest {
+        note_expiry(oldest, config.history.retention);
+    }
+    Ok(restored)
+}
+
+/// Warns if the node is going to delete samples that were just restored.
+fn note_expiry(oldest: WallTime, retention: Millis) {
+    if now().since(oldest.plus(RETENTION_SLACK)) > retention {
+        note(&format!(
+            "the samples go back to {oldest}, and the node deletes those older than {retention}; to keep them, raise \
+             history.retention before you start it"
+        ));
+    }
 }
 
 /// Returns the first Raft group that has no file in the backup.

@@ -13,12 +13,12 @@ use std::{
 };
 
 use history::{BlockListing, ListedBlock, RestoredHistory};
-use model::hexadecimal;
+use model::{WallTime, hexadecimal};
 use reqwest::StatusCode;
 use sha2::{Digest as _, Sha256};
 
 use super::{
-    create::{PROGRESS_INTERVAL, with_stale_hint},
+    create::{PROGRESS_INTERVAL, transfer, with_stale_hint},
     manifest::{BlockFile, Manifest, Samples},
     pick::{self, State},
     store::{Store, path},
@@ -120,21 +120,13 @@ async fn download(
     block: &ListedBlock,
 ) -> Result<String, CliError> {
     let route = [&BLOCKS[..], &[block.id.as_str()]].concat();
-    let mut response = client.open(&route, &Vec::new()).await?;
-    let (mut file, mut digest, mut length) = (store.create(to).await?, Sha256::new(), 0);
-    while let Some(bytes) = response.chunk().await.map_err(|error| client.unreachable(&error))? {
-        digest.update(&bytes);
-        length += bytes.len() as u64;
-        file.write(bytes).await?;
-    }
-    if length != block.size {
-        let (length, expected) = (size(length), size(block.size));
-        return Err(CliError::Failed(format!(
-            "the node sent {length} of a block of {expected}; retry"
-        )));
-    }
-    file.finish().await?;
-    Ok(hexadecimal(&digest.finalize()))
+    let response = client.open(&route, &Vec::new()).await?;
+    let verify = |length, _: &str| {
+        let reason =
+            || format!("the node sent {} of a block of {}; retry", size(length), size(block.size));
+        (length == block.size).then_some(()).ok_or_else(reason)
+    };
+    transfer((client, response), (store, to), verify).await
 }
 
 /// Passes a block to `take` piece by piece, and then verifies its digest.
@@ -166,13 +158,13 @@ pub(super) async fn read(
     Err(invalid("is damaged: its SHA-256 does not match the manifest"))
 }
 
-/// Restores the samples of a backup, if it has any, into a data directory.
+/// Restores the samples of a backup, if it has any, into a data directory. Returns the time of the oldest.
 pub(super) async fn restore(
     store: &dyn Store,
     (directory, manifest): (&str, &Manifest),
     data_dir: &Path,
-) -> Result<(), CliError> {
-    let Some(samples) = &manifest.samples else { return Ok(()) };
+) -> Result<Option<WallTime>, CliError> {
+    let Some(samples) = &manifest.samples else { return Ok(None) };
     let into = data_dir.join(raft::HISTORY);
     let failed = |error: io::Error| {
         let into = into.display();
@@ -188,5 +180,5 @@ pub(super) async fn restore(
         read(store, directory, file, &mut |bytes| copy.write_all(bytes).map_err(failed)).await?;
         history.add(&temp_path).map_err(failed)?;
     }
-    Ok(())
+    Ok(history.oldest().map(WallTime))
 }

@@ -11,6 +11,19 @@ use crate::cli::error::CliError;
 /// The URL prefix of S3 locations.
 const BUCKET: &str = "s3://";
 
+/// A failure to read a file.
+pub(super) struct ReadError {
+    pub(super) error: CliError,
+    /// True if the store works, but denies access to this file.
+    pub(super) is_denied: bool,
+}
+
+impl From<ReadError> for CliError {
+    fn from(failure: ReadError) -> Self {
+        failure.error
+    }
+}
+
 /// A local directory, or a prefix in a bucket.
 pub(super) trait Store {
     /// Formats a path in the store for messages.
@@ -25,7 +38,7 @@ pub(super) trait Store {
         &'a self,
         path: &'a str,
         max: u64,
-    ) -> BoxFuture<'a, Result<Option<Vec<u8>>, CliError>>;
+    ) -> BoxFuture<'a, Result<Option<Vec<u8>>, ReadError>>;
 
     /// Reads part of a file, or returns `None` if it does not exist. The result is shorter if the file ends early.
     fn read_range<'a>(
@@ -54,6 +67,11 @@ pub(super) trait PartWriter: Send {
 
     /// Returns once the file is durable.
     fn finish(self: Box<Self>) -> BoxFuture<'static, Result<(), CliError>>;
+
+    /// Frees what has been written, unless [`Store::remove`] does. Errors are ignored.
+    fn abort(self: Box<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(async {})
+    }
 }
 
 /// Opens the store at a directory or an S3 URL.
@@ -71,7 +89,7 @@ pub(super) fn open(location: &str) -> Result<Box<dyn Store>, CliError> {
 
 #[cfg(feature = "s3")]
 fn bucket(location: &str) -> Result<Box<dyn Store>, CliError> {
-    Ok(Box::new(super::bucket::Bucket::open(location)?))
+    Ok(Box::new(super::bucket::Bucket::open(location, &super::bucket::environment())?))
 }
 
 #[cfg(not(feature = "s3"))]
