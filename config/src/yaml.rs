@@ -4,6 +4,7 @@
 
 mod builder;
 mod invisible;
+mod reindent;
 #[cfg(test)]
 mod tests;
 mod write;
@@ -15,6 +16,7 @@ use saphyr_parser::{Event, Parser};
 use super::location::{Location, Source, SourceId, Sources, Tree};
 use builder::Builder;
 use invisible::find_hidden_cause;
+pub use reindent::reindented;
 pub use write::{plain_or_quoted, to_yaml};
 
 /// The maximum nesting depth.
@@ -52,18 +54,32 @@ pub(crate) fn weight(text: &str) -> usize {
 
 /// Parses one document. `budget` is the number of values that may still be created, across all files.
 pub(crate) fn parse(text: &str, source: SourceId, budget: &mut usize) -> Parsed {
-    build(text, Builder::new(source, budget))
+    parse_leniently(text, source, budget, false)
 }
 
 /// Like [`parse`], for Prometheus and Alertmanager files, in which `1.10` and `007` remain strings.
 pub(crate) fn parse_as_written(text: &str, source: SourceId, budget: &mut usize) -> Parsed {
-    let mut builder = Builder::new(source, budget);
-    builder.as_written = true;
-    build(text, builder)
+    parse_leniently(text, source, budget, true)
+}
+
+/// Parses a text again if it is valid only after [`reindented`].
+fn parse_leniently(text: &str, source: SourceId, budget: &mut usize, as_written: bool) -> Parsed {
+    let (text, before) = (text.trim_start_matches('\u{feff}'), *budget);
+    let mut attempt = |text: &str| {
+        *budget = before;
+        let mut builder = Builder::new(source, budget);
+        builder.as_written = as_written;
+        build(text, builder)
+    };
+    let parsed = attempt(text);
+    match parsed.aborted.then(|| reindented(text)) {
+        Some(Cow::Owned(text)) => attempt(&text),
+        _ => parsed,
+    }
 }
 
 fn build(text: &str, mut builder: Builder<'_>) -> Parsed {
-    let text = &*without_surrogates(text.trim_start_matches('\u{feff}'));
+    let text = &*without_surrogates(text);
     let mut parser = Parser::new_from_str(text);
     while let Some(next) = parser.next_event() {
         let done = match next {

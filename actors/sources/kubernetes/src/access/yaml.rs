@@ -24,6 +24,7 @@ pub(crate) fn documents(file: &[u8]) -> Result<Vec<Value>, usize> {
     if let Ok(document) = serde_json::from_str(&text) {
         return Ok(vec![document]);
     }
+    let text = config::yaml::reindented(&text);
     let parser = Parser::new_from_str(&text);
     let mut reader = Reader { parser, anchors: BTreeMap::new(), size: 0, line: 1 };
     let mut documents = Vec::new();
@@ -169,6 +170,12 @@ mod tests {
         let expected =
             json!({"a": {"x": "007", "y": null}, "b": {"x": "007", "y": "null"}, "c": true});
         assert_eq!(documents(text.as_bytes()), Ok(vec![expected]));
+    }
+
+    #[test]
+    fn list_may_end_below_its_key() {
+        let expected = json!({"exec": {"args": ["token"]}});
+        assert_eq!(documents(b"exec:\n  args: [\n  token\n  ]\n"), Ok(vec![expected]));
     }
 
     #[test]
