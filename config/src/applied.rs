@@ -83,7 +83,8 @@ fn expand_templates(document: &Value, kinds: Kinds) -> (Value, Vec<Problem>) {
 fn remove_short_keys(document: &mut Value, kinds: Kinds) {
     let shorts: Vec<&str> = kinds.targets().into_iter().map(|(target, _)| target).collect();
     let resources = document.get_mut("resources").and_then(Value::as_array_mut);
-    for resource in resources.into_iter().flatten().filter_map(Value::as_object_mut) {
+    let expanded = resources.into_iter().flatten().filter(|one| !templates::has_rejected_url(one));
+    for resource in expanded.filter_map(Value::as_object_mut) {
         shorts.iter().for_each(|short| drop(resource.remove(*short)));
     }
 }

@@ -7,6 +7,7 @@
 pub mod applied;
 mod context;
 mod cycles;
+mod database_url;
 mod document;
 mod files;
 #[doc(hidden)]

@@ -18,6 +18,7 @@ use super::{
     omitted::{self, Omitted},
     secrets::FileValidator,
     sources,
+    templates::has_rejected_url,
 };
 
 /// The maximum number of resources in a configuration.
@@ -49,7 +50,9 @@ pub(crate) fn decode(
             !omitted.is_empty()
                 && omitted::reject(omitted, check, &format!("{pointer}/check"), problems)
         });
-        let spec = if is_omitted { None } else { decoder.decode(&value, &pointer, None, problems) };
+        let is_reported = is_omitted || has_rejected_url(&value);
+        let spec =
+            if is_reported { None } else { decoder.decode(&value, &pointer, None, problems) };
         let id = spec.as_ref().map(|spec| spec.id.clone()).or_else(|| declared_id(&value));
         if let Some(first) = id.as_ref().and_then(|id| pointers.get(id)) {
             let id = id.expect("the lookup used this id");

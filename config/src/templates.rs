@@ -7,6 +7,7 @@ mod blame;
 mod fill;
 mod ids;
 mod target;
+mod urls;
 
 use std::collections::BTreeMap;
 
@@ -22,6 +23,8 @@ use super::{
 };
 pub(crate) use blame::locate;
 use fill::{Budget, fill, remove_nulls};
+pub(crate) use target::alternatives;
+pub(crate) use urls::has_rejected_url;
 
 /// The maximum number of templates.
 pub(crate) const MAX_TEMPLATES: usize = 1_000;
@@ -35,7 +38,7 @@ pub(crate) fn expand(
     budget: &mut usize,
     notes: &Problems,
 ) -> Vec<Problem> {
-    let mut problems = Vec::new();
+    let mut problems = urls::expand(tree, notes);
     let templates = Templates::of(tree, kinds, budget, &mut problems);
     let namespace = tree.value.pointer("/defaults/namespace").and_then(Value::as_str);
     let namespace = namespace.map(str::to_owned);
@@ -55,6 +58,7 @@ pub(crate) fn expand(
     for (n, (value, place)) in resources.iter_mut().zip(child_locations.iter_mut()).enumerate() {
         let pointer = format!("/resources/{n}");
         match templates.apply(value, place, &mut budget) {
+            Ok(()) if has_rejected_url(value) => {}
             Ok(()) => problems.extend(target::move_into_check(kinds, value, place, &pointer)),
             Err(detail) => problems.push(Problem { pointer: child(&pointer, "use"), detail }),
         }

@@ -1,5 +1,6 @@
 //! Tests that load complete files as a small agent would.
 
+mod database_urls;
 mod lints;
 mod secrets;
 mod short;
@@ -30,6 +31,9 @@ const CHECKS: &[CheckKind] = &[
     checks::tls::KIND,
     checks::push::KIND,
     checks::exec::KIND,
+    databases::postgres::KIND,
+    databases::mysql::KIND,
+    databases::redis::KIND,
 ];
 const DESCRIPTIONS: [Kind; CHECKS.len()] = descriptions(CHECKS);
 pub(crate) const KINDS: Kinds = Kinds::new(&DESCRIPTIONS);
@@ -50,7 +54,7 @@ fn decode(root: &mut Fields<'_>, context: &Context<'_>) -> Agent {
     let (node, region) = own.unwrap_or_default();
     let (node, region) = (node.as_deref().unwrap_or("n1"), region.as_deref());
     let (defaults, secrets) = (context.defaults(root), context.secrets(root));
-    let omitted = &["pulsar", "postgres"].map(|kind| (kind, "is not in the agent".to_owned()));
+    let omitted = &["pulsar", "oracle"].map(|kind| (kind, "is not in the agent".to_owned()));
     let sinks = context.sinks(root, &[sink_file::KIND], omitted);
     let scope = Scope { node, region, defaults: &defaults, secrets: &secrets, omitted, lint: true };
     let Resources { specs: resources, sections } = context.resources(root, &scope);
@@ -119,7 +123,7 @@ fn agent_loads_checks_from_files_and_the_environment() {
 #[test]
 fn agent_rejects_unsupported_sections_and_kinds() {
     let text = "history: {}\nsinks: [{pulsar: {}}]\nsources: [{aws: {}}]\n\
-                resources: [{type: DATABASE, name: d, check: {postgres: {}}}]\n";
+                resources: [{type: DATABASE, name: d, check: {oracle: {}}}]\n";
     assert_eq!(
         Files::new(&[("b.yaml", text)]).problems(),
         [
@@ -127,7 +131,7 @@ fn agent_rejects_unsupported_sections_and_kinds() {
              resources, sources, commands",
             "b.yaml:2: sinks[0].pulsar: is not in the agent",
             "b.yaml:3: sources: this build includes no sources; use a build with the default cargo features",
-            "b.yaml:4: resources[0].check.postgres: is not in the agent",
+            "b.yaml:4: resources[0].check.oracle: is not in the agent",
         ]
     );
 }

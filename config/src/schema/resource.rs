@@ -4,7 +4,10 @@ use model::{Kinds, ResourceType};
 use serde_json::{Value, json};
 
 use super::{count, duration, object, text};
-use crate::sources::RESOURCE_KEYS;
+use crate::{sources::RESOURCE_KEYS, templates::alternatives};
+
+const DATABASE_URLS: &str = " A database URL without a password, such as `postgres://mon@db/orders?sslmode=require`, \
+    `mysql://mon@db` or `redis://cache`, declares a `postgres`, `mysql` or `redis` check.";
 
 /// The `defaults:` section.
 pub(super) fn defaults() -> Value {
@@ -60,7 +63,8 @@ pub(super) fn resource(kinds: Kinds) -> Value {
     });
     extend(&mut properties, own);
     for (key, names) in kinds.targets() {
-        let about = format!("Short for `{key}` in a check of kind `{}`.", names.join("` or `"));
+        let more = if key == "url" { DATABASE_URLS } else { "" };
+        let about = format!("Short for `{key}` in a check of kind {}.{more}", alternatives(&names));
         properties[key] = text(&about, 2_000);
     }
     let mut resource = object("A monitored resource.", &["name"], properties);

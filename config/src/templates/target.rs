@@ -7,6 +7,7 @@ use model::{
 use serde_json::{Map, Value};
 
 use crate::{
+    database_url::DatabaseUrl,
     location::{Children, LocationTree},
     location_map::LocationMap,
 };
@@ -52,6 +53,9 @@ pub(super) fn move_into_check(
     let mut problems = Vec::new();
     for (key, kinds) in all.targets() {
         let Some(target) = map.remove(key).filter(|target| !target.is_null()) else { continue };
+        let hint = database_hint(key, &target, map);
+        problems
+            .extend(hint.map(|hint| Problem { pointer: child(pointer, key), detail: hint.into() }));
         let location =
             child_locations.get(key).map_or(locations.location, |locations| locations.location);
         if map.get("check").is_none_or(Value::is_null) {
@@ -70,9 +74,12 @@ pub(super) fn move_into_check(
         }
         let Some(kind) = kinds.iter().find(|kind| check.contains_key(**kind)) else {
             let found: Vec<String> = check.keys().take(3).map(|kind| display_key(kind)).collect();
-            let (wanted, found) = (kinds.join("` or `"), found.join("`, `"));
-            let detail =
-                format!("belongs to a check of kind `{wanted}`, but this one is of kind `{found}`");
+            let (wanted, found) = (alternatives(&kinds), found.join("`, `"));
+            let mut detail =
+                format!("belongs to a check of kind {wanted}, but this one is of kind `{found}`");
+            if key == "host" && has_address(all, &found) {
+                detail.push_str("; use `address`, such as `address: db.example:5432`");
+            }
             problems.push(Problem { pointer: child(pointer, key), detail });
             continue;
         };
@@ -93,6 +100,33 @@ pub(super) fn move_into_check(
         }
     }
     problems
+}
+
+/// Explains the short keys of databases, which the error of the `tcp` or `http` check does not mention.
+fn database_hint(key: &str, target: &Value, resource: &Map<String, Value>) -> Option<&'static str> {
+    let resource_type = resource.get("type").and_then(Value::as_str).unwrap_or_default();
+    let is_http = target.as_str().is_some_and(|url| url.starts_with("http"));
+    match key {
+        "address" if DatabaseUrl::of(target).is_some() => Some("is a URL; rename the key to `url`"),
+        "url" if !is_http && resource_type.eq_ignore_ascii_case("DATABASE") => Some(
+            "is not a postgres://, mysql:// or redis:// URL; to check the port of another database, use `address`",
+        ),
+        _ => None,
+    }
+}
+
+/// Formats names as "`a`, `b` or `c`".
+pub(crate) fn alternatives(names: &[&str]) -> String {
+    match names {
+        [others @ .., last] if !others.is_empty() => {
+            format!("`{}` or `{last}`", others.join("`, `"))
+        }
+        _ => format!("`{}`", names.concat()),
+    }
+}
+
+fn has_address(all: Kinds, kind: &str) -> bool {
+    all.targets().iter().any(|(key, kinds)| *key == "address" && kinds.contains(&kind))
 }
 
 fn empty(location: crate::location::Location) -> LocationTree {
