@@ -4,6 +4,7 @@
 
 mod comment;
 mod containers;
+mod databases;
 mod disks;
 mod listeners;
 mod owners;

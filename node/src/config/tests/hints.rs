@@ -69,6 +69,27 @@ fn other_names_of_check_kinds_point_to_the_kind() {
 }
 
 #[test]
+fn keys_of_database_clients_point_to_the_right_key() {
+    for (keys, hint) in [
+        ("check: {postgres: {password: x}}", "set `password_file`"),
+        ("url: 'redis://db', password: x", "under `check.redis`, put the password in a file"),
+        ("url: 'redis://db', password_file: x", "move it to `check.redis.password_file`"),
+        ("check: {mysql: {host: db, port: 1}}", "use `address`"),
+        ("check: {mysql: }, host: db", "of kind `mysql`; use `address`"),
+        ("check: {mysql: {username: mon}}", "use `user`"),
+        ("check: {postgres: {dbname: orders}}", "use `database`"),
+        ("check: {redis: {db: 1}}", "covers all databases"),
+        ("check: {postgres: {sslmode: require}}", "use `tls: true`"),
+        ("check: {postgres: {dsn: x}}", "accepts `url` next to `check`"),
+        ("check: {mariadb: {}}", "use `mysql`"),
+        ("check: {tcp: {user: mon}}", "use a `postgres`, `mysql` or `redis` check"),
+    ] {
+        assert_hint(&format!("resources: [{{type: DATABASE, name: a, {keys}}}]"), hint);
+    }
+    assert_hint("resources: [{type: valkey, name: a}]", "`type: DATABASE` and put the check under");
+}
+
+#[test]
 fn host_threshold_on_a_ping_explains_the_alternatives() {
     for (metric, hint) in [
         ("disk_usage_percent", "`host:` only pings"),

@@ -1,5 +1,7 @@
 //! Well-known ports, with their usual service and protocol.
 
+use super::databases::Engine;
+
 /// The protocol of a service, which determines its check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Protocol {
@@ -11,9 +13,11 @@ pub(super) enum Protocol {
     TlsWithSni,
     /// Checked with a TCP connection.
     Tcp,
+    /// Checked with a TCP connection until the user has created an account.
+    Database(Engine),
 }
 
-use Protocol::{Http, Tcp, Tls};
+use Protocol::{Database, Http, Tcp, Tls};
 
 /// The well-known ports, sorted by number.
 const WELL_KNOWN_PORTS: [(u16, &str, Protocol); 47] = [
@@ -43,14 +47,14 @@ const WELL_KNOWN_PORTS: [(u16, &str, Protocol); 47] = [
     (2181, "zookeeper", Tcp),
     (2379, "etcd", Tcp),
     (3128, "squid", Tcp),
-    (3306, "mysql", Tcp),
+    (3306, "mysql", Database(Engine::Mysql)),
     (3389, "rdp", Tcp),
     (5061, "sips", Tls),
-    (5432, "postgres", Tcp),
+    (5432, "postgres", Database(Engine::Postgres)),
     (5671, "amqps", Tls),
     (5672, "amqp", Tcp),
     (5900, "vnc", Tcp),
-    (6379, "redis", Tcp),
+    (6379, "redis", Database(Engine::Redis)),
     (6443, "kubernetes", Tls),
     (6650, "pulsar", Tcp),
     (8080, "http", Http),

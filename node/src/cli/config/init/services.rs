@@ -11,6 +11,7 @@ use std::{
 
 use super::{
     containers::Container,
+    databases::{self, Engine},
     listeners::{Listener, Ports},
     owners::Owners,
     ports::{Protocol, well_known},
@@ -78,10 +79,12 @@ impl Services {
     /// Classifies the listening ports.
     pub(super) fn of(ports: &Ports, owners: &Owners, containers: &[Container]) -> Self {
         let (mut found, mut services) = (Vec::new(), Self::default());
-        for open_port in open_ports(ports, owners, containers) {
-            match open_port.reason(ports, owners) {
-                Some(reason) => services.skipped.entry(reason).or_default().push(open_port),
-                None => found.push(open_port),
+        let all = open_ports(ports, owners, containers);
+        for open_port in &all {
+            let protocol = open_port.protocol(&all);
+            match open_port.reason(protocol, ports, owners) {
+                Some(reason) => services.skipped.entry(reason).or_default().push(open_port.clone()),
+                None => found.push((open_port.clone(), protocol)),
             }
         }
         services.over_limit = found.len().saturating_sub(MAX_SERVICES);
@@ -153,13 +156,17 @@ fn distance(ip: IpAddr) -> u8 {
 }
 
 impl OpenPort {
-    fn reason(&self, ports: &Ports, owners: &Owners) -> Option<Reason> {
+    fn reason(&self, protocol: Protocol, ports: &Ports, owners: &Owners) -> Option<Reason> {
         let port = self.address.port();
         let is_own = matches!(&self.owner, PortOwner::Process(name) if name == "bellwether");
         if is_own || OWN_PORTS.contains(&port) {
             Some(Reason::Own)
         } else if self.owner == PortOwner::Unknown && (owners.is_complete || port == NFS) {
             Some(Reason::NoProgram)
+        } else if matches!((protocol, &self.owner), (Protocol::Database(_), PortOwner::Process(_)))
+        {
+            // A database server listens on a port that someone has configured.
+            None
         } else {
             ports.ephemeral.contains(&port).then_some(Reason::Ephemeral)
         }
@@ -175,7 +182,34 @@ impl OpenPort {
         inner.or_else(|| well_known(self.address.port()))
     }
 
-    fn protocol(&self) -> Protocol {
+    /// Returns the port on which the server itself listens.
+    fn inner_port(&self) -> u16 {
+        match self.owner {
+            PortOwner::Container { inner, .. } => inner,
+            _ => self.address.port(),
+        }
+    }
+
+    /// Returns the database server that accepts clients on this port, judging by its process or image.
+    fn engine(&self, all: &[Self]) -> Option<Engine> {
+        let of = |port: &Self| match &port.owner {
+            PortOwner::Container { image, .. } => Engine::of_image(image),
+            PortOwner::Process(name) => Engine::of_process(name),
+            PortOwner::Unknown => None,
+        };
+        let engine = of(self)?;
+        let siblings = all.iter().filter(|other| of(other) == Some(engine)).map(Self::inner_port);
+        // An image can also contain a web server or the like.
+        let is_other = matches!(self.owner, PortOwner::Container { .. })
+            && !matches!(well_known(self.inner_port()), None | Some((_, Protocol::Database(_))));
+        (!is_other && databases::is_client_port(engine, self.inner_port(), siblings))
+            .then_some(engine)
+    }
+
+    fn protocol(&self, all: &[Self]) -> Protocol {
+        if let Some(engine) = self.engine(all) {
+            return Protocol::Database(engine);
+        }
         let server = match &self.owner {
             PortOwner::Container { image, .. } => image,
             PortOwner::Process(name) => name,
@@ -203,20 +237,20 @@ impl OpenPort {
     }
 }
 
-fn named(found: Vec<OpenPort>) -> Vec<Service> {
+fn named(found: Vec<(OpenPort, Protocol)>) -> Vec<Service> {
     let by_port = |open_port: &OpenPort| format!("port-{}", open_port.address.port());
     let names =
-        found.iter().map(|open_port| open_port.name().unwrap_or_else(|| by_port(open_port)));
+        found.iter().map(|(open_port, _)| open_port.name().unwrap_or_else(|| by_port(open_port)));
     let names: Vec<String> = names.collect();
     let is_shared = |name: &String| names.iter().filter(|other| *other == name).count() > 1;
     let mut taken = BTreeSet::new();
-    let services = found.into_iter().zip(&names).map(|(open_port, name)| {
+    let services = found.into_iter().zip(&names).map(|((open_port, protocol), name)| {
         let port = open_port.address.port();
         let mut name = if is_shared(name) { format!("{name}-{port}") } else { name.clone() };
         while !taken.insert(name.clone()) {
             name.push_str("-too");
         }
-        Service { name, protocol: open_port.protocol(), open: open_port }
+        Service { name, protocol, open: open_port }
     });
     services.collect()
 }

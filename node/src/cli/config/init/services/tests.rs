@@ -54,8 +54,8 @@ fn both_families_of_a_port_are_one_service() {
         service_row("systemd-resolved", "127.0.0.53:53", Protocol::Tcp),
         service_row("nginx-80", "127.0.0.1:80", Protocol::Http),
         service_row("nginx-443", "127.0.0.1:443", Protocol::Tls),
-        service_row("postgres", "127.0.0.1:5432", Protocol::Tcp),
-        service_row("redis", "127.0.0.1:6379", Protocol::Tcp),
+        service_row("postgres", "127.0.0.1:5432", Protocol::Database(Engine::Postgres)),
+        service_row("redis", "127.0.0.1:6379", Protocol::Database(Engine::Redis)),
         service_row("node_exporter", "[::1]:9100", Protocol::Tcp),
         service_row("port-9999", "127.0.0.1:9999", Protocol::Tcp),
     ];
@@ -87,6 +87,43 @@ fn published_port_belongs_to_its_container() {
         service_row("docker-proxy", "127.0.0.1:8082", Protocol::Tcp),
     ];
     assert_eq!(watched(&Services::of(&ports, &owners, &containers)), expected);
+}
+
+#[test]
+fn databases_are_recognized_by_process_image_or_port() {
+    let (ports, owners) = host_with(&[
+        ("0.0.0.0:3307", "mariadbd"),
+        ("0.0.0.0:4567", "mariadbd"),
+        ("0.0.0.0:5432", "haproxy"),
+        ("0.0.0.0:7000", "valkey-server"),
+        ("0.0.0.0:17000", "valkey-server"),
+        ("0.0.0.0:9187", "postgres_exporter"),
+        ("0.0.0.0:26379", "redis-server"),
+        ("0.0.0.0:33060", "mysqld"),
+        ("0.0.0.0:45432", "postgres"),
+    ]);
+    let containers = [
+        container("a", "registry.example:5000/library/mariadb:11", &[("0.0.0.0:8001", 3306)]),
+        container("b", "timescale/timescaledb", &[("0.0.0.0:8002", 5432)]),
+        container("c", "redis@sha256:00", &[("0.0.0.0:8003", 6380), ("0.0.0.0:8004", 80)]),
+        container("d", "redis/redisinsight", &[("0.0.0.0:8005", 5540)]),
+        container("e", "postgres", &[("0.0.0.0:50000", 5432)]),
+    ];
+    let services = Services::of(&ports, &owners, &containers);
+    let engine = |service: &Service| match service.protocol {
+        Protocol::Database(engine) => Some((service.open.address.port(), engine)),
+        _ => None,
+    };
+    let expected = [
+        (3307, Engine::Mariadb),
+        (5432, Engine::Postgres),
+        (7000, Engine::Redis),
+        (8001, Engine::Mariadb),
+        (8002, Engine::Postgres),
+        (8003, Engine::Redis),
+        (45432, Engine::Postgres),
+    ];
+    assert_eq!(services.watched.iter().filter_map(engine).collect::<Vec<_>>(), expected);
 }
 
 #[test]

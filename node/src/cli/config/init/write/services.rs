@@ -3,6 +3,7 @@
 use super::{
     super::{
         comment::{comment, truncated_list},
+        databases::Engine,
         ports::Protocol,
         sanitize::truncated,
         services::{OpenPort, PortOwner, Reason, Service, Services},
@@ -18,6 +19,8 @@ const ABOUT_HTTP: &str =
 const ABOUT_TLS: &str = "`tls` checks: the certificate must be valid for two more weeks. Its host name cannot be discovered from here. \
  Replace `verify: false` with that name as `server_name` to verify the certificate, too; servers that require \
  SNI need this.";
+const ABOUT_DATABASES: &str = "Databases: a check that logs in also reports connections, replication and slow queries, but needs \
+ an account. Until there is one, only the port is checked.";
 
 /// Renders all checks, followed by the skipped ports.
 pub(super) fn section(services: &Services) -> String {
@@ -27,6 +30,7 @@ pub(super) fn section(services: &Services) -> String {
         (!watched.is_empty(), ABOUT),
         (has(Protocol::Http), ABOUT_HTTP),
         (has(Protocol::Tls), ABOUT_TLS),
+        (watched.iter().any(|one| matches!(one.protocol, Protocol::Database(_))), ABOUT_DATABASES),
     ];
     let abouts = abouts.into_iter().filter(|(is_needed, _)| *is_needed);
     let checks = watched.iter().map(|service| comment(2, &about(service)) + &check(service));
@@ -51,9 +55,28 @@ fn check(service: &Service) -> String {
         Protocol::Tls => {
             ("SERVICE", format!(r#"check: {{ tls: {{ address: "{address}", verify: false }} }}"#))
         }
+        Protocol::Database(engine) => return database(service, engine),
         Protocol::TlsWithSni | Protocol::Tcp => ("SERVICE", format!(r#"address: "{address}""#)),
     };
     format!("  - {{ type: {kind}, name: {name}, {check} }}\n")
+}
+
+/// Renders the grants and the full check as comments, because a file that names a missing password file is invalid.
+fn database(service: &Service, engine: Engine) -> String {
+    let (name, address) = (plain_or_quoted(&service.name), service.open.address);
+    let (kind, file) = (engine.kind(), format!("{}.pass", service.name));
+    let steps = format!(
+        "To log in, create this account, save its password in {file} next to this file, and replace the port \
+         check with the line above it."
+    );
+    let grants: String = engine.grants().lines().map(|line| format!("  #   {line}\n")).collect();
+    let resource = format!("type: DATABASE, name: {name}");
+    let login = format!(r#"check: {{ {kind}: {{ password_file: "{file}" }} }}"#);
+    format!(
+        "{}{grants}  # - {{ {resource}, url: \"{kind}://mon@{address}\", {login} }}\n  \
+         - {{ {resource}, address: \"{address}\" }}\n",
+        comment(2, &steps),
+    )
 }
 
 fn about(service: &Service) -> String {

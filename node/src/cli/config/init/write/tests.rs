@@ -12,9 +12,16 @@ use crate::config::{Config, ConfigInputs};
 
 /// Loads a text as `bellwether check config` does, and asserts that there are no warnings or remarks.
 fn read(text: &str) -> Config {
+    read_with(text, &[])
+}
+
+fn read_with(text: &str, password_files: &[&str]) -> Config {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("b.yaml");
     std::fs::write(&file, text).unwrap();
+    for name in password_files {
+        std::fs::write(directory.path().join(name), "secret\n").unwrap();
+    }
     let config_inputs = ConfigInputs { file: Some(file), ..ConfigInputs::default() };
     let (config, notes) =
         Config::load_with_notes(&config_inputs).unwrap_or_else(|e| panic!("{e}\n{text}"));
@@ -83,7 +90,8 @@ fn file_lists_discovered_and_skipped_services() {
     let text = found.file("./data");
     for line in [
         "  # Process nginx\n  - { type: SERVICE, name: nginx-443, check: { tls: { address: \"[::1]:443\", verify: false } } }\n",
-        "  # Port 5432\n  - { type: SERVICE, name: postgres, address: \"10.0.0.1:5432\" }\n",
+        "  # Port 5432\n  # To log in, create this account, save its password in postgres.pass ",
+        "\n  - { type: DATABASE, name: postgres, address: \"10.0.0.1:5432\" }\n",
         "  # Container nginx (nginx), port 80\n  - { type: ENDPOINT, name: nginx-8081, url: \"http://127.0.0.1:8081/\", \
          check: { http: { status: [\"200-499\"] } } }\n",
         "  # Skipped Bellwether's own ports: 7420.\n",
@@ -94,6 +102,44 @@ fn file_lists_discovered_and_skipped_services() {
     assert_eq!(
         found.summary(),
         "found 1 disk, 5 services and 2 running containers\nnote: nginx\nnote: only root can see the names of other users' processes"
+    );
+}
+
+#[test]
+fn databases_get_a_port_check_and_a_login_that_is_valid_once_uncommented() {
+    let server = |image: &str, address: &str, inner| Container {
+        name: image.to_owned(),
+        image: image.to_owned(),
+        published: vec![Published { address: address.parse().unwrap(), inner }],
+    };
+    let running = [
+        server("mariadb", "0.0.0.0:3306", 3306),
+        server("postgres", "[::]:5433", 5432),
+        server("valkey", "10.0.0.1:6379", 6379),
+    ];
+    let ports =
+        Ports { listeners: Vec::new(), ephemeral: 32_768..=60_999, has_ipv6_loopback: true };
+    let services = Ok(Services::of(&ports, &Owners::default(), &running));
+    let found = HostInventory { disks: Vec::new(), services, containers: Containers::default() };
+    let text = found.file("./data");
+    for grant in ["IN ROLE pg_monitor;\n", "#   GRANT SLAVE MONITOR ON", "#   ACL SETUSER mon on"] {
+        assert!(text.contains(grant), "{grant}\n{text}");
+    }
+    let checks = |config: Config| -> Vec<String> {
+        let describe = |check: &model::CheckSpec| {
+            let (kind, document) = (check.kind(), check.to_json());
+            format!("{kind} {}", document[kind]["address"].as_str().unwrap())
+        };
+        config.resources[1..].iter().map(|spec| describe(&spec.check)).collect()
+    };
+    assert_eq!(checks(read(&text)), ["tcp 127.0.0.1:3306", "tcp [::1]:5433", "tcp 10.0.0.1:6379"]);
+
+    let lines = text.lines().filter(|line| !line.starts_with("  - { type: DATABASE"));
+    let edited = lines.collect::<Vec<_>>().join("\n");
+    let edited = edited.replace("# - { type: DATABASE", "- { type: DATABASE");
+    assert_eq!(
+        checks(read_with(&edited, &["mariadb.pass", "postgres.pass", "valkey.pass"])),
+        ["mysql 127.0.0.1:3306", "postgres [::1]:5433", "redis 10.0.0.1:6379"]
     );
 }
 
