@@ -115,7 +115,9 @@ impl Greeted {
 
 fn login<'a>(target: &'a Target, password: &'a [u8], security: Security) -> Login<'a> {
     let user = target.user.as_deref().unwrap_or_default();
-    Login { user, password, database: target.database.as_deref(), security }
+    // A pasted URL names the application's database, which the documented grants do not open. Only `queries` need it.
+    let database = target.database.as_deref().filter(|_| !target.queries.is_empty());
+    Login { user, password, database, security }
 }
 
 fn buffered(stream: impl Stream, sequence: u8) -> Wire<BufReader<Box<dyn Stream>>> {
