@@ -17,6 +17,7 @@ mod latency;
 mod memory;
 mod ours;
 mod peer_cluster;
+mod postgres;
 mod promql;
 mod queries;
 mod restart;
@@ -67,5 +68,6 @@ pub fn all() -> Vec<Bench> {
         rules::BENCH,
         idle::BENCH,
         flood::BENCH,
+        postgres::BENCH,
     ]
 }
