@@ -59,7 +59,7 @@ unpack_packages() {
 }
 
 with_packages() {
-    local name=$1 program=$2 from=$root/scripts/components.d/$1 hint=
+    local name=$1 program=$2 from=scripts/components.d/$1 hint=
     lock_if_missing "$program" || return 0
     log "components: fetching $name; log: $program.log"
     [ ! -f "$from/conda-lock.txt" ] || hint="; with micromamba installed, it comes from conda-forge"
