@@ -3,6 +3,7 @@
 mod access;
 mod backup;
 mod bulk;
+mod details;
 mod errors;
 mod fields;
 mod graphql;

@@ -17,6 +17,7 @@ const ROUTES: &[(&str, &str)] = &[
     ("post", "/api/v1/infrastructure/resources/{id}/observations"),
     ("get", "/api/v1/infrastructure/resources/{id}/events"),
     ("get", "/api/v1/infrastructure/resources/{id}/policy"),
+    ("get", "/api/v1/infrastructure/resources/{id}/details"),
     ("get", "/api/v1/infrastructure/clusters/{cluster_id}/health"),
     ("get", "/api/v1/infrastructure/nodes/{node_id}/metrics"),
     ("get", "/api/v1/infrastructure/watch"),

@@ -39,7 +39,7 @@ fn every_field_may_be_missing() {
         )*};
     }
     decode_empty!(AlertView AmountView AppliedView BillView CallerView ClusterNodeView ClusterShardView ClusterView
-        ConfigShardView ConfigView CostView CoverageView EventView ExplanationView FieldView FlappingView BootstrappedCluster
+        ConfigShardView ConfigView CostView CoverageView DetailsView EventView ExplanationView FieldView FlappingView BootstrappedCluster
         IncidentView MemberView MissedView MomentView ObjectiveView PendingView PolicyView ProblemView ReceiverView
         ResourceView<'_> ShiftView SinkNodeView SinkResetView SinkShardView SinkView SourceView SpanView
         SubscriptionView SummaryView SuppressedBy<'_> ThresholdView TimelineView TokenView TurnView VersionView

@@ -46,7 +46,7 @@ async fn reads_do_not_reveal_out_of_scope_resources() {
         unknown.replace("nothing", "web"),
         "hidden and missing resources get the same error"
     );
-    for path in ["events", "policy"] {
+    for path in ["events", "policy", "details"] {
         node.get(&viewer, &format!("{RESOURCES}/web/{path}")).await.problem(404);
     }
     let events = node.get(&viewer, "/api/v1/infrastructure/events").await.json();
