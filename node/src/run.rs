@@ -5,6 +5,7 @@ mod admin_socket;
 mod banner;
 mod cluster;
 mod cost;
+mod details;
 mod diagnosis_store;
 mod health_log;
 mod hooks;
@@ -14,6 +15,7 @@ mod names;
 mod reload;
 mod remote_checks;
 mod resume_apply;
+mod running_probes;
 mod series_store;
 mod server_cert;
 mod signals;
@@ -255,8 +257,9 @@ async fn serve(
     let probes = wiring::probes(&config, Arc::clone(&client), Some((Arc::new(series), diagnoses)));
     // The concurrency limit for probes run on behalf of other nodes, in addition to those of this node's shards.
     let remote_probe_limit = (descriptors.probes / 4).max(16);
-    let sources = cost::Sources::default();
-    sources.register_calls(shards);
+    let running = running_probes::RunningProbes::default();
+    cost::register_call(&running, shards);
+    details::register_call(&running, shards);
     history.register_calls();
     let local_node = remote_checks::LocalNode::of(&config);
     let settings = Settings {
@@ -265,7 +268,7 @@ async fn serve(
             probes,
             local_node,
             remote_probe_limit,
-            (shards, &sources),
+            (shards, &running),
         ),
         max_concurrent_probes: descriptors.probes,
         sinks: wiring::sinks(&config, shards, &client).await?,
@@ -282,7 +285,8 @@ async fn serve(
     let hooks =
         hooks::hooks(&actors, &reloader, (shards, history, pager), &metrics, guards, tokens);
     let access = config.auth.as_ref().map(|auth| Access { oidc: auth.oidc.clone() });
-    let mut hooks = Hooks { hosts, tls, access, cost: sources.hook(shards), ..hooks };
+    let (cost, details) = (cost::hook(&running, shards), details::hook(&running, shards));
+    let mut hooks = Hooks { hosts, tls, access, cost, details, ..hooks };
     if let Some(calls) = config.auth.as_ref().and_then(|auth| auth.calls_per_second) {
         hooks.limits.calls_per_second = calls;
     }

@@ -1,6 +1,7 @@
 //! Checks that another node runs on behalf of a resource's leader: `host` checks of that node, and checks from its
 //! region.
 
+mod cache;
 mod region;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
@@ -17,12 +18,17 @@ use raft::{
     Shards,
     legacy_calls::{HOST_CHECK, REGION_CHECK},
 };
+use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::cost::Sources;
-use crate::config::{Config, Node};
-use region::{RegionCheckRunner, RegionProbe};
+use super::running_probes::RunningProbes;
+use crate::{
+    config::{Config, Node},
+    kinds::has_details,
+};
+pub(super) use region::RegionProbe;
+use region::{REGION_DETAILS, RegionCheckRunner};
 
 /// The identity of this node, for deciding which checks it can run.
 #[derive(Debug, Clone)]
@@ -48,7 +54,7 @@ pub(super) fn build_probe(
     probes: Probes,
     local_node: LocalNode,
     max_concurrent: usize,
-    (shards, sources): (&Shards, &Sources),
+    (shards, running): (&Shards, &RunningProbes),
 ) -> BuildProbe {
     let probes = Arc::new(probes);
     let runner = Arc::new(RegionCheckRunner::new(
@@ -56,15 +62,18 @@ pub(super) fn build_probe(
         local_node.clone(),
         Pool::new(max_concurrent, shards.stalls()),
     ));
-    shards.register_call(REGION_CHECK, runner, |runner, body, deadline| async move {
+    shards.register_call(REGION_CHECK, Arc::clone(&runner), |runner, body, deadline| async move {
         encode(&runner.run_check(&decode(&body)?, deadline).await)
+    });
+    shards.register_call(REGION_DETAILS, Arc::clone(&runner), |runner, body, _| async move {
+        encode(&runner.details(&decode(&body)?))
     });
     let host = (Arc::clone(&probes), local_node.name.clone());
     shards.register_call(HOST_CHECK, host, |(probes, name), body, deadline| async move {
         let probe = probes.build(&host_check_spec(&name, &decode(&body)?)?, Origin::Api);
         encode(&probe.run(deadline).await)
     });
-    let (shards, sources) = (shards.clone(), sources.clone());
+    let (shards, running) = (shards.clone(), running.clone());
     Arc::new(move |spec, origin| {
         if let Some(node) = spec.check.node().filter(|node| **node != *local_node.name) {
             let payload = spec.check.to_json().to_string().into_bytes();
@@ -76,18 +85,31 @@ pub(super) fn build_probe(
         }
         let region = spec.probe_region.as_ref();
         match region.filter(|region| local_node.region.as_ref() != Some(*region)) {
-            Some(region) => Arc::new(RegionProbe::new(&shards, region, spec)),
-            None => sources.track(&spec.id, probes.build(spec, origin)),
+            Some(region) => {
+                let probe = Arc::new(RegionProbe::new(&shards, region, spec));
+                if has_details(&spec.check) {
+                    running.delegated.insert(&spec.id, &probe);
+                }
+                probe
+            }
+            None => {
+                runner.release(&spec.id);
+                let probe = probes.build(spec, origin);
+                if has_details(&spec.check) || probe.source().is_some() {
+                    running.local.insert(&spec.id, &probe);
+                }
+                probe
+            }
         }
     })
 }
 
-fn decode(body: &[u8]) -> Result<Value, String> {
+fn decode<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
     serde_json::from_slice(body).map_err(|error| error.to_string())
 }
 
-fn encode(result: &ProbeResult) -> Result<Vec<u8>, String> {
-    serde_json::to_vec(result).map_err(|error| error.to_string())
+fn encode(response: &impl Serialize) -> Result<Vec<u8>, String> {
+    serde_json::to_vec(response).map_err(|error| error.to_string())
 }
 
 /// Accepts only a check of this node's own host, so that a compromised node cannot run anything else here.

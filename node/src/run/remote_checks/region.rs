@@ -14,8 +14,9 @@ use actors::Pool;
 use futures_util::future::{BoxFuture, FutureExt};
 use kit::{Probe, ProbeResult, Probes};
 use model::{
-    Miss, NodeId, ResourceSpec,
+    Miss, NodeId, ResourceId, ResourceSpec,
     decode::Problems,
+    details::Details,
     outcome::sanitize,
     spec::{Defaults, Origin, SpecDecoder},
 };
@@ -23,16 +24,22 @@ use raft::{Shards, legacy_calls::REGION_CHECK};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::LocalNode;
-use crate::kinds::KINDS;
+use super::{LocalNode, cache::ProbeCache};
+use crate::{
+    kinds::{KINDS, has_details},
+    run::running_probes::PeerQuery,
+};
 
+/// The call that returns the details of a check that a node runs for another region. Its request is the resource's id.
+pub(super) const REGION_DETAILS: &str = "region-check-details";
+const DETAILS_TIMEOUT: Duration = Duration::from_secs(3);
 /// The only key of a request, by which version 0.2.0 recognises the call.
 const DECLARED: &str = "declared";
 /// The time allowed for a response in transit. It is less than the pool's grace period after a probe's deadline.
 const TRANSIT_ALLOWANCE: Duration = Duration::from_millis(500);
 
 /// A probe that delegates each check to one node of a region.
-pub(super) struct RegionProbe {
+pub(in crate::run) struct RegionProbe {
     shards: Shards,
     region: String,
     payload: Vec<u8>,
@@ -51,6 +58,16 @@ impl RegionProbe {
             .fold(0_usize, |sum, byte| sum.wrapping_mul(31).wrapping_add(usize::from(byte)));
         let (region, first) = (region.to_owned(), AtomicUsize::new(first));
         Self { shards: shards.clone(), region, payload, first }
+    }
+
+    /// Fetches the details from the node that currently runs the check.
+    pub(in crate::run) async fn query_details(
+        &self,
+        id: &ResourceId,
+    ) -> Result<Option<Arc<Details>>, String> {
+        let nodes = self.shards.region(&self.region)?;
+        let query = PeerQuery { call: REGION_DETAILS, body: json!(id), timeout: DETAILS_TIMEOUT };
+        query.send(&self.shards, nodes[self.first.load(Relaxed) % nodes.len()]).await
     }
 
     async fn call_region(&self, deadline: Instant) -> Result<ProbeResult, String> {
@@ -101,11 +118,21 @@ pub(super) struct RegionCheckRunner {
     probes: Arc<Probes>,
     own: LocalNode,
     pool: Pool,
+    cache: Arc<ProbeCache>,
 }
 
 impl RegionCheckRunner {
     pub(super) fn new(probes: Arc<Probes>, local_node: LocalNode, pool: Pool) -> Self {
-        Self { probes, own: local_node, pool }
+        Self { probes, own: local_node, pool, cache: ProbeCache::start() }
+    }
+
+    pub(super) fn details(&self, id: &ResourceId) -> Option<Arc<Details>> {
+        self.cache.get(id)?.details()
+    }
+
+    /// Drops the cached probe of a resource that this node now checks as its leader, to close its connection.
+    pub(super) fn release(&self, id: &ResourceId) {
+        self.cache.remove(id);
     }
 
     /// Runs a check for another node, if its `probe_region` is this node's region.
@@ -116,8 +143,14 @@ impl RegionCheckRunner {
                 return ProbeResult::Missed { reason: Miss::NoProber, detail: sanitize(&reason) };
             }
         };
+        let build = || self.probes.build(&spec, Origin::Api);
+        let probe = if has_details(&spec.check) {
+            self.cache.get_or_build(&spec, Instant::now(), build)
+        } else {
+            build()
+        };
         // The pool distinguishes a stall of this node from a slow target.
-        let (probe, now) = (self.probes.build(&spec, Origin::Api), Instant::now());
+        let now = Instant::now();
         self.pool
             .run(probe, deadline.saturating_duration_since(now), now + TRANSIT_ALLOWANCE / 5)
             .await

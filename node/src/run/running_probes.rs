@@ -1,0 +1,109 @@
+//! The probes that hold data in memory for queries, and the route to the node that has them: the leader of the
+//! resource's shard.
+
+use std::{
+    collections::HashMap,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use kit::Probe;
+use model::{NodeId, ResourceId};
+use parking_lot::Mutex;
+use raft::Shards;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use super::remote_checks::RegionProbe;
+
+/// The probes of this node's actors that can be queried.
+#[derive(Clone, Default)]
+pub(super) struct RunningProbes {
+    /// The probes that run on this node.
+    pub(super) local: Registry<dyn Probe>,
+    /// The probes that delegate to a node of another region.
+    pub(super) delegated: Registry<RegionProbe>,
+}
+
+/// Probes by resource. An entry lasts as long as its actor holds the probe. Cloning is cheap.
+pub(super) struct Registry<P: ?Sized>(Arc<Mutex<HashMap<ResourceId, Weak<P>>>>);
+
+impl<P: ?Sized> Clone for Registry<P> {
+    fn clone(&self) -> Self {
+        Self(Arc::clone(&self.0))
+    }
+}
+
+impl<P: ?Sized> Default for Registry<P> {
+    fn default() -> Self {
+        Self(Arc::default())
+    }
+}
+
+impl<P: ?Sized> Registry<P> {
+    pub(super) fn insert(&self, id: &ResourceId, probe: &Arc<P>) {
+        let mut all = self.0.lock();
+        // Sweeping only a full map, and leaving it half empty, keeps the amortised cost of an insert constant.
+        if all.len() == all.capacity() {
+            all.retain(|_, probe| probe.strong_count() > 0);
+            let live = all.len();
+            all.reserve(live);
+        }
+        all.insert(id.clone(), Arc::downgrade(probe));
+    }
+
+    pub(super) fn get(&self, id: &ResourceId) -> Option<Arc<P>> {
+        self.0.lock().get(id).and_then(Weak::upgrade)
+    }
+}
+
+/// A JSON request to a handler on another node.
+pub(super) struct PeerQuery {
+    /// The name under which the handler is registered.
+    pub(super) call: &'static str,
+    pub(super) body: Value,
+    pub(super) timeout: Duration,
+}
+
+impl PeerQuery {
+    pub(super) async fn send<T: DeserializeOwned>(
+        self,
+        shards: &Shards,
+        node: NodeId,
+    ) -> Result<T, String> {
+        let (body, limits) = (self.body.to_string().into_bytes(), (self.timeout, self.timeout));
+        let response = shards.call_node(node, self.call, body, limits).await?;
+        serde_json::from_slice(&response).map_err(|error| error.to_string())
+    }
+
+    /// Sends the query to the leader of a resource's shard, or awaits `local` if that is this node.
+    pub(super) async fn send_to_leader<T: DeserializeOwned>(
+        self,
+        (shards, id): (&Shards, &ResourceId),
+        local: impl Future<Output = Result<T, String>>,
+    ) -> Result<T, String> {
+        let shard = shards.shard_of(id);
+        let status = shards.status().into_iter().find(|status| status.shard == shard);
+        match status.and_then(|status| status.leader).ok_or("its shard has no leader")? {
+            node if node == shards.node_id() => local.await,
+            node => self.send(shards, node).await,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn entries_of_dropped_probes_are_reclaimed() {
+        let (registry, held) = (Registry::default(), Arc::new(7));
+        let id = |n: u32| ResourceId::from_natural(&format!("db{n}"));
+        registry.insert(&id(0), &held);
+        for n in 1..10_000 {
+            registry.insert(&id(n), &Arc::new(n));
+        }
+        assert_eq!((registry.get(&id(0)), registry.get(&id(9_999))), (Some(held), None));
+        assert!(registry.0.lock().len() < 100);
+    }
+}
