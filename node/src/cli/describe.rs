@@ -1,14 +1,15 @@
 //! `bellwether describe`.
 
 mod cause;
+mod details;
 mod metrics;
 mod no_result;
 mod thresholds;
 
-use api::response::{CoverageView, EventView, PolicyView};
+use api::response::{CoverageView, DetailsView, EventView, PolicyView};
 use model::ResourceId;
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{
     client::{Client, Query, RESOURCES},
@@ -33,6 +34,7 @@ struct Description {
     resource: Resource,
     causes: Vec<Resource>,
     consequences: Consequences,
+    details: DetailsView,
     policy: PolicyView,
     events: Vec<EventView>,
     coverage: CoverageView,
@@ -51,26 +53,31 @@ pub(super) async fn run(
     let events = client.get(&RESOURCES, &[id.as_str(), "events"], &query).await?.body;
     let query: Query = vec![("since", "1h".to_owned()), ("resource_id", id.to_string())];
     let coverage = client.get(&coverage::PATH, &[], &query).await?.body;
-    let policy = match client.get(&RESOURCES, &[id.as_str(), "policy"], &Query::new()).await {
-        Ok(response) => response.body,
-        // Older nodes do not have this endpoint.
-        Err(CliError::Api(_)) => json!(null),
-        Err(error) => return Err(error),
-    };
+    let policy = fetch_optional(id, "policy", client).await?;
+    let details = fetch_optional(id, "details", client).await?;
     let causes = cause::causes(&resource, client).await?;
     let consequences = cause::consequences(&resource, client).await?;
     let all = json!({"resource": json, "causes": causes, "consequences": consequences,
-        "policy": policy, "events": events, "coverage": coverage});
+        "details": details, "policy": policy, "events": events, "coverage": coverage});
     let description = decode(&all)?;
     output.show(&all, |_| vec![id.to_string()], |output| page(output, &description))?;
     Ok(Verdict::Good)
 }
 
+/// Fetches a part of a resource that older nodes do not have; null if the node rejects the request.
+async fn fetch_optional(id: &ResourceId, part: &str, client: &Client) -> Result<Value, CliError> {
+    match client.get(&RESOURCES, &[id.as_str(), part], &Query::new()).await {
+        Ok(response) => Ok(response.body),
+        Err(CliError::Api(_)) => Ok(Value::Null),
+        Err(error) => Err(error),
+    }
+}
+
 fn page(output: &Output, all: &Description) -> String {
     let resource = &all.resource;
-    let no_result = no_result::explain(resource, &all.coverage);
-    let mut page = head(output, resource, no_result, &all.causes);
+    let mut page = head(output, all);
     page.push_str(&cause::page(output, &all.consequences));
+    page.push_str(&details::page(output, &all.details, now()));
     let reader = Reader::of(resource, &all.policy);
     page.push_str("\nMetrics\n");
     page.push_str(&reader.page(output.width));
@@ -85,12 +92,9 @@ fn page(output: &Output, all: &Description) -> String {
     page
 }
 
-fn head(
-    output: &Output,
-    resource: &Resource,
-    no_result: Option<String>,
-    causes: &[Resource],
-) -> String {
+fn head(output: &Output, all: &Description) -> String {
+    let Description { resource, causes, .. } = all;
+    let no_result = no_result::explain(resource, &all.coverage);
     let (now, since, checked) = (now(), resource.health_since, resource.last_updated);
     let status = output.status(&resource.health_status, 0);
     let mut lines = vec![
@@ -112,6 +116,7 @@ fn head(
     }
     let names = std::iter::once("Caused by").chain(std::iter::repeat("  caused by"));
     lines.extend(names.zip(causes.iter().map(|cause| cause::line(output, cause))));
+    lines.extend(details::suppression(resource, &all.details).map(|why| ("Suppressed", why)));
     let observed = if no_result::has_never_reported(resource) {
         "never".to_owned()
     } else {

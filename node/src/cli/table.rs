@@ -16,25 +16,37 @@ const MIN_LAST_COLUMN_WIDTH: usize = 10;
 /// A table of strings. The `STATUS` column is coloured.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct TableView {
-    headings: Vec<&'static str>,
+    headings: Vec<String>,
     rows: Vec<Vec<String>>,
 }
 
 impl TableView {
     /// Creates an empty table.
     pub(crate) fn new(headings: &[&'static str]) -> Self {
-        Self { headings: headings.to_vec(), rows: Vec::new() }
+        Self::with_headings(headings)
+    }
+
+    /// Creates an empty table whose columns are only known at run time.
+    pub(crate) fn with_headings(headings: impl IntoIterator<Item: AsRef<str>>) -> Self {
+        let headings = headings.into_iter().map(|heading| printable(heading.as_ref())).collect();
+        Self { headings, rows: Vec::new() }
     }
 
     /// Adds a row, which must have one cell per heading.
     pub(crate) fn row<const N: usize>(&mut self, cells: [&str; N]) {
-        debug_assert_eq!(N, self.headings.len(), "a row fits its headings");
-        self.rows.push(cells.into_iter().map(printable).collect());
+        self.push(cells);
+    }
+
+    /// Like [`TableView::row`], for any number of cells.
+    pub(crate) fn push(&mut self, cells: impl IntoIterator<Item: AsRef<str>>) {
+        let cells: Vec<_> = cells.into_iter().map(|cell| printable(cell.as_ref())).collect();
+        debug_assert_eq!(cells.len(), self.headings.len(), "a row fits its headings");
+        self.rows.push(cells);
     }
 
     /// Removes a column.
     pub(crate) fn remove_column(&mut self, heading: &str) {
-        if let Some(column) = self.headings.iter().position(|known| *known == heading) {
+        if let Some(column) = self.headings.iter().position(|known| known == heading) {
             self.headings.remove(column);
             self.rows.iter_mut().for_each(|row| drop(row.remove(column)));
         }

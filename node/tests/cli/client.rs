@@ -146,6 +146,7 @@ fn describe_shows_metrics_coverage_and_the_last_events() {
         assert!(run.stdout.contains(part), "{part:?} is not in\n{}", run.stdout);
     }
     assert!(!run.stdout.contains("pod_count"), "a value that was not measured is no row");
+    assert!(!run.stdout.contains("Details"), "like version 0.2.0, this server has no such route");
 }
 
 #[test]
