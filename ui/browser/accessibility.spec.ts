@@ -1,7 +1,7 @@
 // Accessibility and robustness: narrow screens, keyboard-only use, markup in resource names, and page weight.
 
 import { expect, type Page } from "@playwright/test";
-import axe from "axe-core";
+import { pageProblems } from "./problems";
 import { MARKUP, test } from "./shop";
 
 const PAGES = [
@@ -18,21 +18,6 @@ const PAGES = [
   ...["uptime", "explore?expr=bellwether_resource_health", "dashboards", "dashboards/system-overview"],
   ...["kubernetes", "cost", "cluster", "nowhere"],
 ];
-
-async function pageProblems(page: Page): Promise<string[]> {
-  await expect(page.getByRole("heading", { level: 1 })).not.toHaveText("Connecting…");
-  await expect(page.locator(".loading")).toHaveCount(0);
-  await page.evaluate(axe.source);
-  const { violations } = await page.evaluate<axe.AxeResults>(
-    "axe.run({ rules: { 'target-size': { enabled: true } } })",
-  );
-  const isTooWide = await page.evaluate("document.documentElement.scrollWidth > innerWidth");
-  return [
-    ...violations.map(({ id, nodes }) => `${id}: ${nodes[0]?.html} ${nodes[0]?.failureSummary}`),
-    ...(isTooWide ? ["the page is wider than the viewport"] : []),
-    ...((await page.locator("img").count()) > 0 ? ["user-supplied markup was rendered as HTML"] : []),
-  ];
-}
 
 test("every page passes axe and escapes user-supplied markup", async ({ shop, page }) => {
   test.setTimeout(400_000);

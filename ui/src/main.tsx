@@ -4,6 +4,7 @@ import "./styles/base.css";
 import "./styles/shell.css";
 import "./styles/components.css";
 import "./styles/pages.css";
+import "./styles/details.css";
 import "./styles/dashboards.css";
 
 const container = document.getElementById("app");

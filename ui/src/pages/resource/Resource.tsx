@@ -1,6 +1,6 @@
 import { Link } from "wouter";
 import { INFRASTRUCTURE } from "../../api/client";
-import type { WhyNot } from "../../api/schemas";
+import type { ResourceDetails, WhyNot } from "../../api/schemas";
 import { usePermissions } from "../../api/session";
 import type { Coverage, MaintenanceWindow, Resource as ResourceData } from "../../api/types";
 import { useQuery } from "../../api/useQuery";
@@ -14,6 +14,7 @@ import { MaintenanceButton } from "../../components/Maintenance";
 import { MaintenanceWindows } from "../../components/MaintenanceWindows";
 import { TimeRangePicker } from "../../components/timeRange";
 import { labelFilterUrl, parseSelector } from "../../live/search";
+import { CheckDetails } from "./CheckDetails";
 import { Events } from "./Events";
 import { History } from "./History";
 import { Relations } from "./Relations";
@@ -42,7 +43,7 @@ function Source({ id }: { id: string }) {
   );
 }
 
-function Summary({ resource }: { resource: ResourceData }) {
+function Summary({ resource, upstream }: { resource: ResourceData; upstream?: string }) {
   const { resource_id: id, health_status: health, health_since: since, suppressed_by: cause } = resource;
   const { canReadAll } = usePermissions();
   // Notifications for a root cause also cover the resources it affects, so look up the cause.
@@ -70,7 +71,7 @@ function Summary({ resource }: { resource: ResourceData }) {
               {resource.reason}
               {about !== id && (
                 <span className="with-icon">
-                  Caused by <ResourceLink id={about} />
+                  Caused by {about === upstream && "its upstream"} <ResourceLink id={about} />
                 </span>
               )}
             </>,
@@ -117,6 +118,11 @@ function Details({ resource }: { resource: ResourceData }) {
     resource.health_status === "MAINTENANCE" ? `${INFRASTRUCTURE}/maintenance` : null,
     30,
   );
+  const checkDetails = useQuery<ResourceDetails>(
+    `${INFRASTRUCTURE}/resources/${encodeSegment(id)}/details?consistency=stale`,
+    5,
+    { refetchOn: resource.sequence },
+  );
   const covering = windows.data?.filter(
     (one) =>
       Date.parse(one.starts_at) <= now() &&
@@ -146,12 +152,13 @@ function Details({ resource }: { resource: ResourceData }) {
           {pointer}: {detail}
         </Warning>
       ))}
-      <Summary resource={resource} />
+      <Summary resource={resource} upstream={checkDetails.data?.replication?.upstream?.resource_id} />
       {covering && covering.length > 0 && (
         <Card title="Maintenance windows">
           <MaintenanceWindows all={covering} />
         </Card>
       )}
+      <CheckDetails query={checkDetails} />
       <Relations resource={resource} />
       <History resource={resource} />
       <Events resource={resource} />
