@@ -134,9 +134,9 @@ fn persistence(info: &Info<'_>, out: &mut Collection) {
         out.condition(rules::AOF_REWRITE, reason);
     }
     if info.is_set("loading") && !info.is_set("master_sync_in_progress") {
-        let percent = info.text("loading_loaded_perc");
+        let percent = info.number("loading_loaded_perc").unwrap_or_default();
         let reason = format!(
-            "the server has loaded {percent} of its data, and rejects commands until it finishes"
+            "the server has loaded {percent:.0}% of its data, and rejects commands until it finishes"
         );
         out.condition(rules::LOADING, reason);
     }
