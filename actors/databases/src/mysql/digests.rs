@@ -16,6 +16,7 @@ use crate::{
 
 const TABLE: &str = "performance_schema.events_statements_summary_by_digest";
 const INTERVAL_PER_DIGEST: Duration = Duration::from_millis(20);
+const MIN_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 const MAX_INTERVAL: Duration = Duration::from_secs(60);
 const PICOSECONDS_PER_MILLISECOND: f64 = 1e9;
 /// The text of the row without a digest.
@@ -37,7 +38,6 @@ impl Digests {
         budget: Budget,
     ) -> Result<Collection, Error> {
         let mut collection = Collection::default();
-        self.interval = MAX_INTERVAL;
         if server.variables.number("performance_schema") == Some(0.0) {
             let note = "top statements need performance_schema = ON in the server's configuration";
             collection.notes.push(note.to_owned());
@@ -47,6 +47,8 @@ impl Digests {
             "SELECT digest, schema_name, count_star, sum_timer_wait, sum_rows_sent, sum_rows_affected \
              FROM {TABLE} ORDER BY last_seen DESC LIMIT {MAX_ROWS}"
         );
+        // After an error, the interval doubles.
+        self.interval = (self.interval * 2).clamp(MIN_RETRY_INTERVAL, MAX_INTERVAL);
         let rows = connection.query(&sql, budget).await?;
         let count = rows.iter().count();
         self.interval = (INTERVAL_PER_DIGEST * count as u32).min(MAX_INTERVAL);

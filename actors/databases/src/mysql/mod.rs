@@ -9,6 +9,7 @@ mod connect;
 mod connection;
 mod digests;
 mod errors;
+#[doc(hidden)]
 pub mod fuzzing;
 mod grants;
 mod replication;
@@ -16,6 +17,8 @@ mod rules;
 mod run;
 mod server;
 mod storage;
+#[cfg(test)]
+mod tests;
 mod wire;
 
 use client::{
@@ -25,7 +28,11 @@ use client::{
 use kit::{CheckKind, keys};
 use model::kind::{Key, Metric, ValueType};
 
-use self::{connect::Connector, connection::Connection, digests::Digests, run::Run};
+use self::{
+    connect::Connector,
+    connection::Connection,
+    run::{Details, Run},
+};
 use crate::{
     collection::Sections, driver::Driver, probe::Database, queries, rules::Rule, settings,
     target::Target,
@@ -37,7 +44,7 @@ pub const KIND: CheckKind = CheckKind::of::<Database<Mysql>>();
 #[derive(Default)]
 struct Mysql {
     connector: Connector,
-    digests: Digests,
+    details: Details,
 }
 
 impl Driver for Mysql {
@@ -107,7 +114,7 @@ resources:
         budget: Budget,
         sections: &mut Sections,
     ) -> Result<(), ProbeError> {
-        Run::new(connection, sections, budget).collect(&mut self.digests, &target.queries).await
+        Run::new(connection, sections, budget).collect(&mut self.details, &target.queries).await
     }
 
     fn is_usable(connection: &Connection) -> bool {

@@ -14,7 +14,7 @@ use super::{
     errors::Error,
     replication,
     server::{self, Server},
-    storage,
+    storage::Storage,
 };
 use crate::{
     collection::{Collection, Sections},
@@ -29,6 +29,13 @@ const STATEMENTS: &str = "top statements";
 const STORAGE: &str = "sizes";
 /// The first words of statements that only read. A read-only transaction would still permit `SET GLOBAL` or `KILL`.
 const READING: [&str; 5] = ["SELECT", "WITH", "SHOW", "TABLE", "VALUES"];
+
+/// The state of the expensive queries, which outlives a run.
+#[derive(Default)]
+pub(super) struct Details {
+    digests: Digests,
+    storage: Storage,
+}
 
 /// The state of one run.
 pub(super) struct Run<'a> {
@@ -49,7 +56,7 @@ impl<'a> Run<'a> {
 
     pub(super) async fn collect(
         &mut self,
-        digests: &mut Digests,
+        details: &mut Details,
         queries: &[Query],
     ) -> Result<(), ProbeError> {
         let variables = self.essential(server::VARIABLES).await?;
@@ -66,7 +73,7 @@ impl<'a> Run<'a> {
                 self.sections.store(&query.section(), result);
             }
         }
-        self.collect_details(&server, digests).await;
+        self.collect_details(&server, details).await;
         // New global privileges apply only to new sessions.
         if self.is_grant_missing {
             self.log_out().await;
@@ -74,7 +81,8 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    async fn collect_details(&mut self, server: &Server<'_>, digests: &mut Digests) {
+    async fn collect_details(&mut self, server: &Server<'_>, details: &mut Details) {
+        let Details { digests, storage } = details;
         if self.is_due(STATEMENTS, digests.interval) {
             let result = digests.read(self.connection, server, self.budget).await;
             let grant = self.connection.account.grant_performance_schema();
@@ -83,8 +91,8 @@ impl<'a> Run<'a> {
             };
             self.sections.store(STATEMENTS, result.map_err(explain));
         }
-        if self.is_due(STORAGE, storage::INTERVAL) {
-            let result = storage::read(self.connection, server, self.budget).await;
+        if self.is_due(STORAGE, storage.interval()) {
+            let result = storage.read(self.connection, server, self.budget).await;
             self.sections.store(STORAGE, result.map_err(|error| error.to_string()));
         }
     }

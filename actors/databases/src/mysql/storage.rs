@@ -14,28 +14,46 @@ use crate::{
     rules::format_bytes,
 };
 
-pub(super) const INTERVAL: Duration = Duration::from_secs(900);
+const INTERVAL: Duration = Duration::from_secs(900);
 const MAX_TABLES: usize = 20;
 /// Maximum number of databases with a series.
 const MAX_DATABASES: usize = 100;
 
-pub(super) async fn read(
-    connection: &mut Connection,
-    server: &Server<'_>,
-    budget: Budget,
-) -> Result<Collection, Error> {
-    let view = if server.is_mysql_8() { "innodb_tablespaces" } else { "innodb_sys_tablespaces" };
-    let sql = format!(
-        "SELECT name, file_size FROM information_schema.{view} ORDER BY file_size DESC LIMIT {MAX_ROWS}"
-    );
-    match connection.query(&sql, budget).await {
-        Ok(rows) => Ok(collect(&rows)),
-        // An error would be retried soon, and burden a server that has very many tables.
-        Err(error) if error.is_timeout() => {
-            let note = "sizes are unknown, because listing the tables timed out; raise `timeout`";
-            Ok(Collection { notes: vec![note.to_owned()], ..Collection::default() })
+/// The schedule of the readings.
+#[derive(Default)]
+pub(super) struct Storage {
+    /// The number of readings in a row that timed out.
+    timeouts: u32,
+}
+
+impl Storage {
+    /// Returns the time until the next reading. The backoff spares a server that has very many tables.
+    pub(super) fn interval(&self) -> Duration {
+        match self.timeouts {
+            1..=5 => Duration::from_secs(3_u64.pow(self.timeouts)),
+            _ => INTERVAL,
         }
-        Err(error) => Err(error),
+    }
+
+    pub(super) async fn read(
+        &mut self,
+        connection: &mut Connection,
+        server: &Server<'_>,
+        budget: Budget,
+    ) -> Result<Collection, Error> {
+        let view =
+            if server.is_mysql_8() { "innodb_tablespaces" } else { "innodb_sys_tablespaces" };
+        let sql = format!(
+            "SELECT name, file_size FROM information_schema.{view} ORDER BY file_size DESC LIMIT {MAX_ROWS}"
+        );
+        let rows = connection.query(&sql, budget).await;
+        if rows.as_ref().is_err_and(Error::is_timeout) {
+            self.timeouts = self.timeouts.saturating_add(1);
+            let note = "sizes are unknown, because listing the tables timed out; raise `timeout`";
+            return Ok(Collection { notes: vec![note.to_owned()], ..Collection::default() });
+        }
+        self.timeouts = 0;
+        Ok(collect(&rows?))
     }
 }
 

@@ -1,0 +1,144 @@
+//! The conversion of results to findings, series and tables.
+
+use serde_json::json;
+
+use crate::{
+    collection::Collection,
+    mysql::{activity, digests, grants::Account, replication, server::Server, storage},
+    rows::Rows,
+};
+
+const MYSQL: &str = "n|v\nversion|8.4.3\nserver_uuid|own\nhostname|db2\nport|3306\nread_only|ON";
+
+fn status(variables: &str, status: &str) -> Collection {
+    let [variables, status] = [variables, status].map(|text| Rows::parse(&format!("n|v\n{text}")));
+    Server::new(&variables).collect(&status)
+}
+
+fn channels(rows: &str) -> Collection {
+    let columns = "Channel_Name|Source_Host|Source_Port|Source_UUID|Replica_IO_Running|Replica_SQL_Running|\
+        Seconds_Behind_Source|SQL_Delay|Last_SQL_Errno|Last_SQL_Error";
+    let rows = Rows::parse(&format!("{columns}\n{rows}"));
+    replication::collect(&Server::new(&Rows::parse(MYSQL)), &rows)
+}
+
+fn findings(collection: &Collection) -> Vec<(&str, Option<f64>, bool)> {
+    let findings = collection.findings.iter();
+    findings.map(|finding| (finding.rule.name, finding.value, finding.follows_upstream)).collect()
+}
+
+#[test]
+fn counters_have_the_names_of_the_exporter_and_none_repeats() {
+    let counters = "Com_select|7\nInnodb_buffer_pool_pages_free|2\nInnodb_buffer_pool_pages_total|9\n\
+        Ssl_cipher|AES\nvalidate_password.count|1\nvalidate_password_count|1";
+    let expected = r#"mysql_version_info{version="9.6.0"} 1
+mysql_global_variables_read_only 0
+mysql_global_status_commands_total{command="select"} 7
+mysql_global_status_buffer_pool_pages{state="free"} 2
+mysql_global_status_validate_password_count 1
+"#;
+    assert_eq!(status("version|9.6.0\nread_only|OFF", counters).samples.text, expected);
+}
+
+#[test]
+fn galera_is_judged_only_where_it_runs() {
+    let galera = "wsrep_on|ON\nwsrep_provider|libgalera_smm.so";
+    for (variables, component, state, expected) in [
+        ("wsrep_on|OFF\nwsrep_provider|none", "Disconnected", 0, None),
+        (galera, "Primary", 4, None),
+        (galera, "Primary", 2, Some(("galera_sync", None, false))),
+        (galera, "non-Primary", 0, Some(("galera_quorum", None, false))),
+    ] {
+        let counters = format!("wsrep_cluster_status|{component}\nwsrep_local_state|{state}");
+        assert_eq!(findings(&status(variables, &counters)), Vec::from_iter(expected));
+    }
+}
+
+#[test]
+fn lag_excludes_the_configured_delay() {
+    let collection = channels("|db1|3306|u1|Yes|Yes|3640|3600|0|");
+    assert_eq!(findings(&collection), [("replica_lag", Some(40.0), false)]);
+    let series =
+        r#"mysql_slave_status_seconds_behind_master{master_host="db1",master_uuid="u1"} 3640"#;
+    assert!(collection.samples.text.contains(series), "{}", collection.samples.text);
+    let replication = collection.replication.unwrap();
+    assert_eq!(replication.names, ["own", "db2:3306"]);
+    assert_eq!(replication.upstream_names, ["u1", "db1:3306"]);
+    assert!(replication.is_replica && !replication.is_writable);
+}
+
+#[test]
+fn a_source_explains_only_its_own_reconnecting_channel() {
+    let collection = channels(
+        "a|db1|1|u1|Yes|Yes|0|0|0|
+         b|db3|1|u3|Connecting|Yes|NULL|0|0|
+         c|db4|1|u4|Connecting|Yes|NULL|0|0|
+         d|db5|1|u5|No|Yes|NULL|0|0|
+         group_replication_recovery|<NULL>|0||No|No|NULL|0|0|",
+    );
+    let lost = |follows| ("replica_disconnected", None, follows);
+    let lag = ("replica_lag", Some(0.0), false);
+    assert_eq!(findings(&collection), [lost(true), lost(false), lag, lost(false)]);
+    assert!(collection.findings[0].reason.starts_with("not connected to db3:1 (channel b)"));
+    assert!(collection.metrics.iter().all(|(name, _)| name != "replication_lag_seconds"));
+    assert_eq!(collection.replication.unwrap().upstream_names[0], "u3");
+}
+
+#[test]
+fn errors_in_applying_changes_lose_their_literals() {
+    let collection =
+        channels("|db1|1|u1|Yes|No|NULL|0|1062|Duplicate entry 'ann@example.com' for key");
+    let reason = &collection.findings[0].reason;
+    assert!(reason.ends_with("error 1062: Duplicate entry ? for key"), "{reason}");
+}
+
+#[test]
+fn the_blocker_that_does_not_wait_itself_is_named() {
+    let waits = Rows::parse(
+        "session|state|waiting|statement
+         1|row lock|NULL|NULL
+         2|row lock|5|DELETE FROM t
+         3|row lock|40|UPDATE t SET a = 'secret'",
+    );
+    let blockers = Rows::parse("session|blocker|statement\n3|2|x\n3|1|NULL\n2|1|NULL");
+    let mut collection = Collection::default();
+    activity::blocking([&waits, &Rows::default()], &[blockers], &mut collection);
+    let reason = &collection.findings[0].reason;
+    assert!(reason.starts_with("session 3 has waited 40s for a row lock held by session 1"));
+    assert_eq!(
+        json!(collection.tables[0].rows[0]),
+        json!([3, 40, "row lock", 1, "UPDATE t SET a = ?", ""])
+    );
+}
+
+#[test]
+fn repeated_digests_are_summed_and_the_overflow_row_is_explained() {
+    let rows =
+        "digest|schema_name|count_star|sum_timer_wait\nab|x/y|1|2e9\nab|x/y|2|1e9\nNULL|NULL|1|1";
+    let totals = digests::totals(&Rows::parse(rows));
+    assert_eq!((totals["ab/x/y"].calls, totals["ab/x/y"].milliseconds), (3.0, 3.0));
+    let texts = Rows::parse("digest|text\nab|SELECT 'a'");
+    assert_eq!(digests::describe("ab/x/y", &texts), Some(("x/y".into(), "SELECT ?".into())));
+    assert!(digests::describe("/", &texts).unwrap().1.contains("performance_schema_digests_size"));
+}
+
+#[test]
+fn sizes_merge_partitions_and_decode_names() {
+    let rows = "name|file_size\nmysql|100\na@002db/t#p#p0|3\na@002db/t#P#p1|4\nc/u@é|5";
+    let collection = storage::collect(&Rows::parse(rows));
+    assert_eq!(collection.metrics, [("size_bytes".to_owned(), 112.0)]);
+    assert_eq!(json!(collection.tables[1].rows), json!([["a-b", "t", 7], ["c", "u@é", 5]]));
+}
+
+#[test]
+fn ten_thousand_tables_yield_few_series_and_a_note() {
+    let files: String = (0..10_000).map(|n| format!("\nd{n}/t|1")).collect();
+    let collection = storage::collect(&Rows::parse(&format!("name|file_size{files}")));
+    assert_eq!(collection.samples.text.lines().count(), 100);
+    assert_eq!(collection.notes, ["sizes include only the largest 10000 files"]);
+}
+
+#[test]
+fn accounts_are_quoted() {
+    assert_eq!(Account::parse("o'b@x@10.%").unwrap().to_string(), "'o''b@x'@'10.%'");
+}
