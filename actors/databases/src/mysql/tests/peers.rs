@@ -166,7 +166,7 @@ async fn unknown_spellings_fall_back_to_the_other_one() {
 
 #[tokio::test]
 async fn user_queries_run_only_if_they_read_and_the_session_is_read_only() {
-    let query = |name, sql| json!({"name": name, "sql": sql, "interval": 60_000});
+    let query = |name, sql| json!({"name": name, "sql": sql, "interval": "1m"});
     let queries = [query("a", "/* SELECT */ KILL 7"), query("b", "-- n\n(select 1)")];
     for is_read_only in [true, false] {
         let respond = |sql: &str| match sql.contains("READ ONLY") {
