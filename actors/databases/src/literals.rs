@@ -95,3 +95,46 @@ fn dollar(text: &str) -> (usize, Option<&'static str>) {
     let (tag, body) = text.split_at(end + 1);
     (body.find(tag).map_or(text.len(), |offset| offset + 2 * tag.len()), Some("?"))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{
+        Dialect::{Mysql, Postgres},
+        redact,
+    };
+
+    #[test]
+    fn literals_and_comments_are_removed_and_names_retained() {
+        for (dialect, sql, expected) in [
+            (Postgres, "CREATE ROLE app\n  PASSWORD 'it''s'", "CREATE ROLE app PASSWORD ?"),
+            (
+                Postgres,
+                "select t1.\"A b\" from t1 where id = $1 and n > 4.5",
+                "select t1.\"A b\" from t1 where id = $1 and n > ?",
+            ),
+            (Postgres, "DO $a$ x $$ y $a$; select $$z$$", "DO ?; select ?"),
+            (Postgres, "/* a /* b */ c */ select 0x1f -- token", "select ?"),
+            (
+                Mysql,
+                "select `t`.a from `t` where b = \"x\" # y",
+                "select `t`.a from `t` where b = ?",
+            ),
+        ] {
+            assert_eq!(redact(sql, dialect), expected);
+        }
+    }
+
+    #[test]
+    fn text_that_is_cut_off_or_ambiguous_loses_its_rest() {
+        for sql in [
+            "select 'hunter2",
+            "select $$hunter2",
+            "select /* é hunter2",
+            r"select 'a\', 'hunter2'",
+            r"select E'a\' hunter2'",
+        ] {
+            let redacted = redact(sql, Postgres);
+            assert!(redacted.starts_with("select") && !redacted.contains("hunter"), "{redacted}");
+        }
+    }
+}

@@ -1,5 +1,7 @@
 //! The probe of a database: holds the connection, runs the driver, and publishes what it collected.
 
+#[cfg(test)]
+mod tests;
 mod verdict;
 
 use std::{

@@ -149,3 +149,40 @@ impl Query {
         [self.name.as_str()].into_iter().chain(words).collect::<Vec<_>>().join("_")
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn collect(labels: &[&str], rows: &str) -> Result<Collection, String> {
+        let query = json!({"name": "orders", "sql": "", "labels": labels, "interval": "1m"});
+        serde_json::from_value::<Query>(query).unwrap().collect(&Rows::parse(rows))
+    }
+
+    #[test]
+    fn columns_become_series_and_a_single_value_a_metric() {
+        let single = collect(&[], "count(*) | oldest\n 7 | NULL").unwrap();
+        assert_eq!(single.samples.text, "orders_count 7\n");
+        assert_eq!(single.metrics, [("query:orders".to_owned(), 7.0)]);
+        let labelled = collect(&["state"], "state | n\n a\"b | 1\n paid | 2").unwrap();
+        assert_eq!(
+            labelled.samples.text,
+            "orders_n{state=\"a\\\"b\"} 1\norders_n{state=\"paid\"} 2\n"
+        );
+        assert!(labelled.metrics.is_empty());
+    }
+
+    #[test]
+    fn results_that_cannot_be_series_are_rejected_with_the_cause() {
+        let many: String = (0..=MAX_SERIES).map(|n| format!("\n{n}|1")).collect();
+        for (labels, rows, cause) in [
+            (&[][..], "state|n\npaid|1", "column `state` is not a number"),
+            (&[], "n\n1\n2", "two rows have the same labels"),
+            (&["shop"], "n\n1", "no column `shop`"),
+            (&["id"], &format!("id|n{many}"), "more than 1000 values"),
+        ] {
+            let error = collect(labels, rows).unwrap_err();
+            assert!(error.contains(cause), "{error}");
+        }
+    }
+}

@@ -221,3 +221,45 @@ pub(crate) fn format_bytes(bytes: f64) -> String {
         None => format!("{bytes:.0} B"),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LAG: Rule = Rule { name: "lag", unit: Unit::Duration, defaults: ["30s", "5m"] };
+    const FULL: Rule = Rule { name: "full", unit: Unit::Percent, defaults: ["80", "95"] };
+
+    #[test]
+    fn limits_can_be_changed_one_by_one_or_turned_off() {
+        assert_eq!(LAG.limits(&Value::Null), Ok([Some(30.0), Some(300.0)]));
+        assert_eq!(LAG.limits(&json!({"critical": "1h"})), Ok([Some(30.0), Some(3_600.0)]));
+        assert_eq!(LAG.limits(&json!({"critical": "5s"})), Ok([Some(30.0), Some(5.0)]));
+        assert_eq!(
+            FULL.limits(&json!({"warning": "97%", "critical": "never"})),
+            Ok([Some(97.0), None])
+        );
+        assert_eq!(FULL.limits(&json!(false)), Ok([None, None]));
+        assert!(
+            FULL.limits(&json!({"warning": 97})).unwrap_err().contains("above `critical` (95)")
+        );
+        assert!(FULL.limits(&json!({"critical": 150})).unwrap_err().contains("from 0 to 100"));
+    }
+
+    #[test]
+    fn a_condition_counts_from_its_first_observation_until_it_ends() {
+        let limits = Limits::new(&[LAG], &Map::new()).unwrap();
+        let holds =
+            [Finding { rule: LAG, value: None, reason: String::new(), follows_upstream: false }];
+        let mut conditions = Conditions::new();
+        let mut at = |second: i64, findings: &[Finding]| {
+            let failing = limits.evaluate(findings, &mut conditions, WallTime(second * 1_000));
+            failing.first().map(|(severity, _)| *severity)
+        };
+        assert_eq!([at(100, &holds), at(129, &holds)], [None, None]);
+        assert_eq!(
+            [at(130, &holds), at(400, &holds)],
+            [Some(Severity::Warning), Some(Severity::Critical)]
+        );
+        assert_eq!([at(410, &[]), at(420, &holds)], [None, None]);
+    }
+}

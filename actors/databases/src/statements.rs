@@ -91,3 +91,32 @@ impl Top {
         table
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn reading(all: &[(&str, f64, f64)]) -> HashMap<String, Totals> {
+        let entry = |&(key, calls, milliseconds): &(&str, f64, f64)| {
+            (key.to_owned(), Totals { calls, milliseconds, rows: 0.0 })
+        };
+        all.iter().map(entry).collect()
+    }
+
+    fn ranked(is_complete: bool) -> Vec<(String, f64)> {
+        let mut ranking = Ranking::default();
+        let first = reading(&[("idle", 9.0, 9e6), ("busy", 1.0, 10.0), ("reset", 50.0, 500.0)]);
+        assert!(ranking.update(first, true).is_none());
+        let second =
+            [("idle", 9.0, 9e6), ("busy", 3.0, 90.0), ("reset", 2.0, 20.0), ("new", 1.0, 40.0)];
+        let top = ranking.update(reading(&second), is_complete).unwrap();
+        top.statements.into_iter().map(|(key, totals)| (key, totals.milliseconds)).collect()
+    }
+
+    #[test]
+    fn statements_rank_by_their_time_in_the_last_interval() {
+        let entry = |key: &str, time| (key.to_owned(), time);
+        assert_eq!(ranked(true), [entry("busy", 80.0), entry("new", 40.0), entry("reset", 20.0)]);
+        assert_eq!(ranked(false), [entry("busy", 80.0), entry("reset", 20.0)]);
+    }
+}

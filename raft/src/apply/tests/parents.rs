@@ -1,6 +1,10 @@
 //! A suppressed resource gets its own event if it does not recover with its parent.
 
-use model::{HealthStatus, Metrics, Millis, Outcome, Owner, Revision, WallTime, health::RULES};
+use model::{
+    HealthStatus, Metrics, Millis, Outcome, Owner, Revision, WallTime,
+    diagnosis::{Diagnosis, Member},
+    health::RULES,
+};
 
 use super::{Command, Harness};
 use crate::command::{ParentStatus, Precondition, Removal, ReportBody};
@@ -79,4 +83,45 @@ fn semantics_5_a_resource_that_recovers_or_is_suppressed_again_gets_no_event() {
     }));
     assert!(log.state.suppressed.is_empty());
     log.reload();
+}
+
+/// Sets up a replica that fails because its primary is down.
+fn behind_dead_primary() -> Harness {
+    let mut log = Harness::bootstrapped();
+    log.apply(Command::RaiseRules(RULES));
+    log.declare("db");
+    log.redeclare("db", |spec| {
+        spec.policy.failures = 1;
+        spec.policy.stale_after = Millis::from_secs(10_000);
+    });
+    let diagnosis = Diagnosis {
+        is_reachable: true,
+        cause: Some(("primary".parse().unwrap(), Revision(7))),
+        member: Some(Member { is_replica: true, ..Member::default() }),
+        ..Diagnosis::default()
+    };
+    let body = ReportBody::Diagnosed {
+        outcome: Outcome::critical("not streaming"),
+        metrics: Metrics::default(),
+        observed_at: WallTime(0),
+        diagnosis: diagnosis.into(),
+    };
+    log.at(5_000).report("db", body);
+    log
+}
+
+#[test]
+fn semantics_5_a_diagnosed_cause_suppresses_until_the_target_itself_fails() {
+    let mut log = behind_dead_primary();
+    let cause = log.events().pop().unwrap().suppressed_by;
+    assert_eq!(cause, Some(("primary".parse().unwrap(), Revision(7))));
+    log.reload();
+    for second in [20, 100] {
+        check(&mut log, second, false);
+    }
+    let last = log.events().pop().unwrap();
+    assert_eq!((last.status, last.suppressed_by), (HealthStatus::Critical, None));
+    let row = log.state.resources.values().next().unwrap();
+    let diagnosis = row.state.diagnosis.as_ref().unwrap();
+    assert!(!diagnosis.is_reachable && diagnosis.member.as_ref().unwrap().is_replica);
 }

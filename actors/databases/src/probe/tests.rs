@@ -1,0 +1,227 @@
+//! Verdicts of servers that see each other's stored diagnoses.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use kit::ProbeResult;
+use model::{
+    CheckSpec, Health, HealthStatus, Metrics, Outcome, Owner, Resource, ResourceId, ResourceSpec,
+    ResourceType, ShardTime, WallTime,
+    check::RunsOn,
+    diagnosis::Diagnosis,
+    health::Input,
+    resource::{Identity, ResourceState},
+    schedule::Epoch,
+    slots::Ledger,
+};
+use serde_json::{Map, json};
+
+use super::verdict::Judge;
+use crate::{
+    collection::{Collection, Sections},
+    rules::{Limits, Rule, Unit},
+    topology::{Replication, TWO_PRIMARIES},
+};
+
+const CUT_OFF: Rule = Rule { name: "cut_off", unit: Unit::Duration, defaults: ["never", "1m"] };
+const FULL: Rule = Rule { name: "full", unit: Unit::Percent, defaults: ["80", "95"] };
+
+fn sections() -> Sections {
+    Sections::new(Limits::new(&[TWO_PRIMARIES, CUT_OFF, FULL], &Map::new()).unwrap())
+}
+
+/// The stored rows. Each check uses a new judge, as after a failover of the monitor.
+#[derive(Default)]
+struct Cluster {
+    rows: BTreeMap<&'static str, Arc<Resource>>,
+    second: i64,
+}
+
+fn primary(name: &str) -> Collection {
+    let names = vec![format!("id:{name}")];
+    let own =
+        Replication { system: "7".into(), names, is_writable: true, ..Replication::default() };
+    Collection { replication: Some(own), ..Collection::default() }
+}
+
+/// A replica that streams from this address, or is cut off.
+fn replica(upstream: Option<&str>) -> Collection {
+    let upstream_names = upstream.into_iter().map(str::to_owned).collect();
+    let own = Replication {
+        system: "7".into(),
+        is_replica: true,
+        upstream_names,
+        ..Replication::default()
+    };
+    let mut collection = Collection { replication: Some(own), ..Collection::default() };
+    if upstream.is_none() {
+        collection.condition(CUT_OFF, "not streaming".into()).follows_upstream = true;
+    }
+    collection
+}
+
+impl Cluster {
+    /// A primary `a` and its replica `b`, which knows it by a private address.
+    fn pair() -> Self {
+        let mut cluster = Self::default();
+        cluster.check("a", primary("a"));
+        cluster.check("b", replica(Some("private:5432")));
+        cluster
+    }
+
+    fn decide(&self, name: &str, sections: &Sections) -> ProbeResult {
+        let rows: Vec<_> = self.rows.values().cloned().collect();
+        let (id, address) = (ResourceId::from_natural(name), format!("{name}:5432"));
+        let now = WallTime(self.second * 1_000);
+        Judge::default().decide((&id, "db", &address), sections, Metrics::default(), &rows, now)
+    }
+
+    fn check(&mut self, name: &'static str, collection: Collection) -> (HealthStatus, String) {
+        let mut sections = sections();
+        sections.store("state", Ok(collection));
+        let ProbeResult::Diagnosed { outcome, diagnosis, .. } = self.decide(name, &sections) else {
+            panic!("{name} has no diagnosis");
+        };
+        self.store(name, outcome, diagnosis);
+        (self.rows[name].status(), self.rows[name].state.health.reason())
+    }
+
+    fn diagnosis(&self, name: &str) -> &Diagnosis {
+        self.rows[name].state.diagnosis.as_deref().unwrap()
+    }
+
+    fn upstream(&self, name: &str) -> Option<&str> {
+        self.diagnosis(name).member.as_ref()?.upstream.as_ref().map(ResourceId::as_str)
+    }
+
+    fn cause(&self, name: &str) -> Option<&str> {
+        self.diagnosis(name).cause.as_ref().map(|(id, _)| id.as_str())
+    }
+
+    fn kill(&mut self, name: &'static str) {
+        self.store(name, Outcome::critical("refused"), self.diagnosis(name).unreachable().into());
+    }
+
+    fn store(&mut self, name: &'static str, outcome: Outcome, diagnosis: Arc<Diagnosis>) {
+        let id = ResourceId::from_natural(name);
+        let mut spec = ResourceSpec::fed(id, ResourceType::Database, name, "");
+        spec.check = CheckSpec::new("db", &json!({}), RunsOn::Anywhere);
+        let mut health = Health::with_rules(model::health::RULES);
+        health.observe(&spec.policy, ShardTime(0), &Input::Observed(outcome, Metrics::default()));
+        let epoch = Epoch {
+            number: 0,
+            start: ShardTime(0),
+            interval: spec.interval,
+            phase: Default::default(),
+        };
+        let state = ResourceState {
+            health,
+            diagnosis: Some(diagnosis),
+            ledger: Ledger::new(epoch),
+            metrics: Metrics::default(),
+            last_updated: WallTime(0),
+            health_since: WallTime(0),
+            heard: ShardTime(0),
+            sequence: Default::default(),
+            changed: Default::default(),
+            term: Default::default(),
+            pushed_at: None,
+            suppressed_by: None,
+            missed: None,
+        };
+        let (incarnation, generation) = Default::default();
+        let identity =
+            Identity { owner: Owner::Config, incarnation, generation, config_version: 0 };
+        self.rows.insert(name, Arc::new(Resource { spec: Arc::new(spec), identity, state }));
+    }
+
+    /// Cuts `b` off for a minute, and returns its health.
+    fn cut_off(&mut self) -> HealthStatus {
+        assert_eq!(self.check("b", replica(None)).0, HealthStatus::Healthy);
+        self.second += 60;
+        self.check("b", replica(None)).0
+    }
+}
+
+#[test]
+fn a_dead_primary_explains_a_replica_that_is_cut_off() {
+    let mut cluster = Cluster::pair();
+    cluster.kill("a");
+    assert_eq!(cluster.cut_off(), HealthStatus::Critical);
+    assert_eq!((cluster.upstream("b"), cluster.cause("b")), (Some("a"), Some("a")));
+}
+
+#[test]
+fn a_primary_that_responds_explains_nothing_even_if_it_is_critical() {
+    let mut cluster = Cluster::pair();
+    let mut full = primary("a");
+    full.measure(FULL, 99.0, "99 %".into());
+    assert_eq!(cluster.check("a", full), (HealthStatus::Critical, "full: 99 %".into()));
+    assert_eq!((cluster.cut_off(), cluster.cause("b")), (HealthStatus::Critical, None));
+}
+
+#[test]
+fn a_dead_primary_does_not_hide_a_replicas_own_problem() {
+    let mut cluster = Cluster::pair();
+    cluster.kill("a");
+    cluster.cut_off();
+    let mut full = replica(None);
+    full.measure(FULL, 85.0, "85 %".into());
+    assert_eq!(cluster.check("b", full), (HealthStatus::Warning, "full: 85 %".into()));
+    assert_eq!(cluster.cause("b"), None);
+}
+
+#[test]
+fn a_former_primary_that_returns_writable_is_reported_once_until_it_rejoins() {
+    let mut cluster = Cluster::pair();
+    cluster.kill("a");
+    assert_eq!(cluster.check("b", primary("b")).0, HealthStatus::Healthy);
+    assert_eq!(cluster.check("a", primary("a")).0, HealthStatus::Healthy);
+    assert_eq!(cluster.check("b", primary("b")).0, HealthStatus::Warning);
+    cluster.second += 60;
+    let (status, reason) = cluster.check("b", primary("b"));
+    assert!(status == HealthStatus::Critical && reason.contains("former primary a"), "{reason}");
+    cluster.check("a", replica(Some("B:5432")));
+    assert_eq!(cluster.check("b", primary("b")).0, HealthStatus::Healthy);
+    assert_eq!(cluster.upstream("a"), Some("b"));
+}
+
+#[test]
+fn a_restored_copy_stays_a_warning_and_a_second_address_is_no_problem() {
+    let mut cluster = Cluster::pair();
+    assert_eq!(cluster.check("alias", primary("a")).0, HealthStatus::Healthy);
+    for second in [0, 3_600] {
+        cluster.second = second;
+        assert_eq!(cluster.check("copy", primary("copy")).0, HealthStatus::Warning);
+    }
+}
+
+#[test]
+fn a_missing_grant_is_unknown_unless_a_rule_fails() {
+    let decide = |percent: f64| {
+        let mut collection =
+            Collection { missing_grant: Some("GRANT x".into()), ..Collection::default() };
+        collection.measure(FULL, percent, String::new());
+        let mut sections = sections();
+        sections.store("state", Ok(collection));
+        Cluster::default().decide("a", &sections)
+    };
+    assert!(matches!(decide(1.0), ProbeResult::Missed { detail, .. } if detail == "GRANT x"));
+    assert!(matches!(decide(99.0), ProbeResult::Diagnosed { outcome, .. } if !outcome.is_passed()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failing_query_loses_its_metrics_at_once_and_its_findings_later() {
+    let (mut sections, mut collection) = (sections(), Collection::default());
+    collection.metric("used", 99.0);
+    collection.measure(FULL, 99.0, String::new());
+    sections.store("usage", Ok(collection));
+    assert!(!sections.is_due("usage", Duration::from_secs(600)));
+    for (wait, findings) in [(600, 1), (600, 0)] {
+        tokio::time::advance(Duration::from_secs(wait)).await;
+        assert!(sections.is_due("usage", Duration::from_secs(600)));
+        sections.store("usage", Err("timed out".into()));
+        let left = sections.collections().next().unwrap();
+        assert_eq!((left.metrics.len(), left.findings.len()), (0, findings));
+        assert_eq!(left.notes, ["cannot read usage: timed out"]);
+    }
+}
