@@ -79,7 +79,7 @@ impl CloudFixture {
             if listed != count {
                 let all = self.node.client().list("").await?;
                 let line = |row: &Value| {
-                    format!("{} {} {}", row["id"], row["health_status"], row["reason"])
+                    format!("{} {} {}", row["resource_id"], row["health_status"], row["reason"])
                 };
                 bail!("{listed} match: {:#?}", all.iter().map(line).collect::<Vec<_>>());
             }
