@@ -136,8 +136,8 @@ impl Monitor {
 /// Returns a fact of the details, such as `Role`; empty if it is absent.
 #[must_use]
 pub fn fact<'a>(details: &'a Value, title: &str) -> &'a str {
-    let found = items(&details["facts"]).find(|fact| fact[0] == title);
-    found.and_then(|fact| fact[1].as_str()).unwrap_or_default()
+    let found = items(&details["facts"]).find(|fact| fact["title"] == title);
+    found.and_then(|fact| fact["value"].as_str()).unwrap_or_default()
 }
 
 /// Returns the rows of a table of the details, as objects with the columns' names as keys.
