@@ -14,6 +14,7 @@ pub mod redis;
 mod collection;
 mod driver;
 mod literals;
+mod password;
 mod probe;
 mod queries;
 mod rows;

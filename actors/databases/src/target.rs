@@ -83,7 +83,8 @@ impl Target {
     pub(crate) async fn password(&self, budget: Budget) -> Result<Option<Vec<u8>>, ProbeError> {
         let Some(secret) = &self.password else { return Ok(None) };
         let destinations = self.endpoint.destinations();
-        self.client.secrets.read(secret, self.origin, &destinations, budget).await.map(Some)
+        let file = self.client.secrets.read(secret, self.origin, &destinations, budget).await?;
+        crate::password::of_file(&file).map(|password| Some(password.to_vec())).map_err(rejected)
     }
 
     /// Opens a TCP connection, if the address policy allows it.
