@@ -6,10 +6,7 @@ import type { QueryState } from "../../api/useQuery";
 import { capitalize, formatValue } from "../../base/format";
 import { Age, ResourceLink } from "../../components/health";
 import { Card, type Column, Hint, QueryView, Table, Warning } from "../../components/layout";
-import { columnKind, formatCell } from "./columns";
-
-/** The columns that contain SQL or commands. */
-const CODE_COLUMN = /(statement|query|command)$/;
+import { columnKind, formatCell, isCode } from "./columns";
 
 function Peer({ peer }: { peer: ReplicationPeer }) {
   return (
@@ -69,12 +66,12 @@ function Server({ details }: { details: ResourceDetails }) {
 
 function TableCard({ table }: { table: DetailsTable }) {
   const columns = table.columns.map(
-    ({ name, unit }, index): Column<number> => ({
-      name: capitalize(name.replaceAll("_", " ")),
+    (column, index): Column<number> => ({
+      name: capitalize(column.name.replaceAll("_", " ")),
       kind: columnKind(table, index),
       cell: (row) => {
-        const text = formatCell(table.rows[row]?.[index], unit);
-        return CODE_COLUMN.test(name) ? <code>{text}</code> : text;
+        const text = formatCell(table.rows[row]?.[index], column);
+        return isCode(column.name) ? <code>{text}</code> : text;
       },
     }),
   );

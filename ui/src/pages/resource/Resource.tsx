@@ -121,7 +121,7 @@ function Details({ resource }: { resource: ResourceData }) {
   const checkDetails = useQuery<ResourceDetails>(
     `${INFRASTRUCTURE}/resources/${encodeSegment(id)}/details?consistency=stale`,
     5,
-    { refetchOn: resource.sequence },
+    { refetchOn: resource.last_updated },
   );
   const covering = windows.data?.filter(
     (one) =>

@@ -1,11 +1,13 @@
 import { expect, test } from "vitest";
 import { columnKind, formatCell } from "./columns";
 
-test("cells are formatted by unit, and columns are laid out by their values", () => {
-  const row = [1260, 5 * 2 ** 30, 41.26, 123456, null, "shop", "SELECT * FROM orders WHERE customer_id = $1"];
-  const units = ["ms", "bytes", "%", "", "s", ""];
-  const formatted = units.map((unit, n) => formatCell(row[n], unit));
-  expect(formatted).toEqual(["1.26 s", "5 GiB", "41.3 %", "123456", "–", "shop"]);
-  const table = { name: "", title: "", columns: [], rows: [row, row.map(() => null)] };
-  expect([3, 5, 6].map((n) => columnKind(table, n))).toEqual(["number", undefined, "wide"]);
+test("cells are formatted by unit, and columns are laid out by their contents", () => {
+  const units = { total: "ms", size: "bytes", used: "%", pid: "", rows: "", lag: "s", database: "", statement: "" };
+  const columns = Object.entries(units).map(([name, unit]) => ({ name, unit }));
+  const row = [1260, 5 * 2 ** 30, 41.26, 123456, 123456, null, "shop", "BEGIN"];
+  const formatted = columns.map((column, n) => formatCell(row[n], column));
+  expect(formatted).toEqual(["1.26 s", "5 GiB", "41.3 %", "123456", "123,456", "–", "shop", "BEGIN"]);
+  const table = { name: "", title: "", columns, rows: [row, row.map(() => null)] };
+  expect([3, 6, 7].map((n) => columnKind(table, n))).toEqual(["number", undefined, "wide"]);
+  expect(columnKind({ ...table, rows: [["x".repeat(100)]] }, 0)).toBe("wide");
 });
