@@ -6,7 +6,6 @@ mod clients;
 mod cluster;
 mod config_apply;
 mod crate_graph;
-mod details;
 mod grpcurl;
 mod lifecycle;
 mod maintenance;
