@@ -5,6 +5,8 @@
 use crate::literals::{Dialect, redact};
 pub use crate::redis::fuzzing::{info as redis_info, resp};
 
+pub use crate::postgres::bounded::frames as postgres_frames;
+
 /// Marks the text that must be removed. It is one character, so that any part of a secret shows.
 const SECRET: char = '☃';
 

@@ -111,17 +111,22 @@ impl AsyncWrite for Bounded {
     }
 }
 
+/// The fuzz target: checks that the limits do not depend on how reads split the stream.
+///
+/// # Panics
+///
+/// Panics if they do.
+pub fn frames(bytes: &[u8]) {
+    let (mut at_once, mut bytewise) = (Frames::default(), Frames::default());
+    let result = bytes.chunks(1).try_for_each(|byte| bytewise.advance(byte));
+    assert_eq!(at_once.advance(bytes), result);
+    assert_eq!(at_once, bytewise);
+}
+
 #[cfg(test)]
 mod tests {
-    use super::*;
-
     #[test]
-    fn the_result_does_not_depend_on_how_reads_split_the_stream() {
-        mutate::short("postgres_frames", 5_000, |bytes| {
-            let (mut at_once, mut bytewise) = (Frames::default(), Frames::default());
-            let result = bytes.chunks(1).try_for_each(|byte| bytewise.advance(byte));
-            assert_eq!(at_once.advance(bytes), result);
-            assert_eq!(at_once, bytewise);
-        });
+    fn the_limits_do_not_depend_on_how_reads_split_the_stream() {
+        mutate::short("postgres_frames", 5_000, super::frames);
     }
 }

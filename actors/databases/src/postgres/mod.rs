@@ -2,7 +2,7 @@
 //!
 //! Invariant: only the first query can fail a check. The others follow in order of importance, while time remains.
 
-mod bounded;
+pub(crate) mod bounded;
 mod login;
 mod rules;
 mod run;

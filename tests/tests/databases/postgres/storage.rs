@@ -1,0 +1,89 @@
+//! Tables, sequences and transaction IDs in a large schema, and a managed service that hides functions.
+
+use anyhow::{Result, ensure};
+use bellwether_tests::databases::{Monitor, rows};
+use serde_json::json;
+
+use super::{check, has_note, start};
+
+/// Commits in batches, because a transaction holds a lock on each table that it creates.
+const MANY_TABLES: &str = "DO $$ BEGIN FOR n IN 1..10000 LOOP
+  EXECUTE format('CREATE TABLE t%s ()', n); IF n % 500 = 0 THEN COMMIT; END IF; END LOOP; END $$";
+
+#[tokio::test]
+async fn integration_databases_postgres_finds_the_problems_among_10_000_tables() -> Result<()> {
+    let Some(server) = start(&["autovacuum=off"]).await? else { return Ok(()) };
+    server.run(MANY_TABLES).await?;
+    server
+        .run(
+            "CREATE TABLE big AS SELECT generate_series(1, 50000) AS n; ANALYZE big;
+            CREATE TABLE bloated (n int); INSERT INTO bloated SELECT generate_series(1, 2000);
+            DELETE FROM bloated WHERE n > 1000;
+            CREATE TABLE orders (id int); CREATE SEQUENCE wide OWNED BY orders.id; SELECT setval('wide', 2000000000);
+            CREATE SEQUENCE ring MAXVALUE 10 CYCLE; SELECT setval('ring', 10);
+            GRANT SELECT ON ALL SEQUENCES IN SCHEMA public TO mon;
+            CREATE SCHEMA hidden; CREATE TABLE hidden.users (id serial)",
+        )
+        .await?;
+    server.until("SELECT pg_stat_get_dead_tuples('bloated'::regclass)", "1000").await?;
+    let mut migration = server.session()?;
+    let pid = migration
+        .run("BEGIN; SELECT pg_backend_pid(); LOCK big; SELECT FROM pg_current_xact_id()")
+        .await?;
+    server.run("DO $$ BEGIN FOR n IN 1..5000 LOOP PERFORM pg_current_xact_id(); COMMIT; END LOOP; END $$").await?;
+
+    let with = |rules| check(&server, json!({"rules": rules}));
+    let config = Monitor::config(&[
+        ("main", with(json!({}))?),
+        ("dead", with(json!({"sequences": false, "dead_rows": {"warning": 1000}}))?),
+        (
+            "ids",
+            with(json!({"sequences": false, "wraparound": {"warning": 100, "critical": 5000}}))?,
+        ),
+    ]);
+    let monitor = Monitor::with_config(&config.timing("5s", "4900ms")).await?;
+    monitor.health("main", "CRITICAL", "sequence public.wide has used 93%").await?;
+    monitor.health("dead", "WARNING", "table public.bloated has 1000 dead rows (50%)").await?;
+    monitor.health("ids", "CRITICAL", &format!("remove session {pid}, which holds back")).await?;
+
+    let details =
+        monitor.details("main", "lists tables", |all| rows(all, "tables").len() == 20).await?;
+    let tables = rows(&details, "tables");
+    ensure!(
+        tables[0]["name"] == "public.big" && tables[1]["name"] == "public.bloated",
+        "{tables:?}"
+    );
+    ensure!(
+        has_note(&details, "GRANT SELECT ON ALL SEQUENCES IN SCHEMA hidden TO mon;"),
+        "{details}"
+    );
+    Ok(())
+}
+
+#[tokio::test]
+async fn integration_databases_postgres_loses_only_what_a_managed_service_hides() -> Result<()> {
+    let Some(server) = start(&[]).await? else { return Ok(()) };
+    server
+        .run(
+            "CREATE DATABASE rdsadmin; DROP EXTENSION pg_stat_statements;
+            REVOKE EXECUTE ON FUNCTION pg_control_system, pg_ls_waldir FROM PUBLIC, pg_monitor;
+            REVOKE SELECT ON pg_replication_slots FROM PUBLIC",
+        )
+        .await?;
+    let monitor = Monitor::start(&[("main", check(&server, json!({}))?)]).await?;
+    let notes = ["the system identifier", "the WAL size", "replication slots", "CREATE EXTENSION"];
+    monitor
+        .details("main", "explains what is missing", |details| {
+            notes.iter().all(|words| has_note(details, words))
+                && rows(details, "databases").len() == 2
+        })
+        .await?;
+    monitor.health("main", "HEALTHY", ", primary").await?;
+
+    server
+        .run("CREATE FUNCTION pg_catalog.aurora_version() RETURNS text LANGUAGE sql RETURN '16'")
+        .await?;
+    monitor.health("main", "HEALTHY", "Aurora PostgreSQL").await?;
+    monitor.details("main", "skips the WAL", |details| !has_note(details, "the WAL size")).await?;
+    Ok(())
+}
