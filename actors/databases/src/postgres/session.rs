@@ -80,7 +80,10 @@ impl Session {
         self.is_usable = false;
         let result = timeout_at(budget.end(), self.exchange(&transaction(statement, limit))).await;
         let result = result.unwrap_or_else(|_| {
-            Err(QueryError::Broken(ProbeError::timed_out(Phase::Waiting, self.peer.address())))
+            Err(QueryError::Broken(ProbeError::failed(format!(
+                "timed out while waiting for a query; {} is frozen, overloaded or unreachable",
+                self.peer.address()
+            ))))
         });
         self.is_usable = !matches!(result, Err(QueryError::Broken(_))) && !self.client.is_closed();
         result

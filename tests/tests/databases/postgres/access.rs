@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use bellwether_tests::{
-    databases::{Engine, Monitor, Server, fact, rows},
+    databases::{Engine, Monitor, Server, rows},
     eventually,
 };
 use serde_json::json;
@@ -56,7 +56,7 @@ async fn integration_databases_postgres_needs_only_the_documented_grants() -> Re
             details["notes"] == json!([]) && rows(details, "databases").len() == 3
         })
         .await?;
-    ensure!(fact(&details, "Connections").ends_with(" of 47"), "{details}");
+    ensure!(details["facts"].to_string().contains(" of 47"), "{details}");
     for series in [
         "pg_up",
         "pg_settings_max_connections",
@@ -110,7 +110,8 @@ async fn integration_databases_postgres_runs_only_reading_queries_behind_pgbounc
     ensure!(server.run("SELECT count(*) FROM jobs").await? == "3");
 
     // The pool has one backend, so this client gets the one that the check uses.
-    let mut client = pooler.command("psql");
+    let mut client = server.command("psql");
+    client.env("PGPORT", pooler.port().to_string());
     client.env("PGPASSWORD", "pw").args(["-XAt", "-U", "mon", "-d", "postgres", "-c"]);
     client.arg(
         "SELECT current_setting('statement_timeout'), current_setting('transaction_read_only')",

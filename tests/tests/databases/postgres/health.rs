@@ -26,7 +26,7 @@ async fn integration_databases_postgres_names_old_and_blocking_transactions() ->
         monitor.details("main", "lists the wait", |all| !rows(all, "blocking").is_empty()).await?;
     let wait = &rows(&details, "blocking")[0];
     ensure!(
-        wait["blocked_by"] == pid && wait["blocker_statement"] == "UPDATE cards SET pin = ?;",
+        wait["blocked_by"] == pid && wait["statement"] == "UPDATE cards SET pin = ?;",
         "{wait}"
     );
     ensure!(!details.to_string().contains("secret"), "{details}");
@@ -74,7 +74,7 @@ async fn integration_databases_postgres_reports_a_full_read_only_or_frozen_serve
     monitor.health("main", "WARNING", "read_only: this primary rejects writes").await?;
 
     server.freeze()?;
-    monitor.health("main", "CRITICAL", "the server is frozen").await?;
+    monitor.health("main", "CRITICAL", "timed out").await?;
     server.thaw()?;
     monitor.health("main", "WARNING", "read_only").await.map(drop)
 }

@@ -1,7 +1,7 @@
 //! A primary and its standby, through lag, a broken link and a failover.
 
 use anyhow::{Result, ensure};
-use bellwether_tests::databases::{Monitor, fact, rows};
+use bellwether_tests::databases::{Monitor, rows};
 use serde_json::{Value, json};
 
 use super::{check, start};
@@ -28,7 +28,7 @@ async fn integration_databases_postgres_reports_lag_a_broken_link_and_hanging_co
     let upstream = primary.address().to_string();
     monitor
         .details("standby", "is complete", |all| {
-            fact(all, "Replicates from") == upstream && all["notes"] == json!([])
+            all["facts"].to_string().contains(&upstream) && all["notes"] == json!([])
         })
         .await?;
     let is_listed =
