@@ -51,16 +51,17 @@ async fn integration_databases_postgres_reports_a_full_read_only_or_frozen_serve
     monitor.health("main", "HEALTHY", "").await?;
     monitor.health("own", "HEALTHY", "").await?;
 
+    // The two checks use two connections. Up to five, one that times out can still log in again.
     let mut sessions = Vec::new();
-    for (count, health, words) in
-        [(2, "WARNING", "4 of 5 connections"), (3, "CRITICAL", "7 of 5 connections")]
-    {
-        for _ in 0..count {
-            let mut session = server.session()?;
-            session.run("SELECT 1").await?;
-            sessions.push(session);
+    for count in 1..=5 {
+        let mut session = server.session()?;
+        session.run("SELECT 1").await?;
+        sessions.push(session);
+        match count {
+            2 => drop(monitor.health("main", "WARNING", "4 of 5 connections").await?),
+            3 => drop(monitor.health("main", "CRITICAL", "5 of 5 connections").await?),
+            _ => {}
         }
-        monitor.health("main", health, words).await?;
     }
     sessions[0]
         .run("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'mon'")

@@ -1,6 +1,6 @@
 //! A primary and its standby, through lag, a broken link and a failover.
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use bellwether_tests::databases::{Monitor, rows};
 use serde_json::{Value, json};
 
@@ -13,6 +13,12 @@ fn rules() -> Value {
         "commits_hang": {"critical": "1s"},
         "two_primaries": {"critical": "1s"},
     }})
+}
+
+/// Returns true if a resource is CRITICAL for a reason with these words, and nothing suppresses it.
+fn pages(row: &Value, words: &str) -> bool {
+    let has_words = row["reason"].as_str().is_some_and(|reason| reason.contains(words));
+    has_words && row["health_status"] == "CRITICAL" && row["suppressed_by"].is_null()
 }
 
 #[tokio::test]
@@ -50,8 +56,7 @@ async fn integration_databases_postgres_reports_lag_a_broken_link_and_hanging_co
     standby
         .run(&format!("ALTER SYSTEM SET primary_conninfo = '{link}'; SELECT pg_reload_conf()"))
         .await?;
-    let row = monitor.health("standby", "CRITICAL", "replica_disconnected").await?;
-    ensure!(row["suppressed_by"].is_null(), "{row}");
+    monitor.resource("standby", "pages", |row| pages(row, "replica_disconnected")).await?;
 
     let mut writer = primary.session()?;
     writer.send("SET synchronous_commit = on; CREATE TABLE invoices ()")?;
@@ -77,8 +82,7 @@ async fn integration_databases_postgres_follows_a_failover() -> Result<()> {
     monitor.resource("standby", "is suppressed", is_suppressed).await?;
 
     standby.kill()?;
-    let row = monitor.health("standby", "CRITICAL", "connection refused").await?;
-    ensure!(row["suppressed_by"].is_null(), "{row}");
+    monitor.resource("standby", "pages", |row| pages(row, "connection refused")).await?;
 
     standby.restart().await?;
     standby.promote().await?;
