@@ -90,8 +90,15 @@ fn session_name(id: &str) -> String {
     if id == "0" { "no session (see XA RECOVER)".to_owned() } else { format!("session {id}") }
 }
 
-pub(super) fn old_transaction(transactions: &Rows, collection: &mut Collection) {
-    let oldest = transactions.first();
+/// Ages are whole seconds. Of two that are equal, the transaction that waits began later.
+fn oldest(transactions: &Rows) -> Option<Row<'_>> {
+    transactions
+        .iter()
+        .max_by_key(|row| (row.number("age").map(|age| age as i64), !is_waiting(*row)))
+}
+
+fn old_transaction(transactions: &Rows, collection: &mut Collection) {
+    let oldest = oldest(transactions);
     let age = oldest.and_then(|row| row.number("age")).unwrap_or(0.0).max(0.0);
     collection.metric("oldest_transaction_seconds", age);
     if let Some(row) = oldest {
@@ -102,12 +109,12 @@ pub(super) fn old_transaction(transactions: &Rows, collection: &mut Collection) 
     }
 }
 
-pub(super) fn purge(history: &Rows, transactions: &Rows, collection: &mut Collection) {
+fn purge(history: &Rows, transactions: &Rows, collection: &mut Collection) {
     let Some(length) = history.first().and_then(|row| row.number("count")) else { return };
     collection.metric("history_list_length", length);
     let series = "mysql_info_schema_innodb_metrics_transaction_trx_rseg_history_len";
     collection.sample(series, &[], length);
-    let advice = match transactions.first() {
+    let advice = match oldest(transactions) {
         Some(oldest) => format!(
             "end the oldest transaction, of {}, open for {}",
             session_name(oldest.text("session")),

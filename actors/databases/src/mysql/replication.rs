@@ -75,7 +75,7 @@ impl<'a> Channel<'a> {
         let message = self.text(&format!("last_{thread}_error"));
         let message = match thread {
             "io" => message.rsplit("message: ").next().unwrap_or_default().to_owned(),
-            _ => redact(message, Dialect::Mysql),
+            _ => without_values(message),
         };
         let message: String = message.chars().take(MAX_ERROR_CHARS).collect();
         (!["", "0"].contains(&code)).then(|| format!("error {code}: {message}"))
@@ -120,6 +120,12 @@ impl<'a> Channel<'a> {
             collection.sample(&format!("mysql_slave_status_{name}"), &values, value);
         }
     }
+}
+
+/// Ends a message at its first quoted value. Servers nest quotes without escaping them, so no value's end can be found.
+fn without_values(message: &str) -> String {
+    let message = message.trim_start_matches("Error '").replace("n't ", "n’t ");
+    redact(message.split(['\'', '"', '`']).next().unwrap_or_default(), Dialect::Mysql)
 }
 
 fn address(host: &str, port: &str) -> String {

@@ -28,10 +28,11 @@ async fn scenarios(engine: Engine) -> Result<()> {
 
     create_monitor(&server, "mon").await?;
     create_monitor(&server, "old").await?;
-    let eager = |rule: &str| json!({"rules": {rule: {"warning": "1s"}}});
+    let blocking = json!({"rules": {"blocking": {"warning": "1s"}}});
+    let old = json!({"rules": {"old_transaction": {"warning": "1s"}, "blocking": false}});
     let monitor = Monitor::start(&[
-        ("db", check(&server, "mon", eager("blocking"))?),
-        ("old", check(&server, "old", eager("old_transaction"))?),
+        ("db", check(&server, "mon", blocking)?),
+        ("old", check(&server, "old", old)?),
     ])
     .await?;
     details(&server, &monitor).await?;

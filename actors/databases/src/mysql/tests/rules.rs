@@ -86,10 +86,15 @@ fn a_source_explains_only_its_own_reconnecting_channel() {
 
 #[test]
 fn errors_in_applying_changes_lose_their_literals() {
-    let collection =
-        channels("|db1|1|u1|Yes|No|NULL|0|1062|Duplicate entry 'ann@example.com' for key");
-    let reason = &collection.findings[0].reason;
-    assert!(reason.ends_with("error 1062: Duplicate entry ? for key"), "{reason}");
+    for (message, expected) in [
+        ("Error 'Duplicate entry 'ann' for key 'PRIMARY'' on query", "Duplicate entry"),
+        ("Can't find record in 'ann'", "Can’t find record in"),
+        ("Table has no partition for value 1987", "Table has no partition for value ?"),
+    ] {
+        let collection = channels(&format!("|db1|1|u1|Yes|No|NULL|0|1062|{message}"));
+        let reason = &collection.findings[0].reason;
+        assert!(reason.ends_with(&format!("error 1062: {expected}")), "{reason}");
+    }
 }
 
 #[test]
