@@ -32,6 +32,10 @@ fn make_extensible(mut schema: Value) -> Value {
             if keys.get("additionalProperties") == Some(&Value::Bool(false)) {
                 keys.remove("additionalProperties");
             }
+            // Generators name a class after its title, and fail if several keys share one.
+            if keys.get("title").is_some_and(Value::is_string) {
+                keys.remove("title");
+            }
             if keys.get("enum").is_some_and(Value::is_array) {
                 let names = keys.remove("enum").unwrap_or_default();
                 keys.insert(EXTENSIBLE_ENUM.to_owned(), names);
@@ -54,7 +58,7 @@ mod tests {
     #[test]
     fn each_kind_of_check_has_a_schema_of_its_own() {
         let dns = json!({"type": ["object", "null"], "additionalProperties": false,
-            "properties": {"type": {"enum": ["A", "AAAA"]}, "name": {"type": "string"}}});
+            "properties": {"type": {"enum": ["A", "AAAA"]}, "name": {"type": "string", "title": "name"}}});
         let check = json!({"type": "object", "maxProperties": 1, "additionalProperties": false,
             "properties": {"dns": dns}});
         assert_eq!(
