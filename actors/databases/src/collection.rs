@@ -141,6 +141,11 @@ impl Sections {
         }
     }
 
+    /// Returns true if the last attempt of any query failed.
+    pub(crate) fn is_incomplete(&self) -> bool {
+        self.all.iter().any(|section| section.has_failed)
+    }
+
     pub(crate) fn collections(&self) -> impl Iterator<Item = &Collection> {
         self.all.iter().map(|section| &section.collection)
     }

@@ -168,6 +168,10 @@ impl Limits {
         rules.iter().map(limits).collect::<Result<_, String>>().map(Self)
     }
 
+    pub(crate) fn named(&self, name: &str) -> Option<Rule> {
+        self.0.iter().map(|(rule, _)| *rule).find(|rule| rule.name == name)
+    }
+
     /// Returns true unless the user has turned the rule off.
     pub(crate) fn is_enabled(&self, rule: Rule) -> bool {
         self.0.iter().any(|(known, limits)| *known == rule && *limits != [None, None])

@@ -76,12 +76,9 @@ impl Run<'_> {
     }
 
     pub(super) fn finish(self) {
-        let mut collection = Collection::default();
-        if self.is_incomplete {
-            let note = "some queries were postponed; if this persists, raise the check's `timeout`";
-            collection.notes.push(note.to_owned());
-        }
-        self.sections.store("postponed queries", Ok(collection));
+        let error = "some queries were postponed; if this persists, raise the check's `timeout`";
+        let result = if self.is_incomplete { Err(error.into()) } else { Ok(Collection::default()) };
+        self.sections.store("all data", result);
     }
 
     /// Returns the rows of a query if it is due and succeeds. Stores its error otherwise.

@@ -209,6 +209,26 @@ fn a_missing_grant_is_unknown_unless_a_rule_fails() {
     assert!(matches!(decide(99.0), ProbeResult::Diagnosed { outcome, .. } if !outcome.is_passed()));
 }
 
+#[test]
+fn a_new_probe_resolves_an_incident_only_with_complete_data_or_after_six_checks() {
+    let (mut cluster, mut full) = (Cluster::default(), primary("a"));
+    full.measure(FULL, 99.0, "99 %".into());
+    cluster.check("a", full);
+    let (rows, id) = ([Arc::clone(&cluster.rows["a"])], ResourceId::from_natural("a"));
+    let failures = |result: Result<Collection, String>| {
+        let (mut judge, mut sections) = (Judge::default(), sections());
+        sections.store("usage", result);
+        let mut check =
+            || judge.decide((&id, "db", "a:1"), &sections, Metrics::default(), &rows, WallTime(0));
+        let expected = Outcome::critical("full: 99 %");
+        (0..10)
+            .filter(|_| matches!(check(), ProbeResult::Diagnosed { outcome, .. } if outcome == expected))
+            .count()
+    };
+    assert_eq!(failures(Ok(Collection::default())), 0);
+    assert_eq!(failures(Err("timed out".into())), 6);
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_failing_query_loses_its_metrics_at_once_and_its_findings_later() {
     let (mut sections, mut collection) = (sections(), Collection::default());

@@ -17,12 +17,18 @@ use crate::{
     topology::Topology,
 };
 
+/// The number of incomplete checks for which a new probe repeats its predecessor's failure. It is bounded, because some
+/// queries always fail on managed services.
+const MAX_REPEATS: u8 = 6;
+
 /// The state that one result passes to the next.
 #[derive(Default)]
 pub(super) struct Judge {
     conditions: Conditions,
     member: Option<Member>,
     has_started: bool,
+    /// The stored failure, while no complete check has confirmed or ended it, and its remaining repeats.
+    inherited: Option<(Outcome, u8)>,
 }
 
 impl Judge {
@@ -35,7 +41,7 @@ impl Judge {
         rows: &[Arc<Resource>],
         now: WallTime,
     ) -> ProbeResult {
-        self.resume(id, rows);
+        self.resume(id, rows, sections);
         let topology = Topology::new(id, kind, rows);
         if let Some(own) = sections.collections().find_map(|one| one.replication.as_ref()) {
             self.member = Some(topology.place(own, address, self.member.as_ref()));
@@ -76,14 +82,14 @@ impl Judge {
         let diagnosis =
             Diagnosis { is_reachable: true, conditions, cause, member: self.member.clone() };
         ProbeResult::Diagnosed {
-            outcome: outcome.sanitized(),
+            outcome: self.or_inherited(outcome, sections).sanitized(),
             metrics: metrics.sanitized(),
             diagnosis: Arc::new(diagnosis),
         }
     }
 
     /// Continues from the stored diagnosis, so that a failover or restart of the monitor resolves no incident.
-    fn resume(&mut self, id: &ResourceId, rows: &[Arc<Resource>]) {
+    fn resume(&mut self, id: &ResourceId, rows: &[Arc<Resource>], sections: &Sections) {
         if std::mem::replace(&mut self.has_started, true) {
             return;
         }
@@ -92,6 +98,37 @@ impl Judge {
             self.conditions = stored.conditions.iter().cloned().collect();
             self.member.clone_from(&stored.member);
         }
+        self.inherited =
+            row.and_then(|row| rule_failure(row, sections)).map(|outcome| (outcome, MAX_REPEATS));
+    }
+
+    /// Returns the inherited failure instead of a milder outcome, if the query that found it may not have run yet.
+    fn or_inherited(&mut self, outcome: Outcome, sections: &Sections) -> Outcome {
+        let severity = |outcome: &Outcome| match outcome {
+            Outcome::Passed { .. } => None,
+            Outcome::Failed { severity, .. } => Some(*severity),
+        };
+        match self.inherited.take() {
+            Some((inherited, repeats @ 1..))
+                if sections.is_incomplete() && severity(&inherited) > severity(&outcome) =>
+            {
+                self.inherited = Some((inherited.clone(), repeats - 1));
+                inherited
+            }
+            _ => outcome,
+        }
+    }
+}
+
+/// Returns a resource's stored health if a rule that is still enabled caused it, and no upstream server explains it.
+fn rule_failure(row: &Resource, sections: &Sections) -> Option<Outcome> {
+    let (health, reason) = (&row.state.health, row.state.health.reason());
+    let rule = sections.limits.named(reason.split([':', ' ']).next()?)?;
+    let is_own = row.state.diagnosis.as_ref()?.cause.is_none() && sections.limits.is_enabled(rule);
+    match health.beneath() {
+        HealthStatus::Warning if is_own => Some(Outcome::warning(reason)),
+        HealthStatus::Critical if is_own => Some(Outcome::critical(reason)),
+        _ => None,
     }
 }
 
