@@ -124,7 +124,8 @@ async fn checked_twice(monitor: &Monitor, name: &str) -> Result<()> {
 
 async fn why_not(monitor: &Monitor, name: &str, words: &str) -> Result<()> {
     eventually(&format!("why-not {name} prints `{words}`"), WAIT_TIMEOUT, async || {
-        let text = monitor.node.cli_via_socket(&["why-not", &format!("database:{name}")])?;
+        let output = monitor.node.cli(&["why-not", &format!("database:{name}")])?;
+        let text = String::from_utf8([output.stdout, output.stderr].concat())?;
         ensure!(text.contains(words), "{text}");
         Ok(())
     })

@@ -91,7 +91,10 @@ async fn node(plan: &Plan, server: &Server, checks: u32) -> Result<Ours> {
         config.resource(json!({"type": "DATABASE", "name": format!("db{n}"), "check": check}))
     });
     let node = Ours::start(plan, &config).await?;
-    node.wait_until_checked(checks as usize).await?;
+    if let Err(error) = node.wait_until_checked(checks as usize).await {
+        let unknown = node.client().list("health_status=UNKNOWN").await?;
+        return Err(error.context(unknown.first().unwrap_or_default()["reason"].to_string()));
+    }
     Ok(node)
 }
 
