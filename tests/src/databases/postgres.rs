@@ -89,6 +89,10 @@ pub(super) async fn follow(standby: &Server, port: u16) -> Result<()> {
 /// Writes the settings to a file, where `ALTER SYSTEM` can override them, unlike on the command line.
 pub(super) fn server(server: &Server) -> Result<(Command, &'static str)> {
     let mut settings = format!("{SETTINGS}{}", if server.tls { TLS_SETTINGS } else { "" });
+    // With the default of 4096, a login from a debug build can miss its deadline on a busy machine.
+    if fs::read_to_string(server.data_dir().join("PG_VERSION"))?.trim().parse::<u32>()? >= 16 {
+        settings += "scram_iterations = 16\n";
+    }
     for (name, value) in server.settings.iter().filter_map(|setting| setting.split_once('=')) {
         settings += &format!("{name} = '{}'\n", value.replace('\'', "''"));
     }

@@ -33,13 +33,17 @@ const INTERVAL: Duration = Duration::from_secs(10);
 /// Checks of the one server. A single check would use too little CPU time to measure.
 const CHECKS: u32 = 30;
 const SETTINGS: [&str; 3] = ["max_connections=100", "shared_buffers=128MB", "autovacuum=off"];
+/// Restores the default cost of a login, which the harness lowers.
+const CREATE_USER: &str = "\
+SELECT set_config(name, boot_val, false) FROM pg_settings WHERE name = 'scram_iterations';
+CREATE ROLE mon LOGIN PASSWORD 'pw' IN ROLE pg_monitor";
 
 /// CPU time in milliseconds: the server's and the collector's.
 type Cpu = [f64; 2];
 
 async fn run(plan: &Plan) -> Result<Outcome> {
     let server = Server::start(Engine::Postgres, &SETTINGS).await?.context("needs PostgreSQL")?;
-    server.run("CREATE ROLE mon LOGIN PASSWORD 'pw' IN ROLE pg_monitor").await?;
+    server.run(CREATE_USER).await?;
     pgbench(&server, &["--initialize", "--scale=4"])?;
     let exporter = component::find("postgres-exporter").await;
     // A full window includes the queries that run once a minute.
