@@ -10,7 +10,8 @@ unpack_conda() {
     # files next to its program only if the prefix keeps the length that it had in the build, 255 characters.
     local prefix
     prefix=$(printf '%255s' usr | tr ' ' /)
-    micromamba create --yes --prefix "$2" --relocate-prefix "$prefix" --file "$1" || return
+    micromamba create --yes --prefix "$2" --relocate-prefix "$prefix" --override-channels --channel conda-forge \
+        --file "$1" || return
     rm -rf "${2:?}"/{include,man,conda-meta} "$2"/share/{doc,man,terminfo,zoneinfo}
 }
 

@@ -20,18 +20,19 @@ SELECT datname, size_bytes, sum(size_bytes) OVER () AS total FROM (
 ORDER BY size_bytes DESC NULLS LAST LIMIT 200";
 
 /// Measuring a table locks it, so the planner's estimates select the candidates. They also replace the size of a table
-/// that another session has locked exclusively.
+/// that another session has locked exclusively, and the count of rows on a standby, which has no statistics.
 pub(super) const TABLES_SQL: &str = "\
 SELECT current_database() AS datname, nspname AS schemaname, relname,
   CASE WHEN t.oid IN (SELECT relation FROM pg_locks WHERE mode = 'AccessExclusiveLock' AND relation IS NOT NULL)
     THEN pages * current_setting('block_size')::bigint ELSE pg_total_relation_size(t.oid) END AS size_bytes,
-  pg_stat_get_live_tuples(t.oid) AS n_live_tup, pg_stat_get_dead_tuples(t.oid) AS n_dead_tup,
+  CASE WHEN pg_is_in_recovery() THEN greatest(reltuples, 0)::bigint ELSE pg_stat_get_live_tuples(t.oid) END AS n_live_tup,
+  pg_stat_get_dead_tuples(t.oid) AS n_dead_tup,
   pg_stat_get_numscans(t.oid) AS seq_scan, pg_stat_get_tuples_inserted(t.oid) AS n_tup_ins,
   pg_stat_get_tuples_updated(t.oid) AS n_tup_upd, pg_stat_get_tuples_deleted(t.oid) AS n_tup_del,
   extract(epoch FROM pg_stat_get_last_autovacuum_time(t.oid)) AS last_autovacuum,
   extract(epoch FROM pg_stat_get_last_autoanalyze_time(t.oid)) AS last_autoanalyze
 FROM (
-  SELECT c.oid, nspname, c.relname,
+  SELECT c.oid, nspname, c.relname, c.reltuples,
     greatest(c.relpages::bigint + coalesce(toast.relpages, 0), pg_stat_get_live_tuples(c.oid) / 100) AS pages
   FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = c.relnamespace
   LEFT JOIN pg_class AS toast ON toast.oid = c.reltoastrelid
