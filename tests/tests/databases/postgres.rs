@@ -13,12 +13,8 @@ use serde_json::{Value, json};
 const CREATE_ROLE: &str =
     "CREATE ROLE mon LOGIN PASSWORD 'pw' CONNECTION LIMIT 10 IN ROLE pg_monitor";
 
-/// In a debug build, the default 4,096 iterations of SCRAM can outlast a check's timeout on a busy machine.
-const CHEAP_SCRAM: &str = "scram_iterations=16";
-
 async fn start(settings: &[&str]) -> Result<Option<Server>> {
-    let settings = [settings, &[CHEAP_SCRAM]].concat();
-    let Some(server) = Server::start(Engine::Postgres, &settings).await? else { return Ok(None) };
+    let Some(server) = Server::start(Engine::Postgres, settings).await? else { return Ok(None) };
     server.run(CREATE_ROLE).await?;
     Ok(Some(server))
 }

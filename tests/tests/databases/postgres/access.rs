@@ -9,11 +9,11 @@ use bellwether_tests::{
 };
 use serde_json::json;
 
-use super::{CHEAP_SCRAM, CREATE_ROLE, check, has_note, start};
+use super::{CREATE_ROLE, check, has_note, start};
 
 #[tokio::test]
 async fn integration_databases_postgres_needs_only_the_documented_grants() -> Result<()> {
-    let Some(server) = Server::start_tls(Engine::Postgres, &[CHEAP_SCRAM]).await? else {
+    let Some(server) = Server::start_tls(Engine::Postgres, &[]).await? else {
         return Ok(());
     };
     server.run(CREATE_ROLE).await?;
