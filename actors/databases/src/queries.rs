@@ -126,7 +126,7 @@ impl Query {
             {
                 let Some(text) = text else { continue };
                 let value = number(text).ok_or_else(|| {
-                    format!("column `{column}` is not a number; list it in `labels`")
+                    format!("column `{column}` is not a number; convert it to one (a time to seconds), or list it in `labels`")
                 })?;
                 count += 1;
                 if count > MAX_SERIES {

@@ -18,6 +18,9 @@ use crate::rows::Rows;
 
 /// A query that waits for a lock delays all the sessions that queue behind it.
 const LOCK_TIMEOUT_MS: u32 = 250;
+/// An `SQL_ASCII` database stores any bytes, and would fail a whole query for one value that is not UTF-8.
+const KEEP_BYTES: &str = "CASE pg_catalog.getdatabaseencoding() \
+    WHEN 'SQL_ASCII' THEN pg_catalog.set_config('client_encoding', 'SQL_ASCII', true) END";
 
 /// An authenticated connection.
 pub(super) struct Session {
@@ -129,7 +132,7 @@ fn transaction(statement: Statement<'_>, limit: Duration) -> String {
         "SET TRANSACTION ISOLATION LEVEL READ COMMITTED, READ ONLY; \
          SELECT pg_catalog.set_config('statement_timeout', '{limit}', true), \
          pg_catalog.set_config('lock_timeout', '{LOCK_TIMEOUT_MS}', true), \
-         pg_catalog.set_config('jit', 'off', true){search_path}; {sql}"
+         pg_catalog.set_config('jit', 'off', true), {KEEP_BYTES}{search_path}; {sql}"
     )
 }
 

@@ -16,12 +16,15 @@ use crate::{
 };
 
 const SECTION: &str = "top statements";
+/// A single text that is invalid in the database's encoding makes all of them unreadable, but not the counters.
+const TEXTS: &str = "the texts of top statements";
 /// The interval grows with the cost of a reading, up to a minute at 3,000 statements.
 const INTERVAL_PER_STATEMENT: Duration = Duration::from_millis(20);
 
 /// The columns depend on the extension's version, which an upgrade of the server does not change.
 const EXTENSION_SQL: &str = "\
 SELECT extnamespace::regnamespace AS schema, current_database() AS datname,
+  has_schema_privilege(extnamespace, 'USAGE') AS has_usage, quote_ident(current_user) AS own_role,
   'total_exec_time' = ANY (proargnames) AS has_exec_time, 'toplevel' = ANY (proargnames) AS has_toplevel
 FROM (SELECT) AS one LEFT JOIN pg_extension ON extname = 'pg_stat_statements'
 LEFT JOIN pg_proc ON proname = 'pg_stat_statements' AND pronamespace = extnamespace";
@@ -41,11 +44,8 @@ impl Statements {
         let Some(extension) = found.as_ref().and_then(Rows::first) else { return };
         self.interval = MINUTE;
         let mut collection = Collection::default();
-        if extension.get("schema").is_none() {
-            collection.notes.push(format!(
-                "for top statements, add pg_stat_statements to shared_preload_libraries, and run in database {}: CREATE EXTENSION pg_stat_statements;",
-                extension.text("datname")
-            ));
+        if let Some(advice) = missing_setup(extension) {
+            collection.notes.push(format!("for top statements, {advice}"));
             return run.sections.store(SECTION, Ok(collection));
         }
         let sql = counters_sql(extension);
@@ -60,9 +60,14 @@ impl Statements {
         };
         if self.read_texts(run, extension, &top).await.is_some() {
             self.interval = (INTERVAL_PER_STATEMENT * count as u32).min(MINUTE);
-            collection.tables.push(top.table(|key| self.texts.get(key).cloned()));
-            run.sections.store(SECTION, Ok(collection));
+            run.sections.store(TEXTS, Ok(Collection::default()));
         }
+        let by_id =
+            |key: &str| Some((String::new(), format!("queryid {}", key.split_once(':')?.1)));
+        collection
+            .tables
+            .push(top.table(|key| self.texts.get(key).cloned().or_else(|| by_id(key))));
+        run.sections.store(SECTION, Ok(collection));
     }
 
     async fn read_texts(&mut self, run: &mut Run<'_>, extension: Row<'_>, top: &Top) -> Option<()> {
@@ -71,7 +76,7 @@ impl Statements {
             return Some(());
         }
         let sql = texts_sql(extension, keys());
-        let rows = run.fetch((SECTION, ALWAYS), Statement::BuiltIn(&sql)).await?;
+        let rows = run.fetch((TEXTS, ALWAYS), Statement::BuiltIn(&sql)).await?;
         // Utility statements such as CREATE ROLE are stored with their literals.
         let entry = |row: Row<'_>| {
             let text = redact(row.text("query"), Dialect::Postgres);
@@ -80,6 +85,18 @@ impl Statements {
         self.texts = rows.iter().take(top.statements.len()).map(entry).collect();
         Some(())
     }
+}
+
+/// Returns the step without which we cannot use the extension.
+fn missing_setup(extension: Row<'_>) -> Option<String> {
+    let [database, role] = ["datname", "own_role"].map(|name| extension.text(name));
+    let Some(schema) = extension.get("schema") else {
+        return Some(format!(
+            "add pg_stat_statements to shared_preload_libraries, and run in database {database}: CREATE EXTENSION pg_stat_statements;"
+        ));
+    };
+    let grant = format!("run in database {database}: GRANT USAGE ON SCHEMA {schema} TO {role};");
+    (!is_set(extension, "has_usage")).then_some(grant)
 }
 
 /// Omits nested statements, whose time is part of their caller's, and our own if the role exists for monitoring.

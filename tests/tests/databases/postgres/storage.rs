@@ -87,3 +87,38 @@ async fn integration_databases_postgres_loses_only_what_a_managed_service_hides(
     monitor.details("main", "skips the WAL", |details| !has_note(details, "the WAL size")).await?;
     Ok(())
 }
+
+/// Stores a table's name and a statement's text that are not UTF-8.
+const LEGACY_DATABASE: &str = r#"CREATE DATABASE legacy ENCODING 'SQL_ASCII' TEMPLATE template0;
+\connect legacy
+DO $$ BEGIN EXECUTE format('CREATE TABLE %I (n int)', 'men' || chr(252)); END $$;
+CREATE SCHEMA "Admin"; CREATE EXTENSION pg_stat_statements SCHEMA "Admin""#;
+
+#[tokio::test]
+async fn integration_databases_postgres_loses_only_the_text_that_is_not_utf8() -> Result<()> {
+    let Some(server) = start(&["pg_stat_statements.track=all"]).await? else { return Ok(()) };
+    server.run(LEGACY_DATABASE).await?;
+    let mut workload = server.session()?;
+    workload.send("SELECT 1 \\watch 0.2\nSELECT 1")?;
+    let monitor = Monitor::start(&[
+        ("main", check(&server, json!({}))?),
+        ("legacy", check(&server, json!({"database": "legacy"}))?),
+    ])
+    .await?;
+    monitor
+        .details("legacy", "lists the table and names the grant", |details| {
+            rows(details, "tables").len() == 1
+                && has_note(details, r#"GRANT USAGE ON SCHEMA "Admin" TO mon;"#)
+        })
+        .await?;
+    monitor
+        .details("main", "ranks statements without their texts", |details| {
+            let is_id = |text: &str| text.starts_with("queryid ");
+            rows(details, "statements")
+                .iter()
+                .any(|row| row["statement"].as_str().is_some_and(is_id))
+                && has_note(details, "invalid byte sequence")
+        })
+        .await?;
+    Ok(())
+}
