@@ -17,6 +17,9 @@ use crate::rows::Rows;
 
 /// The part of the check's timeout that one statement may take.
 const STATEMENTS_PER_TIMEOUT: u32 = 3;
+/// Lifts limits meant for applications, which would fail or cut our results, and keeps us out of the slow query log.
+const EXEMPTIONS: &str = "SET SESSION sql_big_selects = 1, sql_select_limit = 4294967295, \
+    min_examined_row_limit = 4294967295";
 
 /// An authenticated connection.
 pub(crate) struct Connection {
@@ -61,6 +64,13 @@ impl Connection {
         // ProxySQL responds to exactly this text itself.
         let product = self.query("select @@version_comment limit 1", budget).await?;
         self.is_proxy = first_value(&product).contains("ProxySQL");
+        // ProxySQL stops routing a session that sets a variable which it does not track.
+        if !self.is_proxy {
+            match self.query(EXEMPTIONS, budget).await {
+                Ok(_) | Err(Error::Server { .. }) => {}
+                Err(error) => return Err(error),
+            }
+        }
         let user = self.query("SELECT CURRENT_USER()", budget).await?;
         if let Some(account) = Account::parse(first_value(&user)) {
             self.account = account;

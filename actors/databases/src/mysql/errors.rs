@@ -12,6 +12,7 @@ use crate::target::rejected;
 /// The server's error numbers.
 pub(super) const SYNTAX: u16 = 1064;
 pub(super) const UNKNOWN_VARIABLE: u16 = 1193;
+pub(super) const ACCOUNT_LIMIT: u16 = 1226;
 /// A privilege is missing for a database, a table, a column or the server.
 const DENIED: [u16; 4] = [1044, 1142, 1143, 1227];
 /// A lock timeout, an interruption, and the statement timeouts of MariaDB and MySQL.
@@ -103,7 +104,7 @@ impl Error {
                 "the server blocks this host after too many aborted connections (error 1129); \
                  run TRUNCATE performance_schema.host_cache, or FLUSH HOSTS on MariaDB",
             ),
-            1203 | 1226 => ours("raise the limit of the account"),
+            1203 | ACCOUNT_LIMIT => ours("raise the limit of the account"),
             1820 | 1862 => ours("set a new password"),
             3118 | 3955 | 4150 | 4151 => ours("unlock the account"),
             3159 => ours("set `tls: true`"),

@@ -66,7 +66,9 @@ impl<'a> Channel<'a> {
     /// Returns the lag beyond the configured delay. It is NULL while a thread is stopped.
     fn lag(&self) -> Option<f64> {
         let delay = number(self.text("sql_delay")).unwrap_or(0.0);
-        Some((number(self.text("seconds_behind_master"))? - delay).max(0.0))
+        let lag = (number(self.text("seconds_behind_master"))? - delay).max(0.0);
+        // A replica that is still connecting may report 0, although it cannot know what it has missed.
+        (lag > 0.0 || self.text("slave_io_running") == "Yes").then_some(lag)
     }
 
     /// Returns the last error of a thread, `io` or `sql`. Errors in applying changes quote rows and statements.

@@ -11,7 +11,7 @@ use super::{
     activity,
     connection::Connection,
     digests::Digests,
-    errors::Error,
+    errors::{ACCOUNT_LIMIT, Error},
     replication,
     server::{self, Server},
     storage::Storage,
@@ -128,7 +128,7 @@ impl<'a> Run<'a> {
         Ok(collection)
     }
 
-    /// Stores the result of a query that rules depend on, so that a missing grant makes the health unknown.
+    /// Stores the result of a query that rules depend on, so that a missing grant or a quota makes the health unknown.
     fn store_health(&mut self, name: &str, server: &Server<'_>, result: Result<Collection, Error>) {
         let result = match result {
             Err(error) if error.is_denied() => {
@@ -136,6 +136,10 @@ impl<'a> Run<'a> {
                 let grant = self.connection.account.grant(needs_slave_monitor);
                 let missing_grant = Some(format!("a privilege is missing; run {grant}"));
                 self.is_grant_missing = true;
+                Ok(Collection { missing_grant, ..Collection::default() })
+            }
+            Err(error) if error.code() == Some(ACCOUNT_LIMIT) => {
+                let missing_grant = Some(self.connection.classify(error).into_detail());
                 Ok(Collection { missing_grant, ..Collection::default() })
             }
             other => other.map_err(|error| error.to_string()),

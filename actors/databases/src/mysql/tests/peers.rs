@@ -145,6 +145,27 @@ async fn hidden_tables_are_notes_and_missing_grants_name_the_account() {
 }
 
 #[tokio::test]
+async fn a_quota_that_hides_the_replication_makes_the_health_unknown() {
+    let sections = run_with("SLAVE STATUS", vec![error(1226, "max_questions")]).await.unwrap();
+    let reason = sections.collections().find_map(|one| one.missing_grant.clone()).unwrap();
+    assert_eq!(reason, "max_questions (error 1226); raise the limit of the account");
+}
+
+#[tokio::test]
+async fn limits_for_applications_are_lifted_except_through_a_proxy() {
+    for (product, is_lifted) in [("MySQL", true), ("(ProxySQL)", false)] {
+        let respond = |sql: &str| match sql {
+            _ if sql.contains("@@version_comment") => result(&format!("comment\n{product}")),
+            _ if sql.contains("sql_big_selects") => vec![error(1193, "Unknown variable")],
+            _ => idle(sql),
+        };
+        let (sections, sent) = run(json!({}), respond).await;
+        assert!(sections.is_ok() && sent.iter().any(|sql| sql.contains("CURRENT_USER")));
+        assert_eq!(sent.iter().any(|sql| sql.contains("sql_big_selects = 1")), is_lifted);
+    }
+}
+
+#[tokio::test]
 async fn proxysql_has_no_place_in_the_topology() {
     let sections = run_with("@@version_comment", result("comment\n(ProxySQL)")).await.unwrap();
     assert!(notes(&sections).contains("ProxySQL"));

@@ -68,6 +68,15 @@ fn lag_excludes_the_configured_delay() {
 }
 
 #[test]
+fn a_replica_without_a_connection_has_a_lag_only_while_it_applies_a_backlog() {
+    for (behind, expected) in [(0, None), (60, None), (100, Some(40.0))] {
+        let metrics = channels(&format!("|db1|1|u1|Connecting|Yes|{behind}|60|0|")).metrics;
+        let lag = metrics.iter().find(|(name, _)| name == "replication_lag_seconds");
+        assert_eq!(lag.map(|(_, lag)| *lag), expected);
+    }
+}
+
+#[test]
 fn a_source_explains_only_its_own_reconnecting_channel() {
     let collection = channels(
         "a|db1|1|u1|Yes|Yes|0|0|0|
