@@ -74,7 +74,8 @@ impl<'a> Info<'a> {
     }
 
     pub(super) fn is_replica(&self) -> bool {
-        matches!(self.text("role"), "slave" | "replica")
+        // KeyDB's active replicas also accept writes.
+        matches!(self.text("role"), "slave" | "replica" | "active-replica")
     }
 }
 

@@ -134,6 +134,7 @@ resources:
         let cluster = if is_cluster { session.cluster().await? } else { Collection::default() };
         sections.store("the server's state", Ok(server::collect(&info, &mut self.rejections)));
         sections.store(CLUSTER, Ok(cluster));
+        sections.store("reads", Ok(session.reads(&info).await?));
         if info.mode() != "sentinel" {
             // The health is known by now, so these must end well before the check times out.
             session.budget = budget.share(2);
@@ -208,6 +209,19 @@ impl Session<'_> {
             }
             Err(failure) => Err(failure),
         }
+    }
+
+    /// `INFO` does not show `replica-serve-stale-data no`. From Redis 7, `PING` gets the same error as a read.
+    async fn reads(&mut self, info: &Info<'_>) -> Result<Collection, ProbeError> {
+        let mut collection = Collection::default();
+        if info.text("master_link_status") == "down"
+            && let Reply::Error(error) = self.connection.call(&[b"PING"], self.budget).await?
+            && error.starts_with("MASTERDOWN")
+        {
+            let reason = "the replica rejects all reads until it is in sync with its primary, because `replica-serve-stale-data` is off; check the link to the primary";
+            collection.condition(rules::REJECTED_READS, reason.to_owned()).follows_upstream = true;
+        }
+        Ok(collection)
     }
 
     async fn slow_log(&mut self, now: f64) -> Result<Collection, ProbeError> {

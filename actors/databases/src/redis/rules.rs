@@ -6,6 +6,7 @@ crate::rules::rules! {
     MEMORY = "memory", Percent, "85", "95", "Share of `maxmemory` in use on a primary that cannot evict keys, in percent.";
     REJECTED_WRITES = "rejected_writes", Count, "1", "100", "Writes rejected in the last minute, for lack of memory or of replicas.";
     CONNECTIONS = "connections", Percent, "80", "95", "Share of `maxclients` in use, in percent.";
+    REJECTED_READS = "rejected_reads", Duration, "0s", "30s", "Time for which a replica without a link to its primary has rejected all reads.";
     REPLICA_DISCONNECTED = "replica_disconnected", Duration, "30s", "5m", "Time for which a replica has had no link to its primary.";
     REPLICA_LAG = "replica_lag", Duration, "30s", "5m", "Time for which a connected replica has received nothing from its primary.";
     REPLICA_SYNCING = "replica_syncing", Duration, "0s", "1h", "Time for which a replica has been copying all data from its primary.";

@@ -174,6 +174,20 @@ async fn commands_are_ranked_by_their_recent_time_and_the_slow_log_has_no_argume
     assert_eq!(rows, [statements, json!([[30, 25, "a:1", "GET"]])]);
 }
 
+#[tokio::test]
+async fn a_disconnected_replica_fails_at_once_only_if_it_rejects_reads() {
+    let info = bulk("redis_version:7.2.0 role:slave master_link_status:down");
+    for (pong, status, words) in [
+        ("-MASTERDOWN no link\r\n", "Warning", "rejected_reads"),
+        ("+PONG\r\n", "Healthy", "replica"),
+        ("-NOPERM no\r\n", "Healthy", "replica"),
+    ] {
+        let check = Scripted::start(json!({}), &[&info, pong, &bulk(""), NO_ENTRIES]).await;
+        assert_result(&check.run().await, status, words);
+        assert!(check.details().notes.is_empty());
+    }
+}
+
 fn collect(fields: &str, rejections: &mut Rejections) -> Collection {
     server::collect(&Info::parse(&fields.replace(' ', "\n")), rejections)
 }
@@ -198,6 +212,10 @@ fn each_state_has_the_expected_finding() {
         (format!("{down}:-1"), Some(("replica_disconnected", None))),
         (format!("{down}:1700000000"), Some(("replica_disconnected", None))),
         (format!("{down}:40 master_sync_in_progress:1 loading:1"), Some(("replica_syncing", None))),
+        (
+            "role:active-replica master_link_status:down".into(),
+            Some(("replica_disconnected", None)),
+        ),
         (format!("{up}:9"), Some(("replica_lag", Some(0.0)))),
         (format!("{up}:45"), Some(("replica_lag", Some(45.0)))),
         (
