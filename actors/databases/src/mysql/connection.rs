@@ -19,7 +19,7 @@ use crate::rows::Rows;
 const STATEMENTS_PER_TIMEOUT: u32 = 3;
 /// Lifts limits meant for applications, which would fail or cut our results, and keeps us out of the slow query log.
 const EXEMPTIONS: &str = "SET SESSION sql_big_selects = 1, sql_select_limit = 4294967295, \
-    min_examined_row_limit = 4294967295";
+    long_query_time = 3600";
 
 /// An authenticated connection.
 pub(crate) struct Connection {
