@@ -171,6 +171,24 @@ fn a_dead_primary_does_not_hide_a_replicas_own_problem() {
 }
 
 #[test]
+fn a_dead_primary_no_longer_explains_a_replica_that_follows_another_server() {
+    let mut cluster = Cluster::pair();
+    cluster.kill("a");
+    let rows: Vec<_> = cluster.rows.values().cloned().collect();
+    let (id, mut judge) = (ResourceId::from_natural("b"), Judge::default());
+    let upstreams = [Some("private:5432"), Some("unmonitored:5432"), None].map(|address| {
+        let mut sections = sections();
+        sections.store("state", Ok(replica(address)));
+        match judge.decide((&id, "db", "b:5432"), &sections, Metrics::default(), &rows, WallTime(0))
+        {
+            ProbeResult::Diagnosed { diagnosis, .. } => diagnosis.member.clone().unwrap().upstream,
+            other => panic!("{other:?}"),
+        }
+    });
+    assert_eq!(upstreams, [Some(ResourceId::from_natural("a")), None, None]);
+}
+
+#[test]
 fn a_former_primary_that_returns_writable_is_reported_once_until_it_rejoins() {
     let mut cluster = Cluster::pair();
     cluster.kill("a");

@@ -14,7 +14,7 @@ use crate::{
     collection::Sections,
     rules::{Conditions, Finding},
     target::rejected,
-    topology::Topology,
+    topology::{Replication, Topology},
 };
 
 /// The number of incomplete checks for which a new probe repeats its predecessor's failure. It is bounded, because some
@@ -26,6 +26,8 @@ const MAX_REPEATS: u8 = 6;
 pub(super) struct Judge {
     conditions: Conditions,
     member: Option<Member>,
+    /// The name by which the server last referred to its upstream.
+    upstream_name: Option<String>,
     has_started: bool,
     /// The stored failure, while no complete check has confirmed or ended it, and its remaining repeats.
     inherited: Option<(Outcome, u8)>,
@@ -44,6 +46,7 @@ impl Judge {
         self.resume(id, rows, sections);
         let topology = Topology::new(id, kind, rows);
         if let Some(own) = sections.collections().find_map(|one| one.replication.as_ref()) {
+            self.drop_replaced_upstream(own);
             self.member = Some(topology.place(own, address, self.member.as_ref()));
         }
         let findings = sections.collections().flat_map(|one| one.findings.iter().cloned());
@@ -59,8 +62,11 @@ impl Judge {
             let is_own = |(_, finding): &(Severity, &Finding)| !finding.follows_upstream;
             let is_reported =
                 matches!(upstream.status(), HealthStatus::Critical | HealthStatus::Maintenance);
+            let is_pending =
+                matches!(upstream.status(), HealthStatus::Healthy | HealthStatus::Warning);
             // A problem of the replica's own pages by itself, and must not share an alert with the upstream's outage.
-            if failing.iter().any(is_own) || upstream.status() == HealthStatus::Healthy {
+            // While that outage is not confirmed yet, the replica waits for it.
+            if failing.iter().any(is_own) || is_pending {
                 failing.retain(is_own);
             } else if is_reported && !failing.is_empty() {
                 cause = Some((upstream.id().clone(), upstream.revision()));
@@ -85,6 +91,16 @@ impl Judge {
             outcome: self.or_inherited(outcome, sections).sanitized(),
             metrics: metrics.sanitized(),
             diagnosis: Arc::new(diagnosis),
+        }
+    }
+
+    /// A dead server must not go on explaining a replica that now follows another one, which may not be monitored.
+    fn drop_replaced_upstream(&mut self, own: &Replication) {
+        let Some(name) = own.upstream_names.first() else { return };
+        let is_replaced =
+            self.upstream_name.replace(name.clone()).is_some_and(|last| last != *name);
+        if let Some(member) = self.member.as_mut().filter(|_| is_replaced) {
+            member.upstream = None;
         }
     }
 
