@@ -194,6 +194,7 @@ fn files() -> TempDir {
 fn parts(result: ProbeResult) -> (&'static str, String, Metrics) {
     match result {
         ProbeResult::Missed { detail, .. } => ("unknown", detail, Metrics::default()),
+        ProbeResult::Diagnosed { .. } => panic!("a plugin has no diagnosis"),
         ProbeResult::Concluded { outcome: Outcome::Passed { message }, metrics } => {
             ("ok", message, metrics)
         }
