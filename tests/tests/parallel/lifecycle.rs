@@ -2,7 +2,7 @@
 
 use std::{
     fs,
-    os::unix::{fs::PermissionsExt, process::CommandExt},
+    os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
     process::{Command, Output},
     time::{Duration, Instant},
@@ -20,8 +20,6 @@ use serde_json::{Value, json};
 const RELOAD_METRIC: &str = "bellwether_config_last_reload_successful";
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 const WAIT_TIMEOUT: Duration = Duration::from_secs(15);
-/// The conventional user id of `nobody`.
-const NOBODY: u32 = 65_534;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_exits_cleanly_within_ten_seconds_of_sigterm() -> Result<()> {
@@ -191,21 +189,16 @@ async fn an_unwritable_data_directory_is_rejected() -> Result<()> {
     fs::set_permissions(&directory, fs::Permissions::from_mode(0o555))?;
     let mut command = run(&node);
     if rustix::process::getuid().is_root() {
-        command = as_nobody(&node)?;
+        command = without_capabilities(&node)?;
     }
     expect_failure(&node, command, &["ermission denied", &node.dir().display().to_string()])
 }
 
-/// Root ignores permissions, so run a world-readable copy of the binary as `nobody`.
-fn as_nobody(node: &Node) -> Result<Command> {
-    let copy = node.dir().join("bellwether");
-    fs::copy(binary::path()?, &copy)?;
-    for (path, mode) in [(node.dir(), 0o755), (&copy, 0o755), (&node.config_file(), 0o644)] {
-        fs::set_permissions(path, fs::Permissions::from_mode(mode))?;
-    }
-    let mut command = Command::new(copy);
+/// Root ignores permissions unless it loses its capabilities. Another user might be unable to read the binary's libraries.
+fn without_capabilities(node: &Node) -> Result<Command> {
+    let mut command = Command::new("setpriv");
+    command.args(["--bounding-set=-all", "--inh-caps=-all"]).arg(binary::path()?);
     command.current_dir(node.dir()).args(["run", "--config"]).arg(node.config_file());
-    command.uid(NOBODY).gid(NOBODY);
     Ok(command)
 }
 
