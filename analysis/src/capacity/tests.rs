@@ -1,0 +1,160 @@
+use super::*;
+use crate::MINUTE;
+
+const START: i64 = 20_000 * DAY;
+
+/// Feeds a function of the day, at this step, from day 0 to `days`.
+fn track(days: f64, step: i64, value: impl Fn(f64) -> f64) -> Tracker {
+    let mut tracker = Tracker::default();
+    for time in (0..=(days * DAY as f64) as i64).step_by(step as usize) {
+        tracker.observe(START + time, value(time as f64 / DAY as f64));
+    }
+    tracker
+}
+
+fn summary(days: f64, value: impl Fn(f64) -> f64) -> String {
+    track(days, 5 * MINUTE, value)
+        .outlook(Some(100.0))
+        .map_or_else(|error| error.to_string(), |found| found.summary())
+}
+
+/// Returns 1 from day `start` on.
+fn after(start: f64, day: f64) -> f64 {
+    f64::from(day >= start)
+}
+
+#[test]
+fn steady_growth_gives_the_same_day_at_any_step_and_in_any_unit() {
+    for (step, unit) in [(MINUTE, 1.0), (HOUR, 1e13), (6 * HOUR, 1e-3), (DAY, 1.0)] {
+        let outlook =
+            track(14.3, step, |day| (50.0 + 2.0 * day) * unit).outlook(Some(100.0 * unit)).unwrap();
+        let full = outlook.exhaustion.unwrap();
+        assert!((full.reaches_at - START - 25 * DAY).abs() < HOUR, "{step}: {outlook:?}");
+        assert!(full.earliest < full.reaches_at && Some(full.reaches_at) < full.latest);
+        assert!((outlook.growth_per_day.unwrap() / unit - 2.0).abs() < 0.01);
+    }
+}
+
+#[test]
+fn each_kind_of_trend_has_a_summary() {
+    assert_eq!(summary(16.0, |day| 50.0 + 2.0 * day), "full in 9 days (80 %: 9 to 9)");
+    assert_eq!(summary(14.0, |_| 99.0), "no trend");
+    assert_eq!(summary(14.0, |day| 90.0 - day), "shrinking");
+    assert_eq!(summary(14.0, |day| 10.0 + day / 10.0), "growing, not full within a year");
+    assert_eq!(summary(0.0, |_| 100.0), "full now");
+    assert_eq!(summary(5.5, |day| 50.0 + day), "not enough data: 5 of 8 days");
+}
+
+#[test]
+fn an_interval_may_have_no_end() {
+    let exhaustion =
+        Some(Exhaustion { reaches_at: START + 9 * DAY, earliest: START + 6 * DAY, latest: None });
+    let outlook = Outlook { exhaustion, ..track(0.0, DAY, |_| 1.0).outlook(Some(1.0)).unwrap() };
+    assert_eq!(outlook.summary(), "full in 9 days (80 %: 6 or more)");
+}
+
+#[test]
+fn a_single_step_up_is_no_trend() {
+    for start in [2.5, 7.5, 12.5, 13.9] {
+        assert_eq!(summary(14.0, |day| 50.0 + 40.0 * after(start, day)), "no trend", "day {start}");
+    }
+}
+
+#[test]
+fn a_resize_ends_the_alarm_at_once_and_the_slope_is_kept() {
+    let usage = |day: f64| 55.0 + 2.0 * day - 50.0 * after(20.4, day);
+    assert!(summary(20.3, usage).starts_with("full in 2 days"));
+    for day in [20.5, 21.1, 21.9, 23.0, 27.0] {
+        let outlook = track(day, HOUR, usage).outlook(Some(100.0)).unwrap();
+        let error = outlook.exhaustion.map(|full| (full.reaches_at - START - 95 * DAY / 2).abs());
+        assert!(error.is_some_and(|error| error < DAY), "day {day}: {outlook:?}");
+    }
+}
+
+#[test]
+fn growth_that_starts_after_a_flat_month_is_found_within_days() {
+    let summary = summary(34.0, |day| 50.0 + 5.0 * (day - 30.0).max(0.0));
+    assert!(summary.starts_with("full in 6 days"), "{summary}");
+}
+
+#[test]
+fn weekly_rotation_has_a_trend_only_if_its_tops_rise() {
+    let rotation = |day: f64| 40.0 + 40.0 * ((day + 3.0) / 7.0).fract();
+    assert_eq!(summary(17.9, rotation), "no trend");
+    let outlook = track(17.9, HOUR, |day| rotation(day) + day / 2.0).outlook(None).unwrap();
+    assert!((outlook.growth_per_day.unwrap() - 0.5).abs() < 0.05, "{outlook:?}");
+}
+
+#[test]
+fn a_runaway_writer_is_found_within_hours_but_a_nightly_backup_is_not() {
+    let backup = |day: f64| 50.0 + if day.fract() < 0.25 { 160.0 * day.fract() } else { 0.0 };
+    assert_eq!(summary(10.24, backup), "no trend");
+    let runaway = |day: f64| 50.0 + 120.0 * (day - 3.0).max(0.0);
+    assert_eq!(summary(3.0 + 5.0 / 24.0, runaway), "full in 5 hours (80 %: 4 to 6)");
+    assert_eq!(summary(3.4, |day| runaway(day).min(80.0)), "not enough data: 3 of 8 days");
+}
+
+#[test]
+fn gaps_do_not_change_the_slope_and_old_history_expires() {
+    let mut tracker =
+        track(20.0, HOUR, |day| if (6.0..11.0).contains(&day) { f64::NAN } else { 2.0 * day });
+    assert!((tracker.outlook(None).unwrap().growth_per_day.unwrap() - 2.0).abs() < 0.01);
+    tracker.observe(START + 60 * DAY, 1.0);
+    assert_eq!(tracker.outlook(None).unwrap_err().found, 0);
+}
+
+#[test]
+fn invalid_samples_are_ignored() {
+    let mut tracker = track(14.0, HOUR, |day| day);
+    let before = tracker.outlook(Some(100.0));
+    let later = START + 15 * DAY;
+    for (time, value) in
+        [(START, 9.0), (i64::MIN, 9.0), (i64::MAX, 9.0), (later, f64::INFINITY), (later, f64::MAX)]
+    {
+        tracker.observe(time, value);
+    }
+    assert_eq!(tracker.outlook(Some(100.0)), before);
+    assert_eq!(tracker.outlook(Some(f64::NAN)).unwrap().exhaustion, None);
+    assert_eq!(
+        (tracker.project(i64::MIN), Tracker::default().outlook(Some(0.0)).ok()),
+        (None, None)
+    );
+}
+
+#[test]
+fn the_projection_widens_with_time() {
+    let tracker = track(20.0, HOUR, |day| 2.0 * day + (day * day).sin());
+    let [near, far] = [21, 30].map(|day| tracker.project(START + day * DAY).unwrap());
+    assert!(
+        (far.lower..far.upper).contains(&60.5) && far.upper - far.lower > near.upper - near.lower,
+        "{far:?}"
+    );
+}
+
+#[test]
+fn forecasts_are_judged_when_they_fall_due() {
+    assert_eq!(track(11.9, HOUR, |day| day).accuracy().judged(), 0);
+    let accuracy = track(20.0, HOUR, |day| day).accuracy();
+    assert_eq!((accuracy.judged(), accuracy.coverage()), (9, Some(1.0)));
+    assert!(accuracy.mase().unwrap() < 0.01);
+}
+
+#[test]
+fn later_samples_do_not_alter_an_earlier_forecast() {
+    // The forecast for day 11 was 12, made on day 8 when the peak was 9. A refit would follow the jump on day 9.
+    let accuracy = track(12.0, MINUTE, |day| day + 27.0 * after(9.0, day)).accuracy();
+    assert_eq!((accuracy.judged(), accuracy.coverage()), (1, Some(0.0)));
+    assert!((accuracy.bias().unwrap() + 27.0 / 30.0).abs() < 0.001, "{accuracy:?}");
+}
+
+#[test]
+fn a_trend_that_does_worse_than_naive_is_replaced_until_it_does_better() {
+    let usage = |day: f64| 2.0 * day.min(10.0) + 2.0 * (day - 19.0).max(0.0);
+    let stalled = track(18.5, HOUR, usage);
+    let outlook = stalled.outlook(Some(25.0)).unwrap();
+    assert!(
+        stalled.is_naive() && outlook.method == "naive" && outlook.exhaustion.is_none(),
+        "{outlook:?}"
+    );
+    assert_eq!(track(32.0, HOUR, usage).outlook(Some(100.0)).unwrap().method, "daily peaks");
+}
