@@ -21,6 +21,8 @@ pub enum EventKind {
     Removed,
     /// Its declaration changed.
     Changed,
+    /// The run of an action changed its state. The subject is the run, not a resource.
+    Action,
 }
 
 impl EventKind {
@@ -32,6 +34,7 @@ impl EventKind {
             Self::StatusUpdated => "io.bellwether.infrastructure.status.updated.v1",
             Self::Removed => "io.bellwether.infrastructure.resource.removed.v1",
             Self::Changed => "io.bellwether.infrastructure.resource.changed.v1",
+            Self::Action => "io.bellwether.infrastructure.action.updated.v1",
         }
     }
 }
@@ -75,6 +78,43 @@ pub struct Event {
     pub decided_from: Option<Box<DecidedFrom>>,
     /// The resource as it was declared at that time; `None` before [`DESCRIPTION_RULES`].
     pub description: Option<Box<Description>>,
+    /// Set for [`EventKind::Action`].
+    pub action: Option<Box<ActionUpdate>>,
+}
+
+/// First rules version whose nodes know actions.
+pub const ACTION_RULES: u32 = 7;
+
+/// A change in the state of an action's run.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ActionUpdate {
+    /// The name of the action.
+    pub name: String,
+    /// The number of the run.
+    pub run: u64,
+    /// The new state.
+    pub state: String,
+    /// The target, if there is one.
+    pub resource_id: Option<ResourceId>,
+    /// The user, alert or schedule that caused the change.
+    pub by: String,
+    /// The plan, or the reason for the state.
+    pub detail: String,
+}
+
+impl ActionUpdate {
+    /// Returns the subject of the run's events.
+    #[must_use]
+    pub fn subject(&self) -> ResourceId {
+        ResourceId::from_natural(&format!("action:{}:{}", self.name, self.run))
+    }
+}
+
+impl std::fmt::Display for ActionUpdate {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Self { name, run, state, by, detail, .. } = self;
+        write!(f, "action {name} (run {run}, by {by}) {}: {detail}", state.replace('_', " "))
+    }
 }
 
 /// First rules version whose events have a [`Description`].
@@ -191,6 +231,9 @@ impl Event {
         if let Some(description) = &self.description {
             data["resource"] = json!(description);
         }
+        if let Some(action) = &self.action {
+            data["action"] = json!(action);
+        }
         data
     }
 }
@@ -217,6 +260,7 @@ mod tests {
             metrics: Metrics { cpu_usage_percent: Some(91.2), ..Metrics::default() },
             suppressed_by: None,
             decided_from: None,
+            action: None,
             description: None,
         }
     }

@@ -282,6 +282,7 @@ impl Legacy for Event {
             metrics: rest.metrics,
             suppressed_by: rest.suppressed_by,
             decided_from: rest.decided_from,
+            action: None,
             description: None,
         })
     }

@@ -3,6 +3,7 @@
 //! Invariant: the result depends only on the state and the entry. There is no clock, no randomness and no hash order,
 //! and the only I/O is reading records that are due to expire, that late results change, or that a removal archives.
 
+mod action;
 mod adopt_config;
 mod audit;
 mod backfill;
@@ -125,6 +126,7 @@ fn dispatch(context: &mut Context<'_>, command: &Command) -> std::io::Result<Rep
         Command::Push(push) => push::apply(context, push),
         Command::Job { resource, event } => job::apply(context, resource, event),
         Command::Estimates(all) => estimates::apply(context, all),
+        Command::ActionEvent(sequence, update) => action::apply(context, *sequence, update),
         Command::StartSource(_) => Reply::Version(context.revision.0),
         Command::Feed(feeding) => feed::apply(context, feeding),
         Command::DropSource(source) => feed::drop_source(context, source),

@@ -272,6 +272,8 @@ pub enum Command {
     SwapKv(Box<KvSwap>),
     /// Shard: replaces the estimates of resources. Requires [`model::health::ESTIMATE_RULES`].
     Estimates(Vec<(ResourceId, Estimates)>),
+    /// Shard: publishes the event with this number of an action's run. Requires [`model::event::ACTION_RULES`].
+    ActionEvent(model::Sequence, Box<model::event::ActionUpdate>),
 }
 
 /// The parameters with which a group is bootstrapped.

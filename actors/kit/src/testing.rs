@@ -37,6 +37,7 @@ pub fn event(shard: u32, offset: u64) -> Event {
         metrics: Metrics { cpu_usage_percent: Some(91.2), ..Metrics::default() },
         suppressed_by: None,
         decided_from: None,
+        action: None,
         description: None,
     }
 }

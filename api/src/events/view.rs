@@ -21,7 +21,8 @@ pub struct EventView {
     #[schema(examples("//home/shard/3"))]
     pub source: String,
     /// Event type: `io.bellwether.infrastructure.` followed by `resource.declared.v1`, `status.updated.v1`,
-    /// `resource.changed.v1` (the declaration changed) or `resource.removed.v1`. Later versions may add types.
+    /// `resource.changed.v1` (the declaration changed), `resource.removed.v1` or `action.updated.v1`.
+    /// Later versions may add types.
     pub r#type: String,
     /// Resource id.
     pub subject: String,
@@ -68,6 +69,9 @@ pub struct EventDataView {
     /// The resource as it was declared at that time. Absent in events of version 0.2.0 and earlier.
     #[schema(nullable = false)]
     pub resource: Option<EventResourceView>,
+    /// Only in `action.updated.v1`: `name`, `run`, `state`, `resource_id`, `by` and `detail`.
+    #[schema(value_type = Option<Object>, nullable = false)]
+    pub action: Option<Value>,
     /// Inputs of the decision, if requested.
     #[schema(value_type = Option<Object>, nullable = false)]
     pub decided_from: Option<Value>,

@@ -58,7 +58,6 @@ pub(super) fn publish(
     let sequence = resource.state.sequence.next();
     let offset = context.state.head.outbox_head.next();
     resource.state.sequence = sequence;
-    context.state.head.outbox_head = offset;
     let event = Event {
         kind,
         resource_id: resource.id().clone(),
@@ -78,7 +77,15 @@ pub(super) fn publish(
         decided_from: decided_from.map(Box::new),
         description: (context.rules() >= DESCRIPTION_RULES)
             .then(|| Box::new((&*resource.spec).into())),
+        action: None,
     };
+    append(context, event);
+}
+
+/// Stores an event that has the next offset.
+pub(super) fn append(context: &mut Context<'_>, event: Event) {
+    let Event { offset, sequence, .. } = event;
+    context.state.head.outbox_head = offset;
     let index = context.keys.event(&event.resource_id, event.incarnation, sequence.0);
     context.put(index, &offset.0);
     let record = OutboxRecord { at: context.now(), event };
@@ -88,7 +95,9 @@ pub(super) fn publish(
 fn previous_of(kind: EventKind, resource: &Resource) -> Option<HealthStatus> {
     match kind {
         EventKind::Removed => Some(resource.status()),
-        EventKind::Declared | EventKind::StatusUpdated | EventKind::Changed => None,
+        EventKind::Declared | EventKind::StatusUpdated | EventKind::Changed | EventKind::Action => {
+            None
+        }
     }
 }
 

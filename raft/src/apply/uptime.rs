@@ -38,7 +38,7 @@ pub(super) fn on_event(context: &mut Context<'_>, resource: &Resource, kind: Eve
     }
     match kind {
         EventKind::Declared | EventKind::StatusUpdated => mark(context, resource),
-        EventKind::Changed => {}
+        EventKind::Changed | EventKind::Action => {}
         EventKind::Removed => {
             let from = context.keys.resource(Kind::Mark, resource.id());
             context.delete_range(from.clone(), after(&from));

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 use model::{
     HealthStatus, Millis, Resource, ResourceId, Sequence, ShardId,
+    event::{ACTION_RULES, ActionUpdate},
     health::{ESTIMATE_RULES, Estimates},
     rollup::ClusterHealth,
     selector::Selector,
@@ -45,6 +46,27 @@ impl Shards {
             return Box::pin(std::future::ready(Err(ProposeError::OlderNodes(shard))));
         }
         self.propose(shard, Command::Estimates(estimates))
+    }
+
+    /// Publishes an event of an action's run. A retry is safe.
+    ///
+    /// # Errors
+    /// See [`ProposeError`].
+    pub fn publish_action(
+        &self,
+        sequence: model::Sequence,
+        update: ActionUpdate,
+    ) -> BoxFuture<'_, Result<Committed, ProposeError>> {
+        let subject = update.subject();
+        let shard = self.shard_of(&subject);
+        if self.groups().group(shard).replica.state.read().head.rules_version < ACTION_RULES {
+            return Box::pin(std::future::ready(Err(ProposeError::OlderNodes(shard))));
+        }
+        let request = Some(format!("{subject}:{sequence}"));
+        self.propose(
+            shard,
+            Envelope { request, command: Command::ActionEvent(sequence, Box::new(update)) },
+        )
     }
 
     fn propose_envelope(

@@ -118,7 +118,7 @@ fn action_and_status(event: &Event) -> Option<(&'static str, &'static str)> {
     match event.kind {
         EventKind::Declared => Some(("created", status.unwrap_or("stopped"))),
         EventKind::Removed => Some(("deleted", "deleted")),
-        EventKind::Changed => None,
+        EventKind::Changed | EventKind::Action => None,
         EventKind::StatusUpdated if status == event.previous.and_then(status_name) => None,
         EventKind::StatusUpdated => {
             status.map(|now| (if now == "running" { "started" } else { "stopped" }, now))

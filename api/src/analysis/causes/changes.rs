@@ -94,6 +94,7 @@ impl<'a> Changes<'a> {
             EventKind::Declared => declaration("was added"),
             EventKind::Removed => declaration("was removed"),
             EventKind::Changed => declaration("its declaration changed"),
+            EventKind::Action => None,
             EventKind::StatusUpdated => {
                 let (from, to) = (event.previous?, event.status);
                 let is_first_result = to == HealthStatus::Healthy && event.sequence.0 <= 2;

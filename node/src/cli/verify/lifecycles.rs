@@ -86,6 +86,7 @@ fn check_first_event(event: &ParsedEvent, from_start: bool) -> Option<String> {
         (EventKind::Declared, sequence) => {
             Some(format!("was declared with sequence {sequence}, not 1"))
         }
+        (EventKind::Action, 1) => None,
         (_, 0 | 1) => Some(format!("has sequence {} without being declared", event.sequence)),
         (_, sequence) if from_start => {
             Some(format!("begins with sequence {sequence}; the events from 1 on are missing"))

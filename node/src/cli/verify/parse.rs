@@ -212,10 +212,16 @@ impl ParsedEvent {
 }
 
 fn kind(name: &str) -> Result<EventKind, String> {
-    [EventKind::Declared, EventKind::StatusUpdated, EventKind::Removed, EventKind::Changed]
-        .into_iter()
-        .find(|kind| kind.type_name() == name)
-        .ok_or_else(|| format!("`{name}` is not a known type of event"))
+    [
+        EventKind::Declared,
+        EventKind::StatusUpdated,
+        EventKind::Removed,
+        EventKind::Changed,
+        EventKind::Action,
+    ]
+    .into_iter()
+    .find(|kind| kind.type_name() == name)
+    .ok_or_else(|| format!("`{name}` is not a known type of event"))
 }
 
 fn fingerprint(line: &[u8]) -> u64 {

@@ -49,6 +49,7 @@ impl History {
             metrics: Metrics::default(),
             suppressed_by: None,
             decided_from: None,
+            action: None,
             description: None,
         };
         let cluster =

@@ -29,7 +29,7 @@ use crate::{
 };
 
 /// Number of command kinds. Add new ones to [`Any::command`] too.
-const KINDS: u8 = 41;
+const KINDS: u8 = 42;
 
 fn kind(command: &Command) -> u8 {
     match command {
@@ -74,6 +74,7 @@ fn kind(command: &Command) -> u8 {
         Command::AdvanceMaintenance { .. } => 38,
         Command::SwapKv(_) => 39,
         Command::Estimates(_) => 40,
+        Command::ActionEvent(..) => 41,
     }
 }
 
@@ -403,6 +404,11 @@ impl Any {
                 let metrics = [(self.text(), Estimate { adaptive_limit, exhaustion })].into();
                 let estimates = Estimates { computed_at: self.wall(), metrics };
                 Command::Estimates(vec![(self.id(), estimates)])
+            }
+            41 => {
+                let (name, run) = (self.text(), self.number());
+                let update = model::event::ActionUpdate { name, run, ..Default::default() };
+                Command::ActionEvent(model::Sequence(self.number()), Box::new(update))
             }
             31 => Command::Samples(self.text().into_bytes().into()),
             32 => Command::Forwarded { receiver: self.text(), upto: vec![self.number()] },
