@@ -4,6 +4,7 @@
 //! top-level keys. That function uses the [`Context`] for the shared sections and decodes its own sections directly.
 //! `tests.rs` has a complete example.
 
+mod actions;
 pub mod applied;
 mod context;
 mod cycles;

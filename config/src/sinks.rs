@@ -134,7 +134,7 @@ fn sink(
 }
 
 /// Validates a file that a sink refers to, and returns its path.
-fn file(path: &Path, file_content: FileContent) -> Result<String, String> {
+pub(crate) fn file(path: &Path, file_content: FileContent) -> Result<String, String> {
     match file_content {
         FileContent::Output if path.is_dir() => {
             return Err(format!("{} is a directory", path.display()));

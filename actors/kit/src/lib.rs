@@ -2,6 +2,7 @@
 //!
 //! Invariant: this crate depends neither on any specific kind nor on replication, so a kind compiles without RocksDB.
 
+pub mod action;
 pub mod annotations;
 #[cfg(feature = "chaos")]
 pub mod chaos;

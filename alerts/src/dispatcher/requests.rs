@@ -21,6 +21,8 @@ pub enum LeaderRequest {
     Release(u64, String),
     /// Outcomes of notifications sent by a former leader.
     Receipts(Vec<Receipt>),
+    /// Adds an entry to the timeline of an incident.
+    Annotate(u64, String),
 }
 
 /// Marks alerts as being worked on, so that they are neither repeated nor escalated.
@@ -58,6 +60,11 @@ impl Dispatcher {
             }
             Some(LeaderRequest::Receipts(all)) => {
                 all.iter().for_each(|receipt| self.record_outcome(receipt, now));
+            }
+            Some(LeaderRequest::Annotate(id, text)) => {
+                if let Some(incident) = self.incident_mut(id) {
+                    incident.add_to_timeline(now.wall, &text);
+                }
             }
             None => {}
         }

@@ -1,0 +1,67 @@
+//! Conditions under which no call is made. They are checked when a run is requested, and until its call begins.
+
+use model::HealthStatus;
+
+use super::{Inputs, Ledger, Monitored, Share};
+use crate::{Action, Cause, Run};
+
+/// Fewer failing resources are never a mass failure, so that an action with one or two targets can run.
+const MIN_MASS_FAILURE: usize = 5;
+
+impl Ledger {
+    /// A person may act on a resource in any health, so most guards apply only to alerts and schedules.
+    pub(super) fn check_guards(
+        &self,
+        action: &Action,
+        run: &Run,
+        inputs: &Inputs<'_>,
+    ) -> Result<(), String> {
+        if let Some(stop) = &self.head.stop {
+            return Err(format!(
+                "{} has stopped all actions; see `bellwether actions resume`",
+                stop.author.name
+            ));
+        }
+        let target = inputs.target_of(run);
+        match &target {
+            None if action.needs_target() => return Err("there is no target".to_owned()),
+            Some(target) if !action.selects(&target.spec) => {
+                return Err(format!("the action does not select {}", target.spec.id));
+            }
+            _ if run.cause == Cause::Manual => return Ok(()),
+            Some(target) => check_health(target)?,
+            None => {}
+        }
+        // An approver usually acknowledges the incident first.
+        let muted = inputs.alert_of(run).and_then(|alert| alert.muted.as_ref());
+        if let Some(muted) = muted.filter(|_| !is_left_to_approver(run)) {
+            return Err(format!("the alert is {muted}"));
+        }
+        check_share(action, inputs.inventory.selected(action).1, "selected resources")?;
+        check_share(action, inputs.inventory.overall(), "monitored resources")
+    }
+}
+
+fn is_left_to_approver(run: &Run) -> bool {
+    run.state == crate::State::AwaitingApproval || run.approved_by.is_some()
+}
+
+fn check_health(target: &Monitored) -> Result<(), String> {
+    Err(match (target.status, &target.suppressed_by) {
+        (HealthStatus::Unknown, _) => "the target's health is UNKNOWN".to_owned(),
+        _ if target.is_in_maintenance => "the target is in maintenance".to_owned(),
+        (_, Some(cause)) => format!("the target's problem is caused by {cause}"),
+        _ if target.is_flapping => "the target is flapping".to_owned(),
+        _ => return Ok(()),
+    })
+}
+
+fn check_share(action: &Action, Share { failing, total }: Share, of: &str) -> Result<(), String> {
+    let percent = action.max_unhealthy_percent;
+    if failing >= MIN_MASS_FAILURE && failing * 100 > total * percent {
+        return Err(format!(
+            "mass failure: {failing} of the {total} {of} are CRITICAL or UNKNOWN, and `max_unhealthy` is {percent}%"
+        ));
+    }
+    Ok(())
+}

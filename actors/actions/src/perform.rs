@@ -1,0 +1,117 @@
+//! Performs one step of a run on this node, on another node or on an agent.
+
+use std::{panic::AssertUnwindSafe, time::Duration};
+
+use futures_util::FutureExt;
+use kit::action::{ActionError, Call, Step, StepOutput};
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, sleep};
+
+use crate::{Action, Actions, Request, Run, action::Runner, ledger::encode};
+
+const CALL: &str = "actions.step";
+/// Time for a response to travel between nodes.
+const TRANSIT: Duration = Duration::from_secs(2);
+/// Time for which the result of a call is offered to the leader, which may have changed.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(60);
+const RETRY_DELAY: Duration = Duration::from_millis(250);
+
+pub(crate) type StepResult = Result<StepOutput, ActionError>;
+
+/// The operation and its credentials are not sent: each node takes them from its own file.
+#[derive(Serialize, Deserialize)]
+struct StepRequest {
+    digest: String,
+    call: Call,
+    step: Step,
+}
+
+pub(crate) fn register_call(service: &Actions) {
+    service.shards.register_call(CALL, service.clone(), |service, body, _| async move {
+        let request = serde_json::from_slice(&body).map_err(|error| error.to_string())?;
+        // A separate task, so that the call is not cut off if the leader dies.
+        let result = tokio::spawn(async move { service.perform_here(&request).await }).await;
+        result.map(|result| encode(&result)).map_err(|error| error.to_string())
+    });
+}
+
+impl Actions {
+    pub(crate) async fn prepare(&self, run: &Run) -> StepResult {
+        // The guards are checked again afterwards, and must then see the target's current health and maintenance.
+        if let Some(id) = run.resource() {
+            let caught_up = self.shards.barrier(self.shards.shard_of(id)).await;
+            caught_up
+                .map_err(|error| ActionError::Failed(format!("cannot read the target: {error}")))?;
+        }
+        self.perform(run, Step::Prepare).await
+    }
+
+    /// Makes the call of a run whose intent is stored, and reports the result to the leader.
+    pub(crate) async fn execute(self, run: Run) {
+        let result = self.perform(&run, Step::Execute(run.plan.clone().unwrap_or_default())).await;
+        let (report, until) =
+            (Request::Executed(run.call.run, result), Instant::now() + REPORT_TIMEOUT);
+        while self.submit(report.clone()).await.is_err() && Instant::now() < until {
+            sleep(RETRY_DELAY).await;
+        }
+    }
+
+    pub(crate) async fn inspect(&self, run: &Run) -> StepResult {
+        self.perform(run, Step::Inspect(run.plan.clone().unwrap_or_default())).await
+    }
+
+    async fn perform(&self, run: &Run, step: Step) -> StepResult {
+        let request = StepRequest { digest: run.digest.clone(), call: run.call.clone(), step };
+        let action = self.definition(&request)?;
+        let timeout = action.timeout.as_duration();
+        match (&action.runner, &run.location) {
+            (Runner::Node { .. }, None) => self.perform_here(&request).await,
+            (Runner::Node { .. }, Some(node)) => self.perform_on(node, &request, timeout).await,
+            (Runner::Agent { action, .. }, Some(agent)) => {
+                self.hub.perform_action(agent, action, &request.call, &request.step, timeout).await
+            }
+            (Runner::Agent { .. }, None) => Err(ActionError::Failed(
+                "no agent monitors the target; set `agent.name`".to_owned(),
+            )),
+        }
+    }
+
+    async fn perform_on(&self, name: &str, request: &StepRequest, timeout: Duration) -> StepResult {
+        let missing = || {
+            ActionError::Failed(format!("there is no node {name}; see `bellwether cluster status`"))
+        };
+        let node = self.shards.node_named(name).ok_or_else(missing)?;
+        if node == self.shards.node_id() {
+            return self.perform_here(request).await;
+        }
+        let response =
+            self.shards.call_node(node, CALL, encode(request), (timeout, timeout + TRANSIT)).await;
+        let result = response
+            .and_then(|body| serde_json::from_slice(&body).map_err(|error| error.to_string()));
+        result
+            .map_err(|error| ActionError::Unknown(format!("no result from node {name}: {error}")))?
+    }
+
+    async fn perform_here(&self, request: &StepRequest) -> StepResult {
+        let action = self.definition(request)?;
+        let Runner::Node { operation, .. } = &action.runner else {
+            return Err(ActionError::Failed("only an agent can perform this action".to_owned()));
+        };
+        let executor = operation.executor(&self.context);
+        let step = request.step.perform(&*executor, &request.call, action.timeout.as_duration());
+        let result = AssertUnwindSafe(step).catch_unwind().await;
+        result.unwrap_or_else(|_| {
+            Err(ActionError::Unknown("internal error; see the node's log".to_owned()))
+        })
+    }
+
+    fn definition(&self, request: &StepRequest) -> Result<Action, ActionError> {
+        let found =
+            self.configured().iter().find(|action| action.digest == request.digest).cloned();
+        found.ok_or_else(|| {
+            ActionError::Failed(
+                "the action has changed, or differs between the nodes' files".to_owned(),
+            )
+        })
+    }
+}

@@ -1,0 +1,143 @@
+//! A node's handle to actions: it serves queries from its replica, and forwards requests to the leader.
+
+use std::{sync::Arc, time::Duration};
+
+use hub::Hub;
+use kit::action::ActionContext;
+use model::event::ACTION_RULES;
+use pager::Pager;
+use raft::{Role, Shards};
+use tokio::{
+    sync::{mpsc, oneshot, watch},
+    time::timeout,
+};
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
+
+use crate::{
+    Action, Request, RequestError, Run, Stop, leader,
+    ledger::{self, Head, encode},
+    perform,
+};
+
+const CALL: &str = "actions.request";
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
+/// Time that shutdown waits for calls in flight.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(4);
+pub(crate) const MAX_QUEUED_REQUESTS: usize = 256;
+
+pub(crate) type Response = Result<Vec<Run>, RequestError>;
+pub(crate) type Queued = (Request, oneshot::Sender<Response>);
+
+/// Handle to this node's action service. Cheap to clone.
+#[derive(Clone)]
+pub struct Actions {
+    pub(crate) shards: Shards,
+    pub(crate) pager: Pager,
+    pub(crate) hub: Hub,
+    pub(crate) context: ActionContext,
+    pub(crate) configured: watch::Receiver<Arc<[Action]>>,
+    /// Calls outlive the leadership that started them. Once this is closed, no new one starts.
+    pub(crate) calls: TaskTracker,
+    queue: mpsc::Sender<Queued>,
+    stop: CancellationToken,
+}
+
+impl Actions {
+    /// Starts the service. It follows changes of `configured`.
+    #[must_use]
+    pub fn start(
+        shards: &Shards,
+        pager: &Pager,
+        hub: &Hub,
+        context: ActionContext,
+        configured: watch::Receiver<Arc<[Action]>>,
+    ) -> Self {
+        let (queue, queued) = mpsc::channel(MAX_QUEUED_REQUESTS);
+        let service = Self {
+            shards: shards.clone(),
+            pager: pager.clone(),
+            hub: hub.clone(),
+            context,
+            configured,
+            calls: TaskTracker::new(),
+            queue,
+            stop: CancellationToken::new(),
+        };
+        shards.register_call(CALL, service.clone(), |service, body, _| async move {
+            let request = serde_json::from_slice(&body).map_err(|error| error.to_string())?;
+            Ok(encode(&service.enqueue(request).await))
+        });
+        perform::register_call(&service);
+        tokio::spawn(
+            service.stop.clone().run_until_cancelled_owned(leader::run(service.clone(), queued)),
+        );
+        service
+    }
+
+    /// Starts no more calls, and waits briefly for those in flight.
+    pub async fn stop(&self) {
+        self.calls.close();
+        let _ = timeout(DRAIN_TIMEOUT, self.calls.wait()).await;
+        self.stop.cancel();
+    }
+
+    /// Returns the actions in this node's configuration.
+    #[must_use]
+    pub fn configured(&self) -> Arc<[Action]> {
+        Arc::clone(&self.configured.borrow())
+    }
+
+    /// Returns the stop that is in effect, from the local replica.
+    #[must_use]
+    pub fn stopped(&self) -> Option<Stop> {
+        serde_json::from_slice::<Head>(&self.shards.active_record(ledger::HEAD)?).ok()?.stop
+    }
+
+    /// Returns a run from the local replica.
+    #[must_use]
+    pub fn run(&self, id: u64) -> Option<Run> {
+        serde_json::from_slice(&self.shards.active_record(&ledger::run_key(id))?).ok()
+    }
+
+    /// Returns the runs in the local replica, newest first.
+    pub fn runs(&self) -> impl Iterator<Item = Run> + use<> {
+        let records = self.shards.active_records(ledger::RUNS).into_iter().rev();
+        records.filter_map(|(_, bytes)| serde_json::from_slice(&bytes).ok())
+    }
+
+    /// Has the leader decide and store a request, and returns the runs that it concerns.
+    ///
+    /// # Errors
+    /// See [`RequestError`].
+    pub async fn submit(&self, request: Request) -> Result<Vec<Run>, RequestError> {
+        self.shards.meta_barrier().await.map_err(unavailable)?;
+        if self.shards.rules_version() < ACTION_RULES {
+            return Err(unavailable("actions are supported once every node runs this version"));
+        }
+        let role = *self.shards.meta_role().borrow();
+        let Role::Follower { leader } = role else { return self.enqueue(request).await };
+        let leader = leader.ok_or_else(|| unavailable("the cluster is electing a leader"))?;
+        let response = self.shards.call_node(
+            leader,
+            CALL,
+            encode(&request),
+            (REQUEST_TIMEOUT, REQUEST_TIMEOUT),
+        );
+        serde_json::from_slice(&response.await.map_err(unavailable)?).map_err(unavailable)?
+    }
+
+    async fn enqueue(&self, request: Request) -> Response {
+        let (reply, response) = oneshot::channel();
+        self.queue
+            .try_send((request, reply))
+            .map_err(|_| unavailable("the leader is busy or stopping"))?;
+        let response = timeout(REQUEST_TIMEOUT, response).await.ok().and_then(Result::ok);
+        response.unwrap_or_else(|| Err(unavailable("the leader did not confirm the request")))
+    }
+}
+
+fn unavailable(reason: impl std::fmt::Display) -> RequestError {
+    RequestError::Unavailable(format!(
+        "{reason}; check `bellwether actions history` before you retry"
+    ))
+}

@@ -1,0 +1,104 @@
+//! Reads the ledger's inputs from this node's replicas.
+
+use std::{
+    cell::{OnceCell, RefCell},
+    collections::BTreeMap,
+    rc::Rc,
+    sync::Arc,
+};
+
+use alerts::Dispatcher;
+use kit::action::Target;
+use model::{HealthStatus, ResourceId, WallTime};
+use raft::Shards;
+
+use crate::{
+    Action,
+    ledger::{Firing, Inventory, Monitored, Share},
+};
+
+type Selected = (Rc<[ResourceId]>, Share);
+
+/// The resources during one pass of the leader. Each selection is computed at most once, and only if it is needed.
+pub(crate) struct LocalInventory<'a> {
+    shards: &'a Shards,
+    selected: RefCell<BTreeMap<String, Selected>>,
+    overall: OnceCell<Share>,
+}
+
+impl<'a> LocalInventory<'a> {
+    pub(crate) fn new(shards: &'a Shards) -> Self {
+        Self { shards, selected: RefCell::default(), overall: OnceCell::new() }
+    }
+
+    fn select(&self, action: &Action) -> Selected {
+        let all = self.shards.shard_ids().flat_map(|shard| self.shards.resources(shard));
+        let rows: Vec<_> = all.filter(|row| action.selects(&row.spec)).collect();
+        let ids = rows.iter().map(|row| row.id().clone()).collect();
+        (ids, Share::of(rows.iter().map(|row| (row.status(), 1))))
+    }
+}
+
+impl Inventory for LocalInventory<'_> {
+    fn get(&self, id: &ResourceId) -> Option<Monitored> {
+        let row = self.shards.local_resource(id)?;
+        let target = Target::from(&*row);
+        let source =
+            target.source.as_ref().and_then(|id| self.shards.local_resource(&id.parse().ok()?));
+        let specs = || [&row].into_iter().chain(&source).map(|row| &row.spec);
+        Some(Monitored {
+            spec: Arc::clone(&row.spec),
+            target,
+            incarnation: row.identity.incarnation,
+            status: row.state.health.beneath(),
+            is_in_maintenance: row.status() == HealthStatus::Maintenance,
+            suppressed_by: row.state.suppressed_by.as_ref().map(|(cause, _)| cause.clone()),
+            is_flapping: row.state.health.is_flapping(),
+            node: specs()
+                .filter(|spec| spec.probe_agent.is_none())
+                .find_map(|spec| spec.check.node())
+                .map(str::to_owned),
+            agent: specs().find_map(|spec| spec.probe_agent.clone()),
+        })
+    }
+
+    fn selected(&self, action: &Action) -> Selected {
+        self.selected
+            .borrow_mut()
+            .entry(action.name.clone())
+            .or_insert_with(|| self.select(action))
+            .clone()
+    }
+
+    fn overall(&self) -> Share {
+        *self.overall.get_or_init(|| Share::of(self.shards.health_counts()))
+    }
+}
+
+/// Returns the alerts that can trigger actions. Posted ones cannot: any reporter could then choose a target, and the
+/// alerts about actions are posted, too.
+pub(crate) fn firing(
+    dispatcher: &Dispatcher,
+    settings: &pager::Settings,
+    now: WallTime,
+) -> BTreeMap<String, Firing> {
+    let mute_reasons = dispatcher.mute_reasons(&settings.dispatch, now);
+    let own = dispatcher
+        .alerts()
+        .filter(|(_, alert)| alert.is_firing() && alert.origin != Dispatcher::POSTED);
+    own.map(|(id, alert)| {
+        let muted = mute_reasons
+            .get(&id)
+            .map(|reason| format!("muted: {}", dispatcher.describe_mute(reason)));
+        let firing = Firing {
+            labels: alert.labels.clone(),
+            resource: alert.labels.get("resource_id").map(|id| ResourceId::from_natural(id)),
+            is_outage: alert.is_outage(),
+            incident: alert.incident,
+            muted: muted
+                .or_else(|| alert.taken_by.as_ref().map(|by| format!("acknowledged by {by}"))),
+        };
+        (format!("{:020}/{id}", alert.fired.unwrap_or_default().time.0), firing)
+    })
+    .collect()
+}
