@@ -7,6 +7,7 @@
 //! - no response is sent before the state behind it is durable on a majority.
 
 mod access;
+mod actions;
 mod agents;
 mod alerting;
 mod analysis;
@@ -53,9 +54,14 @@ mod view;
 mod waiting;
 mod watch;
 
+pub use self::actions::view::{
+    ActionDecisionView, ActionListView, ActionRequestView, ActionRunListView, ActionRunView,
+    ActionStopView, ActionView,
+};
 pub use access::{Group, OidcAuth};
 pub use config::{
-    AppliedConfig, ConfigChanges, ConfigFacts, ConfigRefusal, ConfigSnapshot, ResourceIds,
+    AppliedConfig, ConfigChanges, ConfigDrift, ConfigFacts, ConfigRefusal, ConfigSnapshot,
+    ResourceIds,
 };
 pub use cost::CostHook;
 pub use grpc::{WatchMessage, serve_grpc, v1};

@@ -11,9 +11,9 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::{
     access::{self, Call},
-    agents, alerting, analysis, backup, cluster, config, cost, coverage, dashboards, dependencies,
-    docs, events, graphql, health, layer, links, maintenance, metrics, pages, ping, prometheus,
-    recent, resources, sinks, situation, sources,
+    actions, agents, alerting, analysis, backup, cluster, config, cost, coverage, dashboards,
+    dependencies, docs, events, graphql, health, layer, links, maintenance, metrics, pages, ping,
+    prometheus, recent, resources, sinks, situation, sources,
     state::ApiState,
     status, uptime, usage, watch,
 };
@@ -112,6 +112,14 @@ fn standard_routes(api: &ApiState) -> OpenApiRouter<ApiState> {
         .add(Call::CreateToken, routes!(access::create_token))
         .add(Call::ListTokens, routes!(access::list_tokens))
         .add(Call::RevokeToken, routes!(access::revoke_token))
+        .add(Call::ListActions, routes!(actions::list_actions))
+        .add(Call::ListActions, routes!(actions::list_runs))
+        .add(Call::ListActions, routes!(actions::get_run))
+        .add(Call::RunAction, routes!(actions::requests::run_action))
+        .add(Call::ApproveActionRun, routes!(actions::requests::approve_run))
+        .add(Call::RejectActionRun, routes!(actions::requests::reject_run))
+        .add(Call::StopActions, routes!(actions::requests::stop_actions))
+        .add(Call::ResumeActions, routes!(actions::requests::resume_actions))
         .add(Call::ListAgents, routes!(agents::list_agents))
         .add(Call::RevokeAgent, routes!(agents::revoke_agent))
         .add(Call::CreateAgentToken, routes!(agents::tokens::create_token))

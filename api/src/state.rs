@@ -106,6 +106,8 @@ pub struct Hooks {
     pub analyzer: Option<analyzer::Analyzer>,
     /// The registry and the connections of agents. Without it, agents are rejected.
     pub agents: Option<hub::Hub>,
+    /// The action service. Without it, its routes return 404.
+    pub actions: Option<actions::Actions>,
     /// Files of the web UI; may be empty.
     pub pages: Pages,
     /// The public status pages.
@@ -203,6 +205,7 @@ impl Default for Hooks {
             pager: None,
             analyzer: None,
             agents: None,
+            actions: None,
             pages: &[],
             status_pages: StatusPages::default(),
             links: Links::default(),

@@ -3,6 +3,7 @@
 //! Invariant: the harness shares no code with the system under test, except `model` types used to build inputs
 //! (cursors, times). Its event checker is an independent implementation.
 
+pub mod actions;
 pub mod agent;
 pub mod binary;
 pub mod broker;
@@ -26,6 +27,7 @@ pub mod namespace;
 pub mod node;
 pub mod numbered;
 pub mod opensearch;
+pub mod operations;
 pub mod oracle;
 pub mod ports;
 pub mod process;

@@ -5,6 +5,7 @@ use raft::AuditRecord;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
+use super::Caller;
 use crate::{
     error::{ApiError, rejection_error},
     state::ApiState,
@@ -40,6 +41,18 @@ impl ApiState {
         let Some(audit_record) = self.audit_record(object) else { return Ok(()) };
         let written = self.shards().with_audit(Some(audit_record)).record_external_action().await?;
         written.map_err(|reason| rejection_error(&reason, &"audit log"))
+    }
+
+    /// Audits a request that was rejected as the caller's fault. The rejection stands even if this fails.
+    pub(super) async fn audit_rejection(&self, caller: Caller, name: &str, error: &ApiError) {
+        if !error.status().is_client_error() {
+            return;
+        }
+        let (name, after) = (&format!("{name:.300}"), json!({"rejected": error.detail()}));
+        let object = Object { name, before: Value::Null, after };
+        if let Err(failure) = self.with_caller(caller).write_audit_record(object).await {
+            tracing::warn!(error = failure.detail(), "cannot audit a rejected request");
+        }
     }
 
     /// Returns true if changes are audited. The previous state is read only in that case.

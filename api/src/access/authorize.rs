@@ -32,8 +32,14 @@ pub(crate) async fn guard(
     let admitted = authorize(&api, call, request.headers(), request.extensions()).await;
     match admitted.and_then(|caller| Ok((api.rate_limits().acquire_call(&caller)?, caller))) {
         Ok((_share, caller)) => {
+            let audited = call.audits_rejections().then(|| (caller.clone(), request.uri().clone()));
             request.extensions_mut().insert(caller);
-            next.run(request).await
+            let response = next.run(request).await;
+            let error = response.extensions().get::<ApiError>();
+            if let Some(((caller, uri), error)) = audited.zip(error) {
+                Box::pin(api.audit_rejection(caller, uri.path(), error)).await;
+            }
+            response
         }
         Err(error) => error.into_response(),
     }
@@ -93,7 +99,12 @@ async fn resolve_caller(
         slot.fill(&caller);
     }
     api.rate_limits().check_call_rate(&caller)?;
-    check_permission(call, role, caller.scope())?;
+    if let Err(error) = check_permission(call, role, caller.scope()) {
+        if call.audits_rejections() {
+            Box::pin(api.audit_rejection(caller, "actions", &error)).await;
+        }
+        return Err(error);
+    }
     Ok(caller)
 }
 

@@ -85,6 +85,13 @@ calls! {
     AcceptPorts: Requirement::Scoped(Write),
     PutMaintenance: Requirement::Scoped(Write),
     DeleteMaintenance: Requirement::Scoped(Write),
+    // Actions. Any operator can stop them all, but only an administrator can undo that.
+    ListActions: Requirement::Scoped(Read),
+    RunAction: Requirement::Scoped(Write),
+    ApproveActionRun: Requirement::Scoped(Write),
+    RejectActionRun: Requirement::Scoped(Write),
+    StopActions: Requirement::Unscoped(Write),
+    ResumeActions: Requirement::Unscoped(Manage),
     // Bills include charges that belong to no resource.
     GetCost: Requirement::Unscoped(Read),
     // These combine all resources with alerts, series and the configuration.
@@ -179,6 +186,18 @@ impl Call {
             Requirement::Scoped(access_right) => Some((of(access_right), true)),
             Requirement::Unscoped(access_right) => Some((of(access_right), false)),
         }
+    }
+
+    /// Returns true if a rejected attempt is audited, too.
+    pub(crate) const fn audits_rejections(self) -> bool {
+        matches!(
+            self,
+            Self::RunAction
+                | Self::ApproveActionRun
+                | Self::RejectActionRun
+                | Self::StopActions
+                | Self::ResumeActions
+        )
     }
 
     /// Returns the call for a gRPC method path, or `None` if the method is unknown.

@@ -174,7 +174,7 @@ pub(crate) async fn acknowledge_incident(
         let duration =
             fields.optional("for_seconds", integer(1, 31_536_000)).map(Millis::from_secs);
         Acknowledgement {
-            by: name(&api, by),
+            by: author_name(&api, by),
             comment: comment.unwrap_or_default(),
             lasts: duration,
         }
@@ -200,11 +200,11 @@ pub(crate) async fn release_incident(
     NamePath(id): NamePath,
     query: Query,
 ) -> Result<Json<IncidentView>, ApiError> {
-    change(&api, &id, query, |number| LeaderRequest::Release(number, name(&api, None))).await
+    change(&api, &id, query, |number| LeaderRequest::Release(number, author_name(&api, None))).await
 }
 
 /// Returns a decoder for a string with a length limit in characters, as JSON Schema counts it.
-fn characters(max: usize) -> impl Fn(&serde_json::Value) -> Result<String, String> {
+pub(crate) fn characters(max: usize) -> impl Fn(&serde_json::Value) -> Result<String, String> {
     move |value| {
         Some(text(4 * max)(value)?)
             .filter(|found| found.chars().count() <= max)
@@ -212,7 +212,8 @@ fn characters(max: usize) -> impl Fn(&serde_json::Value) -> Result<String, Strin
     }
 }
 
-fn name(api: &ApiState, given: Option<String>) -> String {
+/// Returns the caller's name, or the given one if authentication is disabled.
+pub(crate) fn author_name(api: &ApiState, given: Option<String>) -> String {
     Some(api.caller().name())
         .filter(|known| !known.is_empty())
         .or(given)

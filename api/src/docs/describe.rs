@@ -19,7 +19,7 @@ use crate::{
     view::check_schemas,
 };
 
-const TAGS: [(&str, &str); 12] = [
+const TAGS: [(&str, &str); 13] = [
     ("resources", "Monitored resources and their health"),
     ("events", "Live and historical events"),
     ("maintenance", "Planned maintenance windows"),
@@ -29,6 +29,7 @@ const TAGS: [(&str, &str); 12] = [
     ("uptime", "Uptime reports and status pages"),
     ("dashboards", "Overview of current problems, and saved dashboards"),
     ("cluster", "Bellwether's own nodes, shards and configuration"),
+    ("actions", "Actions, their runs and approvals"),
     ("agents", "Agents, and the tokens with which they enrol"),
     ("access", "Tokens, sign-in and the audit log"),
     ("operations", "Health checks, metrics and node operations"),

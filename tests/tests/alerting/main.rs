@@ -1,6 +1,8 @@
 //! End-to-end tests of alerts, incidents and uptime, with amtool, promtool and a real mail server.
 
+mod actions;
 mod amtool;
+mod cli_actions;
 mod counters;
 mod delivery;
 mod mail;

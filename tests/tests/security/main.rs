@@ -1,5 +1,6 @@
 //! Security tests: how a node responds to hostile requests, and how legitimate users authenticate.
 
+mod actions;
 mod audit;
 mod credentials;
 mod editor;
