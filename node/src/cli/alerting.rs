@@ -122,7 +122,7 @@ fn texts(list: &Value, key: &str) -> Vec<String> {
 }
 
 /// Prints a list as a table, or `if_empty` if it has no items.
-fn print_list(
+pub(super) fn print_list(
     all: &Value,
     names: Vec<String>,
     (table, if_empty): (&TableView, &str),

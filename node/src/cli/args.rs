@@ -164,6 +164,9 @@ pub(crate) enum Command {
     Series(SeriesCommand),
     #[command(flatten)]
     Alerting(AlertingCommand),
+    /// Run, approve and stop the configured actions, such as restarts
+    #[command(subcommand)]
+    Actions(super::actions::ActionsCommand),
     #[command(flatten)]
     Analysis(AnalysisCommand),
     /// Run the node's anomaly detection, forecasts or cause ranking on CSV files

@@ -75,7 +75,7 @@ async fn list_for_resource(
                     &event.time,
                     kind(event),
                     &before,
-                    &status.health_status,
+                    health(event),
                     &status.reason,
                 ]);
             }
@@ -124,14 +124,20 @@ fn show(change: &Change, wanted: Option<&str>, output: &Output) -> Result<(), Cl
     })
 }
 
-/// `declared`, `changed`, `transition` or `removed`, by the CloudEvents type.
+/// `declared`, `changed`, `transition`, `removed` or `action`, by the CloudEvents type.
 pub(super) fn kind(event: &EventView) -> &'static str {
     match &event.r#type {
         kind if kind.contains(".declared.") => "declared",
         kind if kind.contains(".removed.") => "removed",
         kind if kind.contains(".changed.") => "changed",
+        kind if kind.contains(".action.") => "action",
         _ => "transition",
     }
+}
+
+/// Returns the health status. The run of an action has none, and its event only carries a placeholder.
+fn health(event: &EventView) -> &str {
+    if kind(event) == "action" { "-" } else { &event.data.infrastructure_status.health_status }
 }
 
 /// Formats one event. The resource column is omitted if `id` is empty.
@@ -150,14 +156,14 @@ fn status_line(
     let (before, health) =
         (status.previous_status.as_deref().unwrap_or_default(), &status.health_status);
     let change = match (kind, before) {
-        ("removed", _) => output.status("removed", 0),
+        ("removed" | "action", _) => kind.to_owned(),
         ("declared" | "changed", _) => format!("{kind} {}", output.status(health, 0)),
         (_, "") => output.status(health, 0),
         _ => format!("{} → {}", output.status(before, 0), output.status(health, 0)),
     };
     // The visible width, excluding colour escape codes.
     let plain = match (kind, before) {
-        ("removed", _) => 7,
+        ("removed" | "action", _) => kind.len(),
         ("declared" | "changed", _) => kind.len() + 1 + health.len(),
         (_, "") => health.len(),
         _ => before.len() + 3 + health.len(),

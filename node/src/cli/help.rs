@@ -47,6 +47,7 @@ pub(crate) const GROUPS: &[(&str, &[&str])] = &[
         "Alerting",
         &["alerts", "notify", "incidents", "silence", "why-not", "on-call", "route", "test"],
     ),
+    ("Remediation", &["actions"]),
     ("Cluster", &["cluster", "agent", "certs", "backup"]),
     ("Access", &["token", "whoami", "audit"]),
     ("Other", &["bench", "completion", "version"]),

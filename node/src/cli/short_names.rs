@@ -35,6 +35,7 @@ pub(super) async fn resolve_arguments(
         Command::Events(EventsCommand::Tail(args)) if args.topic.is_given() => return Ok(()),
         Command::Events(EventsCommand::Tail(args)) => args.resource.as_mut_slice(),
         Command::Events(EventsCommand::Replay(args)) => args.resources.as_mut_slice(),
+        Command::Actions(command) => command.resources_mut(),
         Command::Coverage(args) => args.id.as_mut_slice(),
         Command::Alerting(AlertingCommand::Uptime(args)) => args.id.as_mut_slice(),
         _ => return Ok(()),

@@ -1,4 +1,4 @@
-//! Conditional writes of a resource, which never overwrite another client's declaration.
+//! Conditional writes, which never overwrite another client's declaration and are never applied twice.
 
 use reqwest::{
     Method, RequestBuilder,
@@ -6,10 +6,28 @@ use reqwest::{
 };
 use serde_json::Value;
 
-use super::{Client, JsonResponse, Query, REQUEST_TIMEOUT, RESOURCES};
+use super::{Client, IDEMPOTENCY_KEY, JsonResponse, Query, REQUEST_TIMEOUT, RESOURCES};
 use crate::cli::error::CliError;
 
 impl Client {
+    /// Sends a POST that the node ignores if it has already applied one with this idempotency key.
+    ///
+    /// # Errors
+    ///
+    /// See [`CliError`].
+    pub(crate) async fn create_once(
+        &self,
+        path: &[&str],
+        body: &Value,
+        key: &str,
+    ) -> Result<JsonResponse, CliError> {
+        let complete = |request: RequestBuilder| {
+            request.timeout(REQUEST_TIMEOUT).header(IDEMPOTENCY_KEY, key).json(body)
+        };
+        let url = self.url(path, &[], &Query::new());
+        self.read(self.follow_redirects(&self.http, &Method::POST, url, complete).await?).await
+    }
+
     /// Declares a resource, unless one with this id exists.
     ///
     /// # Errors

@@ -28,6 +28,8 @@ pub(crate) enum Kind {
     Transition,
     /// A resource was removed
     Removed,
+    /// The run of an action changed its state
+    Action,
 }
 
 impl Kind {
@@ -37,6 +39,7 @@ impl Kind {
             Self::Changed => "changed",
             Self::Transition => "transition",
             Self::Removed => "removed",
+            Self::Action => "action",
         }
     }
 }
@@ -91,7 +94,7 @@ fn table(events: &[EventView]) -> TableView {
             super::kind(event),
             &or_dash(event.data.managed_by.as_ref()),
             &or_dash(status.previous_status.as_ref()),
-            &status.health_status,
+            super::health(event),
             &status.reason,
         ]);
     }
