@@ -16,6 +16,7 @@ test("a job's page has a working ping URL and schedules weekly maintenance", asy
   await expect(url).not.toHaveText(old);
   await fetch(`${await url.innerText()}/3`);
   await expect(page.getByRole("region", { name: "Summary" })).toContainText("exited with code 3");
+  await expect(page.getByText("Actions", { exact: true }), "no action is configured").toHaveCount(0);
   expect(await pageProblems(page)).toEqual([]);
 
   await page.getByRole("button", { name: "Maintenance…" }).click();

@@ -24,6 +24,7 @@ const Network = lazy(() => import("../pages/network/Network"));
 const Alerts = lazy(() => import("../pages/alerts/Alerts"));
 const Receivers = lazy(() => import("../pages/receivers/Receivers"));
 const Incident = lazy(() => import("../pages/alerts/Incident"));
+const Actions = lazy(() => import("../pages/actions/Actions"));
 const Uptime = lazy(() => import("../pages/uptime/Uptime"));
 const Capacity = lazy(() => import("../pages/capacity/Capacity"));
 const Analysis = lazy(() => import("../pages/analysis/Analysis"));
@@ -86,6 +87,7 @@ function Pages() {
             <Route path="/alerts" component={Alerts} />
             <Route path="/receivers" component={Receivers} />
             <Route path="/incidents/:id">{({ id }) => <Incident id={id} />}</Route>
+            <Route path="/actions" component={Actions} />
             <Route path="/uptime" component={Uptime} />
             <Route path="/capacity" component={Capacity} />
             <Route path="/analysis/:tab?">{({ tab }) => <Analysis tab={tab} />}</Route>

@@ -5,22 +5,21 @@ import { buildUrl, resourcePage } from "../base/url";
 import { HealthIcon } from "../components/health";
 import { Dialog } from "../components/layout";
 import { useFleet } from "../live/fleet";
-import { SECTIONS } from "./sections";
+import type { SECTIONS } from "./sections";
 
 const MAX_RESULTS = 10;
-const PAGES = [
-  ...SECTIONS,
+const SUBPAGES = [
   { path: "/receivers", name: "Receivers" },
   { path: "/analysis/changes", name: "What changed?" },
   { path: "/analysis/doctor", name: "Doctor" },
 ];
 
 /** Command palette for jumping to a page or a resource. */
-export function CommandPalette({ close }: { close: () => void }) {
+export function CommandPalette({ sections, close }: { sections: typeof SECTIONS; close: () => void }) {
   const [[typed, setTyped], [, navigate], { rows, staleReason }] = [useState(""), useLocation(), useFleet()];
   const words = typed.toLowerCase().split(/\s+/).filter(Boolean);
   const matchesInput = (text: string) => words.every((word) => text.includes(word));
-  const results: { path: string; name: string; health?: Health }[] = PAGES.filter(({ name }) =>
+  const results: { path: string; name: string; health?: Health }[] = [...sections, ...SUBPAGES].filter(({ name }) =>
     matchesInput(name.toLowerCase()),
   );
   if (words.length > 0) {

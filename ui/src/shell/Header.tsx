@@ -1,5 +1,6 @@
 import { useEffect, useState } from "react";
 import { Link, useLocation } from "wouter";
+import { useHasActions } from "../api/actions";
 import { usePermissions } from "../api/session";
 import { useShortcut } from "../base/shortcuts";
 import { HealthIcon } from "../components/health";
@@ -24,6 +25,7 @@ function Brand() {
 export function Header() {
   const [[path], { caller }] = [useLocation(), usePermissions()];
   const [open, setOpen] = useState<"menu" | "palette" | "settings">();
+  const sections = useHasActions() ? SECTIONS : SECTIONS.filter(({ path }) => path !== "/actions");
   const close = () => setOpen(undefined);
   useShortcut("?", () => setOpen("settings"));
   useEffect(() => {
@@ -51,11 +53,13 @@ export function Header() {
         Menu
       </button>
       <nav aria-label="Main" className={open === "menu" ? "open" : undefined}>
-        {SECTIONS.filter(({ allowsSelector }) => allowsSelector || !caller?.selector).map(({ path, name }) => (
-          <Link key={path} href={path} aria-current={path === currentSection ? "page" : undefined} onClick={close}>
-            {name}
-          </Link>
-        ))}
+        {sections
+          .filter(({ allowsSelector }) => allowsSelector || !caller?.selector)
+          .map(({ path, name }) => (
+            <Link key={path} href={path} aria-current={path === currentSection ? "page" : undefined} onClick={close}>
+              {name}
+            </Link>
+          ))}
       </nav>
       <button type="button" className="plain search" onClick={() => setOpen("palette")}>
         Search <kbd>Ctrl K</kbd>
@@ -63,7 +67,7 @@ export function Header() {
       <button type="button" className="plain account" onClick={() => setOpen("settings")}>
         {caller?.name || "Settings"}
       </button>
-      {open === "palette" && <CommandPalette close={close} />}
+      {open === "palette" && <CommandPalette sections={sections} close={close} />}
       {open === "settings" && <Settings close={close} />}
     </header>
   );

@@ -5,6 +5,7 @@ export const SECTIONS = [
   { path: "/topology", name: "Topology", allowsSelector: true },
   { path: "/network", name: "Network", allowsSelector: true },
   { path: "/alerts", name: "Alerts", allowsSelector: false },
+  { path: "/actions", name: "Actions", allowsSelector: true },
   { path: "/uptime", name: "Uptime", allowsSelector: true },
   { path: "/capacity", name: "Capacity", allowsSelector: true },
   { path: "/analysis", name: "Analysis", allowsSelector: true },

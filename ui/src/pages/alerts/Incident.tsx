@@ -6,6 +6,7 @@ import { now } from "../../base/clock";
 import { capitalize, formatDuration, formatTimestamp, number } from "../../base/format";
 import { useShortcut } from "../../base/shortcuts";
 import { encodeSegment } from "../../base/url";
+import { ActionsCard } from "../../components/actions/ActionsCard";
 import { Causes } from "../../components/analysis/Causes";
 import { ExternalLinks } from "../../components/ExternalLinks";
 import { Age, HealthIcon, ResourceLink } from "../../components/health";
@@ -43,6 +44,8 @@ function WhatChanged({ incident: { id, started_at, ended_at } }: { incident: Inc
 function Details({ incident }: { incident: IncidentData }) {
   const { id, started_at: start, ended_at: end, runbook, impact, affected } = incident;
   const actions = useIncidentActions();
+  const alerting = incident.alerts.flatMap(({ labels }) => labels.resource_id ?? []);
+  const targets = [...alerting.filter((one) => one === incident.cause), ...alerting, ...affected];
   useShortcut("a", () => end ?? incident.acknowledged_by ?? actions?.acknowledge([id]));
   useShortcut("m", () => end ?? actions?.silence(incident));
   return (
@@ -65,6 +68,7 @@ function Details({ incident }: { incident: IncidentData }) {
         {/* The runbook comes from a label and can be any text, so only HTTP(S) URLs become links. */}
         {runbook && <p>Runbook: {/^https?:\/\//i.test(runbook) ? <a href={runbook}>{runbook}</a> : runbook}</p>}
       </section>
+      <ActionsCard targets={[...new Set(targets)]} filter={{ incident: String(id) }} />
       <WhatChanged incident={incident} />
       {impact > 0 && (
         <Card title={`Affected resources (${number(impact)})`}>

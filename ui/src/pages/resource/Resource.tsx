@@ -7,6 +7,7 @@ import { useQuery } from "../../api/useQuery";
 import { now } from "../../base/clock";
 import { capitalize, count, number, percent, timeOfDay, typeName } from "../../base/format";
 import { buildUrl, encodeSegment } from "../../base/url";
+import { ActionsCard } from "../../components/actions/ActionsCard";
 import { Impact } from "../../components/analysis/Impact";
 import { CheckActions } from "../../components/CheckActions";
 import { Age, HealthIcon, HealthLabel, ResourceLink } from "../../components/health";
@@ -176,6 +177,7 @@ function Details({ resource }: { resource: ResourceData }) {
           <MaintenanceWindows all={covering} />
         </Card>
       )}
+      <ActionsCard targets={[id]} filter={{ resource: id }} />
       {resource.ping_url && <Heartbeat resource={resource} url={resource.ping_url} />}
       <CheckDetails query={checkDetails} title={"path" in resource.check ? "Path" : "Server"} />
       {"ports" in resource.check && <OpenPorts resource={resource} />}

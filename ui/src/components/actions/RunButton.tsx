@@ -1,0 +1,33 @@
+import { ACTIONS } from "../../api/actions";
+import type { Action } from "../../api/schemas";
+import { encodeSegment } from "../../base/url";
+import { Hint, StatList } from "../layout";
+import { Confirm } from "./Confirm";
+import { displayWord } from "./Runs";
+
+const MODE_EFFECTS: Record<string, string> = {
+  dry_run: "Shows the plan and changes nothing",
+  approve: "Runs once another person approves",
+  auto: "Runs now, without approval",
+};
+
+export function RunButton({ action: { name, description, kind, mode }, target }: { action: Action; target?: string }) {
+  return (
+    <Confirm
+      label={`Run ${name}`}
+      title={`Run ${name}`}
+      path={`${ACTIONS}/${encodeSegment(name)}/runs`}
+      body={target ? { resources: [target] } : {}}
+      done={`Requested ${name}.`}
+    >
+      {description && <Hint>{description}</Hint>}
+      <StatList
+        all={[
+          ["Action", name, kind],
+          ["Target", target ?? "None"],
+          ["Mode", displayWord(mode), MODE_EFFECTS[mode]],
+        ]}
+      />
+    </Confirm>
+  );
+}
