@@ -1,5 +1,6 @@
 //! The scenarios, in the order of the fault matrix.
 
+mod actions;
 mod agents;
 mod alerts;
 mod bit_flip;
@@ -51,6 +52,7 @@ pub const ALL: &[Scenario] = &[
     restart::LEADER_POINTS,
     samples::SAMPLES,
     alerts::ALERTS,
+    actions::ACTIONS,
     agents::AGENTS,
     follower_kill::FOLLOWER,
     majority_kill::MAJORITY,

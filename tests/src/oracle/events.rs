@@ -19,7 +19,7 @@ type IncarnationKey = (String, String);
 pub struct ParsedEvent {
     /// The CloudEvents id.
     pub id: String,
-    /// The last part of the type: `declared`, `updated` or `removed`.
+    /// The last part of the type: `declared`, `updated` or `removed`; or `action`.
     pub kind: String,
     /// The resource id.
     pub subject: String,
@@ -154,7 +154,8 @@ impl ParsedEvent {
         let kind = kind
             .strip_prefix("io.bellwether.infrastructure.")
             .context("unknown event type prefix")?;
-        let kind = kind.split('.').nth(1).context("the event type is too short")?;
+        let part = usize::from(!kind.starts_with("action."));
+        let kind = kind.split('.').nth(part).context("the event type is too short")?;
         Ok(Self {
             id: text("id")?,
             kind: kind.to_owned(),
@@ -180,7 +181,7 @@ impl ParsedEvent {
     /// Checks this event against its predecessor in the same incarnation, and returns any violation.
     fn check_follows(&self, before: Option<&Self>) -> Option<String> {
         let Some(before) = before else {
-            let begins = self.sequence == 1 && self.kind == "declared";
+            let begins = self.sequence == 1 && matches!(&*self.kind, "declared" | "action");
             return (!begins)
                 .then(|| format!("an incarnation does not start with its declaration: {self}"));
         };
