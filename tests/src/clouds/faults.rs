@@ -40,6 +40,8 @@ pub enum Fault {
     Expired,
     /// All credentials are rejected, and no new ones are issued.
     Revoked,
+    /// A permission is missing.
+    Denied,
     /// The region, API or subscription is disabled.
     Disabled,
     /// The call hangs without a response.
@@ -112,6 +114,10 @@ impl Fault {
                     (401, "InvalidAuthenticationToken"),
                 ],
                 "The credentials are not valid",
+            ),
+            Self::Denied => request.error(
+                [(403, "UnauthorizedOperation"), (403, "forbidden"), (403, "AuthorizationFailed")],
+                "You are not authorized to perform this operation",
             ),
             Self::Disabled => request.error(
                 [

@@ -15,7 +15,7 @@ const WEB: &str = "container:local:shop:web:1";
 const DB: &str = "container:local:shop:db:1";
 const SECRET: &str = "correct-horse-battery";
 
-async fn start(name: &str) -> Result<Option<Engine>> {
+pub(crate) async fn start(name: &str) -> Result<Option<Engine>> {
     if let Err(missing) = Engine::available().await {
         skip(name, &missing.to_string());
         return Ok(None);

@@ -1,5 +1,6 @@
 //! End-to-end tests of containers, units and GPUs, against real engines.
 
+mod actions;
 mod containers;
 mod dependencies;
 mod gpus;

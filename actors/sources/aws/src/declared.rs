@@ -128,7 +128,7 @@ pub(crate) fn bucket_of(url: &str) -> Option<(&str, &str)> {
     is_name.then_some((bucket, prefix))
 }
 
-const ROLE: CustomType = CustomType {
+pub(crate) const ROLE: CustomType = CustomType {
     read: |value| {
         let arn = model::decode::text(2_000)(value)?;
         account_of(&arn).map(|_| value.clone()).ok_or_else(|| {

@@ -1,6 +1,7 @@
 //! The AWS source. Each resource kind has a module with its API calls and the pure functions that map its states to
 //! health.
 
+mod action;
 mod balancers;
 mod databases;
 mod declared;
@@ -23,7 +24,10 @@ use kit::{CheckContext, CheckKind, Probe, Prober, Shared};
 
 use cloud::Http;
 
-pub use self::targets::{ListTargets, Target, ec2_targets};
+pub use self::{
+    action::ACTION,
+    targets::{ListTargets, Target, ec2_targets},
+};
 use self::{declared::Declaration, provider::Aws};
 
 /// The `aws` source kind.

@@ -151,7 +151,8 @@ impl Session {
         Ok(((config, credentials), lifetime))
     }
 
-    async fn config(&self, caller: &Caller) -> Result<SdkConfig, CallError> {
+    /// Returns the SDK configuration for the caller's account and region. It never retries.
+    pub(crate) async fn config(&self, caller: &Caller) -> Result<SdkConfig, CallError> {
         let (config, own) = self.own().await?;
         let Some(role) = self.roles.get(&caller.account) else {
             return Ok(signed(&config, &caller.region, own));

@@ -1,15 +1,15 @@
 //! A client of the Docker Engine API, which Podman also implements.
 //!
-//! Invariant: every request is a GET, with a timeout and a size limit.
+//! Invariant: every request of a source is a GET, with a timeout and a size limit.
 
 use std::{io, path::PathBuf, time::Duration};
 
-use http_body_util::{BodyExt, Empty, LengthLimitError, Limited};
+use http_body_util::{BodyExt, LengthLimitError, Limited};
 use hyper::{
-    Request, Response, StatusCode,
-    body::{Bytes, Incoming},
+    Method, Request, Response, StatusCode,
+    body::Incoming,
     client::conn::http1,
-    header::HOST,
+    header::{CONTENT_TYPE, HOST},
 };
 use hyper_util::rt::TokioIo;
 use model::WallTime;
@@ -24,7 +24,7 @@ use crate::{
 /// Maximum size of the list of containers, in bytes.
 const MAX_LIST_BYTES: usize = 32 << 20;
 /// Maximum size of a response about one container, in bytes.
-const MAX_ITEM_BYTES: usize = 2 << 20;
+pub(crate) const MAX_ITEM_BYTES: usize = 2 << 20;
 /// Maximum number of concurrent inspections, and of concurrent requests for statistics.
 pub(crate) const MAX_CONCURRENT: usize = 32;
 /// `{"type":["container"]}`. The engines name their actions differently, so those are filtered here.
@@ -74,8 +74,8 @@ pub(crate) struct Daemon {
 }
 
 /// A response, and the task that drives its connection until this is dropped.
-struct Exchange {
-    response: Response<Incoming>,
+pub(crate) struct Exchange {
+    pub(crate) response: Response<Incoming>,
     _connection: JoinSet<hyper::Result<()>>,
 }
 
@@ -115,7 +115,11 @@ impl Daemon {
         Ok(Events { exchange, lines: EventLines::default() })
     }
 
-    async fn json<T: DeserializeOwned>(&self, path: &str, limit: usize) -> Result<T, ApiError> {
+    pub(crate) async fn json<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        limit: usize,
+    ) -> Result<T, ApiError> {
         let read = async {
             let mut exchange = self.get(path).await?;
             let body = Limited::new(exchange.response.body_mut(), limit).collect().await;
@@ -137,21 +141,38 @@ impl Daemon {
         timeout(self.timeout, request).await.unwrap_or_else(late)
     }
 
-    async fn get(&self, path: &str) -> Result<Exchange, ApiError> {
-        let stream =
-            UnixStream::connect(&self.socket).await.map_err(|error| match error.kind() {
-                io::ErrorKind::PermissionDenied => ApiError::Denied,
-                _ => ApiError::failed(error),
-            })?;
+    pub(crate) async fn dial(&self) -> Result<UnixStream, ApiError> {
+        UnixStream::connect(&self.socket).await.map_err(|error| match error.kind() {
+            io::ErrorKind::PermissionDenied => ApiError::Denied,
+            _ => ApiError::failed(error),
+        })
+    }
+
+    /// Sends one request, whose body is JSON or empty.
+    pub(crate) async fn exchange(
+        &self,
+        stream: UnixStream,
+        method: Method,
+        path: &str,
+        body: String,
+    ) -> Result<Exchange, ApiError> {
         let handshake = http1::handshake(TokioIo::new(stream)).await;
         let (mut sender, connection) = handshake.map_err(ApiError::failed)?;
         let mut task = JoinSet::new();
         task.spawn(connection);
-        let request = Request::get(format!("{}{path}", self.prefix)).header(HOST, "docker");
-        let request = request.body(Empty::<Bytes>::new()).map_err(ApiError::failed)?;
+        let mut request = Request::builder().method(method).uri(format!("{}{path}", self.prefix));
+        if !body.is_empty() {
+            request = request.header(CONTENT_TYPE, "application/json");
+        }
+        let request = request.header(HOST, "docker").body(body).map_err(ApiError::failed)?;
         let response = sender.send_request(request).await.map_err(ApiError::failed)?;
-        match response.status() {
-            StatusCode::OK => Ok(Exchange { response, _connection: task }),
+        Ok(Exchange { response, _connection: task })
+    }
+
+    async fn get(&self, path: &str) -> Result<Exchange, ApiError> {
+        let exchange = self.exchange(self.dial().await?, Method::GET, path, String::new()).await?;
+        match exchange.response.status() {
+            StatusCode::OK => Ok(exchange),
             StatusCode::NOT_FOUND => Err(ApiError::NotFound),
             StatusCode::FORBIDDEN => {
                 Err(ApiError::Forbidden(path.split('?').next().unwrap_or(path).to_owned()))

@@ -39,6 +39,8 @@ pub(crate) struct Inventory {
     pub(crate) inherited: HashMap<ResourceId, (WallTime, bool)>,
     /// The resources as last published.
     pub(crate) resources: BTreeMap<ResourceId, ResourceLookup>,
+    /// The id of the container of each published resource.
+    pub(crate) container_ids: HashMap<ResourceId, String>,
     /// The length of the last list, which may exceed [`MAX_CONTAINERS`].
     pub(crate) listed: usize,
     /// `None` if events are forbidden.
@@ -194,15 +196,18 @@ impl Inventory {
         containers.retain(|_, container| !self.is_expired(container, settings.grace, now));
         self.containers = containers;
         let (chosen, mut resources) = (self.choose(settings, now), BTreeMap::new());
+        let mut container_ids = HashMap::new();
         for (identity, container) in &chosen {
-            let inherited = self.inherited.get(&settings.local.id("container", identity)).copied();
+            let id = settings.local.id("container", identity);
+            let inherited = self.inherited.get(&id).copied();
+            container_ids.insert(id, container.listed.id.clone());
             let rules = Rules { inherited, ..self.rules(container, now) };
             resources.extend(resource::build(settings, &rules, &chosen, &self.resources));
         }
         let gone = self.resources.keys().filter(|id| !resources.contains_key(*id));
         let changed = resources.iter().filter(|(id, new)| self.resources.get(*id) != Some(*new));
         let ids = gone.chain(changed.map(|(id, _)| id)).cloned().collect();
-        self.resources = resources;
+        (self.resources, self.container_ids) = (resources, container_ids);
         ids
     }
 

@@ -3,8 +3,10 @@
 //! Ids are `container:SOURCE:NAME`, or `container:SOURCE:PROJECT:SERVICE:NUMBER` for Compose, so they outlive a
 //! container. A check that a label requests is `container-check:SOURCE:…`.
 //!
-//! Invariant: access to the socket is equivalent to root, so only GET is sent, and the environment is never decoded.
+//! Invariant: access to the socket is equivalent to root, so the source sends only GET, and the environment is never
+//! decoded. Only `action` changes containers.
 
+mod action;
 mod api;
 mod container;
 mod declared;
@@ -27,6 +29,7 @@ use std::sync::Arc;
 use kit::{CheckContext, CheckKind, Probe, Prober, Shared, local::LocalSource};
 use model::spec::Origin;
 
+pub use self::action::ACTION;
 use self::{
     declared::Declaration,
     source::{Engine, Settings, SourceProbe},
@@ -56,6 +59,8 @@ impl Prober for Docker {
         }
         let local = LocalSource::new(check.node.as_deref(), &self.0, context)?;
         let settings = Settings::new(local, check.socket, self.0.kinds);
-        Ok(Arc::new(SourceProbe(Arc::new(Engine::new(settings)))))
+        let engine = Arc::new(Engine::new(settings));
+        action::sources::register(&engine);
+        Ok(Arc::new(SourceProbe(engine)))
     }
 }

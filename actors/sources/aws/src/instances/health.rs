@@ -10,7 +10,7 @@ use crate::transport::time;
 const TEMPORARY_EVENTS: [&str; 3] = ["instance-reboot", "system-reboot", "system-maintenance"];
 
 /// Returns the instance state name, such as `running`.
-pub(super) fn phase(instance: &Instance) -> &str {
+pub(crate) fn phase(instance: &Instance) -> &str {
     instance.state().and_then(|state| state.name()).map_or("", |name| name.as_str())
 }
 

@@ -15,6 +15,7 @@ use cloud::{
 };
 use model::{HealthStatus, WallTime};
 
+pub(crate) use self::health::phase;
 use crate::{
     session::Session,
     transport::time,

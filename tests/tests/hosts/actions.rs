@@ -1,0 +1,154 @@
+//! The `docker` action against real, private Docker and Podman daemons.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Result, ensure};
+use bellwether_tests::{
+    Config, Node, actions,
+    containers::Engine,
+    operations::{action, expect, expect_failure_after_approval, with, word},
+};
+use serde_json::{Value, json};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional},
+    net::{UnixListener, UnixStream},
+};
+
+use crate::{containers::start, sources::Monitor};
+
+const WEB: &str = "container:local:shop:web:1";
+/// With the labels of Compose, the resource remains while the container is renamed and replaced.
+const RUN_WEB: &str = "run --detach --name web --label team=shop --stop-timeout 0 \
+                       --label com.docker.compose.project=shop --label com.docker.compose.service=web \
+                       --label com.docker.compose.container-number=1 busybox \
+                       sh -c 'echo started; exec sleep 1000'";
+
+/// Starts a proxy that forwards reads. It forbids changes, or loses their responses.
+fn proxy(engine: &Engine, name: &str, forbids: bool) -> Result<PathBuf> {
+    let (daemon, path) = (engine.socket(), engine.socket().with_file_name(name));
+    let listener = UnixListener::bind(&path)?;
+    tokio::spawn(async move {
+        while let Ok((client, _)) = listener.accept().await {
+            tokio::spawn(forward(client, daemon.clone(), forbids));
+        }
+    });
+    Ok(path)
+}
+
+async fn forward(mut client: UnixStream, daemon: PathBuf, forbids: bool) -> Result<()> {
+    let mut request = Vec::with_capacity(8_192);
+    client.read_buf(&mut request).await?;
+    let is_read = request.starts_with(b"GET");
+    if forbids && !is_read {
+        return Ok(client
+            .write_all(b"HTTP/1.1 403 Forbidden\r\ncontent-length: 0\r\n\r\n")
+            .await?);
+    }
+    let mut daemon = UnixStream::connect(daemon).await?;
+    daemon.write_all(&request).await?;
+    // Of the two requests of `create`, the second loses its response.
+    if is_read || String::from_utf8_lossy(&request).contains("/containers/create") {
+        copy_bidirectional(&mut client, &mut daemon).await?;
+    } else {
+        daemon.read_u8().await?;
+    }
+    Ok(())
+}
+
+fn docker(name: &str, operation: &str, socket: &Path) -> Value {
+    let mut keys = json!({"operation": operation});
+    if operation == "create" {
+        keys["template"] = json!({"Image": "busybox", "Cmd": ["sleep", "1000"], "StopSignal": "SIGKILL",
+            "Labels": {"team": "shop"}, "HostConfig": {"NetworkMode": "none"}});
+    }
+    action(name, ("docker", &json!({"socket": socket})), keys)
+}
+
+async fn monitor(engine: &Engine) -> Result<Monitor> {
+    let (socket, lossy) = (engine.socket(), proxy(engine, "lossy", false)?);
+    let mut all = vec![
+        with(
+            docker("heal", "restart", &socket),
+            &json!({"when": "critical", "verify": "1m", "resources": [WEB]}),
+        ),
+        with(docker("approved", "stop", &socket), &json!({"mode": "approve"})),
+        docker("forbidden", "stop", &proxy(engine, "read-only", true)?),
+    ];
+    for operation in ["create", "stop", "start", "restart", "delete"] {
+        all.push(docker(operation, operation, &socket));
+        all.push(docker(&format!("lossy-{operation}"), operation, &lossy));
+    }
+    let source = json!({"docker": {"name": "local", "socket": socket}, "interval": "1s", "timeout": "900ms"});
+    let config =
+        Config::new().shards(2).extra(&format!("sources: [{source}]\nactions: {}\n", json!(all)));
+    Ok(Monitor { agent: None, node: Node::start(&config).await? })
+}
+
+async fn restart_a_failed_container(engine: &Engine, monitor: &Monitor) -> Result<()> {
+    let client = &monitor.node.client();
+    engine.cli(RUN_WEB).await?;
+    monitor.expect(WEB, "HEALTHY", "").await?;
+    engine.cli("kill web").await?;
+    let run = actions::wait_for(client, "heal", "succeeded").await?;
+    ensure!(run["trigger"] == "alert", "{run}");
+    monitor.expect(WEB, "HEALTHY", "").await.map(drop)
+}
+
+async fn perform_each_operation(
+    engine: &Engine,
+    monitor: &Monitor,
+    prefix: &str,
+    text: &str,
+) -> Result<()> {
+    let (client, create) = (&monitor.node.client(), format!("{prefix}create"));
+    let name = word(&expect(client, &create, "", "succeeded", text).await?, &format!("{create}-"));
+    let id = format!("container:local:{name}");
+    monitor.expect(&id, "HEALTHY", "actions.bellwether.dev/cluster").await?;
+    for (operation, status) in
+        [("stop", "exited"), ("start", "running"), ("restart", "running"), ("delete", "")]
+    {
+        expect(client, &format!("{prefix}{operation}"), &id, "succeeded", text).await?;
+        let found = engine.cli(&format!("inspect --format {{{{.State.Status}}}} {name}")).await;
+        let found = found.unwrap_or_default().replace("stopped", "exited");
+        ensure!(found == status, "{found} after {operation}");
+    }
+    Ok(())
+}
+
+async fn reject_wrong_targets(engine: &Engine, monitor: &Monitor) -> Result<()> {
+    let client = &monitor.node.client();
+    expect(client, "delete", WEB, "failed", "was not created by an action").await?;
+    expect(client, "forbidden", WEB, "failed", "permission denied").await?;
+    let declared = json!({"name": "web", "type": "CONTAINER", "labels": {"team": "shop"}, "check": {"push": {"ttl": "1h"}}});
+    client.put("container:other:web", &declared, "declared").await?.success()?;
+    expect(client, "stop", "container:other:web", "failed", "was declared").await?;
+
+    let run = expect(client, "approved", WEB, "awaiting_approval", "stop container web").await?;
+    engine.cli("rename web old").await?;
+    engine.cli(&RUN_WEB.replace("--detach", "--detach --label version=second")).await?;
+    monitor.expect(WEB, "HEALTHY", r#""version":"second""#).await?;
+    expect_failure_after_approval(client, &run, "was replaced").await?;
+    engine.cli("exec web true").await.map(drop)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn integration_hosts_actions_restart_a_failed_container_once_and_change_no_other()
+-> Result<()> {
+    let Some(engine) = start("docker").await? else { return Ok(()) };
+    let monitor = monitor(&engine).await?;
+    tokio::try_join!(
+        restart_a_failed_container(&engine, &monitor),
+        perform_each_operation(&engine, &monitor, "", "completed"),
+        perform_each_operation(&engine, &monitor, "lossy-", "it took effect"),
+    )?;
+    reject_wrong_targets(&engine, &monitor).await?;
+    let starts = engine.cli("logs old").await?;
+    ensure!(starts == "started\nstarted", "{starts}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn integration_hosts_actions_change_the_containers_of_podman() -> Result<()> {
+    let Some(engine) = start("podman").await? else { return Ok(()) };
+    perform_each_operation(&engine, &monitor(&engine).await?, "", "completed").await
+}
