@@ -42,6 +42,15 @@ impl Client {
         Self { trusts_config: false, ..self }
     }
 
+    /// A client with the same address policy and other secrets.
+    ///
+    /// # Errors
+    /// TLS cannot be configured.
+    pub fn with_secrets(&self, secrets: Secrets) -> Result<Self, SetupError> {
+        let client = Self::new(Resolver::system(), self.policy.clone(), secrets)?;
+        Ok(Self { trusts_config: self.trusts_config, ..client })
+    }
+
     /// A client with the system's resolver, no address policy and no secrets.
     ///
     /// # Errors

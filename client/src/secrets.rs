@@ -5,7 +5,10 @@
 
 use std::{
     collections::BTreeMap,
+    fmt::Debug,
     path::{Path, PathBuf},
+    pin::Pin,
+    sync::Arc,
 };
 
 use model::{
@@ -28,17 +31,32 @@ pub struct Secret {
     pub origins: Vec<AllowedOrigin>,
 }
 
-/// The node's `secrets:` map.
+/// Secrets that belong to the author of a check, who may therefore send them anywhere.
+pub trait SecretStore: Debug + Send + Sync {
+    /// Returns the value of a secret, or the reason why it is unavailable.
+    fn read<'a>(
+        &'a self,
+        name: &'a str,
+    ) -> Pin<Box<dyn Future<Output = Result<String, String>> + Send + 'a>>;
+}
+
+/// The node's `secrets:` map, or a store that replaces it.
 #[derive(Debug, Clone, Default)]
-pub struct Secrets(BTreeMap<String, Secret>);
+pub struct Secrets(BTreeMap<String, Secret>, Option<Arc<dyn SecretStore>>);
 
 impl FromIterator<(String, Secret)> for Secrets {
     fn from_iter<I: IntoIterator<Item = (String, Secret)>>(entries: I) -> Self {
-        Self(entries.into_iter().collect())
+        Self(entries.into_iter().collect(), None)
     }
 }
 
 impl Secrets {
+    /// Looks up all names in `store`, and has none of the node's secrets.
+    #[must_use]
+    pub fn of_store(store: Arc<dyn SecretStore>) -> Self {
+        Self(BTreeMap::new(), Some(store))
+    }
+
     /// Reads a password or token that will be sent to all of `to`, without its final line break.
     ///
     /// # Errors
@@ -82,6 +100,7 @@ impl Secrets {
         to: &SecretDestination,
     ) -> Result<(), ProbeError> {
         let name = match (secret, declared) {
+            (SecretRef::Named(_), _) if self.1.is_some() => return Ok(()),
             (SecretRef::Named(name), _) => name,
             (SecretRef::File(_), Origin::Config) => return Ok(()),
             (SecretRef::File(_), Origin::Api) => {
@@ -110,6 +129,13 @@ impl Secrets {
         secret: &SecretRef,
         budget: Budget,
     ) -> Result<(PathBuf, Vec<u8>), ProbeError> {
+        if let (SecretRef::Named(name), Some(store)) = (secret, &self.1) {
+            let value = tokio::time::timeout_at(budget.end(), store.read(name)).await;
+            let value =
+                value.unwrap_or_else(|_| Err(format!("reading the secret {name} timed out")));
+            let value = value.map_err(|detail| ProbeError::missed(Miss::Secret, detail))?;
+            return Ok((name.into(), value.into_bytes()));
+        }
         let path = match secret {
             SecretRef::File(path) => PathBuf::from(path),
             SecretRef::Named(name) => self.entry(name)?.file.clone(),

@@ -1,6 +1,7 @@
-//! Combines the node's file, the applied configuration and the stored receivers into the active settings.
+//! Combines the node's file, the applied configuration and the stored receivers and rules into the active settings.
 //!
-//! Invariant: a new leader refreshes them before it loads the alerts, so it never drops a receiver's delivery state.
+//! Invariant: a new leader refreshes them before it loads the alerts, so it never drops a receiver's delivery state
+//! or a rule's alerts.
 
 use std::{sync::Arc, time::Duration};
 
@@ -10,7 +11,7 @@ use serde_json::Value;
 use tokio::{task::block_in_place, time::sleep};
 use tracing::{error, warn};
 
-use crate::{Settings, Shared};
+use crate::{Settings, Shared, stored_rules::StoredRules};
 
 /// Key prefix of the stored receivers.
 pub(crate) const RECEIVER: &str = "receiver/";
@@ -24,6 +25,7 @@ pub(crate) struct Layers {
     config_version: u64,
     applied: Option<Settings>,
     stored: Vec<(String, Arc<[u8]>)>,
+    rules: StoredRules,
 }
 
 /// Parses only `alerts`, because the rest of a document can be very large.
@@ -50,7 +52,7 @@ impl Layers {
     /// Reads the local replica. Returns true if a layer has changed.
     fn update(&mut self, shards: &Shards) -> bool {
         let before = std::mem::replace(&mut self.stored, shards.active_records(RECEIVER));
-        let is_changed = before != self.stored;
+        let is_changed = self.rules.update(shards) || before != self.stored;
         let Some((version, document)) = shards.applied_document(self.config_version) else {
             return is_changed;
         };
@@ -78,6 +80,7 @@ impl Layers {
             }
             settings = settings.with_applied(applied.clone());
         }
+        settings.rules.extend(self.rules.groups().cloned());
         for (key, record) in &self.stored {
             let receiver = &key[RECEIVER.len()..];
             if let Err(reason) = settings.add_stored(receiver, record) {

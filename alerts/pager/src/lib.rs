@@ -19,6 +19,7 @@ mod rules;
 mod self_alerts;
 mod send;
 mod settings;
+mod stored_rules;
 mod test_message;
 mod unstored;
 mod uptime;
@@ -36,6 +37,7 @@ pub use receivers::forms;
 pub use registry::{ReceiverChange, ReceiverError, ReceiverStatus};
 pub use rules::Evaluations;
 pub use settings::{ALERTMANAGER_KEYS, Alertmanager, KEYS, Settings, SettingsContext};
+pub use stored_rules::decode_rule_object;
 use tokio::{
     runtime::{Builder, Handle, Runtime},
     sync::{Semaphore, watch},

@@ -18,7 +18,7 @@ use series::Batch;
 use tokio::time::{Instant, sleep};
 use tracing::warn;
 
-use crate::{Settings, Shared, leader_state::LeaderState};
+use crate::{Settings, Shared, leader_state::LeaderState, stored_rules};
 
 /// Key of the record from which other nodes read the evaluation status.
 const STATUS_KEY: &str = "rules";
@@ -90,7 +90,7 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), n
         (group.interval.unwrap_or(settings.evaluation_interval), independent_batches(&group.rules));
     let mut written_series: Vec<WrittenSeries> =
         group.rules.iter().map(|_| WrittenSeries::default()).collect();
-    let mut refilled = ShardTime(0);
+    let (mut refilled, mut held_until) = (ShardTime(0), ShardTime(0));
     loop {
         let now = leader.now();
         let wait = Millis(interval.0 - now.wall.0.cast_unsigned() % interval.0);
@@ -112,12 +112,15 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), n
         {
             refilled = slot.time.plus(GAP_GRACE);
         }
+        if stored_rules::is_disconnected(&leader.shared.shards, group) {
+            held_until = slot.time.plus(GAP_GRACE);
+        }
         for range in &batches {
             errors.extend(
                 evaluate(
                     (&leader, &settings),
                     (number, range.clone()),
-                    (slot, interval, refilled.since(slot.time)),
+                    (slot, interval, refilled.since(slot.time), slot.time < held_until),
                     &mut written_series[range.clone()],
                 )
                 .await,
@@ -153,7 +156,7 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), n
 async fn evaluate(
     (leader, settings): (&LeaderState, &Arc<Settings>),
     (number, range): (usize, Range<usize>),
-    (slot, interval, keep): (Now, Millis, Millis),
+    (slot, interval, keep, is_held): (Now, Millis, Millis, bool),
     written_series: &mut [WrittenSeries],
 ) -> Vec<Option<String>> {
     let (history, timeout) =
@@ -199,6 +202,12 @@ async fn evaluate(
                         .collect();
                 }
                 let mut dispatcher = leader.dispatcher.lock();
+                if is_held {
+                    wanted.splice(
+                        ..0,
+                        stored_rules::still_firing(rule, dispatcher.alerts_of(&rule.origin)),
+                    );
+                }
                 dispatcher.raise(&rule.origin, wanted, rule.keep_firing_for.max(keep), slot);
                 WrittenSeries::alerts_series(dispatcher.alerts_of(&rule.origin))
             }

@@ -43,6 +43,16 @@ kubernetes:
   limits: []
   # Store the `kube_*` series of kube-state-metrics, and scrape kubelets and cAdvisor. Adds the permissions for that.
   metrics: false
+  # Read Check and MaintenanceWindow objects. Adds the permission to list them.
+  custom_resources: false
+  # Write their status, so that `kubectl get checks` shows health. Adds the permission to patch that status.
+  write_status: false
+  # Read ServiceMonitor, PodMonitor, Probe and PrometheusRule objects. Adds the permission to list them.
+  prometheus_operator: false
+
+# Namespaces whose Checks and monitors may use that namespace's Secrets and ConfigMaps. Adds the permission to get them.
+# Anyone who can create such an object there can then obtain those Secrets.
+secretNamespaces: []
 
 # Additional `resources`, `sources`, `templates` and `defaults`, as in a configuration file. A Job applies them to the
 # cluster on installation and on each upgrade. Entries that are no longer listed here are removed.

@@ -15,7 +15,9 @@ use kit::Probes;
 use raft::{Shards, legacy_calls::REGION_CHECK};
 use serde::{Serialize, de::DeserializeOwned};
 
-use super::{accepted_ports::reviewed, running_probes::RunningProbes};
+use super::{
+    accepted_ports::reviewed, custom_resources::ExtendProbe, running_probes::RunningProbes,
+};
 use crate::{
     config::{Config, Node},
     kinds::has_details,
@@ -46,7 +48,7 @@ impl LocalNode {
 /// Returns the probe factory, which delegates checks that belong on other nodes. Also registers the handlers that run
 /// checks for other nodes, with at most `max_concurrent` concurrent region checks.
 pub(super) fn build_probe(
-    probes: Probes,
+    (probes, extend): (Probes, ExtendProbe),
     local_node: LocalNode,
     max_concurrent: usize,
     (shards, running, hub): (&Shards, &RunningProbes, &Hub),
@@ -87,7 +89,7 @@ pub(super) fn build_probe(
             }
             None => {
                 runner.release(&spec.id);
-                let probe = probes.build(spec, origin);
+                let probe = extend(spec, probes.build(spec, origin));
                 if has_details(&spec.check) || probe.source().is_some() {
                     running.local.insert(&spec.id, &probe);
                 }

@@ -34,9 +34,17 @@ pub(crate) fn probes(
     client: Arc<Client>,
     stores: Option<(Arc<dyn SeriesStore>, Arc<dyn DiagnosisStore>)>,
 ) -> Probes {
+    Probes::new(shared(config, client, stores), CHECKS)
+}
+
+pub(super) fn shared(
+    config: &Config,
+    client: Arc<Client>,
+    stores: Option<(Arc<dyn SeriesStore>, Arc<dyn DiagnosisStore>)>,
+) -> Shared {
     let (series, diagnoses) = stores.unzip();
     let (node, sections) = (config.node.name.clone(), config.sections.clone());
-    Probes::new(Shared { client, node, sections, kinds: KINDS, series, diagnoses }, CHECKS)
+    Shared { client, node, sections, kinds: KINDS, series, diagnoses }
 }
 
 fn address_policy(config: &Config) -> AddressPolicy {

@@ -52,8 +52,13 @@ pub use query::{QUERY_TIMEOUT, QueryContext};
 pub use reload::RELOADABLE_KEYS;
 pub use reports::{AGENT_LABEL, AgentReport, AgentWriter};
 pub use resources::{ITEM, PREFIX, label_name, series_name, was_selected};
-pub use scrape::{TargetState, discovery::ListTargets};
-pub use settings::{Alerting, FileReader, KEYS, Settings, SettingsContext, files};
+pub use scrape::{
+    TargetState,
+    discovery::{ListTargets, kubernetes::KubernetesApi},
+};
+pub use settings::{
+    Alerting, FileReader, KEYS, MonitorFile, MonitorJob, Settings, SettingsContext, files,
+};
 use threads::Threads;
 
 /// Temporary failure of the history service; a retry may succeed.
@@ -83,6 +88,8 @@ struct Shared {
     settings: Settings,
     /// The latest settings, of which only the [`RELOADABLE_KEYS`] apply.
     reloaded: watch::Sender<Arc<Settings>>,
+    /// The jobs that run in addition to those of the settings.
+    monitors: parking_lot::Mutex<Vec<MonitorJob>>,
     /// Memory limit in bytes for series, the head and queries together.
     memory: usize,
     store: OnceLock<Result<Store, String>>,
@@ -145,6 +152,7 @@ impl History {
             targets: scrape::TargetStates::default(),
             otlp: otlp::State::default(),
             pushes: leader::Writer::default(),
+            monitors: parking_lot::Mutex::default(),
             reloaded: watch::Sender::new(Arc::new(settings.clone())),
             shards,
             settings,

@@ -7,7 +7,7 @@ use std::{collections::HashMap, sync::Arc};
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::{History, Settings, Shared, forward, scrape};
+use crate::{History, MonitorJob, Settings, Shared, forward, scrape};
 
 /// The keys that [`History::configure`] applies. The others require a restart.
 pub const RELOADABLE_KEYS: &[&str] =
@@ -17,6 +17,12 @@ impl History {
     /// Applies the [`RELOADABLE_KEYS`] of new settings.
     pub fn configure(&self, settings: Settings) {
         self.0.reloaded.send_replace(Arc::new(settings));
+    }
+
+    /// Replaces the jobs of all monitors.
+    pub fn set_monitors(&self, jobs: Vec<MonitorJob>) {
+        *self.0.monitors.lock() = jobs;
+        self.0.reloaded.send_modify(|_| ());
     }
 }
 
@@ -50,7 +56,8 @@ struct Running {
 impl Running {
     fn update_jobs(&mut self, shared: &Arc<Shared>, settings: &Settings) {
         let mut previous = std::mem::take(&mut self.jobs);
-        for job in &settings.scrape_configs {
+        let monitors = shared.monitors.lock();
+        for job in settings.scrape_configs.iter().chain(monitors.iter().map(|job| &job.0)) {
             let sender = previous.remove(&job.name).unwrap_or_else(|| {
                 let (sender, jobs) = watch::channel(Arc::new(job.clone()));
                 shared.threads.spawn(scrape::run(Arc::clone(shared), jobs));

@@ -2,6 +2,7 @@
 
 mod access;
 mod discovery;
+mod monitors;
 mod otlp;
 mod prometheus;
 mod scrape;
@@ -25,6 +26,7 @@ use crate::{
     Endpoint,
     scrape::{Job, discovery::ListTargets, relabel::Relabel},
 };
+pub use monitors::{MonitorFile, MonitorJob};
 pub use prometheus::{Alerting, files};
 
 pub(crate) const MIN_MEMORY: u64 = 16 << 20;
@@ -43,6 +45,7 @@ pub const KEYS: &[Key] = &[
         PATH,
         "A prometheus.yml whose jobs, rules, Alertmanagers and remote write endpoints are added.",
     ),
+    monitors::KEY,
     Key::new(
         "retention",
         ValueType::Duration(MINUTE, MAX_RETENTION),
@@ -163,6 +166,8 @@ const LABELS: ValueType = ValueType::Custom(&CustomType {
 /// Configuration of the history service.
 #[derive(Debug, Clone)]
 pub struct Settings {
+    /// The files that monitors may use.
+    pub monitor_files: Vec<MonitorFile>,
     /// Retention period of samples.
     pub retention: Millis,
     /// External server that serves queries instead of this node.
@@ -228,6 +233,7 @@ impl Settings {
             read_url: table.table("read_url").and_then(|one| access::endpoint(&one, context)),
             remote_write: table.each("remote_write", |one| receiver(one, context)),
             scrape_configs: table.each("scrape_configs", |one| scrape::job(one, context)),
+            monitor_files: table.each("monitor_files", |one| monitors::file(one, context)),
             otlp: otlp::decode(&table.section("otlp")),
             label_values: limits.value("label_values"),
             labels: limits.value("labels"),

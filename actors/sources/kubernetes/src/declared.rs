@@ -149,6 +149,16 @@ sources:
             "Time between the samples of `metrics`.",
         )
         .or(Absent::Implied("\"30s\"")),
+        Key::new("custom_resources", ValueType::Bool, "Read Check and MaintenanceWindow objects.")
+            .or(Absent::Implied("false")),
+        Key::new("write_status", ValueType::Bool, "Write the status of `custom_resources`.")
+            .or(Absent::Implied("false")),
+        Key::new(
+            "prometheus_operator",
+            ValueType::Bool,
+            "Read ServiceMonitor, PodMonitor, Probe and PrometheusRule objects.",
+        )
+        .or(Absent::Implied("false")),
         Key::new("server", ValueType::Url, "URL of the API server, instead of a kubeconfig."),
         Key::new(
             "token_secret",
@@ -164,8 +174,10 @@ sources:
     const METRICS: Option<&'static [Metric]> = Some(&[
         Metric::new("objects", "", "Cached objects."),
         Metric::new("kinds_watched", "", "Object kinds that are being watched."),
+        Metric::new("api_reachable", "", "1 if the API server responds, otherwise 0."),
         Metric::new("api_latency_ms", "ms", "Response time of the API server."),
     ]);
+    const HAS_DETAILS: bool = true;
     const IS_SOURCE: bool = true;
     const RUNS_ON_AGENTS: bool = false;
 
@@ -179,6 +191,10 @@ sources:
         }
         if has("metrics_interval") && document.get("metrics") != Some(&Value::Bool(true)) {
             found.add("metrics_interval", "requires `metrics: true`");
+        }
+        let is_on = |key: &str| document.get(key) == Some(&Value::Bool(true));
+        if is_on("write_status") && !is_on("custom_resources") {
+            found.add("write_status", "requires `custom_resources: true`");
         }
         for key in ["token_secret", "certificate_authority"] {
             if !has("server") && has(key) {

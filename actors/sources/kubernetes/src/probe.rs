@@ -67,6 +67,8 @@ fn metrics(cluster_state: &ClusterState, synced: usize) -> Metrics {
     let metrics = Metrics::default().with("kinds_watched", synced as f64);
     let objects = kinds::FEEDS.iter().map(|(feed, _)| kinds::count_of(cluster_state, feed));
     let metrics = metrics.with("objects", objects.sum::<usize>() as f64);
+    // Falls before the `kube_*` series end, so that the pager can retain the alerts that depend on them.
+    let metrics = metrics.with("api_reachable", f64::from(cluster_state.outage().is_none()));
     match cluster_state.last_ping() {
         Some(ping) => metrics.with("api_latency_ms", times::millis(ping.latency)),
         None => metrics,

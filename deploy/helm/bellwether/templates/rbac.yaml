@@ -64,6 +64,50 @@ rules:
     resources: [nodes/metrics]
     verbs: [get]
   {{- end }}
+  {{- if .Values.kubernetes.custom_resources }}
+  - apiGroups: [bellwether.dev]
+    resources: [checks, maintenancewindows]
+    verbs: [list]
+  {{- end }}
+  {{- if .Values.kubernetes.write_status }}
+  {{- if not .Values.kubernetes.custom_resources }}{{ fail "kubernetes.write_status needs kubernetes.custom_resources" }}{{ end }}
+  # The only permission to write.
+  - apiGroups: [bellwether.dev]
+    resources: [checks/status, maintenancewindows/status]
+    verbs: [patch]
+  {{- end }}
+  {{- if .Values.kubernetes.prometheus_operator }}
+  - apiGroups: [monitoring.coreos.com]
+    resources: [servicemonitors, podmonitors, probes, prometheusrules]
+    verbs: [list]
+  {{- end }}
+{{- range .Values.secretNamespaces }}
+{{- if eq . $.Release.Namespace }}{{ fail "secretNamespaces must not include the release's namespace, which has the nodes' keys" }}{{ end }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: {{ $name }}-secrets
+  namespace: {{ quote . }}
+rules:
+  - apiGroups: [""]
+    resources: [secrets, configmaps]
+    verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: {{ $name }}-secrets
+  namespace: {{ quote . }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: {{ $name }}-secrets
+subjects:
+  - kind: ServiceAccount
+    name: {{ $name }}
+    namespace: {{ $.Release.Namespace }}
+{{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -7,6 +7,10 @@ kubernetes:
   namespaces: [web, db]
   exclude: app=ci
   limits: [{ rule: pvc.filling, percent: 97 }]
+  custom_resources: true
+  write_status: true
+  prometheus_operator: true
+secretNamespaces: [web]
 declarations:
   resources: [{ type: ENDPOINT, name: shop, url: "https://shop.example/" }]
   sources: [{ kubernetes: { name: other, server: "https://other.example:6443", token_secret: other } }]

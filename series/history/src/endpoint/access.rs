@@ -9,23 +9,28 @@ use std::{
     fmt,
     path::{Path, PathBuf},
     sync::Arc,
+    time::Duration,
 };
 
 use client::{
-    http::{Builder, Proxy, describe_chain},
+    Budget, ProbeError, dial,
+    http::{Builder, Proxy, describe_chain, send},
+    timings::Timings,
     tls::TlsOptions,
 };
-use model::redact::REDACTED;
+use model::{redact::REDACTED, spec::Origin};
 use parking_lot::Mutex;
 use reqwest::{
     Client, Method, RequestBuilder, Response, StatusCode,
     header::{AUTHORIZATION, HOST, HeaderMap, HeaderName, HeaderValue, LOCATION},
 };
 use rustls::ClientConfig;
+use tokio::time::Instant;
 use url::{Host, Position, Url};
 
 use super::OAuth2;
 
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_REDIRECTS: usize = 10;
 /// Maximum number of cached clients. With a `server_name`, each host needs its own.
 const MAX_CLIENTS: usize = 4_096;
@@ -60,6 +65,8 @@ pub(crate) struct HttpAccess {
     pub(crate) proxy_headers: HeaderMap,
     pub(crate) no_redirects: bool,
     pub(crate) http1_only: bool,
+    /// The client whose address policy applies, as it does to checks from the API.
+    pub(crate) policy: Option<Arc<client::Client>>,
     pub(crate) clients: Arc<Mutex<Option<Clients>>>,
 }
 
@@ -112,6 +119,31 @@ impl Secret {
 }
 
 impl HttpAccess {
+    /// Applies a client's address policy to all requests, including those for OAuth tokens.
+    pub(crate) fn restrict(&mut self, client: &Arc<client::Client>) {
+        self.policy = Some(Arc::clone(client));
+        if let Some(Auth::OAuth2(oauth2)) = &mut self.auth {
+            Arc::get_mut(oauth2).expect("a new job is not shared").access.restrict(client);
+        }
+    }
+
+    /// Enforces the address policy. For a name, returns the address to connect to, because a second lookup could return
+    /// another one.
+    async fn permitted_address(&self, url: &Url) -> Result<Option<String>, ProbeError> {
+        let Some(client) = &self.policy else { return Ok(None) };
+        let dialer = client.dialer(Origin::Api);
+        let host = dial::Host::parse(url.host_str().unwrap_or_default());
+        let port = url.port_or_known_default().unwrap_or_default();
+        if let dial::Host::Address(ip) = host {
+            return dialer.permit((ip, port).into()).map(|()| None);
+        }
+        let endpoint = dial::Endpoint { host, port };
+        let budget = Budget::until(Instant::now() + RESOLVE_TIMEOUT);
+        let mut peers = dialer.peers(&endpoint, budget, &mut Timings::default()).await?;
+        let Some(peer) = peers.next().await else { return Err(peers.exhausted(None)) };
+        Ok(Some(peer.ip().to_string()))
+    }
+
     /// Uses the token and the CA in a pod's service account directory, unless others are configured.
     pub(crate) fn default_to_service_account(&mut self, directory: &Path) {
         let file = |name: &str| Secret::File(directory.join(name));
@@ -133,7 +165,7 @@ impl HttpAccess {
             if may_have_credentials(&first, &url) {
                 request = self.authorize(request).await?;
             }
-            let response = request.send().await.map_err(describe_chain)?;
+            let response = send(request).await.map_err(describe_chain)?;
             if let (Some(Auth::OAuth2(oauth2)), StatusCode::UNAUTHORIZED) =
                 (&self.auth, response.status())
             {
@@ -174,12 +206,14 @@ impl HttpAccess {
         method: Method,
         url: Url,
     ) -> Result<RequestBuilder, String> {
+        let address =
+            Box::pin(self.permitted_address(&url)).await.map_err(ProbeError::into_detail)?;
         // reqwest takes the name for SNI from the URL, so the real host moves to the resolver and the `Host` header.
         let Some(renamed) = self.with_server_name(&url) else {
-            return Ok(self.client(None).await?.request(method, url));
+            return Ok(self.client(address).await?.request(method, url));
         };
         let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']).to_owned();
-        let request = self.client(Some(host)).await?.request(method, renamed);
+        let request = self.client(address.or(Some(host))).await?.request(method, renamed);
         Ok(request.header(HOST, &url[Position::BeforeHost..Position::AfterPort]))
     }
 

@@ -7,8 +7,9 @@ mod roles;
 #[cfg(test)]
 mod tests;
 
-use std::{collections::BTreeMap, path::Path};
+use std::{collections::BTreeMap, fmt::Debug, path::Path, sync::Arc};
 
+use futures_util::future::BoxFuture;
 use serde_json::Value;
 use series::Labels;
 
@@ -19,10 +20,18 @@ use list::Objects;
 /// Directory of a pod's service account credentials.
 pub(crate) const SERVICE_ACCOUNT_DIR: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
+/// An API server whose credentials are managed elsewhere.
+pub trait KubernetesApi: Debug + Send + Sync {
+    /// Requests a path with its query.
+    fn get<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<Value, String>>;
+}
+
 /// An entry of `kubernetes_sd_configs`.
 #[derive(Debug, Clone)]
 pub(crate) struct Kubernetes {
     pub(crate) server: Endpoint,
+    /// Receives the requests instead of `server`.
+    pub(crate) api: Option<Arc<dyn KubernetesApi>>,
     /// Identifies the server and the credentials. Entries with the same one share their list requests.
     pub(crate) connection: u64,
     pub(crate) role: String,

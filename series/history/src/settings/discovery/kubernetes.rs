@@ -84,6 +84,7 @@ pub(super) fn decode(table: &Table<'_>, context: &SettingsContext<'_>) -> Option
     let directory = (context.resolve_path)(&table.at("role"), "");
     Some(Discovery::Kubernetes(Box::new(Kubernetes {
         server: Endpoint { url: url.or_else(own_cluster)?, access },
+        api: None,
         connection: xxh3_64(
             json!([connection, directory.to_string_lossy()]).to_string().as_bytes(),
         ),

@@ -92,7 +92,10 @@ impl Kubernetes {
     async fn fetch(&self, url: &Url) -> Result<Objects, String> {
         let (mut all, mut next) = (BTreeMap::new(), url.clone());
         for _ in 0..MAX_PAGES {
-            let mut page = get_json(self.server.request(Method::GET, next).await?).await?;
+            let mut page = match &self.api {
+                Some(api) => api.get(&next[url::Position::BeforePath..]).await?,
+                None => get_json(self.server.request(Method::GET, next).await?).await?,
+            };
             if !text(&page["kind"]).ends_with("List") {
                 return Err("the response is not a list of Kubernetes objects".to_owned());
             }

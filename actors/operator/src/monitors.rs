@@ -1,0 +1,161 @@
+//! Translates a `ServiceMonitor`, `PodMonitor` or `Probe` to Prometheus's `scrape_configs`.
+//!
+//! Invariant: only listed fields are copied, so an author cannot set a file, a proxy or another discovery.
+
+pub(crate) mod credentials;
+mod relabel;
+
+use serde_json::{Value, json};
+
+use crate::object::{Kind, Object, is_name, items, text};
+
+const MAX_ENDPOINTS: usize = 50;
+const MAX_NAMESPACES: usize = 100;
+
+/// The fields of a spec or an endpoint whose key in Prometheus is the same in snake case.
+const FIELDS: &[&str] = &[
+    "/scrapeTimeout",
+    "/honorLabels",
+    "/honorTimestamps",
+    "/trackTimestampsStaleness",
+    "/followRedirects",
+    "/enableHttp2",
+    "/scrapeProtocols",
+    "/fallbackScrapeProtocol",
+    "/scrapeNativeHistograms",
+    "/nativeHistogramBucketLimit",
+    "/sampleLimit",
+    "/targetLimit",
+    "/labelLimit",
+    "/labelNameLengthLimit",
+    "/labelValueLengthLimit",
+    "/bodySizeLimit",
+    "/authorization/type",
+    "/oauth2/tokenUrl",
+    "/oauth2/scopes",
+    "/oauth2/endpointParams",
+    "/tlsConfig/serverName",
+    "/tlsConfig/insecureSkipVerify",
+    "/tlsConfig/minVersion",
+    "/tlsConfig/maxVersion",
+];
+const RENAMED: [(&str, &str); 6] = [
+    ("/interval", "/scrape_interval"),
+    ("/path", "/metrics_path"),
+    ("/scheme", "/scheme"),
+    ("/prober/path", "/metrics_path"),
+    ("/prober/scheme", "/scheme"),
+    ("/scrapeClassicHistograms", "/always_scrape_classic_histograms"),
+];
+const PROXIES: [&str; 3] = ["/proxyUrl", "/prober/proxyUrl", "/oauth2/proxyUrl"];
+
+/// Returns the endpoints with their locations. The spec of a `Probe` is its only endpoint.
+pub(crate) fn endpoints(object: &Object) -> Result<Vec<(String, &Value)>, String> {
+    let key = match object.kind {
+        Kind::ServiceMonitor => "endpoints",
+        Kind::PodMonitor => "podMetricsEndpoints",
+        _ => return Ok(vec![("spec".to_owned(), &object.spec)]),
+    };
+    let all = items(&object.spec[key]);
+    if !(1..=MAX_ENDPOINTS).contains(&all.len()) {
+        return Err(format!("spec.{key}: expected 1 to {MAX_ENDPOINTS} endpoints"));
+    }
+    Ok(all.iter().enumerate().map(|(index, one)| (format!("spec.{key}.{index}"), one)).collect())
+}
+
+/// Returns the job of an endpoint, without credentials. `watched` are the source's namespaces.
+pub(crate) fn scrape_config(
+    object: &Object,
+    (index, endpoint): (usize, &Value),
+    watched: &[String],
+) -> Result<Value, String> {
+    let Object { namespace, name, spec, .. } = object;
+    if PROXIES.iter().any(|pointer| field(endpoint, pointer).is_some()) {
+        return Err("`proxyUrl` would bypass the address policy; remove it".to_owned());
+    }
+    let monitor = |prefix: &str, role: &str| {
+        Ok::<_, String>(json!({
+            "job_name": format!("{prefix}/{namespace}/{name}/{index}"),
+            "kubernetes_sd_configs": [discovery(role, (namespace, spec), watched)?],
+            "relabel_configs": relabel::of_monitor(object, endpoint)?,
+            "params": endpoint["params"],
+        }))
+    };
+    let mut config = match object.kind {
+        Kind::ServiceMonitor => monitor("serviceMonitor", "endpointslice")?,
+        Kind::PodMonitor => monitor("podMonitor", "pod")?,
+        _ => probe(object, watched)?,
+    };
+    (config["scrape_interval"], config["scheme"]) = (json!("30s"), json!("http"));
+    let renamed = RENAMED.map(|(from, to)| (from, to.to_owned()));
+    for (from, to) in FIELDS.iter().map(|from| (*from, snake_case(from))).chain(renamed) {
+        if let Some(value) = field(endpoint, from).or_else(|| field(spec, from)) {
+            set(&mut config, &to, value.clone());
+        }
+    }
+    config["scheme"] = text(&config["scheme"]).to_lowercase().into();
+    config["metric_relabel_configs"] = relabel::of_samples(endpoint);
+    Ok(config)
+}
+
+fn probe(
+    object @ Object { namespace, name, spec, .. }: &Object,
+    watched: &[String],
+) -> Result<Value, String> {
+    let params =
+        items(&spec["params"]).iter().map(|one| (text(&one["name"]), one["values"].clone()));
+    let module = field(spec, "/module").map(|module| ("module", json!([module])));
+    let mut config = json!({
+        "job_name": format!("probe/{namespace}/{name}"),
+        "metrics_path": "/probe",
+        "params": params.chain(module).collect::<Value>(),
+        "relabel_configs": relabel::of_probe(object)?,
+    });
+    if let Some(listed) = field(spec, "/targets/staticConfig") {
+        let mut labels = listed["labels"].as_object().cloned().unwrap_or_default();
+        labels.entry("namespace").or_insert_with(|| json!(namespace));
+        config["static_configs"] = json!([{"targets": listed["static"], "labels": labels}]);
+    } else {
+        let ingress = &spec["targets"]["ingress"];
+        config["kubernetes_sd_configs"] =
+            json!([discovery("ingress", (namespace, ingress), watched)?]);
+    }
+    Ok(config)
+}
+
+/// Has no label selector, so that all monitors of a namespace share their list requests.
+fn discovery(role: &str, (own, spec): (&str, &Value), watched: &[String]) -> Result<Value, String> {
+    let selector = &spec["namespaceSelector"];
+    let mut names: Vec<&str> = items(&selector["matchNames"]).iter().map(text).collect();
+    if selector["any"] == true {
+        names = watched.iter().map(String::as_str).collect();
+    } else if names.is_empty() {
+        names.push(own);
+    } else {
+        names.retain(|name| {
+            is_name(name) && (watched.is_empty() || watched.iter().any(|one| one == name))
+        });
+        if !(1..=MAX_NAMESPACES).contains(&names.len()) {
+            return Err(format!(
+                "namespaceSelector: expected 1 to {MAX_NAMESPACES} namespaces that the source watches"
+            ));
+        }
+    }
+    let node = spec["attachMetadata"]["node"] == true;
+    Ok(json!({"role": role, "namespaces": {"names": names}, "attach_metadata": {"node": node}}))
+}
+
+/// Charts often write an empty text for a field that is not set.
+fn field<'a>(value: &'a Value, pointer: &str) -> Option<&'a Value> {
+    value.pointer(pointer).filter(|found| !found.is_null() && *found != "")
+}
+
+fn set(config: &mut Value, pointer: &str, value: Value) {
+    *pointer.split('/').skip(1).fold(config, |parent, key| &mut parent[key]) = value;
+}
+
+fn snake_case(name: &str) -> String {
+    let letters =
+        |c: char| c.is_ascii_uppercase().then_some('_').into_iter().chain([c.to_ascii_lowercase()]);
+    name.chars().flat_map(letters).collect()
+}

@@ -1,0 +1,46 @@
+//! Deletes the records and windows of sources that are no longer declared, while this node leads `meta`.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use model::{Resource, ResourceId};
+use raft::{Consistency, KvChange, Role, Shards};
+use tokio::time::sleep;
+use tracing::debug;
+
+use crate::{cluster::SOURCE_KIND, object::PREFIX, windows};
+
+const INTERVAL: Duration = Duration::from_secs(5);
+/// Keeps a log entry small. The next round deletes more.
+const MAX_DELETIONS: usize = 1_000;
+
+pub(crate) async fn run(shards: &Shards) {
+    let mut role = shards.meta_role();
+    while role.wait_for(Role::is_leader).await.is_ok() {
+        let mut by_source = BTreeMap::<ResourceId, Vec<String>>::new();
+        for (key, _) in shards.active_records(PREFIX) {
+            if let Some(source) = key.split('/').nth(2).and_then(|id| id.parse().ok()) {
+                by_source.entry(source).or_default().push(key);
+            }
+        }
+        for (source, keys) in by_source {
+            if let Err(error) = sweep(shards, &source, keys).await {
+                debug!(%source, error, "cannot delete orphaned custom resources; retrying");
+            }
+        }
+        sleep(INTERVAL).await;
+    }
+}
+
+async fn sweep(shards: &Shards, source: &ResourceId, keys: Vec<String>) -> Result<(), String> {
+    // A replica that lags may not have the source yet.
+    let read =
+        shards.get(source, Consistency::Linearizable).await.map_err(|error| error.to_string())?;
+    let is_source = |row: &Resource| row.spec.check.kind() == SOURCE_KIND;
+    if read.value.is_some_and(|row| is_source(&row.resource)) {
+        return Ok(());
+    }
+    windows::reconcile(shards, source, &[]).await?;
+    let active = keys.into_iter().take(MAX_DELETIONS).map(|key| (key, None)).collect();
+    let write = shards.write_kv(KvChange { active, ..KvChange::default() });
+    write.await.map(drop).map_err(|error| error.to_string())
+}

@@ -1,0 +1,108 @@
+//! Writes the `status` of `Check` and `MaintenanceWindow` objects, when it has changed.
+
+use std::time::Duration;
+
+use model::{HealthStatus, ResourceSpec, WallTime};
+use raft::Shards;
+use serde_json::{Value, json};
+use source_kubernetes::RequestError;
+use tokio::time::Instant;
+
+use crate::{
+    checks,
+    cluster::Clusters,
+    object::{GROUP, Kind, Object, items},
+    report::{Ignored, Report},
+    windows,
+};
+
+/// After this long, the remaining writes wait for the next pass, so that they delay no new object.
+const TIME_LIMIT: Duration = Duration::from_secs(5);
+
+pub(crate) async fn write(
+    clusters: &Clusters,
+    source: &ResourceSpec,
+    manifests: &[(Kind, Value)],
+    report: &Report,
+) -> Result<(), String> {
+    let mut patches = Vec::new();
+    for (kind, manifest) in manifests {
+        let object = Object::new(*kind, (&source.id, &source.name), manifest);
+        let status = status(&clusters.shards, &object, manifest, report.ignored.get(&object.key()));
+        if status != manifest["status"] {
+            patches.push((object, manifest, status));
+        }
+    }
+    // A reason may change with every check, and must not starve changes of health.
+    patches.sort_by_key(|(_, old, new)| old["status"]["conditions"] == new["conditions"]);
+    let (cluster, began, mut outcome) = (clusters.get(&source.id)?, Instant::now(), Ok(()));
+    for (Object { kind, namespace, name, .. }, manifest, status) in patches {
+        let path = format!("{}/{name}/status", kind.path(Some(&namespace)));
+        // The uid protects an object that has replaced this one.
+        let patch = json!({"metadata": {"uid": manifest["metadata"]["uid"]}, "status": status});
+        match cluster.api.patch(&path, &patch).await {
+            Ok(_) | Err(RequestError::NotFound) => {}
+            Err(error) => {
+                let reason =
+                    error.explain("patch", (GROUP, &format!("{}/status", kind.plural())), None);
+                outcome = Err(format!("cannot write the status of {}: {reason}", kind.plural()));
+            }
+        }
+        if began.elapsed() >= TIME_LIMIT {
+            break;
+        }
+    }
+    outcome
+}
+
+fn status(shards: &Shards, object: &Object, manifest: &Value, ignored: Option<&Ignored>) -> Value {
+    let generation = &manifest["metadata"]["generation"];
+    let condition = |name: &str, (status, reason): (&str, &str), message: &str| {
+        let mut earlier = items(&manifest["status"]["conditions"]).iter();
+        let same = earlier.find(|one| one["type"] == name && one["status"] == status);
+        let since =
+            same.map_or_else(|| json!(shards.now()), |one| one["lastTransitionTime"].clone());
+        json!({"type": name, "status": status, "reason": reason, "message": message,
+            "lastTransitionTime": since, "observedGeneration": generation})
+    };
+    let mut conditions = vec![match ignored {
+        None => condition("Accepted", ("True", "Valid"), ""),
+        Some(one) if one.has_previous => {
+            condition("Accepted", ("False", "LastValidVersionInForce"), &one.reason)
+        }
+        Some(one) => condition("Accepted", ("False", "Ignored"), &one.reason),
+    }];
+    let mut status = if object.kind == Kind::Check {
+        let id = checks::id(object);
+        let row = shards.local_resource(&id);
+        let health = row.as_ref().map_or(HealthStatus::Unknown, |row| row.status());
+        conditions.push(condition("Healthy", (is_healthy(health), &format!("{health:?}")), ""));
+        // The reason of a passed check has its latency, which would cause a write in every pass.
+        let reason =
+            row.filter(|_| health != HealthStatus::Healthy).map(|row| row.state.health.reason());
+        let reason = reason.or_else(|| ignored.map(|one| one.reason.clone())).unwrap_or_default();
+        json!({"health": health.to_string(), "reason": reason, "resource": id})
+    } else {
+        let stored = shards.active_record(&object.key());
+        let stored = stored.and_then(|record| serde_json::from_slice(&record).ok());
+        window(stored.as_ref(), shards.now())
+    };
+    (status["conditions"], status["observedGeneration"]) = (conditions.into(), generation.clone());
+    status
+}
+
+fn is_healthy(health: HealthStatus) -> &'static str {
+    match health {
+        HealthStatus::Healthy => "True",
+        HealthStatus::Warning | HealthStatus::Critical => "False",
+        HealthStatus::Unknown | HealthStatus::Maintenance => "Unknown",
+    }
+}
+
+fn window(stored: Option<&Object>, now: WallTime) -> Value {
+    let Some((window, _)) = stored.and_then(|object| windows::upcoming(object, now)) else {
+        return json!({"phase": if stored.is_some() { "Ended" } else { "Ignored" }, "start": "", "end": ""});
+    };
+    let phase = if window.starts_at <= now { "Active" } else { "Scheduled" };
+    json!({"phase": phase, "start": window.starts_at, "end": window.ends_at})
+}

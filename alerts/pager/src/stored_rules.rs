@@ -1,0 +1,89 @@
+//! The rules of `PrometheusRule` objects. They are read from `meta`, so they need no API server after a restart.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use alerts::{
+    Alert, DesiredAlert,
+    rules::{self, Group, Rule},
+};
+use model::{
+    Millis,
+    decode::{Fields, Problem, Problems},
+};
+use raft::Shards;
+use serde_json::Value;
+use tracing::error;
+
+/// Key prefix of the records, each of which has an object's `spec`.
+const PREFIX: &str = "custom/PrometheusRule/";
+const MIN_INTERVAL: Millis = Millis::from_secs(1);
+
+/// Each record with its decoded groups, by key.
+#[derive(Default)]
+pub(crate) struct StoredRules(BTreeMap<String, (Arc<[u8]>, Vec<Group>)>);
+
+/// Decodes the `spec` of a `PrometheusRule`. `name` identifies the object.
+///
+/// # Errors
+/// Every problem, each with its pointer.
+pub fn decode_rule_object(name: &str, spec: &Value) -> Result<Vec<Group>, Vec<Problem>> {
+    let problems = Problems::default();
+    let mut groups = Fields::new(spec, "", &problems)
+        .map(|fields| fields.decode_all(|fields| rules::decode(fields, name)))
+        .unwrap_or_default();
+    rules::deduplicate_origins(&mut groups);
+    for group in &mut groups {
+        group.interval = group.interval.map(|interval| interval.max(MIN_INTERVAL));
+        // A rule of the same name in another object must not resolve this one's alerts.
+        group.rules.iter_mut().for_each(|rule| rule.origin += &format!("@{name}"));
+    }
+    if problems.is_empty() { Ok(groups) } else { Err(problems.into_vec()) }
+}
+
+/// True for a group of an object whose source cannot reach its API server. Its queries may then miss the `kube_*`
+/// series, and the targets that a restarted node cannot discover.
+pub(crate) fn is_disconnected(shards: &Shards, group: &Group) -> bool {
+    let source =
+        group.file.split_once('/').and_then(|(id, _)| shards.local_resource(&id.parse().ok()?));
+    source.is_some_and(|row| row.state.metrics.get("api_reachable") == Some(0.0))
+}
+
+/// Returns the query results that keep the firing alerts of a rule as they are.
+pub(crate) fn still_firing<'a>(
+    rule: &Rule,
+    alerts: impl Iterator<Item = &'a Alert>,
+) -> Vec<DesiredAlert> {
+    let unchanged = |alert: &Alert| DesiredAlert {
+        labels: alert.labels.clone(),
+        annotations: alert.annotations.clone(),
+        value: alert.value.clone(),
+        generator_url: alert.link.clone(),
+        pending_for: rule.pending_for,
+        ..DesiredAlert::default()
+    };
+    alerts.filter(|alert| alert.is_firing()).map(unchanged).collect()
+}
+
+impl StoredRules {
+    /// Reads the local replica. Returns true if an object has changed.
+    pub(crate) fn update(&mut self, shards: &Shards) -> bool {
+        let (mut previous, mut is_changed) = (std::mem::take(&mut self.0), false);
+        for (key, record) in shards.active_records(PREFIX) {
+            let (known, mut groups) = previous.remove(&key).unwrap_or_default();
+            if known != record {
+                is_changed = true;
+                let object: Value = serde_json::from_slice(&record).unwrap_or_default();
+                match decode_rule_object(&key[PREFIX.len()..], &object["spec"]) {
+                    Ok(decoded) => groups = decoded,
+                    Err(_) => error!(key, "this node cannot decode a PrometheusRule; upgrade it"),
+                }
+            }
+            self.0.insert(key, (record, groups));
+        }
+        is_changed || !previous.is_empty()
+    }
+
+    pub(crate) fn groups(&self) -> impl Iterator<Item = &Group> {
+        self.0.values().flat_map(|(_, groups)| groups)
+    }
+}
