@@ -2,6 +2,7 @@
 //!
 //! Invariant: no redirect leaves the origin of its request, so credentials go only where they were sent.
 
+mod redact;
 mod target;
 #[cfg(test)]
 mod tests;
@@ -15,6 +16,7 @@ use reqwest::{
     redirect::{Attempt, Policy},
 };
 
+pub use redact::{Redactor, send};
 pub use target::{TargetClient, probe_error};
 
 /// Settings of an HTTP client. The default has a timeout, trusts the system's CAs, connects directly and follows no

@@ -5,13 +5,16 @@ mod oauth2;
 #[cfg(test)]
 mod tests;
 
-use client::http::{describe_chain, read_body};
+use client::http::{Redactor, describe_chain, read_body};
 use model::redact::REDACTED;
 use reqwest::{Method, RequestBuilder, Response};
 use url::Url;
 
 pub(crate) use access::{Auth, HttpAccess, Secret};
 pub(crate) use oauth2::OAuth2;
+
+/// The part of an error response that is examined. It is longer than the quote, which redaction shortens.
+const MAX_ERROR_BYTES: usize = 8 * 1_024;
 
 /// A server's URL and credentials.
 #[derive(Debug, Clone)]
@@ -57,10 +60,12 @@ impl Endpoint {
     }
 }
 
-/// Describes an error response by its status and the start of its body.
+/// Describes an error response by its status and the start of its body, without the credentials that
+/// [`client::http::send`] has recorded.
 pub(crate) async fn describe_error(mut response: Response) -> String {
     let text = response.chunk().await.ok().flatten().unwrap_or_default();
-    let text = without_query(&String::from_utf8_lossy(&text), response.url());
+    let text = String::from_utf8_lossy(&text[..text.len().min(MAX_ERROR_BYTES)]);
+    let text = Redactor::of(&response).redact(&without_query(&text, response.url()));
     format!("HTTP {}: {:.200}", response.status(), text.trim().replace(char::is_control, " "))
 }
 

@@ -166,9 +166,11 @@ async fn a_hanging_collector_loses_spans_but_blocks_neither_requests_nor_the_exi
 
 #[tokio::test]
 async fn a_web_page_and_a_rejected_token_are_reported_without_the_token() -> Result<()> {
-    for (status, body, reason) in
-        [(200, "\n<html>", "is a web page"), (401, "unknown: Bearer hunter3", "HTTP 401")]
-    {
+    for (status, body, reason) in [
+        (200, "\n<html>", "is a web page"),
+        (401, "unknown: Bearer hunter3", "HTTP 401"),
+        (400, "bad key hunter3", "bad key ***"),
+    ] {
         let collector = listen(move |_| Reply::of(status, body))?;
         let url = format!("{}/hunter3", collector.url);
         let tracing = json!({"tracing": {"otlp_url": url, "bearer_token": "hunter3"}});

@@ -96,8 +96,10 @@ impl Collector {
         let transient = |reason| Loss::of_batch(reason, Some(Duration::ZERO));
         let request = self.endpoint.request(Method::POST, self.endpoint.url.clone()).await;
         let request = request.map_err(transient)?.header(CONTENT_TYPE, "application/x-protobuf");
-        let response =
-            request.body(body).send().await.map_err(describe_chain).map_err(transient)?;
+        let response = client::http::send(request.body(body))
+            .await
+            .map_err(describe_chain)
+            .map_err(transient)?;
         if let status @ (StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) = response.status() {
             // The body is omitted, because collectors repeat the rejected token in it.
             let reason = format!("HTTP {status}; check the credentials and headers in `tracing`");

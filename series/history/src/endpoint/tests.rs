@@ -76,6 +76,23 @@ fn an_error_page_does_not_reveal_the_query() {
     assert_eq!(displayed, "Cannot POST /write?u=***&amp;p=***");
 }
 
+#[tokio::test]
+async fn an_error_page_does_not_reveal_the_credentials() {
+    let url = serve(|request| {
+        let header = request.lines().find_map(|line| line.strip_prefix("authorization: "));
+        format!("403 Forbidden\r\n\r\nhunter2 may not read ({})", header.unwrap_or("***"))
+    })
+    .await;
+    for keys in [
+        json!({"bearer_token": "hunter2"}),
+        json!({"basic_auth": {"username": "ann", "password": "hunter2"}}),
+        json!({"headers": {"X-Team": "hunter2"}}),
+    ] {
+        let error = get(&endpoint(&url, keys)).await.unwrap_err();
+        assert_eq!(error, "HTTP 403 Forbidden: *** may not read (***)");
+    }
+}
+
 #[test]
 fn contradictory_keys_are_rejected() {
     for (keys, words) in [

@@ -129,13 +129,11 @@ impl<'a> RemoteWriter<'a> {
                 .header(CONTENT_ENCODING, "snappy"),
             Err(reason) => return SendOutcome::Retry(reason, None),
         };
-        let response = match request
+        let request = request
             .header("X-Prometheus-Remote-Write-Version", "0.1.0")
             .timeout(self.receiver.timeout.as_duration())
-            .body(body)
-            .send()
-            .await
-        {
+            .body(body);
+        let response = match client::http::send(request).await {
             Ok(response) if response.status().is_success() => return SendOutcome::Accepted,
             Ok(response) => response,
             Err(error) => return SendOutcome::Retry(describe_chain(error), None),

@@ -169,7 +169,7 @@ fn groups(list: &Value, (name, origin): (&str, &str)) -> Result<Vec<Labels>, Str
 
 async fn get_json(request: RequestBuilder) -> Result<Value, String> {
     let request = request.header(ACCEPT, "application/json").timeout(REQUEST_TIMEOUT);
-    let response = request.send().await.map_err(describe_chain)?;
+    let response = client::http::send(request).await.map_err(describe_chain)?;
     serde_json::from_slice(&endpoint::body(response, MAX_RESPONSE_BYTES).await?)
         .map_err(|error| format!("the response is not JSON: {error}"))
 }
