@@ -76,7 +76,16 @@ pub fn redact_configuration(document: &mut Value, kinds: Kinds) {
     // The name of a key's header need not look secret, as with `x-honeycomb-team`.
     let headers = document.pointer_mut("/tracing/headers").and_then(Value::as_object_mut);
     headers.into_iter().flatten().for_each(|(_, value)| redact_values(value));
+    let actions = document.get_mut("actions").and_then(Value::as_array_mut).into_iter().flatten();
+    actions.filter_map(|action| action.get_mut("webhook")).for_each(redact_webhook);
     redact_document(document);
+}
+
+/// Hides the path, the query and all header values of an action's webhook. Each can be the credential.
+fn redact_webhook(webhook: &mut Value) {
+    webhook.get_mut("url").into_iter().for_each(redact_peer);
+    let headers = webhook.get_mut("headers").and_then(Value::as_object_mut);
+    headers.into_iter().flatten().for_each(|(_, value)| redact_values(value));
 }
 
 /// Hides all values but a few harmless ones, because a topic, a URL or a custom payload can each be the credential.
@@ -120,7 +129,8 @@ fn redact_peer(peer: &mut Value) {
 }
 
 /// Redacts the path and query of a URL.
-fn origin(text: &str) -> String {
+#[must_use]
+pub fn origin(text: &str) -> String {
     let Some((scheme, rest)) = text.split_once("://") else { return REDACTED.to_owned() };
     let (authority, rest) = rest.split_at(rest.find(['/', '\\', '?', '#']).unwrap_or(rest.len()));
     let rest = if rest.len() > 1 { &format!("/{REDACTED}") } else { rest };
@@ -220,6 +230,7 @@ mod tests {
         assert_eq!(displayed, "https://shop.example/a?page=1&api_key=***#top");
         assert!(is_redacted_url(&displayed) && !is_redacted_url("https://shop.example/?page=***"));
         let mut document = json!({"templates": {"web": {"check": {"http": {"headers": {"X-Token": "k3y"}}}}},
+            "actions": [{"webhook": {"url": "https://ci.example/k3y?p=k3y", "headers": {"X-Team": "k3y"}}}],
             "sinks": [{"pulsar": {"url": "pulsar://me:k3y@broker:6650"}}], "secrets": {"k3y": {"file": "a"}}});
         redact_configuration(&mut document, Kinds::default());
         assert!(!document.to_string().contains("k3y"), "{document}");

@@ -1,5 +1,5 @@
 //! Built-in probes, one module per check kind. A probe runs one check of one resource and classifies the result as in
-//! SEMANTICS 4.
+//! SEMANTICS 4. The `command` and `webhook` actions are here too.
 //!
 //! Invariant: a probe returns before its deadline, and a local error is never reported as a failure of the target.
 
@@ -18,6 +18,7 @@ pub mod push;
 pub mod systemd;
 pub mod tcp;
 pub mod tls;
+pub mod webhook;
 
 mod mysql;
 

@@ -14,6 +14,23 @@ const MAX_ARG_BYTES: usize = 4_000;
 /// Maximum length of a path, in bytes.
 const MAX_PATH_BYTES: usize = 1_000;
 
+pub(super) const PATH: Key = Key::new(
+    "path",
+    ValueType::Custom(&PROGRAM),
+    "An absolute path, or a name to search for in the standard plugin directories and in PATH.",
+)
+.required();
+pub(super) const USER: Key = Key::new(
+    "user",
+    ValueType::Text(100),
+    "The user to run the program as, if the node runs as root; defaults to the node's user.",
+);
+pub(super) const ARGS: Key = Key::new(
+    "args",
+    ValueType::List(MAX_ARGS, &ValueType::Custom(&ARGUMENT)),
+    "Arguments, passed verbatim without a shell.",
+);
+
 /// See [`Check::ABOUT`].
 #[derive(Deserialize)]
 pub(super) struct ExecCheck {
@@ -41,29 +58,13 @@ resources:
             "The program: the name of an entry in `commands:` on the node that runs the check.",
         )
         .required(),
-        Key::new(
-            "args",
-            ValueType::List(MAX_ARGS, &ValueType::Custom(&ARGUMENT)),
-            "Arguments, passed verbatim without a shell.",
-        ),
+        ARGS,
     ];
     const METRICS: Option<&'static [Metric]> = None;
     const SECTION: Option<Section> = Some(Section {
         name: "commands",
         about: "Programs that `exec` checks may run on this node, with any arguments.",
-        keys: &[
-            Key::new(
-                "path",
-                ValueType::Custom(&PROGRAM),
-                "An absolute path, or a name to search for in the standard plugin directories and in PATH.",
-            )
-            .required(),
-            Key::new(
-                "user",
-                ValueType::Text(100),
-                "The user to run the program as, if the node runs as root; defaults to the node's user.",
-            ),
-        ],
+        keys: &[PATH, USER],
     });
 }
 

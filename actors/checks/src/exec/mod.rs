@@ -2,6 +2,7 @@
 //!
 //! Invariant: only programs in the node's `commands:` map are run, and none of their processes outlives the check.
 
+mod action;
 mod declared;
 mod names;
 mod output;
@@ -29,6 +30,7 @@ use tokio::{
     time::Instant,
 };
 
+pub use self::action::ACTION;
 use self::{declared::ExecCheck, output::PluginOutput, process::Permits};
 pub(crate) use self::{process::RunningProcess, program::Program};
 

@@ -36,6 +36,15 @@ const REAP_INTERVAL: Duration = Duration::from_millis(50);
 /// The check's run lock and a permit of the node-wide concurrency limit.
 pub(crate) type Permits = (OwnedMutexGuard<()>, OwnedSemaphorePermit);
 
+/// The handling of output beyond [`MAX_OUTPUT_BYTES`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Overflow {
+    /// Kills the program.
+    Kill,
+    /// Retains the start and the end.
+    DiscardMiddle,
+}
+
 /// A running program. Dropping this kills it.
 pub(crate) struct RunningProcess {
     group: ProcessGroup,
@@ -101,7 +110,10 @@ fn children(of: Pid) -> Vec<Pid> {
 
 impl RunningProcess {
     /// Spawns the program. `held` is released when its whole process group is gone. Requires a Tokio runtime.
-    pub(crate) fn start(mut command: Command, held: Permits) -> Result<Self, ProbeError> {
+    pub(crate) fn start(
+        mut command: Command,
+        held: impl Send + 'static,
+    ) -> Result<Self, ProbeError> {
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let program = command.get_program().to_string_lossy().into_owned();
         let mut command = tokio::process::Command::from(command);
@@ -122,6 +134,11 @@ impl RunningProcess {
 
     /// Reads the program's output and waits for it to exit.
     pub(crate) async fn wait(self) -> Result<ProcessOutput, ProbeError> {
+        self.wait_with(Overflow::Kill).await
+    }
+
+    /// Like [`Self::wait`], with a choice of what too much output leads to.
+    pub(super) async fn wait_with(self, overflow: Overflow) -> Result<ProcessOutput, ProbeError> {
         let Self {
             group: mut process_group,
             stdout: mut from,
@@ -130,8 +147,10 @@ impl RunningProcess {
         } = self;
         let (mut stdout, mut stderr) = (Vec::new(), Vec::new());
         let status = {
-            let mut read =
-                pin!(try_join(read(&mut from, &mut stdout), read(&mut errors_from, &mut stderr)));
+            let mut read = pin!(try_join(
+                read(&mut from, &mut stdout, overflow),
+                read(&mut errors_from, &mut stderr, overflow)
+            ));
             tokio::select! {
                 done = &mut read => {
                     done?;
@@ -152,17 +171,28 @@ impl RunningProcess {
     }
 }
 
-async fn read(pipe: impl AsyncRead + Unpin, buffer: &mut Vec<u8>) -> Result<(), ProbeError> {
-    let read = pipe.take(MAX_OUTPUT_BYTES).read_to_end(buffer).await;
-    read.map_err(|error| ProbeError::missed(Miss::Crashed, error.to_string()))?;
-    if buffer.len() as u64 == MAX_OUTPUT_BYTES {
-        let detail = format!(
-            "the program wrote {} KiB and was killed: too much output for a plugin",
-            MAX_OUTPUT_BYTES / 1024
-        );
-        return Err(ProbeError::missed(Miss::Crashed, detail));
+async fn read(
+    mut pipe: impl AsyncRead + Unpin,
+    buffer: &mut Vec<u8>,
+    overflow: Overflow,
+) -> Result<(), ProbeError> {
+    loop {
+        let read =
+            (&mut pipe).take(MAX_OUTPUT_BYTES - buffer.len() as u64).read_to_end(buffer).await;
+        read.map_err(|error| ProbeError::missed(Miss::Crashed, error.to_string()))?;
+        if (buffer.len() as u64) < MAX_OUTPUT_BYTES {
+            return Ok(());
+        }
+        if overflow == Overflow::Kill {
+            let detail = format!(
+                "the program wrote {} KiB and was killed: too much output for a plugin",
+                MAX_OUTPUT_BYTES / 1024
+            );
+            return Err(ProbeError::missed(Miss::Crashed, detail));
+        }
+        let quarter = buffer.len() / 4;
+        buffer.drain(quarter..3 * quarter);
     }
-    Ok(())
 }
 
 /// Reaps a whole process group. A node that is PID 1 in a container inherits the orphans of programs.
@@ -170,7 +200,7 @@ async fn reap(
     mut child: Child,
     (process_group, killed): (Pid, Killed),
     status_tx: oneshot::Sender<io::Result<ExitStatus>>,
-    _held: Permits,
+    _held: impl Send,
 ) {
     // The receiver may have been dropped.
     let _ = status_tx.send(child.wait().await);
