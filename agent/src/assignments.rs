@@ -7,7 +7,10 @@ use link::protocol::Assignment;
 use model::{Miss, ResourceId, ResourceSpec};
 use parking_lot::Mutex;
 
-use crate::check::{Check, Context};
+use crate::{
+    actions::Actions,
+    check::{Check, Context},
+};
 
 /// The running checks.
 pub(crate) struct Assignments {
@@ -47,6 +50,11 @@ impl Assignments {
             // A leader sends no early request for a check that it already knows.
             *check = Arc::new(Check::start(&context, ResourceSpec::clone(&check.spec), false));
         }
+    }
+
+    /// Returns the actions of the settings in effect.
+    pub(crate) fn actions(&self) -> Arc<Actions> {
+        Arc::clone(&self.context.lock().actions)
     }
 
     pub(crate) fn get(&self, id: &ResourceId) -> Option<Arc<Check>> {

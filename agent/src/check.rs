@@ -23,6 +23,7 @@ use tokio::{
 
 use self::{attempt::Attempt, schedule::Schedule};
 use crate::{
+    actions::Actions,
     allow::AllowList,
     assignments::reassigned,
     diagnoses::Diagnoses,
@@ -37,6 +38,7 @@ const MAX_WAITING_REQUESTS: usize = 2;
 
 /// The state that all checks share.
 pub(crate) struct Context {
+    pub(crate) actions: Arc<Actions>,
     pub(crate) probes: Probes,
     pub(crate) allow: Arc<AllowList>,
     pub(crate) recorder: Arc<Recorder>,

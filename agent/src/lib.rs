@@ -3,6 +3,7 @@
 //! `connection` keeps one `session` with a node open. The session passes requests to the `assignments`, each a `check`
 //! that may have a `source`. What the cluster may not have received goes through the `recorder` to the `outbox`.
 
+mod actions;
 mod allow;
 mod args;
 mod assignments;

@@ -4,11 +4,12 @@
 
 use std::{convert::Infallible, path::Path, sync::Arc};
 
-use kit::{Probes, Shared};
+use kit::{Probes, Shared, action::ActionContext};
 use tokio::{signal::unix::Signal, sync::Semaphore, task::spawn_blocking};
 use tracing::{error, info};
 
 use crate::{
+    actions::Actions,
     check::{Context, MAX_CONCURRENT_CHECKS},
     diagnoses::Diagnoses,
     kinds::{CHECKS, KINDS},
@@ -38,7 +39,9 @@ impl Loader {
             series: Some(Arc::new(self.store.clone())),
             diagnoses: Some(diagnoses.clone()),
         };
+        let context = ActionContext { client: Arc::clone(&shared.client) };
         Ok(Context {
+            actions: Arc::new(Actions { entries: settings.actions, context }),
             probes: Probes::new(shared, CHECKS),
             allow: Arc::new(settings.allow),
             recorder: Arc::clone(&self.recorder),

@@ -5,6 +5,7 @@
 use std::{panic::AssertUnwindSafe, sync::Arc};
 
 use futures_util::FutureExt;
+use kit::action::ActionError;
 use link::{
     Receiver, Sender,
     protocol::{Assignment, FromAgent, FromNode, Hello, IDLE_TIMEOUT, Request, Response, Status},
@@ -174,6 +175,13 @@ fn respond(agent: &Agent, request: Request) -> impl Future<Output = Response> + 
                 Ok(found) => Response::Changes(found.watch(after, wait.as_duration()).await),
                 Err(error) => Response::Error(error),
             },
+            Request::Action(_, expires_at) if clock.now().is_some_and(|now| now > expires_at) => {
+                let reason = "the request reached the agent after its timeout";
+                Response::Action(Err(ActionError::Failed(reason.to_owned())))
+            }
+            Request::Action(request, _) => {
+                Response::Action(assignments.actions().perform(request).await)
+            }
             Request::Inherit(source, rows) => {
                 let inherited = discovery(&source).map(|found| found.inherit(&rows));
                 inherited.map_or_else(Response::Error, |()| Response::Done)

@@ -12,6 +12,7 @@ use model::{
 };
 
 use crate::{
+    actions,
     allow::{self, AllowList},
     kinds::KINDS,
     outbox::DEFAULT_SPOOL_BYTES,
@@ -22,6 +23,7 @@ const DEFAULT_FILE: &str = "/etc/bellwether-agent/agent.yaml";
 const LOOPBACK: [&str; 2] = ["127.0.0.0/8", "::1/128"];
 
 const KEYS: &[Key] = &[
+    actions::KEY,
     allow::KEY,
     targets::KEY,
     Key::new("spool_size", ValueType::Size(1 << 20, 1 << 40), "Disk space for the backlog."),
@@ -29,6 +31,7 @@ const KEYS: &[Key] = &[
 
 /// The validated file.
 pub(crate) struct Settings {
+    pub(crate) actions: actions::Entries,
     pub(crate) allow: AllowList,
     pub(crate) spool_bytes: u64,
     /// The sections that belong to kinds of check, such as `commands`.
@@ -62,6 +65,7 @@ impl Settings {
             }
             let sections = sections(root, context);
             Self {
+                actions: actions::decode(&table, context),
                 allow: AllowList::decode(&table.section("allow"), &sections, file),
                 spool_bytes: table.get("spool_size").unwrap_or(DEFAULT_SPOOL_BYTES),
                 sections,

@@ -21,7 +21,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    Ingester, Registry, assignments,
+    Ingester, Registry, actions, assignments,
     calls::{self, Paths},
     directory::{Connection, Directory, Presence},
     handshake::{self, PendingHandshakes},
@@ -87,6 +87,7 @@ impl Hub {
         calls::register_relay(&hub);
         peers::register_call(&hub);
         route::register_call(&hub);
+        actions::register_call(&hub);
         handshake::register_call(&hub);
         for shard in shards.shard_ids() {
             hub.spawn(assignments::follow(hub.clone(), shard));

@@ -1,5 +1,6 @@
 //! A node's side of the agents: enrolment, connections, remote checks and backlogs.
 
+mod actions;
 mod assignments;
 mod calls;
 mod directory;

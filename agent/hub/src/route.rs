@@ -42,7 +42,7 @@ pub(crate) struct LongPoll {
     _permit: Option<OwnedSemaphorePermit>,
 }
 
-fn holder(hub: &Hub, agent: &str) -> Option<NodeId> {
+pub(crate) fn holder(hub: &Hub, agent: &str) -> Option<NodeId> {
     hub.directory.lock().holders(agent).last().map(|(node, _)| node)
 }
 

@@ -11,6 +11,7 @@ use std::{sync::Arc, time::Duration};
 
 use kit::{
     ProbeResult,
+    action::{ActionError, Call, Step, StepOutput},
     source::{Feed, ResourceLookup},
 };
 use model::{
@@ -132,6 +133,22 @@ pub enum Request {
     /// Passes stored resources to a source that has just responded to `Watch`, and returns [`Response::Done`]. It is
     /// sent only for kinds that need it, so an agent that cannot decode it never receives it.
     Inherit(ResourceId, Vec<Arc<Resource>>),
+    /// Returns [`Response::Action`]. It is never sent twice. The agent rejects it after the given time, by which the
+    /// node has stopped waiting.
+    Action(Box<ActionRequest>, WallTime),
+}
+
+/// One step of an action that the agent's own file declares.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct ActionRequest {
+    /// The name of the entry in `actions:`.
+    pub name: String,
+    /// The run and its target.
+    pub call: Call,
+    /// The step.
+    pub step: Step,
+    /// The time limit of the step.
+    pub timeout: Millis,
 }
 
 /// An agent's response.
@@ -145,6 +162,8 @@ pub enum Response {
     Details(Option<Arc<Details>>),
     /// The changes of a source.
     Changes(Changes),
+    /// The result of an action's step.
+    Action(Result<StepOutput, ActionError>),
     /// The request has no result.
     Done,
     /// The request failed, for this reason.

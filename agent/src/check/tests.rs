@@ -1,7 +1,7 @@
 //! A check's runs and records, with a scripted probe and paused time.
 
 use futures_util::future::BoxFuture;
-use kit::{Shared, conclude};
+use kit::{Shared, action::ActionContext, conclude};
 use link::protocol::{FromAgent, Record};
 use model::{Metrics, Millis, Outcome, ResourceId, ResourceType, WallTime};
 use parking_lot::Mutex;
@@ -52,7 +52,9 @@ impl Fixture {
         let recorder = Arc::new(Recorder::new(clock, outbox.clone()));
         recorder.connected();
         let settings = Settings::parse("{}").unwrap();
+        let context = ActionContext { client: Arc::new(settings.client().unwrap()) };
         let context = Arc::new(Context {
+            actions: Arc::new(Actions { entries: Default::default(), context }),
             probes: Probes::new(Shared::new(settings.client().unwrap()), &[]),
             allow: Arc::new(settings.allow),
             recorder: Arc::clone(&recorder),

@@ -1,5 +1,6 @@
 //! End-to-end tests of agents.
 
+mod actions;
 mod backlog;
 mod bad_input;
 mod checks;

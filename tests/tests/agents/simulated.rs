@@ -150,6 +150,7 @@ fn response_to(request: Request, state: &mut State) -> Response {
     match request {
         Request::Ping => Response::Status(Status::default()),
         Request::Details(_) => Response::Details(None),
+        Request::Action(..) => Response::Error("no actions".to_owned()),
         Request::Inherit(_, rows) => {
             state.inherited += rows.len();
             Response::Done
