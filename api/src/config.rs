@@ -18,7 +18,7 @@ use utoipa::ToSchema;
 pub use apply::AppliedConfig;
 pub(crate) use apply::*;
 pub use changes::ConfigSnapshot;
-pub use facts::{ConfigChanges, ConfigFacts, ConfigRefusal, ResourceIds};
+pub use facts::{ConfigChanges, ConfigDrift, ConfigFacts, ConfigRefusal, ResourceIds};
 
 pub(crate) use history::*;
 

@@ -5,6 +5,7 @@
 mod alerting;
 mod check;
 mod coverage;
+mod drift;
 mod metrics;
 mod routes;
 pub(crate) mod view;
@@ -42,6 +43,7 @@ pub(crate) async fn get_doctor_report(
         tokio::join!(alerting::examine(&api, &resources), examine_history(&api, &resources));
     let local = [coverage::backup(shards), coverage::unknown(&resources, shards.now())];
     let mut checks: Vec<_> = alerting.into_iter().chain(local).chain(history).collect();
+    checks.extend(drift::examine((api.hooks().config)().drift));
     checks.sort_by(|one, other| other.penalty.total_cmp(&one.penalty));
     let examined = checks.iter().filter(|one| one.status != check::NOT_EXAMINED);
     let score = ::analysis::doctor::score(examined.map(|one| (one.weight, one.penalty)));

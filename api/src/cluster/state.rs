@@ -39,6 +39,9 @@ pub struct ClusterView {
     pub moves: Vec<String>,
     /// State of the restart lock.
     pub turns: TurnsView,
+    /// Sections that differ between the nodes' own files although they must agree, one line each, with the nodes.
+    #[serde(default)]
+    pub config_drift: Vec<String>,
 }
 
 /// A node of the cluster.
@@ -157,11 +160,11 @@ pub(crate) async fn get_cluster(
 /// Gathers the state of the cluster from all nodes.
 pub(crate) async fn gather_state(api: &ApiState) -> ClusterView {
     let survey = api.shards().survey().await;
-    ClusterView::of(api.shards(), &survey)
+    ClusterView::of(api.shards(), &survey, (api.hooks().config)().drift.lines())
 }
 
 impl ClusterView {
-    fn of(shards: &Shards, survey: &Survey) -> Self {
+    fn of(shards: &Shards, survey: &Survey, config_drift: Vec<String>) -> Self {
         let cluster = shards.cluster();
         let moves = survey.reports.values().flat_map(|report| report.moves.iter().cloned());
         let rows = shards.status().into_iter().map(|status| {
@@ -178,6 +181,7 @@ impl ClusterView {
             shards: rows.collect(),
             moves: moves.collect(),
             turns: shards.restart_lock().into(),
+            config_drift,
         }
     }
 }

@@ -165,7 +165,18 @@ impl ClusterService for Clusters {
 }
 
 fn to_proto(view: ClusterView) -> v1::GetClusterResponse {
-    let ClusterView { id, name, incarnation, node_id, nodes, meta, shards, moves, turns } = view;
+    let ClusterView {
+        id,
+        name,
+        incarnation,
+        node_id,
+        nodes,
+        meta,
+        shards,
+        moves,
+        turns,
+        config_drift,
+    } = view;
     v1::GetClusterResponse {
         id,
         name,
@@ -176,6 +187,7 @@ fn to_proto(view: ClusterView) -> v1::GetClusterResponse {
         shards: shards.into_iter().map(shard).collect(),
         moves,
         turns: Some(self::turns(turns)),
+        config_drift,
     }
 }
 

@@ -126,9 +126,10 @@ fn first_ids(ids: &ResourceIds) -> Vec<&str> {
     ids.first().iter().take(MAX_SHOWN).map(model::ResourceId::as_str).collect()
 }
 
-/// Compares a file with the active configuration. Exits 1 if they differ.
+/// Compares a file with the active configuration. Exits 1 if they differ, or 4 with `exit_code`.
 pub(super) async fn diff(
     file: Option<PathBuf>,
+    exit_code: bool,
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
@@ -158,7 +159,8 @@ pub(super) async fn diff(
     output.show(&value, names, |output| {
         differences.iter().map(|difference| difference.line(output)).collect()
     })?;
-    Ok(if differences.is_empty() && !may_differ { Verdict::Good } else { Verdict::Bad })
+    let different = if exit_code { Verdict::Drift } else { Verdict::Bad };
+    Ok(if differences.is_empty() && !may_differ { Verdict::Good } else { different })
 }
 
 /// A local file, normalised for comparison.

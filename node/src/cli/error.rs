@@ -15,6 +15,8 @@ pub(crate) enum Verdict {
     Good,
     /// The command found a problem: exit code 1, without a further message.
     Bad,
+    /// `config diff --exit-code` found differences: exit code 4, which no error has.
+    Drift,
 }
 
 /// The reason why a command could not complete.
@@ -54,6 +56,7 @@ impl From<Verdict> for ExitCode {
         match verdict {
             Verdict::Good => Self::SUCCESS,
             Verdict::Bad => Self::FAILURE,
+            Verdict::Drift => Self::from(4),
         }
     }
 }

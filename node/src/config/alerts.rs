@@ -11,7 +11,7 @@ use model::{
 };
 use pager::{Settings, SettingsContext};
 
-use super::{ConfigProblem, Listen, document_with_warnings};
+use super::{ConfigProblem, Listen, digests::IncludedFiles, document_with_warnings};
 
 /// Also returns the warnings about the files that the section names.
 pub(super) fn decode(
@@ -20,10 +20,12 @@ pub(super) fn decode(
     prometheus: &history::Alerting,
     resolve_path: &dyn Fn(&str, &str) -> PathBuf,
     problems: &Problems,
+    files: &IncludedFiles,
 ) -> (Settings, Vec<ConfigProblem>) {
     let warnings = RefCell::new(Vec::new());
     let document = |file: &Path, read: &mut dyn FnMut(&mut Fields<'_>)| {
         let (errors, found) = document_with_warnings(file, read);
+        files.add("alerts", file);
         warnings.borrow_mut().extend(found);
         errors.iter().map(ToString::to_string).collect()
     };

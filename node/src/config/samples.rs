@@ -10,16 +10,18 @@ use history::{FileReader, Settings, SettingsContext};
 use model::{decode::Problems, kind::Table};
 use serde_json::Value;
 
-use super::ConfigProblem;
+use super::{ConfigProblem, digests::IncludedFiles};
 
 /// Also returns the warnings about the files that the section names.
 pub(super) fn decode(
     table: &Table<'_>,
     resolve_path: &dyn Fn(&str, &str) -> PathBuf,
+    files: &IncludedFiles,
 ) -> (Settings, Vec<ConfigProblem>) {
     let warnings = RefCell::new(Vec::new());
     let read_file = |file: &Path, read: &mut dyn FnMut(&mut Value, &Problems)| {
         let (errors, found) = values(file, read);
+        files.add("history", file);
         warnings.borrow_mut().extend(found);
         errors.iter().map(ToString::to_string).collect()
     };

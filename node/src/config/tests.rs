@@ -256,6 +256,8 @@ fn listen_hosts_are_normalised() {
 #[test]
 fn any_text_loads_or_is_rejected_with_its_location() {
     mutate::short("config", 5_000, |bytes| {
-        config::fuzzing::document(bytes, KINDS, |root, context| decode(root, context, false));
+        config::fuzzing::document(bytes, KINDS, |root, context| {
+            decode(root, context, &IncludedFiles::default(), false)
+        });
     });
 }

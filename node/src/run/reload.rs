@@ -1,6 +1,7 @@
 //! Reloads the configuration. An invalid one changes nothing; each shard applies a valid one atomically.
 
 mod changes;
+mod drift;
 
 use std::{
     collections::BTreeSet,
@@ -18,6 +19,7 @@ use tokio::{
 };
 use tracing::{error, info, warn};
 
+use self::drift::DriftDetector;
 use super::{cluster::BOOTSTRAP_NODE, telemetry::NodeMetrics};
 use crate::{
     config::{Config, ConfigInputs},
@@ -181,6 +183,7 @@ pub(super) struct Reloader {
     fixed: RestartOnlySections,
     declarations: Mutex<Arc<DeclarationContext>>,
     facts: Mutex<ConfigFacts>,
+    detector: DriftDetector,
     pending_permits: Semaphore,
     one_at_a_time: tokio::sync::Mutex<()>,
     /// The node's main runtime, because nothing may block on the API's runtime.
@@ -227,7 +230,8 @@ impl Reloader {
     ) -> Self {
         let overridden = config.overridden.clone();
         Self {
-            facts: Mutex::new(ConfigFacts { overridden, changes, rejection: None }),
+            facts: Mutex::new(ConfigFacts { overridden, changes, ..ConfigFacts::default() }),
+            detector: DriftDetector::start(&shards, config.section_digests.clone()),
             origins: config_inputs,
             shards,
             configure_services,
@@ -247,7 +251,8 @@ impl Reloader {
 
     /// Returns the node-local state of the configuration.
     pub(super) fn facts(&self) -> ConfigFacts {
-        self.facts.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        let facts = self.facts.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        ConfigFacts { drift: self.detector.drift(), ..facts }
     }
 
     /// Reloads the configuration in a detached task, because the client may disconnect and reading a file may hang. On
@@ -304,6 +309,7 @@ impl Reloader {
             return Err(vec![NOT_LOADED.to_owned()]);
         }
         (self.configure_services)(&config);
+        self.detector.reloaded(config.section_digests.clone());
         let fresh = Arc::new(declarations(&config));
         *self.declarations.lock().unwrap_or_else(PoisonError::into_inner) = fresh;
         let changes = loaded.and_then(|loaded| loaded.changes);

@@ -4,7 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use anyhow::{Result, ensure};
 use bellwether_tests::{Cluster, Config, Node, eventually};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -102,11 +102,48 @@ async fn semantics_19_a_cluster_has_one_configuration_that_any_node_can_apply() 
     ensure!(one.client().resource("service:job39").await?["managed_by"] == "config");
     config_error(two, &["rollback", "9"], "retained versions: 3, 2, 1")?;
 
+    for (file, code) in [(first, 0), (short, 4), ("missing.yaml", 1)] {
+        assert_eq!(one.cli(&["config", "diff", file, "--exit-code"])?.status.code(), Some(code));
+    }
+    assert_eq!(one.cli(&["config", "diff", short])?.status.code(), Some(1));
+    drift_follows_reloads([one, two, three]).await?;
+
     // The configuration can still be applied after a node fails.
     cluster.nodes[0].kill()?;
     let two = &cluster.nodes[1];
     eventually("two of three nodes accept the configuration", WAIT_TIMEOUT, async || {
         config_ok(two, &["apply", short, "--allow-removals"]).map(drop)
     })
+    .await?;
+    // The node that differs is unreachable now.
+    prints(two, &["doctor"], "n1 could not be compared").await?;
+    assert_eq!(two.client().get("/api/v1/cluster").await?.json()["config_drift"], json!([]));
+    Ok(())
+}
+
+async fn prints(node: &Node, command: &[&str], text: &str) -> Result<()> {
+    eventually(text, WAIT_TIMEOUT, async || {
+        let printed = String::from_utf8(node.cli(command)?.stdout)?;
+        ensure!(printed.contains(text), "{printed}");
+        Ok(())
+    })
     .await
+}
+
+/// The nodes' sinks and rule files have different paths, but only the first node has another rule.
+async fn drift_follows_reloads(nodes: [&Node; 3]) -> Result<()> {
+    ensure!(!nodes[1].log(usize::MAX).contains("configuration drift"));
+    let rules = ["alert: A, expr: up > 2", "alert: A, expr: up > 1", "expr: 'up > 1', alert: A"];
+    for (node, rule) in nodes.into_iter().zip(rules) {
+        let file = node.dir().join("rules.yml");
+        std::fs::write(&file, format!("groups: [{{ name: g, rules: [{{ {rule} }}] }}]"))?;
+        let own = std::fs::read_to_string(node.config_file())?;
+        std::fs::write(node.config_file(), format!("{own}\nalerts: {{ rule_files: [{file:?}] }}"))?;
+        node.cli_via_socket(&["reload"])?;
+    }
+    let line = "`alerts` differs between [n1] and [n2, n3]";
+    prints(nodes[1], &["cluster", "status"], line).await?;
+    prints(nodes[1], &["doctor"], "sections that differ between nodes: 1 of").await?;
+    ensure!(nodes[1].log(usize::MAX).contains(line));
+    Ok(())
 }

@@ -79,6 +79,10 @@ fn format_status(cluster: &ClusterView, output: &Output) -> String {
         }
     }
     summary.push_str(&format_restart_lock(cluster));
+    if !cluster.config_drift.is_empty() {
+        summary.push_str("\nWarning: configuration drift; give the nodes the same settings:\n");
+        summary.extend(cluster.config_drift.iter().map(|line| format!("  {}\n", dash(line))));
+    }
     summary
 }
 
