@@ -89,12 +89,14 @@ impl Fault for ActionFault {
                 if round.is_multiple_of(2) { Moment::AfterCommit } else { Moment::AfterResponse };
             let mut outcomes = Vec::new();
             for moment in [Moment::Before, Moment::During, after] {
+                api::wait_until_balanced(&testbed.node().client()).await?;
                 limits.run_once(&testbed.node().client()).await?;
                 let outcome =
                     self.interrupt(testbed, moment).await.with_context(|| format!("{moment:?}"))?;
                 outcomes.push(format!("{moment:?}: {outcome}"));
                 limits.check_cooldown(&testbed.node().client()).await?;
             }
+            api::wait_until_balanced(&testbed.node().client()).await?;
             limits.check_hourly_limit(&testbed.running_clients(), &self.target).await?;
             let calls = self.check_calls()?;
             control::note(&format!(

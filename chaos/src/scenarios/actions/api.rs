@@ -1,10 +1,12 @@
 //! The requests of the scenario. Each is retried, because a Raft group may be electing a leader.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::{Context, Result, ensure};
-use harness::{Client, Method, eventually, receiver::Call};
+use harness::{Client, Method, cluster::status, eventually, receiver::Call};
 use serde_json::json;
+
+use crate::testbed::groups;
 
 pub(super) const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -27,6 +29,20 @@ pub(super) async fn report(client: &Client, id: &str, outcome: &str) -> Result<(
     let observation = json!({"outcome": outcome});
     let send = async || client.observe(id, &observation).await?.success().map(drop);
     eventually("the observation is accepted", WAIT_TIMEOUT, send).await
+}
+
+/// Waits for the end of leader balancing, which would otherwise move `meta` during a call.
+pub(super) async fn wait_until_balanced(client: &Client) -> Result<()> {
+    eventually("the leaders are balanced", WAIT_TIMEOUT, async || {
+        let mut counts = BTreeMap::<u64, usize>::new();
+        for (_, group) in groups(&status(client).await?) {
+            *counts.entry(group["leader"].as_u64().context("no leader")?).or_default() += 1;
+        }
+        let least = counts.values().min().copied().unwrap_or_default();
+        ensure!(counts.len() == 3 && counts.values().all(|n| *n <= least + 1), "{counts:?}");
+        Ok(())
+    })
+    .await
 }
 
 /// Waits until the only run on a resource is in one of `states`, and returns its state.
