@@ -1,5 +1,6 @@
 //! The CLI: dispatches the parsed command and maps its result to an exit code.
 
+mod actions;
 mod add;
 mod agent;
 mod alerting;
@@ -79,6 +80,10 @@ pub(crate) fn execute(cli: Cli) -> ExitCode {
         Command::Import(command) => import::run(&command, &output),
         Command::Certs(args) => certs::run(&args, &output),
         Command::Config(ConfigCommand::Init { data_dir }) => config::init(&data_dir, &output),
+        #[cfg(feature = "kubernetes")]
+        Command::Config(ConfigCommand::Crds) => {
+            output.print(&operator::definitions(crate::kinds::KINDS)).map(|()| Verdict::Good)
+        }
         Command::Audit(AuditCommand::Verify { files, known }) if !files.is_empty() => {
             audit::verify_files(&files, known.as_deref(), &output)
         }
@@ -141,7 +146,9 @@ async fn run_remote(
             config::roll_back(version, how, client, output).await
         }
         Command::Config(ConfigCommand::Status) => config::status(client, output).await,
-        Command::Config(ConfigCommand::Diff { file }) => config::diff(file, client, output).await,
+        Command::Config(ConfigCommand::Diff { file, exit_code }) => {
+            config::diff(file, exit_code, client, output).await
+        }
         Command::Reload => config::reload(client, output).await,
         Command::Status => status::run(client, output).await,
         Command::Sinks { command } => sinks::run(command.as_ref(), client, output).await,
@@ -151,6 +158,7 @@ async fn run_remote(
         Command::Query(args) => query::run(&args, client, output).await,
         Command::Series(command) => series::run(&command, client, output).await,
         Command::Alerting(command) => alerting::run(&command, client, output).await,
+        Command::Actions(command) => actions::run(&command, client, output).await,
         Command::Analysis(command) => analysis::run(command, client, output).await,
         Command::Cost(args) => cost::run(&args, client, output).await,
         Command::Subscriptions(args) => subscriptions::run(&args, client, output).await,
@@ -172,6 +180,8 @@ async fn run_remote(
         | Command::Version => {
             unreachable!("local commands are handled in `execute`")
         }
+        #[cfg(feature = "kubernetes")]
+        Command::Config(ConfigCommand::Crds) => unreachable!("it is handled in `execute`"),
     }
 }
 

@@ -5,6 +5,7 @@
 mod alerts;
 mod auth;
 pub(crate) mod cluster_wide;
+mod digests;
 mod peers;
 pub(crate) mod quickstart;
 mod samples;
@@ -15,7 +16,13 @@ mod tests;
 mod traces;
 mod variables;
 
-use std::{collections::BTreeMap, ffi::OsString, net::SocketAddr, path::PathBuf, sync::LazyLock};
+use std::{
+    collections::BTreeMap,
+    ffi::OsString,
+    net::SocketAddr,
+    path::PathBuf,
+    sync::{Arc, LazyLock},
+};
 
 pub(crate) use config::{
     ConfigProblem, InvalidConfig, Secret, Sink,
@@ -34,8 +41,10 @@ use model::{
 };
 use serde_json::Value;
 
-use crate::kinds::{KINDS, SINKS, omitted};
+use crate::kinds::{ACTIONS, KINDS, SINKS, omitted};
 pub(crate) use auth::Auth;
+pub(crate) use digests::Digests;
+use digests::IncludedFiles;
 pub(crate) use peers::Peers;
 pub(crate) use sections::{Cluster, Grpc, Listen, ListenTls, Node};
 
@@ -43,8 +52,11 @@ pub(crate) use sections::{Cluster, Grpc, Listen, ListenTls, Node};
 pub(crate) static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
     let about = "Alerting: receivers, routing, rules, on-call schedules and objectives.";
     let alerts = Key::new("alerts", ValueType::Object(&pager::KEYS), about);
-    [CONSTANT_KEYS, &[alerts, traces::key()]].concat()
+    [CONSTANT_KEYS, &[alerts, actions::section(&ACTION), traces::key()]].concat()
 });
+
+static ACTION_KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| actions::keys(ACTIONS));
+static ACTION: LazyLock<ValueType> = LazyLock::new(|| ValueType::Object(&ACTION_KEYS));
 
 const CONSTANT_KEYS: &[Key] = &[
     sections::CLUSTER,
@@ -83,6 +95,8 @@ pub(crate) struct Config {
     pub(crate) history: history::Settings,
     /// Alerting rules and routing.
     pub(crate) alerts: pager::Settings,
+    /// The operations that people, alerts and schedules can trigger.
+    pub(crate) actions: Arc<[actions::Action]>,
     /// Forecasts, anomalies and recommendations.
     pub(crate) analysis: analyzer::Settings,
     /// The public status pages.
@@ -112,6 +126,8 @@ pub(crate) struct Config {
     pub(crate) document: Value,
     /// `sha256:` and the hexadecimal SHA-256 of the document's JSON.
     pub(crate) digest: String,
+    /// The digests of the sections that must be the same on all nodes.
+    pub(crate) section_digests: Digests,
     /// The absolute path of the main file; `None` for the embedded quick start.
     pub(crate) file: Option<PathBuf>,
 }
@@ -162,8 +178,10 @@ impl Config {
     ) -> Result<(Self, Vec<ConfigProblem>), InvalidConfig> {
         let document = read(config_inputs)?;
         let overridden = document.overridden(variables::KNOWN);
+        let files = IncludedFiles::default();
         let Loaded { value: mut config, document, digest, ineffective, warnings, notes } =
-            document.decode(KINDS, |root, context| decode(root, context, lint))?;
+            document.decode(KINDS, |root, context| decode(root, context, &files, lint))?;
+        config.section_digests = digests::of(&document, &files);
         config.warnings.extend(warnings);
         // Absolute, because the path is reported to clients with another working directory.
         let file =
@@ -191,7 +209,12 @@ fn read(config_inputs: &ConfigInputs) -> Result<Document, InvalidConfig> {
     Ok(document)
 }
 
-fn decode(root: &mut Fields<'_>, context: &Context<'_>, lint: bool) -> Config {
+fn decode(
+    root: &mut Fields<'_>,
+    context: &Context<'_>,
+    files: &IncludedFiles,
+    lint: bool,
+) -> Config {
     let resolve_path = |pointer: &str, written: &str| context.path(pointer, written);
     let problems = context.problems;
     let table = Table::of(root, &KEYS);
@@ -205,13 +228,15 @@ fn decode(root: &mut Fields<'_>, context: &Context<'_>, lint: bool) -> Config {
     let targets = targets::decode(&table);
     let omitted = &omitted();
     let sinks = context.sinks(root, SINKS, omitted);
-    let (history, mut warnings) = samples::decode(&table.section("history"), &resolve_path);
+    reject_omitted_ec2(&table, problems);
+    let (history, mut warnings) = samples::decode(&table.section("history"), &resolve_path, files);
     let (alerts, of_alerts) = alerts::decode(
         &table.section("alerts"),
         &listen,
         &history.alerting,
         &resolve_path,
         problems,
+        files,
     );
     warnings.extend(of_alerts);
     let region = node.region.as_deref();
@@ -233,6 +258,7 @@ fn decode(root: &mut Fields<'_>, context: &Context<'_>, lint: bool) -> Config {
         alerts,
         secrets,
         targets,
+        actions: actions::decode(&table, context, ACTIONS).into(),
         analysis: analyzer::Settings::decode(&table),
         status_pages: api::StatusPage::decode_all(&table),
         links: config::links::decode(&table),
@@ -245,7 +271,18 @@ fn decode(root: &mut Fields<'_>, context: &Context<'_>, lint: bool) -> Config {
         overridden: Vec::new(),
         document: Value::Null,
         digest: String::new(),
+        section_digests: Digests::new(),
         file: None,
+    }
+}
+
+/// Explains how to get the `ec2` action, which is otherwise only an unknown key.
+fn reject_omitted_ec2(root: &Table<'_>, problems: &model::decode::Problems) {
+    let actions = root.raw("actions").and_then(Value::as_array).into_iter().flatten();
+    for (n, action) in actions.enumerate() {
+        if !cfg!(feature = "aws") && action.get("ec2").is_some() {
+            problems.report(format!("/actions/{n}/ec2"), crate::kinds::missing_feature("aws"));
+        }
     }
 }
 

@@ -1,6 +1,6 @@
-//! The kinds of check and sink in this build. A new kind needs its own directory and a line here.
+//! The kinds of check, sink and action in this build. A new kind needs its own directory and a line here.
 
-use kit::{CheckKind, descriptions, sink::SinkKind};
+use kit::{CheckKind, action::ActionKind, descriptions, sink::SinkKind};
 use model::{Kinds, kind::Kind};
 
 /// The kinds of check. A short key such as `address` selects the first kind that has it.
@@ -52,6 +52,17 @@ pub(crate) const SINKS: &[SinkKind] = &[
     sink_elasticsearch::KIND,
     #[cfg(feature = "postgres")]
     sink_postgres::KIND,
+];
+
+/// The kinds of action.
+pub(crate) const ACTIONS: &[ActionKind] = &[
+    checks::webhook::ACTION,
+    checks::exec::ACTION,
+    source_docker::ACTION,
+    #[cfg(feature = "kubernetes")]
+    source_kubernetes::ACTION,
+    #[cfg(feature = "aws")]
+    source_aws::ACTION,
 ];
 
 /// Returns true if sinks of this kind have subscriptions. The node that the CLI talks to may be another build.

@@ -6,6 +6,7 @@ mod admin_socket;
 mod banner;
 mod cluster;
 mod cost;
+mod custom_resources;
 mod details;
 mod diagnosis_store;
 mod health_log;
@@ -29,14 +30,16 @@ pub(crate) use wiring::{client, probes};
 
 use std::{process::ExitCode, sync::Arc};
 
+use actions::Actions;
 use actors::{Actors, Settings};
 use analyzer::Analyzer;
 use api::{Access, ApiState, Certificates, Hooks};
 use history::History;
 use hub::Hub;
+use kit::action::ActionContext;
 use pager::Pager;
 use raft::{Options, Shards};
-use tokio::net::TcpListener;
+use tokio::{net::TcpListener, sync::watch};
 use tokio_util::sync::CancellationToken;
 use tracing::{error, info, warn};
 
@@ -266,7 +269,9 @@ async fn serve(
     let links = api::Links::default();
     links.configure(&config.links);
     let reloaded_links = links.clone();
+    let (reloaded_actions, configured_actions) = watch::channel(Arc::clone(&config.actions));
     let configure = Box::new(move |config: &Config| {
+        reloaded_actions.send_replace(Arc::clone(&config.actions));
         reloaded_links.configure(&config.links);
         reloaded_pages.configure(&config.status_pages);
         reloaded_hosts.set_external_url(config.alerts.explicit_external_url.as_ref());
@@ -290,11 +295,14 @@ async fn serve(
     details::register_call(&running, shards);
     history.register_calls();
     let hub = Hub::start(shards, history, crate::kinds::KINDS, metrics.agents.clone());
+    let context = ActionContext { client: Arc::clone(&client) };
+    let actions = Actions::start(shards, pager, &hub, context, configured_actions);
     let local_node = remote_checks::LocalNode::of(&config);
+    let (extend_probe, _operator) = custom_resources::start(&config, &client, shards, history);
     let settings = Settings {
         shards: shards.clone(),
         build_probe: remote_checks::build_probe(
-            probes,
+            (probes, extend_probe),
             local_node,
             remote_probe_limit,
             (shards, &running, &hub),
@@ -316,6 +324,7 @@ async fn serve(
     let access = config.auth.as_ref().map(|auth| Access { oidc: auth.oidc.clone() });
     let (cost, details) = (cost::hook(&running, shards), details::hook(&running, shards, &hub));
     let mut hooks = Hooks { hosts, tls, access, cost, details, agents: Some(hub.clone()), ..hooks };
+    hooks.actions = Some(actions.clone());
     let test_probes = wiring::probes(&config, Arc::clone(&client), None);
     hooks.test_check =
         remote_checks::test_hook(test_probes, remote_checks::LocalNode::of(&config), shards);
@@ -365,6 +374,7 @@ async fn serve(
     info!("the node is stopping: running probes finish, then everything is stored");
     tokio::spawn(signals.exit_on_second_signal(early.is_none()));
     draining.cancel();
+    actions.stop().await;
     hub.stop();
     // Stop notifications while still the leader, so that delivery results can be recorded for the next leader.
     pager.stop_sending().await;

@@ -72,9 +72,12 @@ impl<'a> Controller<'a> {
                 let reason = self.store(&object, &mut records).await?;
                 reason.map(|reason| (reason, has_previous)).or_else(|| self.jobs.error(&key))
             };
+            let name = format!("{}/{}", object.namespace, object.name);
             if let Some((reason, has_previous)) = rejection {
-                let object = format!("{}/{}", object.namespace, object.name);
-                report.ignored.insert(key, Ignored { kind, object, reason, has_previous });
+                report.ignored.insert(key, Ignored { kind, object: name, reason, has_previous });
+            } else {
+                let reasons = self.jobs.without_targets(&object).into_iter();
+                report.without_targets.extend(reasons.map(|reason| (kind, name.clone(), reason)));
             }
         }
         for (key, record) in unlisted {

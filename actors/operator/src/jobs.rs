@@ -53,6 +53,19 @@ impl Jobs {
             .and_then(|one| Some((one.error.clone()?, !one.jobs.is_empty())))
     }
 
+    /// Returns the reason for each endpoint of a monitor that has no targets.
+    pub(crate) fn without_targets(&self, object: &Object) -> Vec<String> {
+        let all = self.monitors.lock();
+        let jobs = all.get(&object.key()).into_iter().flat_map(|one| &one.jobs);
+        let reasons = jobs.zip(monitors::endpoints(object).unwrap_or_default()).filter_map(
+            |(job, (at, _))| {
+                let reason = monitors::explain(object.kind, self.history.why_no_targets(job)?);
+                Some(format!("{at}: {reason}"))
+            },
+        );
+        reasons.collect()
+    }
+
     pub(crate) async fn run(&self) {
         let permits = Semaphore::new(MAX_CONCURRENT_BUILDS);
         loop {

@@ -5,6 +5,7 @@
 pub(crate) mod credentials;
 mod relabel;
 
+use history::NoTargets;
 use serde_json::{Value, json};
 
 use crate::object::{Kind, Object, is_name, items, text};
@@ -143,6 +144,29 @@ fn discovery(role: &str, (own, spec): (&str, &Value), watched: &[String]) -> Res
     }
     let node = spec["attachMetadata"]["node"] == true;
     Ok(json!({"role": role, "namespaces": {"names": names}, "attach_metadata": {"node": node}}))
+}
+
+/// Words the reason in the terms of a monitor. Only ports are quoted, because annotations may be confidential.
+pub(crate) fn explain(kind: Kind, reason: NoTargets) -> String {
+    let candidate = match kind {
+        Kind::ServiceMonitor => "Service with endpoints",
+        Kind::PodMonitor => "pod with an address",
+        _ => "Ingress or static target",
+    };
+    let (label, values) = match reason {
+        NoTargets::Failed(error) => return error,
+        NoTargets::NotFound => return format!("found no {candidate}; check `namespaceSelector`"),
+        NoTargets::Dropped { label, values } => (label, Vec::from_iter(values).join(", ")),
+    };
+    if let Some((_, name)) = label.split_once("_label_") {
+        format!(
+            "no {candidate} matches on the label `{name}`; check `selector` and `namespaceSelector`"
+        )
+    } else if let Some((_, part @ ("name" | "number"))) = label.rsplit_once("_port_") {
+        format!("no port {part} matches; the selected objects have [{values}]")
+    } else {
+        format!("relabeling on `{label}` drops all targets")
+    }
 }
 
 /// Charts often write an empty text for a field that is not set.

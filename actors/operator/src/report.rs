@@ -6,7 +6,7 @@ use model::{
     Outcome, WallTime,
     details::{Details, Table},
 };
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::object::Kind;
 
@@ -19,6 +19,8 @@ pub(crate) struct Report {
     pub(crate) facts: Vec<(String, String)>,
     /// By the key of the record.
     pub(crate) ignored: BTreeMap<String, Ignored>,
+    /// The kind, `NAMESPACE/NAME` and reason for each endpoint of a valid monitor that matches nothing.
+    pub(crate) without_targets: Vec<(Kind, String, String)>,
     /// Failures that the administrator has to fix, such as a missing permission.
     pub(crate) problems: Vec<String>,
 }
@@ -47,20 +49,49 @@ impl Report {
     }
 
     pub(crate) fn details(&self) -> Details {
-        let columns = ["kind", "object", "in_force", "reason"].map(|name| (name, ""));
-        let mut table = Table::new("ignored", "Ignored custom resources", &columns);
-        let (mut rows, mut notes) = (Vec::new(), self.problems.clone());
-        for Ignored { kind, object, reason, has_previous } in self.ignored.values().take(MAX_LISTED)
-        {
-            let in_force = if *has_previous { "last valid version" } else { "nothing" };
-            table.push([json!(kind), json!(object), json!(in_force), json!(reason)]);
-            // `push` cleans the texts, but its own limit suits only rankings.
-            rows.append(&mut table.rows);
+        let ignored =
+            self.ignored.values().map(|Ignored { kind, object, reason, has_previous }| {
+                let in_force = if *has_previous { "last valid version" } else { "nothing" };
+                [json!(kind), json!(object), json!(in_force), json!(reason)]
+            });
+        let empty = self
+            .without_targets
+            .iter()
+            .map(|(kind, object, reason)| [json!(kind), json!(object), json!(reason)]);
+        let mut tables = vec![
+            table(
+                ("ignored", "Ignored custom resources"),
+                ["kind", "object", "in_force", "reason"],
+                ignored,
+            ),
+            table(
+                ("without_targets", "Monitors without targets"),
+                ["kind", "object", "reason"],
+                empty,
+            ),
+        ];
+        tables.retain(|table| !table.rows.is_empty());
+        let mut notes = self.problems.clone();
+        if self.ignored.len().max(self.without_targets.len()) > MAX_LISTED {
+            notes.push(format!(
+                "only {MAX_LISTED} rows are listed; the log has all ignored objects"
+            ));
         }
-        if self.ignored.len() > MAX_LISTED {
-            notes.push(format!("only {MAX_LISTED} ignored objects are listed; the log has all"));
-        }
-        let tables = Vec::from_iter((!rows.is_empty()).then_some(Table { rows, ..table }));
         Details { collected_at: self.at, facts: self.facts.clone(), tables, notes }
     }
+}
+
+fn table<const N: usize>(
+    (name, title): (&'static str, &'static str),
+    columns: [&'static str; N],
+    all: impl Iterator<Item = [Value; N]>,
+) -> Table {
+    let (mut table, mut rows) =
+        (Table::new(name, title, &columns.map(|name| (name, ""))), Vec::new());
+    for row in all.take(MAX_LISTED) {
+        table.push(row);
+        // `push` cleans the texts, but its own limit suits only rankings.
+        rows.append(&mut table.rows);
+    }
+    Table { rows, ..table }
 }

@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use model::{HealthStatus, ResourceSpec, WallTime};
-use raft::Shards;
+use model::{HealthStatus, Kinds, Resource, ResourceSpec, WallTime};
 use serde_json::{Value, json};
 use source_kubernetes::RequestError;
 use tokio::time::Instant;
@@ -28,7 +27,7 @@ pub(crate) async fn write(
     let mut patches = Vec::new();
     for (kind, manifest) in manifests {
         let object = Object::new(*kind, (&source.id, &source.name), manifest);
-        let status = status(&clusters.shards, &object, manifest, report.ignored.get(&object.key()));
+        let status = status(clusters, &object, manifest, report.ignored.get(&object.key()));
         if status != manifest["status"] {
             patches.push((object, manifest, status));
         }
@@ -55,8 +54,13 @@ pub(crate) async fn write(
     outcome
 }
 
-fn status(shards: &Shards, object: &Object, manifest: &Value, ignored: Option<&Ignored>) -> Value {
-    let generation = &manifest["metadata"]["generation"];
+fn status(
+    clusters: &Clusters,
+    object: &Object,
+    manifest: &Value,
+    ignored: Option<&Ignored>,
+) -> Value {
+    let (shards, generation) = (&clusters.shards, &manifest["metadata"]["generation"]);
     let condition = |name: &str, (status, reason): (&str, &str), message: &str| {
         let mut earlier = items(&manifest["status"]["conditions"]).iter();
         let same = earlier.find(|one| one["type"] == name && one["status"] == status);
@@ -72,11 +76,24 @@ fn status(shards: &Shards, object: &Object, manifest: &Value, ignored: Option<&I
         }
         Some(one) => condition("Accepted", ("False", "Ignored"), &one.reason),
     }];
+    let mut ready = condition("Ready", ("True", "Valid"), "");
     let mut status = if object.kind == Kind::Check {
         let id = checks::id(object);
         let row = shards.local_resource(&id);
         let health = row.as_ref().map_or(HealthStatus::Unknown, |row| row.status());
-        conditions.push(condition("Healthy", (is_healthy(health), &format!("{health:?}")), ""));
+        let is_current = ignored.is_some()
+            || was_ready(manifest)
+            || row.as_ref().is_some_and(|row| has_passed(row, object, clusters.shared.kinds));
+        let of_health = |name, health: HealthStatus| {
+            if health == HealthStatus::Healthy && !is_current {
+                condition(name, ("Unknown", "Pending"), "this version has not passed a check yet")
+            } else {
+                condition(name, (is_healthy(health), &format!("{health:?}")), "")
+            }
+        };
+        conditions.push(of_health("Healthy", health));
+        // Deployments often run during maintenance, which therefore must not block them.
+        ready = of_health("Ready", row.as_ref().map_or(health, |row| row.state.health.beneath()));
         // The reason of a passed check has its latency, which would cause a write in every pass.
         let reason =
             row.filter(|_| health != HealthStatus::Healthy).map(|row| row.state.health.reason());
@@ -87,8 +104,31 @@ fn status(shards: &Shards, object: &Object, manifest: &Value, ignored: Option<&I
         let stored = stored.and_then(|record| serde_json::from_slice(&record).ok());
         window(stored.as_ref(), shards.now())
     };
+    conditions.push(
+        ignored.map_or(ready, |one| condition("Ready", ("False", "NotAccepted"), &one.reason)),
+    );
     (status["conditions"], status["observedGeneration"]) = (conditions.into(), generation.clone());
     status
+}
+
+fn was_ready(manifest: &Value) -> bool {
+    let status = &manifest["status"];
+    status["observedGeneration"] == manifest["metadata"]["generation"]
+        && items(&status["conditions"])
+            .iter()
+            .any(|one| one["type"] == "Ready" && one["status"] == "True")
+}
+
+/// True if the last result is a pass of this version. Health does not show that, because it outlasts an edit.
+fn has_passed(
+    Resource { spec, identity, state }: &Resource,
+    object: &Object,
+    kinds: Kinds,
+) -> bool {
+    state.changed.0.0 > identity.generation.0
+        && state.missed.is_none()
+        && state.health.last_result().is_some_and(|result| result.starts_with("ok"))
+        && checks::decode(object, kinds).is_ok_and(|wanted| wanted == **spec)
 }
 
 fn is_healthy(health: HealthStatus) -> &'static str {

@@ -69,9 +69,14 @@ pub(crate) fn decode(object: &Object) -> Result<Window, String> {
     let mut body = object.spec.clone();
     body["selector"] = json!(scope.and(&parse(text(&object.spec["selector"]))?).to_string());
     let name = ResourceId::from_natural(&format!("{}{namespace}:{name}", name_prefix(source)));
-    let window = Fields::new(&body, "", &problems)
-        .and_then(|fields| Maintenance::decode(name.as_str(), fields, object.created, &problems));
-    window.ok_or_else(|| describe("spec", &problems.into_vec()))
+    let as_of = |time| {
+        let problems = Problems::default();
+        let window = Fields::new(&body, "", &problems)
+            .and_then(|fields| Maintenance::decode(name.as_str(), fields, time, &problems));
+        window.ok_or_else(|| describe("spec", &problems.into_vec()))
+    };
+    // A window that ended before its creation is valid: GitOps tools create old manifests again.
+    as_of(object.created).or_else(|_| as_of(WallTime::default()))
 }
 
 /// Returns the current or next occurrence; `None` after the last one.

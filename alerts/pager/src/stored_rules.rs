@@ -27,8 +27,9 @@ pub(crate) struct StoredRules(BTreeMap<String, (Arc<[u8]>, Vec<Group>)>);
 /// # Errors
 /// Every problem, each with its pointer.
 pub fn decode_rule_object(name: &str, spec: &Value) -> Result<Vec<Group>, Vec<Problem>> {
-    let problems = Problems::default();
-    let mut groups = Fields::new(spec, "", &problems)
+    let (problems, mut spec) = (Problems::default(), spec.clone());
+    remove_empty_fields(&mut spec);
+    let mut groups = Fields::new(&spec, "", &problems)
         .map(|fields| fields.decode_all(|fields| rules::decode(fields, name)))
         .unwrap_or_default();
     rules::deduplicate_origins(&mut groups);
@@ -38,6 +39,14 @@ pub fn decode_rule_object(name: &str, spec: &Value) -> Result<Vec<Group>, Vec<Pr
         group.rules.iter_mut().for_each(|rule| rule.origin += &format!("@{name}"));
     }
     if problems.is_empty() { Ok(groups) } else { Err(problems.into_vec()) }
+}
+
+/// For the Operator, an empty text is a field that is not set, and charts write such. Labels stay as they are.
+fn remove_empty_fields(value: &mut Value) {
+    if let Value::Object(fields) = value {
+        fields.retain(|_, field| *field != "");
+        fields.values_mut().filter_map(Value::as_array_mut).flatten().for_each(remove_empty_fields);
+    }
 }
 
 /// True for a group of an object whose source cannot reach its API server. Its queries may then miss the `kube_*`

@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::kinds::{KINDS, omitted};
 
 /// The node-specific sections, in addition to those of kinds.
-const NODE_SECTIONS: [&str; 14] = [
+const NODE_SECTIONS: [&str; 15] = [
     "cluster",
     "node",
     "listen",
@@ -21,6 +21,7 @@ const NODE_SECTIONS: [&str; 14] = [
     "secrets",
     "targets",
     "history",
+    "actions",
     "analysis",
     "tracing",
     "status_pages",

@@ -53,7 +53,7 @@ pub use reload::RELOADABLE_KEYS;
 pub use reports::{AGENT_LABEL, AgentReport, AgentWriter};
 pub use resources::{ITEM, PREFIX, label_name, series_name, was_selected};
 pub use scrape::{
-    TargetState,
+    NoTargets, TargetState,
     discovery::{ListTargets, kubernetes::KubernetesApi},
 };
 pub use settings::{

@@ -7,6 +7,7 @@
 pub(crate) mod discovery;
 mod fetch;
 mod limits;
+mod no_targets;
 mod protocols;
 pub(crate) mod relabel;
 mod samples;
@@ -32,6 +33,7 @@ use tracing::warn;
 use crate::{History, Shared, endpoint::HttpAccess};
 pub(crate) use discovery::{Discovered, Discovery};
 pub(crate) use limits::Limits;
+pub use no_targets::NoTargets;
 pub(crate) use protocols::Protocols;
 use relabel::Relabel;
 use target::{Plan, Target};
@@ -84,13 +86,15 @@ pub struct TargetState {
 
 pub(crate) struct TargetStates {
     all: Mutex<BTreeMap<(String, Target), TargetState>>,
+    /// By the name of the job; `None` while it has targets.
+    empty_jobs: Mutex<HashMap<String, Option<NoTargets>>>,
     /// Limits the number of response bodies read concurrently.
     body_reads: Semaphore,
 }
 
 impl Default for TargetStates {
     fn default() -> Self {
-        Self { all: Mutex::default(), body_reads: Semaphore::new(16) }
+        Self { all: Mutex::default(), empty_jobs: Mutex::default(), body_reads: Semaphore::new(16) }
     }
 }
 
@@ -124,6 +128,8 @@ pub(crate) async fn run(shared: Arc<Shared>, mut jobs: watch::Receiver<Arc<Job>>
             if !std::mem::replace(&mut was_truncated, is_truncated) && is_truncated {
                 warn!(job = job.name, "only {MAX_TARGETS} targets of a job are scraped; split it");
             }
+            let reason = wanted.is_empty().then(|| NoTargets::of(&job, &found));
+            shared.targets.empty_jobs.lock().insert(job.name.clone(), reason);
             running.retain(|target, _| wanted.contains_key(target));
             for (target, plan) in wanted {
                 if let Some(plans) = running.get(&target) {
@@ -140,6 +146,7 @@ pub(crate) async fn run(shared: Arc<Shared>, mut jobs: watch::Receiver<Arc<Job>>
             () = update => continue,
             changed = jobs.changed() => changed,
         };
+        shared.targets.empty_jobs.lock().remove(&job.name);
         if changed.is_err() {
             return;
         }

@@ -102,6 +102,14 @@ async fn reject_wrong_targets(fixture: &CloudFixture, instance: &str) -> Result<
         (fixture.clouds.moto.within(ACCOUNTS[0], REGION), &discovered(fixture, instance).await?);
     let foreign = discovered(fixture, &moto.run(1, "foreign", "prod").await?[0]).await?;
     expect(client, "delete-any", &foreign, "failed", "was not created by an action").await?;
+    let group = [
+        ("ResourceId.1", instance),
+        ("Tag.1.Key", "aws:autoscaling:groupName"),
+        ("Tag.1.Value", "fleet"),
+    ];
+    moto.call(("ec2", "CreateTags"), &group, "return").await?;
+    expect(client, "stop", id, "failed", "group fleet would terminate").await?;
+    moto.call(("ec2", "DeleteTags"), &group, "return").await?;
     expect(client, "other-account", id, "failed", "the account of the action's credentials")
         .await?;
     let deny = |text| Rule::new(Cloud::Aws, Fault::Denied).only(text);

@@ -72,6 +72,7 @@ async fn monitor(engine: &Engine) -> Result<Monitor> {
             &json!({"when": "critical", "verify": "1m", "resources": [WEB]}),
         ),
         with(docker("approved", "stop", &socket), &json!({"mode": "approve"})),
+        with(docker("slow", "restart", &socket), &json!({"timeout": "10s"})),
         docker("forbidden", "stop", &proxy(engine, "read-only", true)?),
     ];
     for operation in ["create", "stop", "start", "restart", "delete"] {
@@ -115,6 +116,16 @@ async fn perform_each_operation(
     Ok(())
 }
 
+async fn preserve_a_slow_container_with_rm(engine: &Engine, monitor: &Monitor) -> Result<()> {
+    let (client, id) = (&monitor.node.client(), "container:local:shop:slow:1");
+    let run = RUN_WEB.replace("web", "slow").replace("--stop-timeout 0", "--stop-timeout 11 --rm");
+    engine.cli(&run).await?;
+    monitor.expect(id, "HEALTHY", "").await?;
+    expect(client, "stop", id, "failed", "a stop would delete it").await?;
+    expect(client, "slow", id, "succeeded", "it took effect").await?;
+    engine.cli("exec slow true").await.map(drop)
+}
+
 async fn reject_wrong_targets(engine: &Engine, monitor: &Monitor) -> Result<()> {
     let client = &monitor.node.client();
     expect(client, "delete", WEB, "failed", "was not created by an action").await?;
@@ -138,6 +149,7 @@ async fn integration_hosts_actions_restart_a_failed_container_once_and_change_no
     let monitor = monitor(&engine).await?;
     tokio::try_join!(
         restart_a_failed_container(&engine, &monitor),
+        preserve_a_slow_container_with_rm(&engine, &monitor),
         perform_each_operation(&engine, &monitor, "", "completed"),
         perform_each_operation(&engine, &monitor, "lossy-", "it took effect"),
     )?;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use bellwether_tests::{
     actions,
-    kubernetes::objects::{deployment, node},
+    kubernetes::objects::{deployment, node, stateful_set},
     operations::{expect, expect_failure_after_approval, word},
 };
 use serde_json::json;
@@ -78,10 +78,36 @@ async fn reject_unsafe_changes(fixture: &Fixture) -> Result<()> {
     api.apply(&json!({"apiVersion": "autoscaling/v2", "kind": "HorizontalPodAutoscaler",
         "metadata": {"namespace": "shop", "name": "search"}, "spec": {"maxReplicas": 3, "scaleTargetRef": target}}))
         .await?;
+    expect(client, "wake", &id, "succeeded", "from 0 to 1").await?;
     expect(client, "scale", &id, "failed", "HorizontalPodAutoscaler").await?;
+    expect(client, "sleep", &id, "succeeded", "from 1 to 0").await?;
     api.delete("/apis/autoscaling/v2/namespaces/shop/horizontalpodautoscalers/search")
         .await
         .map(drop)
+}
+
+async fn reject_restarts_that_replace_no_pod(fixture: &Fixture) -> Result<()> {
+    for (name, key, value, state, text) in [
+        (
+            "canary",
+            "updateStrategy",
+            json!({"rollingUpdate": {"partition": 1}}),
+            "failed",
+            "`partition`",
+        ),
+        ("ordered", "podManagementPolicy", json!("OrderedReady"), "failed", "an unready pod"),
+        ("parallel", "podManagementPolicy", json!("Parallel"), "succeeded", "accepted"),
+    ] {
+        let (mut set, id) =
+            (stateful_set("shop", name, 1), format!("statefulset:test:shop:{name}"));
+        set["metadata"]["labels"] = json!({"team": "shop"});
+        set["spec"]["template"]["spec"]["nodeSelector"] = json!({"pool": "absent"});
+        set["spec"][key] = value;
+        fixture.plane.api().apply(&set).await?;
+        fixture.until(&id, "").await?;
+        expect(&fixture.client, "restart", &id, state, text).await?;
+    }
+    Ok(())
 }
 
 async fn limit_evictions(fixture: &Fixture) -> Result<()> {
@@ -122,6 +148,7 @@ async fn integration_kubernetes_actions_restart_a_failed_deployment_once_and_rej
         reject_unsafe_changes(&fixture),
         limit_evictions(&fixture),
     )?;
+    reject_restarts_that_replace_no_pod(&fixture).await?;
     reject_a_replaced_target(&fixture).await?;
     let web = fixture.plane.api().get("/apis/apps/v1/namespaces/shop/deployments/web").await?;
     ensure!(web["metadata"]["generation"] == 2, "not restarted exactly once: {web}");

@@ -1,9 +1,11 @@
 //! End-to-end tests of Kubernetes discovery, on a real control plane with simulated nodes.
 
+mod actions;
 mod analysis;
 mod annotated;
 mod cloud_instances;
 mod control_plane;
+mod custom_resources;
 mod failures;
 mod fixture;
 mod rbac;

@@ -5,9 +5,11 @@
 //! Invariant: health depends only on the objects and the time, so it is the same on whichever node the source runs.
 
 mod access;
+mod action;
 mod annotated_checks;
 #[cfg(test)]
 mod annotation_tests;
+mod api_client;
 mod api_error;
 mod clock;
 mod cluster;
@@ -50,7 +52,8 @@ use std::sync::Arc;
 
 use kit::{CheckKind, Probe, Prober, Shared};
 
-pub use self::access::find_kubeconfig;
+pub use self::{access::find_kubeconfig, action::ACTION};
+pub use self::api_client::{ApiClient, RequestError};
 use self::{declared::Declaration, probe::SourceProbe, source::Cluster};
 pub(crate) use self::{
     kind::{ApiResource, Evaluation, Kind, Scope},

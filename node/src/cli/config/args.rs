@@ -16,6 +16,10 @@ pub(crate) enum ConfigCommand {
         #[arg(long, value_name = "DIR", default_value = "./data")]
         data_dir: String,
     },
+    /// Print the Kubernetes definitions of the custom resources Check and MaintenanceWindow
+    #[cfg(feature = "kubernetes")]
+    #[command(after_help = "Example:\n  bellwether config crds | kubectl apply -f -")]
+    Crds,
     /// Show the active version, overall and per shard; exits 1 if a shard lags or a newer file was rejected
     #[command(after_help = "Example:\n  bellwether config status")]
     Status,
@@ -48,6 +52,9 @@ pub(crate) enum ConfigCommand {
         /// File to compare [default: the file that the node was started with]
         #[arg(value_name = "FILE")]
         file: Option<PathBuf>,
+        /// Exit with 4 if they differ, so that a pipeline can distinguish drift from an error (1 to 3)
+        #[arg(long)]
+        exit_code: bool,
     },
 }
 

@@ -88,6 +88,10 @@ impl Discovered {
         self.0.iter().flat_map(|state| &state.targets)
     }
 
+    pub(super) fn error(&self) -> Option<&str> {
+        self.0.iter().find_map(|state| state.error.as_deref())
+    }
+
     /// Returns the time until the next refresh of a job with this scrape interval.
     pub(crate) fn pause(&self, interval: Millis) -> Duration {
         let due = self.0.iter().filter_map(|state| Some(state.due? - Instant::now()));

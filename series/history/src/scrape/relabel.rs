@@ -59,10 +59,17 @@ impl Relabel {
 
     /// Returns the relabeled labels, or `None` if they are dropped.
     pub(crate) fn labels(&self, labels: LabelsRef<'_>) -> Option<Labels> {
+        self.apply(labels).ok()
+    }
+
+    /// Returns the relabeled labels, or the index of the step that drops them.
+    pub(super) fn apply(&self, labels: LabelsRef<'_>) -> Result<Labels, usize> {
         let mut all =
             labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-        let is_kept = self.0.iter().all(|step| step.apply(&mut all));
-        is_kept.then(|| Labels::of(all.iter().map(|(name, value)| (&**name, &**value))))
+        if let Some(index) = self.0.iter().position(|step| !step.apply(&mut all)) {
+            return Err(index);
+        }
+        Ok(Labels::of(all.iter().map(|(name, value)| (&**name, &**value))))
     }
 }
 

@@ -119,6 +119,8 @@ fn actions(own: &Path, lossy: &Path, reader: &Path) -> Vec<Value> {
         json!({"when": "critical", "verify": "1m", "resources": ["deployment:test:shop:web"]});
     let resize = json!({"operation": "scale", "to": 3, "min": 1, "max": 3, "kubeconfig_file": own});
     let mut all = vec![
+        action("sleep", ("kubernetes", &json!({"to": 0, "min": 0})), resize.clone()),
+        action("wake", ("kubernetes", &json!({"to": 1, "min": 0})), resize.clone()),
         with(build("heal", own, "restart"), &heal),
         with(build("resize", own, "scale"), &json!({"mode": "approve", "kubernetes": resize})),
         with(build("evict-once", own, "evict"), &json!({"cooldown": "1h"})),

@@ -76,7 +76,9 @@ async fn checks_and_windows_work_and_are_confined_to_their_namespace() -> Result
 
     apply(&plane, "Check", ("sales", "cart"), http(&url, "bearer_token_file", "/token")).await?;
     until(&plane, &cart, |check| {
-        is(check, "Accepted", "False") && check["status"]["observedGeneration"] == 2
+        is(check, "Accepted", "False")
+            && is(check, "Ready", "False")
+            && check["status"]["observedGeneration"] == 2
     })
     .await?;
     node.kill()?;
@@ -90,6 +92,8 @@ async fn checks_and_windows_work_and_are_confined_to_their_namespace() -> Result
             .contains("spec.check.http.bearer_token_file")
     );
     windows_cover_one_namespace(&plane, &client, &cart).await?;
+    an_edit_is_ready_only_after_it_passes(&plane, &url).await?;
+    past_windows_have_ended(&plane).await?;
 
     node.kill()?;
     node.configure(&config(false))?;
@@ -99,6 +103,33 @@ async fn checks_and_windows_work_and_are_confined_to_their_namespace() -> Result
     until_response(&client, windows, |all| !all.to_string().contains("yearly")).await?;
     assert!(!node.log(10_000).contains(TOKEN));
     plane.allow(&json!([])).await
+}
+
+async fn an_edit_is_ready_only_after_it_passes(plane: &ControlPlane, url: &str) -> Result<()> {
+    let passing = http(url, "bearer_token_secret", "login/token");
+    let mut failing = http(url, "method", "GET");
+    failing["failures"] = json!(10);
+    let path = apply(plane, "Check", ("sales", "gate"), passing.clone()).await?;
+    until(plane, &path, |check| is(check, "Ready", "True")).await?;
+    apply(plane, "Check", ("sales", "gate"), failing).await?;
+    until(plane, &path, |check| check["status"]["observedGeneration"] == 2).await?;
+    let check = plane.api().get(&path).await?;
+    assert!(!is(&check, "Ready", "True") && !is(&check, "Healthy", "True"), "{check}");
+    apply(plane, "Check", ("sales", "gate"), passing).await?;
+    until(plane, &path, |check| is(check, "Ready", "True")).await
+}
+
+async fn past_windows_have_ended(plane: &ControlPlane) -> Result<()> {
+    let past = "2020-05-01T00:00:00Z";
+    let nightly = json!({"schedule": "0 2 * * *", "duration": "1h", "repeat_until": past});
+    for (name, spec) in [("once", json!({"ends_at": past})), ("nightly", nightly)] {
+        let path = apply(plane, "MaintenanceWindow", ("bank", name), spec).await?;
+        until(plane, &path, |window| {
+            window["status"]["phase"] == "Ended" && is(window, "Ready", "True")
+        })
+        .await?;
+    }
+    Ok(())
 }
 
 async fn authors_are_restricted(plane: &ControlPlane, client: &Client, url: &str) -> Result<()> {

@@ -13,8 +13,8 @@ use bellwether_tests::{
 use serde_json::{Value, json};
 
 use super::{
-    TOKEN, add_secret, apply, exporter, install_operator_kinds, until_ignored, until_response,
-    until_text,
+    SOURCE, TOKEN, add_secret, apply, exporter, install_operator_kinds, until_ignored,
+    until_response, until_text,
 };
 use crate::support::plane;
 
@@ -41,6 +41,7 @@ async fn monitors_lead_to_samples_with_the_operators_labels_and_to_an_alert() ->
     add_monitor_and_rule(&plane).await?;
     pods_and_probes_are_scraped(&plane, &client, address).await?;
     authors_are_restricted(&plane, &client).await?;
+    monitors_without_targets_are_explained(&plane, &client).await?;
 
     let expected = json!({"job": "node-exporter", "namespace": "monitoring", "service": "exporters", "pod": "exporter-1",
         "container": "main", "endpoint": "https", "instance": "nowhere", "cluster": "test"});
@@ -136,6 +137,29 @@ async fn pods_and_probes_are_scraped(
         "path": "/probe?module=up&target=shop.example", "cluster": "own"});
     assert_eq!(labels(client, "requested{instance='shop.example'}").await?, expected);
     Ok(())
+}
+
+async fn monitors_without_targets_are_explained(
+    plane: &ControlPlane,
+    client: &Client,
+) -> Result<()> {
+    let details = format!("{SOURCE}/details");
+    let spec = |port: &str| json!({"podMetricsEndpoints": [{"port": port}]});
+    for namespace in ["monitoring", "guests"] {
+        apply(plane, "PodMonitor", (namespace, "typo"), spec("wbe")).await?;
+    }
+    for reason in [
+        "no port name matches; the selected objects have [web]",
+        "found no pod",
+        "on the label `app_kubernetes_io_name`",
+    ] {
+        until_text(client, &details, reason).await?;
+    }
+    apply(plane, "PodMonitor", ("monitoring", "typo"), spec("web")).await?;
+    until_text(client, TARGETS, "monitoring/typo").await?;
+    until_response(client, &details, |all| !all.to_string().contains("monitoring/typo"))
+        .await
+        .map(drop)
 }
 
 async fn authors_are_restricted(plane: &ControlPlane, client: &Client) -> Result<()> {

@@ -17,7 +17,9 @@ use crate::support::plane;
 const ALERTS: &str = "/api/v2/alerts?filter=alertname%3DBacklog";
 
 fn rules(expr: &str) -> Value {
-    json!({"groups": [{"name": "queue", "interval": "1s", "rules": [{"alert": "Backlog", "expr": expr}]}]})
+    // Empty fields count as not set.
+    let rule = json!({"alert": "Backlog", "expr": expr, "record": "", "for": ""});
+    json!({"groups": [{"name": "queue", "interval": "1s", "query_offset": "", "rules": [rule]}]})
 }
 
 fn declare(node: &Node, sources: &Value) -> Result<String> {

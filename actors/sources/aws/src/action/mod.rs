@@ -87,6 +87,7 @@ impl Action {
     }
 
     fn check(&self, call: &Call, name: &str, instance: &Instance) -> Result<(), String> {
+        let tag = |key| instance.tags().iter().find(|tag| tag.key() == Some(key))?.value();
         match (self.operation, phase(instance)) {
             (_, "shutting-down" | "terminated") => {
                 Err(format!("{name} is gone: it was terminated"))
@@ -94,10 +95,13 @@ impl Action {
             (Operation::Restart, state) if state != "running" => {
                 Err(format!("{name} is {state}, so it cannot reboot; use `operation: start`"))
             }
-            (Operation::Delete, _) => {
-                let tag = instance.tags().iter().find(|tag| tag.key() == Some(CLUSTER_LABEL));
-                call.check_created(name, tag.and_then(|tag| tag.value()))
-            }
+            (Operation::Stop, _) => tag("aws:autoscaling:groupName").map_or(Ok(()), |group| {
+                Err(format!(
+                    "the Auto Scaling group {group} would terminate {name} once it is stopped; \
+                     scale the group, or detach the instance"
+                ))
+            }),
+            (Operation::Delete, _) => call.check_created(name, tag(CLUSTER_LABEL)),
             _ => Ok(()),
         }
     }

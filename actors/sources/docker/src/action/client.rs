@@ -21,6 +21,7 @@ use crate::{
 
 /// The timeout of a read. Only the action's `timeout` limits a change.
 const READ_TIMEOUT: Duration = Duration::from_secs(20);
+const DEFAULT_STOP_SECONDS: i64 = 10;
 
 /// The fields of `/containers/ID/json` that actions use.
 #[derive(Default, Deserialize)]
@@ -28,7 +29,14 @@ const READ_TIMEOUT: Duration = Duration::from_secs(20);
 pub(super) struct Details {
     pub(super) state: State,
     pub(super) restart_count: u64,
+    pub(super) host_config: HostConfig,
     config: Config,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub(super) struct HostConfig {
+    pub(super) auto_remove: bool,
 }
 
 #[derive(Default, Deserialize)]
@@ -36,9 +44,15 @@ pub(super) struct Details {
 struct Config {
     #[serde(deserialize_with = "nullable")]
     labels: Labels,
+    stop_timeout: Option<i64>,
 }
 
 impl Details {
+    /// Returns the seconds between the stop signal and SIGKILL. A negative setting means no limit.
+    pub(super) fn stop_timeout(&self) -> u64 {
+        self.config.stop_timeout.unwrap_or(DEFAULT_STOP_SECONDS).try_into().unwrap_or(u64::MAX)
+    }
+
     pub(super) fn label(&self, key: &str) -> Option<&str> {
         self.config.labels.get(key).map(AsRef::as_ref)
     }

@@ -6,6 +6,8 @@ mod client;
 mod declared;
 pub(crate) mod sources;
 
+use std::time::Duration;
+
 use futures_util::future::BoxFuture;
 use hyper::Method;
 use kit::action::{
@@ -52,10 +54,20 @@ impl Executor for Action {
     fn inspect<'a>(&'a self, call: &'a Call, plan: &'a Plan) -> BoxFuture<'a, Option<String>> {
         Box::pin(async move {
             let client = Client::connect(&self.socket).await.ok()?;
-            match client.container(container(plan)).await.ok()? {
-                Some(found) => self.evidence(call, plan, &found),
-                None => (self.operation == Operation::Delete)
-                    .then(|| "the container is gone".to_owned()),
+            let is_stopping = matches!(self.operation, Operation::Stop | Operation::Restart);
+            let mut seconds = 0;
+            loop {
+                let Some(found) = client.container(container(plan)).await.ok()? else {
+                    return (self.operation == Operation::Delete)
+                        .then(|| "the container is gone".to_owned());
+                };
+                let evidence = self.evidence(call, plan, &found);
+                // The daemon may still be waiting for the container to exit.
+                if evidence.is_some() || !is_stopping || seconds > found.stop_timeout() {
+                    return evidence;
+                }
+                tokio::time::sleep(Duration::from_secs(1)).await;
+                seconds += 1;
             }
         })
     }
@@ -108,6 +120,11 @@ impl Action {
         })?;
         if self.operation == Operation::Delete {
             call.check_created(&name, found.label(CLUSTER_LABEL))?;
+        }
+        if self.operation == Operation::Stop && found.host_config.auto_remove {
+            return Err(format!(
+                "{name} runs with --rm, so a stop would delete it; run it without --rm"
+            ));
         }
         Ok(found)
     }

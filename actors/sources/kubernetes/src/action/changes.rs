@@ -48,7 +48,7 @@ impl Action {
         let current = api.get(reference);
         match self.operation {
             Operation::Create => Ok(create(reference, self.template.clone(), call)),
-            Operation::Restart => restart(reference, &current.await?["spec"], call),
+            Operation::Restart => restart(reference, &current.await?, call),
             Operation::Scale => self.scale.change(api, reference, &current.await?).await,
             Operation::Cordon => current
                 .await
@@ -59,15 +59,27 @@ impl Action {
     }
 }
 
-/// Changes the pod template, as `kubectl rollout restart` does.
-fn restart(reference: &Reference, spec: &Value, call: &Call) -> Result<Change, String> {
+/// Returns the reason why a new pod template would not replace all pods.
+fn rollout_blocker(workload: &Value) -> Option<&'static str> {
+    let (spec, count) = (&workload["spec"], |value: &Value| value.as_u64().unwrap_or_default());
+    let has_unready_pod = count(&workload["status"]["readyReplicas"]) < count(&spec["replicas"]);
     if spec["paused"] == true {
-        return Err(format!("{reference} is paused; run `kubectl rollout resume` first"));
+        Some("is paused; run `kubectl rollout resume` first")
+    } else if spec["updateStrategy"]["type"] == "OnDelete" {
+        Some("has the update strategy OnDelete; evict its pods instead")
+    } else if count(&spec["updateStrategy"]["rollingUpdate"]["partition"]) > 0 {
+        Some("has a `partition`, below which no pod would restart; evict its pods instead")
+    } else if spec["podManagementPolicy"] == "OrderedReady" && has_unready_pod {
+        Some("has the policy OrderedReady, so an unready pod blocks a restart; evict that pod")
+    } else {
+        None
     }
-    if spec["updateStrategy"]["type"] == "OnDelete" {
-        return Err(format!(
-            "{reference} has the update strategy OnDelete; evict its pods instead"
-        ));
+}
+
+/// Changes the pod template, as `kubectl rollout restart` does.
+fn restart(reference: &Reference, workload: &Value, call: &Call) -> Result<Change, String> {
+    if let Some(reason) = rollout_blocker(workload) {
+        return Err(format!("{reference} {reason}"));
     }
     let annotations =
         json!({"kubectl.kubernetes.io/restartedAt": clock::now(), CALL_LABEL: call.id});

@@ -1,6 +1,6 @@
 //! Scales a workload by a step or to a number.
 //!
-//! Invariant: the result is within the bounds, and a workload that has an autoscaler is never scaled.
+//! Invariant: the result is within the bounds, and a workload that has an autoscaler is scaled only to or from 0.
 
 use kit::action::Plan;
 use model::kind::{CustomType, KeyProblems, ValueType};
@@ -60,11 +60,11 @@ impl Scale {
         reference: &Reference,
         object: &Value,
     ) -> Result<Change, String> {
-        reject_autoscaled(api, reference).await?;
         let from = object["spec"]["replicas"].as_i64().unwrap_or_default();
         let to = self
             .next(from)
             .map_err(|reason| format!("{reference} has {from} replicas, {reason}"))?;
+        reject_autoscaled(api, reference, from == 0 || to == 0).await?;
         // With the resource version, a concurrent change causes a conflict instead of being overwritten.
         let metadata =
             json!({"uid": reference.uid, "resourceVersion": object["metadata"]["resourceVersion"]});
@@ -89,7 +89,11 @@ impl Scale {
     }
 }
 
-async fn reject_autoscaled(api: &Api, reference: &Reference) -> Result<(), String> {
+async fn reject_autoscaled(
+    api: &Api,
+    reference: &Reference,
+    is_to_or_from_zero: bool,
+) -> Result<(), String> {
     let request =
         Request::collection(Verb::List, &Autoscaler::API_RESOURCE, reference, Value::Null);
     let list = api
@@ -100,6 +104,9 @@ async fn reject_autoscaled(api: &Api, reference: &Reference) -> Result<(), Strin
         let target = &item["spec"]["scaleTargetRef"];
         target["kind"] == reference.resource.kind && target["name"] == reference.name
     });
+    // An autoscaler is inactive at 0 replicas, unless it may scale to 0 itself.
+    let autoscaler =
+        autoscaler.filter(|found| !is_to_or_from_zero || found["spec"]["minReplicas"] == 0);
     autoscaler.map_or(Ok(()), |found| {
         let name = &found["metadata"]["name"];
         Err(format!(
