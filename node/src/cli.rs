@@ -146,8 +146,8 @@ async fn run_remote(
             config::roll_back(version, how, client, output).await
         }
         Command::Config(ConfigCommand::Status) => config::status(client, output).await,
-        Command::Config(ConfigCommand::Diff { file, exit_code }) => {
-            config::diff(file, exit_code, client, output).await
+        Command::Config(ConfigCommand::Diff { files, exit_code }) => {
+            config::diff(files, exit_code, client, output).await
         }
         Command::Reload => config::reload(client, output).await,
         Command::Status => status::run(client, output).await,

@@ -43,8 +43,8 @@ use serde_json::Value;
 
 use crate::kinds::{ACTIONS, KINDS, SINKS, omitted};
 pub(crate) use auth::Auth;
-pub(crate) use digests::Digests;
 use digests::IncludedFiles;
+pub(crate) use digests::{Digests, IncludedDigest, is_unset};
 pub(crate) use peers::Peers;
 pub(crate) use sections::{Cluster, Grpc, Listen, ListenTls, Node};
 
@@ -124,8 +124,10 @@ pub(crate) struct Config {
     pub(crate) overridden: Vec<String>,
     /// The merged document (files, environment and flags), including the default sink.
     pub(crate) document: Value,
-    /// `sha256:` and the hexadecimal SHA-256 of the document's JSON.
+    /// `sha256:` and the hexadecimal SHA-256 of the document's JSON and of `included`.
     pub(crate) digest: String,
+    /// The digest of the route, rule, template and Prometheus files.
+    pub(crate) included: IncludedDigest,
     /// The digests of the sections that must be the same on all nodes.
     pub(crate) section_digests: Digests,
     /// The absolute path of the main file; `None` for the embedded quick start.
@@ -182,6 +184,8 @@ impl Config {
         let Loaded { value: mut config, document, digest, ineffective, warnings, notes } =
             document.decode(KINDS, |root, context| decode(root, context, &files, lint))?;
         config.section_digests = digests::of(&document, &files);
+        config.included = files.into_redacted(&document);
+        let digest = config.included.extend(digest);
         config.warnings.extend(warnings);
         // Absolute, because the path is reported to clients with another working directory.
         let file =
@@ -271,6 +275,7 @@ fn decode(
         overridden: Vec::new(),
         document: Value::Null,
         digest: String::new(),
+        included: IncludedDigest::default(),
         section_digests: Digests::new(),
         file: None,
     }

@@ -3,31 +3,29 @@
 mod apply;
 mod args;
 mod diff;
+mod drift;
 mod init;
 mod reload;
 
 use std::path::{Path, PathBuf};
 
 use api::{ConfigRefusal, ResourceIds, response::ConfigView};
-use model::redact::{REDACTED, redact_configuration};
-use serde_json::{Value, json};
+use serde_json::Value;
 use sink_file::RotatedFile;
 
 use super::{
     client::{Client, Query},
     error::{CliError, Verdict},
-    output::{Output, note},
+    output::Output,
     rows::{dash, decode, items, or_dash},
     table::TableView,
     text::{age, grouped, now},
 };
-use crate::{
-    config::{Config, ConfigInputs, Draft, InvalidConfig, as_environment, expand_home},
-    kinds::KINDS,
-};
+use crate::config::expand_home;
 
 pub(super) use apply::{apply, history, roll_back};
 pub(crate) use args::ConfigCommand;
+pub(super) use drift::run as diff;
 pub(super) use init::run as init;
 pub(super) use reload::run as reload;
 
@@ -124,72 +122,6 @@ fn changes(added: &ResourceIds, changed: &ResourceIds, removed: &ResourceIds) ->
 
 fn first_ids(ids: &ResourceIds) -> Vec<&str> {
     ids.first().iter().take(MAX_SHOWN).map(model::ResourceId::as_str).collect()
-}
-
-/// Compares a file with the active configuration. Exits 1 if they differ, or 4 with `exit_code`.
-pub(super) async fn diff(
-    file: Option<PathBuf>,
-    exit_code: bool,
-    client: &Client,
-    output: &Output,
-) -> Result<Verdict, CliError> {
-    let config: ConfigView = decode(&client.get(&PATH, &[], &Query::new()).await?.body)?;
-    let is_of_the_cluster = has_no_stored_config(&config) || config.applied_by.is_some();
-    let running = Some(&config.file).filter(|file| !file.is_empty() && !is_of_the_cluster);
-    let file = file.or_else(|| running.map(PathBuf::from)).ok_or_else(|| {
-        CliError::Failed("specify a file to compare with the active configuration".into())
-    })?;
-    let local = if is_of_the_cluster { draft(&file)? } else { load(&file, &config)? };
-    let (mut node, mut own) = (config.document, local.document.clone());
-    [&mut node, &mut own].into_iter().for_each(|document| redact_configuration(document, KINDS));
-    let differences = diff::compare(&node, &own);
-    // Redacted values cannot be compared, but the digests cover them.
-    let may_differ =
-        differences.is_empty() && own != local.document && config.digest != local.digest;
-    let value = json!({"file": file.display().to_string(), "version": config.version, "differences": differences});
-    if may_differ {
-        note(&format!(
-            "{} may differ from the active configuration in redacted values: `secrets` and `{REDACTED}`",
-            file.display()
-        ));
-    } else if differences.is_empty() {
-        note(&format!("{} matches the active configuration", file.display()));
-    }
-    let names = |_: &Value| differences.iter().map(|difference| difference.path.clone()).collect();
-    output.show(&value, names, |output| {
-        differences.iter().map(|difference| difference.line(output)).collect()
-    })?;
-    let different = if exit_code { Verdict::Drift } else { Verdict::Bad };
-    Ok(if differences.is_empty() && !may_differ { Verdict::Good } else { different })
-}
-
-/// A local file, normalised for comparison.
-struct Local {
-    document: Value,
-    digest: String,
-}
-
-/// Loads a file as `config apply` would.
-fn draft(file: &Path) -> Result<Local, CliError> {
-    let draft = Draft::read(&[file.to_owned()], apply::standard_input);
-    let (document, digest) = draft
-        .map_err(|invalid_config| invalid_file(file, &invalid_config))?
-        .expanded(crate::kinds::KINDS);
-    Ok(Local { document, digest })
-}
-
-fn invalid_file(file: &Path, reason: &InvalidConfig) -> CliError {
-    CliError::Failed(format!("{} is not valid:\n{reason}", file.display()).trim_end().to_owned())
-}
-
-/// Loads a file with the node's environment and flag overrides, ignoring this shell's environment.
-fn load(file: &Path, running: &ConfigView) -> Result<Local, CliError> {
-    let environment = as_environment(&running.overridden, &running.document);
-    let config_inputs =
-        ConfigInputs { file: Some(file.to_owned()), environment, ..ConfigInputs::default() };
-    let Config { document, digest, .. } = Config::load(&config_inputs)
-        .map_err(|invalid_config| invalid_file(file, &invalid_config))?;
-    Ok(Local { document, digest })
 }
 
 /// Returns the files of the node's file sink, including rotated ones.

@@ -29,6 +29,9 @@ pub(super) fn decode(
         warnings.borrow_mut().extend(found);
         errors.iter().map(ToString::to_string).collect()
     };
+    if let Some(patterns) = table.raw("templates") {
+        files.add_templates(&resolve_path(&table.at("receivers"), ""), patterns);
+    }
     let host = if listen.http.ip().is_unspecified() {
         format!("localhost:{}", listen.http.port())
     } else {

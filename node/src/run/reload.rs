@@ -231,7 +231,11 @@ impl Reloader {
         let overridden = config.overridden.clone();
         Self {
             facts: Mutex::new(ConfigFacts { overridden, changes, ..ConfigFacts::default() }),
-            detector: DriftDetector::start(&shards, config.section_digests.clone()),
+            detector: DriftDetector::start(
+                &shards,
+                config.section_digests.clone(),
+                metrics.config_drift.clone(),
+            ),
             origins: config_inputs,
             shards,
             configure_services,

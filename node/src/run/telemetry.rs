@@ -23,6 +23,7 @@ pub(super) struct NodeMetrics {
     pub(super) peers: PeerMetrics,
     pub(super) agents: hub::Metrics,
     pub(super) spans: SpanMetrics,
+    pub(super) config_drift: Gauge,
     reload_succeeded: Gauge,
 }
 
@@ -53,6 +54,8 @@ impl NodeMetrics {
         self.spans.register(own);
         let help = "1 if the last configuration reload succeeded";
         own.register("config_last_reload_successful", help, self.reload_succeeded.clone());
+        let help = "Number of configuration sections that differ between nodes";
+        own.register("config_drift_sections", help, self.config_drift.clone());
         let version = vec![("version", env!("CARGO_PKG_VERSION"))];
         own.register("build", "Version of the running binary", Info::new(version));
         registry.register_collector(Box::new(Syncs(shards.clone())));

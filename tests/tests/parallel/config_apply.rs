@@ -54,6 +54,7 @@ async fn semantics_19_a_cluster_has_one_configuration_that_any_node_can_apply() 
     let first = first.to_str().unwrap_or_default();
     let [one, two, three] = &cluster.nodes[..] else { unreachable!("there are three nodes") };
 
+    config_ok(one, &["diff", &write("none.yaml", "resources: []")?.to_string_lossy()])?;
     let dry = config_ok(one, &["apply", first, "--dry-run"])?;
     ensure!(dry.contains("Added     service:job0") && dry.contains("nothing was changed"), "{dry}");
     ensure!(
@@ -145,5 +146,48 @@ async fn drift_follows_reloads(nodes: [&Node; 3]) -> Result<()> {
     prints(nodes[1], &["cluster", "status"], line).await?;
     prints(nodes[1], &["doctor"], "sections that differ between nodes: 1 of").await?;
     ensure!(nodes[1].log(usize::MAX).contains(line));
+    ensure!(nodes[1].client().metric("bellwether_config_drift_sections").await? > 0.0);
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn diff_covers_hidden_changes_and_ignores_the_layout() -> Result<()> {
+    let node = Node::start(&Config::new()).await?;
+    let write = |name: &str, text: &str| -> Result<String> {
+        let path = node.dir().join(name);
+        std::fs::write(&path, text)?;
+        Ok(path.display().to_string())
+    };
+    let diff = |files: &[&str], code: i32| -> Result<()> {
+        let output = node.cli(&[&["config", "diff", "--exit-code"], files].concat())?;
+        ensure!(output.status.code() == Some(code), "{files:?}: {output:?}");
+        Ok(())
+    };
+    let own = std::fs::read_to_string(node.config_file())?;
+    let alerts = "alerts: { rule_files: [rules.yml], templates: ['*.tmpl'] }";
+    std::fs::write(node.config_file(), format!("{own}\n{alerts}"))?;
+    for (name, text) in [
+        ("rules.yml", "groups: []"),
+        ("rules.yml", "groups: [{ name: g, rules: [{ alert: A, expr: up > 1 }] }]"),
+        ("a.tmpl", "one"),
+        ("a.tmpl", "two"),
+    ] {
+        write(name, text)?;
+        diff(&[], 4)?;
+        node.cli_via_socket(&["reload"])?;
+        diff(&[], 0)?;
+    }
+
+    let endpoint = |name: &str, token: &str, more: &str| {
+        let keys = format!("name: {name}, url: 'http://127.0.0.1:1/?token={token}', {more}");
+        write(&format!("{name}.yaml"), &format!("resources: [{{ {keys} type: ENDPOINT }}]"))
+    };
+    let (a, b) = (endpoint("a", "old", "labels: {},")?, endpoint("b", "old", "")?);
+    config_ok(&node, &["apply", &a, &b, "--replace-file", "--allow-removals"])?;
+    diff(&[&b, &a], 0)?;
+    diff(&[&a], 4)?;
+    diff(&[&endpoint("a", "old", "")?, &endpoint("b", "old", "labels: {},")?], 0)?;
+    diff(&[&endpoint("b", "new", "")?, &a], 4)?;
+    diff(&[&a, &endpoint("b", "old", "check: { http: { headers: { X: { secret: s } } } },")?], 4)?;
+    diff(&[&a, &endpoint("b", "old", "intervall: 5s,")?], 1)
 }

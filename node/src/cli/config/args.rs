@@ -49,9 +49,9 @@ pub(crate) enum ConfigCommand {
         bellwether config diff\n  \
         bellwether config diff new/bellwether.yaml")]
     Diff {
-        /// File to compare [default: the file that the node was started with]
+        /// The node's file, or all files of `config apply` [default: the file that the node was started with]
         #[arg(value_name = "FILE")]
-        file: Option<PathBuf>,
+        files: Vec<PathBuf>,
         /// Exit with 4 if they differ, so that a pipeline can distinguish drift from an error (1 to 3)
         #[arg(long)]
         exit_code: bool,

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::{
     cli::{output::Output, text::printable},
-    config::{declared_id, declared_source_id},
+    config::{declared_id, declared_source_id, is_unset},
 };
 
 /// One key or resource that differs.
@@ -44,6 +44,40 @@ pub(super) fn compare(node: &Value, file: &Value) -> Vec<Difference> {
     found
 }
 
+/// Returns `file` with what [`compare`] ignores taken from `node`: the order of resources, and unset keys.
+pub(super) fn align(file: &Value, node: &Value) -> Value {
+    let mut file = file.clone();
+    for list in ["resources", "sources"] {
+        let id = if list == "sources" { declared_source_id } else { declared_id };
+        let order: BTreeMap<_, usize> =
+            node[list].as_array().into_iter().flatten().map(id).zip(0..).collect();
+        if let Some(Value::Array(items)) = file.get_mut(list) {
+            items.sort_by_cached_key(|item| order.get(&id(item)));
+        }
+    }
+    align_unset(&mut file, node);
+    file
+}
+
+fn align_unset(file: &mut Value, node: &Value) {
+    match (file, node) {
+        (Value::Array(ours), Value::Array(theirs)) => {
+            ours.iter_mut().zip(theirs).for_each(|(file, node)| align_unset(file, node));
+        }
+        (Value::Object(ours), Value::Object(theirs)) => {
+            ours.retain(|key, value| !is_unset(key, value));
+            for (key, node) in theirs {
+                if let Some(file) = ours.get_mut(key) {
+                    align_unset(file, node);
+                } else if is_unset(key, node) {
+                    ours.insert(key.clone(), node.clone());
+                }
+            }
+        }
+        _ => {}
+    }
+}
+
 impl Difference {
     /// Formats the difference with `+` for an addition, `-` for a removal or `~` for a change.
     pub(super) fn line(&self, output: &Output) -> String {
@@ -75,8 +109,6 @@ fn values(
     separator: &str,
     found: &mut Vec<Difference>,
 ) {
-    // A null value counts as absent.
-    let (node, file) = (node.filter(|v| !v.is_null()), file.filter(|v| !v.is_null()));
     if node == file {
         return;
     }
@@ -85,7 +117,9 @@ fn values(
         for key in keys {
             let inner =
                 if path.is_empty() { key.clone() } else { format!("{path}{separator}{key}") };
-            values(&inner, before.get(key), after.get(key), ".", found);
+            let [node, file] =
+                [before, after].map(|map| map.get(key).filter(|value| !is_unset(key, value)));
+            values(&inner, node, file, ".", found);
         }
         return;
     }
@@ -93,12 +127,10 @@ fn values(
 }
 
 fn without_resources(document: &Value) -> Value {
-    let mut document = document.clone();
-    if let Value::Object(map) = &mut document {
-        map.remove("resources");
-        map.remove("sources");
-    }
-    document
+    let mut sections = document.as_object().cloned().unwrap_or_default();
+    sections.remove("resources");
+    sections.remove("sources");
+    sections.into()
 }
 
 fn by_id(document: &Value) -> BTreeMap<String, &Value> {

@@ -8,6 +8,7 @@ use api::ConfigDrift;
 use futures_util::future::join_all;
 use model::{NodeId, agent::AGENT_RULES};
 use parking_lot::Mutex;
+use prometheus_client::metrics::gauge::Gauge;
 use raft::{NodeStanding, Shards};
 use tokio::time::sleep;
 use tokio_util::task::AbortOnDropHandle;
@@ -28,11 +29,12 @@ pub(super) struct DriftDetector {
 struct State {
     own: Mutex<Digests>,
     drift: Mutex<ConfigDrift>,
+    gauge: Gauge,
 }
 
 impl DriftDetector {
-    pub(super) fn start(shards: &Shards, own: Digests) -> Self {
-        let state = Arc::new(State { own: Mutex::new(own), drift: Mutex::default() });
+    pub(super) fn start(shards: &Shards, own: Digests, gauge: Gauge) -> Self {
+        let state = Arc::new(State { own: Mutex::new(own), drift: Mutex::default(), gauge });
         shards.register_call(CALL, Arc::clone(&state), |state, _, _| async move {
             serde_json::to_vec(&*state.own.lock()).map_err(|error| error.to_string())
         });
@@ -77,6 +79,7 @@ impl State {
 
     fn publish(&self, drift: ConfigDrift) {
         let lines = drift.lines();
+        self.gauge.set(i64::try_from(lines.len()).unwrap_or(i64::MAX));
         let previous = std::mem::replace(&mut *self.drift.lock(), drift).lines();
         for line in lines.iter().filter(|line| !previous.contains(line)) {
             warn!("configuration drift: {line}; give the nodes the same settings");
