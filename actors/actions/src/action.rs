@@ -27,6 +27,8 @@ pub struct Action {
     pub max_per_hour: usize,
     /// `None` if the action has no target.
     pub(crate) selection: Option<Selection>,
+    /// The minutes in which alerts may trigger it; `None` for all.
+    pub(crate) during: Option<Calendar>,
     pub(crate) max_share_percent: usize,
     pub(crate) max_unhealthy_percent: usize,
     pub(crate) timeout: Millis,

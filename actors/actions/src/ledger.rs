@@ -168,6 +168,7 @@ fn draft(
             action: action.name.clone(),
             requested_by: by.to_owned(),
             target: target.map(|resource| resource.target.clone()),
+            timeout: Some(action.timeout),
             ..Call::default()
         },
         cause,

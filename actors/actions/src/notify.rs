@@ -31,19 +31,22 @@ impl Actions {
             target.is_none_or(|row| row.status() != HealthStatus::Maintenance)
         };
         let failed = ledger.escalated().into_iter().filter(is_unplanned).map(|run| {
-            let target = run.resource().map(|id| format!(" on {id}")).unwrap_or_default();
             let problem =
                 if run.state == State::Unknown { "needs attention" } else { "has failed twice" };
             let summary = format!(
-                "action {}{target} {problem} (run {}): {}",
-                run.call.action, run.call.run, run.detail
+                "action {} {problem} (run {}): {}",
+                run.subject(),
+                run.call.run,
+                run.detail
             );
             (self.alert_labels(FAILED, "critical", run), summary)
         });
         let waiting = ledger.runs().filter(|run| run.state == State::AwaitingApproval).map(|run| {
             let summary = format!(
                 "action {} needs approval: {}; run `bellwether actions approve {}`",
-                run.call.action, run.detail, run.call.run
+                run.subject(),
+                run.detail,
+                run.call.run
             );
             (self.alert_labels(NEEDS_APPROVAL, "warning", run), summary)
         });

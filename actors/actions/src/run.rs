@@ -150,6 +150,16 @@ impl Run {
         [self.resource().map_or("", ResourceId::as_str)].into_iter().chain(shared)
     }
 
+    pub(crate) fn involves_approver(&self) -> bool {
+        self.state == State::AwaitingApproval || self.approved_by.is_some()
+    }
+
+    /// Returns the action and the target, such as `restart on service:shop`.
+    pub(crate) fn subject(&self) -> String {
+        let action = &self.call.action;
+        self.resource().map_or_else(|| action.clone(), |id| format!("{action} on {id}"))
+    }
+
     pub(crate) fn has_same_subject(&self, other: &Self) -> bool {
         self.call.action == other.call.action && self.resource() == other.resource()
     }

@@ -44,7 +44,8 @@ const KEYS: &[Key] = &[
     Key::new("when", ValueType::OneOf("severity", &["critical", "warning"]), "Runs when a resource's health alert fires with at least this severity."),
     Key::new("alert", ValueType::Text(2_048), "Runs when an alert with this name, or these matchers, fires."),
     Key::new("schedule", ValueType::Text(MAX_SCHEDULE), "Runs on this cron schedule."),
-    Key::new("time_zone", ValueType::Text(64), "Time zone of `schedule`. Default: UTC."),
+    Key::new("during", ValueType::Text(MAX_SCHEDULE), "Runs automatically only in the minutes that match this cron expression, such as `* 0-5 * * *`."),
+    Key::new("time_zone", ValueType::Text(64), "Time zone of `schedule` and `during`. Default: UTC."),
     Key::new("mode", ValueType::OneOf("mode", Mode::NAMES), "Only record the plan, wait for another person's approval, or act at once.").defaults_to("dry_run"),
     Key::new("cooldown", ValueType::Duration(Millis(0), DAY.times(7)), "Minimum time between two calls on one target.").defaults_to("30m"),
     Key::new("max_per_hour", ValueType::Integer(1, 1_000), "Maximum number of calls in any hour.").defaults_to("3"),
@@ -80,7 +81,8 @@ pub fn decode(root: &Table<'_>, context: &Context<'_>, kinds: &[ActionKind]) -> 
         if !names.insert(name.clone()) {
             table.problem("name", format!("an action named `{name}` already exists"));
         }
-        let trigger = trigger(table);
+        let [schedule, during] = calendars(table);
+        let trigger = trigger(table, schedule);
         let runner = runner(table, context, kinds)?;
         let repairs =
             matches!(&runner, Runner::Node { operation, .. } if operation.effect == Effect::Repair);
@@ -91,6 +93,7 @@ pub fn decode(root: &Table<'_>, context: &Context<'_>, kinds: &[ActionKind]) -> 
             description: table.value("description"),
             selection: selection(table, &runner),
             trigger,
+            during,
             mode: table.value("mode"),
             cooldown: table.value("cooldown"),
             max_per_hour: table.value("max_per_hour"),
@@ -145,7 +148,16 @@ fn selection(table: &Table<'_>, runner: &Runner) -> Option<Selection> {
     })
 }
 
-fn trigger(table: &Table<'_>) -> Trigger {
+fn calendars(table: &Table<'_>) -> [Option<Calendar>; 2] {
+    let zone = table.parse("time_zone", decode_time_zone);
+    if zone.is_some() && table.raw("during").is_none() {
+        table.require("schedule");
+    }
+    ["schedule", "during"]
+        .map(|key| Some(Calendar::new(&table.parse(key, decode_schedule)?, zone.as_deref())))
+}
+
+fn trigger(table: &Table<'_>, schedule: Option<Calendar>) -> Trigger {
     let health = table.get::<String>("when").map(|severity| {
         Trigger::Health(if severity == "warning" {
             HealthStatus::Warning
@@ -153,12 +165,7 @@ fn trigger(table: &Table<'_>) -> Trigger {
             HealthStatus::Critical
         })
     });
-    let zone = table.parse("time_zone", decode_time_zone);
-    if zone.is_some() {
-        table.require("schedule");
-    }
-    let schedule = table.parse("schedule", decode_schedule);
-    let schedule = schedule.map(|cron| Trigger::Schedule(Calendar::new(&cron, zone.as_deref())));
+    let schedule = schedule.map(Trigger::Schedule);
     let mut all = [health, table.parse("alert", alert), schedule].into_iter().flatten();
     let first = all.next();
     if all.next().is_some() {

@@ -62,6 +62,10 @@ pub struct Call {
     pub requested_by: String,
     /// The resource; `None` for [`Effect::Create`].
     pub target: Option<Target>,
+    /// The labels of the alert that started the run, if one did.
+    pub alert: BTreeMap<String, String>,
+    /// The time after which the caller gives up. An executor can stop just before, to return partial output.
+    pub timeout: Option<model::Millis>,
 }
 
 /// A monitored resource, as it was when the run was requested.

@@ -64,10 +64,13 @@ pub(crate) async fn run_action(
         (ids, selector, fields.optional("dry_run", boolean).unwrap_or(false), author(&api, fields))
     })?;
     let resources = targets(&api, &name, ids, selector)?;
-    let idempotency_key = IdempotencyKey::read(&headers)?.request(&author.name, &name, &body);
+    let key = IdempotencyKey::read(&headers)?;
+    let idempotency_key = key.request(&author.name, &name, &body);
     audit(&api, &name, body).await?;
     let request = RunRequest { action: name, resources, is_dry_run, author, idempotency_key };
-    let runs = service(&api)?.submit(Request::Run(request)).await?;
+    let runs = service(&api)?.submit(Request::Run(request)).await;
+    // A client that sent no key needs the generated one to retry safely.
+    let runs = runs.map_err(|error| ApiError::from(error).with_headers(key.header()))?;
     Ok((StatusCode::ACCEPTED, Json(runs.into_iter().collect())))
 }
 

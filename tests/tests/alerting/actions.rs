@@ -64,6 +64,7 @@ async fn an_outage_is_diagnosed_and_repaired_once_with_events_and_a_timeline() -
     stdout_of(node.cli(&["events", "verify", &node.events_file().to_string_lossy()])?)?;
     assert_eq!(runs(&client, &format!("incident={incident}")).await?.len(), 3);
     assert_eq!(["/restart", "/trial", "/other"].map(|path| target.calls(path).len()), [1, 0, 0]);
+    assert_eq!(target.calls("/restart")[0].body["alert"]["severity"], "critical");
     Ok(())
 }
 

@@ -1,6 +1,6 @@
 //! Conditions under which no call is made. They are checked when a run is requested, and until its call begins.
 
-use model::HealthStatus;
+use model::{HealthStatus, Millis, WallTime, cron::Calendar};
 
 use super::{Inputs, Ledger, Monitored, Share};
 use crate::{Action, Cause, Run};
@@ -32,9 +32,17 @@ impl Ledger {
             Some(target) => check_health(target)?,
             None => {}
         }
+        if let Some(during) =
+            action.during.as_ref().filter(|during| !includes(during, inputs.now.wall))
+        {
+            return Err(format!(
+                "it runs only during `{}` ({})",
+                during.schedule, during.time_zone
+            ));
+        }
         // An approver usually acknowledges the incident first.
         let muted = inputs.alert_of(run).and_then(|alert| alert.muted.as_ref());
-        if let Some(muted) = muted.filter(|_| !is_left_to_approver(run)) {
+        if let Some(muted) = muted.filter(|_| !run.involves_approver()) {
             return Err(format!("the alert is {muted}"));
         }
         check_share(action, inputs.inventory.selected(action).1, "selected resources")?;
@@ -42,8 +50,8 @@ impl Ledger {
     }
 }
 
-fn is_left_to_approver(run: &Run) -> bool {
-    run.state == crate::State::AwaitingApproval || run.approved_by.is_some()
+fn includes(minutes: &Calendar, time: WallTime) -> bool {
+    minutes.after(time.minus(Millis::from_secs(60))).is_some_and(|start| start <= time)
 }
 
 fn check_health(target: &Monitored) -> Result<(), String> {

@@ -9,6 +9,7 @@ use model::{Millis, ResourceId};
 use super::{Inputs, Ledger};
 use crate::{Action, Cause, Run};
 
+const MINUTE: Millis = Millis::from_secs(60);
 const HOUR: Millis = Millis::from_secs(3_600);
 
 /// Returns true if deleting the run would relax a limit.
@@ -20,6 +21,7 @@ pub(super) fn still_counts(run: &Run, inputs: &Inputs<'_>) -> bool {
 /// The part of an action's limits that is reserved or used.
 #[derive(Default)]
 pub(super) struct Usage {
+    is_for_schedule: bool,
     calls: usize,
     targets: BTreeSet<ResourceId>,
     /// The reason why each cooldown key is unavailable.
@@ -29,7 +31,7 @@ pub(super) struct Usage {
 impl Ledger {
     /// Returns the usage by the other runs that `run` competes with. Dry runs limit only each other.
     pub(super) fn usage(&self, action: &Action, run: &Run, inputs: &Inputs<'_>) -> Usage {
-        let mut usage = Usage::default();
+        let mut usage = Usage { is_for_schedule: run.cause == Cause::Schedule, ..Usage::default() };
         for other in self.runs() {
             let is_other = other.call.action == action.name && other.call.run != run.call.run;
             let is_simulated = other.is_dry_run && run.is_dry_run && other.cause != Cause::Manual;
@@ -44,7 +46,17 @@ impl Ledger {
 impl Usage {
     pub(super) fn add(&mut self, action: &Action, run: &Run, inputs: &Inputs<'_>) {
         let (id, is_active) = (run.call.run, !run.state.is_finished());
-        let age = run.started.map(|started| inputs.now.time.since(started.time));
+        let age = run.started.map(|started| {
+            if self.is_for_schedule && run.cause == Cause::Schedule {
+                // Compares the scheduled minutes. Otherwise a limit that equals the period would skip every other run.
+                Millis(
+                    (inputs.now.time.since(run.requested.time).0 + MINUTE.0 / 2) / MINUTE.0
+                        * MINUTE.0,
+                )
+            } else {
+                inputs.now.time.since(started.time)
+            }
+        });
         if run.state.is_pending() || age.is_some_and(|age| age < HOUR) {
             self.calls += 1;
             self.targets.extend(run.resource().cloned());

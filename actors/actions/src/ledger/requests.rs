@@ -66,10 +66,9 @@ impl Ledger {
             if let Err(reason) = checked {
                 let id = self.insert(Run { idempotency_key: None, ..run.clone() }, inputs);
                 self.defer(id, State::Rejected, &reason, inputs);
-                let target = run.resource().map(|id| format!(" on {id}")).unwrap_or_default();
                 return Err(RequestError::Rejected(format!(
-                    "cannot run {}{target}: {reason}; nothing was started",
-                    action.name
+                    "cannot run {}: {reason}; nothing was started",
+                    run.subject()
                 )));
             }
             usage.add(action, run, inputs);

@@ -1,5 +1,6 @@
 //! The life of a run before its call: its plan, its cancellation, and its turn.
 
+use alerts::Now;
 use kit::action::{ActionError, StepOutput};
 use model::{HealthStatus, Millis};
 
@@ -55,8 +56,7 @@ impl Ledger {
                 let reason =
                     "the cluster was restored, and the call may have been made after the backup";
                 self.finish(id, State::Unknown, reason, inputs);
-            // The cluster's own clock may stand still while all nodes are down.
-            } else if now.time >= run.deadline.time || now.wall >= run.deadline.wall {
+            } else if has_expired(run, now) {
                 let step =
                     if run.state == State::AwaitingApproval { "approved" } else { "started" };
                 let reason = format!("it was not {step} within `approval_timeout`");
@@ -105,6 +105,13 @@ impl Ledger {
         }
         started
     }
+}
+
+/// The run of an alert that needs no approval stays valid while the alert fires.
+fn has_expired(run: &Run, now: Now) -> bool {
+    let can_expire = !matches!(run.cause, Cause::Alert(_)) || run.involves_approver();
+    // The cluster's own clock may stand still while all nodes are down.
+    can_expire && (now.time >= run.deadline.time || now.wall >= run.deadline.wall)
 }
 
 /// An action makes one call at a time, and a target gets one. A healthy target also waits until the previous one has

@@ -83,6 +83,7 @@ impl World {
             cooldown: Millis::from_secs(1_800),
             max_per_hour: 3,
             selection: Some(Selection::default()),
+            during: None,
             max_share_percent: 50,
             max_unhealthy_percent: 50,
             timeout: Millis::from_secs(30),

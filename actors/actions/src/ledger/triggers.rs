@@ -53,7 +53,7 @@ impl Ledger {
             let by = format!("alert {}", alert.labels.get(alerts::NAME).map_or("", String::as_str));
             let found = target.as_ref().ok().and_then(Option::as_ref);
             let run = draft(action, found, Cause::Alert(key.clone()), &by, inputs);
-            let run = Run { incident: Some(alert.incident), ..run };
+            let mut run = Run { incident: Some(alert.incident), ..run };
             let used = usage.get_or_insert_with(|| self.usage(action, &run, inputs));
             let checked = target.and_then(|_| {
                 self.check_guards(action, &run, inputs)?;
@@ -68,7 +68,7 @@ impl Ledger {
                 used.check(action, &run, inputs)
             });
             if checked.is_ok() {
-                usage = None;
+                (usage, run.call.alert) = (None, alert.labels.clone());
             } else if previous.is_some() {
                 continue;
             }

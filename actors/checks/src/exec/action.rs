@@ -2,7 +2,7 @@
 //!
 //! Invariant: the target reaches the program only in environment variables, and a plan runs only the command it shows.
 
-use std::process::Command;
+use std::{process::Command, time::Duration};
 
 use aws_lc_rs::digest::{SHA256, digest};
 use base64::{Engine, prelude::BASE64_STANDARD};
@@ -11,18 +11,22 @@ use futures_util::future::BoxFuture;
 use kit::action::{
     ActionContext, ActionError, ActionKind, Call, DeclaredAction, Effect, Executor, Plan,
 };
-use model::{kind::Key, redact};
+use model::{Millis, kind::Key, redact};
 use serde::Deserialize;
 use serde_json::{Value, json};
+use tokio::time::{Instant, timeout};
 
 use super::{
     Program, RunningProcess,
     declared::{ARGS, PATH, USER},
-    process::{Overflow, ProcessOutput},
+    process::Purpose,
 };
 
 /// The `command` kind of action.
 pub const ACTION: ActionKind = ActionKind::of::<CommandAction>();
+
+/// The program is killed this long before the caller's timeout, so that its output is still returned.
+const TIMEOUT_MARGIN: Duration = Duration::from_millis(50);
 
 #[derive(Clone, Deserialize)]
 struct CommandAction {
@@ -57,14 +61,23 @@ impl Executor for CommandAction {
         plan: &'a Plan,
     ) -> BoxFuture<'a, Result<String, ActionError>> {
         Box::pin(async move {
+            let began = Instant::now();
             let process = self.start(call, plan).await.map_err(ActionError::Failed)?;
-            let ended = process.wait_with(Overflow::DiscardMiddle).await;
-            let ended = ended.map_err(|error| ActionError::Unknown(error.into_detail()))?;
-            let output = output(&ended);
-            if ended.status.success() {
+            let (mut streams, limit) =
+                (Default::default(), call.timeout.unwrap_or(Millis(u64::MAX)));
+            let left = limit.as_duration().saturating_sub(began.elapsed() + TIMEOUT_MARGIN);
+            let ended = timeout(left, process.wait_with(Purpose::Action, &mut streams)).await;
+            let output = output(&streams);
+            let killed = |_| {
+                format!("{} was killed at the timeout of {limit}\n{output}", self.program.name())
+            };
+            let ended =
+                ended.map_err(killed).and_then(|ended| ended.map_err(ProbeError::into_detail));
+            let status = ended.map_err(ActionError::Unknown)?;
+            if status.success() {
                 return Ok(output);
             }
-            let failure = format!("{} failed with {}\n{output}", self.program.name(), ended.status);
+            let failure = format!("{} failed with {status}\n{output}", self.program.name());
             Err(ActionError::Failed(failure.trim_end().to_owned()))
         })
     }
@@ -121,6 +134,7 @@ fn variables(call: &Call) -> Vec<(&'static str, String)> {
         ("ACTION", call.action.clone()),
         ("RUN", call.run.to_string()),
         ("IDEMPOTENCY_KEY", call.id.clone()),
+        ("ALERT_LABELS", json!(call.alert).to_string()),
         ("REQUESTED_BY", call.requested_by.clone()),
     ];
     if let Some(target) = &call.target {
@@ -138,17 +152,17 @@ fn variables(call: &Call) -> Vec<(&'static str, String)> {
 }
 
 /// Returns stdout, followed by stderr.
-fn output(ended: &ProcessOutput) -> String {
-    let streams = [&ended.stdout, &ended.stderr].map(|bytes| bytes.trim_ascii_end());
+fn output(streams: &[Vec<u8>; 2]) -> String {
+    let streams = streams.each_ref().map(|bytes| bytes.trim_ascii_end());
     let written = streams.into_iter().filter(|bytes| !bytes.is_empty());
     written.map(String::from_utf8_lossy).collect::<Vec<_>>().join("\n")
 }
 
 #[cfg(test)]
 mod tests {
-    use std::{fs, time::Duration};
+    use std::fs;
 
-    use tokio::time::{sleep, timeout};
+    use tokio::time::sleep;
 
     use super::*;
 
@@ -197,6 +211,28 @@ mod tests {
             }
         };
         timeout(Duration::from_secs(20), polling).await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn a_timeout_retains_the_output() {
+        let call = Call { timeout: Some(Millis::from_secs(5)), ..Call::default() };
+        let action = shell("echo step 1; sleep 60");
+        let result = action.execute(&call, &action.prepare(&call).await.unwrap()).await;
+        assert_eq!(
+            result,
+            Err(ActionError::Unknown("sh was killed at the timeout of 5s\nstep 1".into()))
+        );
+    }
+
+    #[tokio::test]
+    async fn a_daemon_outlives_the_command_that_started_it() {
+        let directory = tempfile::tempdir().unwrap();
+        let daemon = "for n in $(seq 200); do mv ping pong && break; sleep 0.1; done";
+        run(&format!("cd {}; ({daemon}) >/dev/null 2>&1 &", directory.path().display()))
+            .await
+            .unwrap();
+        fs::write(directory.path().join("ping"), "").unwrap();
+        until(|| directory.path().join("pong").exists()).await;
     }
 
     #[tokio::test]

@@ -1,6 +1,7 @@
 //! Runs a program in its own process group.
 //!
-//! Invariant: once the result is no longer awaited, every process that the program started is killed and reaped.
+//! Invariant: once the result is no longer awaited, every process that the program started is killed and reaped,
+//! unless an action has exited by itself.
 
 use std::{
     fs, io,
@@ -36,13 +37,13 @@ const REAP_INTERVAL: Duration = Duration::from_millis(50);
 /// The check's run lock and a permit of the node-wide concurrency limit.
 pub(crate) type Permits = (OwnedMutexGuard<()>, OwnedSemaphorePermit);
 
-/// The handling of output beyond [`MAX_OUTPUT_BYTES`].
+/// The reason why a program runs.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Overflow {
-    /// Kills the program.
-    Kill,
-    /// Retains the start and the end.
-    DiscardMiddle,
+pub(super) enum Purpose {
+    /// Too much output kills the program, and its children end with it.
+    Check,
+    /// Too much output loses its middle, and a program that exits may leave a daemon running.
+    Action,
 }
 
 /// A running program. Dropping this kills it.
@@ -66,6 +67,8 @@ struct ProcessGroup {
     id: Pid,
     /// True if the group leader exited on its own.
     has_exited: bool,
+    /// True if the remaining processes keep running.
+    is_released: bool,
     killed: Killed,
 }
 
@@ -75,6 +78,9 @@ type Killed = Arc<Mutex<Vec<Pid>>>;
 impl Drop for ProcessGroup {
     /// Errors are ignored: the processes may be gone or may have changed to another user.
     fn drop(&mut self) {
+        if self.is_released {
+            return;
+        }
         if !self.has_exited {
             // Stop the group so that it cannot fork. Some programs, such as `timeout`, leave the group.
             let _ = kill_process_group(self.id, Signal::STOP);
@@ -128,28 +134,34 @@ impl RunningProcess {
         let (status_tx, status) = oneshot::channel();
         let killed = Killed::default();
         tokio::spawn(reap(child, (id, Arc::clone(&killed)), status_tx, held));
-        let process_group = ProcessGroup { id, has_exited: false, killed };
+        let process_group = ProcessGroup { id, has_exited: false, is_released: false, killed };
         Ok(Self { group: process_group, stdout, stderr, status })
     }
 
     /// Reads the program's output and waits for it to exit.
     pub(crate) async fn wait(self) -> Result<ProcessOutput, ProbeError> {
-        self.wait_with(Overflow::Kill).await
+        let mut streams = Default::default();
+        let status = self.wait_with(Purpose::Check, &mut streams).await?;
+        let [stdout, stderr] = streams;
+        Ok(ProcessOutput { status, stdout, stderr })
     }
 
-    /// Like [`Self::wait`], with a choice of what too much output leads to.
-    pub(super) async fn wait_with(self, overflow: Overflow) -> Result<ProcessOutput, ProbeError> {
+    /// Like [`Self::wait`], but the caller retains the output if it stops waiting.
+    pub(super) async fn wait_with(
+        self,
+        purpose: Purpose,
+        [stdout, stderr]: &mut [Vec<u8>; 2],
+    ) -> Result<ExitStatus, ProbeError> {
         let Self {
             group: mut process_group,
             stdout: mut from,
             stderr: mut errors_from,
             mut status,
         } = self;
-        let (mut stdout, mut stderr) = (Vec::new(), Vec::new());
         let status = {
             let mut read = pin!(try_join(
-                read(&mut from, &mut stdout, overflow),
-                read(&mut errors_from, &mut stderr, overflow)
+                read(&mut from, stdout, purpose),
+                read(&mut errors_from, stderr, purpose)
             ));
             tokio::select! {
                 done = &mut read => {
@@ -164,17 +176,16 @@ impl RunningProcess {
             }
         };
         process_group.has_exited = true;
+        process_group.is_released = purpose == Purpose::Action;
         let status = status.unwrap_or_else(|_| Err(io::Error::other("the node is shutting down")));
-        let status =
-            status.map_err(|error| ProbeError::missed(Miss::Crashed, error.to_string()))?;
-        Ok(ProcessOutput { status, stdout, stderr })
+        status.map_err(|error| ProbeError::missed(Miss::Crashed, error.to_string()))
     }
 }
 
 async fn read(
     mut pipe: impl AsyncRead + Unpin,
     buffer: &mut Vec<u8>,
-    overflow: Overflow,
+    purpose: Purpose,
 ) -> Result<(), ProbeError> {
     loop {
         let read =
@@ -183,7 +194,7 @@ async fn read(
         if (buffer.len() as u64) < MAX_OUTPUT_BYTES {
             return Ok(());
         }
-        if overflow == Overflow::Kill {
+        if purpose == Purpose::Check {
             let detail = format!(
                 "the program wrote {} KiB and was killed: too much output for a plugin",
                 MAX_OUTPUT_BYTES / 1024

@@ -45,10 +45,22 @@ struct Webhook {
     url: String,
     secret_file: Option<String>,
     bearer_token_file: Option<String>,
+    basic_auth: Option<BasicAuth>,
     ca_file: Option<String>,
     #[serde(default)]
     headers: BTreeMap<String, String>,
 }
+
+#[derive(Deserialize)]
+struct BasicAuth {
+    username: String,
+    password_file: String,
+}
+
+const BASIC_AUTH: &[Key] = &[
+    Key::new("username", ValueType::Text(256), "The user name.").required(),
+    Key::new("password_file", ValueType::File(FileContent::Anything), "The password.").required(),
+];
 
 impl DeclaredAction for Webhook {
     const NAME: &'static str = "webhook";
@@ -65,6 +77,7 @@ impl DeclaredAction for Webhook {
             ValueType::File(FileContent::Anything),
             "A token for the `Authorization` header.",
         ),
+        Key::new("basic_auth", ValueType::Object(BASIC_AUTH), "HTTP basic authentication."),
         Key {
             value_type: ValueType::File(FileContent::Certificates),
             about: "CA certificates to trust instead of the system's, as PEM.",
@@ -77,7 +90,11 @@ impl DeclaredAction for Webhook {
         if let Some(Err(error)) = document.get("url").and_then(Value::as_str).map(url::Url::parse) {
             found.add("url", format!("is not a valid URL: {error}"));
         }
-        let has_token = document.contains_key("bearer_token_file");
+        let [has_token, has_login] =
+            ["bearer_token_file", "basic_auth"].map(|key| document.contains_key(key));
+        if has_token && has_login {
+            found.add("basic_auth", "conflicts with `bearer_token_file`; remove one of them");
+        }
         for (name, _) in document.get("headers").and_then(Value::as_object).into_iter().flatten() {
             let problem = match name.parse::<HeaderName>() {
                 Err(_) => "is not a header name (RFC 9110)",
@@ -86,6 +103,9 @@ impl DeclaredAction for Webhook {
                 }
                 Ok(name) if name == "authorization" && has_token => {
                     "conflicts with `bearer_token_file`; remove one of them"
+                }
+                Ok(name) if name == "authorization" && has_login => {
+                    "conflicts with `basic_auth`; remove one of them"
                 }
                 Ok(_) => continue,
             };

@@ -27,8 +27,8 @@ impl Webhook {
     }
 
     pub(super) async fn request(&self, call: &Call) -> Result<RequestBuilder, String> {
-        let Call { id, cluster, action, run, requested_by, target } = call;
-        let body = json!({"cluster": cluster, "action": action, "run": run, "requested_by": requested_by, "target": target});
+        let Call { id, cluster, action, run, requested_by, target, alert, .. } = call;
+        let body = json!({"cluster": cluster, "action": action, "run": run, "requested_by": requested_by, "target": target, "alert": alert});
         let (body, now) = (body.to_string(), jiff::Timestamp::now().as_second());
         let mut request = (self.client().await?.post(&self.url))
             .header("content-type", "application/json")
@@ -38,6 +38,9 @@ impl Webhook {
         let mut headers = self.headers.clone();
         if let Some(file) = &self.bearer_token_file {
             headers.insert("authorization".to_owned(), format!("Bearer {}", read(file).await?));
+        }
+        if let Some(login) = &self.basic_auth {
+            request = request.basic_auth(&login.username, Some(read(&login.password_file).await?));
         }
         if let Some(file) = &self.secret_file {
             let signature = sign(&read(file).await?, &format!("{id}.{now}.{body}"));

@@ -22,7 +22,8 @@ async fn exchange(mut keys: Value, response: &str) -> (Result<String, ActionErro
     keys["url"] = format!("http://{}/hooks/k3y1?x=k3y2", listener.local_addr().unwrap()).into();
     let serve = async {
         let (mut stream, mut request) = (listener.accept().await.unwrap().0, String::new());
-        while !request.ends_with('}') {
+        while !request.ends_with('}') || request.matches('{').count() > request.matches('}').count()
+        {
             request.push(stream.read_u8().await.unwrap().into());
         }
         let _ = stream.write_all(response.replace("ECHO", &request).as_bytes()).await;
@@ -94,4 +95,14 @@ async fn a_refused_connection_an_empty_secret_and_a_changed_url_fail() {
             "{result:?}"
         );
     }
+}
+
+#[tokio::test]
+async fn basic_authentication_is_sent_and_not_echoed() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, "k3y5\n").unwrap();
+    let keys = json!({"basic_auth": {"username": "u", "password_file": file.path()}});
+    let (result, request) = exchange(keys, "HTTP/1.1 200 OK\r\n\r\nECHO").await;
+    assert!(request.contains("authorization: Basic dTprM3k1"), "{request}");
+    assert!(!result.unwrap().contains("dTprM3k1"));
 }

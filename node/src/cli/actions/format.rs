@@ -86,7 +86,8 @@ fn describe(run: &ActionRunView) -> String {
     let [expires, started, finished] = [run.expires_at, run.started_at, run.finished_at]
         .map(|time| time.map(|time| time.to_string()));
     // The detail often repeats the plan or the output.
-    let is_repeated = run.plan.as_ref() == Some(&run.detail) || run.output == run.detail;
+    let is_repeated = run.plan.as_ref() == Some(&run.detail)
+        || model::outcome::sanitize(&run.output) == run.detail;
     let facts = [
         ("Requested:", Some(&requested)),
         ("Comment:", Some(&run.comment)),

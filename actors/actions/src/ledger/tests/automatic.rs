@@ -155,3 +155,36 @@ fn a_schedule_rotates_its_targets_and_neither_repeats_nor_catches_up() {
     world.assert_last(State::Rejected, "was missed");
     assert_eq!(world.calls.len(), 2);
 }
+
+#[test]
+fn limits_that_equal_the_period_of_a_schedule_skip_nothing() {
+    let mut world = World::new(1, Mode::Auto);
+    world.action.trigger = Trigger::Schedule(Calendar::new("*/30 * * * *", None));
+    (world.action.max_per_hour, world.action.verify) = (2, Millis(0));
+    for seconds in [3, 1_799, 1_799, 1_799] {
+        world.wait(seconds);
+        world.respond();
+    }
+    assert_eq!(world.states(), [State::Succeeded; 3]);
+}
+
+#[test]
+fn an_alert_waits_for_the_permitted_hours() {
+    let mut world = World::new(1, Mode::Auto);
+    world.action.during = Some(Calendar::new("* 3 * * *", Some("Europe/Berlin")));
+    world.set(0, Critical);
+    world.wait(7_199);
+    world.assert_last(State::Rejected, "only during");
+    world.wait(1);
+    assert_eq!(world.calls.len(), 1);
+}
+
+#[test]
+fn the_queued_run_of_a_firing_alert_does_not_expire() {
+    let mut world = failing(Mode::Auto);
+    world.action.approval_timeout = Millis::from_secs(1);
+    world.set(1, Critical);
+    (0..2).for_each(|_| world.wait(5));
+    world.respond();
+    assert_eq!(world.states(), [State::Verifying; 2]);
+}
