@@ -173,10 +173,10 @@ impl From<Run> for ActionRunView {
 #[schema(as = ActionDecision)]
 pub struct ActionDecisionView {
     /// The reason.
-    #[schema(min_length = 1, max_length = 300)]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 300)]
     pub comment: Option<String>,
     /// The person's name. Ignored if authentication is enabled.
-    #[schema(min_length = 1, max_length = 100)]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 100)]
     pub by: Option<String>,
 }
 
