@@ -52,8 +52,8 @@ use std::sync::Arc;
 
 use kit::{CheckKind, Probe, Prober, Shared};
 
-pub use self::{access::find_kubeconfig, action::ACTION};
 pub use self::api_client::{ApiClient, RequestError};
+pub use self::{access::find_kubeconfig, action::ACTION};
 use self::{declared::Declaration, probe::SourceProbe, source::Cluster};
 pub(crate) use self::{
     kind::{ApiResource, Evaluation, Kind, Scope},
