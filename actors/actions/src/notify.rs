@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use alerts::{Dispatcher, Labels, LeaderRequest, NAME, PostedAlert, labels};
-use model::{HealthStatus, Millis};
+use model::Millis;
 use tokio::{
     sync::watch,
     time::{sleep, timeout},
@@ -25,10 +25,11 @@ pub(crate) type Wanted = BTreeMap<Labels, String>;
 
 impl Actions {
     pub(crate) fn wanted_alerts(&self, ledger: &Ledger) -> Wanted {
-        // Planned work pages no one. If the failure outlasts it, the alert fires then.
+        // Planned work pages no one. If the failure outlasts it, the alert fires then. The status alone does not
+        // tell: a container that a failed restart has left stopped is in MAINTENANCE, too.
         let is_unplanned = |run: &&Run| {
             let target = run.resource().and_then(|id| self.shards.local_resource(id));
-            target.is_none_or(|row| row.status() != HealthStatus::Maintenance)
+            target.is_none_or(|row| !row.state.health.is_announced_maintenance())
         };
         let failed = ledger.escalated().into_iter().filter(is_unplanned).map(|run| {
             let problem =

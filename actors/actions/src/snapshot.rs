@@ -9,7 +9,7 @@ use std::{
 
 use alerts::Dispatcher;
 use kit::action::Target;
-use model::{HealthStatus, ResourceId, WallTime};
+use model::{HealthStatus, ResourceId, ResourceType, WallTime};
 use raft::Shards;
 
 use crate::{
@@ -17,7 +17,11 @@ use crate::{
     ledger::{Firing, Inventory, Monitored, Share},
 };
 
-type Selected = (Rc<[ResourceId]>, Share);
+struct Selected {
+    ids: Rc<[ResourceId]>,
+    share: Share,
+    by_type: BTreeMap<ResourceType, usize>,
+}
 
 /// The resources during one pass of the leader. Each selection is computed at most once, and only if it is needed.
 pub(crate) struct LocalInventory<'a> {
@@ -31,11 +35,20 @@ impl<'a> LocalInventory<'a> {
         Self { shards, selected: RefCell::default(), overall: OnceCell::new() }
     }
 
+    fn with_selected<T>(&self, action: &Action, read: impl FnOnce(&Selected) -> T) -> T {
+        let mut cache = self.selected.borrow_mut();
+        read(cache.entry(action.name.clone()).or_insert_with(|| self.select(action)))
+    }
+
     fn select(&self, action: &Action) -> Selected {
         let all = self.shards.shard_ids().flat_map(|shard| self.shards.resources(shard));
         let rows: Vec<_> = all.filter(|row| action.selects(&row.spec)).collect();
         let ids = rows.iter().map(|row| row.id().clone()).collect();
-        (ids, Share::of(rows.iter().map(|row| (row.status(), 1))))
+        let mut by_type = BTreeMap::new();
+        for row in &rows {
+            *by_type.entry(row.spec.resource_type).or_default() += 1;
+        }
+        Selected { ids, share: Share::of(rows.iter().map(|row| (row.status(), 1))), by_type }
     }
 }
 
@@ -62,12 +75,14 @@ impl Inventory for LocalInventory<'_> {
         })
     }
 
-    fn selected(&self, action: &Action) -> Selected {
-        self.selected
-            .borrow_mut()
-            .entry(action.name.clone())
-            .or_insert_with(|| self.select(action))
-            .clone()
+    fn selected(&self, action: &Action) -> (Rc<[ResourceId]>, Share) {
+        self.with_selected(action, |selected| (Rc::clone(&selected.ids), selected.share))
+    }
+
+    fn count_selected(&self, action: &Action, resource_type: ResourceType) -> usize {
+        self.with_selected(action, |selected| {
+            selected.by_type.get(&resource_type).map_or(0, |n| *n)
+        })
     }
 
     fn overall(&self) -> Share {

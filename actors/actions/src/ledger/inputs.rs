@@ -4,7 +4,10 @@ use std::{collections::BTreeMap, rc::Rc, sync::Arc};
 
 use alerts::{Labels, Now};
 use kit::action::Target;
-use model::{HealthStatus, Incarnation, Millis, ResourceId, ResourceSpec, event::ClusterIdentity};
+use model::{
+    HealthStatus, Incarnation, Millis, ResourceId, ResourceSpec, ResourceType,
+    event::ClusterIdentity,
+};
 
 use crate::{Action, Cause, Run};
 
@@ -23,6 +26,9 @@ pub(crate) trait Inventory {
 
     /// Returns the resources that an action selects, and how many of them are failing.
     fn selected(&self, action: &Action) -> (Rc<[ResourceId]>, Share);
+
+    /// Returns the number of selected resources of one type.
+    fn count_selected(&self, action: &Action, resource_type: ResourceType) -> usize;
 
     /// Returns how many of all resources are failing.
     fn overall(&self) -> Share;

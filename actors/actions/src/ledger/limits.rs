@@ -2,9 +2,9 @@
 //!
 //! Invariant: a run reserves its share of the limits from its request, and uses it from its intent.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use model::{Millis, ResourceId};
+use model::{Millis, ResourceId, ResourceType};
 
 use super::{Inputs, Ledger};
 use crate::{Action, Cause, Run};
@@ -23,7 +23,7 @@ pub(super) fn still_counts(run: &Run, inputs: &Inputs<'_>) -> bool {
 pub(super) struct Usage {
     is_for_schedule: bool,
     calls: usize,
-    targets: BTreeSet<ResourceId>,
+    targets: BTreeMap<ResourceId, ResourceType>,
     /// The reason why each cooldown key is unavailable.
     blocked: BTreeMap<String, String>,
 }
@@ -59,7 +59,7 @@ impl Usage {
         });
         if run.state.is_pending() || age.is_some_and(|age| age < HOUR) {
             self.calls += 1;
-            self.targets.extend(run.resource().cloned());
+            self.targets.extend(run.call.target.iter().map(|it| (it.id.clone(), it.resource_type)));
         }
         let reason = match age {
             _ if is_active => format!("run {id} is still in progress"),
@@ -91,12 +91,12 @@ impl Usage {
             ));
         }
         let percent = action.max_share_percent;
-        if percent == 100 || run.resource().is_none_or(|id| self.targets.contains(id)) {
-            return Ok(());
-        }
-        let total = inputs.inventory.selected(action).1.total;
+        let new = run.call.target.as_ref().filter(|target| !self.targets.contains_key(&target.id));
+        let Some(target) = new.filter(|_| percent < 100) else { return Ok(()) };
+        // A selector for Deployments usually matches their pods too, which must not raise the limit.
+        let total = inputs.inventory.count_selected(action, target.resource_type);
         let max = (total * percent).div_ceil(100);
-        if self.targets.len() >= max {
+        if self.targets.values().filter(|other| **other == target.resource_type).count() >= max {
             return Err(format!(
                 "it would exceed `max_share`: {percent}% allows {max} of the {total} selected resources per hour"
             ));

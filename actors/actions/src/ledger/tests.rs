@@ -67,6 +67,10 @@ impl Inventory for BTreeMap<ResourceId, Monitored> {
         (self.keys().cloned().collect(), self.overall())
     }
 
+    fn count_selected(&self, _: &Action, wanted: ResourceType) -> usize {
+        self.values().filter(|resource| resource.target.resource_type == wanted).count()
+    }
+
     fn overall(&self) -> Share {
         Share::of(self.values().map(|resource| (resource.status, 1)))
     }

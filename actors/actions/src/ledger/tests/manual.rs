@@ -71,3 +71,14 @@ fn healthy_targets_take_turns_until_one_does_not_recover() {
     world.wait(300);
     assert_eq!(world.states(), [State::Succeeded, State::Failed, State::Cancelled]);
 }
+
+#[test]
+fn resources_of_another_type_do_not_raise_the_share() {
+    let mut world = World::new(10, Mode::Auto);
+    for n in 2..10 {
+        world.target(n).target.resource_type = ResourceType::Container;
+    }
+    let error = world.request(&[0, 1]).unwrap_err().to_string();
+    assert!(error.contains("allows 1 of the 2"), "{error}");
+    assert_eq!(world.request(&[2, 0]).unwrap().len(), 2);
+}
