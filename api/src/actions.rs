@@ -23,7 +23,7 @@ const MAX_ID: u64 = i64::MAX.cast_unsigned();
 /// Lists the configured actions. A caller with a selector gets those that select one of its resources.
 #[utoipa::path(
     get, path = "/api/v1/actions", tag = "actions", operation_id = "listActions",
-    params(("resource" = Option<String>, Query, description = "Return only the actions that select this resource")),
+    params(("resource" = Option<String>, Query, description = "Return only the actions that select this resource", pattern = "^[A-Za-z0-9._:@-]{1,200}$")),
     responses((status = 200, description = "The actions", body = ActionListView))
 )]
 pub(crate) async fn list_actions(
@@ -52,10 +52,11 @@ pub(crate) async fn list_actions(
 #[utoipa::path(
     get, path = "/api/v1/action-runs", tag = "actions", operation_id = "listActionRuns",
     params(
-        ("action" = Option<String>, Query, description = "Name of the action"),
-        ("resource" = Option<String>, Query, description = "Id of the target"),
+        ("action" = Option<String>, Query, description = "Name of the action", pattern = "^[A-Za-z0-9._-]{1,253}$"),
+        ("resource" = Option<String>, Query, description = "Id of the target", pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
         ("incident" = Option<i64>, Query, description = "Incident number", minimum = 1),
-        ("state" = Option<String>, Query, description = "A state, such as `awaiting_approval`"),
+        ("state" = Option<String>, Query, description = "A state, such as `awaiting_approval`",
+            pattern = "^(preparing|awaiting_approval|queued|running|verifying|succeeded|failed|unknown|dry_run|rejected|expired|cancelled)$"),
         ("limit" = Option<u64>, Query, description = "Maximum number of runs. Default: 100", minimum = 1, maximum = 1_000),
     ),
     responses((status = 200, description = "The runs", body = ActionRunListView))
@@ -64,7 +65,11 @@ pub(crate) async fn list_runs(
     RequestContext(api): RequestContext,
     mut query: Query,
 ) -> Result<Json<ActionRunListView>, ApiError> {
-    let action = query.take("action", text(253));
+    let action = query.take("action", |name| {
+        let is_valid =
+            name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
+        if is_valid { text(253)(name) } else { Err("expected the name of an action".to_owned()) }
+    });
     let resource = query.take("resource", str::parse::<ResourceId>);
     let incident = query.take("incident", number(1, MAX_ID));
     let state = query.take("state", |name| {

@@ -30,7 +30,7 @@ use crate::{access::RequestContext, error::ApiError, headers::Stamp, query::NoQu
 pub struct ConfigView {
     /// Version number; 0 if no configuration has been loaded.
     pub version: u64,
-    /// SHA-256 of the document, in hexadecimal.
+    /// SHA-256 of the document and of the files that it includes, in hexadecimal.
     pub digest: String,
     /// Time at which the configuration was loaded; null if there is none.
     #[schema(required, value_type = Option<String>, format = DateTime)]

@@ -45,8 +45,8 @@ struct RecentParams {
     /// How far back to list, such as `1h`. Default: all retained events.
     #[param(format = "bellwether-span")]
     since: Option<String>,
-    /// Event type: `declared`, `changed`, `transition` or `removed`.
-    #[param(pattern = "^(declared|changed|transition|removed)$")]
+    /// Event type: `declared`, `changed`, `transition`, `removed` or `action`.
+    #[param(pattern = "^(declared|changed|transition|removed|action)$")]
     r#type: Option<String>,
     /// Only events of resources of this type.
     #[param(schema_with = resource_types)]

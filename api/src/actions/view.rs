@@ -171,6 +171,7 @@ impl From<Run> for ActionRunView {
 /// A decision about a run, or about all actions.
 #[derive(Debug, Deserialize, ToSchema)]
 #[schema(as = ActionDecision)]
+#[serde(deny_unknown_fields)]
 pub struct ActionDecisionView {
     /// The reason.
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 300)]
@@ -183,6 +184,7 @@ pub struct ActionDecisionView {
 /// A request to run an action. Without `resources` and `selector`, there is no target.
 #[derive(Debug, Deserialize, ToSchema)]
 #[schema(as = ActionRequest)]
+#[serde(deny_unknown_fields)]
 pub struct ActionRequestView {
     /// Ids of the targets.
     #[schema(max_items = 100)]
@@ -191,7 +193,10 @@ pub struct ActionRequestView {
     pub selector: Option<String>,
     /// If true, only records the plans.
     pub dry_run: Option<bool>,
-    /// The requester and the reason.
-    #[serde(flatten)]
-    pub author: ActionDecisionView,
+    /// The reason for the request.
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 300)]
+    pub comment: Option<String>,
+    /// The requester's name. Ignored if authentication is enabled.
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 100)]
+    pub by: Option<String>,
 }

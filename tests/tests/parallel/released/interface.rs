@@ -71,6 +71,10 @@ fn field_breaks(old: &Value, now: &Value, key: &str, path: &str) -> Vec<String> 
         // A schema property with one of these names is an object, and is still compared.
         "description" | "summary" | "title" | "version" => was.is_string(),
         "example" | "examples" => true,
+        // The filter of events accepts one more type.
+        "pattern" if was == "^(declared|changed|transition|removed)$" => {
+            is == "^(declared|changed|transition|removed|action)$"
+        }
         // Duration patterns also accept `y` and `w`, which 0.2.0 did not.
         "pattern" => was.as_str().is_some_and(|was| {
             ["(d|h|m|s|ms)", "(ms|s|m|h|d)"]
