@@ -3,9 +3,19 @@
 mod collector;
 mod commit;
 
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::SeqCst},
+    },
+    time::Duration,
+};
+
 use kit::ProbeResult;
-use model::{Metrics as Measured, Miss, Outcome, ShardId, Term, diagnosis::DIAGNOSIS_RULES};
-use raft::{Report, ReportBody, Shards, bug};
+use model::{
+    Metrics as Measured, Miss, Outcome, ShardId, ShardTime, Term, diagnosis::DIAGNOSIS_RULES,
+};
+use raft::{Report, ReportBody, Role, Shards, bug};
 use tokio::sync::oneshot;
 use tracing::debug;
 
@@ -17,6 +27,9 @@ pub(crate) use collector::Collector;
 use collector::PendingReport;
 use commit::Committer;
 
+/// A delay that batches the reports of a burst, and is too short to notice.
+pub(crate) const BRIEF_DELAY: Duration = Duration::from_millis(20);
+
 /// Proposes reports for one shard and one term.
 #[derive(Clone)]
 pub(crate) struct Reporter {
@@ -25,15 +38,7 @@ pub(crate) struct Reporter {
     shard: ShardId,
     term: Term,
     collector: Collector,
-}
-
-/// Urgency of a report, by whether it can change the resource's health.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Urgency {
-    /// It may change the health, so it is proposed immediately.
-    Immediate,
-    /// It cannot, so it may wait briefly to be batched.
-    None,
+    is_stopping: Arc<AtomicBool>,
 }
 
 impl Reporter {
@@ -44,17 +49,29 @@ impl Reporter {
         collector: Collector,
         (shard, term): (ShardId, Term),
     ) -> Self {
-        Self { shards, metrics, shard, term, collector }
+        Self { shards, metrics, shard, term, collector, is_stopping: Arc::default() }
+    }
+
+    /// Ends all delays, so that waiting reports do not hold up a leadership transfer.
+    pub(crate) fn stop_batching(&self) {
+        self.is_stopping.store(true, SeqCst);
+        self.collector.flush();
+    }
+
+    /// Returns the shard's time, if this node leads it.
+    pub(crate) fn shard_time(&self) -> Option<ShardTime> {
+        let Role::Leader(leadership) = *self.shards.role(self.shard).borrow() else { return None };
+        Some(leadership.shard_time(self.shards.clock().boot_millis()))
     }
 
     /// Commits the outcome of a slot, and returns once it is recorded or no longer can be. Idempotent: a slot accepts
-    /// only one result.
+    /// only one result. The report waits up to `delay` for others.
     pub(crate) async fn commit(
         &self,
         resource: &ScheduledResource,
         slot: u64,
         body: ReportBody,
-        urgency: Urgency,
+        delay: Duration,
     ) {
         self.count(resource, &body);
         let report = Report {
@@ -68,7 +85,10 @@ impl Reporter {
         };
         let (committed, commit_done) = oneshot::channel();
         let pending_report = PendingReport { shard: self.shard, report, committed };
-        if self.collector.submit(pending_report, urgency).await {
+        if self.collector.submit(pending_report, delay).await {
+            if self.is_stopping.load(SeqCst) {
+                self.collector.flush();
+            }
             // If the commit task panicked, that has already been logged.
             let _ = commit_done.await;
         }

@@ -4,14 +4,14 @@
 //! left to the next leader.
 
 mod crashes;
+mod delay;
 mod in_flight;
 mod span;
-mod streak;
 #[cfg(test)]
 mod tests;
 mod uncheckable;
 
-use std::{any::Any, panic::AssertUnwindSafe, pin::pin, sync::Arc};
+use std::{any::Any, panic::AssertUnwindSafe, pin::pin, sync::Arc, time::Duration};
 
 use futures_util::FutureExt;
 use kit::{Probe, ProbeResult};
@@ -29,11 +29,10 @@ use crate::{
     metrics::CheckLabel,
     pool::Pool,
     probe::BuildProbe,
-    report::{Reporter, Urgency, body_of},
+    report::{BRIEF_DELAY, Reporter, body_of},
 };
 use crashes::Crashes;
 use in_flight::InFlight;
-use streak::{ResultKind, ResultStreak};
 use uncheckable::{Reason, UncheckableState};
 
 /// A message to a resource actor.
@@ -54,8 +53,8 @@ pub(crate) type Probed = Result<Reported, String>;
 
 /// The kind of report that was made for a slot.
 pub(crate) enum Reported {
-    /// A result of this kind.
-    Result(ResultKind),
+    /// A result for the target.
+    Result,
     /// The reason why the resource cannot be checked.
     Uncheckable(Reason),
     /// Nothing that affects the next slot.
@@ -90,7 +89,6 @@ pub(crate) struct ResourceState {
     newest: Option<u64>,
     waiting: Option<(u64, Instant, Instant)>,
     crashes: Crashes,
-    streak: ResultStreak,
     uncheckable: UncheckableState,
 }
 
@@ -108,7 +106,6 @@ impl Actor for ResourceActor {
         let probe = (resource_context.build_probe)(&resource.spec, resource.origin);
         let feeding = resource_context.feed(&resource, &probe);
         let crashes = parked.map_or_else(Crashes::default, Crashes::parked);
-        let streak = ResultStreak::at_start(&resource, resource_context.now());
         let uncheckable = UncheckableState::at_start(&resource, resource_context.now());
         let (in_flight, newest, waiting) = (None, None, None);
         Ok(ResourceState {
@@ -120,7 +117,6 @@ impl Actor for ResourceActor {
             newest,
             waiting,
             crashes,
-            streak,
             uncheckable,
         })
     }
@@ -195,10 +191,7 @@ impl ResourceState {
         };
         self.crashes.record(Ok(()));
         match reported {
-            Reported::Result(result_kind) => {
-                self.streak.record(result_kind, self.tools.now());
-                self.uncheckable.on_result(self.tools.now());
-            }
+            Reported::Result => self.uncheckable.on_result(self.tools.now()),
             Reported::Uncheckable(reason) => self.uncheckable.on_reported(reason),
             Reported::Nothing => {}
         }
@@ -210,7 +203,6 @@ impl ResourceState {
             self.probe = (self.tools.build_probe)(&resource.spec, resource.origin);
             self.feeding = self.tools.feed(&resource, &self.probe);
             self.crashes = Crashes::default();
-            self.streak = ResultStreak::at_start(&resource, self.tools.now());
             self.uncheckable.on_spec_update();
         }
         if resource.epoch.number != self.resource.epoch.number {
@@ -233,20 +225,15 @@ impl ResourceState {
         if let Some(verdict) = self.crashes.skip_report() {
             // A slot gets a report even while the probe is parked or backing off.
             self.in_flight = Some(InFlight::begin(cancel, async move {
-                resource_context
-                    .reporter
-                    .commit(&resource, slot, verdict, Urgency::Immediate)
-                    .await;
+                resource_context.reporter.commit(&resource, slot, verdict, Duration::ZERO).await;
                 let _ = myself.cast(ResourceMessage::Ended { probed: None });
             }));
             return;
         }
-        let (probe, calm, uncheckable) =
-            (Arc::clone(&self.probe), self.streak, self.uncheckable.clone());
+        let (probe, uncheckable) = (Arc::clone(&self.probe), self.uncheckable.clone());
         self.in_flight = Some(InFlight::begin(cancel.clone(), async move {
             let slot = Slot { resource, number: slot, due, until, cancel };
-            let ended =
-                slot.probe_and_report(&resource_context, probe, calm, &uncheckable, permit).await;
+            let ended = slot.probe_and_report(&resource_context, probe, &uncheckable, permit).await;
             let _ = myself.cast(ResourceMessage::Ended { probed: Some(ended) });
         }));
     }
@@ -267,7 +254,6 @@ impl Slot {
         &self,
         resource_context: &ResourceContext,
         probe: Arc<dyn Probe>,
-        streak: ResultStreak,
         uncheckable: &UncheckableState,
         mut permit: Option<Permit>,
     ) -> Probed {
@@ -297,14 +283,23 @@ impl Slot {
             }
             None => {
                 let body = body_of(&resource_context.reporter.shards, &self.resource, result);
-                let result_kind = ResultKind::of(&body);
-                (body, result_kind.map_or(Reported::Nothing, Reported::Result))
+                let reported = body.outcome().map_or(Reported::Nothing, |_| Reported::Result);
+                (body, reported)
             }
         };
         drop(span);
-        let urgency = streak.urgency(policy, &body, resource_context.now());
-        resource_context.reporter.commit(&self.resource, self.number, body, urgency).await;
+        let delay = self.delay(&resource_context.reporter, &body).unwrap_or_default();
+        // Other checks are waiting for the permit.
+        let delay = if permit.is_some() { delay.min(BRIEF_DELAY) } else { delay };
+        resource_context.reporter.commit(&self.resource, self.number, body, delay).await;
         crashed.map_or(Ok(reported), Err)
+    }
+
+    fn delay(&self, reporter: &Reporter, body: &ReportBody) -> Option<Duration> {
+        let row = reporter.shards.local_resource(self.resource.id())?;
+        // The first result of a schedule is the one that a user is waiting for.
+        let left = (self.number > 0).then(|| self.until - Instant::now())?;
+        Some(delay::of(&row, body, reporter.shard_time()?, left))
     }
 
     /// Returns the probe's result, and the panic message if it panicked.

@@ -48,6 +48,7 @@ pub(crate) struct ShardState {
     leadership: Leadership,
     common: Common,
     scheduler: ActorRef<SchedulerMessage>,
+    reporter: Reporter,
     children: Children,
     publishers: publishing::Publishers,
     /// Stops the shard's background tasks when dropped.
@@ -82,13 +83,23 @@ impl Actor for ShardSupervisor {
         let (scheduler, _) =
             Actor::spawn_linked(None, Scheduler, scheduling, myself.get_cell()).await?;
         let (build_probe, pool) = (Arc::clone(&common.build_probe), common.pool.clone());
-        let resource_context = Arc::new(ResourceContext { build_probe, pool, reporter });
+        let resource_context =
+            Arc::new(ResourceContext { build_probe, pool, reporter: reporter.clone() });
         let children = Children::new(resource_context, scheduler.clone());
         let publishers = publishing::Publishers::start(&myself, &common, shard).await?;
         // Deferred, so that the shards of a node start concurrently.
         myself.cast(ShardMessage::Begin)?;
         let following = None;
-        Ok(ShardState { shard, leadership, common, scheduler, children, publishers, following })
+        Ok(ShardState {
+            shard,
+            leadership,
+            common,
+            scheduler,
+            reporter,
+            children,
+            publishers,
+            following,
+        })
     }
 
     async fn handle(
@@ -156,6 +167,7 @@ impl Actor for ShardSupervisor {
         }
         // Stop the scheduler first: a slot that is due while actors stop would find no actor.
         let _ = state.scheduler.stop_and_wait(None, Some(STOP_TIMEOUT)).await;
+        state.reporter.stop_batching();
         myself.get_cell().stop_children_and_wait(None, Some(STOP_TIMEOUT)).await;
         Ok(())
     }

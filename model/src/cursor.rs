@@ -51,8 +51,10 @@ impl Cursor {
 
 impl fmt::Display for Cursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut bytes = vec![VERSION];
-        bytes.extend(postcard::to_stdvec(self).expect("a cursor is plain data"));
+        // Watches encode a cursor per message, so avoid reallocations.
+        let mut bytes = Vec::with_capacity(16 + 16 * self.shards.len());
+        bytes.push(VERSION);
+        let mut bytes = postcard::to_extend(self, bytes).expect("a cursor is plain data");
         bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
         f.write_str(&URL_SAFE_NO_PAD.encode(bytes))
     }

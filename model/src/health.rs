@@ -6,6 +6,7 @@ mod estimates;
 mod flapping;
 mod observed;
 mod pending;
+mod steady;
 mod streak;
 mod subjects;
 mod thresholds;

@@ -1,26 +1,22 @@
 //! Batches the reports of a node, so that one log entry carries many slots and the entries of all shards share one
 //! fsync.
 //!
-//! Invariant: a report that may change a resource's health is sent immediately, any other waits at most [`BATCH_WINDOW`], and
-//! no report is left behind when the collector stops.
+//! Invariant: no report waits longer than its own delay, and none is left behind when the collector stops.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, pin::pin, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
 use model::ShardId;
-use raft::{Clock, Report};
+use raft::Report;
 use tokio::{
-    sync::{mpsc, oneshot},
-    time::sleep,
+    sync::{Notify, mpsc, oneshot},
+    time::{Instant, sleep_until},
 };
 
-use super::{
-    Urgency,
-    commit::{Committer, commit_batch},
-};
+use super::commit::{Committer, commit_batch};
 
-/// Maximum time that a report waits to be batched.
-const BATCH_WINDOW: Duration = Duration::from_millis(20);
+/// Maximum number of reports per batch. An urgent report may have to wait until one batch is applied.
+const MAX_BATCH: usize = 512;
 /// Maximum number of reports per command.
 const MAX_REPORTS_PER_COMMAND: usize = 256;
 /// Queue capacity. When it is full, a finished probe stays in flight until there is space.
@@ -33,66 +29,73 @@ pub(super) struct PendingReport {
     pub(super) committed: oneshot::Sender<()>,
 }
 
+/// A report with its deadline.
+type Queued = (PendingReport, Instant);
+
 /// Accepts reports until the last clone is dropped.
 #[derive(Clone)]
 pub(crate) struct Collector {
-    urgent: mpsc::Sender<PendingReport>,
-    batched: mpsc::Sender<PendingReport>,
+    urgent: mpsc::Sender<Queued>,
+    batched: mpsc::Sender<Queued>,
+    flush: Arc<Notify>,
 }
 
 impl Collector {
     /// Starts the collector. Requires a Tokio runtime.
     pub(super) fn start(committer: Committer) -> Self {
-        let (urgent_sender, urgent) = mpsc::channel(QUEUE_CAPACITY);
-        let (batched, waiting) = mpsc::channel(QUEUE_CAPACITY);
-        let clock = Arc::clone(committer.shards.clock());
-        let send = move |batch: Vec<PendingReport>| {
-            drop(tokio::spawn(commit_all(committer.clone(), batch)));
-        };
-        tokio::spawn(forward(urgent, None, send.clone()));
-        tokio::spawn(forward(waiting, Some(clock), send));
-        Self { urgent: urgent_sender, batched }
+        Self::with(move |batch| drop(tokio::spawn(commit_all(committer.clone(), batch))))
     }
 
-    /// Queues a report. Returns false only if the collector has stopped.
-    pub(super) async fn submit(
-        &self,
-        pending_report: PendingReport,
-        urgent_sender: Urgency,
-    ) -> bool {
-        let queue = match urgent_sender {
-            Urgency::Immediate => &self.urgent,
-            Urgency::None => &self.batched,
-        };
-        queue.send(pending_report).await.is_ok()
+    fn with(send: impl Fn(Vec<PendingReport>) + Clone + Send + 'static) -> Self {
+        let flush = Arc::<Notify>::default();
+        let [urgent, batched] = [Arc::default(), Arc::clone(&flush)].map(|flush| {
+            let (queue, reports) = mpsc::channel(QUEUE_CAPACITY);
+            tokio::spawn(forward(reports, flush, send.clone()));
+            queue
+        });
+        Self { urgent, batched, flush }
+    }
+
+    /// Queues a report, which is proposed within `delay`. Returns false only if the collector has stopped.
+    pub(super) async fn submit(&self, report: PendingReport, delay: Duration) -> bool {
+        let queue = if delay.is_zero() { &self.urgent } else { &self.batched };
+        queue.send((report, Instant::now() + delay)).await.is_ok()
+    }
+
+    /// Proposes the waiting reports now.
+    pub(super) fn flush(&self) {
+        self.flush.notify_one();
     }
 }
 
-/// Forwards reports in batches: immediately, or at the end of each window if a clock is given. Reports that arrive
-/// within a window cause no wakeups.
+/// Sends a batch when it is full, or at the earliest deadline of its reports.
 async fn forward(
-    mut reports: mpsc::Receiver<PendingReport>,
-    windows: Option<Arc<dyn Clock>>,
+    mut reports: mpsc::Receiver<Queued>,
+    flush: Arc<Notify>,
     send: impl Fn(Vec<PendingReport>),
 ) {
-    while let Some(first) = reports.recv().await {
-        if let Some(clock) = &windows {
-            sleep(left_of_window(clock.boot_millis())).await;
-        }
-        let mut batch = vec![first];
-        while batch.len() < QUEUE_CAPACITY
-            && let Ok(more) = reports.try_recv()
-        {
-            batch.push(more);
+    while let Some((first, deadline)) = reports.recv().await {
+        let (mut batch, mut timer) = (vec![first], pin!(sleep_until(deadline)));
+        while batch.len() < MAX_BATCH {
+            // Timers round up to a millisecond, which an urgent report must not wait for.
+            let next = if timer.deadline() <= Instant::now() {
+                reports.try_recv().ok()
+            } else {
+                tokio::select! {
+                    biased;
+                    next = reports.recv() => next,
+                    () = flush.notified() => None,
+                    () = &mut timer => None,
+                }
+            };
+            let Some((report, deadline)) = next else { break };
+            batch.push(report);
+            if deadline < timer.deadline() {
+                timer.as_mut().reset(deadline);
+            }
         }
         send(batch);
     }
-}
-
-/// Returns the time left in the current window. Windows are aligned to the boot clock, so all shards share them.
-fn left_of_window(boot_millis: u64) -> Duration {
-    let window = u64::try_from(BATCH_WINDOW.as_millis()).unwrap_or(1);
-    Duration::from_millis(window - boot_millis % window)
 }
 
 /// Splits a batch by shard and commits the parts concurrently.
@@ -116,8 +119,8 @@ async fn commit_all(committer: Committer, batch: Vec<PendingReport>) {
 mod tests {
     use model::{Incarnation, Miss};
     use parking_lot::Mutex;
-    use raft::{ReportBody, SystemClock};
-    use tokio::time::Instant;
+    use raft::ReportBody;
+    use tokio::time::sleep;
 
     use super::*;
 
@@ -134,65 +137,39 @@ mod tests {
         PendingReport { shard: ShardId(0), report, committed: oneshot::channel().0 }
     }
 
-    type Sent = Arc<Mutex<Vec<(Vec<u64>, Instant)>>>;
+    const SECOND: Duration = Duration::from_secs(1);
 
-    /// Starts a forwarder and records its batches with their times.
-    fn passing(windows: Option<Arc<dyn Clock>>) -> (mpsc::Sender<PendingReport>, Sent) {
-        let (queue, reports) = mpsc::channel(QUEUE_CAPACITY);
-        let sent = Sent::default();
+    /// Submits reports with these delays in seconds. Returns the size of each batch and the second in which it was sent.
+    async fn batches(
+        delays: &[u32],
+        then: fn(Collector) -> Option<Collector>,
+    ) -> Vec<(usize, u64)> {
+        let (sent, began) = (Arc::new(Mutex::new(Vec::new())), Instant::now());
         let log = Arc::clone(&sent);
-        let note = move |batch: Vec<PendingReport>| {
-            let slots = batch.iter().map(|pending_report| pending_report.report.slot).collect();
-            log.lock().push((slots, Instant::now()));
-        };
-        tokio::spawn(forward(reports, windows, note));
-        (queue, sent)
-    }
-
-    fn windows() -> Option<Arc<dyn Clock>> {
-        Some(Arc::new(SystemClock::new()))
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn urgent_reports_are_sent_immediately() {
-        let (began, (queue, sent)) = (Instant::now(), passing(None));
-        for slot in 0..3 {
-            queue.send(waiting(slot)).await.unwrap();
-            tokio::task::yield_now().await;
+        let collector =
+            Collector::with(move |batch| log.lock().push((batch.len(), began.elapsed().as_secs())));
+        for (slot, delay) in (0..).zip(delays) {
+            assert!(collector.submit(waiting(slot), SECOND * *delay).await);
         }
-        let slots: Vec<u64> = sent.lock().iter().flat_map(|(slots, _)| slots.clone()).collect();
-        assert_eq!(slots, [0, 1, 2]);
-        assert!(sent.lock().iter().all(|(_, at)| *at == began));
+        let _running = then(collector);
+        sleep(60 * SECOND).await;
+        sent.lock().clone()
     }
 
     #[tokio::test(start_paused = true)]
-    async fn other_reports_are_batched_in_order_within_one_window() {
-        let (began, (queue, sent)) = (Instant::now(), passing(windows()));
-        for slot in 0..3 {
-            queue.send(waiting(slot)).await.unwrap();
-        }
-        sleep(2 * BATCH_WINDOW).await;
-        let sent = sent.lock();
-        assert_eq!(sent.len(), 1);
-        assert_eq!(sent[0].0, [0, 1, 2]);
-        assert!(sent[0].1 - began <= BATCH_WINDOW);
+    async fn an_urgent_report_overtakes_the_batch() {
+        assert_eq!(batches(&[5, 0, 5], Some).await, [(1, 0), (2, 5)]);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn queued_reports_are_sent_after_the_sender_is_dropped() {
-        let (queue, sent) = passing(windows());
-        queue.send(waiting(1)).await.unwrap();
-        queue.send(waiting(2)).await.unwrap();
-        drop(queue);
-        sleep(2 * BATCH_WINDOW).await;
-        assert_eq!(sent.lock()[0].0, [1, 2]);
+    async fn a_batch_is_sent_at_its_earliest_deadline_or_when_it_is_full() {
+        assert_eq!(batches(&[5, 2, 9], Some).await, [(3, 2)]);
+        assert_eq!(batches(&[5; MAX_BATCH + 1], Some).await, [(MAX_BATCH, 0), (1, 5)]);
     }
 
-    #[test]
-    fn window_ends_at_the_same_time_for_all_callers() {
-        let ends = |boot: u64| boot + u64::try_from(left_of_window(boot).as_millis()).unwrap();
-        let window = ends(1_000_000);
-        assert!((1_000_000..window).all(|boot| ends(boot) == window));
-        assert!(ends(window) > window);
+    #[tokio::test(start_paused = true)]
+    async fn a_flush_or_a_stop_sends_the_waiting_reports() {
+        assert_eq!(batches(&[5, 5], |it| Some(it).inspect(Collector::flush)).await, [(2, 0)]);
+        assert_eq!(batches(&[5, 5], |_| None).await, [(2, 0)]);
     }
 }

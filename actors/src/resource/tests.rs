@@ -175,3 +175,25 @@ fn http(url: &str, token: Option<&str>) -> CheckSpec {
     }
     CheckSpec::new("http", &check, RunsOn::Anywhere)
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_steady_result_waits_and_never_until_the_next_check_or_staleness() {
+    let fixture = bench(None).await;
+    fixture.run_due(0).await;
+    fixture.until(|reason| !reason.contains("not checked")).await;
+    let mut row = Arc::unwrap_or_clone(fixture.shards.resources(ShardId(0)).remove(0));
+    Arc::make_mut(&mut row.spec).policy.stale_after = Millis::from_secs(90);
+    let delay = |outcome, age, left| {
+        let (metrics, observed_at) = Default::default();
+        let body = ReportBody::Result { outcome, metrics, observed_at };
+        let now = row.state.heard.plus(Millis::from_secs(age));
+        delay::of(&row, &body, now, Duration::from_secs(left)).as_millis()
+    };
+    let steady = [(30, 30), (30, 2), (87, 30), (95, 30)];
+    assert_eq!(
+        steady.map(|(age, left)| delay(model::Outcome::passed(), age, left)),
+        [1_000, 200, 300, 0]
+    );
+    assert_eq!(delay(model::Outcome::critical("refused"), 30, 30), 0);
+    fixture.end().await;
+}

@@ -19,7 +19,7 @@ use super::pace::StartPacer;
 use crate::{
     admission::Permit,
     declared::ScheduledResource,
-    report::{Reporter, Urgency},
+    report::{BRIEF_DELAY, Reporter},
     resource::ResourceMessage,
 };
 
@@ -239,7 +239,7 @@ impl Wheel {
 
     fn report(&self, entry: &Entry, slot: u64, body: ReportBody) {
         let (reporter, resource) = (self.reporter.clone(), Arc::clone(&entry.resource));
-        tokio::spawn(async move { reporter.commit(&resource, slot, body, Urgency::None).await });
+        tokio::spawn(async move { reporter.commit(&resource, slot, body, BRIEF_DELAY).await });
     }
 }
 

@@ -13,7 +13,7 @@ use crate::{
     metrics::Metrics,
     pool::Pool,
     publisher::PublishMetrics,
-    report::{Urgency, collect},
+    report::{BRIEF_DELAY, collect},
     scheduler::StartPacer,
     sinks::Sinks,
 };
@@ -182,7 +182,7 @@ async fn reports_of_many_slots_share_an_entry() {
     let reporter = Reporter::new(shards, metrics, collector, of_term);
     let resource = ScheduledResource::from(&*fixture.resource("a").await);
     let body = raft::ReportBody::Missed { reason: model::Miss::Overload };
-    let commits = (0..100).map(|_| reporter.commit(&resource, 0, body.clone(), Urgency::None));
+    let commits = (0..100).map(|_| reporter.commit(&resource, 0, body.clone(), BRIEF_DELAY));
     let before = *fixture.shards.applied(ShardId(0)).borrow();
     futures_util::future::join_all(commits).await;
     let entries = fixture.shards.applied(ShardId(0)).borrow().0 - before.0;

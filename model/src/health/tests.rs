@@ -183,7 +183,34 @@ fn any_policy() -> impl Strategy<Value = Policy> {
     )
 }
 
+#[test]
+fn only_a_repeated_result_within_the_limits_is_steady() {
+    let mut policy = policy();
+    policy.thresholds.insert("cpu_usage_percent".to_owned(), cpu_limit());
+    let after = |earlier: &[Input], next| is_steady(&run(&policy, earlier).0, &policy, &next);
+    assert!(after(&[cpu(10.0)], cpu(80.0)) && after(&[fail("a"), fail("a")], fail("a")));
+    assert!(!after(&[], pass()) && !after(&[pass()], fail("a")) && !after(&[cpu(10.0)], cpu(90.0)));
+    assert!(!after(&[pass(), fail("a")], pass()), "it ends a streak of failures");
+}
+
+fn is_steady(health: &Health, policy: &Policy, input: &Input) -> bool {
+    matches!(input, Input::Observed(outcome, metrics) if health.is_steady_with(policy, outcome, metrics))
+}
+
 proptest! {
+    #[test]
+    fn a_steady_result_changes_no_health(
+        policy in any_policy(),
+        inputs in prop::collection::vec(prop_oneof![9 => any_input(), 1 => Just(Input::MaintenanceOver)], 0..60),
+    ) {
+        let mut health = Health::with_rules(RULES);
+        for (second, input) in (0..).zip(&inputs) {
+            let (is_steady, before) = (is_steady(&health, &policy, input), health.beneath());
+            let change = health.observe(&policy, ShardTime(second * 1_000), input);
+            prop_assert!(!is_steady || change.is_none() && health.beneath() == before);
+        }
+    }
+
     #[test]
     fn a_change_is_reported_exactly_when_the_shown_status_changes(
         policy in any_policy(), inputs in prop::collection::vec(any_input(), 0..60),
