@@ -12,7 +12,6 @@ use model::{
     HealthStatus, Resource, ResourceId, ResourceType, Revision, ShardId, observation::Fault,
 };
 use raft::{ParentStatus, Shards};
-use tokio::time::sleep;
 use tracing::{debug, warn};
 
 /// Interval between checks of the parents in the local replicas.
@@ -30,7 +29,7 @@ pub(crate) async fn follow(shards: Shards, shard: ShardId) {
         {
             debug!(%shard, %error, "cannot update the parent states; retrying");
         }
-        sleep(POLL_INTERVAL).await;
+        raft::next_poll(POLL_INTERVAL).await;
     }
 }
 

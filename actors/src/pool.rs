@@ -47,13 +47,10 @@ impl Pool {
             return ProbeResult::Missed { reason: Miss::Overload, detail };
         };
         failpoint!("probe-panics");
-        let (began, stalled) = (Instant::now(), self.stalls.sum());
+        let (began, stalled) = (Instant::now(), self.stalls.start_timer());
         let deadline = began + timeout;
         match timeout_at(deadline + DEADLINE_GRACE, attempt(probe, deadline)).await {
-            Ok(result) => {
-                let stalled = self.stalls.sum().saturating_sub(stalled);
-                discount_stall(result, timeout, began.elapsed(), stalled)
-            }
+            Ok(result) => discount_stall(result, timeout, began.elapsed(), stalled.elapsed()),
             Err(_) => {
                 let detail = "the probe did not finish by its deadline".to_owned();
                 ProbeResult::Missed { reason: Miss::Crashed, detail }

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use raft::{Role, Shards};
-use tokio::time::sleep;
 use tracing::debug;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -15,6 +14,6 @@ pub(crate) async fn follow(shards: Shards) {
         if let Err(error) = shards.advance_maintenance().await {
             debug!(%error, "cannot advance the recurring maintenance windows; retrying");
         }
-        sleep(POLL_INTERVAL).await;
+        raft::next_poll(POLL_INTERVAL).await;
     }
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod applier;
 pub(crate) mod batcher;
+pub(crate) mod checkpoint;
 pub(crate) mod elections;
 mod freshness;
 pub(crate) mod handover;
@@ -10,6 +11,7 @@ mod heartbeat_gate;
 pub(crate) mod machine;
 pub(crate) mod members;
 pub(crate) mod peer;
+mod quiescence;
 pub(crate) mod report;
 pub(crate) mod slowdown;
 pub(crate) mod workers;

@@ -67,6 +67,7 @@ pub(crate) struct Groups {
     pub(crate) all: Vec<Group>,
     _heartbeat: HeartbeatTask,
     _elections: Elections,
+    _checkpoints: tokio_util::task::AbortOnDropHandle<()>,
     pub(crate) workers: Workers,
     start: StartupProgress,
     closing: AtomicBool,
@@ -120,6 +121,7 @@ impl Groups {
         let groups = groups.inspect_err(|_| workers.close())?;
         let heartbeat_task = HeartbeatTask::start(&groups, &shared);
         let elections = Elections::start(&groups);
+        let checkpoints = crate::group::checkpoint::start(&groups, &shared);
         let logs = groups.iter().map(|group| group.log.clone()).collect();
         let watermark_state = watermark_writer::WatermarkWriter::start(
             watermark_state,
@@ -136,6 +138,7 @@ impl Groups {
             all: groups,
             _heartbeat: heartbeat_task,
             _elections: elections,
+            _checkpoints: checkpoints,
             workers,
             closing: AtomicBool::new(false),
             watermark_writer: watermark_state,

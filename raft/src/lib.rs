@@ -35,7 +35,8 @@ pub use base::{
     clock::{Clock, SystemClock},
     error::{OpenError, ProposeError, ReadError},
     name::GroupName,
-    stalls::Stalls,
+    poll::next_poll,
+    stalls::{StallTimer, Stalls},
 };
 pub use cluster::{
     calls::legacy as legacy_calls,
@@ -81,6 +82,7 @@ pub use state::{
     ResourceSample, ResourceUpdate, RestartClaim, RestartLock, SinkCursor,
     peer_identity::{NotAMember, PeerMembership},
 };
+pub use store::snapshot::KEYFRAME_LIFETIME;
 pub use store::{
     disk::{Batch, Disk, Fatal, MemoryDisk, RocksDisk, Space, View, Visit, Write},
     disk_space::{DataDirSpace, DiskGauge, FsSpace},

@@ -7,11 +7,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use history::{History, KubernetesApi, MonitorJob};
 use parking_lot::Mutex;
-use tokio::{
-    sync::Semaphore,
-    task::spawn_blocking,
-    time::{Instant, sleep},
-};
+use tokio::{sync::Semaphore, task::spawn_blocking, time::Instant};
 use tracing::warn;
 
 use crate::{
@@ -84,7 +80,7 @@ impl Jobs {
                 let jobs = self.monitors.lock().values().flat_map(|one| one.jobs.clone()).collect();
                 self.history.set_monitors(jobs);
             }
-            sleep(POLL_INTERVAL).await;
+            raft::next_poll(POLL_INTERVAL).await;
         }
     }
 

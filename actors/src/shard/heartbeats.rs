@@ -5,7 +5,6 @@ use std::{collections::HashMap, time::Duration};
 use futures_util::future::join_all;
 use model::{Millis, Resource, ShardId, ShardTime, heartbeat::ExpectedRun};
 use raft::{JobEvent, Leadership, Shards};
-use tokio::time::sleep;
 use tracing::debug;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -19,7 +18,7 @@ pub(super) async fn follow(shards: Shards, shard: ShardId, leadership: Leadershi
     // Cached by the position of a row's last change, which is unique within the shard.
     let mut runs = HashMap::new();
     loop {
-        sleep(POLL_INTERVAL).await;
+        raft::next_poll(POLL_INTERVAL).await;
         let now = leadership.shard_time(shards.clock().boot_millis());
         let (rows, retries_until) = shards.local_heartbeats(shard);
         let (mut cached, mut missed) = (std::mem::take(&mut runs), Vec::new());

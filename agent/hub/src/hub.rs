@@ -16,7 +16,7 @@ use tokio::{
     io::{AsyncRead, AsyncWrite},
     sync::Semaphore,
     task::JoinSet,
-    time::{Instant, sleep},
+    time::Instant,
 };
 use tokio_util::sync::CancellationToken;
 
@@ -196,7 +196,7 @@ impl Hub {
             let version = Some(self.shards.kv_version());
             let must_verify = std::mem::replace(&mut verified, version) != version;
             self.review_sessions(must_verify);
-            sleep(SWEEP_INTERVAL).await;
+            raft::next_poll(SWEEP_INTERVAL).await;
         }
     }
 

@@ -24,6 +24,8 @@ use crate::{
 
 /// Minimum time between two full passes.
 const TICK: Duration = Duration::from_millis(250);
+/// A pass that is shorter than this costs less than moving the other tasks to another thread.
+const QUICK_PASS: Duration = Duration::from_millis(2);
 /// Time for which a former leader tries to report the outcomes of its notifications. After that they have been sent
 /// again anyway.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(12);
@@ -179,6 +181,7 @@ impl LeaderState {
         let (shards, mut next, mut version) = (&self.shared.shards, Instant::now(), None);
         let (mut applied, mut health) = (shards.meta_applied(), HealthAlerts::default());
         let mut obsolete = last_delivery::obsolete(shards, settings);
+        let mut was_quick = false;
         while !newer.has_changed().ok()? {
             tokio::select! {
                 () = self.shared.stop.cancelled() => return None,
@@ -193,9 +196,11 @@ impl LeaderState {
             }
             receipts.extend(std::iter::from_fn(|| sends.try_join_next()).flatten());
             let is_new = version.replace(shards.kv_version()) != version;
-            let (notifications, mut changes) = tokio::task::block_in_place(|| {
-                self.decide(settings, &mut health, receipts, is_new, &mut next)
-            });
+            let began = Instant::now();
+            let mut decide = || self.decide(settings, &mut health, receipts, is_new, &mut next);
+            let (notifications, mut changes) =
+                if was_quick { decide() } else { tokio::task::block_in_place(decide) };
+            was_quick = began.elapsed() < QUICK_PASS;
             changes.live.append(&mut obsolete);
             changes.live.extend(last_delivery::records(shards, settings, receipts));
             let stored = self.store(changes).await;

@@ -17,7 +17,7 @@ use std::{
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::{info, warn};
 
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Shedding starts above this percentage of the limit, and stops below the next one.
 const SHED_ABOVE: u64 = 85;
 const RESUME_BELOW: u64 = 80;

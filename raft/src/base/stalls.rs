@@ -3,102 +3,131 @@
 //! Invariant: a stall counts from its start, even before the monitoring task runs again, because a timeout that fires
 //! at the end of the stall is evaluated immediately.
 
-use std::{
-    sync::{
-        Arc, Weak,
-        atomic::{AtomicU64, Ordering::SeqCst},
-    },
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
-use tokio::time::{Instant, sleep_until};
+use parking_lot::Mutex;
+use tokio::{
+    runtime::Handle,
+    time::{Instant, sleep_until},
+};
 
 const TICK: Duration = Duration::from_millis(20);
 /// Normal timer lateness, which does not count as a stall.
 const TIMER_SLACK: Duration = Duration::from_millis(10);
 
-/// Total stall time. Clones share it.
+/// Total stall time. It is measured only while a [`StallTimer`] exists, so that an idle node sleeps. Clones share it.
 #[derive(Debug, Clone)]
 pub struct Stalls {
-    counted: Arc<StallCounters>,
+    state: Arc<Mutex<State>>,
+    runtime: Handle,
 }
 
+#[derive(Debug, Default)]
+struct State {
+    /// Total of the finished stalls.
+    sum: Duration,
+    /// Next run of the monitoring task, if there is one.
+    due: Option<Instant>,
+    timers: usize,
+}
+
+/// Measures the stalls from its start until it is dropped.
 #[derive(Debug)]
-struct StallCounters {
-    began: Instant,
-    /// Total of the finished stalls, in microseconds.
-    sum: AtomicU64,
-    /// Next scheduled run of the monitoring task, in microseconds since `began`.
-    due: AtomicU64,
+pub struct StallTimer<'a> {
+    stalls: &'a Stalls,
+    before: Duration,
 }
 
 impl Stalls {
-    /// Starts the monitoring task, which runs until the last clone is dropped.
+    /// Watches the current runtime.
     #[must_use]
     pub fn watch() -> Self {
-        let stall_counters = StallCounters {
-            began: Instant::now(),
-            sum: AtomicU64::new(0),
-            due: micros(TICK).into(),
-        };
-        let stall_counters = Arc::new(stall_counters);
-        tokio::spawn(watch(Arc::downgrade(&stall_counters), stall_counters.began + TICK));
-        Self { counted: stall_counters }
+        Self { state: Arc::default(), runtime: Handle::current() }
+    }
+
+    /// Starts a measurement.
+    #[must_use]
+    pub fn start_timer(&self) -> StallTimer<'_> {
+        let mut state = self.state.lock();
+        state.timers += 1;
+        if state.due.is_none() {
+            let due = *state.due.insert(Instant::now() + TICK);
+            self.runtime.spawn(monitor(Arc::clone(&self.state), due));
+        }
+        StallTimer { stalls: self, before: state.total() }
     }
 
     /// Returns the total stall time, including a stall in progress.
     #[must_use]
     pub fn sum(&self) -> Duration {
-        Duration::from_micros(self.counted.sum.load(SeqCst)) + self.counted.overdue()
+        self.state.lock().total()
     }
 }
 
-impl StallCounters {
-    fn overdue(&self) -> Duration {
-        let due = Duration::from_micros(self.due.load(SeqCst));
-        let late = self.began.elapsed().saturating_sub(due);
-        if late > TIMER_SLACK { late } else { Duration::ZERO }
+impl StallTimer<'_> {
+    /// Returns the stall time since the start.
+    #[must_use]
+    pub fn elapsed(&self) -> Duration {
+        self.stalls.sum().saturating_sub(self.before)
     }
 }
 
-async fn watch(stall_counters: Weak<StallCounters>, mut due: Instant) {
+impl Drop for StallTimer<'_> {
+    fn drop(&mut self) {
+        self.stalls.state.lock().timers -= 1;
+    }
+}
+
+impl State {
+    fn total(&self) -> Duration {
+        let late = self.due.map(|due| due.elapsed()).filter(|late| *late > TIMER_SLACK);
+        self.sum + late.unwrap_or_default()
+    }
+}
+
+async fn monitor(state: Arc<Mutex<State>>, mut due: Instant) {
     loop {
         sleep_until(due).await;
-        let Some(stall_counters) = stall_counters.upgrade() else { return };
-        let late = stall_counters.overdue();
-        due = Instant::now() + TICK;
-        // With this order, a concurrent reader counts a stall twice instead of missing it.
-        stall_counters.sum.fetch_add(micros(late), SeqCst);
-        stall_counters.due.store(micros(due - stall_counters.began), SeqCst);
+        let mut state = state.lock();
+        let (total, before) = (state.total(), state.sum);
+        (state.sum, due) = (total, Instant::now() + TICK);
+        // After a stall, the next timer may be waiting for the CPU.
+        state.due = (state.timers > 0 || total > before).then_some(due);
+        if state.due.is_none() {
+            return;
+        }
     }
-}
-
-fn micros(span: Duration) -> u64 {
-    u64::try_from(span.as_micros()).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]
 mod tests {
+    use tokio::time::{advance, sleep};
+
     use super::*;
 
     #[tokio::test]
     async fn a_stall_is_counted_immediately() {
         let stalls = Stalls::watch();
-        tokio::time::sleep(Duration::from_millis(50)).await;
-        let before = stalls.sum();
+        let timer = stalls.start_timer();
         // Blocks the runtime's only thread.
         std::thread::sleep(Duration::from_millis(300));
-        let during = stalls.sum() - before;
+        let during = timer.elapsed();
         assert!(during >= Duration::from_millis(250), "{during:?}");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-        let after = stalls.sum() - before;
-        assert!(after >= during, "{after:?}");
+        sleep(2 * TICK).await;
+        assert!(timer.elapsed() >= during);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_process_that_runs_on_time_has_no_stalls() {
+    async fn the_task_ends_with_the_last_timer_and_restarts_with_the_next() {
         let stalls = Stalls::watch();
-        tokio::time::sleep(Duration::from_secs(10)).await;
-        assert_eq!(stalls.sum(), Duration::ZERO);
+        let timer = stalls.start_timer();
+        sleep(100 * TICK).await;
+        assert_eq!(timer.elapsed(), Duration::ZERO);
+        drop(timer);
+        sleep(2 * TICK).await;
+        assert_eq!(Handle::current().metrics().num_alive_tasks(), 0);
+        let timer = stalls.start_timer();
+        advance(10 * TICK).await;
+        assert_eq!(timer.elapsed(), 9 * TICK);
     }
 }

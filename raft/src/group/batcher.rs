@@ -106,24 +106,23 @@ impl Batcher {
     /// Runs until the inbox is closed and all in-flight entries have completed.
     pub(crate) async fn run(mut self) {
         let mut in_flight = InFlight::default();
-        let (mut waiting, mut ended) = (Vec::with_capacity(MAX_COMMANDS_PER_ENTRY), false);
+        let (mut waiting, mut ended) = (Vec::new(), false);
         self.follow_leadership().await;
         let mut poll = interval(LEADERSHIP_POLL_INTERVAL);
         poll.set_missed_tick_behavior(MissedTickBehavior::Delay);
         // Tracked outside the `select!`, so that other wake-ups do not postpone an idle shard's tick.
-        let (mut quiet_since, mut led) = (Instant::now(), false);
+        let (mut idle_tick, mut led) = (self.next_idle_tick(), false);
         loop {
             // A follower drains the queue regardless of in-flight entries, so that callers are redirected to the
             // leader.
             let leads = self.leadership().is_some();
             if std::mem::replace(&mut led, leads) != leads {
-                quiet_since = Instant::now();
+                idle_tick = self.next_idle_tick();
             }
             let paused = *self.paused.borrow() && leads;
             let can_send = (in_flight.has_capacity() || !leads) && !paused;
             let idle = in_flight.is_empty() && leads && !paused;
-            let until_due =
-                self.until_due().min(IDLE_TICK_INTERVAL.saturating_sub(quiet_since.elapsed()));
+            let until_due = self.until_due().min(idle_tick - Instant::now());
             tokio::select! {
                 biased;
                 changed = self.consensus.changed(), if !ended => match changed {
@@ -145,7 +144,7 @@ impl Batcher {
                     deliver(self.shard, callers, result);
                 }
                 () = ready(()), if can_send && !waiting.is_empty() => {
-                    quiet_since = Instant::now();
+                    idle_tick = self.next_idle_tick();
                     if let Some(entry) = self.launch(take_batch(&mut waiting)) {
                         in_flight.begin(entry);
                     }
@@ -156,7 +155,7 @@ impl Batcher {
                     }
                 }
                 () = sleep(until_due), if idle => {
-                    quiet_since = Instant::now();
+                    idle_tick = self.next_idle_tick();
                     if let Some(entry) = self.tick() {
                         in_flight.begin(entry);
                     }
@@ -166,6 +165,12 @@ impl Batcher {
         while let Some((callers, result)) = in_flight.next_completed().await {
             deliver(self.shard, callers, result);
         }
+    }
+
+    /// Rounds down on the boot clock, so that the idle groups of a node tick together and share an fsync.
+    fn next_idle_tick(&self) -> Instant {
+        let past = self.clock.boot_millis() % (IDLE_TICK_INTERVAL.as_secs() * 500);
+        Instant::now() + IDLE_TICK_INTERVAL - Duration::from_millis(past)
     }
 
     fn leadership(&self) -> Option<Leadership> {

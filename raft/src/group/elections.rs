@@ -168,8 +168,12 @@ impl Elections {
             Watched { number, raft, timer, vote: None }
         });
         let mut watched: Vec<Watched> = watched.collect();
+        let mut quiescence = super::quiescence::Quiescence::of(groups);
         Self(tokio::spawn(async move {
             loop {
+                if quiescence.is_standalone() {
+                    quiescence.changed().await;
+                }
                 let next = watched.iter_mut().filter_map(Watched::poll).min();
                 sleep(
                     next.map_or(MAX_POLL_INTERVAL, |next| next - Instant::now())

@@ -8,7 +8,7 @@ use openraft::{ServerState, type_config::async_runtime::watch::WatchReceiver};
 use parking_lot::Mutex;
 use tokio::{
     task::{JoinHandle, coop::unconstrained},
-    time::{Instant, sleep_until},
+    time::{Instant, sleep_until, timeout},
 };
 use tracing::{info, warn};
 
@@ -17,6 +17,7 @@ use super::{
     heartbeat_gate::HeartbeatGate,
     machine::Raft,
     peer::SnapshotReceiver,
+    quiescence::Quiescence,
     slowdown::{Estimator, Factor},
 };
 use crate::{
@@ -26,6 +27,8 @@ use crate::{
 
 /// Time after a tick within which its heartbeats have been sent.
 const TICK_WINDOW: Duration = Duration::from_millis(5);
+/// Interval on a standalone node, which only watches for a stalled disk and a shortage of CPU.
+const STANDALONE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The time of the last heartbeat tick. Clones share it.
 #[derive(Debug, Clone, Default)]
@@ -51,6 +54,7 @@ impl HeartbeatTask {
     pub(crate) fn start(groups: &[Group], shared: &Shared) -> Self {
         let (heartbeat_tick, sync) = (shared.heartbeat_tick.clone(), shared.workers.sync.clone());
         let slowdown = shared.slowdown.clone();
+        let mut quiescence = Quiescence::of(groups);
         let receiver =
             groups.iter().map(|group| (group.raft.clone(), group.snapshot_receiver.clone()));
         let receiver: Vec<(Raft, SnapshotReceiver)> = receiver.collect();
@@ -67,6 +71,7 @@ impl HeartbeatTask {
                 if std::mem::replace(&mut hung, sync.is_stalled()) != hung {
                     log_disk_stall(hung);
                 }
+                let is_standalone = quiescence.is_standalone();
                 let lease = slowdown.scale(LEASE);
                 groups
                     .iter()
@@ -77,9 +82,16 @@ impl HeartbeatTask {
                 }
                 for (group, heartbeat_gate) in groups.iter().filter(|(group, _)| leads(group)) {
                     heartbeat_gate.update_quorum_age(group);
-                    send_heartbeat(group);
+                    if !is_standalone {
+                        send_heartbeat(group);
+                    }
                 }
-                sleep_until(began + slowdown.scale(HEARTBEAT)).await;
+                if is_standalone && estimator.is_calm() {
+                    let _ = timeout(STANDALONE_INTERVAL, quiescence.changed()).await;
+                } else {
+                    let _measuring = slowdown.stalls().start_timer();
+                    sleep_until(began + slowdown.scale(HEARTBEAT)).await;
+                }
             }
         }))
     }

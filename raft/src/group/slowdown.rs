@@ -111,14 +111,14 @@ impl Slowdown {
         base: Duration,
         work: F,
     ) -> Result<F::Output, Elapsed> {
-        let (began, stalled) = (Instant::now(), self.stalls().sum());
+        let (began, stalled) = (Instant::now(), self.stalls().start_timer());
         let (mut work, mut left) = (pin!(work), base);
         loop {
             let result = timeout(left, &mut work).await;
             if result.is_ok() {
                 return result;
             }
-            let limit = self.scale(base).max(base + self.stalls().sum().saturating_sub(stalled));
+            let limit = self.scale(base).max(base + stalled.elapsed());
             left = limit.saturating_sub(began.elapsed());
             if left.is_zero() {
                 return result;
@@ -141,6 +141,11 @@ pub(crate) struct Estimator {
 impl Estimator {
     pub(crate) fn new(slowdown: Slowdown) -> Self {
         Self { last: (Instant::now(), slowdown.stalls().sum()), stalled: 0, silent: HOLD, slowdown }
+    }
+
+    /// Returns true if there is no sign of a CPU shortage, so that updates can be rare.
+    pub(crate) fn is_calm(&self) -> bool {
+        self.stalled < 3 && self.slowdown.factor() == Factor::ONE
     }
 
     /// `groups` yields the other voters of each group.
@@ -217,6 +222,7 @@ mod tests {
     async fn repeated_stalls_raise_the_factor_and_one_pause_does_not() {
         let slowdown = Slowdown::start();
         let mut estimator = Estimator::new(slowdown.clone());
+        let _measuring = slowdown.stalls().start_timer();
         let mut stall = async |span| {
             advance(span).await;
             estimator.update(std::iter::empty());

@@ -6,7 +6,6 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use model::{Resource, ResourceId, WallTime};
-use tokio::time::sleep;
 use tracing::debug;
 
 use super::Groups;
@@ -21,7 +20,7 @@ impl Groups {
     pub(crate) async fn record_disk_full_periods(&self) {
         let mut affected: BTreeMap<ResourceId, WallTime> = BTreeMap::new();
         while !self.is_closing() {
-            sleep(POLL_INTERVAL).await;
+            crate::base::poll::next_poll(POLL_INTERVAL).await;
             if self.disk_usage().is_some_and(|space| space.full) {
                 let groups = self.shard_groups().iter();
                 for resource in groups.flat_map(|group| self.disk_full_overlays(group)) {

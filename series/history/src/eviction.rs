@@ -30,7 +30,7 @@ pub(crate) async fn run(shared: Arc<Shared>) {
     let (mut was_oversized, mut before) = (is_oversized(), demand());
     let mut is_wanted = false;
     loop {
-        sleep(POLL_INTERVAL).await;
+        raft::next_poll(POLL_INTERVAL).await;
         let (now, used) = (demand(), store.usage().series_bytes);
         is_wanted = used > high && (is_wanted || now.0 > before.0 || now.1 > before.1);
         (was_oversized, before) = (was_oversized && is_oversized(), now);

@@ -102,7 +102,7 @@ pub(crate) async fn run_flushes(shared: Arc<Shared>) {
     };
     let mut purged = 0;
     loop {
-        sleep(POLL_INTERVAL).await;
+        raft::next_poll(POLL_INTERVAL).await;
         let pass = move |shared: &Shared| {
             let flushed = state.flush(shared);
             if let Err(error) = flushed.and(state.trim(shared)) {
