@@ -14,6 +14,9 @@ use std::process::ExitCode;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
+    // Where the kernel enables huge pages for all processes, they double the memory of a small node. If this fails, they
+    // only stay enabled.
+    let _ = nix::sys::prctl::set_thp_disable(true);
     // Two crypto providers may be compiled in, so the process must choose one. An error only means that a provider is
     // already installed.
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();

@@ -4,8 +4,9 @@ use std::{io, ops::ControlFlow, path::Path};
 
 use rocksdb::{
     BlockBasedOptions, Cache, ColumnFamily, ColumnFamilyDescriptor, DB, DBCompressionType,
-    DBRawIteratorWithThreadMode, DBRecoveryMode, Direction, IteratorMode, Options, ReadOptions,
-    SnapshotWithThreadMode, WriteBatch, WriteOptions, properties,
+    DBRawIteratorWithThreadMode, DBRecoveryMode, DEFAULT_COLUMN_FAMILY_NAME, Direction,
+    IteratorMode, Options, ReadOptions, SnapshotWithThreadMode, WriteBatch, WriteOptions,
+    properties,
 };
 
 use super::{Batch, Disk, Space, View, Visit, Write, cause::Cause, current, torn};
@@ -14,7 +15,9 @@ use crate::{bug, failpoint};
 const LOG: &str = "log";
 const STATE: &str = "state";
 const BLOCK_CACHE: usize = 64 << 20;
-const WRITE_BUFFER: usize = 32 << 20;
+/// RocksDB preallocates a write-ahead log of this size, so memtables are small and several are flushed together.
+const WRITE_BUFFER: usize = 4 << 20;
+const BUFFERS_PER_FLUSH: i32 = 4;
 
 /// The RocksDB store. Only [`Disk::sync`] flushes the write-ahead log.
 pub struct RocksDisk {
@@ -29,8 +32,9 @@ impl RocksDisk {
     /// The database is locked or corrupt, the disk is full, or access is denied.
     pub fn open(path: &Path) -> io::Result<Self> {
         let cache = Cache::new_lru_cache(BLOCK_CACHE);
-        let families = [LOG, STATE]
-            .map(|name| ColumnFamilyDescriptor::new(name, family_options(name, &cache)));
+        // The default family is unused, but its options would determine the preallocation.
+        let families = [DEFAULT_COLUMN_FAMILY_NAME, LOG, STATE]
+            .map(|name| ColumnFamilyDescriptor::new(name, family_options(&cache)));
         current::check(path)?;
         torn::repair(path)?;
         let db =
@@ -80,22 +84,25 @@ fn database_options() -> Options {
     options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
     options.set_max_background_jobs(2);
     options.set_max_total_wal_size(256 << 20);
+    options.set_manifest_preallocation_size(256 << 10);
+    options.set_max_manifest_file_size(1 << 20);
+    // The info log would otherwise grow without a limit.
+    options.set_stats_dump_period_sec(0);
+    options.set_max_log_file_size(256 << 10);
     options.set_keep_log_file_num(4);
     options
 }
 
-fn family_options(name: &str, cache: &Cache) -> Options {
+fn family_options(cache: &Cache) -> Options {
     let mut blocks = BlockBasedOptions::default();
     blocks.set_block_cache(cache);
     blocks.set_bloom_filter(10.0, false);
     let mut options = Options::default();
     options.set_block_based_table_factory(&blocks);
     options.set_write_buffer_size(WRITE_BUFFER);
-    options.set_compression_type(match name {
-        // Log entries live for minutes, so compression would cost more than it saves.
-        LOG => DBCompressionType::None,
-        _ => DBCompressionType::Lz4,
-    });
+    options.set_min_write_buffer_number_to_merge(BUFFERS_PER_FLUSH);
+    options.set_max_write_buffer_number(4 * BUFFERS_PER_FLUSH);
+    options.set_compression_type(DBCompressionType::Lz4);
     options
 }
 

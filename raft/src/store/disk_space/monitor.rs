@@ -13,6 +13,11 @@ use super::{DiskGauge, DiskSpace, Verdict};
 use crate::store::disk::Disk;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The interval while more than [`AMPLE_BYTES`] are free beyond the reserve, which no disk writes in that time.
+const RELAXED_POLL_INTERVAL: Duration = Duration::from_secs(1);
+const AMPLE_BYTES: u64 = 4 << 30;
+/// A quiet node would take days to fill its memtables, and hold their memory and their write-ahead log until then.
+const MAX_MEMTABLE_AGE: Duration = Duration::from_secs(900);
 /// Memtables smaller than this are not worth flushing.
 const MIN_FLUSH_BYTES: u64 = 4 << 20;
 /// Minimum interval between flushes, in case one fails or frees nothing.
@@ -30,11 +35,20 @@ impl DiskMonitor {
     pub(crate) fn start(watched: Option<(Arc<DiskSpace>, DiskGauge)>, disk: Arc<dyn Disk>) -> Self {
         let (stop, stopped) = mpsc::channel::<()>();
         let thread = watched.and_then(|(space, gauge)| {
-            let mut poller =
-                Poller { space, gauge, disk, flushed: None, measured: true, logged_full: false };
+            let mut poller = Poller {
+                space,
+                gauge,
+                disk,
+                started: Instant::now(),
+                flushed: None,
+                measured: true,
+                logged_full: false,
+            };
             let named = thread::Builder::new().name("disk-space".to_owned());
             let spawned = named.spawn(move || {
-                while stopped.recv_timeout(POLL_INTERVAL) == Err(mpsc::RecvTimeoutError::Timeout) {
+                while stopped.recv_timeout(poller.interval())
+                    == Err(mpsc::RecvTimeoutError::Timeout)
+                {
                     poller.measure();
                 }
             });
@@ -62,6 +76,7 @@ struct Poller {
     space: Arc<DiskSpace>,
     gauge: DiskGauge,
     disk: Arc<dyn Disk>,
+    started: Instant,
     flushed: Option<Instant>,
     /// True if the last measurement succeeded.
     measured: bool,
@@ -70,6 +85,12 @@ struct Poller {
 }
 
 impl Poller {
+    fn interval(&self) -> Duration {
+        let space = self.space.now();
+        let is_ample = !space.full && space.free.saturating_sub(space.reserve) > AMPLE_BYTES;
+        if is_ample { RELAXED_POLL_INTERVAL } else { POLL_INTERVAL }
+    }
+
     fn measure(&mut self) {
         let extent = match (self.gauge)() {
             Ok(extent) => extent,
@@ -88,7 +109,11 @@ impl Poller {
         }
         // A flush that does not fit would stop the database.
         let fits = extent.free > unflushed.saturating_add(MIN_FLUSH_BYTES);
-        if verdict != Verdict::Ample && unflushed >= MIN_FLUSH_BYTES && fits {
+        let is_due = match verdict {
+            Verdict::Ample => self.flushed.unwrap_or(self.started).elapsed() >= MAX_MEMTABLE_AGE,
+            Verdict::Flush | Verdict::Full => unflushed >= MIN_FLUSH_BYTES,
+        };
+        if is_due && fits {
             self.flush();
         }
     }
