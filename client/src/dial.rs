@@ -61,7 +61,10 @@ async fn first_to_accept(
     let mut error: Option<ProbeError> = None;
     while has_more || !trying.is_empty() {
         let next = async {
-            sleep_until(next_at).await;
+            // Even an expired timer waits for the next millisecond, which would add to every response time.
+            if next_at > Instant::now() {
+                sleep_until(next_at).await;
+            }
             peers.next().await
         };
         tokio::select! {

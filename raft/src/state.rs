@@ -44,7 +44,7 @@ pub(crate) use change::ChangeRecord;
 pub(crate) use clock::{CLOCK_RULES, CLOCK_TOLERANCE, ConfirmedClock};
 pub use filter::{Filter, FilterFields};
 pub(crate) use index::Index;
-pub(crate) use journal::{DELETION_PREFIX, Forwarded};
+pub(crate) use journal::{DELETION_PREFIX, Forwarded, Keyframe};
 pub use journal::{Gap, JournalEntry, ResourceSample, ResourceUpdate};
 pub(crate) use kv::{
     ALERTING_RULES, KvStore, KvValue, LeaderlessPeriod, REMOVED_KINDS, YEARLY_UPTIME_RULES,
@@ -225,6 +225,8 @@ pub(crate) struct State {
     pub(crate) resources: BTreeMap<ResourceId, Arc<Resource>>,
     pub(crate) index: Index,
     pub(crate) latest: LatestChanges,
+    /// The position of the last change record, which may have expired.
+    pub(crate) last_record: Position,
     pub(crate) timers: Timers,
     pub(crate) maintenance: BTreeMap<String, ShardMaintenance>,
     pub(crate) sinks: BTreeMap<String, SinkCursor>,

@@ -20,6 +20,7 @@ pub(super) fn record(
     // A watcher that gets this record must not also get the row as `updated`.
     context.state.latest.remove(last_change_position(row));
     let position = context.next_position();
+    context.state.last_record = position;
     let record = ChangeRecord {
         at: context.now(),
         term: context.term,

@@ -206,6 +206,8 @@ fn load_latest(view: &dyn View, keys: Keys, state: &mut State) -> io::Result<()>
         }
     }
     let (from, to) = keys.all(Kind::Change);
+    let last = view.last(Space::State, &from, &to)?;
+    state.last_record = last.and_then(|(key, _)| position_of(&key)).unwrap_or(floor);
     let mut outcome = Ok(());
     view.scan(Space::State, &from, &to, &mut |key, bytes| {
         outcome = decode::<ChangeRecord>(key, bytes).map(|record| {

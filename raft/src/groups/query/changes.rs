@@ -86,7 +86,7 @@ impl Groups {
         if after < state.head.change_floor {
             return Err(ReadError::Gone);
         }
-        let changes = recorded(replica.disk.as_ref(), replica.keys, shard, after, limit);
+        let changes = recorded(replica.disk.as_ref(), replica.keys, &state, shard, after, limit);
         let end = Position { index: state.applied, place: u32::MAX }.max(after);
         drop(state);
         let changes = changes.map_err(corrupt)?;
@@ -136,7 +136,7 @@ pub(crate) fn page(
     }
     // Empty pages would never make progress.
     let limit = limit.max(1);
-    let mut changes = recorded(view, keys, shard, after, limit)?;
+    let mut changes = recorded(view, keys, state, shard, after, limit)?;
     let full = changes.len() >= limit;
     // If the records fill the page, include the latest rows only up to its end.
     let end = if full { changes.last().map(|change| change.position) } else { None };
@@ -154,11 +154,16 @@ pub(crate) fn page(
 fn recorded(
     view: &dyn View,
     keys: Keys,
+    state: &State,
     shard: ShardId,
     after: Position,
     limit: usize,
 ) -> io::Result<Vec<Change>> {
     let mut found = Vec::new();
+    // Several tasks ask after every entry, and most entries record nothing.
+    if after >= state.last_record {
+        return Ok(found);
+    }
     visit(view, keys, after, &mut |position, key, bytes| {
         let record: ChangeRecord = decode(key, bytes)?;
         let row = Row { resource: record.row, shard, term: record.term, stale_since: None };
