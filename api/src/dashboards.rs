@@ -28,7 +28,7 @@ use crate::{
 };
 use document::Dashboard;
 
-const PREFIX: &str = "dashboard/";
+const PREFIX: &str = history::DASHBOARD_PREFIX;
 /// The number and size of dashboards are limited because every node holds them in memory.
 const MAX_DASHBOARDS: usize = 200;
 const MAX_DASHBOARD_BYTES: usize = 256 * 1024;

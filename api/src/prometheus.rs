@@ -122,10 +122,7 @@ async fn run_local_query(
     + 'static,
 ) -> Result<Response, PrometheusError> {
     let _memory_guard = crate::layer::reserve_memory(api, 0)?;
-    let time_limit = params.span("timeout")?.map_or(history::QUERY_TIMEOUT, |millis| {
-        std::time::Duration::from_millis(millis.max(0).cast_unsigned())
-    });
-    let running = history(api)?.query(time_limit, move |context| {
+    let running = history(api)?.query(params.timeout()?, move |context| {
         let mut annotations =
             json::Annotations { warnings: context.warnings.clone(), infos: Vec::new() };
         execute(&params, &context, &mut annotations).map(|data| json::success(data, &annotations))

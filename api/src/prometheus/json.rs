@@ -6,6 +6,8 @@ use promql::{QueryValue, Series};
 use serde_json::{Value, json};
 use series::{Histogram, Labels};
 
+pub(super) const TRUNCATED: &str = "results truncated due to limit";
+
 /// Warnings and infos that accompany the data.
 #[derive(Debug)]
 pub(super) struct Annotations {
@@ -18,7 +20,7 @@ impl Annotations {
     pub(super) fn limit<T>(&mut self, all: &mut Vec<T>, max: Option<usize>) {
         if let Some(max) = max.filter(|max| all.len() > *max) {
             all.truncate(max);
-            self.warnings.push("results truncated due to limit".to_owned());
+            self.warnings.push(TRUNCATED.to_owned());
         }
     }
 }
@@ -93,12 +95,16 @@ fn put_all<T>(
 
 /// Serializes a query result. `resultType` comes first, because Grafana parses the response as a stream.
 pub(super) fn result(response: &QueryValue, time: i64) -> String {
-    let (kind, all, is_range): (_, &[Series], _) = match response {
-        QueryValue::Scalar(value) => return single("scalar", time, &promql::format_value(*value)),
-        QueryValue::Text(text) => return single("string", time, text),
-        QueryValue::Vector(all) => ("vector", all, false),
-        QueryValue::Matrix(all) => ("matrix", all, true),
-    };
+    match response {
+        QueryValue::Scalar(value) => single("scalar", time, &promql::format_value(*value)),
+        QueryValue::Text(text) => single("string", time, text),
+        QueryValue::Vector(all) => list(all, false),
+        QueryValue::Matrix(all) => list(all, true),
+    }
+}
+
+pub(super) fn list(all: &[Series], is_range: bool) -> String {
+    let kind = if is_range { "matrix" } else { "vector" };
     let mut out = format!(r#"{{"resultType":"{kind}","result":["#);
     for (index, series) in all.iter().enumerate() {
         let _ = write!(

@@ -1,6 +1,6 @@
 //! Request parameters, from the URL and from a form body.
 
-use std::ops::RangeInclusive;
+use std::{ops::RangeInclusive, time::Duration};
 
 use axum::{
     extract::{FromRequest, Request},
@@ -102,6 +102,16 @@ impl Params {
 
     pub(super) fn span(&self, name: &str) -> Result<Option<i64>, PrometheusError> {
         self.read(name, "duration", span)
+    }
+
+    pub(super) fn timeout(&self) -> Result<Duration, PrometheusError> {
+        let millis = self.span("timeout")?.map(|millis| millis.max(0).cast_unsigned());
+        Ok(millis.map_or(history::QUERY_TIMEOUT, Duration::from_millis))
+    }
+
+    /// Returns `lookback_delta`, if it is positive.
+    pub(super) fn lookback(&self) -> Result<Option<i64>, PrometheusError> {
+        Ok(self.span("lookback_delta")?.filter(|lookback| *lookback > 0))
     }
 
     /// Returns `limit`, unless it is absent or zero.

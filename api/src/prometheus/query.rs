@@ -3,18 +3,22 @@
 use std::collections::BTreeMap;
 
 use axum::{
-    http::header::CONTENT_TYPE,
+    http::{
+        HeaderMap,
+        header::{CACHE_CONTROL, CONTENT_TYPE},
+    },
     response::{IntoResponse, Response},
 };
-use history::QueryContext;
+use history::{QueryContext, RangeQuery};
 use promql::{Query, QueryValue, Steps};
 use serde_json::{Value, json};
 use series::{Labels, is_stale};
 
 use super::{Params, PrometheusError, history, json, run_query};
-use crate::access::RequestContext;
+use crate::{access::RequestContext, state::ApiState};
 
 const MAX_STEPS: i64 = 11_000;
+const CACHE_STATUS: &str = "x-bellwether-cache";
 
 fn parsed(params: &Params) -> Result<Query, PrometheusError> {
     Ok(Query::parse(params.text("query").unwrap_or_default())?)
@@ -26,10 +30,7 @@ fn evaluate(
     annotations: &mut json::Annotations,
     steps: Steps,
 ) -> Result<String, PrometheusError> {
-    let lookback = params
-        .span("lookback_delta")?
-        .filter(|lookback| *lookback > 0)
-        .unwrap_or(context.bounds.lookback);
+    let lookback = params.lookback()?.unwrap_or(context.bounds.lookback);
     let (query_limits, limit) =
         (promql::QueryLimits { lookback, ..context.bounds.clone() }, params.limit()?);
     let mut outcome = promql::evaluate(context.store, &parsed(params)?, steps, &query_limits)?;
@@ -58,12 +59,49 @@ pub(super) async fn instant(
 
 pub(super) async fn range(
     RequestContext(api): RequestContext,
+    headers: HeaderMap,
     params: Params,
 ) -> Result<Response, PrometheusError> {
-    run_query(&api, params, |params, context, annotations| {
+    if history(&api)?.settings().read_url.is_none()
+        && !bypasses_cache(&headers, &params)
+        && let Some(response) = cached_range(&api, &params).await?
+    {
+        return Ok(response);
+    }
+    let response = run_query(&api, params, |params, context, annotations| {
         evaluate(params, context, annotations, steps(params)?)
-    })
-    .await
+    });
+    Ok(([(CACHE_STATUS, "bypass")], response.await?).into_response())
+}
+
+/// Accepts the parameter of VictoriaMetrics, and the header of Mimir.
+fn bypasses_cache(headers: &HeaderMap, params: &Params) -> bool {
+    let values = headers.get_all(CACHE_CONTROL).iter().filter_map(|value| value.to_str().ok());
+    params.text("nocache").is_some_and(|value| !matches!(value, "0" | "false"))
+        || values
+            .flat_map(|value| value.split(','))
+            .any(|one| one.trim().eq_ignore_ascii_case("no-store"))
+}
+
+async fn cached_range(
+    api: &ApiState,
+    params: &Params,
+) -> Result<Option<Response>, PrometheusError> {
+    let _memory_guard = crate::layer::reserve_memory(api, 0)?;
+    let request = RangeQuery {
+        timeout: params.timeout()?,
+        steps: steps(params)?,
+        lookback: params.lookback()?,
+        limit: params.limit()?.unwrap_or(usize::MAX),
+        query: params.text("query").unwrap_or_default(),
+        render: |all| json::list(all, true),
+    };
+    Ok(history(api)?.cached_query::<PrometheusError>(request).await?.map(|found| {
+        let mut annotations = json::Annotations { warnings: found.warnings, infos: found.infos };
+        annotations.warnings.extend(found.is_truncated.then(|| json::TRUNCATED.to_owned()));
+        let body = json::success(String::from(&*found.data), &annotations);
+        ([(CONTENT_TYPE, "application/json")], [(CACHE_STATUS, found.status)], body).into_response()
+    }))
 }
 
 fn steps(params: &Params) -> Result<Steps, PrometheusError> {

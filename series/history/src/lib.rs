@@ -11,11 +11,13 @@
 mod alertmanagers;
 mod backlog;
 mod backup;
+mod cache;
 mod deletion;
 mod endpoint;
 mod eviction;
 mod forward;
 mod ingest;
+mod keyframes;
 mod leader;
 mod metrics;
 mod otlp;
@@ -46,6 +48,7 @@ use tracing::error;
 
 pub use alertmanagers::Alertmanagers;
 pub use backup::{BlockListing, ListedBlock, RestoredHistory};
+pub use cache::{DASHBOARD_PREFIX, RangeQuery, RangeResponse};
 pub use endpoint::{Endpoint, body as read_response};
 pub use push::PushMethod;
 pub use query::{QUERY_TIMEOUT, QueryContext};
@@ -97,6 +100,7 @@ struct Shared {
     /// The same limits, except that samples may be as old as an agent's backlog.
     backlog_admission: AdmissionController,
     threads: Threads,
+    cache: cache::Cache,
     /// Index up to which the store has ingested each group's journal.
     ingested: watch::Sender<Vec<u64>>,
     /// Wakes the ingest task when a caller is waiting for `ingested`.
@@ -140,6 +144,7 @@ impl History {
             admission: AdmissionController::new(settings.limits(memory / 8 * 3)),
             backlog_admission: AdmissionController::new(backlog::limits(&settings, memory / 8 * 3)),
             threads: Threads::start()?,
+            cache: cache::Cache::new(&settings.cache, memory, &shards.cluster().id.to_string()),
             ingested: watch::Sender::new(flushed),
             store: OnceLock::new(),
             wake_ingest: Notify::new(),
@@ -224,6 +229,8 @@ impl Shared {
         self.threads.spawn(repair::run(shared()));
         self.threads.spawn(reload::run(shared()));
         self.threads.spawn(push::run(shared()));
+        self.threads.spawn(cache::run_warming(shared()));
+        self.threads.spawn(cache::run_writes(shared()));
     }
 
     fn now(&self) -> i64 {

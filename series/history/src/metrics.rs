@@ -73,7 +73,10 @@ impl Collector for History {
                 "Bytes of stored or queued samples deleted to free disk space",
                 &counts.dropped_bytes,
             ),
-        ] {
+        ]
+        .into_iter()
+        .chain(self.0.cache.counters())
+        {
             let (name, counter) =
                 (format!("bellwether_history_{name}"), ConstCounter::new(count.load(Relaxed)));
             counter.encode(encoder.encode_descriptor(
@@ -85,6 +88,7 @@ impl Collector for History {
         }
         for (name, help, value) in [
             ("series", "Series with at least one sample", usage.series as u64),
+            ("cache_bytes", "Memory used by cached query results", self.0.cache.bytes() as u64),
             ("disk_bytes", "Size of the history's files", usage.disk_bytes),
             (
                 "memory_bytes",

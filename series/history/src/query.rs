@@ -10,7 +10,7 @@ use std::{
 
 use promql::QueryLimits;
 use series::Store;
-use tokio::time::timeout;
+use tokio::time::{timeout, timeout_at};
 
 use crate::{History, Shared, Unavailable};
 
@@ -20,7 +20,7 @@ pub const QUERY_TIMEOUT: Duration = Duration::from_secs(120);
 const BARRIER_TIMEOUT: Duration = Duration::from_millis(500);
 /// Time to wait for the store to ingest the committed samples.
 const INGEST_TIMEOUT: Duration = Duration::from_secs(3);
-const LOOKBACK: i64 = 300_000;
+pub(crate) const LOOKBACK: i64 = 300_000;
 
 /// Context passed to a query.
 #[derive(Debug)]
@@ -63,26 +63,33 @@ impl Shared {
         max_wait: Duration,
         query: impl FnOnce(QueryContext<'_>) -> T + Send + 'static,
     ) -> Result<T, Unavailable> {
-        let (max_wait, cancel) = (max_wait.min(QUERY_TIMEOUT), CancelOnDrop(Arc::default()));
-        let bytes = self.memory / 2 / self.threads.parallelism;
-        let query_limits = QueryLimits {
-            bytes,
-            deadline: Instant::now() + max_wait,
-            cancelled: Arc::clone(&cancel.0),
-            lookback: LOOKBACK,
-        };
+        let deadline = Instant::now() + max_wait.min(QUERY_TIMEOUT);
         let warnings = self.freshness_warnings().await;
-        let permit = timeout(max_wait, Arc::clone(&self.threads.queries).acquire_owned()).await;
+        self.execute(deadline, |_, context| query(QueryContext { warnings, ..context })).await
+    }
+
+    /// Runs a query on the samples that the store has, without waiting for newer ones.
+    pub(crate) async fn execute<T: Send + 'static>(
+        self: &Arc<Self>,
+        deadline: Instant,
+        query: impl FnOnce(&Self, QueryContext<'_>) -> T + Send + 'static,
+    ) -> Result<T, Unavailable> {
+        let cancel = CancelOnDrop(Arc::default());
+        let bytes = (self.memory / 2 - self.cache.capacity()) / self.threads.parallelism;
+        let bounds =
+            QueryLimits { bytes, deadline, cancelled: Arc::clone(&cancel.0), lookback: LOOKBACK };
+        let permit =
+            timeout_at(deadline.into(), Arc::clone(&self.threads.queries).acquire_owned()).await;
         let permit =
             permit.map_err(|_| Unavailable("query timed out in query queue".to_owned()))?;
         self.blocking(move |shared| {
             let _permit = permit;
-            Ok(query(QueryContext { store: shared.store()?, bounds: query_limits, warnings }))
+            Ok(query(shared, QueryContext { store: shared.store()?, bounds, warnings: Vec::new() }))
         })
         .await?
     }
 
-    async fn freshness_warnings(&self) -> Vec<String> {
+    pub(crate) async fn freshness_warnings(&self) -> Vec<String> {
         let has_leader =
             matches!(timeout(BARRIER_TIMEOUT, self.shards.meta_barrier()).await, Ok(Ok(())));
         let conditions = [

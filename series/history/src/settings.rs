@@ -1,6 +1,7 @@
 //! The `history` configuration section. It uses Prometheus's key names where they exist.
 
 mod access;
+pub(crate) mod cache;
 mod discovery;
 mod monitors;
 mod otlp;
@@ -59,6 +60,7 @@ pub const KEYS: &[Key] = &[
         ValueType::Size(MIN_MEMORY, MAX_SIZE),
         "Maximum memory for series and queries. Defaults to a quarter of the node's memory.",
     ),
+    Key::new("cache", ValueType::Object(cache::KEYS), "The cache of range queries."),
     Key::new(
         "queue",
         ValueType::Size(1 << 20, MAX_SIZE),
@@ -176,6 +178,7 @@ pub struct Settings {
     pub alerting: Alerting,
     pub(crate) disk: u64,
     pub(crate) memory: Option<u64>,
+    pub(crate) cache: cache::CacheSettings,
     pub(crate) queue: u64,
     pub(crate) late: Millis,
     pub(crate) rollups: Vec<Rollup>,
@@ -227,6 +230,7 @@ impl Settings {
             retention: table.value("retention"),
             disk: table.value("disk"),
             memory: table.get("memory"),
+            cache: cache::decode(&table.section("cache"), context),
             queue: table.value("queue"),
             late: table.value("late"),
             rollups: table.each("rollups", rollup),

@@ -10,6 +10,7 @@ mod aggregate;
 mod annotations;
 mod ast;
 mod binary;
+mod dependence;
 mod engine;
 mod functions;
 mod histogram;
@@ -18,6 +19,7 @@ mod parse;
 mod row;
 mod select;
 
+pub use dependence::Dependence;
 pub use engine::{QueryLimits, QueryResult, QueryValue, Series, evaluate};
 pub use histogram::{Bucket, buckets};
 pub use number::format_value;

@@ -147,7 +147,15 @@ impl Store {
         }
         {
             let mut inner = self.inner.write();
+            let count = inner.blocks.len();
             inner.blocks.retain(|block| !gone.iter().any(|one| Arc::ptr_eq(one, block)));
+            // Only a merge of intact raw blocks, of which none has expired meanwhile, leaves all results as they are.
+            let is_lossless = by.as_ref().is_some_and(|block| block.summary.resolution == 0)
+                && gone.iter().all(|block| block.integrity() <= Integrity::Valid)
+                && inner.blocks.len() + gone.len() == count;
+            if !is_lossless {
+                inner.changes.record_all();
+            }
             inner.add(by);
         }
         self.deleted.lock().extend(gone.iter().map(|block| (Arc::downgrade(block), block.size())));

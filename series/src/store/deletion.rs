@@ -146,6 +146,7 @@ impl Inner {
                 self.index.clear_range(id);
             }
         }
+        self.changes.record(*tombstone.deletion.range.start());
         self.tombstones.push(Arc::new(tombstone));
     }
 }

@@ -29,6 +29,7 @@ impl Store {
     pub fn discard_unflushed(&self) -> u64 {
         let _guard = self.flush_lock.lock();
         let mut inner = self.inner.write();
+        inner.changes.record_all();
         std::mem::take(&mut inner.head).samples
             + inner.flushing.take().map_or(0, |head| head.samples)
     }

@@ -56,7 +56,9 @@ impl Store {
         }
         block.path = self.fresh_path(block.day());
         Block::publish(&File::open(temp_path)?, temp_path, &block.path)?;
-        self.inner.write().add([block]);
+        let mut inner = self.inner.write();
+        inner.changes.record_all();
+        inner.add([block]);
         Ok(())
     }
 

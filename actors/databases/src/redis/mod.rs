@@ -8,6 +8,7 @@ pub(crate) mod fuzzing;
 mod cluster;
 mod commands;
 mod connection;
+mod connector;
 mod info;
 mod rejections;
 mod replication;
@@ -37,6 +38,7 @@ use crate::{
     target::Target,
 };
 use connection::{Connection, explain};
+pub use connector::Connector;
 use info::Info;
 use rejections::Rejections;
 use resp::Reply;

@@ -1,0 +1,150 @@
+//! Keeps the charts of saved dashboards in the cache.
+//!
+//! Only the browser resolves variables. A chart that has some is therefore warmed as it was last viewed.
+//! Invariant: no timer runs without a saved dashboard, and warming takes at most a twentieth of the time.
+
+use std::{
+    collections::{BTreeSet, HashMap},
+    sync::{Arc, LazyLock, atomic::Ordering::Relaxed},
+    time::{Duration, Instant},
+};
+
+use promql::Steps;
+use regex::Regex;
+use serde_json::Value;
+use series::DAY;
+use tokio::time::sleep;
+
+use super::memory::Key;
+use crate::{QueryContext, Shared, query::LOOKBACK};
+
+/// Prefix of the saved dashboards in the kv store of `meta`.
+pub const DASHBOARD_PREFIX: &str = "dashboard/";
+const INTERVAL: Duration = Duration::from_secs(60);
+/// Minimum time between searches for a first dashboard, because `meta` also changes with every batch of samples.
+const SEARCH_INTERVAL: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(10);
+const PAUSE_FACTOR: u32 = 19;
+/// The view with which a dashboard opens, and its built-in variables (`ui/src/api/promql.ts`).
+const DEFAULT_VIEW: Steps = Steps { start: 0, end: 3_600_000, step: 15_000 };
+const BUILT_IN: [(&str, &str); 3] =
+    [("__rate_interval", "60s"), ("__interval", "15s"), ("__range", "3600s")];
+
+static VARIABLE: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"\$[A-Za-z_][A-Za-z0-9_]*|\$\{[A-Za-z_][^}]*\}|\[\[[A-Za-z_][^\]]*\]\]")
+        .expect("the pattern is valid")
+});
+
+pub(crate) async fn run_warming(shared: Arc<Shared>) {
+    let (settings, mut applied) = (&shared.settings, shared.shards.meta_applied());
+    if !settings.cache.enabled || !settings.cache.warm || settings.read_url.is_some() {
+        return;
+    }
+    loop {
+        if shared.shards.active_record_count(DASHBOARD_PREFIX) == 0 {
+            let Ok(()) = applied.changed().await else { return };
+            sleep(SEARCH_INTERVAL).await;
+            continue;
+        }
+        for (key, length) in shared.blocking(views).await.unwrap_or_default() {
+            let started = Instant::now();
+            let work = move |shared: &Shared, context: QueryContext<'_>| {
+                warm(shared, &context, &key, length);
+            };
+            let _ = shared.execute(started + TIMEOUT, work).await;
+            sleep(started.elapsed() * PAUSE_FACTOR).await;
+        }
+        sleep(INTERVAL).await;
+    }
+}
+
+fn warm(shared: &Shared, context: &QueryContext<'_>, key: &Key, length: i64) {
+    let (cache, now) = (&shared.cache, shared.now());
+    let mut memory = cache.memory.lock();
+    let is_useful = match memory.get(key, 0) {
+        Some(known) => known.extent.dependence.is_per_step,
+        None => memory.bytes < memory.capacity / 2,
+    };
+    drop(memory);
+    let end = now - (now - key.phase).rem_euclid(key.step);
+    let steps = Steps { start: end - length, end, step: key.step };
+    if is_useful
+        && let Some(version) = context.store.version()
+        && let Ok((entry, _)) = cache.compute(context, key, steps, (version, now))
+    {
+        cache.store(key, entry, (0, now));
+        cache.counts.warmed.fetch_add(1, Relaxed);
+    }
+}
+
+/// Returns the queries to warm, each with the length of its range.
+fn views(shared: &Shared) -> HashMap<Key, i64> {
+    let records = shared.shards.active_records(DASHBOARD_PREFIX);
+    let saved: BTreeSet<_> = records.iter().flat_map(|(_, record)| chart_queries(record)).collect();
+    let templates: Vec<_> = saved.iter().map(|query| Template::new(query)).collect();
+    let mut viewed = shared.cache.memory.lock().live_views(shared.now() - DAY);
+    viewed.retain(|(key, _)| Template::any_matches(&templates, &key.query));
+    let defaults = saved.iter().filter_map(|query| with_defaults(query));
+    let defaults =
+        defaults.map(|query| (Key::new(&query, DEFAULT_VIEW, LOOKBACK, 0), DEFAULT_VIEW.end));
+    defaults.chain(viewed).collect()
+}
+
+fn chart_queries(record: &[u8]) -> Vec<String> {
+    let dashboard: Value = serde_json::from_slice(record).unwrap_or_default();
+    let panels = dashboard["panels"].as_array().into_iter().flatten();
+    let charts = panels.filter(|panel| panel["kind"] == "line");
+    let queries = charts.filter_map(|panel| panel["queries"].as_array()).flatten();
+    queries.filter_map(|query| Some(query["expr"].as_str()?.to_owned())).collect()
+}
+
+/// Expands the built-in variables. Returns `None` if there are others.
+fn with_defaults(query: &str) -> Option<String> {
+    let values = VARIABLE.find_iter(query).map(|found| {
+        let name = found.as_str().trim_matches(['$', '{', '}', '[', ']']);
+        BUILT_IN.iter().find(|(known, _)| *known == name).map(|(_, value)| *value)
+    });
+    let parts = VARIABLE.split(query).zip(values.chain([Some("")]));
+    parts.map(|(text, value)| Some([text, value?].concat())).collect()
+}
+
+/// The text between the variables of a saved query.
+struct Template(Vec<String>);
+
+impl Template {
+    /// The browser turns `=` into `=~` for a variable with several values.
+    const IGNORED: [char; 2] = ['=', '~'];
+
+    fn new(query: &str) -> Self {
+        Self(VARIABLE.split(query).map(|text| text.replace(Self::IGNORED, "")).collect())
+    }
+
+    fn any_matches(all: &[Self], query: &str) -> bool {
+        let query = query.replace(Self::IGNORED, "");
+        all.iter().any(|template| match &template.0[..] {
+            [first, middle @ .., last] => query
+                .strip_prefix(first)
+                .and_then(|rest| {
+                    middle.iter().try_fold(rest, |rest, text| Some(rest.split_once(text)?.1))
+                })
+                .is_some_and(|rest| rest.ends_with(last)),
+            only => only.contains(&query),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_saved_query_matches_any_values_of_its_variables() {
+        let saved = r#"rate(m{a="$a",b!="${b:regex}"}[$__rate_interval])"#;
+        let all = [saved, "up"].map(Template::new);
+        let matches = |query| Template::any_matches(&all, query);
+        assert!(matches(r#"rate(m{a=~"(x|y)",b!~"z"}[240s])"#) && matches("up"));
+        assert!(!matches(r#"rate(m{a="x"}[240s])"#) && !matches("up + 1"));
+        assert_eq!(with_defaults(saved), None);
+        assert_eq!(with_defaults("rate(m[${__rate_interval}])").unwrap(), "rate(m[60s])");
+    }
+}

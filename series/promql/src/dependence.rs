@@ -1,0 +1,126 @@
+//! Determines which parts of a range query's result can be reused for another range.
+//!
+//! Invariant: in doubt, a result depends on everything.
+
+use crate::{
+    Query,
+    ast::{Aggregate, Aggregator, At, Call, Expr, Op, Shift},
+    engine::text,
+    row::is_metadata_label,
+};
+
+/// The inputs of a range query's result.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Dependence {
+    /// Milliseconds that the query reads before its start, excluding the lookback delta. `None` if that is unknown, or
+    /// if it may read past its end or outside its selectors.
+    pub reach: Option<i64>,
+    /// True if each step reads no later sample, and has the same value in any range, bit for bit.
+    pub is_per_step: bool,
+}
+
+impl Query {
+    /// Analyses the query. Needs a stack of [`crate::STACK_SIZE`] in the worst case.
+    #[must_use]
+    pub fn dependence(&self) -> Dependence {
+        let Facts { reach, uses_range, .. } = facts(&self.0);
+        let reach = reach.is_finite().then(|| (reach * 1_000.0).ceil() as i64);
+        Dependence { reach, is_per_step: reach.is_some() && !uses_range }
+    }
+}
+
+#[derive(Clone, Copy, Default)]
+struct Facts {
+    /// In seconds; infinite if unknown.
+    reach: f64,
+    /// True if a value may depend on the query's start or end.
+    uses_range: bool,
+    /// True if the order of the rows may depend on series that exist only at other steps.
+    is_unordered: bool,
+    /// True if only some rows may be about to lose their metric name.
+    has_mixed_names: bool,
+}
+
+impl Facts {
+    fn and(self, other: Self) -> Self {
+        Self {
+            reach: self.reach.max(other.reach),
+            uses_range: self.uses_range || other.uses_range,
+            is_unordered: self.is_unordered || other.is_unordered,
+            has_mixed_names: self.has_mixed_names || other.has_mixed_names,
+        }
+    }
+
+    fn shifted(mut self, shift: &Shift, range: Option<&Expr>) -> Self {
+        for duration in range.into_iter().chain(shift.offset.as_deref()) {
+            self.reach += match duration {
+                // Evaluation rounds each duration to milliseconds.
+                Expr::Number(seconds) if *seconds >= 0.0 => seconds + 0.001,
+                _ => f64::INFINITY,
+            };
+        }
+        match shift.at {
+            Some(At::Time(_)) => Self { reach: f64::INFINITY, ..self },
+            Some(At::Start | At::End) => Self { uses_range: true, ..self },
+            None => self,
+        }
+    }
+
+    /// Rows with equal labels are merged at the position of the first, and lose their name if any of them does.
+    fn merged(self) -> Self {
+        Self { uses_range: self.uses_range || self.has_mixed_names, is_unordered: true, ..self }
+    }
+}
+
+fn facts(expr: &Expr) -> Facts {
+    match expr {
+        Expr::Number(_) | Expr::Text(_) => Facts::default(),
+        Expr::Selector(selector) => Facts::default().shifted(&selector.shift, None),
+        Expr::Range(selector, range) => Facts::default().shifted(&selector.shift, Some(range)),
+        Expr::Subquery(subquery) => {
+            let inner = subquery.step.iter().map(facts).fold(facts(&subquery.expr), Facts::and);
+            inner.merged().shifted(&subquery.shift, Some(&subquery.range))
+        }
+        Expr::Negation(inner) => facts(inner),
+        Expr::Binary(binary) => {
+            let mut found = facts(&binary.lhs).and(facts(&binary.rhs));
+            let fills = binary.modifiers.fills.iter().any(Option::is_some);
+            found.is_unordered |= fills;
+            found.has_mixed_names |= fills || binary.op == Op::Or;
+            found
+        }
+        Expr::Aggregate(aggregate) => of_aggregate(aggregate),
+        Expr::Call(call) => of_call(call),
+    }
+}
+
+fn of_aggregate(aggregate: &Aggregate) -> Facts {
+    use Aggregator::{BottomK, Count, CountValues, Group, LimitK, LimitRatio, Max, Min, TopK};
+    let mut found = aggregate.param.iter().map(facts).fold(facts(&aggregate.expr), Facts::and);
+    // The order of the input decides rounding and ties.
+    let ignores_order = matches!(aggregate.op, Count | CountValues | Group | Min | Max);
+    let may_retain_name = aggregate.grouping.as_ref().is_some_and(|grouping| {
+        !grouping.is_inclusive || grouping.labels.iter().any(|label| is_metadata_label(label))
+    });
+    found.uses_range |=
+        found.is_unordered && !ignores_order || found.has_mixed_names && may_retain_name;
+    found.is_unordered = aggregate.grouping.is_some()
+        || matches!(aggregate.op, TopK | BottomK | LimitK | LimitRatio | CountValues);
+    found
+}
+
+fn of_call(call: &Call) -> Facts {
+    let found = call.args.iter().map(facts).fold(Facts::default(), Facts::and);
+    match call.name {
+        "info" => Facts { reach: f64::INFINITY, ..found },
+        "start" | "end" | "range" | "histogram_quantiles" => Facts { uses_range: true, ..found },
+        "label_replace" | "label_join" => {
+            let has_mixed_names = found.has_mixed_names || is_metadata_label(text(&call.args[1]));
+            Facts { has_mixed_names, ..found }.merged()
+        }
+        "histogram_quantile" | "histogram_fraction" | "sort" | "sort_desc" => {
+            Facts { is_unordered: true, ..found }
+        }
+        _ => found,
+    }
+}
