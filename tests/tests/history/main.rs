@@ -1,6 +1,7 @@
 //! End-to-end tests of the metrics history, compared with a real Prometheus.
 
 mod agreement;
+mod caching;
 mod forwarding;
 mod ingestion;
 mod pushing;
@@ -9,3 +10,4 @@ mod replicas;
 mod resources;
 mod scraping;
 mod support;
+mod victoria;
