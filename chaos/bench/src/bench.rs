@@ -24,11 +24,14 @@ mod postgres;
 mod promql;
 mod queries;
 mod restart;
+mod retention;
 mod rules;
+mod scrape;
 mod sinks;
 mod snmp;
 mod subscribers;
 mod topic;
+mod viewers;
 mod writes;
 
 pub use writes::{
@@ -79,5 +82,9 @@ pub fn all() -> Vec<Bench> {
         snmp::BENCH,
         analysis::BENCH,
         sinks::BENCH,
+        checks::small::BENCH,
+        scrape::BENCH,
+        retention::BENCH,
+        viewers::BENCH,
     ]
 }

@@ -31,7 +31,7 @@ pub(super) const BENCH: Bench = Bench {
     run: |plan| run(plan).boxed_local(),
 };
 
-const HOUR: i64 = 3_600_000;
+pub(super) const HOUR: i64 = 3_600_000;
 /// Samples per second ingested while the queries run.
 const BACKGROUND_RATE: usize = 20_000;
 
@@ -58,7 +58,11 @@ const QUERIES: [(&str, i64); 12] = [
 ];
 
 /// Runs a query. Returns the milliseconds until the complete response was read, and the response.
-async fn timed_query(api: &Api, (query, hours): (&str, i64), end: i64) -> Result<(f64, String)> {
+pub(super) async fn timed_query(
+    api: &Api,
+    (query, hours): (&str, i64),
+    end: i64,
+) -> Result<(f64, String)> {
     let [start, end, step] = [end - hours * HOUR, end, hours * HOUR / 240].map(seconds);
     let started_at = Instant::now();
     let response = match hours {
@@ -103,7 +107,8 @@ fn bytes_per_sample(prometheus: &Prometheus) -> Result<f64> {
 }
 
 async fn run(plan: &Plan) -> Result<Outcome> {
-    let node = Ours::start(plan, &Config::new().extra("history: {late: 2d}")).await?;
+    let config = Config::new().extra("history: {late: 2d, cache: {enabled: false}}");
+    let node = Ours::start(plan, &config).await?;
     let (prometheus, victoria) = (stores::prometheus().await?, Victoria::start(plan).await?);
     let apis = [Api::at(&node.address()), prometheus.api.clone(), victoria.api.clone()];
     let hosts = if plan.quick { 20 } else { 200 };
@@ -182,8 +187,8 @@ fn outcome([ours, victoria, prometheus]: [f64; 3], took: &[Vec<Vec<f64>>; 3]) ->
     let notes = vec![
         "synthetic hosts: 46 of their 100 series are constant; sizes include the index and are measured once, \
          after compaction".to_owned(),
-        "the twelve results equal those of Prometheus; VictoriaMetrics computes rates differently, and runs with \
-         its result cache disabled".to_owned(),
+        "the twelve results equal those of Prometheus; VictoriaMetrics computes rates differently; its result cache \
+         and ours are disabled".to_owned(),
     ];
     Outcome { rows, notes, ..Outcome::default() }
 }
