@@ -22,6 +22,27 @@ use crate::{
     zones::{self, EC2, Page, required, tags_and_name},
 };
 
+/// The used parts of an instance. The SDK's type takes several kilobytes, so each page is reduced when it arrives.
+struct Summary {
+    id: String,
+    phase: String,
+    spot_request: Option<String>,
+    /// The resource, with the state of its lifecycle alone.
+    resource: CloudResource,
+}
+
+impl Summary {
+    fn of(account: &str, instance: &Instance) -> Result<Self, CallError> {
+        let id = required(instance.instance_id())?;
+        Ok(Self {
+            id: id.to_owned(),
+            phase: health::phase(instance).to_owned(),
+            spot_request: instance.spot_instance_request_id().map(str::to_owned),
+            resource: to_resource(account, id, instance),
+        })
+    }
+}
+
 pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, CallError> {
     let mut listing = Listing::default();
     let instances =
@@ -35,7 +56,7 @@ pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, 
     let statuses = listing.record(statuses).unwrap_or_default();
     let statuses: HashMap<_, _> =
         statuses.iter().filter_map(|one| Some((one.instance_id()?, one))).collect();
-    let has_spot = instances.iter().any(|instance| instance.spot_instance_request_id().is_some());
+    let has_spot = instances.iter().flatten().any(|instance| instance.spot_request.is_some());
     let spot = if has_spot {
         listing.record(zones::all(&|page| spot(session, caller, page), None).await)
     } else {
@@ -47,24 +68,19 @@ pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, 
             .collect::<HashMap<_, _>>()
     });
     let now = session.transport.http.clock.now();
-    for instance in &instances {
-        let id = required(instance.instance_id())?;
-        let request = instance
-            .spot_instance_request_id()
-            .map(|id| spot.as_ref().map(|all| all.get(id).copied()));
-        let status = statuses.get(id).copied().ok_or_else(|| listing.partial_error.clone());
-        let state = state(
-            instance,
-            status,
-            request.unwrap_or(Ok(None)).map_err(|reason| (*reason).clone()),
-            now,
-        );
+    listing.resources.reserve_exact(instances.len());
+    for instance in instances {
+        let Summary { id, phase, spot_request, mut resource } = instance?;
+        let request = spot_request.map(|id| spot.as_ref().map(|all| all.get(id.as_str()).copied()));
+        let request = request.unwrap_or(Ok(None)).map_err(|reason| (*reason).clone());
+        let status =
+            statuses.get(id.as_str()).copied().ok_or_else(|| listing.partial_error.clone());
+        resource.state =
+            resource.state.and_then(|life| state((&phase, life), status, request, now));
         // EC2 lists terminated instances for another hour.
-        let is_over = matches!(health::phase(instance), "terminated")
-            && state.as_ref().is_ok_and(|state| state.status() == HealthStatus::Healthy);
-        listing
-            .resources
-            .extend((!is_over).then(|| to_resource(&caller.account, id, instance, state)));
+        let is_over = phase == "terminated"
+            && resource.state.as_ref().is_ok_and(|state| state.status() == HealthStatus::Healthy);
+        listing.resources.extend((!is_over).then_some(resource));
     }
     let times = statuses
         .values()
@@ -77,19 +93,18 @@ pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, 
 /// Combines state, status checks, scheduled events and Spot status. If `status` is missing, it holds the error, if
 /// known.
 fn state(
-    instance: &Instance,
+    (phase, life): (&str, State),
     status: Result<&InstanceStatus, Option<CallError>>,
     spot: Result<Option<&SpotInstanceRequest>, CallError>,
     now: WallTime,
 ) -> Result<State, CallError> {
-    let life = health::lifecycle(instance);
     let events = status
         .as_ref()
         .map_or(&[][..], |status| status.events())
         .iter()
         .map(|event| health::event(event, now));
     let events = events.fold(State::default(), State::and);
-    if health::phase(instance) != "running" {
+    if phase != "running" {
         return Ok(life.and(events));
     }
     let status = status.map_err(|reason| {
@@ -109,12 +124,8 @@ fn state(
     }
 }
 
-fn to_resource(
-    account: &str,
-    id: &str,
-    instance: &Instance,
-    state: Result<State, CallError>,
-) -> CloudResource {
+fn to_resource(account: &str, id: &str, instance: &Instance) -> CloudResource {
+    let state = Ok(health::lifecycle(instance));
     let (tags, name) = tags_and_name(instance.tags(), id);
     let mut resource =
         CloudResource::new(Kind::Instance, Kind::Instance.id(account, id), &name, state);
@@ -143,7 +154,7 @@ async fn instances(
     session: &Session,
     caller: &Caller,
     (token, zone): Page,
-) -> Result<(Vec<Instance>, Option<String>), CallError> {
+) -> Result<(Vec<Result<Summary, CallError>>, Option<String>), CallError> {
     let request = |config: &_| {
         Client::new(config)
             .describe_instances()
@@ -157,7 +168,8 @@ async fn instances(
     let page = session.call(caller, (EC2, "DescribeInstances"), request).await?;
     let found =
         page.reservations.into_iter().flatten().filter_map(|reservation| reservation.instances);
-    Ok((found.flatten().collect(), page.next_token))
+    let found = found.flatten().map(|instance| Summary::of(&caller.account, &instance));
+    Ok((found.collect(), page.next_token))
 }
 
 async fn statuses(
