@@ -70,11 +70,16 @@ impl WatchStatuses {
 
     /// Returns the status of a feed, ignoring the feeds that it requires.
     pub(crate) fn own_status(&self, feed: &str) -> FeedState {
-        let own =
-            || self.watches.iter().filter(|((of, _), _)| *of == feed).map(|(_, status)| status);
-        let blind = own().find(|status| matches!(status, FeedState::Failed(_)));
-        let all_see = own().next().is_some() && own().all(|status| *status == FeedState::Synced);
-        blind.cloned().unwrap_or(if all_see { FeedState::Synced } else { FeedState::Syncing })
+        let watches: &BTreeMap<(&str, _), _> = &self.watches;
+        let mut worst = None;
+        for (_, status) in watches.range((feed, None)..).take_while(|((of, _), _)| *of == feed) {
+            match status {
+                FeedState::Failed(_) => return status.clone(),
+                FeedState::Syncing => worst = Some(status),
+                FeedState::Synced => worst = worst.or(Some(status)),
+            }
+        }
+        worst.cloned().unwrap_or(FeedState::Syncing)
     }
 
     /// Returns the feeds of all kinds, including those that are not resources.
