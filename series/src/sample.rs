@@ -12,6 +12,7 @@ pub const STALE: f64 = f64::from_bits(0x7ff0_0000_0000_0002);
 
 /// True if the value is [`STALE`], as opposed to any other NaN.
 #[must_use]
+#[inline]
 pub fn is_stale(value: f64) -> bool {
     value.to_bits() == STALE.to_bits()
 }

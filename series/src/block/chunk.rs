@@ -80,12 +80,17 @@ impl Block {
                 ROWS => row::read(bytes.0, range, into)?,
                 HISTOGRAMS => read_histograms(&zstd::decode_all(bytes.0)?, range, into)?,
                 COLUMNS => {
-                    let timestamp_cache = self.times(&mut bytes, timestamp_cache)?;
-                    let values = column::read_values(bytes.0, timestamp_cache.len())?;
-                    let from = timestamp_cache.partition_point(|time| time < range.start());
-                    let to = timestamp_cache.partition_point(|time| time <= range.end()).max(from);
-                    into.times.extend_from_slice(&timestamp_cache[from..to]);
-                    into.values.extend_from_slice(&values[from..to]);
+                    let times = self.times(&mut bytes, timestamp_cache)?;
+                    // Most chunks of a long range are wanted in full, and searching them would miss the CPU's cache.
+                    let wanted = if range.contains(&first) && range.contains(&last) {
+                        0..times.len()
+                    } else {
+                        let from = times.partition_point(|time| time < range.start());
+                        from..times.partition_point(|time| time <= range.end()).max(from)
+                    };
+                    column::read_values(bytes.0, (times.len(), wanted.clone()), &mut into.values)
+                        .inspect_err(|_| into.values.truncate(into.times.len()))?;
+                    into.times.extend_from_slice(&times[wanted]);
                 }
                 _ => return Err(Corrupt.into()),
             }

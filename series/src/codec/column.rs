@@ -3,6 +3,8 @@
 //! Most values originate as decimals. Scaled to integers they compress far better, and dividing restores the same bits.
 //! The few exceptions are stored separately (Afroozeh et al., "ALP", SIGMOD 2024).
 
+use std::ops::Range;
+
 use pco::{ChunkConfig, data_types::Number, standalone};
 
 use super::{Corrupt, Reader, Writer};
@@ -11,12 +13,13 @@ const CONSTANT: u8 = 0;
 const DECIMAL: u8 = 1;
 const BINARY: u8 = 2;
 
-const SCALES: [f64; 10] = [1.0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9];
+pub(super) const SCALES: [f64; 10] = [1.0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9];
 
 pub(crate) fn compress<T: Number>(numbers: &[T]) -> Vec<u8> {
     standalone::simple_compress(numbers, &ChunkConfig::default()).expect("the defaults are valid")
 }
 
+/// Decodes the first `count` numbers.
 pub(crate) fn decompress<T: Number + Default>(
     bytes: &[u8],
     count: usize,
@@ -36,7 +39,7 @@ pub(crate) fn write_values(values: &[f64]) -> Vec<u8> {
     decimal(values).unwrap_or_else(|| [vec![BINARY], compress(values)].concat())
 }
 
-fn scaled_integer(value: f64, scale: f64) -> Option<i64> {
+pub(super) fn scaled_integer(value: f64, scale: f64) -> Option<i64> {
     let whole = (value * scale).round() as i64;
     ((whole as f64 / scale).to_bits() == value.to_bits()).then_some(whole)
 }
@@ -72,22 +75,55 @@ fn decimal(values: &[f64]) -> Option<Vec<u8>> {
     (exceptions.len() <= 10 * few).then_some(bytes)
 }
 
-pub(crate) fn read_values(bytes: &[u8], count: usize) -> Result<Vec<f64>, Corrupt> {
-    let mut reader = Reader(bytes);
+/// Appends the values at the positions `wanted` of a column of `count`. After an error, some may have been appended.
+pub(crate) fn read_values(
+    bytes: &[u8],
+    (count, wanted): (usize, Range<usize>),
+    into: &mut Vec<f64>,
+) -> Result<(), Corrupt> {
+    let (mut reader, before) = (Reader(bytes), into.len());
     match reader.byte()? {
-        CONSTANT => Ok(vec![reader.float()?; count]),
-        BINARY => decompress(reader.0, count),
+        CONSTANT => into.resize(before + wanted.len(), reader.float()?),
+        BINARY => into.extend_from_slice(&decompress::<f64>(reader.0, wanted.end)?[wanted]),
         DECIMAL => {
             let scale = *SCALES.get(usize::from(reader.byte()?)).ok_or(Corrupt)?;
             let mut exceptions = Reader(reader.sized()?);
-            let integers = decompress::<i64>(reader.0, count)?.into_iter();
-            let mut values: Vec<f64> = integers.map(|whole| whole as f64 / scale).collect();
+            let integers = decompress::<i64>(reader.0, wanted.end)?;
+            into.extend(integers[wanted.start..].iter().map(|whole| *whole as f64 / scale));
             while !exceptions.is_empty() {
-                let position = exceptions.size()?;
-                *values.get_mut(position).ok_or(Corrupt)? = exceptions.float()?;
+                let (position, value) = (exceptions.size()?, exceptions.float()?);
+                if wanted.contains(&position) {
+                    into[before + position - wanted.start] = value;
+                } else if position >= count {
+                    return Err(Corrupt);
+                }
             }
-            Ok(values)
         }
-        _ => Err(Corrupt),
+        _ => return Err(Corrupt),
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_part_of_a_column_is_read_exactly() {
+        let columns: [fn(u32) -> f64; 3] = [
+            |_| 0.1,
+            |n| f64::from(n).sqrt(),
+            |n| if n % 256 == 0 { crate::STALE } else { f64::from(n * n) / 100.0 },
+        ];
+        for column in columns {
+            let values: Vec<f64> = (0..700).map(column).collect();
+            let bytes = write_values(&values);
+            for wanted in [0..700, 0..0, 0..1, 9..9, 1..256, 256..257, 300..699, 699..700] {
+                let mut read = vec![7.0];
+                read_values(&bytes, (700, wanted.clone()), &mut read).unwrap();
+                let expected = [7.0].iter().chain(&values[wanted]).copied().map(f64::to_bits);
+                assert!(read.into_iter().map(f64::to_bits).eq(expected));
+            }
+        }
     }
 }
