@@ -23,6 +23,31 @@ pub(crate) struct Lookback {
     pub(crate) width: i64,
 }
 
+/// A position that moves forward through the samples of a series, step by step.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Edge {
+    position: usize,
+    stride: usize,
+}
+
+impl Edge {
+    /// Returns the number of leading samples that are `passed`. Samples are mostly evenly spaced, so the search starts
+    /// one previous move ahead.
+    #[inline]
+    pub(crate) fn advance<T>(&mut self, all: &[T], passed: impl Fn(&T) -> bool) -> usize {
+        let rest = &all[self.position..];
+        let mut stride = self.stride.min(rest.len());
+        while stride > 0 && !passed(&rest[stride - 1]) {
+            stride -= 1;
+        }
+        while rest.get(stride).is_some_and(&passed) {
+            stride += 1;
+        }
+        *self = Self { position: self.position + stride, stride };
+        self.position
+    }
+}
+
 /// Consumes a series: its labels, true if its name is to be dropped, and its samples for all steps.
 pub(crate) type RangeSink<'a> = &'a mut dyn FnMut(Labels, bool, &Samples, Lookback) -> Result;
 
@@ -105,15 +130,12 @@ impl Engine<'_> {
             ends.start - lookback(ends.start) + 1..=ends.end,
             &mut |labels, samples| {
                 let mut row = Row::empty(labels, times, steps.count());
-                let (mut floats, mut histograms) = (0, 0);
+                let (mut floats, mut histograms) = (Edge::default(), Edge::default());
                 for step in 0..steps.count() {
                     let end = ends.time(step);
-                    floats +=
-                        samples.times[floats..].iter().take_while(|time| **time <= end).count();
-                    histograms += samples.histograms[histograms..]
-                        .iter()
-                        .take_while(|(time, _)| *time <= end)
-                        .count();
+                    let floats = floats.advance(&samples.times, |time| *time <= end);
+                    let histograms =
+                        histograms.advance(&samples.histograms, |(time, _)| *time <= end);
                     let float = floats
                         .checked_sub(1)
                         .map(|last| (samples.times[last], samples.values[last]));
@@ -148,7 +170,9 @@ impl Engine<'_> {
                     selector,
                     ends.start - lookback.width + 1..=ends.end,
                     &mut |labels, samples| {
-                        if samples.values.iter().any(|value| is_stale(*value)) {
+                        // The marker is a NaN. Unlike a search that stops early, this one is vectorised.
+                        if samples.values.iter().fold(false, |found, value| found | value.is_nan())
+                        {
                             samples.retain(|_, value| !is_stale(value));
                         }
                         if samples.is_empty() {

@@ -24,8 +24,14 @@ pub(super) fn change(window: &Window<'_>, is_counter: bool, per_second: bool) ->
     };
     match (window.values, window.histograms) {
         (values @ [first, .., last], _) => {
-            let falls = values.windows(2).filter(|two| is_counter && two[1] < two[0]);
-            let increase = falls.fold(last - first, |increase, two| increase + two[0]);
+            let pairs = || values.iter().zip(&values[1..]);
+            let mut increase = last - first;
+            // Resets are rare. The search is vectorised, whereas each addition waits for the one before.
+            if is_counter && pairs().fold(false, |found, (before, now)| found | (now < before)) {
+                pairs()
+                    .filter(|(before, now)| now < before)
+                    .for_each(|(before, _)| increase += before);
+            }
             let span = (window.times[0], window.times[values.len() - 1]);
             Some(Value::Float(increase * extrapolate(span, values.len(), *first, increase)))
         }

@@ -13,6 +13,7 @@ use crate::{
     histogram::HistogramSum,
     number::{self, SHRINK, Sum, Variance, seconds},
     row::{Row, Value},
+    select::Edge,
 };
 
 /// At least one sample, after `start` and up to `end`.
@@ -107,12 +108,18 @@ impl Engine<'_> {
         self.ranges(matrix, steps, &mut |labels, drop_name, samples, lookback| {
             let keeps_name = matches!(name, "first_over_time" | "last_over_time");
             let mut row = Row::empty(labels.clone(), drop_name || !keeps_name, steps.count());
-            let (mut floats, mut histograms, mut work) = (0..0, 0..0, 0);
+            let (mut float_edges, mut histogram_edges, mut work) =
+                ([Edge::default(); 2], [Edge::default(); 2], 0);
             for step in 0..steps.count() {
                 let end = lookback.ends.time(step);
                 let start = end - lookback.width;
-                slide(&mut floats, &samples.times, |time| *time, (start, end));
-                slide(&mut histograms, &samples.histograms, |(time, _)| *time, (start, end));
+                let floats = slide(&mut float_edges, &samples.times, |time| *time, (start, end));
+                let histograms = slide(
+                    &mut histogram_edges,
+                    &samples.histograms,
+                    |(time, _)| *time,
+                    (start, end),
+                );
                 if floats.is_empty() && histograms.is_empty() {
                     continue;
                 }
@@ -128,7 +135,10 @@ impl Engine<'_> {
                     labels: &labels,
                     annotations: &self.annotations,
                 };
-                self.put(&mut row, step, function(&window))?;
+                match function(&window) {
+                    Some(Value::Float(value)) => row.floats[step] = value,
+                    other => self.put(&mut row, step, other)?,
+                }
                 // Wide windows over many steps are slow even for one series, so check the deadline here too.
                 work += floats.len() + 100 * histograms.len();
                 if work > 1 << 20 {
@@ -136,9 +146,8 @@ impl Engine<'_> {
                 }
             }
             if matches!(name, "rate" | "increase")
-                && row.histograms.is_empty()
                 && checked_name != labels.name()
-                && !row.is_empty()
+                && (0..steps.count()).any(|step| row.float(step).is_some())
             {
                 labels.name().clone_into(&mut checked_name);
                 counters::check_counter_name(&checked_name, &self.annotations);
@@ -149,14 +158,13 @@ impl Engine<'_> {
 }
 
 fn slide<T>(
-    window: &mut std::ops::Range<usize>,
+    [from, to]: &mut [Edge; 2],
     all: &[T],
     time: impl Fn(&T) -> i64,
     (start, end): (i64, i64),
-) {
-    window.end += all[window.end..].iter().take_while(|one| time(one) <= end).count();
-    window.start +=
-        all[window.start..window.end].iter().take_while(|one| time(one) <= start).count();
+) -> std::ops::Range<usize> {
+    let to = to.advance(all, |one| time(one) <= end);
+    from.advance(&all[..to], |one| time(one) <= start)..to
 }
 
 impl Window<'_> {
