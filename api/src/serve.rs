@@ -1,5 +1,6 @@
 //! Accepts connections until shutdown, then drains the open ones.
 
+mod batched;
 mod chunked;
 mod connection;
 mod idle_timeout;

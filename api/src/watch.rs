@@ -10,6 +10,7 @@ mod frame;
 mod recent;
 mod select;
 mod start;
+mod wakeups;
 
 use std::{convert::Infallible, sync::Arc};
 

@@ -77,7 +77,8 @@ impl WatchEncoder for Messages {
         let previous = shared.change.previous.filter(|_| kind == WatchKind::Transition);
         let previous_status =
             previous.map_or(0, |status: HealthStatus| encode::health(status).into());
-        self.push(Message { resource, previous_status, ..message(kind, Some(cursor)) });
+        let cursor = shared.cursor_text(cursor).into_owned();
+        self.push(Message { cursor, resource, previous_status, ..message(kind, None) });
     }
 
     /// Does nothing: the HTTP/2 connection has its own keepalive.

@@ -20,7 +20,8 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    ListenerOptions, chunked::ChunkedBody, idle_timeout::IdleTimeoutStream, streams::StreamExecutor,
+    ListenerOptions, batched::BatchedStream, chunked::ChunkedBody, idle_timeout::IdleTimeoutStream,
+    streams::StreamExecutor,
 };
 use crate::access::{Peer, Throttle};
 
@@ -74,7 +75,7 @@ impl Connection {
     where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
-        let io = TokioIo::new(IdleTimeoutStream::new(stream, self.stall));
+        let stream = IdleTimeoutStream::new(stream, self.stall);
         let router = TowerToHyperService::new(self.router);
         let service = service_fn(move |mut request: Request<Incoming>| {
             let throttle = Throttle::default();
@@ -87,12 +88,15 @@ impl Connection {
                 response
             }
         });
-        let (shutdown, cut_off) = (&self.shutdown, &self.cut_off);
+        // Use a child token to avoid contention: every poll of the connection locks it.
+        let (shutdown, cut_off) = (&self.shutdown.child_token(), &self.cut_off);
         // The variant that supports upgrades to WebSocket ignores `http2_only`.
         let ended = if self.builder.is_http1_available() {
-            let connection = self.builder.serve_connection_with_upgrades(io, service);
+            let connection =
+                self.builder.serve_connection_with_upgrades(TokioIo::new(stream), service);
             drive(connection, |open| open.graceful_shutdown(), shutdown, cut_off).await
         } else {
+            let io = TokioIo::new(BatchedStream::new(stream));
             let connection = self.builder.serve_connection(io, service);
             drive(connection, |open| open.graceful_shutdown(), shutdown, cut_off).await
         };

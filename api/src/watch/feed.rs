@@ -11,18 +11,14 @@ use std::{
     time::Duration,
 };
 
-use futures_util::{
-    FutureExt, Stream, StreamExt,
-    future::BoxFuture,
-    stream::{self, FuturesUnordered},
-};
+use futures_util::{Stream, stream};
 use model::{
-    Millis, Revision, ShardId,
+    Millis, ShardId,
     cursor::{Cursor, Position},
 };
 use raft::{Change, Filter, ReadError, Shards};
 use tokio::{
-    sync::watch::Receiver,
+    sync::broadcast::error::{RecvError, TryRecvError},
     time::{Instant, Interval, MissedTickBehavior, interval_at},
 };
 use tokio_util::sync::CancellationToken;
@@ -32,6 +28,7 @@ use super::{
     recent::{RecentChanges, SharedChange},
     select::{Kind, message_kind},
     start::{Snapshot, Start},
+    wakeups::Subscription,
 };
 use crate::access::Caller;
 
@@ -68,7 +65,7 @@ pub(super) struct Feed<W> {
     snapshot: Option<Box<Snapshot>>,
     /// True until a resumed watch has caught up and sent a bookmark to mark that.
     resumed: bool,
-    wakes: FuturesUnordered<BoxFuture<'static, Option<ShardWakeup>>>,
+    wakeups: Subscription,
     /// Shards with unread changes, without duplicates, in the order in which they advanced.
     pending_shards: VecDeque<ShardId>,
     /// Shards whose changes were unavailable when they were announced.
@@ -82,9 +79,6 @@ pub(super) struct Feed<W> {
     /// Time at which the last chunk was yielded.
     last_yielded: Instant,
 }
-
-/// A shard that has applied new entries, with the receiver for its next notification.
-type ShardWakeup = (ShardId, Receiver<Revision>);
 
 /// Turns a watch into a stream of chunks. Dropping the stream ends the watch and releases the permit.
 pub(super) fn into_stream<W: WatchEncoder>(
@@ -110,7 +104,7 @@ impl<W: WatchEncoder> Feed<W> {
         };
         let shards = &context.shards;
         // Subscribe before the first read, so that no change is missed in between.
-        let wakes = shards.shard_ids().map(|s| wake(s, shards.applied(s)).boxed()).collect();
+        let wakeups = context.recent.wakeups.subscribe(shards);
         let mut heartbeat_timer =
             interval_at(Instant::now() + context.heartbeat, context.heartbeat);
         heartbeat_timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -128,7 +122,7 @@ impl<W: WatchEncoder> Feed<W> {
             filter,
             cursor,
             snapshot,
-            wakes,
+            wakeups,
             heartbeat_timer,
             staleness_timer,
             stale: false,
@@ -204,7 +198,11 @@ impl<W: WatchEncoder> Feed<W> {
     /// Waits until there may be something to send.
     async fn wait(&mut self) -> Result<(), EndReason> {
         tokio::select! {
-            woken = self.wakes.next() => self.handle_wakeup(woken.flatten())?,
+            woken = self.wakeups.advanced.recv() => match woken {
+                Ok(shard) => self.queue(shard),
+                Err(RecvError::Lagged(_)) => self.queue_all(),
+                Err(RecvError::Closed) => return Err(EndReason::Stopping),
+            },
             _ = self.staleness_timer.tick() => {
                 if !self.context.caller.is_still_valid(&self.context.shards) {
                     return Err(EndReason::Unauthenticated);
@@ -235,17 +233,21 @@ impl<W: WatchEncoder> Feed<W> {
 
     /// Queues all shards whose notifications are ready.
     fn handle_ready_wakeups(&mut self) -> Result<(), EndReason> {
-        while let Some(Some(woken)) = self.wakes.next().now_or_never() {
-            self.handle_wakeup(woken)?;
+        loop {
+            match self.wakeups.advanced.try_recv() {
+                Ok(shard) => self.queue(shard),
+                Err(TryRecvError::Lagged(_)) => self.queue_all(),
+                Err(TryRecvError::Empty) => return Ok(()),
+                Err(TryRecvError::Closed) => return Err(EndReason::Stopping),
+            }
         }
-        Ok(())
     }
 
-    fn handle_wakeup(&mut self, woken: Option<ShardWakeup>) -> Result<(), EndReason> {
-        let (shard, applied) = woken.ok_or(EndReason::Stopping)?;
-        self.wakes.push(wake(shard, applied).boxed());
-        self.queue(shard);
-        Ok(())
+    /// Queues every shard, which makes the unread notifications redundant.
+    fn queue_all(&mut self) {
+        self.wakeups.advanced = self.wakeups.advanced.resubscribe();
+        let all: Vec<ShardId> = self.context.shards.shard_ids().collect();
+        all.into_iter().for_each(|shard| self.queue(shard));
     }
 
     /// Buffers rows of the snapshot, and `synced` after the last one.
@@ -321,10 +323,4 @@ impl<W: WatchEncoder> Feed<W> {
         self.busy = true;
         write(&mut self.out, &self.cursor);
     }
-}
-
-/// Waits until a shard has applied new entries. Returns `None` once it is closed.
-async fn wake(shard: ShardId, mut applied: Receiver<Revision>) -> Option<ShardWakeup> {
-    applied.changed().await.ok()?;
-    Some((shard, applied))
 }

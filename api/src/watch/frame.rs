@@ -75,6 +75,7 @@ impl SseEncoder {
     }
 
     fn push(&mut self, head: &[u8], data: &[u8]) {
+        self.written.reserve(head.len() + data.len());
         self.written.extend_from_slice(head);
         self.written.extend_from_slice(data);
         if !std::mem::replace(&mut self.sent_retry, true) {
@@ -109,20 +110,22 @@ impl WatchEncoder for SseEncoder {
     }
 
     fn checkpoint(&mut self, kind: Kind, cursor: &Cursor, age: Millis) {
-        let place = json!({ "cursor": cursor.to_string(), "age_ms": age.0 });
-        self.push(&encode(kind, Some(cursor), &place), &[]);
+        let id = cursor.to_string();
+        let place = json!({ "cursor": id, "age_ms": age.0 });
+        self.push(&encode(kind, Some(&id), &place), &[]);
     }
 
     fn change(&mut self, kind: Kind, cursor: &Cursor, shared: &SharedChange) {
+        let id = shared.cursor_text(cursor);
         let Some(field_filter) = &self.field_filter else {
-            return self.push(head(kind, Some(cursor)).as_bytes(), shared.data(kind, self.kinds));
+            return self.push(head(kind, Some(&id)).as_bytes(), shared.data(kind, self.kinds));
         };
         let view = ChangeView::of(
             kind,
             &shared.change,
             field_filter.fields.of(&shared.change.row, self.kinds),
         );
-        self.push(&encode(kind, Some(cursor), &view), &[]);
+        self.push(&encode(kind, Some(&id), &view), &[]);
     }
 
     fn keepalive(&mut self) {
@@ -161,17 +164,17 @@ fn overflow(detail: &str) -> Bytes {
     encode(Kind::Overflow, None, &json!({ "detail": detail }))
 }
 
-fn encode(kind: Kind, id: Option<&Cursor>, data: &impl Serialize) -> Bytes {
+fn encode(kind: Kind, id: Option<&str>, data: &impl Serialize) -> Bytes {
     let mut frame = head(kind, id);
     push_data(&mut frame, data);
     frame.into()
 }
 
 /// Returns the lines of an event that precede its data.
-fn head(kind: Kind, id: Option<&Cursor>) -> String {
+fn head(kind: Kind, id: Option<&str>) -> String {
     let name = kind.name();
     match id {
-        Some(id) => format!("event: {name}\nid: {id}\n"),
+        Some(id) => ["event: ", name, "\nid: ", id, "\n"].concat(),
         None => format!("event: {name}\n"),
     }
 }

@@ -3,14 +3,20 @@
 
 mod tail;
 
-use std::sync::{Arc, OnceLock};
+use std::{
+    borrow::Cow,
+    sync::{Arc, OnceLock},
+};
 
 use axum::body::Bytes;
-use model::{Kinds, ShardId, cursor::Position};
+use model::{
+    Kinds, ShardId,
+    cursor::{Cursor, Position},
+};
 use parking_lot::Mutex;
 use raft::{Change, ChangePage, ReadError, Row, Shards};
 
-use super::{frame, select::Kind};
+use super::{frame, select::Kind, wakeups::Wakeups};
 use tail::{Item, Page, Tail};
 
 const PAGE_LEN: usize = 256;
@@ -20,6 +26,7 @@ const PAGE_LEN: usize = 256;
 pub(crate) struct RecentChanges {
     /// Indexed by shard number.
     tails: Vec<Mutex<Tail<Arc<SharedChange>>>>,
+    pub(super) wakeups: Wakeups,
 }
 
 /// A change and its cached encodings.
@@ -32,11 +39,13 @@ pub(crate) struct SharedChange {
     removed: OnceLock<Bytes>,
     /// The row as a protobuf message.
     message: OnceLock<Bytes>,
+    /// The cursor of the first watch that sent the change, and its text.
+    cursor: OnceLock<(Cursor, String)>,
 }
 
 impl RecentChanges {
     pub(crate) fn new(shards: u32) -> Self {
-        Self { tails: (0..shards).map(|_| Mutex::default()).collect() }
+        Self { tails: (0..shards).map(|_| Mutex::default()).collect(), wakeups: Wakeups::default() }
     }
 
     /// Returns a shard's changes after a position.
@@ -64,8 +73,14 @@ impl RecentChanges {
 impl SharedChange {
     /// Wraps a change that has not been encoded yet.
     pub(super) fn of(change: Change) -> Self {
-        let (own, removed, message) = Default::default();
-        Self { change, own, removed, message }
+        let (own, removed, message, cursor) = Default::default();
+        Self { change, own, removed, message, cursor }
+    }
+
+    /// Returns the text of a watch's cursor after this change. Watches that keep up have the same cursor.
+    pub(crate) fn cursor_text(&self, cursor: &Cursor) -> Cow<'_, str> {
+        let (first, text) = self.cursor.get_or_init(|| (cursor.clone(), cursor.to_string()));
+        if first == cursor { text.into() } else { cursor.to_string().into() }
     }
 
     /// Returns the server-sent event data for the change as `kind`.
@@ -82,10 +97,14 @@ impl SharedChange {
 
 impl Item for Arc<SharedChange> {
     fn bytes(&self) -> usize {
+        let cursor_bytes = |(cursor, text): &(Cursor, String)| {
+            cursor.shards.len() * size_of::<(ShardId, Position)>() + text.len()
+        };
         [&self.own, &self.removed, &self.message]
             .into_iter()
             .filter_map(OnceLock::get)
             .map(Bytes::len)
+            .chain(self.cursor.get().map(cursor_bytes))
             .sum()
     }
 }

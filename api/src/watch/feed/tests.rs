@@ -3,7 +3,7 @@ use raft::{Options, Precondition, Registration};
 use serde_json::json;
 
 use super::*;
-use crate::watch::frame::SseEncoder;
+use crate::watch::{frame::SseEncoder, wakeups::MAX_UNREAD};
 
 const SHARDS: u32 = 2;
 
@@ -39,23 +39,74 @@ fn large(id: &str) -> Registration {
     Registration { spec, owner: Owner::Api, precondition: Precondition::None }
 }
 
-#[tokio::test]
-async fn lagging_client_queues_each_shard_once() {
-    let shards = Shards::open(Options::in_memory("t", SHARDS)).await.unwrap();
+fn watch(shards: &Shards, recent: &Arc<RecentChanges>) -> Feed<SseEncoder> {
     let context = FeedContext {
         caller: Caller::default(),
         shards: shards.clone(),
-        recent: Arc::new(RecentChanges::new(SHARDS)),
+        recent: Arc::clone(recent),
         heartbeat: Duration::from_secs(60),
         slow_client_timeout: Duration::from_secs(60),
         shutdown: CancellationToken::new(),
     };
-    let mut feed = Feed::new(
+    Feed::new(
         context,
         Filter::default(),
         Start::Resume(shards.cursor()),
         SseEncoder::new(model::Kinds::default(), None),
-    );
+    )
+}
+
+/// Reads up to the chunk that contains a text.
+async fn read_until(feed: &mut Feed<SseEncoder>, text: &str) {
+    loop {
+        let chunk =
+            tokio::time::timeout(Duration::from_secs(30), feed.next()).await.unwrap().unwrap();
+        if str::from_utf8(&chunk).unwrap().contains(text) {
+            return;
+        }
+    }
+}
+
+#[tokio::test]
+async fn change_is_delivered_even_if_its_notification_was_dropped() {
+    let shards = Shards::open(Options::in_memory("t", SHARDS)).await.unwrap();
+    let recent = Arc::new(RecentChanges::new(SHARDS));
+    // The relay stops with this watch, and must start again.
+    drop(watch(&shards, &recent));
+    let (mut idle, mut reading) = (watch(&shards, &recent), watch(&shards, &recent));
+    read_until(&mut idle, "bookmark").await;
+    shards.declare(large("svc:first"), None).await.unwrap();
+    let shard_of = |id: &str| shards.shard_of(&id.parse().unwrap());
+    let others =
+        (0..).map(|n| format!("svc:{n}")).filter(|id| shard_of(id) != shard_of("svc:first"));
+    for id in others.take(MAX_UNREAD + 8) {
+        let mut small = large(&id);
+        small.spec.labels = model::Labels::default();
+        shards.declare(small, None).await.unwrap();
+        read_until(&mut reading, &id).await;
+    }
+    assert!(idle.wakeups.advanced.len() > MAX_UNREAD);
+    read_until(&mut idle, "svc:first").await;
+    shards.close().await;
+}
+
+#[tokio::test]
+async fn semantics_13_watches_at_different_positions_get_their_own_cursors() {
+    let shards = Shards::open(Options::in_memory("t", 1)).await.unwrap();
+    let before = shards.cursor();
+    shards.declare(large("svc:a"), None).await.unwrap();
+    let page =
+        RecentChanges::new(1).after(&shards, ShardId(0), before.shards[&ShardId(0)]).unwrap();
+    for cursor in [&before, &shards.cursor(), &before] {
+        assert_eq!(page.items[0].1.cursor_text(cursor), cursor.to_string());
+    }
+    shards.close().await;
+}
+
+#[tokio::test]
+async fn lagging_client_queues_each_shard_once() {
+    let shards = Shards::open(Options::in_memory("t", SHARDS)).await.unwrap();
+    let mut feed = watch(&shards, &Arc::new(RecentChanges::new(SHARDS)));
     let (mut behind, mut received) = (false, 0);
     for round in 0..20 {
         for n in 0..8 {
