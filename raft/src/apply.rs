@@ -186,6 +186,7 @@ fn dispatch(context: &mut Context<'_>, command: &Command) -> std::io::Result<Rep
         Command::SwapKv(swap) => kv::swap(context, swap),
         Command::Kv(change) => kv::apply(context, change),
         Command::Samples(batch) => journal::samples(context, batch),
+        Command::Keyframe(hash, bytes) => journal::keyframe(context, *hash, bytes),
         Command::DeleteSeries(deletion) => journal::delete_series(context, deletion),
         Command::Forwarded { receiver, upto } => journal::forwarded(context, receiver, upto),
         Command::Backfill(late) => backfill::apply(context, late)?,
@@ -217,6 +218,7 @@ fn is_for_meta(command: &Command) -> bool {
             | Command::ReplaceNode { .. }
             | Command::RestartLock(_)
             | Command::Samples(_)
+            | Command::Keyframe(..)
             | Command::DeleteSeries(_)
             | Command::Kv(_)
             | Command::SwapKv(_)

@@ -274,6 +274,8 @@ pub enum Command {
     Estimates(Vec<(ResourceId, Estimates)>),
     /// Shard: publishes the event with this number of an action's run. Requires [`model::event::ACTION_RULES`].
     ActionEvent(model::Sequence, Box<model::event::ActionUpdate>),
+    /// `meta`: a keyframe with its hash, to which later [`Command::Samples`] refer. See [`crate::KEYFRAME_LIFETIME`].
+    Keyframe(u64, Arc<[u8]>),
 }
 
 /// The parameters with which a group is bootstrapped.

@@ -10,13 +10,13 @@ use std::{
 use parking_lot::Mutex;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::{Batch, Datum, Entry, LabelsRef, NAME, Store, index, store::Inner};
+use crate::{Batch, Datum, Entry, Keyframe, LabelsRef, NAME, Store, index, store::Inner};
 
 const MAX_LABELS: usize = 128;
 const MAX_NAME_BYTES: usize = 1_024;
 const MAX_VALUE_BYTES: usize = 4_096;
 /// Batches are split at this size, to keep log entries small.
-const BATCH_SPLIT_BYTES: usize = 512 << 10;
+pub const BATCH_SPLIT_BYTES: usize = 512 << 10;
 /// A series is active for this many milliseconds after its last sample.
 pub(crate) const ACTIVE_WINDOW_MS: i64 = 3_600_000;
 /// The series that tells whether a target can be scraped. It has a memory budget of its own.
@@ -145,15 +145,35 @@ impl AdmissionController {
         &self.limits
     }
 
+    fn window(&self, now: i64) -> RangeInclusive<i64> {
+        now.saturating_sub(self.limits.max_age)..=now.saturating_add(self.limits.max_future)
+    }
+
+    /// True if these values are all for existing series, and [`Self::admit`] would accept them. Reads no labels.
+    #[must_use]
+    pub fn admits_all(
+        &self,
+        store: &Store,
+        keyframe: &Keyframe,
+        (time, values): (i64, &[Option<f64>]),
+        now: i64,
+    ) -> bool {
+        let inner = store.inner.read();
+        self.window(now).contains(&time)
+            && keyframe.samples(&inner.index, values).is_some_and(|mut samples| {
+                !samples.any(|(id, value)| inner.head.conflicts(id, time, value))
+            })
+    }
+
     /// Splits a batch into accepted and rejected entries.
     pub fn admit(&self, store: &Store, batch: &Batch, now: i64, admission: &mut Admission) {
-        let window =
-            now.saturating_sub(self.limits.max_age)..=now.saturating_add(self.limits.max_future);
+        let window = self.window(now);
         let inner = store.inner.read();
         let ups = inner.index.postings_for(NAME, UP).map_or(0, |ids| ids.len() as usize);
         let up = (self.limits.series_bytes / 4).saturating_sub(ups * UP_BYTES);
         let mut budget = Budget { used: inner.series_bytes(), up };
         let mut last: Option<(LabelsRef<'_>, Result<Option<u32>, String>)> = None;
+        let mut previous = None;
         for entry in batch.entries() {
             let verdict = validate_entry(&entry, &window).map_err(str::to_owned).and_then(|()| {
                 if matches!(entry.datum, Datum::Metadata(_) | Datum::Exemplar(_)) {
@@ -161,11 +181,16 @@ impl AdmissionController {
                 }
                 last.take_if(|(labels, _)| *labels != entry.labels);
                 let (_, series) = last.get_or_insert_with(|| {
-                    (entry.labels, self.series(&inner, &entry, now, &mut budget))
+                    previous = inner.index.find_after(previous, entry.labels);
+                    let admitted = previous.map_or_else(
+                        || self.new_series(&inner, &entry, now, &mut budget),
+                        |_| Ok(()),
+                    );
+                    (entry.labels, admitted.map(|()| previous))
                 });
-                match (series.clone()?.and_then(|id| inner.head.last(id)), &entry.datum) {
-                    (Some((time, bits)), Datum::Float(value))
-                        if time == entry.time && bits != value.to_bits() =>
+                match (series.clone()?, &entry.datum) {
+                    (Some(id), Datum::Float(value))
+                        if inner.head.conflicts(id, entry.time, *value) =>
                     {
                         Err("the series has another value at this time".to_owned())
                     }
@@ -179,22 +204,19 @@ impl AdmissionController {
         }
     }
 
-    /// Returns the id of a series, or `None` if it is new and within the limits.
-    fn series(
+    /// Checks that a new series is within the limits.
+    fn new_series(
         &self,
         inner: &Inner,
         &Entry { labels, time, .. }: &Entry<'_>,
         now: i64,
         budget: &mut Budget,
-    ) -> Result<Option<u32>, String> {
-        if let Some(id) = inner.index.find(labels) {
-            return Ok(Some(id));
-        }
+    ) -> Result<(), String> {
         validate_labels(labels)?;
         let size = index::size(labels);
         if labels.get(NAME) == UP && size <= budget.up {
             budget.up -= size;
-            return Ok(None);
+            return Ok(());
         }
         let excess = (budget.used + size).saturating_sub(self.limits.series_bytes);
         let is_active = time >= now - ACTIVE_WINDOW_MS;
@@ -203,7 +225,7 @@ impl AdmissionController {
         }
         self.count(inner, labels, now)?;
         budget.used += size;
-        Ok(None)
+        Ok(())
     }
 
     /// True if evicting inactive series can make up for this many bytes above the limit.

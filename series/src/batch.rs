@@ -127,10 +127,7 @@ impl Batch {
     /// Returns the compressed batch, prefixed by its version.
     #[must_use]
     pub fn pack(&self) -> Vec<u8> {
-        let mut packed = vec![VERSION];
-        packed.unsigned(self.bytes.len() as u64);
-        packed.extend(zstd::bulk::compress(&self.bytes, 1).expect("any bytes can be compressed"));
-        packed
+        compress(VERSION, &self.bytes)
     }
 
     /// Decodes the output of [`Self::pack`]. The result is read-only: do not add entries to it.
@@ -139,14 +136,32 @@ impl Batch {
     ///
     /// Fails if the bytes are not a valid batch.
     pub fn unpack(packed: &[u8]) -> Result<Self, Corrupt> {
-        let mut reader = Reader(packed);
-        let (version, size) = (reader.byte()?, reader.size()?);
-        if version != VERSION || size > MAX_BATCH_BYTES {
-            return Err(Corrupt);
-        }
-        let bytes = zstd::bulk::decompress(reader.0, size).map_err(|_| Corrupt)?;
-        Ok(Self { bytes, ..Self::default() })
+        decompress(VERSION, packed).map(Self::from_bytes)
     }
+
+    pub(crate) fn from_bytes(bytes: Vec<u8>) -> Self {
+        Self { bytes, ..Self::default() }
+    }
+
+    pub(crate) fn bytes(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+pub(crate) fn compress(version: u8, bytes: &[u8]) -> Vec<u8> {
+    let mut packed = vec![version];
+    packed.unsigned(bytes.len() as u64);
+    packed.extend(zstd::bulk::compress(bytes, 1).expect("any bytes can be compressed"));
+    packed
+}
+
+pub(crate) fn decompress(version: u8, packed: &[u8]) -> Result<Vec<u8>, Corrupt> {
+    let mut reader = Reader(packed);
+    let (found, size) = (reader.byte()?, reader.size()?);
+    if found != version || size > MAX_BATCH_BYTES {
+        return Err(Corrupt);
+    }
+    zstd::bulk::decompress(reader.0, size).map_err(|_| Corrupt)
 }
 
 fn entry<'a>(

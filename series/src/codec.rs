@@ -1,6 +1,7 @@
 //! Binary encoding of numbers and samples.
 
 pub(crate) mod column;
+pub(crate) mod delta;
 pub(crate) mod row;
 
 use serde::{Serialize, de::DeserializeOwned};

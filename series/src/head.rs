@@ -30,9 +30,9 @@ impl Head {
             self.floats.resize_with(id as usize + 1, row::Rows::default);
         }
         let rows = &mut self.floats[id as usize];
-        let before = rows.bytes.capacity();
+        let before = rows.memory();
         rows.push(time, value);
-        self.bytes += rows.bytes.capacity() - before;
+        self.bytes += rows.memory() - before;
         self.samples += 1;
     }
 
@@ -49,13 +49,18 @@ impl Head {
         self.floats.get(id as usize)?.last()
     }
 
+    /// True if the last float appended has this time and another value.
+    pub(crate) fn conflicts(&self, id: u32, time: i64, value: f64) -> bool {
+        self.last(id).is_some_and(|(last, bits)| last == time && bits != value.to_bits())
+    }
+
     pub(crate) fn has(&self, id: u32) -> bool {
         self.last(id).is_some() || self.histograms.contains_key(&id)
     }
 
     pub(crate) fn snapshot(&self, id: u32) -> SeriesSnapshot {
         SeriesSnapshot {
-            floats: self.floats.get(id as usize).map(|rows| rows.bytes.clone()).unwrap_or_default(),
+            floats: self.floats.get(id as usize).map(row::Rows::encoded).unwrap_or_default(),
             histograms: self.histograms.get(&id).cloned().unwrap_or_default(),
         }
     }

@@ -23,6 +23,8 @@ pub(crate) struct Index {
     free: Vec<u32>,
     pub(crate) postings: HashMap<Box<str>, Values>,
     pub(crate) bytes: usize,
+    /// Number of series removed so far. Ids stay valid while it is unchanged.
+    pub(crate) removals: u64,
 }
 
 /// A series, and a time range that contains all of its samples.
@@ -31,6 +33,8 @@ pub(crate) struct SeriesEntry {
     pub(crate) labels: Labels,
     pub(crate) first: i64,
     pub(crate) last: i64,
+    /// The series that was last appended after this one. Only a hint.
+    next: u32,
 }
 
 impl SeriesEntry {
@@ -46,6 +50,21 @@ impl Index {
 
     pub(crate) fn find(&self, labels: LabelsRef<'_>) -> Option<u32> {
         self.ids.get(labels.0).copied()
+    }
+
+    /// Like [`Self::find`], but first tries the series that followed `previous` last time. Senders repeat their order,
+    /// so that usually saves hashing the labels.
+    pub(crate) fn find_after(&self, previous: Option<u32>, labels: LabelsRef<'_>) -> Option<u32> {
+        let expected = previous.map(|id| self.get(id).next);
+        // A free entry has empty labels.
+        expected
+            .filter(|id| labels.size() > 0 && self.get(*id).labels.view() == labels)
+            .or_else(|| self.find(labels))
+    }
+
+    /// Records the order of two series for [`Self::find_after`].
+    pub(crate) fn link(&mut self, previous: u32, next: u32) {
+        self.entries[previous as usize].next = next;
     }
 
     pub(crate) fn get(&self, id: u32) -> &SeriesEntry {
@@ -91,7 +110,8 @@ impl Index {
     }
 
     fn add(&mut self, labels: Labels) -> u32 {
-        let entry = SeriesEntry { labels: labels.clone(), first: i64::MAX, last: i64::MIN };
+        let entry =
+            SeriesEntry { labels: labels.clone(), first: i64::MAX, last: i64::MIN, next: 0 };
         let id = self.free.pop().unwrap_or(self.entries.len() as u32);
         match self.entries.get_mut(id as usize) {
             Some(slot) => *slot = entry,
@@ -125,8 +145,9 @@ impl Index {
         self.bytes -= size(labels.view());
         self.ids.remove(&labels);
         self.entries[id as usize] =
-            SeriesEntry { labels: Labels::default(), first: i64::MAX, last: i64::MIN };
+            SeriesEntry { labels: Labels::default(), first: i64::MAX, last: i64::MIN, next: 0 };
         self.free.push(id);
+        self.removals += 1;
     }
 
     /// Returns the series that match all matchers. At least one matcher must not match the empty value, or the result

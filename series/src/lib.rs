@@ -12,23 +12,26 @@ mod admission;
 mod batch;
 mod block;
 mod codec;
+pub mod frame;
 mod head;
 mod histogram;
 mod index;
+mod keyframe;
 mod labels;
 mod matcher;
 mod sample;
 mod store;
 
-pub use admission::{Admission, AdmissionController, Limits};
+pub use admission::{Admission, AdmissionController, BATCH_SPLIT_BYTES, Limits};
 pub use batch::{Batch, Datum, Entry, Exemplar, Metadata};
 pub use block::Block;
 pub use codec::Corrupt;
 pub use histogram::{Buckets, CUSTOM_SCHEMA, Histogram, ResetHint};
+pub use keyframe::Keyframe;
 pub use labels::{Labels, LabelsRef, NAME, Packer};
 pub use matcher::{Matcher, Operator, pattern};
 pub use sample::{DAY, STALE, Samples, is_stale};
 pub use store::{
-    Cardinality, Deletion, Policy, Rollup, Selection, SelectionTooLarge, Store, Usage,
+    Cardinality, Deletion, Policy, Rollup, Selection, SelectionTooLarge, Store, Usage, Version,
     decode_on_this_thread,
 };

@@ -4,6 +4,7 @@
 //! - a reader always finds a sample in the head, in the head being flushed, or in a block;
 //! - no file is read or written under the lock that readers and the writer share.
 
+mod changes;
 mod compaction;
 mod deletion;
 mod describe;
@@ -27,7 +28,12 @@ use std::{
 use parking_lot::{Mutex, RwLock};
 use tracing::warn;
 
-use crate::{Batch, Block, Datum, LabelsRef, NAME, admission::UP, head::Head, index::Index};
+use crate::{
+    Batch, Block, Datum, Keyframe, Labels, LabelsRef, NAME, admission::UP, codec, frame::Delta,
+    head::Head, index::Index,
+};
+use changes::Changes;
+pub use changes::Version;
 pub use compaction::Policy;
 pub use deletion::Deletion;
 use deletion::Tombstone;
@@ -65,6 +71,7 @@ pub(crate) struct Inner {
     blocks: Vec<Arc<Block>>,
     /// Deletions whose samples are still in blocks.
     tombstones: Vec<Arc<Tombstone>>,
+    changes: Changes,
 }
 
 impl Inner {
@@ -147,7 +154,8 @@ impl Store {
     pub fn append_within(&self, batch: &Batch, series_bytes: usize) -> u64 {
         let inner = &mut *self.inner.write();
         let is_full = inner.series_bytes() > series_bytes;
-        let (Inner { index, head, .. }, mut last, mut dropped) = (inner, None, 0);
+        let (Inner { index, head, changes, .. }, mut last, mut dropped) = (inner, None, 0);
+        let mut earliest = i64::MAX;
         for entry in batch.entries() {
             if matches!(entry.datum, Datum::Exemplar(_) | Datum::Metadata(_)) {
                 self.exemplars_and_metadata.lock().insert(entry);
@@ -158,16 +166,46 @@ impl Store {
                 continue;
             }
             let known = last.filter(|(labels, _)| *labels == entry.labels);
-            let id = known.map_or_else(|| index.get_or_insert(entry.labels), |(_, id)| id);
+            let id = known.map(|(_, id)| id).unwrap_or_else(|| {
+                let previous = last.map(|(_, id)| id);
+                let id = index
+                    .find_after(previous, entry.labels)
+                    .unwrap_or_else(|| index.get_or_insert(entry.labels));
+                previous.inspect(|previous| index.link(*previous, id));
+                id
+            });
             last = Some((entry.labels, id));
             index.extend_range(id, entry.time, entry.time);
+            earliest = earliest.min(entry.time);
             match &entry.datum {
                 Datum::Float(value) => head.push(id, entry.time, *value),
                 Datum::Histogram(histogram) => head.push_histogram(id, entry.time, histogram),
                 Datum::Exemplar(_) | Datum::Metadata(_) => {}
             }
         }
+        changes.record(earliest);
         dropped
+    }
+
+    /// Appends a delta by series ids. If that is not possible, appends nothing and returns false: use [`Delta::expand`].
+    #[must_use]
+    pub fn append_delta(&self, keyframe: &Keyframe, delta: &Delta) -> bool {
+        let Ok(values) = codec::delta::read(&keyframe.values, &delta.values) else { return false };
+        let inner = &mut *self.inner.write();
+        let Some(samples) = keyframe.samples(&inner.index, &values) else { return false };
+        for (id, value) in samples {
+            inner.index.extend_range(id, delta.time, delta.time);
+            inner.head.push(id, delta.time, value);
+        }
+        inner.changes.record(delta.time);
+        true
+    }
+
+    /// Returns the index's copy of a series' labels, which takes no further memory, or `None` if the series is new.
+    #[must_use]
+    pub fn interned(&self, labels: &Labels) -> Option<Labels> {
+        let index = &self.inner.read().index;
+        index.find(labels.view()).map(|id| index.get(id).labels.clone())
     }
 
     /// Aborts a running compaction and prevents new ones.

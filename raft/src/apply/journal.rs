@@ -1,4 +1,4 @@
-//! `Samples`, `DeleteSeries`, `Forwarded`, and the journal entries that feed resource metrics to the TSDB.
+//! `Samples`, `Keyframe`, `DeleteSeries`, `Forwarded`, and the journal entries that feed resource metrics to the TSDB.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use model::{HealthStatus, Millis, Resource, WallTime, agent::LateResult};
 use super::{Context, kv};
 use crate::{
     command::{KvChange, Reply},
-    state::{DELETION_PREFIX, Forwarded, ResourceSample, ResourceUpdate},
+    state::{DELETION_PREFIX, Forwarded, Keyframe, ResourceSample, ResourceUpdate},
     store::keys::{Keys, Kind},
 };
 
@@ -20,6 +20,11 @@ const MAX_DELETIONS: usize = 10_000;
 
 pub(super) fn samples(context: &mut Context<'_>, batch: &Arc<[u8]>) -> Reply {
     context.journal.batches.push(Arc::clone(batch));
+    Reply::Done
+}
+
+pub(super) fn keyframe(context: &mut Context<'_>, hash: u64, bytes: &Arc<[u8]>) -> Reply {
+    context.put(context.keys.keyframe((context.revision.0, hash)), &Keyframe(Arc::clone(bytes)));
     Reply::Done
 }
 

@@ -8,11 +8,12 @@ use super::Groups;
 use crate::{
     base::error::ProposeError,
     command::Command,
-    state::{Forwarded, Gap, JournalEntry},
+    state::{Forwarded, Gap, JournalEntry, Keyframe},
     store::{
         disk::{Batch, Disk, Space},
         keys::{Keys, Kind},
         record::{decode, encode},
+        snapshot::KEYFRAME_LIFETIME,
     },
 };
 
@@ -20,6 +21,8 @@ use crate::{
 const SAMPLES_RULES: u32 = 5;
 /// First rules version that supports the deletion of series.
 const DELETION_RULES: u32 = 7;
+/// First rules version that supports keyframes.
+pub(crate) const KEYFRAME_RULES: u32 = 7;
 
 /// A page of one group's journal.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -46,10 +49,10 @@ impl Groups {
     /// Proposes a TSDB command to `meta`, where it cannot delay health evaluation.
     pub(crate) async fn propose_history(&self, command: Command) -> Result<u64, ProposeError> {
         let meta = self.meta();
-        let needed = if matches!(command, Command::DeleteSeries(_)) {
-            DELETION_RULES
-        } else {
-            SAMPLES_RULES
+        let needed = match command {
+            Command::DeleteSeries(_) => DELETION_RULES,
+            Command::Keyframe(..) => KEYFRAME_RULES,
+            _ => SAMPLES_RULES,
         };
         if meta.replica.state.read().head.rules_version < needed {
             return Err(ProposeError::OlderNodes(meta.shard));
@@ -99,10 +102,23 @@ impl Groups {
                 Keys::journal(group, upto + 1),
             );
         }
+        if let Some((_, upto)) =
+            spans.first().filter(|(after, upto)| after < upto && *upto > KEYFRAME_LIFETIME)
+        {
+            let [from, to] =
+                [0, upto - KEYFRAME_LIFETIME].map(|index| self.keyframe_key((index, 0)));
+            batch.delete_range(Space::State, from, to);
+        }
         if batch.is_empty() { Ok(()) } else { self.disk().write_applied(&batch) }
     }
 
     pub(crate) fn journal_bytes(&self, spans: &[(u64, u64)]) -> u64 {
+        let keyframes =
+            spans.first().filter(|(after, upto)| after < upto).map_or(0, |(after, upto)| {
+                let [from, to] = [after, upto]
+                    .map(|index| self.keyframe_key((index.saturating_sub(KEYFRAME_LIFETIME), 0)));
+                self.disk().size(Space::State, &from, &to)
+            });
         let spans = (0..).zip(spans).filter(|(_, (after, upto))| after < upto);
         let size = |(group, (after, upto)): (u64, &(u64, u64))| {
             self.disk().size(
@@ -111,7 +127,24 @@ impl Groups {
                 &Keys::journal(group, upto + 1),
             )
         };
-        spans.map(size).sum()
+        spans.map(size).sum::<u64>() + keyframes
+    }
+
+    fn keyframe_key(&self, id: (u64, u64)) -> Vec<u8> {
+        self.meta().replica.keys.keyframe(id)
+    }
+
+    pub(crate) fn keyframe(&self, id: (u64, u64)) -> io::Result<Option<Arc<[u8]>>> {
+        let key = self.keyframe_key(id);
+        let found = self.disk().get(Space::State, &key)?;
+        Ok(found.and_then(|bytes| decode(&key, &bytes).ok()).map(|Keyframe(bytes)| bytes))
+    }
+
+    pub(crate) fn import_keyframe(&self, id: (u64, u64), bytes: Arc<[u8]>) -> io::Result<()> {
+        let (mut batch, key) = (Batch::default(), self.keyframe_key(id));
+        let value = encode(&key, &Keyframe(bytes));
+        batch.put(Space::State, key, value);
+        self.disk().write_applied(&batch)
     }
 
     pub(crate) fn gap(&self, group: usize) -> io::Result<Option<Gap>> {

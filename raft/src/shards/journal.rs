@@ -9,7 +9,7 @@ use super::Shards;
 use crate::{
     base::error::{ProposeError, ReadError},
     command::Command,
-    groups::journal::JournalPage,
+    groups::journal::{JournalPage, KEYFRAME_RULES},
     state::{DELETION_PREFIX, Gap},
 };
 
@@ -38,6 +38,42 @@ impl Shards {
             }
             meta.propose(Command::Samples(batch).into()).await.map(|response| response.revision.0)
         })
+    }
+
+    /// Returns true if all nodes support keyframes.
+    #[must_use]
+    pub fn supports_keyframes(&self) -> bool {
+        self.rules_version() >= KEYFRAME_RULES
+    }
+
+    /// Makes a keyframe durable on a majority. Returns its id: the index of its entry in `meta`, and its hash.
+    ///
+    /// # Errors
+    /// See [`ProposeError`]. A retry is safe.
+    pub fn append_keyframe(
+        &self,
+        bytes: Arc<[u8]>,
+    ) -> BoxFuture<'_, Result<(u64, u64), ProposeError>> {
+        Box::pin(async move {
+            let hash = xxhash_rust::xxh3::xxh3_64(&bytes);
+            Ok((self.groups().propose_history(Command::Keyframe(hash, bytes)).await?, hash))
+        })
+    }
+
+    /// Returns a keyframe from the local replica, or `None` if it is missing or damaged.
+    ///
+    /// # Errors
+    /// An I/O error.
+    pub fn keyframe(&self, id: (u64, u64)) -> io::Result<Option<Arc<[u8]>>> {
+        self.groups().keyframe(id)
+    }
+
+    /// Stores a peer's keyframe on this node, to read entries of that peer's journal.
+    ///
+    /// # Errors
+    /// An I/O error.
+    pub fn import_keyframe(&self, id: (u64, u64), bytes: Arc<[u8]>) -> io::Result<()> {
+        self.groups().import_keyframe(id, bytes)
     }
 
     /// Makes a deletion of series durable on a majority. Returns the index of its entry in `meta`.
@@ -94,7 +130,7 @@ impl Shards {
         self.groups().journal(group, after, max_bytes)
     }
 
-    /// Deletes the range `(after, upto]` of each group's journal.
+    /// Deletes the range `(after, upto]` of each group's journal, and the keyframes that no later entry can refer to.
     ///
     /// # Errors
     /// An I/O error.

@@ -116,3 +116,15 @@ pub(crate) struct Forwarded(pub(crate) Vec<u64>);
 impl Record for Forwarded {
     const VERSION: u8 = 1;
 }
+
+/// Series and values that later samples refer to, in an encoding that only the TSDB reads.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Keyframe(pub(crate) Arc<[u8]>);
+
+impl Record for Keyframe {
+    const VERSION: u8 = 1;
+
+    fn size_hint(&self) -> usize {
+        16 + self.0.len()
+    }
+}

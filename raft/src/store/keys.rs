@@ -78,6 +78,8 @@ pub(crate) enum Kind {
     ArchivedRecord = 0x5d,
     /// `[end]` a long period in which the shard had no leader (`Leaderless`).
     Leaderless = 0x5e,
+    /// `[index][hash]` series that later samples refer to, in `meta` (`Keyframe`). Each node deletes them with its journal.
+    Keyframe = 0x5f,
     /// `[group][index]` an entry's data for the TSDB, under [`NODE_LOCAL`] (`JournalEntry`).
     Journal = 0x60,
     /// `[group]` the entries missing from the journal, under [`NODE_LOCAL`] (`Gap`).
@@ -162,6 +164,12 @@ impl Keys {
     pub(crate) fn staged(self, version: u64, part: u32) -> Vec<u8> {
         let mut key = self.number(Kind::Staged, version);
         key.extend(part.to_be_bytes());
+        key
+    }
+
+    pub(crate) fn keyframe(self, (index, hash): (u64, u64)) -> Vec<u8> {
+        let mut key = self.number(Kind::Keyframe, index);
+        key.extend(hash.to_be_bytes());
         key
     }
 

@@ -21,6 +21,11 @@ const NAME: &[u8] = b"snapshot";
 const ZSTD_LEVEL: i32 = 1;
 /// Maximum uncompressed size of a snapshot.
 pub(crate) const MAX_UNPACKED_BYTES: u64 = 8 << 30;
+/// Number of log entries after a keyframe that may refer to it. It is part of the log's format.
+///
+/// A node has the keyframes of every entry that it applies: a snapshot carries those that are still valid, and a node
+/// deletes one only with the last journal entry that may refer to it.
+pub const KEYFRAME_LIFETIME: u64 = 16_384;
 
 /// The compressed data.
 pub(crate) type SnapshotBytes = Vec<u8>;
@@ -40,15 +45,28 @@ mod tests;
 
 /// Serialises a group's applied state. A damaged record is an error and is never sent.
 pub(crate) fn build(view: &dyn View, keys: Keys) -> io::Result<Snapshot> {
+    let applied = read_applied(view, keys)?.last.map_or(0, |last| last.index);
+    build_with_keyframes_from(view, keys, applied.saturating_sub(KEYFRAME_LIFETIME))
+}
+
+/// Like [`build`], without keyframes: no entry of a restored cluster refers to them.
+pub(crate) fn build_backup(view: &dyn View, keys: Keys) -> io::Result<Snapshot> {
+    build_with_keyframes_from(view, keys, u64::MAX)
+}
+
+fn build_with_keyframes_from(view: &dyn View, keys: Keys, index: u64) -> io::Result<Snapshot> {
     let applied_state = read_applied(view, keys)?;
     let (from, to) = keys.everything();
-    let (mut rows, mut outcome) = (Vec::new(), Ok(()));
-    view.scan(Space::State, &from, &to, &mut |key, value| {
-        rows.push((key[from.len()..].to_vec(), value.to_vec()));
-        outcome = verify(key, value);
-        if outcome.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
-    })?;
-    outcome?;
+    let mut rows = Vec::new();
+    for (start, end) in [(&from, &keys.single(Kind::Keyframe)), (&keys.keyframe((index, 0)), &to)] {
+        let mut outcome = Ok(());
+        view.scan(Space::State, start, end, &mut |key, value| {
+            rows.push((key[from.len()..].to_vec(), value.to_vec()));
+            outcome = verify(key, value);
+            if outcome.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        })?;
+        outcome?;
+    }
     // The applied id is carried in openraft's snapshot metadata.
     rows.retain(|(key, _)| key.first() != Some(&(Kind::Applied as u8)));
     let packed = zstd::bulk::compress(&encode(NAME, &Content(rows)), ZSTD_LEVEL)?;
@@ -64,7 +82,10 @@ pub(crate) fn metadata_only(applied_state: &AppliedState) -> Snapshot {
 pub(crate) fn install_batch(keys: Keys, packed: &SnapshotBytes) -> io::Result<Batch> {
     let (from, to) = keys.everything();
     let mut batch = Batch::default();
-    batch.delete_range(Space::State, from, to);
+    // The journal outlives the installation, and needs its keyframes.
+    let keyframes = keys.all(Kind::Keyframe);
+    batch.delete_range(Space::State, from, keyframes.0);
+    batch.delete_range(Space::State, keyframes.1, to);
     for (key, value) in unpacked(keys, packed)? {
         batch.put(Space::State, key, value);
     }

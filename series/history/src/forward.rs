@@ -6,7 +6,7 @@
 
 mod deliver;
 
-use std::{collections::VecDeque, sync::Arc, time::Duration};
+use std::{collections::VecDeque, io, sync::Arc, time::Duration};
 
 use raft::{JournalEntry, JournalPage};
 use series::Labels;
@@ -15,8 +15,9 @@ use tracing::warn;
 use wire::remote_write::Message;
 
 use crate::{
-    Shared, Unavailable, backlog, ingest,
+    Shared, Unavailable, backlog, keyframes,
     peers::{JournalRange, PeerRequest},
+    resources,
     settings::RemoteWriteTarget,
 };
 use deliver::RemoteWriter;
@@ -74,6 +75,7 @@ async fn send_while_leader(
         let messages;
         (messages, buffers) =
             shared.blocking(move |shared| (pack(shared, &owned, &mut buffers), buffers)).await?;
+        let messages = messages.map_err(|error| failed(&error))?;
         let is_caught_up = buffers
             .iter()
             .zip(shared.shards.applied_indexes())
@@ -117,7 +119,7 @@ async fn refill(shared: &Arc<Shared>, buffers: &mut [GroupBuffer]) -> Result<(),
 
 /// Fetches a page from a peer to fill a gap in the local journal. If no peer has it, the gap is skipped.
 async fn fetch_from_peer(
-    shared: &Shared,
+    shared: &Arc<Shared>,
     group: usize,
     (after, mut upto): (u64, u64),
 ) -> JournalPage {
@@ -125,7 +127,12 @@ async fn fetch_from_peer(
     while std::mem::take(&mut is_peer_unreachable) && began.elapsed() < PEER_WAIT_TIMEOUT {
         for node in shared.peers() {
             match shared.call_peer(node, &PeerRequest::Journal { group, after }).await {
-                Ok(JournalRange::Page(page)) if page.upto > after => return page,
+                Ok(JournalRange::Page(page)) if page.upto > after => {
+                    if shared.copy_keyframes(node, &page).await.is_ok() {
+                        return page;
+                    }
+                    (upto, is_peer_unreachable) = (upto.min(page.upto), true);
+                }
                 Ok(JournalRange::Hole(end)) => upto = upto.min(end),
                 Ok(JournalRange::Page(_)) | Err(_) => is_peer_unreachable = true,
             }
@@ -157,7 +164,11 @@ impl Messages {
 }
 
 /// Merges the entries of all groups in time order, because receivers reject samples much older than their newest.
-fn pack(shared: &Shared, receiver: &RemoteWriteTarget, buffers: &mut [GroupBuffer]) -> Messages {
+fn pack(
+    shared: &Shared,
+    receiver: &RemoteWriteTarget,
+    buffers: &mut [GroupBuffer],
+) -> io::Result<Messages> {
     let applied = shared.shards.applied_indexes();
     let mut messages = Messages::default();
     while let Some((group, buffer)) = buffers
@@ -166,10 +177,16 @@ fn pack(shared: &Shared, receiver: &RemoteWriteTarget, buffers: &mut [GroupBuffe
         .filter(|(_, buffer)| !buffer.entries.is_empty())
         .min_by_key(|(_, buffer)| buffer.entries[0].1.at)
     {
-        let Some((_, entry)) = buffer.entries.pop_front() else { break };
-        ingest::unpack(shared, &entry, |batch| {
-            add(receiver, (&entry, batch), shared.now(), &mut messages);
-        });
+        let Some((index, entry)) = buffer.entries.pop_front() else { break };
+        let mut take = |batch| add(receiver, (&entry, &batch), shared.now(), &mut messages);
+        if entry.has_resources() {
+            take(resources::samples(&entry, shared.settings.late));
+        }
+        for part in
+            entry.batches.iter().flat_map(|packed| keyframes::parts(index, packed)).flatten()
+        {
+            shared.expand(part)?.into_iter().for_each(&mut take);
+        }
         // This group's next page may be older than the other groups' entries.
         let must_refill = buffer.entries.is_empty()
             && buffer.read < applied[group]
@@ -180,7 +197,7 @@ fn pack(shared: &Shared, receiver: &RemoteWriteTarget, buffers: &mut [GroupBuffe
     }
     messages.current.retain(|message| message.entries() > 0);
     messages.backlog.retain(|message| message.entries() > 0);
-    messages
+    Ok(messages)
 }
 
 fn add(

@@ -3,36 +3,50 @@
 use std::{io, sync::Arc, sync::atomic::Ordering::Relaxed, time::Duration};
 
 use parking_lot::Mutex;
-use raft::{JournalEntry, JournalPage};
-use series::Batch;
+use raft::JournalPage;
+use series::{Batch, Store, frame::Part};
 use tokio::time::{sleep, timeout};
 use tracing::error;
 
-use crate::{Shared, deletion::PastDeletions, resources};
+use crate::{
+    Shared,
+    deletion::PastDeletions,
+    keyframes::{self, KeyframeCache},
+    resources,
+};
 
 /// Interval at which the journal is read when no caller is waiting for it.
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Approximate number of journal bytes ingested per acquisition of the store's lock.
 const PAGE_BYTES: usize = 256 << 10;
 
+#[derive(Default)]
+struct Caches {
+    deletions: PastDeletions,
+    keyframes: KeyframeCache,
+}
+
 pub(crate) async fn run(shared: Arc<Shared>) {
-    let past = Arc::new(Mutex::new(PastDeletions::default()));
+    let caches = Arc::new(Mutex::new(Caches::default()));
     loop {
-        let (is_behind, past) =
-            (*shared.ingested.borrow() != shared.shards.applied_indexes(), Arc::clone(&past));
+        let (is_behind, caches) =
+            (*shared.ingested.borrow() != shared.shards.applied_indexes(), Arc::clone(&caches));
         if is_behind
             && let Ok(Err(error)) =
-                shared.blocking(move |shared| read(shared, &mut past.lock())).await
+                shared.blocking(move |shared| read(shared, &mut caches.lock())).await
         {
             error!(%error, "cannot ingest the history journal; retrying");
-            sleep(20 * POLL_INTERVAL).await;
+            sleep(5 * POLL_INTERVAL).await;
         }
-        let _ = timeout(POLL_INTERVAL, shared.wake_ingest.notified()).await;
+        tokio::select! {
+            () = raft::next_poll(POLL_INTERVAL) => {}
+            () = shared.wake_ingest.notified() => {}
+        }
     }
 }
 
 /// Ingests one page of each Raft group's journal.
-fn read(shared: &Shared, past: &mut PastDeletions) -> io::Result<()> {
+fn read(shared: &Shared, caches: &mut Caches) -> io::Result<()> {
     let mut ingested = shared.ingested.borrow().clone();
     // Backpressure: samples wait in the journal until the head is flushed.
     if shared.store().is_ok_and(|store| store.usage().head_bytes > 2 * shared.max_head_bytes()) {
@@ -44,7 +58,7 @@ fn read(shared: &Shared, past: &mut PastDeletions) -> io::Result<()> {
         if group == 0 {
             deletions = end_at_deletion(&mut page, shared.shards.series_deletions(*upto));
         }
-        append(shared, &page, past)?;
+        append(shared, &page, caches)?;
         if page.bytes >= PAGE_BYTES {
             shared.wake_ingest.notify_one();
         }
@@ -77,19 +91,29 @@ fn end_at_deletion<T>(page: &mut JournalPage, mut deletions: Vec<(u64, T)>) -> V
     deletions
 }
 
-fn append(shared: &Shared, page: &JournalPage, past: &mut PastDeletions) -> io::Result<()> {
+fn append(shared: &Shared, page: &JournalPage, caches: &mut Caches) -> io::Result<()> {
     let mut is_complete = !page.is_damaged;
-    for (_, entry) in &page.entries {
-        is_complete &= unpack(shared, entry, |batch| {
-            let Ok(store) = shared.store() else { return };
-            let filtered =
-                entry.has_resources().then(|| past.filter(shared, entry.at.0, batch)).flatten();
-            // Clients are rejected before this limit. Resource series bypass admission, and must not use the memory
-            // that health checks need.
-            let dropped =
-                store.append_within(filtered.as_ref().unwrap_or(batch), shared.memory / 2);
-            shared.counts.dropped_samples.fetch_add(dropped, Relaxed);
-        });
+    for (index, entry) in &page.entries {
+        let Ok(store) = shared.store() else { break };
+        if entry.has_resources() {
+            let batch = resources::samples(entry, shared.settings.late);
+            shared.append(
+                store,
+                &caches.deletions.filter(shared, entry.at.0, &batch).unwrap_or(batch),
+            );
+        }
+        for parts in entry.batches.iter().map(|packed| keyframes::parts(*index, packed)) {
+            is_complete &= parts.is_ok();
+            for part in parts.iter().flatten() {
+                match part {
+                    Part::Batch(batch) => shared.append(store, batch),
+                    Part::Delta(delta) => {
+                        is_complete &= caches.keyframes.append(shared, store, delta)?;
+                    }
+                }
+            }
+            caches.keyframes.evict(*index, shared.memory / 32);
+        }
     }
     if is_complete {
         return Ok(());
@@ -98,20 +122,13 @@ fn append(shared: &Shared, page: &JournalPage, past: &mut PastDeletions) -> io::
     shared.progress.mark_lost(before - 3_600_000)
 }
 
-/// Passes the samples of an entry to `take`. Returns false if some could not be decoded.
-pub(crate) fn unpack(shared: &Shared, entry: &JournalEntry, mut take: impl FnMut(&Batch)) -> bool {
-    if entry.has_resources() {
-        take(&resources::samples(entry, shared.settings.late));
-    }
-    entry
-        .batches
-        .iter()
-        .filter(|packed| Batch::unpack(packed).map(|batch| take(&batch)).is_err())
-        .count()
-        == 0
-}
-
 impl Shared {
+    pub(crate) fn append(&self, store: &Store, batch: &Batch) {
+        // Clients are rejected before this limit. Resource series bypass admission, and must not use the memory that
+        // health checks need.
+        self.counts.dropped_samples.fetch_add(store.append_within(batch, self.memory / 2), Relaxed);
+    }
+
     /// Waits until the store has ingested everything that this node has applied. Returns false on timeout.
     pub(crate) async fn catch_up(&self, max_wait: Duration) -> bool {
         self.wait_for_indexes(&self.shards.applied_indexes(), max_wait).await
@@ -132,6 +149,8 @@ impl Shared {
 
 #[cfg(test)]
 mod tests {
+    use raft::JournalEntry;
+
     use super::*;
 
     #[test]

@@ -8,7 +8,7 @@ use model::{NodeId, schema_evolution};
 use parking_lot::Mutex;
 use raft::{JournalPage, NodeStanding, legacy_calls::HISTORY};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use series::{Block, Store};
+use series::{Block, Store, frame::KeyframeId};
 use tokio::time::Instant;
 
 use crate::{History, Shared, Unavailable};
@@ -32,6 +32,8 @@ pub(crate) enum PeerRequest {
     VerifyBlock { to: NodeId, part: usize },
     /// Reads a group's journal after an index. Returns a [`JournalRange`].
     Journal { group: usize, after: u64 },
+    /// Reads a keyframe that the journal refers to.
+    Keyframe(KeyframeId),
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -110,6 +112,11 @@ impl History {
                 if group < shared.shards.applied_indexes().len() =>
             {
                 shared.journal(group, after).await.map(|page| encode(&page))
+            }
+            PeerRequest::Keyframe(id) => {
+                let found = shared.blocking(move |shared| shared.shards.keyframe(id)).await?;
+                let missing = || Unavailable("the keyframe is missing or damaged".to_owned());
+                found.ok().flatten().map(|bytes| encode(&bytes)).ok_or_else(missing)
             }
             PeerRequest::Journal { .. } => Err(Unavailable("there is no such group".to_owned())),
         }

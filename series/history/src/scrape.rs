@@ -4,26 +4,30 @@
 //! Invariant: a sample has its scheduled scrape time, which depends only on the target. So two leaders never double the
 //! samples.
 
+mod cache;
+mod commit;
 pub(crate) mod discovery;
 mod fetch;
+mod keyframes;
 mod limits;
 mod no_targets;
 mod protocols;
 pub(crate) mod relabel;
 mod samples;
+mod store;
 mod target;
 #[cfg(test)]
 mod tests;
 
 use std::{
-    collections::{BTreeMap, HashMap, HashSet},
-    sync::Arc,
+    collections::{BTreeMap, HashMap},
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
 use model::{Millis, ShardId};
 use parking_lot::Mutex;
-use series::{Batch, Labels, STALE};
+use series::Labels;
 use tokio::{
     sync::{Semaphore, watch},
     time::sleep,
@@ -31,6 +35,7 @@ use tokio::{
 use tracing::warn;
 
 use crate::{History, Shared, endpoint::HttpAccess};
+use cache::Cache;
 pub(crate) use discovery::{Discovered, Discovery};
 pub(crate) use limits::Limits;
 pub use no_targets::NoTargets;
@@ -90,11 +95,17 @@ pub(crate) struct TargetStates {
     empty_jobs: Mutex<HashMap<String, Option<NoTargets>>>,
     /// Limits the number of response bodies read concurrently.
     body_reads: Semaphore,
+    commits: OnceLock<commit::Queue>,
 }
 
 impl Default for TargetStates {
     fn default() -> Self {
-        Self { all: Mutex::default(), empty_jobs: Mutex::default(), body_reads: Semaphore::new(16) }
+        Self {
+            all: Mutex::default(),
+            empty_jobs: Mutex::default(),
+            body_reads: Semaphore::new(16),
+            commits: OnceLock::new(),
+        }
     }
 }
 
@@ -159,7 +170,7 @@ async fn scrape_loop(shared: Arc<Shared>, target: Target, mut plans: watch::Rece
     let hash = xxhash_rust::xxh3::xxh3_64(format!("{} {}", target.labels, target.url).as_bytes());
     let role = shared.shards.role(ShardId((hash >> 32) as u32 % shared.shards.shard_count()));
     let mut plan = plans.borrow_and_update().clone();
-    let (key, mut known) = ((plan.job.name.clone(), target.clone()), HashSet::new());
+    let (key, mut cache) = ((plan.job.name.clone(), target.clone()), Cache::default());
     let idle = |plan: &Plan| TargetState {
         job: plan.job.name.clone(),
         labels: target.labels.clone(),
@@ -180,15 +191,16 @@ async fn scrape_loop(shared: Arc<Shared>, target: Target, mut plans: watch::Rece
         let Ok(time) = time else { break };
         let Some(time) = time else {
             plan = plans.borrow_and_update().clone();
+            cache.invalidate();
             continue;
         };
         let mut state = idle(&plan);
         if role.borrow().is_leader() {
             (state.seconds, state.error) =
-                Box::pin(fetch::scrape(&shared, (&target, &plan), time, &mut known)).await;
+                Box::pin(fetch::scrape(&shared, (&target, &plan), time, &mut cache)).await;
             state.at = Some(time);
         } else {
-            known.clear();
+            cache = Cache::default();
         }
         if let Some(reason) = state.error.as_ref().filter(|_| !was_failing) {
             warn!(
@@ -202,8 +214,7 @@ async fn scrape_loop(shared: Arc<Shared>, target: Target, mut plans: watch::Rece
         shared.targets.all.lock().insert(key.clone(), state);
     }
     shared.targets.all.lock().remove(&key);
-    let (mut stale_markers, now) = (Batch::default(), shared.now());
-    known.iter().for_each(|labels| stale_markers.push_float(labels, now, STALE));
+    let stale_markers = cache.stale_markers(shared.now());
     // Without these staleness markers, the series would end only after the five-minute lookback.
     let _ = shared.write_with_retries(stale_markers, plan.interval.as_duration()).await;
 }

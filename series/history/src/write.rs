@@ -17,6 +17,7 @@ use crate::{History, Shared, Unavailable, WriteError};
 const WRITE_WAIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of batches of one write that are proposed concurrently.
 const MAX_CONCURRENT_PROPOSALS: usize = 4;
+pub(crate) const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
 impl History {
     /// Acquires a permit to read and store a request body, which bounds the total memory of writes.
@@ -79,15 +80,20 @@ impl Shared {
         };
         let (admission, packed) = self.blocking(admit).await??;
         drop(permit);
-        let proposals: Vec<_> =
-            packed.into_iter().map(|batch| self.shards.append_samples(batch)).collect();
-        stream::iter(proposals)
-            .buffered(MAX_CONCURRENT_PROPOSALS)
-            .try_collect::<Vec<_>>()
-            .await
-            .map_err(|error| not_stored(&error))?;
+        self.propose(packed).await?;
         self.count(&admission);
         Ok(admission)
+    }
+
+    /// Appends packed samples to the log, and returns the index of the last entry.
+    pub(crate) async fn propose(&self, packed: Vec<Arc<[u8]>>) -> Result<u64, Unavailable> {
+        let proposals: Vec<_> =
+            packed.into_iter().map(|batch| self.shards.append_samples(batch)).collect();
+        let indexes = stream::iter(proposals)
+            .buffered(MAX_CONCURRENT_PROPOSALS)
+            .try_collect::<Vec<_>>()
+            .await;
+        Ok(indexes.map_err(|error| not_stored(&error))?.into_iter().max().unwrap_or(0))
     }
 
     pub(crate) fn count(&self, admission: &Admission) {
@@ -106,7 +112,7 @@ impl Shared {
             let batch = batch.clone();
             match self.write(|| Ok(batch.into())).await {
                 Err(_) if tokio::time::Instant::now() < until => {
-                    tokio::time::sleep(Duration::from_millis(250)).await;
+                    tokio::time::sleep(RETRY_INTERVAL).await;
                 }
                 written => return written,
             }

@@ -9,7 +9,9 @@ use crate::Samples;
 /// An appendable sequence of float samples, in any time order.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Rows {
-    pub(crate) bytes: Vec<u8>,
+    bytes: Vec<u8>,
+    /// Number of final samples that repeat the interval and the value, and are not in `bytes`. Most series are constant.
+    repeats: usize,
     time: i64,
     interval: i64,
     bits: u64,
@@ -18,6 +20,12 @@ pub(crate) struct Rows {
 impl Rows {
     pub(crate) fn push(&mut self, time: i64, value: f64) {
         let (is_first, interval) = (self.bytes.is_empty(), time.wrapping_sub(self.time));
+        if !is_first && interval == self.interval && value.to_bits() == self.bits {
+            (self.time, self.repeats) = (time, self.repeats + 1);
+            return;
+        }
+        self.bytes.resize(self.size(), 0);
+        self.repeats = 0;
         self.bytes.signed(interval.wrapping_sub(self.interval));
         let change = value.to_bits() ^ self.bits;
         let low = change.trailing_zeros() as usize / 8 % 8;
@@ -26,6 +34,23 @@ impl Rows {
         self.bytes.extend_from_slice(&change.to_le_bytes()[low..low + count]);
         (self.time, self.bits) = (time, value.to_bits());
         self.interval = if is_first { 0 } else { interval };
+    }
+
+    /// A repeat is encoded as two zeros.
+    fn size(&self) -> usize {
+        self.bytes.len() + 2 * self.repeats
+    }
+
+    /// Returns the memory use in bytes, including that of repeats once they are encoded.
+    pub(crate) fn memory(&self) -> usize {
+        self.bytes.capacity().max(self.size())
+    }
+
+    /// Returns the input of [`read`].
+    pub(crate) fn encoded(&self) -> Vec<u8> {
+        let mut bytes = vec![0; self.size()];
+        bytes[..self.bytes.len()].copy_from_slice(&self.bytes);
+        bytes
     }
 
     /// Returns the time and value bits of the last sample appended.
@@ -55,4 +80,31 @@ pub(crate) fn read(
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn repeats_are_readable_after_every_push() {
+        let given = [
+            (0, 0.0),
+            (0, 0.0),
+            (5, 0.0),
+            (10, 0.0),
+            (15, 0.0),
+            (20, 1.0),
+            (25, 1.0),
+            (31, 1.0),
+            (37, 1.0),
+        ];
+        let mut rows = Rows::default();
+        for (position, (time, value)) in given.into_iter().enumerate() {
+            rows.push(time, value);
+            let mut samples = Samples::default();
+            read(&rows.encoded(), &(0..=99), &mut samples).unwrap();
+            assert_eq!(samples.floats().collect::<Vec<_>>(), given[..=position]);
+        }
+    }
 }

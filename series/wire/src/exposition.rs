@@ -1,5 +1,6 @@
 //! Exposition formats: Prometheus text, OpenMetrics and delimited protobuf.
 
+mod page;
 mod protobuf;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -9,6 +10,7 @@ use std::{borrow::Cow, fmt::Write};
 use series::{Datum, Exemplar, Labels, Metadata, NAME};
 
 use crate::DecodeError;
+pub use page::{SeriesKey, Visitor};
 
 const MAX_LABELS: usize = 1_024;
 
@@ -76,56 +78,31 @@ pub struct Sample<'a> {
 /// Fails at the first invalid line, or if `visit` fails. The error names the line, or the protobuf message.
 pub fn parse(
     body: &[u8],
-    (format, histograms): (Format, Histograms),
+    format: (Format, Histograms),
     mut visit: impl FnMut(Line<'_>) -> Result<(), String>,
 ) -> Result<(), DecodeError> {
-    let mut bound_label = None;
-    let mut normalize = |mut line: Line<'_>| {
-        match &mut line {
-            Line::Metadata("TYPE", _, kind) => {
-                bound_label = match &**kind {
-                    "histogram" | "gaugehistogram" => Some("le"),
-                    "summary" => Some("quantile"),
-                    _ => None,
-                };
-            }
-            Line::Metadata(..) => {}
-            Line::Sample(sample) => sample.normalize(bound_label)?,
-        }
-        visit(line)
-    };
+    parse_with(body, format, &mut visit)
+}
+
+/// Like [`parse`], but does not parse the labels of series that the visitor has cached.
+///
+/// # Errors
+///
+/// See [`parse`].
+pub fn parse_with(
+    body: &[u8],
+    (format, histograms): (Format, Histograms),
+    visitor: &mut impl Visitor,
+) -> Result<(), DecodeError> {
+    let mut page = page::Page::new(visitor, format == Format::OpenMetrics);
     match format {
-        Format::Protobuf => protobuf::parse(body, histograms, &mut normalize),
-        _ => parse_text(body, format == Format::OpenMetrics, &mut normalize),
+        Format::Protobuf => protobuf::parse(body, histograms, &mut |line| page.visit(line, None)),
+        _ => page.parse_text(body),
     }
     .map_err(DecodeError::Malformed)
 }
 
 type Visit<'v> = &'v mut dyn FnMut(Line<'_>) -> Result<(), String>;
-
-fn parse_text(body: &[u8], is_open_metrics: bool, visit: Visit<'_>) -> Result<(), String> {
-    if let Some(reason) = wrong_encoding(body) {
-        return Err(format!("line 1: {reason}"));
-    }
-    let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
-    let mut last: (usize, &[u8]) = (0, b"");
-    for (number, bytes) in (1..).zip(body.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii)) {
-        if !bytes.is_empty() {
-            last = (number, bytes);
-            parse_line(bytes, is_open_metrics, &mut *visit).map_err(|reason| {
-                let start = String::from_utf8_lossy(&bytes[..bytes.len().min(80)]);
-                format!("line {number}: {reason}: {start:?}")
-            })?;
-        }
-    }
-    if is_open_metrics && last.1 != b"# EOF" {
-        return Err(format!(
-            "line {}: the response does not end with # EOF; if it never does, set scrape_protocols to [PrometheusText0.0.4]",
-            last.0
-        ));
-    }
-    Ok(())
-}
 
 /// Recognizes a body that is not UTF-8 text by its first bytes.
 fn wrong_encoding(body: &[u8]) -> Option<&'static str> {
@@ -136,16 +113,6 @@ fn wrong_encoding(body: &[u8]) -> Option<&'static str> {
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Some("the body is UTF-16; expected UTF-8"),
         _ => None,
     }
-}
-
-fn parse_line(bytes: &[u8], is_open_metrics: bool, visit: Visit<'_>) -> Result<(), String> {
-    // A help text in another encoding must not cost the samples.
-    if let Some(comment) = bytes.strip_prefix(b"#") {
-        let comment = String::from_utf8_lossy(comment);
-        return parse_metadata(LineParser(&comment)).map_or(Ok(()), visit);
-    }
-    let text = str::from_utf8(bytes).map_err(|_| "it is not valid UTF-8")?;
-    visit(Line::Sample(LineParser(text).sample(is_open_metrics)?))
 }
 
 impl Sample<'_> {
@@ -272,7 +239,7 @@ impl<'a> LineParser<'a> {
         Ok((value, time))
     }
 
-    fn sample(&mut self, is_open_metrics: bool) -> Result<Sample<'a>, &'static str> {
+    fn series(&mut self) -> Result<Pairs<'a>, &'static str> {
         let mut labels = Vec::new();
         if !self.0.starts_with('{') {
             labels.push((NAME.into(), self.name()?));
@@ -280,6 +247,15 @@ impl<'a> LineParser<'a> {
         if self.consume('{') {
             self.labels(&mut labels)?;
         }
+        Ok(labels)
+    }
+
+    /// Parses the rest of a line after its series.
+    fn sample(
+        &mut self,
+        labels: Pairs<'a>,
+        is_open_metrics: bool,
+    ) -> Result<Sample<'a>, &'static str> {
         let ((value, time), mut exemplar) = (self.value_and_time(is_open_metrics)?, None);
         if self.consume('#') && self.consume('{') {
             let mut pairs = Vec::new();

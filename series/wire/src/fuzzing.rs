@@ -1,22 +1,64 @@
 //! Properties that the fuzz targets check.
 
+use std::collections::HashMap;
+
+use series::Datum;
+
 use crate::{
-    exposition::{self as format, Format, Histograms, Line},
+    exposition::{self as format, Format, Histograms, Line, SeriesKey, Visitor},
     push as pushgateway,
 };
 
 const FORMATS: [Format; 3] = [Format::Text, Format::OpenMetrics, Format::Protobuf];
 
-/// No body causes a panic, and the labels of each sample are sorted and distinct.
+/// Records samples as text, and caches their labels.
+#[derive(Default)]
+struct Recorder {
+    uses_cache: bool,
+    cache: HashMap<SeriesKey, String>,
+    samples: Vec<String>,
+}
+
+impl Visitor for Recorder {
+    fn line(&mut self, line: Line<'_>, key: Option<SeriesKey>) -> Result<(), String> {
+        if let Line::Sample(format::Sample { labels, value, time, exemplar }) = line {
+            assert!(labels.is_sorted_by(|one, next| one.0 < next.0));
+            self.samples.push(format!("{labels:?} {value:?} {time:?} {exemplar:?}"));
+            self.cache.extend(key.map(|key| (key, format!("{labels:?}"))));
+        }
+        Ok(())
+    }
+
+    fn cached(&mut self, key: SeriesKey, value: f64, time: Option<i64>) -> Result<bool, String> {
+        let labels = self.cache.get(&key).filter(|_| self.uses_cache);
+        self.samples.extend(
+            labels.map(|labels| format!("{labels} {:?} {time:?} None", Datum::Float(value))),
+        );
+        Ok(labels.is_some())
+    }
+
+    fn wants_metadata(&self) -> bool {
+        !self.uses_cache
+    }
+}
+
+/// No body causes a panic, the labels of each sample are sorted and distinct, and a cache makes no difference.
 pub fn exposition(bytes: &[u8]) {
     for one in FORMATS {
-        let _ = format::parse(bytes, (one, Histograms::Both), |line| {
-            if let Line::Sample(sample) = line {
-                assert!(sample.labels.is_sorted_by(|one, next| one.0 < next.0));
-            }
-            Ok(())
+        let mut recorder = Recorder::default();
+        let [plain, cached] = [false, true].map(|uses_cache| {
+            recorder.uses_cache = uses_cache;
+            let result = format::parse_with(bytes, (one, Histograms::Both), &mut recorder);
+            (result, std::mem::take(&mut recorder.samples))
         });
+        assert_eq!(plain, cached);
     }
+}
+
+/// No uncompressed remote write message causes a panic.
+pub fn remote_write(bytes: &[u8]) {
+    use crate::remote_write::{Version, read};
+    drop([Version::V1, Version::V2].map(|version| read(version, bytes)));
 }
 
 /// The first line is a path, and the rest a body. No push escapes its group.

@@ -15,7 +15,7 @@ use std::io::Read;
 use series::{Admission, Batch, Datum, LabelsRef};
 
 /// Maximum decoded size of one message's samples and labels.
-const MAX_DECODED_BYTES: usize = 64 << 20;
+pub const MAX_DECODED_BYTES: usize = 64 << 20;
 
 /// An error that rejects a whole message.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

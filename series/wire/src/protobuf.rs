@@ -12,10 +12,12 @@ pub(crate) enum Field<'a> {
     Bytes(&'a [u8]),
 }
 
+#[cold]
 fn broken() -> DecodeError {
     DecodeError::malformed("the body is not a protobuf message of the expected type")
 }
 
+#[inline(always)]
 pub(crate) fn varint(bytes: &mut &[u8]) -> Result<u64, DecodeError> {
     match bytes {
         [first @ ..0x80, rest @ ..] => {

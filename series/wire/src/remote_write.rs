@@ -63,7 +63,7 @@ pub fn decode(version: Version, body: &[u8]) -> Result<Decoded, DecodeError> {
     read(version, &snap::raw::Decoder::new().decompress_vec(body).map_err(not_snappy)?)
 }
 
-fn read(version: Version, message: &[u8]) -> Result<Decoded, DecodeError> {
+pub(crate) fn read(version: Version, message: &[u8]) -> Result<Decoded, DecodeError> {
     let mut reader = Reader {
         version,
         symbols: Vec::new(),
@@ -116,7 +116,7 @@ impl<'a> Reader<'a> {
             .ok_or_else(|| DecodeError::malformed("a label refers to a symbol that does not exist"))
     }
 
-    /// Reads the labels of a series or an exemplar.
+    /// Adds the labels of a series or an exemplar to `pairs`.
     fn labels(&self, message: &'a [u8], pairs: &mut Pairs<'a>) -> Result<(), DecodeError> {
         let mut name = None;
         let mut refer = |pairs: &mut Pairs<'a>, number| {
@@ -128,7 +128,6 @@ impl<'a> Reader<'a> {
             }
             Ok(())
         };
-        pairs.clear();
         fields(message, |number, field| match (self.version, number, field) {
             (Version::V1, 1, Field::Bytes(label)) if pairs.len() < MAX_LABELS => {
                 pair(label).map(|pair| pairs.push(pair))
@@ -148,6 +147,9 @@ impl<'a> Reader<'a> {
     fn series(&mut self, message: &'a [u8], decoded: &mut Decoded) -> Result<(), DecodeError> {
         let (mut pairs, mut packer) =
             (std::mem::take(&mut self.pairs), std::mem::take(&mut self.packer));
+        pairs.clear();
+        let message =
+            if self.version == Version::V1 { short_labels(message, &mut pairs) } else { message };
         if let Err(reason) = self.labels(message, &mut pairs) {
             decoded.admission.reject(1, &reason.to_string(), || {
                 format!("{:.200}", pairs.first().map_or("", |pair| pair.1))
@@ -231,6 +233,36 @@ impl<'a> Reader<'a> {
         let metadata =
             Metadata { kind, help: format!("{help:.1000}"), unit: format!("{unit:.20}") };
         decoded.push(Labels::of([(NAME, metric)]).view(), 0, &Datum::Metadata(Box::new(metadata)))
+    }
+}
+
+/// Reads the labels at the start of a 1.0 series while they are shorter than 128 bytes, and returns the other fields.
+/// The keys and lengths of such labels are ASCII, so one UTF-8 check covers all of them.
+fn short_labels<'a>(message: &'a [u8], pairs: &mut Pairs<'a>) -> &'a [u8] {
+    let mut end = 0;
+    while let Some([0x0a, length @ ..0x80, ..]) = message.get(end..) {
+        end += 2 + usize::from(*length);
+    }
+    let Some(Ok(mut labels)) = message.get(..end).map(str::from_utf8) else { return message };
+    while pairs.len() < MAX_LABELS
+        && let Some((label, rest)) = short_field(labels, 0x0a)
+        && let Some((name, label)) = short_field(label, 0x0a)
+        && let Some((value, "")) = short_field(label, 0x12)
+    {
+        pairs.push((name, value));
+        labels = rest;
+    }
+    &message[end - labels.len()..]
+}
+
+/// Splits off a field with this key and a length of one byte.
+#[inline]
+fn short_field(text: &str, key: u8) -> Option<(&str, &str)> {
+    match *text.as_bytes() {
+        [found, length @ ..0x80, ..] if found == key => {
+            text.get(2..)?.split_at_checked(length.into())
+        }
+        _ => None,
     }
 }
 

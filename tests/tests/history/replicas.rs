@@ -1,6 +1,13 @@
 //! Each of three nodes ends up with every sample, even after missing or losing data.
 
-use std::{collections::HashSet, fs, sync::Arc};
+use std::{
+    collections::HashSet,
+    fs,
+    sync::{
+        Arc,
+        atomic::{AtomicU32, Ordering},
+    },
+};
 
 use anyhow::{Context, Result, ensure};
 use axum::{
@@ -8,19 +15,55 @@ use axum::{
     body::Bytes,
     extract::{DefaultBodyLimit, State},
     http::StatusCode,
-    routing::post,
+    routing::{get, post},
 };
-use bellwether_tests::{Cluster, Node, cluster::leader_of_meta, eventually, history::now};
+use bellwether_tests::{
+    Cluster, Node,
+    cluster::leader_of_meta,
+    eventually,
+    history::{now, same, seconds},
+};
 use parking_lot::Mutex;
 use rand::{RngExt, SeedableRng, distr::Alphanumeric, rngs::StdRng};
 use rustix::process::Signal;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use wire::remote_write::{Version, decode};
 
 use crate::support::{WAIT_TIMEOUT, api, body, config, until};
 
 const ALL: &str = "sum(sum_over_time(m[1h]))";
+
+/// Returns `scrape_configs` for six targets, whose series `visits` grows with each scrape.
+async fn scrape_configs() -> Result<Value> {
+    let (listener, visits) = (TcpListener::bind("127.0.0.1:0").await?, Arc::new(AtomicU32::new(0)));
+    let address = listener.local_addr()?;
+    let page = async move || format!("visits {}.25\n", visits.fetch_add(1, Ordering::Relaxed));
+    tokio::spawn(async { axum::serve(listener, Router::new().route("/metrics", get(page))).await });
+    let targets = Value::from_iter(
+        (0..6).map(|n| json!({"targets": [address], "labels": {"n": n.to_string()}})),
+    );
+    Ok(json!([{"job_name": "app", "scrape_interval": "2s", "static_configs": targets}]))
+}
+
+/// Waits for another scrape of each target, and until all nodes have the same samples. Returns their end and number.
+async fn agree_on_scrapes(cluster: &Cluster) -> Result<(i64, f64)> {
+    let first = api(&cluster.nodes[0]);
+    until(&first, &format!("count(timestamp(visits) * 1000 > {})", now()), 6.0).await?;
+    let end = now();
+    until(&first, &format!("count(timestamp(visits) * 1000 > {end})"), 6.0).await?;
+    eventually("all nodes have the same scrapes", WAIT_TIMEOUT, async || {
+        let expected = first.query("visits[1h]", end).await?;
+        for node in &cluster.nodes[1..] {
+            same(&api(node).query("visits[1h]", end).await?, &expected, 0.0)?;
+        }
+        anyhow::Ok((
+            end,
+            first.value(&format!("sum(count_over_time(visits[1h] @ {}))", seconds(end))).await?,
+        ))
+    })
+    .await
+}
 
 async fn wait_for_log(node: &Node, words: &str) -> Result<()> {
     eventually(words, WAIT_TIMEOUT, async || {
@@ -60,10 +103,14 @@ async fn make_follower_fall_behind(cluster: &mut Cluster) -> Result<(usize, f64)
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_copies_missed_damaged_and_deleted_samples_from_its_peers() -> Result<()> {
     // With this little memory, the log retains 1 MiB of samples.
-    let mut cluster = Cluster::start(3, &config(&json!({"memory": "16MiB"}))).await?;
+    let history = json!({"memory": "16MiB", "scrape_configs": scrape_configs().await?});
+    let mut cluster = Cluster::start(3, &config(&history)).await?;
     let (lagging, expected) = make_follower_fall_behind(&mut cluster).await?;
+    // The keyframes of these scrapes came with the snapshot. Without them, the node would copy blocks again and again.
+    let (end, scraped) = agree_on_scrapes(&cluster).await?;
     let node = &mut cluster.nodes[lagging];
     let reader = api(node);
+    assert!(node.log(1 << 20).matches("copied the samples").count() <= 2);
     until(&reader, ALL, expected).await?;
 
     reader.post_form("admin/tsdb/compact", &[]).await?.success()?;
@@ -95,8 +142,14 @@ async fn a_node_copies_missed_damaged_and_deleted_samples_from_its_peers() -> Re
     cluster.nodes.iter_mut().try_for_each(Node::start_process)?;
     for node in &cluster.nodes {
         until(&api(node), ALL, expected).await?;
+        until(
+            &api(node),
+            &format!("sum(count_over_time(visits[1h] @ {})) >= bool {scraped}", seconds(end)),
+            1.0,
+        )
+        .await?;
     }
-    Ok(())
+    agree_on_scrapes(&cluster).await.map(drop)
 }
 
 /// A remote write receiver that counts distinct samples, and returns 503 until it is opened.
@@ -121,7 +174,8 @@ async fn receive(State(receiver): State<Arc<Mutex<Receiver>>>, body: Bytes) -> S
 async fn a_leader_that_missed_samples_forwards_them_from_the_journal_of_a_peer() -> Result<()> {
     let (listener, receiver) =
         (TcpListener::bind("127.0.0.1:0").await?, Arc::new(Mutex::new(Receiver::default())));
-    let history = json!({"memory": "16MiB", "remote_write": [{"url": format!("http://{}/", listener.local_addr()?)}]});
+    let history = json!({"memory": "16MiB", "scrape_configs": scrape_configs().await?,
+        "remote_write": [{"url": format!("http://{}/", listener.local_addr()?)}]});
     let routes = Router::new()
         .route("/", post(receive))
         .layer(DefaultBodyLimit::disable())
@@ -146,9 +200,19 @@ async fn a_leader_that_missed_samples_forwards_them_from_the_journal_of_a_peer()
     })
     .await?;
     receiver.lock().is_open = true;
+    let (end, scraped) = agree_on_scrapes(&cluster).await?;
     eventually("all samples are sent", WAIT_TIMEOUT, async || {
-        let count = receiver.lock().samples.len();
-        ensure!(count as f64 == expected, "{count} of {expected}");
+        let [written, visits] = ["m{", "visits{"].map(|metric| {
+            let samples = &receiver.lock().samples;
+            samples
+                .iter()
+                .filter(|(series, time)| series.starts_with(metric) && *time <= end)
+                .count() as f64
+        });
+        ensure!(
+            written == expected && visits >= scraped,
+            "{written} of {expected}, {visits} of {scraped}"
+        );
         Ok(())
     })
     .await

@@ -29,7 +29,7 @@ use crate::{
 };
 
 /// Number of command kinds. Add new ones to [`Any::command`] too.
-const KINDS: u8 = 42;
+const KINDS: u8 = 43;
 
 fn kind(command: &Command) -> u8 {
     match command {
@@ -75,6 +75,7 @@ fn kind(command: &Command) -> u8 {
         Command::SwapKv(_) => 39,
         Command::Estimates(_) => 40,
         Command::ActionEvent(..) => 41,
+        Command::Keyframe(..) => 42,
     }
 }
 
@@ -375,6 +376,7 @@ impl Any {
                 archived: vec![(self.text(), [].into())],
                 delete_archived_before: Some(self.text()),
             })),
+            42 => Command::Keyframe(self.number(), self.text().into_bytes().into()),
             34 => Command::DeleteSeries(self.text().into_bytes().into()),
             35 => {
                 let (resource, at, metrics) = (self.id(), self.wall(), self.metrics());

@@ -102,6 +102,6 @@ fn pack(replica: &Replica) -> io::Result<GroupBackup> {
         };
         (view, backup_summary)
     };
-    let bytes = snapshot::build(view.as_ref(), replica.keys)?.snapshot;
+    let bytes = snapshot::build_backup(view.as_ref(), replica.keys)?.snapshot;
     Ok(GroupBackup { contents: backup_summary, bytes })
 }

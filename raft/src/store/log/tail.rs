@@ -119,7 +119,7 @@ fn weight(entry: &Entry) -> usize {
         Command::Backfill(late) => late.results.len(),
         Command::StageConfig { specs, .. } => specs.len(),
         Command::SetConfig(document) => of_document(document),
-        Command::Samples(batch) => batch.len() / DOCUMENT_UNIT,
+        Command::Samples(batch) | Command::Keyframe(_, batch) => batch.len() / DOCUMENT_UNIT,
         Command::ApplyConfig(step) => match &**step {
             ApplyConfigStep::Document { document, .. } => of_document(document),
             ApplyConfigStep::Stage { specs, .. } => specs.len(),

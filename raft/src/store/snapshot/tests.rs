@@ -256,3 +256,26 @@ async fn a_power_cut_during_installation_leaves_the_old_or_the_new_state() {
         assert_eq!(installed, operations == 3);
     }
 }
+
+#[tokio::test]
+async fn a_snapshot_adds_the_valid_keyframes_to_those_of_the_receiver() {
+    let (keys, mut leader, mut follower) = (Keys::new(0), Node::fresh(0), Node::fresh(0));
+    let cluster =
+        ClusterIdentity { id: uuid::Uuid::from_u128(1), incarnation: 1, name: "test".to_owned() };
+    let bootstrap = Command::Bootstrap(BootstrapParams { cluster, shards: 1 });
+    let keyframe = || Envelope::from(Command::Keyframe(7, Arc::from(*b"series")));
+    for node in [&mut leader, &mut follower] {
+        node.apply(1, vec![bootstrap.clone().into(), keyframe()]).await;
+    }
+    for index in [2, 4, 3 + KEYFRAME_LIFETIME] {
+        leader.apply(index, vec![keyframe()]).await;
+    }
+    follower.install(&leader.snapshot().await).await.unwrap();
+    let has =
+        |index| follower.memory.get(Space::State, &keys.keyframe((index, 7))).unwrap().is_some();
+    assert_eq!([1, 2, 4].map(has), [true, false, true]);
+    let backup = build_backup(leader.memory.as_ref(), keys).unwrap().snapshot;
+    assert!(
+        unpacked(keys, &backup).unwrap().iter().all(|(key, _)| *key < keys.single(Kind::Keyframe))
+    );
+}

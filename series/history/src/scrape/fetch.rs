@@ -1,23 +1,20 @@
 //! One scrape: fetching the response and storing its samples.
 
 use std::{
-    collections::HashSet,
     sync::Arc,
     time::{Duration, Instant},
 };
 
 use reqwest::header::CONTENT_ENCODING;
-use series::Labels;
 use tokio::{sync::SemaphorePermit, time::timeout};
 use wire::{DecodeError, exposition::Format};
 
-use super::{
-    Plan, Target, protocols,
-    samples::{Scraped, report_series},
-};
+use super::{Plan, Target, cache::Cache, protocols, samples::Scraped, store};
 use crate::{Shared, endpoint};
 
 const MAX_RESPONSE_BYTES: usize = 32 << 20;
+/// Maximum size of a page of cached lines that is parsed on an async thread.
+const SMALL_PAGE_BYTES: usize = 256 << 10;
 
 struct Body {
     bytes: Vec<u8>,
@@ -25,39 +22,56 @@ struct Body {
     format: Format,
 }
 
-/// Scrapes a target, and returns the duration and any error. `known` holds the series of the previous scrape.
+impl Body {
+    /// Decompresses the body if the result has at most `max` bytes.
+    fn decompress(&mut self, max: usize) -> Result<(), String> {
+        if self.is_gzip {
+            self.bytes = wire::gunzip(&self.bytes, max).map_err(|error| match error {
+                DecodeError::TooLarge(max) => endpoint::too_long(max),
+                DecodeError::Malformed(reason) => reason,
+            })?;
+            self.is_gzip = false;
+        }
+        Ok(())
+    }
+
+    /// Decompresses a small page, and returns false for any other. Pages compress about tenfold.
+    fn decompress_if_small(&mut self, plan: &Plan) -> bool {
+        self.bytes.len() <= SMALL_PAGE_BYTES / if self.is_gzip { 10 } else { 1 }
+            && self.decompress(max_bytes(plan).min(SMALL_PAGE_BYTES)).is_ok()
+    }
+}
+
+/// Scrapes a target, and returns the duration and any error.
 pub(super) async fn scrape(
     shared: &Arc<Shared>,
     (target, plan): (&Target, &Plan),
     time: i64,
-    known: &mut HashSet<Labels>,
+    cache: &mut Cache,
 ) -> (f64, Option<String>) {
     let (began, mut waited) = (Instant::now(), Duration::ZERO);
     let fetched = fetch(shared, (target, plan), &mut waited).await;
     let seconds = began.elapsed().saturating_sub(waited).as_secs_f64();
-    // Metadata rarely changes: it is stored with the first scrape, and then every ten minutes.
-    let with_metadata = known.len() <= report_series(&plan.job).len()
-        || time % 600_000 < plan.interval.0.cast_signed();
-    let (result, _permit) = match fetched {
-        Ok((body, permit)) => {
+    let (mut scraped, mut permit) = match fetched {
+        Ok((mut body, permit)) => {
+            let is_short = cache.is_warm && body.decompress_if_small(plan);
             let (target, plan) = (target.clone(), plan.clone());
-            let read = move |_: &Shared| {
-                let unpacked = body.is_gzip.then(|| gunzip(&body.bytes, &plan)).transpose()?;
-                let bytes = unpacked.as_deref().unwrap_or(&body.bytes);
-                Scraped::parse((&target, &plan), (bytes, body.format), (time, with_metadata))
+            let read = move |_: &Shared, cache: &mut Cache| {
+                let page = body.decompress(max_bytes(&plan)).map(|()| (&*body.bytes, body.format));
+                Scraped::read((&target, &plan), page, (time, seconds), cache)
             };
-            let Ok(result) = shared.blocking(read).await else { return (seconds, None) };
-            (result, Some(permit))
+            let Ok(scraped) = cache.run(shared, is_short, read).await else {
+                return (seconds, None);
+            };
+            (scraped, Some(permit))
         }
-        Err(reason) => (Err(reason), None),
+        Err(reason) => (Scraped::read((target, plan), Err(reason), (time, seconds), cache), None),
     };
-    let failure = result.as_ref().err().cloned();
-    let batch = result.unwrap_or_default().finish(
-        (target, plan),
-        (time, seconds, failure.is_none()),
-        known,
-    );
-    match shared.write_with_retries(batch, plan.interval.as_duration() / 2).await {
+    drop(permit.take_if(|_| store::is_small(cache, &scraped)));
+    let failure = scraped.failure.take();
+    let stored = store::store(shared, cache, scraped, plan.interval.as_duration()).await;
+    cache.advance();
+    match stored {
         Ok(admission) => (seconds, failure.or_else(|| admission.rejection_message())),
         Err(error) => (seconds, Some(format!("the samples were not stored: {error}"))),
     }
@@ -65,13 +79,6 @@ pub(super) async fn scrape(
 
 fn max_bytes(plan: &Plan) -> usize {
     plan.job.limits.body_bytes.min(MAX_RESPONSE_BYTES)
-}
-
-fn gunzip(packed: &[u8], plan: &Plan) -> Result<Vec<u8>, String> {
-    wire::gunzip(packed, max_bytes(plan)).map_err(|error| match error {
-        DecodeError::TooLarge(max) => endpoint::too_long(max),
-        DecodeError::Malformed(reason) => reason,
-    })
 }
 
 /// Sets `waited` to the time spent waiting for the permit. That is this node's delay, so it does not count against the

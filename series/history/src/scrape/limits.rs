@@ -19,17 +19,17 @@ pub(crate) struct Limits {
 }
 
 impl Limits {
-    /// Checks the sample with this number, and reduces the resolution of a histogram if necessary.
-    pub(super) fn enforce(
-        &self,
-        number: usize,
-        labels: &Labels,
-        value: &mut Datum,
-    ) -> Result<(), String> {
+    /// Checks the number of samples so far.
+    pub(super) fn check_count(&self, number: usize) -> Result<(), String> {
         if number > self.samples {
             let limit = self.samples;
             return Err(format!("the response has more than the {limit} samples of sample_limit"));
         }
+        Ok(())
+    }
+
+    /// Checks a sample, and reduces the resolution of a histogram if necessary.
+    pub(super) fn enforce(&self, labels: &Labels, value: &mut Datum) -> Result<(), String> {
         self.check_labels(labels)?;
         let Datum::Histogram(histogram) = value else { return Ok(()) };
         histogram.coarsen(self.schema);

@@ -1,15 +1,18 @@
 //! Turns the body of a scrape into samples, and adds those about the scrape itself.
 
-use std::collections::HashSet;
-
 use series::{Batch, Datum, Labels, Metadata, NAME, STALE};
 use wire::{
-    Decoded,
-    exposition::{self, Format, Line, Sample},
+    MAX_DECODED_BYTES,
+    exposition::{self, Format, Line, Sample, SeriesKey, Visitor},
 };
 
-use super::{Job, Plan, Target};
+use super::{
+    Job, Plan, Target,
+    cache::{Cache, Lookup, Presence},
+};
 
+/// Metadata rarely changes: it is stored with the first scrape, and then at this interval.
+const METADATA_INTERVAL_MS: i64 = 600_000;
 /// Series about the scrape itself, which are written even if it fails. The last three are `extra_scrape_metrics`.
 const REPORT_SERIES: [&str; 8] = [
     "up",
@@ -25,16 +28,33 @@ const REPORT_SERIES: [&str; 8] = [
 /// The samples of one scrape.
 #[derive(Default)]
 pub(super) struct Scraped {
-    samples: Decoded,
-    /// Series that get a staleness marker if they are missing from the next scrape.
-    series: HashSet<Labels>,
+    pub(super) time: i64,
+    /// The floats at that time, by position in the cache.
+    pub(super) values: Vec<Option<f64>>,
+    /// All entries, except the `values` of series in keyframes.
+    pub(super) batch: Batch,
+    /// The reason why the target is down.
+    pub(super) failure: Option<String>,
+}
+
+struct Reader<'a> {
+    target: &'a Target,
+    plan: &'a Plan,
+    cache: &'a mut Cache,
+    lookup: Lookup,
+    covered: usize,
+    result: Scraped,
+    /// The current metric family, if this scrape stores metadata.
+    family: Option<(Labels, Metadata)>,
     scraped: usize,
     retained: usize,
     body_bytes: usize,
+    /// Size of the samples that are not in the batch, as if they were.
+    covered_bytes: usize,
 }
 
 /// Returns the names of the series about a job's scrapes.
-pub(super) fn report_series(job: &Job) -> &'static [&'static str] {
+fn report_series(job: &Job) -> &'static [&'static str] {
     &REPORT_SERIES[..if job.extra_metrics { 8 } else { 5 }]
 }
 
@@ -57,98 +77,188 @@ fn labels(job: &Job, target: &Target, sample: &Sample<'_>) -> Labels {
 }
 
 impl Scraped {
-    /// Parses an uncompressed body. An error names its line.
-    pub(super) fn parse(
-        (target, plan): (&Target, &Plan),
-        (body, format): (&[u8], Format),
-        (time, with_metadata): (i64, bool),
-    ) -> Result<Self, String> {
-        let mut result = Self { body_bytes: body.len(), ..Self::default() };
-        let mut family = (Labels::default(), Metadata::default());
-        let parsed =
-            exposition::parse(body, (format, plan.job.protocols.histograms), |line| match line {
-                Line::Sample(sample) => {
-                    result.add(plan, labels(&plan.job, target, &sample), sample, time)
-                }
-                Line::Metadata(..) if !with_metadata => Ok(()),
-                Line::Metadata(word, metric, content) => {
-                    if family.0.name() != metric {
-                        family = (Labels::of([(NAME, &*metric)]), Metadata::default());
-                    }
-                    exposition::describe(&mut family.1, word, &content);
-                    result.push(&family.0, 0, &Datum::Metadata(Box::new(family.1.clone())))
-                }
-            });
-        parsed.map_err(|error| error.to_string())?;
-        Ok(result)
-    }
-
-    fn push(&mut self, labels: &Labels, time: i64, datum: &Datum) -> Result<(), String> {
-        self.samples
-            .push(labels.view(), time, datum)
-            .map_err(|_| "the response has too many samples".to_owned())
-    }
-
-    fn add(
-        &mut self,
-        Plan { job, interval, .. }: &Plan,
-        labels: Labels,
-        mut sample: Sample<'_>,
-        slot: i64,
-    ) -> Result<(), String> {
-        self.scraped += 1;
-        let labels = if job.metric_relabel.is_empty() {
-            Some(labels)
-        } else {
-            job.metric_relabel.labels(labels.view())
-        };
-        let Some(labels) = labels else { return Ok(()) };
-        self.retained += 1;
-        job.limits.enforce(self.retained, &labels, &mut sample.value)?;
-        let own = sample.time.filter(|_| job.honor_timestamps);
-        let is_tracked = own.is_none() || job.track_timestamps_staleness;
-        if is_tracked && !self.series.insert(labels.clone()) && own.is_none() {
-            return Ok(());
+    /// Reads an uncompressed body, or the failure to fetch one. [`Cache::advance`] must follow before the next call.
+    pub(super) fn read(
+        source: (&Target, &Plan),
+        body: Result<(&[u8], Format), String>,
+        (time, seconds): (i64, f64),
+        cache: &mut Cache,
+    ) -> Self {
+        let mut reader = Reader::new(source, time, cache);
+        let parsed = body.and_then(|(bytes, format)| {
+            reader.body_bytes = bytes.len();
+            exposition::parse_with(bytes, (format, source.1.job.protocols.histograms), &mut reader)
+                .map_err(|error| error.to_string())
+        });
+        if let Err(reason) = parsed {
+            cache.series.iter_mut().for_each(|one| one.now = Presence::Absent);
+            reader = Reader::new(source, time, cache);
+            reader.result.failure = Some(reason);
         }
-        self.push(&labels, own.unwrap_or(slot), &sample.value)?;
-        // An exporter repeats its last exemplar for days.
-        match sample
-            .exemplar
-            .filter(|(_, time)| time.is_none_or(|time| slot.abs_diff(time) <= 2 * interval.0))
-        {
-            Some((exemplar, time)) => {
-                self.push(&labels, time.unwrap_or(slot), &Datum::Exemplar(exemplar))
+        reader.finish(seconds)
+    }
+}
+
+impl Visitor for Reader<'_> {
+    fn line(&mut self, line: Line<'_>, key: Option<SeriesKey>) -> Result<(), String> {
+        match (line, &mut self.family) {
+            (Line::Sample(sample), _) => self.sample(sample, key)?,
+            (Line::Metadata(..), None) => {}
+            (Line::Metadata(word, metric, content), Some(family)) => {
+                if family.0.name() != metric {
+                    *family = (Labels::of([(NAME, &*metric)]), Metadata::default());
+                }
+                exposition::describe(&mut family.1, word, &content);
+                self.result.batch.push(
+                    family.0.view(),
+                    0,
+                    &Datum::Metadata(Box::new(family.1.clone())),
+                );
             }
-            None => Ok(()),
+        }
+        self.check_size()
+    }
+
+    fn cached(&mut self, key: SeriesKey, value: f64, time: Option<i64>) -> Result<bool, String> {
+        let Some(position) = self.lookup.find(self.cache, key) else { return Ok(false) };
+        self.scraped += 1;
+        if let Some(position) = position {
+            self.retained += 1;
+            self.plan.job.limits.check_count(self.retained)?;
+            self.add(position as usize, &Datum::Float(value), time);
+        }
+        self.check_size().map(|()| true)
+    }
+
+    fn wants_metadata(&self) -> bool {
+        self.family.is_some()
+    }
+}
+
+impl<'a> Reader<'a> {
+    fn new((target, plan): (&'a Target, &'a Plan), time: i64, cache: &'a mut Cache) -> Self {
+        let with_metadata = cache.tracked().nth(report_series(&plan.job).len()).is_none()
+            || time % METADATA_INTERVAL_MS < plan.interval.0.cast_signed();
+        Self {
+            target,
+            plan,
+            lookup: Lookup::new(cache),
+            covered: cache.covered(),
+            result: Scraped { time, values: vec![None; cache.series.len()], ..Scraped::default() },
+            cache,
+            family: with_metadata.then(Default::default),
+            scraped: 0,
+            retained: 0,
+            body_bytes: 0,
+            covered_bytes: 0,
         }
     }
 
-    /// Adds the series about the scrape, and staleness markers. `known` holds the series of the previous scrape.
-    pub(super) fn finish(
-        self,
-        (target, plan): (&Target, &Plan),
-        (time, seconds, is_up): (i64, f64, bool),
-        known: &mut HashSet<Labels>,
-    ) -> Batch {
-        let Self { samples: Decoded { mut batch, .. }, mut series, scraped, retained, body_bytes } =
-            self;
+    fn check_size(&self) -> Result<(), String> {
+        if self.result.batch.size() + self.covered_bytes > MAX_DECODED_BYTES {
+            return Err("the response has too many samples".to_owned());
+        }
+        Ok(())
+    }
+
+    /// Returns the position of a line's series. `labels` is called if the line is new.
+    fn position(
+        &mut self,
+        key: Option<SeriesKey>,
+        labels: impl FnOnce() -> Option<Labels>,
+    ) -> Option<usize> {
+        let cached = key.and_then(|key| self.lookup.find(self.cache, key));
+        let position = cached.unwrap_or_else(|| self.lookup.insert(self.cache, key, labels()))?;
+        self.result.values.resize(self.cache.series.len(), None);
+        Some(position as usize)
+    }
+
+    fn sample(&mut self, mut sample: Sample<'_>, key: Option<SeriesKey>) -> Result<(), String> {
+        let (Plan { job, interval, .. }, target, slot) = (self.plan, self.target, self.result.time);
+        self.scraped += 1;
+        let relabeled = || match labels(job, target, &sample) {
+            labels if job.metric_relabel.is_empty() => Some(labels),
+            labels => job.metric_relabel.labels(labels.view()),
+        };
+        let Some(position) = self.position(key, relabeled) else { return Ok(()) };
+        self.retained += 1;
+        job.limits.check_count(self.retained)?;
+        job.limits.enforce(&self.cache.series[position].labels, &mut sample.value)?;
+        // An exporter repeats its last exemplar for days.
+        if self.add(position, &sample.value, sample.time)
+            && let Some((exemplar, time)) = sample.exemplar
+            && time.is_none_or(|time| slot.abs_diff(time) <= 2 * interval.0)
+        {
+            let labels = self.cache.series[position].labels.view();
+            self.result.batch.push(labels, time.unwrap_or(slot), &Datum::Exemplar(exemplar));
+        }
+        Ok(())
+    }
+
+    /// Adds a sample of the page. Returns false if it is a duplicate.
+    fn add(&mut self, position: usize, datum: &Datum, time: Option<i64>) -> bool {
+        let (job, series) = (&self.plan.job, &mut self.cache.series[position]);
+        let own = time.filter(|_| job.honor_timestamps);
+        if own.is_none() && series.now == Presence::Tracked {
+            return false;
+        }
+        let is_tracked = own.is_none() || job.track_timestamps_staleness;
+        series.now =
+            series.now.max(if is_tracked { Presence::Tracked } else { Presence::Untracked });
+        match (datum, own) {
+            (Datum::Float(value), None) => self.set(position, *value),
+            _ => {
+                self.result.batch.push(
+                    series.labels.view(),
+                    own.unwrap_or(self.result.time),
+                    datum,
+                );
+            }
+        }
+        true
+    }
+
+    /// Adds a float at the time of the scrape.
+    fn set(&mut self, position: usize, value: f64) {
+        let (Scraped { time, values, batch, .. }, labels) =
+            (&mut self.result, &self.cache.series[position].labels);
+        // A page may have a series of its own that is also one about the scrape, such as `up`.
+        if position >= self.covered || values[position].is_some() {
+            batch.push_float(labels, *time, value);
+        } else {
+            self.covered_bytes += labels.view().size() + 11;
+        }
+        values[position].get_or_insert(value);
+    }
+
+    /// Adds the series about the scrape, and staleness markers.
+    fn finish(mut self, seconds: f64) -> Scraped {
+        let (target, plan, all) = (self.target, self.plan, self.cache.series.iter());
         let values = [
-            f64::from(u8::from(is_up)),
+            f64::from(u8::from(self.result.failure.is_none())),
             seconds,
-            scraped as f64,
-            retained as f64,
-            series.difference(known).count() as f64,
+            self.scraped as f64,
+            self.retained as f64,
+            all.filter(|one| one.now == Presence::Tracked && one.before != one.now).count() as f64,
             plan.timeout.as_duration().as_secs_f64(),
             Some(plan.job.limits.samples).filter(|limit| *limit < usize::MAX).unwrap_or(0) as f64,
-            body_bytes as f64,
+            self.body_bytes as f64,
         ];
-        for (name, value) in report_series(&plan.job).iter().zip(values) {
-            let labels = target.labels.with(NAME, name);
-            batch.push_float(&labels, time, value);
-            series.insert(labels);
+        for ((name, value), number) in report_series(&plan.job).iter().zip(values).zip(0..) {
+            if let Some(position) =
+                self.position(Some([number; 16]), || Some(target.labels.with(NAME, name)))
+            {
+                self.cache.series[position].now = Presence::Tracked;
+                self.set(position, value);
+            }
         }
-        known.difference(&series).for_each(|gone| batch.push_float(gone, time, STALE));
-        *known = series;
-        batch
+        for position in 0..self.cache.series.len() {
+            let series = &self.cache.series[position];
+            if series.before == Presence::Tracked && series.now != Presence::Tracked {
+                self.set(position, STALE);
+            }
+        }
+        self.lookup.finish(self.cache, self.scraped);
+        self.result
     }
 }

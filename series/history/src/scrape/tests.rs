@@ -1,3 +1,5 @@
+mod deltas;
+
 use reqwest::header::{ACCEPT, CONTENT_TYPE, HeaderMap, HeaderValue};
 use serde_json::{Value, json};
 use series::{Datum, is_stale};
@@ -74,8 +76,14 @@ fn a_limit_fails_the_scrape_at_its_line() {
         ("metric_name_validation_scheme", json!("legacy")),
     ] {
         let (target, plan) = planned(json!({key: value}), &[]);
-        let error =
-            Scraped::parse((&target, &plan), (page, Format::Text), (5, false)).err().unwrap();
+        let error = Scraped::read(
+            (&target, &plan),
+            Ok((page, Format::Text)),
+            (5, 0.0),
+            &mut Cache::default(),
+        )
+        .failure
+        .unwrap();
         assert!(error.starts_with("line 2") && error.contains(key), "{error}");
     }
 }
@@ -84,11 +92,16 @@ fn a_limit_fails_the_scrape_at_its_line() {
 fn a_series_with_timestamps_goes_stale_only_if_it_is_tracked() {
     for is_tracked in [false, true] {
         let (target, plan) = planned(json!({"track_timestamps_staleness": is_tracked}), &[]);
-        let mut known = HashSet::new();
+        let mut cache = Cache::default();
         let [_, second] = ["a 1 3", ""].map(|page| {
-            let scraped =
-                Scraped::parse((&target, &plan), (page.as_bytes(), Format::Text), (5, false));
-            scraped.unwrap().finish((&target, &plan), (5, 0.0, true), &mut known)
+            let scraped = Scraped::read(
+                (&target, &plan),
+                Ok((page.as_bytes(), Format::Text)),
+                (5, 0.0),
+                &mut cache,
+            );
+            cache.advance();
+            scraped.batch
         });
         let is_marker = |datum: Datum| matches!(datum, Datum::Float(value) if is_stale(value));
         assert_eq!(second.entries().any(|entry| is_marker(entry.datum)), is_tracked);

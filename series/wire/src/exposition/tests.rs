@@ -148,3 +148,16 @@ fn no_corrupt_byte_causes_a_panic() {
         }
     }
 }
+
+#[test]
+fn a_cache_changes_neither_samples_nor_errors() {
+    let series = ["a", "a1", "a\u{a0}", "a{le=\"1\"}", "a {b=\"} 1\"}", "{\"a 1\"}"];
+    let pieces = ["", " ", " 1", "2", "\t3", " 1.5", " NaN", "#", " # {t=\"1\"} 4", " x"];
+    for (series, n) in series.iter().flat_map(|series| (0..1_000).map(move |n| (series, n))) {
+        let rest = [n / 100, n / 10 % 10, n % 10].map(|piece| pieces[piece]).concat();
+        let page = format!(
+            "# TYPE a histogram\n{series} 1\n# TYPE a gauge\n{series} 1\n{series}{rest}\n# EOF"
+        );
+        crate::fuzzing::exposition(page.as_bytes());
+    }
+}

@@ -113,3 +113,14 @@ fn mutated_or_truncated_input_never_panics() {
     }
     assert!(rejected > 1_000, "{rejected}");
 }
+
+#[test]
+fn short_and_long_labels_mix() {
+    let mut message = Message::default();
+    let all = Vec::from_iter(
+        (55..70).map(|n| Labels::of([(NAME, "m"), ("b", &*"ä".repeat(n)), ("c", "\n")])),
+    );
+    all.iter().for_each(|labels| message.push(labels.view(), 1, &Datum::Float(1.0)));
+    let decoded = decode(Version::V1, &message.body()).unwrap();
+    assert!(decoded.batch.entries().map(|entry| entry.labels.to_labels()).eq(all));
+}

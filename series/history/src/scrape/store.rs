@@ -1,0 +1,115 @@
+//! Stores the samples of a scrape: with labels until the target has keyframes, and then as deltas.
+//!
+//! Invariant: no keyframe, and therefore no delta, is written until all nodes can read them.
+
+use std::{mem, sync::Arc, time::Duration};
+
+use series::Admission;
+use tokio::time::{Instant, sleep};
+
+use super::{
+    cache::Cache,
+    commit::{LINGER, commit},
+    samples::Scraped,
+};
+use crate::{
+    Shared, Unavailable, WriteError,
+    write::{RETRY_INTERVAL, not_stored},
+};
+
+/// Limits of a scrape that is cheap enough to encode on an async thread, and to hold without a permit.
+const SMALL_SERIES: usize = 8_192;
+const SMALL_BATCH_BYTES: usize = 16 << 10;
+
+pub(super) fn is_small(cache: &Cache, scraped: &Scraped) -> bool {
+    !cache.keyframes.is_empty()
+        && cache.series.len() <= SMALL_SERIES
+        && scraped.batch.size() <= SMALL_BATCH_BYTES
+}
+
+impl Cache {
+    /// Runs `work` on a blocking thread, unless it `is_short`: then changing threads would cost more than the work.
+    pub(super) async fn run<T: Send + 'static>(
+        &mut self,
+        shared: &Arc<Shared>,
+        is_short: bool,
+        work: impl FnOnce(&Shared, &mut Self) -> T + Send + 'static,
+    ) -> Result<T, Unavailable> {
+        if is_short {
+            return Ok(work(shared, self));
+        }
+        let mut cache = mem::take(self);
+        let result;
+        (result, *self) = shared.blocking(move |shared| (work(shared, &mut cache), cache)).await?;
+        Ok(result)
+    }
+}
+
+/// Stores a scrape, retrying for half of the interval.
+pub(super) async fn store(
+    shared: &Arc<Shared>,
+    cache: &mut Cache,
+    mut scraped: Scraped,
+    interval: Duration,
+) -> Result<Admission, WriteError> {
+    let complete = cache.keyframes.is_empty().then(|| mem::take(&mut scraped.batch));
+    let (scraped, until) = (Arc::new(scraped), Instant::now() + interval / 2);
+    let admission = match complete {
+        Some(batch) => shared.write_with_retries(batch, interval / 2).await?,
+        None => loop {
+            match write_deltas(shared, cache, Arc::clone(&scraped), interval).await {
+                // The keyframes are gone only if the encoding has panicked.
+                Err(_) if Instant::now() < until && !cache.keyframes.is_empty() => {
+                    sleep(RETRY_INTERVAL).await;
+                }
+                written => break written?,
+            }
+        },
+    };
+    if shared.shards.supports_keyframes()
+        && cache.starts_renewal(&scraped, shared.shards.applied_indexes()[0])
+    {
+        // After a failure, scrapes are stored with their labels until the next renewal.
+        let _ = renew_keyframes(shared, cache, scraped).await;
+    }
+    Ok(admission)
+}
+
+async fn write_deltas(
+    shared: &Arc<Shared>,
+    cache: &mut Cache,
+    scraped: Arc<Scraped>,
+    interval: Duration,
+) -> Result<Admission, Unavailable> {
+    shared.check_capacity().await?;
+    let is_small = is_small(cache, &scraped);
+    // Waiting must not cost the next scrape.
+    let has_time =
+        Duration::from_millis(shared.now().abs_diff(scraped.time)) + 3 * LINGER < interval;
+    let encode = move |shared: &Shared, cache: &mut Cache| {
+        let at = (shared.now(), shared.shards.applied_indexes()[0]);
+        shared.store().map(|store| cache.encode((&shared.admission, store), &scraped, at))
+    };
+    let (admission, parts) = cache.run(shared, is_small, encode).await??;
+    commit(shared, parts, is_small && has_time).await?;
+    shared.count(&admission);
+    Ok(admission)
+}
+
+async fn renew_keyframes(
+    shared: &Arc<Shared>,
+    cache: &mut Cache,
+    scraped: Arc<Scraped>,
+) -> Result<(), Unavailable> {
+    let build = move |shared: &Shared, cache: &mut Cache| {
+        shared.store().map(|store| cache.build_keyframes(store, &scraped))
+    };
+    let permit = shared.threads.decoders.acquire().await;
+    let keyframes = cache.run(shared, false, build).await??;
+    drop(permit);
+    for (packed, keyframe) in keyframes {
+        let id = shared.shards.append_keyframe(packed.into()).await;
+        cache.keyframes.push((id.map_err(|error| not_stored(&error))?, keyframe));
+    }
+    Ok(())
+}
