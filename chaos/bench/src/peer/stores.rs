@@ -4,7 +4,7 @@ use std::{fs, path::Path, process::Command, time::Duration};
 
 use anyhow::Result;
 use harness::history::{Api, Prometheus};
-use serde_json::json;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::{component, plan::Plan, ports::free_port, process::Process};
@@ -22,11 +22,18 @@ pub(crate) struct Victoria {
 impl Victoria {
     /// Starts VictoriaMetrics with its result cache disabled, so that repeated queries are executed.
     pub(crate) async fn start(plan: &Plan) -> Result<Self> {
+        Self::scraping(plan, &json!({})).await
+    }
+
+    /// Like [`Self::start`], with a Prometheus configuration.
+    pub(crate) async fn scraping(plan: &Plan, config: &Value) -> Result<Self> {
         let (directory, address) =
             (plan.directory("victoria-")?, format!("127.0.0.1:{}", free_port()?));
         let mut command = Command::new(component::find("victoria-metrics").await?);
         command.current_dir(directory.path()).arg(format!("-httpListenAddr={address}"));
         command.args(["-storageDataPath=data", "-search.disableCache", "-search.latencyOffset=0s"]);
+        fs::write(directory.path().join("scrape.yml"), config.to_string())?;
+        command.arg("-promscrape.config=scrape.yml");
         let mut process =
             Process::start("victoria-metrics", &mut command, &directory.path().join("log"))?;
         let api = Api::at(&address);

@@ -1,0 +1,145 @@
+//! Benchmark 25: one node scrapes node exporters every 5 s, while Prometheus and VictoriaMetrics scrape the same ones.
+//!
+//! `BELLWETHER_TARGETS` sets the number of targets: 2,476 have a million series.
+
+mod exporters;
+
+use std::{
+    fs,
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context, Result, ensure};
+use futures_util::FutureExt;
+use harness::{
+    Config, eventually,
+    history::{Api, Prometheus, now, seconds},
+};
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use super::{Bench, ours::Ours};
+use crate::{
+    component,
+    peer::stores::Victoria,
+    plan::{Plan, size},
+    ports::free_port,
+    process::Process,
+    report::{Durability, Outcome, Row, Target},
+};
+
+pub(super) const BENCH: Bench = Bench {
+    number: 25,
+    name: "scrape",
+    description: "200 node exporters every 5 s: CPU, memory, bytes written; vs. Prometheus and VictoriaMetrics",
+    run: |plan| run(plan).boxed_local(),
+};
+
+const INTERVAL: Duration = Duration::from_secs(5);
+const START_TIMEOUT: Duration = Duration::from_secs(180);
+/// Each metric, with its target relative to Prometheus.
+const METRICS: [(&str, Option<f64>); 4] = [
+    ("% of a core", Some(0.5)),
+    ("peak resident MiB", Some(0.5)),
+    ("KiB/s written", Some(1.0)),
+    ("% of samples stored", None),
+];
+
+/// One value for each of [`METRICS`].
+type Cost = [f64; 4];
+
+/// A full run includes one flush of our head.
+fn window(plan: &Plan) -> Duration {
+    Duration::from_secs(if plan.quick { 60 } else { 300 })
+}
+
+async fn run(plan: &Plan) -> Result<Outcome> {
+    let targets = size("BELLWETHER_TARGETS", 200)?;
+    let (_servers, found) = exporters::start(targets).await?;
+    let every = format!("{}s", INTERVAL.as_secs());
+    let config = json!({"scrape_configs": [{"job_name": "node", "scrape_interval": every, "static_configs": found}]});
+    let (mut runs, mut rows) = (Vec::new(), Vec::new());
+    for (pair, _) in plan.pairs() {
+        plan.progress(&format!("25 scrape: pair {}", pair + 1));
+        runs.push(Box::pin(compare(plan, &config, targets)).await?);
+    }
+    for (peer, name) in [(1, "Prometheus"), (2, "VictoriaMetrics")] {
+        for (n, (metric, goal)) in METRICS.into_iter().enumerate() {
+            let column = |side: usize| runs.iter().map(|costs| costs[side][n]).collect();
+            let row =
+                Row::new(format!("{} series, vs. {name}", targets * exporters::SERIES), metric);
+            let target = goal.filter(|_| peer == 1).map(Target::RatioAtMost);
+            rows.push(Row { target, ..row.samples(column(0), column(peer)) });
+        }
+    }
+    let durability = Durability {
+        ours: "an fsync before a sample is visible".to_owned(),
+        peer: "no fsync before a sample is visible".to_owned(),
+    };
+    let notes = vec![
+        "generated pages with gzip, in which 30 % of the values change; all three servers run at the same time".to_owned(),
+        format!("the window is {:?}; we write a block every 5 minutes, and Prometheus every 2 hours", window(plan)),
+    ];
+    Ok(Outcome { rows, notes, durability: Some(durability), ..Outcome::default() })
+}
+
+async fn compare(plan: &Plan, config: &Value, targets: usize) -> Result<[Cost; 3]> {
+    let prometheus =
+        Prometheus::start(&component::find("prometheus").await?, free_port()?, config).await?;
+    let victoria = Victoria::scraping(plan, config).await?;
+    let node = Ours::start(plan, &Config::new().extra(&format!("history: {config}"))).await?;
+    let api = Api::at(&node.address());
+    for api in [&api, &prometheus.api] {
+        eventually("each target was scraped three times", START_TIMEOUT, async || {
+            let ready = api.value("count(sum_over_time(up[5m]) >= 3)").await?;
+            ensure!(ready == targets as f64, "{} has scraped {ready} targets", api.url);
+            Ok(())
+        })
+        .await?;
+    }
+    let [ours, first, second] = [&node.process, &prometheus.process, &victoria.process]
+        .map(|process| measure(process, window(plan)));
+    let (mut costs, end) = (<[Cost; 3]>::from(tokio::try_join!(ours, first, second)?), now());
+    sleep(INTERVAL / 2).await;
+    victoria.flush().await?;
+    for (cost, api) in costs.iter_mut().zip([&api, &prometheus.api, &victoria.api]) {
+        cost[3] = 100.0 * stored_share(api, targets, (window(plan), end)).await?;
+    }
+    ensure!(costs[0][3] >= 99.0, "only {:.1} % of the samples were stored", costs[0][3]);
+    Ok(costs)
+}
+
+async fn measure(process: &Process, window: Duration) -> Result<Cost> {
+    let counters = || {
+        let io = fs::read_to_string(format!("/proc/{}/io", process.pid()))?;
+        let written = io.lines().find_map(|line| line.strip_prefix("write_bytes: "));
+        anyhow::Ok([
+            process.resource_usage()?.cpu_seconds,
+            written.context("no write_bytes")?.parse()?,
+        ])
+    };
+    let (before, began, mut resident) = (counters()?, Instant::now(), 0);
+    while began.elapsed() < window {
+        sleep(Duration::from_secs(1)).await;
+        resident = process.resource_usage()?.resident_bytes.max(resident);
+    }
+    let after = counters()?;
+    let rate = |n: usize| (after[n] - before[n]) / began.elapsed().as_secs_f64();
+    Ok([100.0 * rate(0), resident as f64 / f64::from(1 << 20), rate(1) / 1_024.0, 0.0])
+}
+
+/// Checks that a target has all of its series, and counts the samples of one metric of all targets in the window.
+async fn stored_share(api: &Api, targets: usize, (window, end): (Duration, i64)) -> Result<f64> {
+    let series = api.value("count({instance='host0.example:9100', __name__=~'node_.*'})").await?;
+    ensure!(
+        series == (exporters::SERIES - 5) as f64,
+        "{} has {series} series of a target",
+        api.url
+    );
+    let query = format!(
+        "sum(count_over_time(node_memory_active_huge[{}s] @ {}))",
+        window.as_secs(),
+        seconds(end)
+    );
+    Ok(api.value(&query).await? / targets as f64 / window.div_duration_f64(INTERVAL))
+}
