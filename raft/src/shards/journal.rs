@@ -205,3 +205,20 @@ impl Shards {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::{KEYFRAME_LIFETIME, Options, Shards};
+
+    #[tokio::test]
+    async fn a_keyframe_outlives_every_journal_entry_that_may_refer_to_it() {
+        let shards = Shards::open(Options::in_memory("t", 1)).await.unwrap();
+        let (id, last_use) = ((10, 7), 10 + KEYFRAME_LIFETIME);
+        shards.import_keyframe(id, [1].into()).unwrap();
+        for (upto, is_kept) in [(10, true), (last_use - 1, true), (last_use + 1, false)] {
+            shards.trim_journal(&[(0, upto)]).unwrap();
+            assert_eq!(shards.keyframe(id).unwrap().is_some(), is_kept, "trimmed up to {upto}");
+        }
+        shards.close().await;
+    }
+}

@@ -10,7 +10,7 @@ use std::{sync::Arc, time::Duration};
 use raft::KvChange;
 use serde::{Deserialize, Serialize};
 use series::{Admission, Batch, Labels};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 use tracing::warn;
 use wire::{DecodeError, push::Families};
 
@@ -154,7 +154,7 @@ fn prepare(
 pub(crate) async fn run(shared: Arc<Shared>) {
     let (mut refreshed, mut last_logged) = (None::<Instant>, None);
     loop {
-        sleep(POLL_INTERVAL).await;
+        raft::next_poll(POLL_INTERVAL).await;
         if !shared.shards.leads_meta() {
             refreshed = None;
         } else if refreshed.is_none_or(|at| at.elapsed() >= REFRESH_INTERVAL) {

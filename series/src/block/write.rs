@@ -20,8 +20,6 @@ use crate::{
 
 /// With fewer floats, column encoding is not worth its header size and analysis time.
 const MIN_COLUMN_FLOATS: usize = 64;
-/// The same for a constant column, which needs no analysis.
-const MIN_CONSTANT_FLOATS: usize = 12;
 const MAX_CHUNK_HISTOGRAMS: usize = 128;
 /// Large files are synced incrementally, so that syncing the Raft logs never waits behind a whole file.
 const SYNC_INTERVAL_BYTES: u64 = 4 << 20;
@@ -111,7 +109,7 @@ impl BlockWriter {
     }
 
     fn floats(&mut self, times: &[i64], values: &[f64]) -> io::Result<(u8, Vec<u8>)> {
-        if times.len() < MIN_COLUMN_FLOATS && !is_constant_scrape(times, values) {
+        if times.len() < MIN_COLUMN_FLOATS {
             let mut rows = Rows::default();
             times.iter().zip(values).for_each(|(time, value)| rows.push(*time, *value));
             return Ok((ROWS, rows.encoded()));
@@ -180,15 +178,6 @@ impl BlockWriter {
         block.mark(Integrity::Valid);
         Ok(Some(block))
     }
-}
-
-/// True for equal values at regular times, which other series of the target are likely to share.
-fn is_constant_scrape(times: &[i64], values: &[f64]) -> bool {
-    times.len() >= MIN_CONSTANT_FLOATS
-        && values.iter().all(|value| value.to_bits() == values[0].to_bits())
-        && times
-            .windows(2)
-            .all(|two| two[1].wrapping_sub(two[0]) == times[1].wrapping_sub(times[0]))
 }
 
 impl Block {
