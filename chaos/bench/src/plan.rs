@@ -29,6 +29,12 @@ pub enum Side {
     Peer,
 }
 
+/// Returns the size of a workload, which an environment variable can override.
+pub(crate) fn size(variable: &str, default: usize) -> Result<usize> {
+    let size = std::env::var(variable).map_or(Ok(default), |text| text.parse());
+    size.with_context(|| format!("{variable} must be a number"))
+}
+
 impl Plan {
     /// Creates a plan and starts its progress clock.
     #[must_use]

@@ -6,6 +6,7 @@
 
 mod blackbox;
 mod prober;
+pub(super) mod small;
 
 use std::time::Duration;
 

@@ -17,7 +17,7 @@ use harness::kubernetes::{ControlPlane, Part};
 use self::{cluster::Cluster, state_metrics::StateMetrics, updates::Change};
 use super::{Bench, ours::Ours};
 use crate::{
-    plan::{Plan, Side},
+    plan::{Plan, Side, size},
     process::Process,
     report::Outcome,
 };
@@ -61,7 +61,7 @@ struct Measured {
 }
 
 async fn run(plan: &Plan) -> Result<Outcome> {
-    let nodes = if plan.quick { NODES / 10 } else { NODES };
+    let nodes = size("BELLWETHER_NODES", if plan.quick { NODES / 10 } else { NODES })?;
     let mut measured = Measured { nodes, ..Measured::default() };
     let programs = match ControlPlane::available().await {
         Ok(programs) => programs,
