@@ -60,7 +60,7 @@ async fn run(plan: &Plan) -> Result<Outcome> {
             match side {
                 Side::Ours => ours.push(measure_ours(plan, &urls).await?),
                 Side::Peer if count <= MAX_PEER_CHECKS => {
-                    peers.push(measure_peer(plan, &urls).await?)
+                    peers.push(measure_peer(plan, &urls).await?);
                 }
                 Side::Peer => {}
             }
