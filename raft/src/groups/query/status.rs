@@ -84,8 +84,9 @@ impl Groups {
 }
 
 fn shard_status(group: &Group) -> ShardStatus {
-    let leader =
-        group.raft.metrics().borrow_watched().current_leader.filter(|_| group.has_quorum());
+    // Two statements, because `has_quorum` takes the same lock.
+    let leader = group.raft.metrics().borrow_watched().current_leader;
+    let leader = leader.filter(|_| group.has_quorum());
     let voters = group.raft.voter_ids().map(NodeId).collect();
     let state = group.replica.state.read();
     ShardStatus {

@@ -4,9 +4,8 @@ use std::{io, ops::ControlFlow, path::Path};
 
 use rocksdb::{
     BlockBasedOptions, Cache, ColumnFamily, ColumnFamilyDescriptor, DB, DBCompressionType,
-    DBRawIteratorWithThreadMode, DBRecoveryMode, DEFAULT_COLUMN_FAMILY_NAME, Direction,
-    IteratorMode, Options, ReadOptions, SnapshotWithThreadMode, WriteBatch, WriteOptions,
-    properties,
+    DBRawIteratorWithThreadMode, DBRecoveryMode, Direction, IteratorMode, Options, ReadOptions,
+    SnapshotWithThreadMode, WriteBatch, WriteOptions, properties,
 };
 
 use super::{Batch, Disk, Space, View, Visit, Write, cause::Cause, current, torn};
@@ -15,9 +14,7 @@ use crate::{bug, failpoint};
 const LOG: &str = "log";
 const STATE: &str = "state";
 const BLOCK_CACHE: usize = 64 << 20;
-/// RocksDB preallocates a write-ahead log of this size, so memtables are small and several are flushed together.
-const WRITE_BUFFER: usize = 4 << 20;
-const BUFFERS_PER_FLUSH: i32 = 4;
+const WRITE_BUFFER: usize = 16 << 20;
 
 /// The RocksDB store. Only [`Disk::sync`] flushes the write-ahead log.
 pub struct RocksDisk {
@@ -32,13 +29,12 @@ impl RocksDisk {
     /// The database is locked or corrupt, the disk is full, or access is denied.
     pub fn open(path: &Path) -> io::Result<Self> {
         let cache = Cache::new_lru_cache(BLOCK_CACHE);
-        // The default family is unused, but its options would determine the preallocation.
-        let families = [DEFAULT_COLUMN_FAMILY_NAME, LOG, STATE]
-            .map(|name| ColumnFamilyDescriptor::new(name, family_options(&cache)));
+        let families =
+            [LOG, STATE].map(|name| ColumnFamilyDescriptor::new(name, family_options(&cache)));
         current::check(path)?;
         torn::repair(path)?;
         let db =
-            DB::open_cf_descriptors(&database_options(), path, families).map_err(to_io_error)?;
+            DB::open_cf_descriptors(&database_options()?, path, families).map_err(to_io_error)?;
         Ok(Self { db, cause: Cause::default() })
     }
 
@@ -74,7 +70,7 @@ fn unlogged() -> WriteOptions {
     options
 }
 
-fn database_options() -> Options {
+fn database_options() -> io::Result<Options> {
     let mut options = Options::default();
     options.create_if_missing(true);
     options.create_missing_column_families(true);
@@ -84,13 +80,13 @@ fn database_options() -> Options {
     options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
     options.set_max_background_jobs(2);
     options.set_max_total_wal_size(256 << 20);
-    options.set_manifest_preallocation_size(256 << 10);
     options.set_max_manifest_file_size(1 << 20);
     // The info log would otherwise grow without a limit.
     options.set_stats_dump_period_sec(0);
     options.set_max_log_file_size(256 << 10);
     options.set_keep_log_file_num(4);
-    options
+    // Preallocation would take 75 MB on an empty node.
+    options.get_options_from_string("allow_fallocate=false").map_err(to_io_error)
 }
 
 fn family_options(cache: &Cache) -> Options {
@@ -100,8 +96,8 @@ fn family_options(cache: &Cache) -> Options {
     let mut options = Options::default();
     options.set_block_based_table_factory(&blocks);
     options.set_write_buffer_size(WRITE_BUFFER);
-    options.set_min_write_buffer_number_to_merge(BUFFERS_PER_FLUSH);
-    options.set_max_write_buffer_number(4 * BUFFERS_PER_FLUSH);
+    // Keep `min_write_buffer_number_to_merge` at 1. Above that, a flush requested during another can hang.
+    options.set_max_write_buffer_number(4);
     options.set_compression_type(DBCompressionType::Lz4);
     options
 }

@@ -1,6 +1,12 @@
 //! Tests which logged and applied writes survive a crash, on both disk implementations.
 
-use std::{fs, path::Path, sync::Arc};
+use std::{
+    fs,
+    path::Path,
+    sync::{Arc, mpsc},
+    thread,
+    time::Duration,
+};
 
 use super::*;
 
@@ -135,4 +141,30 @@ fn closing_the_store_flushes_applied_state() {
     drop(disk);
     let disk: Arc<dyn Disk> = Arc::new(RocksDisk::open(directory.path()).unwrap());
     assert!(has(disk.as_ref(), Space::State, 1));
+}
+
+#[test]
+fn a_flush_that_begins_during_another_finishes() {
+    let directory = tempfile::tempdir().unwrap();
+    let disk = Arc::new(RocksDisk::open(directory.path()).unwrap());
+    for round in 0..100 {
+        let (done, finished) = mpsc::channel();
+        let threads = [0, 1, 2].map(|key| {
+            let (disk, done) = (Arc::clone(&disk), done.clone());
+            thread::spawn(move || {
+                // Varies how the flushes overlap.
+                thread::sleep(Duration::from_micros(20 * round * u64::from(key)));
+                disk.write(&put(Space::Log, key)).unwrap();
+                disk.write_applied(&put(Space::State, key)).unwrap();
+                done.send(disk.flush_applied()).unwrap();
+            })
+        });
+        for _ in &threads {
+            let flushed = finished.recv_timeout(Duration::from_secs(60));
+            assert!(matches!(flushed, Ok(Ok(()))), "round {round}: {flushed:?}");
+        }
+        for thread in threads {
+            thread.join().unwrap();
+        }
+    }
 }
