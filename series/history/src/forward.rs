@@ -185,7 +185,11 @@ fn pack(
         for part in
             entry.batches.iter().flat_map(|packed| keyframes::parts(index, packed)).flatten()
         {
-            shared.expand(part)?.into_iter().for_each(&mut take);
+            if let Some(batch) = shared.expand(part)? {
+                take(batch);
+            } else {
+                warn!(index, "a keyframe is damaged: remote write continues without one scrape");
+            }
         }
         // This group's next page may be older than the other groups' entries.
         let must_refill = buffer.entries.is_empty()

@@ -24,15 +24,16 @@ const MAX_QUEUED: usize = 256;
 type Request = (Vec<Part>, oneshot::Sender<Result<u64, Unavailable>>);
 pub(super) type Queue = mpsc::Sender<Request>;
 
-/// Stores parts, together with those of other targets if `lingers` is set.
+/// Stores parts, together with those of other targets if `lingers` is set. Sets `index` to that of their log entry.
 pub(super) async fn commit(
     shared: &Arc<Shared>,
     parts: Vec<Part>,
     lingers: bool,
+    index: &mut u64,
 ) -> Result<(), Unavailable> {
     let oldest = parts.iter().filter_map(Part::keyframe).min();
-    let index = if lingers { enqueue(shared, parts).await? } else { append(shared, parts).await? };
-    if oldest.is_some_and(|keyframe| is_expired(keyframe, index)) {
+    *index = if lingers { enqueue(shared, parts).await? } else { append(shared, parts).await? };
+    if oldest.is_some_and(|keyframe| is_expired(keyframe, *index)) {
         return Err(Unavailable("this node is too far behind the leader".to_owned()));
     }
     Ok(())

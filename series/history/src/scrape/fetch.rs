@@ -52,6 +52,7 @@ pub(super) async fn scrape(
     let (began, mut waited) = (Instant::now(), Duration::ZERO);
     let fetched = fetch(shared, (target, plan), &mut waited).await;
     let seconds = began.elapsed().saturating_sub(waited).as_secs_f64();
+    cache.expire_keyframes(shared.shards.applied_indexes()[0]);
     let (mut scraped, mut permit) = match fetched {
         Ok((mut body, permit)) => {
             let is_short = cache.is_warm && body.decompress_if_small(plan);

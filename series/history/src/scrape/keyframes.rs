@@ -5,7 +5,8 @@
 
 use raft::KEYFRAME_LIFETIME;
 use series::{
-    Admission, AdmissionController, BATCH_SPLIT_BYTES, Batch, Keyframe, Store, frame::Part,
+    Admission, AdmissionController, BATCH_SPLIT_BYTES, Batch, Keyframe, Store,
+    frame::{KeyframeId, Part},
 };
 
 use super::{
@@ -20,6 +21,13 @@ pub(super) struct Renewal {
     /// Number of stable series at that time, including those that admission had rejected.
     stable: usize,
     scraped_at: u64,
+    /// The entry of the last delta, which a lagging node has not applied yet.
+    pub(super) committed_at: u64,
+}
+
+/// Leaves a margin for the entries that are committed before the delta.
+fn is_usable((written, _): KeyframeId, index: u64) -> bool {
+    index < written + KEYFRAME_LIFETIME / 8 * 7
 }
 
 impl Cache {
@@ -27,6 +35,14 @@ impl Cache {
     fn is_stable(&self, scraped: &Scraped, position: usize) -> bool {
         let series = &self.series[position];
         series.now.min(series.before) == Presence::Tracked && scraped.values[position].is_some()
+    }
+
+    /// Discards keyframes that are too old, so that a scrape with labels does not count as small. Call it between scrapes.
+    pub(super) fn expire_keyframes(&mut self, applied: u64) {
+        let index = applied.max(self.renewal.committed_at);
+        if self.keyframes.first().is_some_and(|(id, _)| !is_usable(*id, index)) {
+            self.keyframes.clear();
+        }
     }
 
     /// Returns true if new keyframes should be built now, and then restarts their age.
@@ -40,10 +56,11 @@ impl Cache {
         let is_due = age > KEYFRAME_LIFETIME / 2 + jitter
             || age > KEYFRAME_LIFETIME / 8 && 64 * uncovered > stable
             || stable > 2 * self.renewal.stable;
-        // In a very busy log, a keyframe would expire before it has paid off.
+        // In a very busy log, a keyframe would expire before it has paid off. The first is written anyway, because
+        // the scrapes without keyframes may be what keeps the log busy.
         let previous = std::mem::replace(&mut self.renewal.scraped_at, applied);
-        let starts =
-            is_due && stable > 0 && applied.saturating_sub(previous) < KEYFRAME_LIFETIME / 4;
+        let is_busy = applied.saturating_sub(previous) >= KEYFRAME_LIFETIME / 4;
+        let starts = is_due && stable > 0 && (!is_busy || self.renewal.stable == 0);
         if starts {
             (self.renewal.built_at, self.renewal.stable) = (applied, stable);
         }
@@ -98,7 +115,7 @@ impl Cache {
                 keyframe.resolve(store, series.iter().map(|one| one.labels.view()));
                 admits(keyframe)
             };
-            if is_admitted && applied < id.0 + KEYFRAME_LIFETIME / 8 * 7 {
+            if is_admitted && is_usable(*id, applied.max(self.renewal.committed_at)) {
                 admission.samples += values.iter().flatten().count() as u64;
                 parts.push(Part::Delta(keyframe.delta(*id, scraped.time, values)));
                 continue;

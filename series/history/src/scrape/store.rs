@@ -91,7 +91,7 @@ async fn write_deltas(
         shared.store().map(|store| cache.encode((&shared.admission, store), &scraped, at))
     };
     let (admission, parts) = cache.run(shared, is_small, encode).await??;
-    commit(shared, parts, is_small && has_time).await?;
+    commit(shared, parts, is_small && has_time, &mut cache.renewal.committed_at).await?;
     shared.count(&admission);
     Ok(admission)
 }

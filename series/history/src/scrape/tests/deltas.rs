@@ -135,6 +135,26 @@ fn keyframes_are_renewed_in_time_and_never_used_after_they_expire() {
 }
 
 #[test]
+fn a_busy_log_gets_only_the_first_keyframe_and_then_labels() {
+    let mut scraper = Scraper::new(json!({}));
+    for round in 0..12 {
+        scraper.index += KEYFRAME_LIFETIME / 3;
+        scraper.cache.expire_keyframes(scraper.index);
+        let has_keyframe = (2..4).contains(&round);
+        assert_eq!(scraper.cache.covered() > 0, has_keyframe);
+        assert_eq!(scraper.scrape("a 1"), if has_keyframe { "a~1 up~1" } else { "a=1 up=1" });
+    }
+}
+
+#[test]
+fn a_lagging_node_writes_labels_after_a_delta_has_expired() {
+    let mut scraper = Scraper::new(json!({}));
+    assert_eq!(["a 1"; 3].map(|page| scraper.scrape(page))[2], "a~1 up~1");
+    scraper.cache.renewal.committed_at = scraper.index + KEYFRAME_LIFETIME;
+    assert_eq!(scraper.scrape("a 1"), "a=1 up=1");
+}
+
+#[test]
 fn churn_grows_neither_the_cache_nor_the_number_of_keyframes() {
     let mut scraper = Scraper::new(json!({}));
     for round in 0..200 {
