@@ -18,6 +18,8 @@ impl Health {
             && self.streak.last_outcome() == Some(name)
             && self.beneath == self.raw_condition()
             && !(self.mute || self.awaits_check || self.flaps.is_holding())
+            // After the end of the window, the result would count as the check that decides.
+            && self.maintenance.is_none()
             && self.is_within_limits(policy, metrics)
     }
 

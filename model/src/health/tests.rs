@@ -191,6 +191,8 @@ fn only_a_repeated_result_within_the_limits_is_steady() {
     assert!(after(&[cpu(10.0)], cpu(80.0)) && after(&[fail("a"), fail("a")], fail("a")));
     assert!(!after(&[], pass()) && !after(&[pass()], fail("a")) && !after(&[cpu(10.0)], cpu(90.0)));
     assert!(!after(&[pass(), fail("a")], pass()), "it ends a streak of failures");
+    let window = Input::MaintenanceBegan("upgrade".to_owned());
+    assert!(!after(&[window, fail("a"), fail("a")], fail("a")), "the window may end first");
 }
 
 fn is_steady(health: &Health, policy: &Policy, input: &Input) -> bool {
