@@ -1,11 +1,17 @@
 //! Responses in Prometheus's JSON format. Samples are serialized by hand, because there may be millions.
 
-use std::fmt::Write;
+use std::{convert::Infallible, fmt::Write, sync::Arc};
 
+use axum::{
+    body::{Body, Bytes},
+    http::header::{CONTENT_LENGTH, CONTENT_TYPE},
+    response::{IntoResponse, Response},
+};
 use promql::{QueryValue, Series};
 use serde_json::{Value, json};
 use series::{Histogram, Labels};
 
+const SUCCESS_START: &str = r#"{"status":"success","data":"#;
 pub(super) const TRUNCATED: &str = "results truncated due to limit";
 
 /// Warnings and infos that accompany the data.
@@ -26,13 +32,27 @@ impl Annotations {
 }
 
 pub(super) fn success(mut data: String, annotations: &Annotations) -> String {
-    data.insert_str(0, r#"{"status":"success","data":"#);
+    data.insert_str(0, SUCCESS_START);
+    data + &success_end(annotations)
+}
+
+/// Like [`success`], without a copy of the data for each of its readers.
+pub(super) fn shared_success(data: Arc<str>, annotations: &Annotations) -> Response {
+    let data = Bytes::from_owner(Arc::<[u8]>::from(data));
+    let parts = [SUCCESS_START.into(), data, success_end(annotations).into()];
+    let length = parts.iter().map(Bytes::len).sum::<usize>();
+    let body = Body::from_stream(futures_util::stream::iter(parts.map(Ok::<_, Infallible>)));
+    ([(CONTENT_TYPE, "application/json")], [(CONTENT_LENGTH, length)], body).into_response()
+}
+
+fn success_end(annotations: &Annotations) -> String {
+    let mut end = String::new();
     for (key, annotations) in [("warnings", &annotations.warnings), ("infos", &annotations.infos)] {
         if !annotations.is_empty() {
-            let _ = write!(data, r#","{key}":{}"#, json!(annotations));
+            let _ = write!(end, r#","{key}":{}"#, json!(annotations));
         }
     }
-    data + "}"
+    end + "}"
 }
 
 pub(super) fn labels(labels: &Labels) -> Value {

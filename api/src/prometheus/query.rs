@@ -99,8 +99,8 @@ async fn cached_range(
     Ok(history(api)?.cached_query::<PrometheusError>(request).await?.map(|found| {
         let mut annotations = json::Annotations { warnings: found.warnings, infos: found.infos };
         annotations.warnings.extend(found.is_truncated.then(|| json::TRUNCATED.to_owned()));
-        let body = json::success(String::from(&*found.data), &annotations);
-        ([(CONTENT_TYPE, "application/json")], [(CACHE_STATUS, found.status)], body).into_response()
+        let body = json::shared_success(found.data, &annotations);
+        ([(CACHE_STATUS, found.status)], body).into_response()
     }))
 }
 

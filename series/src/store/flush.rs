@@ -39,6 +39,10 @@ impl Store {
         let ids: Vec<u32> = self.inner.read().index.ids().filter(|id| head.has(*id)).collect();
         let blocks = self.write_head(&head, &self.in_file_order(ids))?;
         let mut inner = self.inner.write();
+        // A tombstone from during the flush hides samples that queries have seen in the head.
+        if !inner.tombstones.is_empty() {
+            inner.changes.record_all();
+        }
         inner.add(blocks);
         inner.flushing = None;
         Ok(())
