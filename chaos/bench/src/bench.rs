@@ -86,5 +86,6 @@ pub fn all() -> Vec<Bench> {
         scrape::BENCH,
         retention::BENCH,
         viewers::BENCH,
+        checks::small::LARGE,
     ]
 }

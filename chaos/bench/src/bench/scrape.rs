@@ -36,6 +36,8 @@ pub(super) const BENCH: Bench = Bench {
 };
 
 const INTERVAL: Duration = Duration::from_secs(5);
+/// The limit of `static_configs`.
+const TARGETS_PER_JOB: usize = 1_000;
 const START_TIMEOUT: Duration = Duration::from_secs(180);
 /// Each metric, with its target relative to Prometheus.
 const METRICS: [(&str, Option<f64>); 4] = [
@@ -57,7 +59,10 @@ async fn run(plan: &Plan) -> Result<Outcome> {
     let targets = size("BELLWETHER_TARGETS", 200)?;
     let (_servers, found) = exporters::start(targets).await?;
     let every = format!("{}s", INTERVAL.as_secs());
-    let config = json!({"scrape_configs": [{"job_name": "node", "scrape_interval": every, "static_configs": found}]});
+    let jobs = found.chunks(TARGETS_PER_JOB).enumerate().map(|(n, targets)| {
+        json!({"job_name": format!("node{n}"), "scrape_interval": every, "static_configs": targets})
+    });
+    let config = json!({"scrape_configs": jobs.collect::<Value>()});
     let (mut runs, mut rows) = (Vec::new(), Vec::new());
     for (pair, _) in plan.pairs() {
         plan.progress(&format!("25 scrape: pair {}", pair + 1));

@@ -1,4 +1,4 @@
-//! Benchmark 24: the whole cost of one node with HTTP checks, compared with Prometheus and the blackbox exporter.
+//! Benchmarks 24 and 28: the whole cost of one node with HTTP checks.
 
 use std::{
     fs,
@@ -17,7 +17,7 @@ use harness::{
 use serde_json::json;
 use tokio::time::sleep;
 
-use super::{Bench, Blackbox, Ours, WARM_UP, WINDOW, blackbox};
+use super::{Bench, Blackbox, INTERVAL, Ours, WARM_UP, blackbox};
 use crate::{
     component,
     plan::{Plan, Side},
@@ -31,6 +31,13 @@ pub(in crate::bench) const BENCH: Bench = Bench {
     name: "small",
     description: "one node with 5 to 10,000 HTTP checks every 10 s; vs. Prometheus with the blackbox exporter",
     run: |plan| run(plan).boxed_local(),
+};
+
+pub(in crate::bench) const LARGE: Bench = Bench {
+    number: 28,
+    name: "large",
+    description: "one node with 100,000 HTTP checks every 60 s; vs. 10,000",
+    run: |plan| run_large(plan).boxed_local(),
 };
 
 const METRICS: [&str; 5] =
@@ -58,7 +65,11 @@ async fn run(plan: &Plan) -> Result<Outcome> {
         for side in plan.pairs().flat_map(|(_, order)| order) {
             plan.progress(&format!("24 small: {count} checks, {side:?}"));
             match side {
-                Side::Ours => ours.push(measure_ours(plan, &urls).await?),
+                Side::Ours => {
+                    let (cost, missed) = measure_ours(plan, &urls, INTERVAL).await?;
+                    ensure!(missed == 0, "{missed} checks were missed");
+                    ours.push(cost);
+                }
                 Side::Peer if count <= MAX_PEER_CHECKS => {
                     peers.push(measure_peer(plan, &urls).await?);
                 }
@@ -79,16 +90,39 @@ async fn run(plan: &Plan) -> Result<Outcome> {
     Ok(Outcome { rows, notes: notes.map(str::to_owned).to_vec(), ..Outcome::default() })
 }
 
-async fn measure_ours(plan: &Plan, urls: &[String]) -> Result<Cost> {
-    let config = urls.iter().enumerate().fold(Config::new().timing("10s", "3s"), |config, (n, url)| {
+async fn run_large(plan: &Plan) -> Result<Outcome> {
+    const COUNT: usize = 100_000;
+    let targets = Targets::start(Protocol::Http, COUNT).await?;
+    let urls: Vec<_> = (0..COUNT).map(|n| targets.url(n)).collect();
+    let (mut large, mut usual, mut notes) = (Vec::new(), Vec::new(), Vec::new());
+    for side in plan.pairs().flat_map(|(_, order)| order) {
+        let (count, costs) =
+            if side == Side::Ours { (COUNT, &mut large) } else { (COUNT / 10, &mut usual) };
+        plan.progress(&format!("28 large: {count} checks"));
+        let (cost, missed) = measure_ours(plan, &urls[..count], Duration::from_secs(60)).await?;
+        costs.push(cost);
+        notes.push(format!("{count} resources: {missed} checks were missed"));
+    }
+    let rows = METRICS.into_iter().enumerate().map(|(n, metric)| {
+        let column = |costs: &[Cost]| costs.iter().map(|cost| cost[n]).collect();
+        let row = Row::new("100,000 vs. 10,000", metric).samples(column(&large), column(&usual));
+        Row { target: Some(Target::RatioAtMost(10.0)), ..row }
+    });
+    Ok(Outcome { rows: rows.collect(), notes, ..Outcome::default() })
+}
+
+/// Returns the cost, and the number of missed checks.
+async fn measure_ours(plan: &Plan, urls: &[String], interval: Duration) -> Result<(Cost, u64)> {
+    let config = Config::new().timing(&format!("{}s", interval.as_secs()), "3s");
+    let config = urls.iter().enumerate().fold(config, |config, (n, url)| {
         config.resource(json!({ "type": "ENDPOINT", "name": n.to_string(), "check": { "http": { "url": url } } }))
     });
     let node = Ours::start(plan, &config).await?;
     node.wait_until_checked(urls.len()).await?;
-    let cost = measure(&[&node.process], &node.directory().join("data")).await?;
+    let cost = measure(&[&node.process], &node.directory().join("data"), interval).await?;
     let ledger = node.ledger().await?;
-    ensure!(ledger.failed + ledger.missed_total() == 0, "checks failed or were missed: {ledger:?}");
-    Ok(cost)
+    ensure!(ledger.failed == 0, "checks failed: {ledger:?}");
+    Ok((cost, ledger.missed_total()))
 }
 
 async fn measure_peer(plan: &Plan, urls: &[String]) -> Result<Cost> {
@@ -105,17 +139,17 @@ async fn measure_peer(plan: &Plan, urls: &[String]) -> Result<Cost> {
     let server =
         Prometheus::start(&component::find("prometheus").await?, free_port()?, &config).await?;
     sleep(DISCOVERY_DELAY).await;
-    let cost = measure(&[&exporter.process, &server.process], &server.data()).await?;
+    let cost = measure(&[&exporter.process, &server.process], &server.data(), INTERVAL).await?;
     let passed = server.api.value("sum(probe_success)").await?;
     ensure!(passed >= f64::from(u32::try_from(urls.len())?), "only {passed} probes passed");
     Ok(cost)
 }
 
 #[expect(clippy::cast_precision_loss, reason = "the counts are far below 2^53")]
-async fn measure(processes: &[&Process], data: &Path) -> Result<Cost> {
+async fn measure(processes: &[&Process], data: &Path, interval: Duration) -> Result<Cost> {
     sleep(WARM_UP).await;
     let (before, began) = (counters(processes)?, Instant::now());
-    sleep(WINDOW).await;
+    sleep(2 * interval).await;
     let (after, seconds) = (counters(processes)?, began.elapsed().as_secs_f64());
     let rate = |n: usize| after[n].saturating_sub(before[n]) as f64 / seconds;
     let resident = after[3] as f64 / f64::from(1 << 20);

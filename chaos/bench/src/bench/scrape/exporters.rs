@@ -99,7 +99,7 @@ impl Host {
 }
 
 /// Serves the targets until the returned tasks are dropped, and returns their `static_configs`.
-pub(super) async fn start(count: usize) -> Result<(JoinSet<io::Result<()>>, Value)> {
+pub(super) async fn start(count: usize) -> Result<(JoinSet<io::Result<()>>, Vec<Value>)> {
     let hosts: Arc<[_]> = (0..count).map(|n| Mutex::new(Host::new(n))).collect();
     let (template, began) = (Arc::new(template()), Instant::now());
     let serve = move |Path(n): Path<usize>| async move {
