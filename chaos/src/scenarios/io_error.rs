@@ -33,7 +33,8 @@ pub(super) const ERROR: Scenario = Scenario {
 /// Time limit for the n-th call to occur and the node to exit.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(30);
 /// File system calls made during startup, some of them by the dynamic loader.
-const AT_START: [&str; 6] = ["pread64", "fdatasync", "fsync", "rename", "ftruncate", "unlink"];
+const AT_START: [&str; 7] =
+    ["pread64", "fdatasync", "fsync", "rename", "ftruncate", "fallocate", "unlink"];
 
 /// The location of the error.
 #[derive(Debug, Clone, Copy)]

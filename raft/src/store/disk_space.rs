@@ -22,7 +22,8 @@ const MAX_DEFAULT_RESERVE: u64 = 256 << 20;
 /// Space needed to open a database, in addition to the size of its write-ahead log.
 const OPEN_HEADROOM: u64 = 8 << 20;
 
-/// Consecutive measurements with enough space before writes resume, because the free space fluctuates.
+/// Consecutive measurements with enough space before writes resume. A new write-ahead log releases the old one's
+/// preallocated space and claims it again on its first write.
 const RECOVERY_MEASUREMENTS: u32 = 10;
 
 /// A file system's size and the space available to unprivileged users, in bytes.

@@ -4,8 +4,9 @@ use std::{io, ops::ControlFlow, path::Path};
 
 use rocksdb::{
     BlockBasedOptions, Cache, ColumnFamily, ColumnFamilyDescriptor, DB, DBCompressionType,
-    DBRawIteratorWithThreadMode, DBRecoveryMode, Direction, IteratorMode, Options, ReadOptions,
-    SnapshotWithThreadMode, WriteBatch, WriteOptions, properties,
+    DBRawIteratorWithThreadMode, DBRecoveryMode, DEFAULT_COLUMN_FAMILY_NAME, Direction,
+    IteratorMode, Options, ReadOptions, SnapshotWithThreadMode, WriteBatch, WriteOptions,
+    properties,
 };
 
 use super::{Batch, Disk, Space, View, Visit, Write, cause::Cause, current, torn};
@@ -14,6 +15,7 @@ use crate::{bug, failpoint};
 const LOG: &str = "log";
 const STATE: &str = "state";
 const BLOCK_CACHE: usize = 64 << 20;
+/// RocksDB preallocates a write-ahead log of this size, which absorbs the writes until a full disk is noticed.
 const WRITE_BUFFER: usize = 16 << 20;
 
 /// The RocksDB store. Only [`Disk::sync`] flushes the write-ahead log.
@@ -29,12 +31,13 @@ impl RocksDisk {
     /// The database is locked or corrupt, the disk is full, or access is denied.
     pub fn open(path: &Path) -> io::Result<Self> {
         let cache = Cache::new_lru_cache(BLOCK_CACHE);
-        let families =
-            [LOG, STATE].map(|name| ColumnFamilyDescriptor::new(name, family_options(&cache)));
+        // The default family is unused, but its options would determine the preallocation.
+        let families = [DEFAULT_COLUMN_FAMILY_NAME, LOG, STATE]
+            .map(|name| ColumnFamilyDescriptor::new(name, family_options(&cache)));
         current::check(path)?;
         torn::repair(path)?;
         let db =
-            DB::open_cf_descriptors(&database_options()?, path, families).map_err(to_io_error)?;
+            DB::open_cf_descriptors(&database_options(), path, families).map_err(to_io_error)?;
         Ok(Self { db, cause: Cause::default() })
     }
 
@@ -70,7 +73,7 @@ fn unlogged() -> WriteOptions {
     options
 }
 
-fn database_options() -> io::Result<Options> {
+fn database_options() -> Options {
     let mut options = Options::default();
     options.create_if_missing(true);
     options.create_missing_column_families(true);
@@ -80,13 +83,13 @@ fn database_options() -> io::Result<Options> {
     options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
     options.set_max_background_jobs(2);
     options.set_max_total_wal_size(256 << 20);
+    options.set_manifest_preallocation_size(256 << 10);
     options.set_max_manifest_file_size(1 << 20);
     // The info log would otherwise grow without a limit.
     options.set_stats_dump_period_sec(0);
     options.set_max_log_file_size(256 << 10);
     options.set_keep_log_file_num(4);
-    // Preallocation would take 75 MB on an empty node.
-    options.get_options_from_string("allow_fallocate=false").map_err(to_io_error)
+    options
 }
 
 fn family_options(cache: &Cache) -> Options {
