@@ -37,6 +37,9 @@ pub struct History {
     pub faults: Vec<FaultRecord>,
     /// Process starts.
     pub starts: Vec<ProcessStart>,
+    /// Number of starts at which the disk was too full to store results.
+    #[serde(default)]
+    pub full_disk_starts: u64,
     /// Process exits.
     pub ends: Vec<ProcessExit>,
     /// Targets and every probe that reached them.

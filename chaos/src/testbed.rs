@@ -93,6 +93,11 @@ impl Testbed {
         self.history.turns.push(self.now());
     }
 
+    /// Records that a node starts while its disk is too full to store results.
+    pub fn record_full_disk_start(&mut self) {
+        self.history.full_disk_starts += 1;
+    }
+
     /// Returns the current round, starting at 1.
     #[must_use]
     pub fn round(&self) -> u32 {

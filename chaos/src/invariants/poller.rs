@@ -77,6 +77,8 @@ fn duplicate_poller(history: &History, target: &TargetLog) -> Option<String> {
 /// Detects probes that reached the target but belong to no slot.
 fn unaccounted(history: &History, target: &TargetLog, ledger: &Ledger) -> Option<String> {
     let never: u64 = NEVER_SENT.iter().map(|reason| ledger.missed_for(reason)).sum();
+    // A node runs the current slot late when it starts. If the result cannot be stored, the slot ends as `restart`.
+    let never = never.saturating_sub(history.full_disk_starts);
     let settled = count(target, |at, _| at <= history.state.settled);
     let in_flight = count(target, |at, _| was_in_flight(history, at));
     let explained = ledger.ok + ledger.failed + (ledger.missed_total() - never) + in_flight;
@@ -144,6 +146,20 @@ mod tests {
         assert_eq!(violations(&history).len(), 1);
         history.turns = vec![1_200];
         assert!(violations(&history).is_empty());
+    }
+
+    #[test]
+    fn start_on_a_full_disk_explains_one_probe_of_a_missed_slot() {
+        let mut history = valid_history();
+        history.targets[0].probes.insert(1, (1_500, true));
+        history.full_disk_starts = 1;
+        assert_eq!(violations(&history).len(), 1, "no slot was missed");
+        let ledger = history.state.ledgers.get_mut("http:0").unwrap();
+        ledger.expected += 2;
+        ledger.missed.insert("restart".to_owned(), 2);
+        assert_eq!(violations(&history), Vec::<String>::new());
+        history.targets[0].probes.insert(2, (1_600, true));
+        assert_eq!(violations(&history).len(), 1);
     }
 
     #[test]

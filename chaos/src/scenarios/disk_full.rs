@@ -117,6 +117,7 @@ impl Full {
         testbed.record_fault(format!("kill -9, and a start with {} MiB left", left >> 20));
         testbed.kill()?;
         let filler = Filler::fill(self.disk.at(), left)?;
+        testbed.record_full_disk_start();
         if let Started::Exited(log_tail) = testbed.try_start().await? {
             testbed.record_fault(format!("the node failed to start: {log_tail}"));
             drop(filler);
