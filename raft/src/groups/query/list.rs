@@ -104,7 +104,7 @@ impl Groups {
             .iter()
             .flat_map(|group| {
                 let state = group.replica.state.read();
-                matching(&state, &filter, None, usize::MAX, usize::MAX).0
+                matching(&state, &filter, [None, None], usize::MAX, usize::MAX).0
             })
             .collect();
         let value = ClusterHealth::of(cluster_id, parts.iter().map(AsRef::as_ref));
@@ -201,8 +201,10 @@ impl Gathered {
         max: usize,
         overlaid: Vec<Arc<Resource>>,
     ) {
+        // Once the page is full, only lower ids can enter it. Otherwise each shard would cost a whole page.
+        let before = self.rows.keys().next_back().filter(|_| self.rows.len() > query.limit);
         let (found, stopped) =
-            matching(state, &query.filter, query.after.as_ref(), query.limit, max);
+            matching(state, &query.filter, [query.after.as_ref(), before], query.limit, max);
         let here = |id: &ResourceId| query.after.as_ref().is_none_or(|after| id > after);
         let overlaid: BTreeMap<_, _> = overlaid.into_iter().map(|r| (r.id().clone(), r)).collect();
         let stored = found.into_iter().filter(|resource| !overlaid.contains_key(resource.id()));
@@ -237,15 +239,15 @@ impl Gathered {
     }
 }
 
-/// Returns up to `limit` matches among `max` rows after an id, and the id at which the scan stopped early.
+/// Returns up to `limit` matches among `max` rows between two ids, and the id at which the scan stopped early.
 fn matching(
     state: &State,
     filter: &Filter,
-    after: Option<&ResourceId>,
+    between: [Option<&ResourceId>; 2],
     limit: usize,
     max: usize,
 ) -> (Vec<Arc<Resource>>, Option<ResourceId>) {
-    let bounds = (after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
+    let bounds: (_, _) = between.map(|id| id.map_or(Bound::Unbounded, Bound::Excluded)).into();
     match state.index.candidates(filter) {
         Some(sets) => {
             let ranges = sets.into_iter().map(|set| set.range::<ResourceId, _>(bounds).peekable());
