@@ -67,7 +67,7 @@ async fn run(plan: &Plan) -> Result<Outcome> {
             match side {
                 Side::Ours => {
                     let (cost, missed) = measure_ours(plan, &urls, INTERVAL).await?;
-                    ensure!(missed == 0, "{missed} checks were missed");
+                    ensure!(missed == [0, 0], "checks were missed: {missed:?}");
                     ours.push(cost);
                 }
                 Side::Peer if count <= MAX_PEER_CHECKS => {
@@ -99,9 +99,10 @@ async fn run_large(plan: &Plan) -> Result<Outcome> {
         let (count, costs) =
             if side == Side::Ours { (COUNT, &mut large) } else { (COUNT / 10, &mut usual) };
         plan.progress(&format!("28 large: {count} checks"));
-        let (cost, missed) = measure_ours(plan, &urls[..count], Duration::from_secs(60)).await?;
+        let (cost, [first, later]) =
+            measure_ours(plan, &urls[..count], Duration::from_secs(60)).await?;
         costs.push(cost);
-        notes.push(format!("{count} resources: {missed} checks were missed"));
+        notes.push(format!("{count} resources: {first} checks missed at the start, {later} later"));
     }
     let rows = METRICS.into_iter().enumerate().map(|(n, metric)| {
         let column = |costs: &[Cost]| costs.iter().map(|cost| cost[n]).collect();
@@ -111,18 +112,23 @@ async fn run_large(plan: &Plan) -> Result<Outcome> {
     Ok(Outcome { rows: rows.collect(), notes, ..Outcome::default() })
 }
 
-/// Returns the cost, and the number of missed checks.
-async fn measure_ours(plan: &Plan, urls: &[String], interval: Duration) -> Result<(Cost, u64)> {
+/// Returns the cost, and the checks that were missed before and after every resource had its first result.
+async fn measure_ours(
+    plan: &Plan,
+    urls: &[String],
+    interval: Duration,
+) -> Result<(Cost, [u64; 2])> {
     let config = Config::new().timing(&format!("{}s", interval.as_secs()), "3s");
     let config = urls.iter().enumerate().fold(config, |config, (n, url)| {
         config.resource(json!({ "type": "ENDPOINT", "name": n.to_string(), "check": { "http": { "url": url } } }))
     });
     let node = Ours::start(plan, &config).await?;
     node.wait_until_checked(urls.len()).await?;
+    let at_start = node.ledger().await?.missed_total();
     let cost = measure(&[&node.process], &node.directory().join("data"), interval).await?;
     let ledger = node.ledger().await?;
     ensure!(ledger.failed == 0, "checks failed: {ledger:?}");
-    Ok((cost, ledger.missed_total()))
+    Ok((cost, [at_start, ledger.missed_total().saturating_sub(at_start)]))
 }
 
 async fn measure_peer(plan: &Plan, urls: &[String]) -> Result<Cost> {

@@ -4,6 +4,7 @@
 
 use anyhow::{Result, ensure};
 use harness::Client;
+use memchr::memmem::find;
 use serde_json::{Value, json};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -95,10 +96,6 @@ fn take_numbers(bytes: &[u8], numbers: &mut Vec<usize>) -> usize {
         at += end + 2;
     }
     at
-}
-
-fn find(bytes: &[u8], what: &[u8]) -> Option<usize> {
-    bytes.windows(what.len()).position(|window| window == what)
 }
 
 #[cfg(test)]
