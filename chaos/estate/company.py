@@ -1,0 +1,90 @@
+"""The state that the parts of the estate share: the monitor's configuration and the faults."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+from .chat import Chat
+from .cluster import Cluster, url
+from .system import Json
+
+TEAMS = ["shop", "data", "network", "platform", "monitoring"]
+Step = Callable[[], object]
+
+
+@dataclass(frozen=True)
+class Page:
+    """An expected notification. `subject` and `cause` are regular expressions for its title."""
+
+    channel: str
+    subject: str
+    cause: str
+
+
+@dataclass(frozen=True)
+class Fault:
+    """Something to break. Planned work has no `page`."""
+
+    title: str
+    page: Page | None
+    inject: Step
+    repair: Step
+
+
+class Company:
+    def __init__(self, binaries: Path, isolated: bool) -> None:
+        self.binaries = binaries
+        # Whether the estate has its own network and mount namespaces.
+        self.isolated = isolated
+        self.chat = Chat()
+        self.cluster = Cluster(binaries / "bellwether")
+        self.faults: dict[str, Fault] = {}
+        # The steps that need the cluster.
+        self.after_start: list[Step] = []
+        self.config: Json = {
+            "defaults": {"interval": "5s", "timeout": "2s"},
+            "resources": [],
+            "sources": [],
+            "secrets": {},
+            "targets": {"allow": ["127.0.0.1"]},
+            "alerts": {
+                "external_url": url("n1"),
+                "evaluation_interval": "5s",
+                "receivers": [self.chat.receiver(team) for team in [*TEAMS, "unrouted"]],
+                "route": {
+                    "receiver": "unrouted",
+                    "group_by": ["alertname", "resource_id"],
+                    "group_wait": "5s",
+                    "group_interval": "10s",
+                    "routes": [{"matchers": [f"team={team}"], "receiver": team} for team in TEAMS],
+                },
+            },
+        }
+
+    def resource(self, team: str, kind: str, name: str, **keys: object) -> None:
+        self.config["resources"].append({"type": kind, "name": name, "labels": {"team": team}, **keys})
+
+    def source(self, team: str, **keys: object) -> None:
+        self.config["sources"].append({"labels": {"team": team}, **keys})
+
+    def route(self, team: str, matcher: str) -> None:
+        """Routes the objects of Kubernetes or a cloud, which do not have the labels of their source."""
+        self.config["alerts"]["route"]["routes"].append({"matchers": [matcher], "receiver": team})
+
+    def secret(self, name: str, value: str, origins: list[str]) -> None:
+        Path(f"{name}.secret").touch(0o600)
+        Path(f"{name}.secret").write_text(value)
+        self.config["secrets"][name] = {"file": f"{name}.secret", "origins": origins}
+
+    def in_maintenance(self, title: str, resource: str, fault: Fault) -> Fault:
+        """Turns a fault into planned work. The window ends right after the repair, as in a deployment script."""
+
+        def inject() -> None:
+            self.cluster.cli("maintenance", "add", resource, "--for", "1h", "--reason", title, "--yes")
+            fault.inject()
+
+        def repair() -> None:
+            fault.repair()
+            self.cluster.cli("maintenance", "end", resource)
+
+        return Fault(title, None, inject, repair)

@@ -1,0 +1,29 @@
+"""The parts of the estate. Each `start` runs its servers, declares them to the monitor, and adds its faults."""
+
+from ..company import Company
+from ..system import UnavailableError, log
+from . import cloud, job, kubernetes, monitor, office, postgres, redis, web
+
+PARTS = {
+    "web": web.start,
+    "job": job.start,
+    "postgres": postgres.start,
+    "redis": redis.start,
+    "office": office.start,
+    "kubernetes": kubernetes.start,
+    "cloud": cloud.start,
+}
+
+
+def start(company: Company, names: list[str]) -> None:
+    for name in names:
+        log(f"Starting {name}")
+        try:
+            PARTS[name](company)
+        except UnavailableError as reason:
+            log(f"  left out: {reason}")
+    log("Starting three Bellwether nodes")
+    monitor.start(company)
+    for step in company.after_start:
+        step()
+    company.cluster.wait_until_healthy()

@@ -1,0 +1,127 @@
+"""Two switches, a printer, a file server with an agent and containers, and a branch with an agent."""
+
+import json
+import secrets
+import socket
+import sys
+import tempfile
+from pathlib import Path
+
+from ..cluster import PORTS
+from ..company import Company, Fault, Page
+from ..system import ROOT, EstateError, Process, UnavailableError, component, forward, log, run, wait_until
+from . import network
+from .network import ADDRESS, on, set_links
+
+FLOOR = f"device:lan:{ADDRESS['floor']}"
+
+
+def port(switch: str, name: str) -> str:
+    return f"port:lan:{ADDRESS[switch]}:{name}"
+
+
+def cut(title: str, page: Page, *ports: str) -> Fault:
+    return Fault(title, page, lambda: set_links("down", *ports), lambda: set_links("up", *ports))
+
+
+def start(company: Company) -> None:
+    if not company.isolated:
+        raise UnavailableError("switches, agents and containers need root and namespaces; run `sudo make demo`")
+    network.build()
+    start_switches(company)
+    company.config["listen"] = {"hosts": [ADDRESS["monitor"]]}
+    for number in PORTS.values():
+        forward(socket.create_server((ADDRESS["monitor"], number)))
+    Path("agent.yaml").write_text("{}")
+    for name, step in {"the containers": start_containers, "the file server's disk": mount_disk}.items():
+        try:
+            step(company)
+        except EstateError as reason:
+            log(f"  left out {name}: {reason}")
+    add_agent(company, "files", port("floor", "eth2"))
+    add_agent(company, "branch", port("core", "eth3"))
+    Path("till").mkdir()
+    Process("till", *on("branch"), sys.executable, "-m", "http.server", "-b", "127.0.0.1", "-d", "till", 8000)
+    company.resource("shop", "ENDPOINT", "till", url="http://127.0.0.1:8000/", probe_agent="branch")
+    company.faults["branch"] = cut("The branch is cut off", Page("network", "agent:branch", "connect"), "branch-eth0")
+
+
+def start_switches(company: Company) -> None:
+    community = secrets.token_hex(8)
+    for name in ["core", "floor"]:
+        network.start_switch(name, community)
+    targets = [ADDRESS["core"], ADDRESS["floor"]]
+    company.secret("snmp", community, [f"{target}:161" for target in targets])
+    snmp = {"name": "lan", "targets": targets, "community_secret": "snmp", "roots": ["core"]}
+    company.source("network", snmp=snmp, interval="5s")
+    company.resource("network", "HOST", "printer", host=ADDRESS["printer"], depends_on=[port("floor", "eth3")])
+
+    def has_links() -> bool:
+        return len(company.cluster.cli("get", "-l", "neighbor_device", "-o", "name").split()) == 4
+
+    company.after_start.append(lambda: wait_until("both ends of both uplinks to be discovered", has_links))
+    cables = [end for near, far, _ in network.CABLES if "floor" in near + far for end in (near, far)]
+    switch = cut("A switch with hosts behind it loses power", Page("network", FLOOR, "respon"), *cables)
+    company.faults |= {
+        "switch": switch,
+        "uplink": cut(
+            "One of two uplinks fails", Page("network", port("core", "eth1"), "down"), *network.CABLES[1][:2]
+        ),
+        "host": cut("The printer loses power", Page("network", "host:printer", "ping|repl"), *network.CABLES[5][:2]),
+        "firmware": company.in_maintenance("The switch reboots for new firmware", FLOOR, switch),
+    }
+
+
+def add_agent(company: Company, name: str, switch_port: str) -> None:
+    company.resource("network", "SERVICE", name, id=f"agent:{name}", check={"agent": {}}, depends_on=[switch_port])
+    # The default thresholds would alert on the machine that runs the estate.
+    limits = {"disk_usage_percent:_srv": {"critical": 95}} if name == "files" and "disk" in company.faults else {}
+    company.resource("platform", "HOST", name, check={"host": {}}, probe_agent=name, thresholds=limits)
+
+    def enrol() -> None:
+        Path(f"{name}.token").write_text(company.cluster.json("agent", "token", "create")["token"])
+        servers = [f"--server=http://{ADDRESS['monitor']}:{number}" for number in PORTS.values()]
+        options = f"--name {name} --data-dir {name} --config agent.yaml --token-file {name}.token"
+        Process(name, *on(name), company.binaries / "bellwether-agent", *servers, *options.split())
+
+    # An agent that is declared but not enrolled would soon alert.
+    company.after_start.insert(0, enrol)
+
+
+def mount_disk(company: Company) -> None:
+    if any(path.is_relative_to("/srv") for path in [ROOT, Path.cwd(), company.binaries]):
+        raise UnavailableError("its mount point /srv is in use")
+    # The host check ignores tmpfs, so the disk is a loop device.
+    run("mkfs.ext4", "-q", "-m", 0, "disk.ext4", "32M")
+    run("mount", "-o", "loop", "disk.ext4", "/srv")
+    company.faults["disk"] = Fault(
+        "The disk of the file server fills",
+        Page("platform", "host:files", "srv"),
+        lambda: run("dd", "if=/dev/zero", "of=/srv/full", "bs=1M", "count=32", check=False),
+        Path("/srv/full").unlink,
+    )
+
+
+def start_containers(company: Company) -> None:
+    component("containers")
+    # scripts/estate removes the engine's cgroups on exit.
+    engine = Path(tempfile.gettempdir(), "engine")
+    daemon = Process("docker", ROOT / "scripts/container-engine", "docker", engine)
+    wait_until("Docker to start", lambda: (engine / "ready").exists() or not daemon.is_running())
+
+    def docker(command: str) -> None:
+        run(engine / "cli", *command.split())
+
+    for name in ["wiki", "mailer"]:
+        docker(f"run --detach --name {name} busybox sleep 1000000")
+    Path("agent.yaml").write_text(json.dumps({"allow": {"sockets": [f"{engine}/api.sock"]}}))
+    company.source("platform", docker={"name": "files", "socket": f"{engine}/api.sock"}, probe_agent="files")
+    company.faults["container"] = Fault(
+        "A container is killed",
+        Page("platform", "container:files:wiki", "137|kill"),
+        lambda: docker("kill wiki"),
+        lambda: docker("start wiki"),
+    )
+    company.faults["stop-container"] = Fault(
+        "A container is stopped", None, lambda: docker("stop -t 1 mailer"), lambda: docker("start mailer")
+    )
