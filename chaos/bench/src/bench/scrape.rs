@@ -38,6 +38,8 @@ pub(super) const BENCH: Bench = Bench {
 const INTERVAL: Duration = Duration::from_secs(5);
 /// The limit of `static_configs`.
 const TARGETS_PER_JOB: usize = 1_000;
+/// With more targets, the servers would compete for the CPU, so they run one after another.
+const MAX_SHARED_TARGETS: usize = 500;
 const START_TIMEOUT: Duration = Duration::from_secs(180);
 /// Each metric, with its target relative to Prometheus.
 const METRICS: [(&str, Option<f64>); 4] = [
@@ -82,36 +84,63 @@ async fn run(plan: &Plan) -> Result<Outcome> {
         peer: "no fsync before a sample is visible".to_owned(),
     };
     let notes = vec![
-        "generated pages with gzip, in which 30 % of the values change; all three servers run at the same time".to_owned(),
-        format!("the window is {:?}; we write a block every 5 minutes, and Prometheus every 2 hours", window(plan)),
+        format!(
+            "generated pages with gzip, in which 30 % of the values change; up to {MAX_SHARED_TARGETS} targets, all three servers run at the same time"
+        ),
+        format!(
+            "the window is {:?}; we write a block every 5 minutes, and Prometheus every 2 hours",
+            window(plan)
+        ),
     ];
     Ok(Outcome { rows, notes, durability: Some(durability), ..Outcome::default() })
 }
 
 async fn compare(plan: &Plan, config: &Value, targets: usize) -> Result<[Cost; 3]> {
-    let prometheus =
-        Prometheus::start(&component::find("prometheus").await?, free_port()?, config).await?;
-    let victoria = Victoria::scraping(plan, config).await?;
-    let node = Ours::start(plan, &Config::new().extra(&format!("history: {config}"))).await?;
-    let api = Api::at(&node.address());
-    for api in [&api, &prometheus.api] {
-        eventually("each target was scraped three times", START_TIMEOUT, async || {
-            let ready = api.value("count(sum_over_time(up[5m]) >= 3)").await?;
-            ensure!(ready == targets as f64, "{} has scraped {ready} targets", api.url);
-            Ok(())
-        })
-        .await?;
-    }
-    let [ours, first, second] = [&node.process, &prometheus.process, &victoria.process]
-        .map(|process| measure(process, window(plan)));
-    let (mut costs, end) = (<[Cost; 3]>::from(tokio::try_join!(ours, first, second)?), now());
-    sleep(INTERVAL / 2).await;
-    victoria.flush().await?;
-    for (cost, api) in costs.iter_mut().zip([&api, &prometheus.api, &victoria.api]) {
-        cost[3] = 100.0 * stored_share(api, targets, (window(plan), end)).await?;
-    }
-    ensure!(costs[0][3] >= 99.0, "only {:.1} % of the samples were stored", costs[0][3]);
+    let ours = async {
+        let node = Ours::start(plan, &Config::new().extra(&format!("history: {config}"))).await?;
+        let api = Api::at(&node.address());
+        cost(plan, targets, &node.process, &api, None).await
+    };
+    let prometheus = async {
+        let program = component::find("prometheus").await?;
+        let server = Prometheus::start(&program, free_port()?, config).await?;
+        cost(plan, targets, &server.process, &server.api, None).await
+    };
+    let victoria = async {
+        let server = Victoria::scraping(plan, config).await?;
+        cost(plan, targets, &server.process, &server.api, Some(&server)).await
+    };
+    let costs = if targets <= MAX_SHARED_TARGETS {
+        tokio::try_join!(ours, prometheus, victoria)?.into()
+    } else {
+        [ours.await?, prometheus.await?, victoria.await?]
+    };
+    let [[.., stored], ..]: [Cost; 3] = costs;
+    ensure!(stored >= 99.0, "only {stored:.1} % of the samples were stored");
     Ok(costs)
+}
+
+/// `buffered` is a server whose samples must be flushed before a query sees them.
+async fn cost(
+    plan: &Plan,
+    targets: usize,
+    process: &Process,
+    api: &Api,
+    buffered: Option<&Victoria>,
+) -> Result<Cost> {
+    eventually("each target was scraped three times", START_TIMEOUT, async || {
+        let ready = api.value("count(sum_over_time(up[5m]) >= 3)").await?;
+        ensure!(ready == targets as f64, "{} has scraped {ready} targets", api.url);
+        Ok(())
+    })
+    .await?;
+    let (mut cost, end) = (measure(process, window(plan)).await?, now());
+    sleep(INTERVAL / 2).await;
+    if let Some(server) = buffered {
+        server.flush().await?;
+    }
+    cost[3] = 100.0 * stored_share(api, targets, (window(plan), end)).await?;
+    Ok(cost)
 }
 
 async fn measure(process: &Process, window: Duration) -> Result<Cost> {
