@@ -111,6 +111,8 @@ pub struct Dispatcher {
     advanced: Option<ShardTime>,
     /// Number of alerts dropped at the alert limit.
     dropped_alerts: u64,
+    /// See [`Self::set_mixed_versions`].
+    has_mixed_versions: bool,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -152,7 +154,19 @@ impl Dispatcher {
         config: &DispatchConfig,
         now: Now,
     ) -> (Self, Vec<String>) {
-        let (mut dispatcher, mut unread) = (Self::default(), Vec::new());
+        Self::load_for_cluster(records, config, now, false)
+    }
+
+    /// Like [`Self::load`], but applies [`Self::set_mixed_versions`] before it assigns the alerts to groups.
+    #[must_use]
+    pub fn load_for_cluster(
+        records: &[(String, Arc<[u8]>)],
+        config: &DispatchConfig,
+        now: Now,
+        has_mixed_versions: bool,
+    ) -> (Self, Vec<String>) {
+        let mut dispatcher = Self { has_mixed_versions, ..Self::default() };
+        let mut unread = Vec::new();
         for (key, bytes) in records {
             if dispatcher.load_record(key, bytes).is_none() {
                 unread.push(key.clone());
@@ -241,6 +255,12 @@ impl Dispatcher {
             alert.expires =
                 alert.expires.map(|at| if at.time < earliest.time { earliest } else { at });
         }
+    }
+
+    /// Sets whether a node of version 0.2.0 may become leader. If so, outages are grouped like other alerts: that
+    /// version looks for a group only under its base, and would page again for the outages in a batch.
+    pub fn set_mixed_versions(&mut self, has_mixed_versions: bool) {
+        self.has_mixed_versions = has_mixed_versions;
     }
 
     /// Sets the time that has certainly been reached. Unlike the wall clock, it is never ahead by mistake.

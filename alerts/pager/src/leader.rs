@@ -59,10 +59,11 @@ async fn lead(shared: Arc<Shared>, term: Term) {
     tokio::task::block_in_place(|| shared.refresh(None));
     let mut settings = shared.settings.subscribe();
     let current = Arc::clone(&settings.borrow_and_update());
-    let (mut dispatcher, unread) = Dispatcher::load(
+    let (mut dispatcher, unread) = Dispatcher::load_for_cluster(
         &shared.shards.active_records(""),
         &current.dispatch,
         Now { time, wall: shared.shards.now() },
+        shared.shards.rules_version() < UPGRADED_RULES_VERSION,
     );
     if !unread.is_empty() {
         error!(records = ?unread, "skipping alerting records that cannot be decoded");
@@ -259,6 +260,7 @@ impl LeaderState {
                 lookup: &|id| shards.local_resource(id),
                 is_upgraded: shards.rules_version() >= UPGRADED_RULES_VERSION,
             };
+            dispatcher.set_mixed_versions(!resources.is_upgraded);
             health.raise(&mut dispatcher, &resources, settings, now);
             dispatcher.confirm_time(shards.confirmed_now().unwrap_or_default());
             dispatcher.advance(&settings.dispatch, now);

@@ -231,6 +231,10 @@ impl Dispatcher {
         open
     }
 
+    fn needs_batch(&self, alert: &Alert) -> bool {
+        alert.is_outage() && !self.has_mixed_versions
+    }
+
     /// Finds or creates the group for an alert that has no previous group.
     fn open_group(
         &mut self,
@@ -241,9 +245,9 @@ impl Dispatcher {
     ) -> Option<String> {
         let alert = self.alerts.get(&one.alert).filter(|alert| alert.is_firing())?;
         let route = &config.routing.routes[one.route];
-        let slots = open.entry((one.base.clone(), alert.is_outage())).or_default();
+        let slots = open.entry((one.base.clone(), self.needs_batch(alert))).or_default();
         let size = |slot: &String| self.groups.get(slot).map_or(0, |group| group.members.len());
-        let found = if !alert.is_outage() {
+        let found = if !self.needs_batch(alert) {
             slots.first()
         } else if separates(config, route, slots.len()) {
             slots.iter().find(|slot| size(slot) == 0)
@@ -267,7 +271,7 @@ impl Dispatcher {
         let id = digest(&format!("{} {} {now:?} {}", one.base, one.alert, self.head.secret));
         let mut key = format!("{}:{}", route.path, format_labels(&one.labels));
         // Consumers of webhooks open one incident for each key.
-        if alert.is_outage() && !one.labels.contains_key("resource_id") {
+        if self.needs_batch(alert) && !one.labels.contains_key("resource_id") {
             key = format!("{key}:{id:.8}");
         }
         let has_waited = now.wall.since(alert.fired.unwrap_or(now).wall) > route.group_wait;
@@ -275,7 +279,7 @@ impl Dispatcher {
             id,
             key,
             base: one.base.clone(),
-            is_batch: alert.is_outage(),
+            is_batch: self.needs_batch(alert),
             receiver: route.receiver.clone(),
             labels: one.labels.clone(),
             next: if has_waited { now.time } else { now.time.plus(route.group_wait) },

@@ -1,5 +1,7 @@
 //! Tests of the dispatcher with a simulated clock and mock receivers.
 
+mod upgrade;
+
 use model::{
     WallTime,
     decode::{Fields, Problems},
