@@ -264,6 +264,8 @@ fn desired_alert(
     let cause = row.state.suppressed_by.as_ref().map(|(cause, _)| (resources.lookup)(cause));
     let has_grace = cause
         .is_none_or(|cause| cause.is_some_and(|cause| cause.status() == HealthStatus::Unknown));
+    // The checks of the attached host need time to fail.
+    let host_wait = if causes::is_access_port_down(row) { MINUTE } else { Millis(0) };
     DesiredAlert {
         labels: text::labels_of(row, level, resources.is_upgraded, settings),
         annotations: text::annotations(row, effect),
@@ -272,7 +274,7 @@ fn desired_alert(
             settings.external_url,
             text::path_segment(row.id().as_str())
         ),
-        pending_for: settings.health_for.max(parent_wait(row, resources)),
+        pending_for: settings.health_for.max(parent_wait(row, resources)).max(host_wait),
         suppression: effect.suppression.clone(),
         grace: if has_grace {
             MINUTE.max(duration_of_checks(row, row.spec.policy.successes + 1))

@@ -74,12 +74,11 @@ async fn node_alerts(leader: &LeaderState, settings: &Settings) -> Vec<DesiredAl
     {
         let name = &*record.facts.name;
         if let Some(reason) = survey.unreachable.get(id) {
-            desired_alert.push(settings.self_alert(
-                "BellwetherNodeDown",
-                "warning",
-                &[("node", name)],
-                format!("the node {name} does not respond: {reason}"),
-            ));
+            let summary = format!("the Bellwether node {name} does not respond");
+            let mut alert =
+                settings.self_alert("BellwetherNodeDown", "warning", &[("node", name)], summary);
+            alert.annotations.insert("description".to_owned(), reason.clone());
+            desired_alert.push(alert);
         }
         // The leader reports its own disk without storing the alert.
         let disk = survey.reports.get(id).and_then(|report| report.disk.as_ref());

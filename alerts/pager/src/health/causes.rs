@@ -5,7 +5,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use alerts::Level;
-use model::{Resource, ResourceId};
+use model::{HealthStatus, Resource, ResourceId, ResourceType, observation::Fault};
 
 use super::outage_level;
 
@@ -45,11 +45,23 @@ fn cause_of(row: &Resource) -> Option<&ResourceId> {
     row.state.suppressed_by.as_ref().map(|(cause, _)| cause)
 }
 
+/// True for a switch port that has lost its link and is not an uplink. Usually the attached host is the cause.
+pub(super) fn is_access_port_down(row: &Resource) -> bool {
+    row.spec.resource_type == ResourceType::NetworkInterface
+        && row.status() == HealthStatus::Warning
+        && row.state.health.fault_names().any(|name| name == Fault::DOWN)
+}
+
+fn describe(row: &Resource) -> String {
+    format!("{} is {}: {}", row.id(), row.status(), row.state.health.reason())
+}
+
 impl Causes {
     pub(super) fn of<'a>(rows: impl Iterator<Item = &'a Arc<Resource>> + Clone) -> Self {
         let mut suppressed: Vec<_> = rows.clone().filter(|row| cause_of(row).is_some()).collect();
-        let rows = rows.filter(|_| !suppressed.is_empty());
-        let by_id: BTreeMap<&ResourceId, &Resource> = rows.map(|row| (row.id(), &**row)).collect();
+        let causes = rows.clone().filter(|_| !suppressed.is_empty());
+        let by_id: BTreeMap<&ResourceId, &Resource> =
+            causes.map(|row| (row.id(), &**row)).collect();
         suppressed.sort_by_cached_key(|row| (std::cmp::Reverse(urgency(row)), row.id()));
         let mut all: BTreeMap<ResourceId, DependencyEffect> = BTreeMap::new();
         for row in &suppressed {
@@ -72,12 +84,30 @@ impl Causes {
             if effect.suppression.is_none() || effect.impact.0 > 0 {
                 let cause = cause_of(row).and_then(|cause| by_id.get(cause));
                 effect.suppression = None;
-                effect.silent_cause = cause.map(|cause| {
-                    format!("{} is {}: {}", cause.id(), cause.status(), cause.state.health.reason())
-                });
+                effect.silent_cause = cause.copied().map(describe);
             }
         }
-        Self(all)
+        let mut causes = Self(all);
+        causes.suppress_access_ports(rows);
+        causes
+    }
+
+    /// A host that loses power takes its port down. Only the host pages, and it mentions the port.
+    fn suppress_access_ports<'a>(&mut self, rows: impl Iterator<Item = &'a Arc<Resource>> + Clone) {
+        let ports = rows.clone().filter(|row| {
+            is_access_port_down(row)
+                && urgency(row) < Level::CRITICAL
+                && !self.0.contains_key(row.id())
+        });
+        let ports: BTreeMap<_, _> = ports.map(|row| (row.id(), row)).collect();
+        for host in rows.filter(|row| row.state.health.beneath() == HealthStatus::Critical) {
+            for port in host.spec.parents().filter_map(|parent| ports.get(parent)) {
+                self.0.entry(port.id().clone()).or_default().suppression =
+                    Some(format!("it is caused by {}", host.id()));
+                let effect = self.0.entry(host.id().clone()).or_default();
+                effect.silent_cause.get_or_insert_with(|| describe(port));
+            }
+        }
     }
 
     pub(super) fn take(&mut self, row: &Resource) -> DependencyEffect {

@@ -1,7 +1,7 @@
 //! Labels and annotations of health alerts.
 
 use alerts::{Alert, HEALTH_ALERT_NAME, Labels, Level, NAME, human_duration, labels};
-use model::{Resource, WallTime};
+use model::{Resource, ResourceType, WallTime};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::causes::DependencyEffect;
@@ -63,8 +63,13 @@ pub(super) fn annotations(row: &Resource, effect: &DependencyEffect) -> Labels {
     let document = spec.check.document();
     let target = TARGET_KEYS.iter().find_map(|key| document[key].as_str());
     let because = if reason.is_empty() { "" } else { ": " };
+    // Their ids have an address or a serial number, while people know them by name.
+    let needs_name =
+        matches!(spec.resource_type, ResourceType::CloudInstance | ResourceType::NetworkDevice)
+            && !spec.id.as_str().contains(&*spec.name);
+    let name = if needs_name { format!(" ({})", spec.name) } else { String::new() };
     labels([
-        ("summary", format!("{} is {}{because}{reason}{more}", spec.id, row.status())),
+        ("summary", format!("{}{name} is {}{because}{reason}{more}", spec.id, row.status())),
         ("reason", reason),
         ("target", target.map(model::redact::url).unwrap_or_default()),
         ("description", spec.description.clone().unwrap_or_default()),

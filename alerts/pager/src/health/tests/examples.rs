@@ -412,3 +412,48 @@ fn an_alert_names_its_target_without_secrets_and_ends_as_a_recovery_or_a_removal
     ];
     assert_eq!(ends, expected.map(|(is_removed, text)| (is_removed, text.to_owned())).into());
 }
+
+/// Returns a host whose switch port has just lost its link.
+fn host_on_a_dead_port() -> Simulation {
+    let mut sim = one_chat();
+    sim.edit("port", |row| {
+        Arc::make_mut(&mut row.spec).resource_type = ResourceType::NetworkInterface;
+    });
+    sim.edit("printer", |row| Arc::make_mut(&mut row.spec).depends_on = vec![id("port")]);
+    sim.set("printer", Healthy);
+    let down = Fault::new(Fault::DOWN, "the link is down").warning(Millis(0));
+    sim.input("port", &Input::Seen(SourceObservation::healthy("").with(down)));
+    sim
+}
+
+#[test]
+fn a_host_that_loses_power_pages_without_its_switch_port() {
+    let mut sim = host_on_a_dead_port();
+    assert_eq!(sim.lines(30), NONE);
+    sim.set("printer", Critical);
+    assert_eq!(sim.lines(400), ["chat +printer:critical"]);
+    // The port recovers only with the next poll of its switch.
+    sim.set("printer", Healthy);
+    let mut lines = sim.lines(50);
+    sim.set("port", Healthy);
+    lines.extend(sim.lines(400));
+    assert_eq!(lines, ["chat -printer"]);
+}
+
+#[test]
+fn a_switch_port_pages_if_its_host_has_another_link() {
+    assert_eq!(host_on_a_dead_port().lines(80), ["chat +port:warning"]);
+}
+
+#[test]
+fn the_summary_names_a_device_whose_id_does_not() {
+    let mut sim = one_chat();
+    sim.set("192.0.2.2", Critical);
+    sim.edit("192.0.2.2", |row| {
+        let spec = Arc::make_mut(&mut row.spec);
+        (spec.resource_type, spec.name) = (ResourceType::NetworkDevice, "floor".into());
+    });
+    let effect = crate::health::DependencyEffect::default();
+    let all = crate::health::text::annotations(&sim.rows[&id("192.0.2.2")], &effect);
+    assert_eq!(all["summary"], "host:192.0.2.2 (floor) is CRITICAL: as the test says");
+}
