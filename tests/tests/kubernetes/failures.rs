@@ -42,10 +42,10 @@ async fn a_rollout_of_a_missing_image_pages_once() -> Result<()> {
     new["spec"]["template"]["spec"]["containers"][0]["image"] = MISSING.into();
     new["spec"]["progressDeadlineSeconds"] = 3.into();
     fixture.plane.api().apply(&new).await?;
-    fixture.until_reason(WEB_ID, "rollout stuck").await?;
+    fixture.until_reason(WEB_ID, "rollout stuck: ProgressDeadlineExceeded: cannot pull").await?;
     fixture.until_pending(WEB_ID, "WARNING", "cannot pull").await?;
     age(&fixture, "Ready", minutes(6)).await?;
-    fixture.until_reason(WEB_ID, "cannot pull").await?;
+    fixture.until_reason(WEB_ID, "pods: cannot pull").await?;
     fixture.expect_pages("a rollout of a missing image", &[WEB_ID]).await
 }
 

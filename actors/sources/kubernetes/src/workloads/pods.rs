@@ -55,9 +55,18 @@ impl PodFaults {
     pub(super) fn merge(self, own: Vec<Fault>, has_replicas: bool) -> Vec<Fault> {
         let Self { shared, unreachable_node, pods, .. } = self;
         let cause = unreachable_node.filter(|_| has_replicas && shared.is_empty());
-        let own = own.into_iter().map(|fault| match &cause {
-            Some(node) => fault.because(node.clone()),
-            None => fault,
+        // A rollout's deadline may pass while the faults of its pods are pending, and so not in the reason yet.
+        let is_pending = |fault: &Fault| fault.steps.iter().all(|step| fault.lasted < step.after);
+        let pending = shared.values().map(|(fault, _)| fault).filter(|fault| is_pending(fault));
+        let explanation = pending
+            .min_by_key(|fault| fault.steps.first().map(|step| step.after))
+            .map(|fault| fault.reason.clone());
+        let own = own.into_iter().map(|fault| match (&cause, &explanation) {
+            (Some(node), _) => fault.because(node.clone()),
+            (_, Some(explanation)) if &*fault.name == "rollout" => {
+                Fault { reason: format!("{}: {explanation}", fault.reason), ..fault }
+            }
+            _ => fault,
         });
         let shared = shared.into_values().map(|(fault, count)| {
             let name = format!("pods {}", fault.name).into();
