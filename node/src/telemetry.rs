@@ -13,8 +13,10 @@ use model::terminal::escape_json;
 use crate::cli::text::log_line;
 
 /// The default filter. openraft logs every step at `info`, and the Kubernetes and SNMP clients log each failed request as
-/// an error; the node logs the relevant events itself.
-const DEFAULT: &str = "info,openraft=error,ractor=warn,kube_client=off,async_snmp=off";
+/// an error; the node logs the relevant events itself. Two modules of openraft log an error for each message that
+/// arrives during shutdown.
+const DEFAULT: &str = "info,openraft=error,ractor=warn,kube_client=off,async_snmp=off,\
+    openraft::raft::raft_inner=off,openraft::core::heartbeat::worker=off";
 
 /// Initialises logging. `RUST_LOG` sets the filter, such as `debug` or `bellwether_raft=debug,info`.
 pub(crate) fn init() {

@@ -89,8 +89,9 @@ impl Dispatcher {
     pub fn describe_mute(&self, mute_reason: &MuteReason) -> String {
         let silences = mute_reason.silenced_by.iter().filter_map(|id| self.silences.get(id));
         let silences = silences.map(|(_, one, _)| {
+            let separator = if one.comment.is_empty() { "" } else { "; " };
             format!(
-                "silenced by {} until {} ({:.100}; silence {})",
+                "silenced by {} until {} ({:.100}{separator}silence {})",
                 one.created_by, one.ends_at, one.comment, one.id
             )
         });

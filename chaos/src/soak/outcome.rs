@@ -126,7 +126,7 @@ fn faults(periods: &[Period]) -> String {
         let median = seconds(times.get(times.len() / 2));
         [fault.to_owned(), times.len().to_string(), median, seconds(times.last())]
     };
-    report::aligned(["FAULT", "TIMES", "WHOLE AFTER, S", "AT MOST"], healed.into_iter().map(row))
+    report::aligned(["FAULT", "TIMES", "RECOVERY, S", "MAXIMUM"], healed.into_iter().map(row))
 }
 
 /// Renders resource usage: the medians of the second and the last quarter, and the slope.

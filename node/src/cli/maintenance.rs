@@ -143,6 +143,7 @@ fn narrowed(requested: &WindowView, window: &WindowView) -> String {
 fn covered(count: Option<u64>) -> String {
     match count {
         None => "its resources are".to_owned(),
+        Some(0) => "resources that it covers later are".to_owned(),
         Some(1) => "the resource that it covers is".to_owned(),
         Some(count) => format!("the {} that it covers are", counted(as_size(count), "resource")),
     }

@@ -1,4 +1,4 @@
-//! Tells a device that is down from one that only ignores SNMP.
+//! Distinguishes a device that is down from one that only ignores SNMP.
 
 use std::{io::ErrorKind, net::SocketAddr, time::Duration};
 

@@ -26,7 +26,7 @@ pub(crate) enum ConfigCommand {
     /// Apply files as the configuration of the whole cluster, through any node; resources that they no longer declare
     /// are removed
     #[command(
-        after_help = "Examples:\n  bellwether config apply resources.yaml --dry-run     show what would change\n  bellwether config apply resources.yaml\n  bellwether config apply shop.yaml web.yaml           merge and apply both files\n\nThe files may contain `resources`, `sources`, `templates` and `defaults`, in the same format as a node's file."
+        after_help = "Examples:\n  bellwether config apply resources.yaml --dry-run     show what would change\n  bellwether config apply resources.yaml\n  bellwether config apply shop.yaml web.yaml           merge and apply both files\n\nThe files may contain `resources`, `sources`, `templates`, `defaults`, and the receivers and routes of `alerts`, in the same format as a node's file."
     )]
     Apply(ApplyArgs),
     /// List the retained configuration versions, newest first

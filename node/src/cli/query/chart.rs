@@ -121,7 +121,9 @@ impl Chart {
         let mut out =
             if self.title == "{}" { String::new() } else { printable(&self.title) + "\n" };
         for (row, cells) in self.dots(lines, (low, high), columns).chunks(columns).enumerate() {
-            let value = high - (high - low) * row as f64 / (ROWS - 1) as f64;
+            // Exact at both ends, so that an axis from 0 does not show a rounding error.
+            let share = row as f64 / (ROWS - 1) as f64;
+            let value = high * (1.0 - share) + low * share;
             let (label, tick) = if row % 4 == 3 || row == 0 {
                 (short(value), '┤')
             } else {

@@ -2,8 +2,7 @@
 #
 #   bellwether check config bellwether.yaml      validates it, and reports errors with line numbers
 #   bellwether run --config bellwether.yaml      starts a node with it
-#   bellwether reload                            applies changes to `defaults`, `templates`, `resources`, `sources`
-#                                                and `alerts`; other sections need a restart
+#   bellwether reload                            applies changes, or names those that need a restart
 
 cluster: { name: home }
 node: { name: n1, data_dir: ${DATA_DIR} }

@@ -19,7 +19,7 @@ const IGNORED: &[Row] = &[
     ("scrape_interval", "query_log_file", "queries are not logged"),
     ("scrape_interval", "scrape_failure_log_file", "failed scrapes are in the node's log"),
     ("scrape_interval", "keep_dropped_targets", "dropped targets are not listed"),
-    ("tsdb", "exemplars", "exemplars are not stored"),
+    ("tsdb", "exemplars", "the memory for exemplars has a fixed limit"),
     (
         "out_of_order_time_window",
         "chunk_encoding stale_series_compaction_threshold",
