@@ -9,6 +9,7 @@ mod tests {
         fs::write(directory.join("agent.yaml"), yaml).unwrap();
         let mut command = Command::new(env!("CARGO_BIN_EXE_bellwether-agent"));
         command.env_clear().current_dir(directory);
+        command.envs(std::env::vars_os().filter(|(name, _)| name == "LLVM_PROFILE_FILE"));
         command.args(["--config", "agent.yaml", "--data-dir", "data"]).args(arguments);
         let output = command.output().unwrap();
         (output.status.code(), String::from_utf8(output.stderr).unwrap())

@@ -222,6 +222,7 @@ impl Agent {
         let mut command = self.launcher.command();
         // Inherited proxy or `BELLWETHER_*` variables would send the agent elsewhere.
         command.env_clear().envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
+        command.envs(std::env::vars_os().filter(|(name, _)| name == "LLVM_PROFILE_FILE"));
         command.env("NO_COLOR", "1").envs(self.launcher.variables().iter().cloned());
         command.current_dir(self.dir()).args(["--name", &self.name, "--server", &self.server]);
         command.arg("--data-dir").arg(self.data_dir());
