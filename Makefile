@@ -1,4 +1,4 @@
-.PHONY: help run cluster pulsar-demo kubernetes-demo clouds-demo deploy-demo regions-demo agents-demo networks-demo package image test test-integration verify fix chaos chaos-mutants soak coverage fuzz bench profile
+.PHONY: help run demo drill cluster pulsar-demo deploy-demo regions-demo package image test test-integration verify fix chaos chaos-mutants soak coverage fuzz bench profile
 
 help: ## List the targets (default)
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -6,29 +6,23 @@ help: ## List the targets (default)
 run: ## Install build dependencies, build, and monitor this host; ARGS='…' is passed to `bellwether run`, FEATURES=aws adds an SDK
 	@scripts/run $(ARGS)
 
+demo: ## Start a small company with three nodes, and a menu of things to break; ARGS='--parts web redis' selects parts
+	@scripts/estate demo $(ARGS)
+
+drill: ## Inject each fault of the demo, and check that it pages once; ARGS='switch site+redis' selects faults
+	@scripts/estate drill $(ARGS)
+
 cluster: ## Start a three-node cluster on this machine
 	@scripts/cluster
 
 pulsar-demo: ## Demo: consume events from Pulsar while a target and its shard leader fail
 	@scripts/pulsar-demo
 
-kubernetes-demo: ## Demo: monitor a Kubernetes cluster while a node fails; KEEP=1 leaves it running
-	@KEEP='$(KEEP)' scripts/kubernetes-demo
-
-clouds-demo: ## Demo: monitor three mock clouds while instances and a region fail; KEEP=1 leaves it running
-	@KEEP='$(KEEP)' AZURE_EXAMPLES='$(AZURE_EXAMPLES)' scripts/clouds-demo
-
 deploy-demo: ## Demo: run the Helm chart on real kubelets through failures, an upgrade and scaling; needs root
 	@KEEP='$(KEEP)' scripts/deploy-demo
 
 regions-demo: ## Demo: run five nodes in three regions and partition one region; needs root
 	@scripts/regions-demo
-
-agents-demo: ## Demo: run three agents while a container dies, a disk fills and a link is cut; needs root; CUT=600 seconds
-	@CUT='$(CUT)' scripts/agents-demo
-
-networks-demo: ## Demo: monitor three switches while an uplink, a switch and both uplinks fail; needs root
-	@scripts/networks-demo
 
 package: ## Build a Debian package with a systemd unit, and print its path; BIN=bellwether-agent selects the agent
 	@scripts/package

@@ -8,7 +8,7 @@ import socket
 import sys
 from pathlib import Path
 
-from . import drill, menu, parts, soak
+from . import drill, menu, parts, retention, soak, upgrade
 from .cluster import PORTS
 from .company import Company
 from .system import EstateError, Process, forward, log, run
@@ -46,6 +46,8 @@ def parse_arguments() -> argparse.Namespace:
     long.add_argument("--minutes", type=int, default=120, help="at least 4; default: %(default)s")
     long.add_argument("--checks", type=int, default=500, help="additional HTTP checks; default: %(default)s")
     long.add_argument("--seed", type=int, default=1, help="selects the order of the faults")
+    commands.add_parser("upgrade").add_argument("old", type=Path, help="the absolute path of a binary of 0.2.0")
+    commands.add_parser("retention").add_argument("--days", type=int, default=40, help="default: %(default)s")
     arguments = parser.parse_args()
     if arguments.command == "soak" and (arguments.minutes < 4 or arguments.checks < 1):
         parser.error("a soak needs at least 4 minutes and 1 check")
@@ -62,6 +64,10 @@ def execute(arguments: argparse.Namespace) -> bool:
         for listener in listen():
             listener.close()
     company = Company(arguments.binaries, arguments.isolated)
+    if arguments.command == "upgrade":
+        return upgrade.run(company, arguments.old)
+    if arguments.command == "retention":
+        return retention.run(company, arguments.days)
     if arguments.command == "soak":
         return soak.run(company, arguments.parts, arguments.minutes, arguments.checks, arguments.seed)
     parts.start(company, arguments.parts)

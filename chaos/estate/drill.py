@@ -16,8 +16,8 @@ ROUNDS = [
     "failover+rollout+certificate",
     "branch+disk+missed-job+instance",
     "site+redis+container+payments/leader+hang",
-    "uplink+node+lag+failed-job+region",
-    "host+redis-full",
+    "node+lag+failed-job+region",
+    "uplink+host+redis-full",
     "deploy+drain+release+stop-container+stop-instance+restart",
     "firmware",
 ]

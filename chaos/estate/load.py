@@ -51,9 +51,8 @@ class Load:
             total.update(due=due, sent=sent, expected=own["expected"], recorded=recorded, differs=differs)
             reasons.update(own["missed"])
         uptime = total["recorded"] / total["expected"]
-        print(
-            f"Checks by Bellwether's count: {total['recorded']} of {total['expected']}, {uptime:.4%}; missed: {dict(reasons)}"
-        )
+        print(f"Checks by Bellwether's count: {total['recorded']} of {total['expected']}, {uptime:.4%}")
         print(f"Checks by the target's count: {total['sent']} of {total['due']}, {total['sent'] / total['due']:.4%}")
+        print(f"Missed checks by reason: {dict(reasons)}")
         print(f"Resources whose counts differ: {total['differs']} of {self.checks}")
         return uptime >= minimum and not total["differs"]

@@ -25,7 +25,10 @@ MIN_UPTIME = 0.9999
 PROTECTED = "n3"
 # Short enough not to raise `BellwetherNodeDown`.
 OUTAGE_SECONDS = 15
+# Two of these within that time rightly raise an alert for a flapping link.
+LINK_FAULTS, FLAP_SECONDS = {"switch", "firmware", "uplink", "host"}, 660
 BROKER, BROKER_ADMIN = "pulsar://127.0.0.1:7460", "http://127.0.0.1:7461"
+TOPIC = "persistent://public/default/infrastructure-status"
 # The growth from the third to the last quarter that counts as flat, in addition to 10 %. For memory and disk, it is
 # about one memtable.
 ALLOWANCES = {"memory, MiB": 16, "threads": 4, "open files": 16, "files on disk": 16, "disk, MiB": 32}
@@ -36,7 +39,7 @@ def add_subsystems(company: Company) -> None:
     Process("pulsar", component("pulsar"), Path("pulsar").resolve(), 7460, 7461)
     wait_until("Pulsar to start", lambda: urllib.request.urlopen(f"{BROKER_ADMIN}/admin/v2/brokers/health", timeout=5))
     config, cli = company.config, company.cluster.cli
-    config["sinks"] = [{"pulsar": {"url": BROKER, "admin_url": BROKER_ADMIN}}]
+    config["sinks"] = [{"pulsar": {"url": BROKER, "admin_url": BROKER_ADMIN, "topic": TOPIC}}]
     config["alerts"]["objectives"] = [{"name": "load", "selector": "load=yes", "target_percent": 99.9, "period": "30d"}]
     webhook = {"url": Server(lambda _path, _body: (200, "ok")).url}
     config["actions"] = [
@@ -95,7 +98,8 @@ def run(company: Company, names: list[str], minutes: int, checks: int, seed: int
     parts.start(company, names)
     choices, done, samples = random.Random(seed), threading.Event(), []
     faults = sorted(company.faults.keys() - {"leader", "restart"})
-    choices.shuffle(faults)
+    order = random.Random(seed)
+    sequence = (fault for _ in itertools.count() for fault in order.sample(faults, len(faults)))
 
     def disturb_nodes() -> None:
         start = time.monotonic()
@@ -110,8 +114,10 @@ def run(company: Company, names: list[str], minutes: int, checks: int, seed: int
     with ThreadPoolExecutor() as pool:
         nodes = pool.submit(disturb_nodes)
         try:
-            for fault in itertools.takewhile(lambda _: not nodes.done(), itertools.cycle(faults)):
-                drill.run_round(fault, hold=30)
+            for fault in itertools.takewhile(lambda _: not nodes.done(), sequence if faults else []):
+                recent = {outage.name for outage in drill.outages if outage.repaired > time.time() - FLAP_SECONDS}
+                if fault not in LINK_FAULTS or not recent & LINK_FAULTS:
+                    drill.run_round(fault, hold=30)
             nodes.result()
         finally:
             done.set()

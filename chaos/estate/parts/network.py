@@ -74,14 +74,19 @@ def build() -> None:
             ip(name, f"link set {port} up")
         for name in [lower, *behind]:
             ip(upper, f"route append {ADDRESS[name]} via {ADDRESS[lower]} dev {down_port} onlink")
+            # Without its link, a switch drops packets instead of sending them back.
+            ip(upper, f"route replace blackhole {ADDRESS[name]} metric 100")
         ip(lower, f"route append default via {ADDRESS[upper]} dev {up_port} onlink")
 
 
-def start_switch(name: str, community: str) -> None:
+def start_switch(name: str, community: str) -> Process:
+    """Starts the agents of a switch, and returns its snmpd."""
     snmpd, lldpd = component("snmpd"), component("lldpd")
     Path(f"{name}.conf").write_text(SNMPD.format(name=name, community=community))
     prefix = [*on(name), "env", "MIBS=", f"SNMP_PERSISTENT_DIR={Path(name).resolve()}"]
     options = f"-f -Le -C -I -smux -c {name}.conf udp:{ADDRESS[name]}:161"
-    Process(f"{name}-snmpd", *prefix, *program(snmpd, "snmpd"), *options.split()).wait_for("NET-SNMP version")
+    agent = Process(f"{name}-snmpd", *prefix, *program(snmpd, "snmpd"), *options.split())
+    agent.wait_for("NET-SNMP version")
     private = ["unshare", "--mount", "--uts", "sh", "-ec", LLDPD, name]
     Process(f"{name}-lldpd", *prefix, *private, *program(lldpd, "lldpd"), "-L", lldpd / "bin/lldpcli")
+    return agent

@@ -43,13 +43,13 @@ def start(company: Company) -> None:
     Path("till").mkdir()
     Process("till", *on("branch"), sys.executable, "-m", "http.server", "-b", "127.0.0.1", "-d", "till", 8000)
     company.resource("shop", "ENDPOINT", "till", url="http://127.0.0.1:8000/", probe_agent="branch")
-    company.faults["branch"] = cut("The branch is cut off", Page("network", "agent:branch", "connect"), "branch-eth0")
+    company.faults["branch"] = cut("The branch is cut off", Page("network", "agent:branch", "silent"), "branch-eth0")
 
 
 def start_switches(company: Company) -> None:
     community = secrets.token_hex(8)
-    for name in ["core", "floor"]:
-        network.start_switch(name, community)
+    network.start_switch("core", community)
+    floor = network.start_switch("floor", community)
     targets = [ADDRESS["core"], ADDRESS["floor"]]
     company.secret("snmp", community, [f"{target}:161" for target in targets])
     snmp = {"name": "lan", "targets": targets, "community_secret": "snmp", "roots": ["core"]}
@@ -61,7 +61,16 @@ def start_switches(company: Company) -> None:
 
     company.after_start.append(lambda: wait_until("both ends of both uplinks to be discovered", has_links))
     cables = [end for near, far, _ in network.CABLES if "floor" in near + far for end in (near, far)]
-    switch = cut("A switch with hosts behind it loses power", Page("network", FLOOR, "respon"), *cables)
+
+    def power_off() -> None:
+        set_links("down", *cables)
+        floor.kill()
+
+    def power_on() -> None:
+        set_links("up", *cables)
+        floor.start()
+
+    switch = Fault("A switch with hosts behind it loses power", Page("network", FLOOR, "respon"), power_off, power_on)
     company.faults |= {
         "switch": switch,
         "uplink": cut(

@@ -1,5 +1,5 @@
 //! Runs three mock clouds with sample resources until SIGINT or SIGTERM. Once they are ready, prints the shell exports
-//! needed to reach them. `AZURE_EXAMPLES` may name a directory with Microsoft's published example responses.
+//! needed to reach them.
 
 use std::io::Write;
 
@@ -13,11 +13,6 @@ async fn main() -> Result<()> {
         (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     let clouds = Clouds::start(Clouds::available().await?).await?;
     clouds.populate().await?;
-    if let Some(directory) =
-        std::env::var_os("AZURE_EXAMPLES").filter(|directory| !directory.is_empty())
-    {
-        clouds.add_azure_examples(directory.as_ref())?;
-    }
     let exports =
         clouds.environment().into_iter().map(|(name, value)| format!("export {name}='{value}'\n"));
     write!(std::io::stdout(), "{}", exports.collect::<String>())?;

@@ -1,9 +1,8 @@
 //! A mock of the Azure APIs that the source calls: subscriptions, Resource Graph, metrics, and a blob container with a
 //! billing export.
 
-use std::{fs, path::Path, sync::LazyLock};
+use std::sync::LazyLock;
 
-use anyhow::{Context, Result};
 use parking_lot::Mutex;
 use reqwest::Url;
 use serde_json::{Value, json};
@@ -106,52 +105,6 @@ impl Azure {
         let next = (from + PAGE_SIZE < found.len()).then(|| (from + PAGE_SIZE).to_string());
         json!({"totalRecords": found.len(), "count": rows.len(), "resultTruncated": "false", "data": rows, "$skipToken": next})
     }
-
-    /// Adds the resources from Microsoft's published example responses (azure-rest-api-specs), in directories named
-    /// after their providers. Resource Manager lists omit the data that Resource Graph joins in, so each VM gets the
-    /// example's instance view and availability status.
-    pub(super) fn add_examples(&self, directory: &Path) -> Result<()> {
-        let read = |name: &str| -> Result<Value> {
-            let path = directory.join(format!("Microsoft.{name}.json"));
-            let text = fs::read_to_string(&path)
-                .with_context(|| format!("cannot read {}", path.display()))?;
-            Ok(serde_json::from_str::<Value>(&text)?["responses"]["200"]["body"].take())
-        };
-        let view = read("Compute/VirtualMachine_Get_InstanceView")?;
-        let available = read("ResourceHealth/AvailabilityStatuses_ListBySubscriptionId")?["value"]
-            [0]["properties"]
-            .take();
-        for list in LISTS {
-            for mut row in read(list)?["value"].as_array().cloned().unwrap_or_default() {
-                row["id"] = in_test_subscription(row["id"].as_str().unwrap_or_default()).into();
-                if row["type"]
-                    .as_str()
-                    .is_some_and(|resource_type| resource_type.ends_with("/virtualMachines"))
-                {
-                    row["properties"]["instanceView"] = view.clone();
-                    self.rows.lock().push(health(&row, &available));
-                }
-                self.rows.lock().push(row);
-            }
-        }
-        Ok(())
-    }
-}
-
-const LISTS: [&str; 7] = [
-    "Compute/VirtualMachine_ListBySubscription_ByLocation",
-    "Compute/VirtualMachineScaleSet_ListBySubscription_ByLocation",
-    "Compute/VirtualMachineScaleSetVM_List_WithResiliencyView",
-    "Compute/Disk_ListBySubscription",
-    "Network/LoadBalancerListAll",
-    "Sql/ListVCoreDatabasesByServer",
-    "DBforPostgreSQL/ServersListBySubscription",
-];
-
-/// Moves an example's resource id into the test subscription and strips the braces of its placeholders.
-fn in_test_subscription(id: &str) -> String {
-    let rest = id.splitn(4, '/').nth(3).unwrap_or_default();
-    format!("/subscriptions/{SUBSCRIPTION}/{}", rest.replace(['{', '}'], ""))
 }
 
 fn metric(name: &str, value: f64) -> Value {

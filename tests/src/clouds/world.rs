@@ -1,6 +1,6 @@
 //! Sample resources and billing exports of a small company in three clouds.
 
-use std::{collections::BTreeMap, path::Path};
+use std::collections::BTreeMap;
 
 use anyhow::Result;
 use model::{Millis, WallTime, cost::Day};
@@ -136,15 +136,6 @@ impl Clouds {
                 text,
             )
             .await
-    }
-
-    /// Adds the resources from Microsoft's published example responses to Azure.
-    ///
-    /// # Errors
-    ///
-    /// Fails if an example is missing from the directory.
-    pub fn add_azure_examples(&self, directory: &Path) -> Result<()> {
-        self.azure.add_examples(directory)
     }
 
     async fn fill_google(&self) -> Result<()> {
