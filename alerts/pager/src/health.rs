@@ -30,6 +30,8 @@ const POLL_MARGIN: Millis = Millis::from_secs(15);
 /// Minimum time for which an agent, or a resource behind one, is UNKNOWN before it alerts. After a fault of a node, a
 /// silent agent becomes CRITICAL only once its time to reconnect has passed.
 const AGENT_WAIT: Millis = Millis::from_secs(180);
+/// A source that became unhealthy this long before its resource has alerted for another problem.
+const MAX_SOURCE_LEAD: Millis = Millis::from_secs(600);
 /// Maximum number of UNKNOWN resources per shard that get their own alert. The rest share one alert.
 const MAX_UNKNOWN_ALERTS: usize = 100;
 
@@ -69,7 +71,7 @@ impl HealthAlerts {
         let (mut cached, mut unnamed) = (std::mem::take(&mut self.cache), 0);
         for (shard, rows) in &resources.unhealthy {
             let origin = format!("health/{shard}");
-            let mut unchecked = unchecked(dispatcher, &origin, rows, now);
+            let mut unchecked = unchecked(dispatcher, &origin, rows, resources, now);
             unnamed += unchecked.drain(MAX_UNKNOWN_ALERTS.min(unchecked.len())..).count();
             let is_alerted = |row: &&Arc<Resource>| {
                 outage_level(row).is_some()
@@ -160,6 +162,7 @@ fn unchecked<'a>(
     dispatcher: &Dispatcher,
     origin: &str,
     rows: &'a [Arc<Resource>],
+    resources: &ResourceView<'_>,
     now: Now,
 ) -> Vec<&'a Arc<Resource>> {
     // Resources are UNKNOWN until their first check, which needs no alert record. A clock jump must not resolve an
@@ -171,11 +174,34 @@ fn unchecked<'a>(
     let has_lasted = |row: &&Arc<Resource>| {
         alerted.contains(row.id().as_str())
             || now.wall.0.abs_diff(row.state.health_since.0) >= unchecked_wait(row).0
+                && !is_reported_by_source(row, resources, now)
     };
     let found = rows.iter().filter(|row| is_unchecked(row) && row.state.suppressed_by.is_none());
     let mut found: Vec<_> = found.filter(has_lasted).collect();
     found.sort_by_key(|row| (!alerted.contains(row.id().as_str()), row.state.health_since));
     found
+}
+
+/// Returns true if the resource's feed has failed, as in an unreachable cloud region, and its source alerts for that.
+fn is_reported_by_source(row: &Resource, resources: &ResourceView<'_>, now: Now) -> bool {
+    let is_stale = row.spec.check.feed().is_some() && !row.state.health.can_go_stale();
+    source_of(row, resources).filter(|_| is_stale).is_some_and(|source| {
+        let since = source.state.health_since;
+        if source.status() == HealthStatus::Healthy {
+            // The source recovers before its resources do.
+            now.wall.0.abs_diff(since.0) < MINUTE.0
+        } else {
+            row.state.health_since.since(since) < MAX_SOURCE_LEAD
+        }
+    })
+}
+
+/// Returns the source that reports the health of a resource.
+fn source_of(row: &Resource, resources: &ResourceView<'_>) -> Option<Arc<Resource>> {
+    match &row.identity.owner {
+        Owner::Source(id) if !row.spec.check.is_probed() => (resources.lookup)(&id.parse().ok()?),
+        _ => None,
+    }
 }
 
 /// Returns the time for which a resource is UNKNOWN before it alerts.
@@ -234,12 +260,7 @@ fn poller(row: &Resource) -> Option<&str> {
 
 /// Returns the agent, host and source that deliver the results of a resource. Empty if a node obtains them.
 fn reporters(row: &Resource, resources: &ResourceView<'_>) -> Vec<ResourceId> {
-    let source = match &row.identity.owner {
-        Owner::Source(id) if !row.spec.check.is_probed() => {
-            id.parse().ok().and_then(|id| (resources.lookup)(&id))
-        }
-        _ => None,
-    };
+    let source = source_of(row, resources);
     let Some(agent) = &source.as_deref().unwrap_or(row).spec.probe_agent else { return Vec::new() };
     let source = source.as_ref().map(|source| source.id().clone());
     [agent_id(agent), host_id(agent)].into_iter().chain(source).collect()

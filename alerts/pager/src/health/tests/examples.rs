@@ -457,3 +457,28 @@ fn the_summary_names_a_device_whose_id_does_not() {
     let all = crate::health::text::annotations(&sim.rows[&id("192.0.2.2")], &effect);
     assert_eq!(all["summary"], "host:192.0.2.2 (floor) is CRITICAL: as the test says");
 }
+
+/// Returns a volume that becomes UNKNOWN this many seconds after its source has become WARNING.
+fn failed_feed_after(seconds: u64) -> Simulation {
+    let mut sim = one_chat();
+    sim.edit("volume", |row| row.identity.owner = Owner::Source(id("aws").to_string()));
+    sim.set("volume", Healthy);
+    sim.set("aws", Warning);
+    assert_eq!(sim.lines(seconds), ["chat +aws:warning"]);
+    sim.set("volume", Unknown);
+    sim
+}
+
+#[test]
+fn a_source_pages_for_its_unreadable_resources_until_it_has_recovered() {
+    let mut sim = failed_feed_after(120);
+    assert_eq!(sim.lines(900), NONE);
+    sim.set("aws", Healthy);
+    assert!(!sim.lines(50).concat().contains("volume"));
+    assert!(sim.lines(400).concat().contains("+volume:unknown"));
+}
+
+#[test]
+fn an_older_problem_of_a_source_hides_no_unreadable_resource() {
+    assert_eq!(failed_feed_after(900).lines(100), ["chat +volume:unknown"]);
+}
