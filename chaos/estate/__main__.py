@@ -42,6 +42,7 @@ def parse_arguments() -> argparse.Namespace:
     commands.add_parser("demo", parents=[estate])
     rounds = commands.add_parser("drill", parents=[estate])
     rounds.add_argument("rounds", nargs="*", default=drill.ROUNDS, help="such as: switch site+redis/leader")
+    rounds.add_argument("--hold", type=int, default=drill.HOLD_SECONDS, help="seconds per round; default: %(default)s")
     long = commands.add_parser("soak", parents=[estate])
     long.add_argument("--minutes", type=int, default=120, help="at least 4; default: %(default)s")
     long.add_argument("--checks", type=int, default=500, help="additional HTTP checks; default: %(default)s")
@@ -72,7 +73,7 @@ def execute(arguments: argparse.Namespace) -> bool:
         return soak.run(company, arguments.parts, arguments.minutes, arguments.checks, arguments.seed)
     parts.start(company, arguments.parts)
     if arguments.command == "drill":
-        return drill.run(company, arguments.rounds)
+        return drill.run(company, arguments.rounds, arguments.hold)
     menu.run(company)
     return True
 

@@ -21,8 +21,8 @@ ROUNDS = [
     "deploy+drain+release+stop-container+stop-instance+restart",
     "firmware",
 ]
-# Secondary alerts wait a minute, so a fault must last longer to show them. The same applies after a repair.
-HOLD_SECONDS = 100
+# Secondary alerts wait a minute after their detection, so a fault must last longer to show them. The same applies after a repair.
+HOLD_SECONDS = 130
 PAGE_TIMEOUT = 180
 
 
@@ -93,7 +93,7 @@ class Drill:
         with contextlib.suppress(EstateError):
             wait_until("notifications", have_arrived, PAGE_TIMEOUT)
 
-    def run_round(self, stages: str, hold: float = HOLD_SECONDS) -> None:
+    def run_round(self, stages: str, hold: float) -> None:
         outages: list[Outage] = []
         for stage in stages.split("/"):
             outages += [self.inject(name) for name in stage.split("+") if name in self.company.faults]
@@ -126,13 +126,13 @@ def fault_names(rounds: list[str]) -> set[str]:
     return set(re.split("[+/]", "+".join(rounds)))
 
 
-def run(company: Company, rounds: list[str]) -> bool:
+def run(company: Company, rounds: list[str], hold: float) -> bool:
     drill = Drill(company)
     if missing := sorted(fault_names(rounds) - company.faults.keys()):
         print(f"Not run, because their parts were left out: {', '.join(missing)}")
     try:
         for stages in rounds:
-            drill.run_round(stages)
+            drill.run_round(stages, hold)
         time.sleep(HOLD_SECONDS)
     finally:
         passed = drill.report()

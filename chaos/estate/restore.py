@@ -3,6 +3,7 @@
 import json
 import shutil
 import time
+import urllib.error
 import urllib.request
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
@@ -13,7 +14,7 @@ from urllib.parse import urlencode, urlsplit
 from . import system
 from .cluster import PORTS, Cluster, url
 from .company import Company
-from .system import Json, Process, Server, log, wait_until
+from .system import EstateError, Json, Process, Server, log, wait_until
 
 RESOURCES = "/api/v1/infrastructure/resources"
 
@@ -74,8 +75,17 @@ SINCE_0_3 = {
 
 
 def get(node: str, path: str) -> Any:
-    with urllib.request.urlopen(url(node) + path, timeout=30) as response:
-        return json.load(response)
+    """Reads from one node, and retries a 503 as a client should."""
+    for _ in range(5):
+        try:
+            with urllib.request.urlopen(url(node) + path, timeout=30) as response:
+                return json.load(response)
+        except urllib.error.HTTPError as error:
+            if error.code != 503:
+                raise
+            log(f"  retrying {path} on {node}: {error.read().decode()}")
+            time.sleep(1)
+    raise EstateError(f"{node} is unavailable for {path}")
 
 
 def query(expression: str, at: float) -> str:

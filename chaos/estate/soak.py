@@ -123,5 +123,5 @@ def run(company: Company, names: list[str], minutes: int, checks: int, seed: int
             done.set()
             paged = drill.report()
     verdicts = [paged, load.report(MIN_UPTIME), report_usage(samples)]
-    print(cluster.cli("events", "verify", "--pulsar", BROKER))
+    print(cluster.cli("events", "verify", "--pulsar", BROKER, "--admin-url", BROKER_ADMIN))
     return all(verdicts)

@@ -65,15 +65,15 @@ def samples(node: str, metric: str) -> dict[float, str]:
     return {at: value for series in result for at, value in series["values"]}
 
 
-def report_scrapes() -> bool:
+def report_scrapes(since: float) -> bool:
     problems = []
     for node in PORTS:
-        times = sorted(samples(node, "payments_failing"))
+        times = [since, *sorted(at for at in samples(node, "payments_failing") if at > since)]
         gaps = [(a, b - a) for a, b in itertools.pairwise(times) if b - a >= 1.9 * SCRAPE_SECONDS]
         problems += [f"{node}: none for {gap:.1f} s after {time.ctime(at)}" for at, gap in gaps]
-        if not times or times[-1] < time.time() - 2 * SCRAPE_SECONDS:
+        if times[-1] < time.time() - 2 * SCRAPE_SECONDS:
             problems.append(f"{node}: no recent sample")
-    return verdict(f"Scrapes, {len(times)}", problems)
+    return verdict(f"Scrapes, {len(times) - 1}", problems)
 
 
 def configure(company: Company) -> None:
@@ -183,8 +183,9 @@ def run(company: Company, old: Path) -> bool:
         cluster.cli("backup", "create", "old-backups")
         cluster.binary = new
         cluster.cli("backup", "verify", "old-backups")
+        start = time.time()
         roll(cluster, drill, old, new)
-        verdicts = [writer.report(), report_scrapes(), load.report(1), snapshot.report("upgrade")]
+        verdicts = [writer.report(), report_scrapes(start), load.report(1), snapshot.report("upgrade")]
         events = [f"{name}.events.jsonl" for name in PORTS]
         print(cluster.cli("events", "verify", *events))
         verdicts.append(restore.run(company))

@@ -26,7 +26,7 @@ def cut(title: str, page: Page, *ports: str) -> Fault:
 
 def start(company: Company) -> None:
     if not company.isolated:
-        raise UnavailableError("switches, agents and containers need root and namespaces; run `sudo make demo`")
+        raise UnavailableError("switches, agents and containers need root and namespaces")
     network.build()
     start_switches(company)
     company.config["listen"] = {"hosts": [ADDRESS["monitor"]]}
