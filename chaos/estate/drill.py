@@ -21,7 +21,8 @@ ROUNDS = [
     "deploy+drain+release+stop-container+stop-instance+restart",
     "firmware",
 ]
-# Secondary alerts wait a minute after their detection, so a fault must last longer to show them. The same applies after a repair.
+# Secondary alerts wait a minute after their detection, so a fault must last longer to show them.
+# The same applies after a repair.
 HOLD_SECONDS = 130
 PAGE_TIMEOUT = 180
 
