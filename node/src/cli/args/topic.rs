@@ -20,7 +20,7 @@ const BROKER: &str = "broker";
 #[derive(Debug, Clone, Args)]
 #[cfg_attr(not(any(feature = "kafka", feature = "pulsar")), allow(dead_code))]
 pub(crate) struct TopicArgs {
-    /// Topic name [default: persistent://public/default/infrastructure-status in Pulsar, infrastructure.status in Kafka]
+    /// Topic name, in Pulsar [default: persistent://public/default/infrastructure-status] or Kafka [default: infrastructure.status]
     #[arg(help_heading = TOPIC, long, value_name = "TOPIC", requires = BROKER)]
     topic: Option<String>,
     /// CA certificates (PEM) to verify the broker with [default: the system's]
