@@ -61,7 +61,7 @@ SINCE_0_2 = {
     "uptime": View("/api/v1/uptime/endpoint:acknowledged/timeline", "CRITICAL", "to duration_seconds", True),
 }
 SINCE_0_3 = {
-    "agents": View("/api/v1/agents", "connection", "since spool_bytes"),
+    "agents": View("/api/v1/agents", "connection", "node since spool_bytes"),
     "agent tokens": View("/api/v1/agent-tokens", "expires"),
     "ping URL": View(f"{RESOURCES}/job:nightly/ping", "/ping/"),
     "receivers": View("/api/v1/receivers", "added"),
