@@ -418,13 +418,8 @@ impl Client {
             (true, _) => format!("cannot connect to {base}: {}", root_cause(error)),
             _ => format!("the connection to {base} was interrupted: {}", root_cause(error)),
         };
-        let socket = if base.scheme() == "unix" {
-            "; a node has a local socket only if its configuration has `auth`"
-        } else {
-            ""
-        };
         CliError::Unreachable(format!(
-            "{what}\nstart a node with `bellwether run`, or select another with --server URL or BELLWETHER_SERVER{socket}"
+            "{what}\nstart a node with `bellwether run`, or select another with --server URL or BELLWETHER_SERVER"
         ))
     }
 }
