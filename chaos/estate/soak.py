@@ -18,7 +18,7 @@ from .cluster import PORTS, Cluster
 from .company import Company
 from .drill import Drill
 from .load import Load
-from .system import Process, Server, component, log, repeat, wait_until
+from .system import EstateError, Process, Server, component, log, repeat, wait_until
 
 MIN_UPTIME = 0.9999
 # This node is only paused, so that one process's usage covers the whole run.
@@ -111,17 +111,24 @@ def run(company: Company, names: list[str], minutes: int, checks: int, seed: int
             samples.append({name: usage(cluster, name) for name in PORTS})
             Path("usage.json").write_text(json.dumps(samples))
 
+    completed = True
     with ThreadPoolExecutor() as pool:
         nodes = pool.submit(disturb_nodes)
         try:
             for fault in itertools.takewhile(lambda _: not nodes.done(), sequence if faults else []):
                 recent = {outage.name for outage in drill.outages if outage.repaired > time.time() - FLAP_SECONDS}
-                if fault not in LINK_FAULTS or not recent & LINK_FAULTS:
+                if fault in LINK_FAULTS and recent & LINK_FAULTS:
+                    continue
+                # One failed round must not discard hours of other measurements.
+                try:
                     drill.run_round(fault, hold=30)
+                except EstateError as error:
+                    log(f"The round `{fault}` failed: {error}")
+                    completed = False
             nodes.result()
         finally:
             done.set()
             paged = drill.report()
-    verdicts = [paged, load.report(MIN_UPTIME), report_usage(samples)]
+    verdicts = [completed, paged, load.report(MIN_UPTIME), report_usage(samples)]
     print(cluster.cli("events", "verify", "--pulsar", BROKER, "--admin-url", BROKER_ADMIN))
     return all(verdicts)
