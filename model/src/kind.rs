@@ -63,7 +63,7 @@ pub trait Check: DeserializeOwned + 'static {
     const INHERITS_ON_AGENTS: bool = false;
     /// False if the kind cannot have a `probe_region`.
     const RUNS_IN_REGIONS: bool = !Self::IS_SOURCE;
-    /// The interval that replaces the built-in default, for a kind whose targets need a slower pace.
+    /// The shortest default interval, for a kind whose targets need a slower pace.
     const INTERVAL: Option<Millis> = None;
 
     /// Rejects combinations of keys that conflict. A key whose own value was rejected is `null`.

@@ -36,3 +36,14 @@ fn invalid_url_gets_one_error_that_does_not_repeat_it() {
         assert!(problems[0].contains(expected) && !problems[0].contains("s3cret"), "{problems:?}");
     }
 }
+
+#[test]
+fn short_default_interval_does_not_apply_to_ntp() {
+    for (default, own, expected) in [("5s", "", 64), ("5m", "", 300), ("5m", ", interval: 8s", 8)] {
+        let text = format!(
+            "defaults: {{interval: {default}}}\nresources: [{{type: SERVICE, name: a, url: 'ntp://a'{own}}}]\n"
+        );
+        let interval = Files::new(&[("b.yaml", &text)]).load().value.resources[0].interval;
+        assert_eq!(interval, model::Millis::from_secs(expected), "{text}");
+    }
+}

@@ -60,10 +60,10 @@ impl Default for Defaults {
 }
 
 impl Defaults {
-    /// Returns the kind's own interval, if it has one and these defaults leave the built-in interval unchanged.
+    /// Returns the default interval, or the kind's own if that is longer.
     #[must_use]
     pub fn interval_of(&self, kind: &crate::kind::Kind) -> Millis {
-        kind.interval.filter(|_| self.interval == Self::default().interval).unwrap_or(self.interval)
+        kind.interval.map_or(self.interval, |own| own.max(self.interval))
     }
 
     /// Decodes the `defaults:` section of a configuration.
