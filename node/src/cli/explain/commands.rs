@@ -73,6 +73,8 @@ fn option(argument: &Arg) -> String {
     let help = help.unwrap_or_default();
     // A default that clap does not know is written at the end of the help text.
     let described = help.strip_suffix(']').and_then(|help| help.rsplit_once(" [default: "));
+    // Several defaults make sense only within their sentence.
+    let described = described.filter(|(rest, _)| !rest.contains(" [default: "));
     let (help, default) = described.unwrap_or((help.as_str(), ""));
     let (mut help, mut default) = (sentence(help), default.to_owned());
     if argument.get_action().takes_values() && !argument.get_default_values().is_empty() {
