@@ -4,12 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use kit::{ProbeResult, diagnoses::DiagnosisStore};
 use model::{
-    Health, Metrics, Owner, Resource, ResourceId, ResourceSpec, ShardTime, WallTime,
-    diagnosis::Diagnosis,
-    health::{Input, RULES},
-    resource::{Identity, ResourceState},
-    schedule::Epoch,
-    slots::Ledger,
+    Metrics, Resource, ResourceId, ResourceSpec, ShardTime, diagnosis::Diagnosis, health::Input,
 };
 use parking_lot::Mutex;
 
@@ -36,35 +31,14 @@ impl Diagnoses {
             }
             _ => return,
         };
-        let mut health = Health::with_rules(RULES);
+        let mut row = Resource::detached(Arc::clone(spec));
         let input = Input::Observed(outcome.clone(), Metrics::default());
-        health.observe(&spec.policy, ShardTime(0), &input);
-        rows.insert(spec.id.clone(), Arc::new(row(spec, health, diagnosis)));
+        row.state.health.observe(&spec.policy, ShardTime(0), &input);
+        row.state.diagnosis = Some(diagnosis);
+        rows.insert(spec.id.clone(), Arc::new(row));
     }
 
     pub(crate) fn retain(&self, is_assigned: impl Fn(&ResourceId) -> bool) {
         self.0.lock().retain(|id, _| is_assigned(id));
     }
-}
-
-fn row(spec: &Arc<ResourceSpec>, health: Health, diagnosis: Arc<Diagnosis>) -> Resource {
-    let (incarnation, generation, sequence, changed, term) = Default::default();
-    let state = ResourceState {
-        health,
-        diagnosis: Some(diagnosis),
-        job: None,
-        ledger: Ledger::new(Epoch::new(0, ShardTime(0), spec.interval, &spec.id)),
-        metrics: Metrics::default(),
-        last_updated: WallTime(0),
-        health_since: WallTime(0),
-        heard: ShardTime(0),
-        sequence,
-        changed,
-        term,
-        pushed_at: None,
-        suppressed_by: None,
-        missed: None,
-    };
-    let identity = Identity { owner: Owner::Api, incarnation, generation, config_version: 0 };
-    Resource { spec: Arc::clone(spec), identity, state }
 }

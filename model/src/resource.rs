@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Generation, Health, HealthStatus, Incarnation, Metrics, Miss, Pairs, ResourceId, ResourceSpec,
-    Revision, Sequence, ShardTime, Term, WallTime, diagnosis::Diagnosis, schema_evolution,
-    slots::Ledger,
+    Revision, Sequence, ShardTime, Term, WallTime, diagnosis::Diagnosis, health::RULES,
+    schedule::Epoch, schema_evolution, slots::Ledger,
 };
 
 /// Labels by key, as in Kubernetes.
@@ -207,6 +207,30 @@ pub struct ResourceState {
 schema_evolution::marked!(ResourceState, "ResourceState");
 
 impl Resource {
+    /// Creates a resource that no shard stores, for agents and tests. Its times and counters are zero.
+    #[must_use]
+    pub fn detached(spec: Arc<ResourceSpec>) -> Self {
+        let (incarnation, generation, sequence, changed, term) = Default::default();
+        let state = ResourceState {
+            health: Health::with_rules(RULES),
+            metrics: Metrics::default(),
+            last_updated: WallTime(0),
+            heard: ShardTime(0),
+            pushed_at: None,
+            health_since: WallTime(0),
+            sequence,
+            changed,
+            ledger: Ledger::new(Epoch::new(0, ShardTime(0), spec.interval, &spec.id)),
+            suppressed_by: None,
+            term,
+            missed: None,
+            diagnosis: None,
+            job: None,
+        };
+        let identity = Identity { owner: Owner::Api, incarnation, generation, config_version: 0 };
+        Self { spec, identity, state }
+    }
+
     /// Returns the resource's id.
     #[must_use]
     pub fn id(&self) -> &ResourceId {

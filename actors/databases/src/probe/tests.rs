@@ -4,14 +4,8 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use kit::ProbeResult;
 use model::{
-    CheckSpec, Health, HealthStatus, Metrics, Outcome, Owner, Resource, ResourceId, ResourceSpec,
-    ResourceType, ShardTime, WallTime,
-    check::RunsOn,
-    diagnosis::Diagnosis,
-    health::Input,
-    resource::{Identity, ResourceState},
-    schedule::Epoch,
-    slots::Ledger,
+    CheckSpec, HealthStatus, Metrics, Outcome, Resource, ResourceId, ResourceSpec, ResourceType,
+    ShardTime, WallTime, check::RunsOn, diagnosis::Diagnosis, health::Input,
 };
 use serde_json::{Map, json};
 
@@ -105,34 +99,11 @@ impl Cluster {
         let id = ResourceId::from_natural(name);
         let mut spec = ResourceSpec::fed(id, ResourceType::Database, name, "");
         spec.check = CheckSpec::new("db", &json!({}), RunsOn::Anywhere);
-        let mut health = Health::with_rules(model::health::RULES);
-        health.observe(&spec.policy, ShardTime(0), &Input::Observed(outcome, Metrics::default()));
-        let epoch = Epoch {
-            number: 0,
-            start: ShardTime(0),
-            interval: spec.interval,
-            phase: Default::default(),
-        };
-        let state = ResourceState {
-            health,
-            diagnosis: Some(diagnosis),
-            job: None,
-            ledger: Ledger::new(epoch),
-            metrics: Metrics::default(),
-            last_updated: WallTime(0),
-            health_since: WallTime(0),
-            heard: ShardTime(0),
-            sequence: Default::default(),
-            changed: Default::default(),
-            term: Default::default(),
-            pushed_at: None,
-            suppressed_by: None,
-            missed: None,
-        };
-        let (incarnation, generation) = Default::default();
-        let identity =
-            Identity { owner: Owner::Config, incarnation, generation, config_version: 0 };
-        self.rows.insert(name, Arc::new(Resource { spec: Arc::new(spec), identity, state }));
+        let mut row = Resource::detached(Arc::new(spec));
+        let input = Input::Observed(outcome, Metrics::default());
+        row.state.health.observe(&row.spec.policy, ShardTime(0), &input);
+        row.state.diagnosis = Some(diagnosis);
+        self.rows.insert(name, Arc::new(row));
     }
 
     /// Cuts `b` off for a minute, and returns its health.

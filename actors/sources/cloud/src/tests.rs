@@ -14,14 +14,7 @@ use kit::{
     Probe, ProbeResult,
     source::{DiscoveredResource, FeedState, Listener, ResourceLookup, Source},
 };
-use model::{
-    Health, Outcome, Owner, Resource, ResourceId,
-    health::Input,
-    resource::{Identity, ResourceState},
-    schedule::Epoch,
-    slots::Ledger,
-    spec::MAX_LABELS,
-};
+use model::{Outcome, Resource, ResourceId, health::Input, spec::MAX_LABELS};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
@@ -232,36 +225,10 @@ impl Fixture {
     /// Returns a resource as the shards would store it.
     pub(crate) fn row(&self, name: &str) -> Arc<Resource> {
         let DiscoveredResource { spec, sighting, .. } = self.found(name);
-        let mut health = Health::with_rules(model::health::RULES);
-        health.observe(&spec.policy, model::ShardTime(0), &Input::Seen(sighting.clone()));
-        let identity = Identity {
-            owner: Owner::Api,
-            incarnation: Default::default(),
-            generation: Default::default(),
-            config_version: 0,
-        };
-        let state = ResourceState {
-            health,
-            metrics: sighting.metrics,
-            last_updated: Default::default(),
-            heard: Default::default(),
-            pushed_at: None,
-            health_since: Default::default(),
-            sequence: Default::default(),
-            changed: Default::default(),
-            ledger: Ledger::new(Epoch {
-                number: 0,
-                start: Default::default(),
-                interval: spec.interval,
-                phase: Default::default(),
-            }),
-            suppressed_by: None,
-            term: Default::default(),
-            missed: None,
-            diagnosis: None,
-            job: None,
-        };
-        Arc::new(Resource { spec: Arc::new(spec), identity, state })
+        let mut row = Resource::detached(Arc::new(spec));
+        row.state.metrics = sighting.metrics.clone();
+        row.state.health.observe(&row.spec.policy, model::ShardTime(0), &Input::Seen(sighting));
+        Arc::new(row)
     }
 }
 

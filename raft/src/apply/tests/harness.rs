@@ -3,8 +3,8 @@
 use std::{ops::ControlFlow, sync::Arc};
 
 use model::{
-    CheckSpec, HealthStatus, Millis, Miss, NodeId, Offset, Outcome, Owner, Policy, Resource,
-    ResourceSpec, ResourceType, Revision, ShardTime, Term, WallTime,
+    CheckSpec, HealthStatus, Millis, Miss, NodeId, Offset, Outcome, Owner, Resource, ResourceSpec,
+    Revision, ShardTime, Term, WallTime,
     check::RunsOn,
     coverage::{Coverage, EpochSpan},
     delivery::Change,
@@ -290,30 +290,9 @@ impl Harness {
 }
 
 pub(super) fn spec(id: &str) -> ResourceSpec {
-    ResourceSpec {
-        id: id.parse().unwrap(),
-        resource_type: ResourceType::Endpoint,
-        name: id.to_owned(),
-        namespace: None,
-        cluster_id: None,
-        labels: [("team", "shop".into())].into_iter().collect(),
-        region: None,
-        depends_on: Vec::new(),
-        check: CheckSpec::new("tcp", &json!({"address": "127.0.0.1:1"}), RunsOn::Anywhere),
-        interval: Millis::from_secs(1),
-        timeout: Millis::from_secs(1),
-        description: None,
-        probe_region: None,
-        probe_agent: None,
-        depends_on_any: Vec::new(),
-        policy: Policy {
-            failures: 1,
-            successes: 1,
-            stale_after: Millis::from_secs(3),
-            thresholds: Default::default(),
-            flapping: None,
-        },
-    }
+    let mut spec = crate::fixture::spec(id);
+    spec.policy.stale_after = Millis::from_secs(3);
+    spec
 }
 
 #[derive(Debug, Clone)]

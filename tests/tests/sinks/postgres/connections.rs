@@ -9,13 +9,10 @@ use kit::{
     testing::{batch, cluster},
 };
 use model::{
-    Health, Kinds, Offset, Owner, Resource, ResourceId, ShardId, ShardTime, WallTime,
+    Kinds, Offset, Resource, ResourceId, ShardId, WallTime,
     decode::Problems,
     event::ClusterIdentity,
     kind::Kind,
-    resource::{Identity, ResourceState},
-    schedule::Epoch,
-    slots::Ledger,
     spec::{Defaults, Origin, SpecDecoder},
 };
 use parking_lot::Mutex;
@@ -54,25 +51,7 @@ impl Replica {
             json!({"type": "HOST", "name": format!("n{number}"), "check": {"push": {"ttl": "1h"}}});
         let mut spec = decoder.decode(&declaration, "", None, &Problems::default()).expect("valid");
         spec.name = name.to_owned();
-        let (incarnation, generation, sequence, changed, term) = Default::default();
-        let state = ResourceState {
-            health: Health::with_rules(model::health::RULES),
-            ledger: Ledger::new(Epoch::new(0, ShardTime(0), spec.interval, &spec.id)),
-            metrics: Default::default(),
-            last_updated: WallTime(0),
-            health_since: WallTime(0),
-            heard: ShardTime(0),
-            sequence,
-            changed,
-            term,
-            diagnosis: None,
-            job: None,
-            pushed_at: None,
-            suppressed_by: None,
-            missed: None,
-        };
-        let identity = Identity { owner: Owner::Api, incarnation, generation, config_version: 0 };
-        let resource = Resource { spec: Arc::new(spec), identity, state };
+        let resource = Resource::detached(Arc::new(spec));
         self.0.lock().insert(resource.id().clone(), Arc::new(resource));
     }
 }

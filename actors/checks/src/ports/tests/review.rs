@@ -4,14 +4,10 @@ use std::sync::Arc;
 
 use kit::ProbeResult;
 use model::{
-    Health,
     HealthStatus::{self, Healthy, Warning},
-    Metrics, Outcome, Owner, Resource, ShardTime, WallTime,
-    health::{Input, RULES},
+    Metrics, Outcome, Resource, ShardTime, WallTime,
+    health::Input,
     ports::{ACCEPTED, Inventory, Listener, REVOKED},
-    resource::{Identity, ResourceState},
-    schedule::Epoch,
-    slots::Ledger,
 };
 use serde_json::{Value, json};
 
@@ -30,25 +26,7 @@ struct Stored {
 impl Stored {
     fn new(keys: &Value) -> Self {
         let spec = Arc::new(spec(&json!({"ports": keys})));
-        let (incarnation, generation, sequence, changed, term) = Default::default();
-        let state = ResourceState {
-            health: Health::with_rules(RULES),
-            diagnosis: None,
-            job: None,
-            ledger: Ledger::new(Epoch::new(0, ShardTime(0), spec.interval, &spec.id)),
-            metrics: Metrics::default(),
-            last_updated: WallTime(0),
-            health_since: WallTime(0),
-            heard: ShardTime(0),
-            sequence,
-            changed,
-            term,
-            pushed_at: None,
-            suppressed_by: None,
-            missed: None,
-        };
-        let identity = Identity { owner: Owner::Api, incarnation, generation, config_version: 0 };
-        Self { resource: Resource { spec, identity, state }, decisions: Vec::new(), now: 0 }
+        Self { resource: Resource::detached(spec), decisions: Vec::new(), now: 0 }
     }
 
     fn scan(&mut self, open: &str) -> HealthStatus {
