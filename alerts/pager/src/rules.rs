@@ -84,6 +84,17 @@ fn independent_batches(rules: &[Rule]) -> Vec<Range<usize>> {
     all
 }
 
+/// Returns whether the cluster was just restored from a backup without samples, or `None` until the history is open.
+/// Any earlier restore shows as an evaluation gap.
+fn is_restored_without_samples(shared: &Shared, now: WallTime) -> Option<bool> {
+    // The incarnation of a restored cluster is the time of the restore, in seconds.
+    let restored = shared.shards.cluster().incarnation.saturating_mul(1_000).cast_signed();
+    if now.0.abs_diff(restored) > EVALUATION_GAP.0 {
+        return Some(false);
+    }
+    Some(shared.history.store().ok()?.series(&[], &(0..=restored), 1).is_empty())
+}
+
 pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), number: usize) {
     let group = &settings.rules[number];
     let (interval, batches) =
@@ -91,6 +102,7 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), n
     let mut written_series: Vec<WrittenSeries> =
         group.rules.iter().map(|_| WrittenSeries::default()).collect();
     let (mut refilled, mut held_until) = (ShardTime(0), ShardTime(0));
+    let (started, mut lacks_samples) = (leader.now().wall, None);
     loop {
         let now = leader.now();
         let wait = Millis(interval.0 - now.wall.0.cast_unsigned() % interval.0);
@@ -111,6 +123,12 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), n
             .is_some_and(|(last, _)| last.0.abs_diff(slot.wall.0) > interval.0 + EVALUATION_GAP.0)
         {
             refilled = slot.time.plus(GAP_GRACE);
+        }
+        if lacks_samples.is_none() {
+            lacks_samples = is_restored_without_samples(&leader.shared, started);
+            if lacks_samples == Some(true) {
+                refilled = slot.time.plus(GAP_GRACE);
+            }
         }
         if stored_rules::is_disconnected(&leader.shared.shards, group) {
             held_until = slot.time.plus(GAP_GRACE);
