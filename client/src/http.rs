@@ -16,6 +16,8 @@ use reqwest::{
     redirect::{Attempt, Policy},
 };
 
+use crate::tls::TlsOptions;
+
 pub use redact::{Redactor, send};
 pub use target::{TargetClient, probe_error};
 
@@ -118,9 +120,16 @@ impl Builder {
     /// [`Self::build_for_target`]. Blocks while it reads the system's CAs.
     ///
     /// # Errors
-    /// A certificate or the proxy is invalid, or the system has no CAs.
+    /// A certificate or the proxy is invalid, or there is a client certificate and no CA.
     pub fn build(self) -> reqwest::Result<Client> {
-        self.into_reqwest()?.build()
+        self.clone().into_reqwest()?.build().or_else(|error| {
+            if self.ca_certificates.is_some() || self.identity.is_some() || self.tls.is_some() {
+                return Err(error);
+            }
+            // reqwest requires the system's CAs even for plain HTTP. Our verifier requires them only in a handshake.
+            let Ok(tls) = TlsOptions::default().config() else { return Err(error) };
+            Self { tls: Some(Arc::new(tls)), ..self }.into_reqwest()?.build()
+        })
     }
 
     fn into_reqwest(self) -> reqwest::Result<ClientBuilder> {

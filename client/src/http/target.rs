@@ -40,7 +40,7 @@ impl Builder {
     /// The policy rejects the IP address in `base`, or the settings are invalid. A proxy or a Unix socket is invalid
     /// here, because the policy could not see where the connection ends.
     pub fn build_for_target(
-        self,
+        mut self,
         client: &Arc<Client>,
         declared: Origin,
         base: &Url,
@@ -59,6 +59,10 @@ impl Builder {
         };
         if let Host::Address(ip) = Host::parse(host) {
             client.dialer(declared).permit(SocketAddr::new(ip, port))?;
+        }
+        if base.scheme() == "http" {
+            // Plain HTTP must work on a system without CAs.
+            self.ca_certificates = Some(Vec::new());
         }
         let timeout = self.connect_timeout.unwrap_or(RESOLVE_TIMEOUT);
         let resolver = PolicyResolver { client: Arc::clone(client), declared, port, timeout };

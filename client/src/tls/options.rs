@@ -89,11 +89,15 @@ impl TlsOptions {
                     .and_then(|found| ChainVerifier::from_ca_file(found, provider))
                     .ok_or("the CA file contains no usable PEM certificate")?,
             ),
-            None => ChainVerifier::of(&rustls_native_certs::load_native_certs().certs, provider),
+            None => system_verifier(provider),
         };
         let name = self.server_name.as_deref().map(Identity::new).transpose()?;
         Ok(Verification::Immediate(Trust { chain, name, describes_errors }))
     }
+}
+
+fn system_verifier(provider: &CryptoProvider) -> Option<ChainVerifier> {
+    ChainVerifier::of(&rustls_native_certs::load_native_certs().certs, provider)
 }
 
 /// Pairs a certificate with its key. rustls's own comparison rejects certificates of version 1.
@@ -146,7 +150,14 @@ impl Trust {
     ) -> Result<(), Error> {
         let no_roots =
             "this system has no root certificates; install ca-certificates or set ca_file";
-        let verifier = self.chain.as_ref().ok_or_else(|| Error::General(no_roots.to_owned()))?;
+        // Clients are cached, and the system's CAs may have been installed since this one was built.
+        let installed = if self.chain.is_none() {
+            system_verifier(&aws_lc_rs::default_provider())
+        } else {
+            None
+        };
+        let verifier = self.chain.as_ref().or(installed.as_ref());
+        let verifier = verifier.ok_or_else(|| Error::General(no_roots.to_owned()))?;
         let name = self.name.as_ref().map_or_else(|| host.to_owned(), |own| own.name.clone());
         let mut chain = vec![leaf.clone().into_owned()];
         chain.extend(others.iter().map(|other| other.clone().into_owned()));

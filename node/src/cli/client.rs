@@ -111,13 +111,7 @@ impl Client {
             unix_socket: socket.clone(),
             ..Builder::default()
         };
-        let build = |read_timeout| match builder(read_timeout).build() {
-            // Plain HTTP must also work on a machine without trusted CA certificates.
-            Err(_) if base.scheme() == "http" => {
-                Builder { ca_certificates: Some(Vec::new()), ..builder(read_timeout) }.build()
-            }
-            built => built,
-        };
+        let build = |read_timeout| builder(read_timeout).build();
         let rejected = |e| CliError::Failed(format!("cannot set up HTTPS: {}", root_cause(&e)));
         let (http, http_long_timeout) =
             (build(IDLE_TIMEOUT).map_err(rejected)?, build(APPLY_TIMEOUT).map_err(rejected)?);

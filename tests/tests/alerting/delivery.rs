@@ -184,3 +184,17 @@ async fn the_alertmanager_api_enforces_roles_and_an_acknowledge_link_needs_none(
     ensure!(node.cli_via_socket(&["audit", "list", "-o", "json"])?.contains("FollowLink"));
     Ok(())
 }
+
+#[tokio::test]
+async fn a_plain_http_receiver_is_notified_on_a_system_without_ca_certificates() -> Result<()> {
+    let to = ok_receiver()?;
+    let files = Files::new(json!({"receivers": [webhook("team", &to)]}))?;
+    let mut node = Node::prepare(&files.config(json!({})))?;
+    for variable in ["SSL_CERT_FILE", "SSL_CERT_DIR"] {
+        node.launcher().set(variable, "/nonexistent");
+    }
+    node.launch().await?;
+    post(&node.client(), &[json!({"alertname": "A"})], true).await?;
+    assert_eq!(calls(&to, "/team", 1).await?[0].body["status"], "firing");
+    Ok(())
+}
