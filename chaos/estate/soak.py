@@ -29,8 +29,8 @@ OUTAGE_SECONDS = 15
 LINK_FAULTS, FLAP_SECONDS = {"switch", "firmware", "uplink", "host"}, 660
 BROKER, BROKER_ADMIN = "pulsar://127.0.0.1:7460", "http://127.0.0.1:7461"
 TOPIC = "persistent://public/default/infrastructure-status"
-# The growth from the third to the last quarter that counts as flat, in addition to 10 %. For memory and disk, it is
-# about one memtable.
+# The growth in the last quarter that counts as flat, in addition to 10 %. For memory and disk, it is about one
+# memtable.
 ALLOWANCES = {"memory, MiB": 16, "threads": 4, "open files": 16, "files on disk": 16, "disk, MiB": 32}
 
 
@@ -87,7 +87,8 @@ def report_usage(samples: list[dict[str, dict[str, float]]]) -> bool:
     for name, (metric, allowance) in itertools.product(PORTS, ALLOWANCES.items()):
         values = [sample[name][metric] for sample in samples]
         medians = [statistics.median(values[count * n // 4 : count * (n + 1) // 4]) for n in range(4)]
-        verdicts.append(medians[3] <= medians[2] * 1.1 + allowance)
+        # Connections move between the nodes with leadership, so one quarter alone can be low.
+        verdicts.append(medians[3] <= max(medians[1:3]) * 1.1 + allowance)
         print(f"| {name} | {metric} | {', '.join(f'{m:.0f}' for m in medians)} | {'yes' if verdicts[-1] else 'NO'} |")
     return all(verdicts)
 
