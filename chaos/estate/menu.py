@@ -1,7 +1,9 @@
 """The interactive demo."""
 
-import signal
+import select
 import sys
+import time
+from collections.abc import Iterator
 from pathlib import Path
 
 from .cluster import url
@@ -18,6 +20,16 @@ def show(company: Company, active: set[str]) -> None:
     log("\nType a name to start it, and again to end it. Enter shows this menu. Ctrl-C stops everything.")
 
 
+def read_lines() -> Iterator[str]:
+    """Polls standard input, because a Ctrl-C that another thread receives would not interrupt a blocking read."""
+    with open(sys.stdin.fileno(), "rb", buffering=0, closefd=False) as stdin:
+        while True:
+            if select.select([stdin], [], [], 0.5)[0]:
+                if not (line := stdin.readline()):
+                    return
+                yield line.decode(errors="replace")
+
+
 def run(company: Company) -> None:
     log(f"\nDashboard      {url('n1')}/ui/ (the other nodes: {url('n2')}, {url('n3')})")
     if "status_pages" in company.config:
@@ -26,7 +38,7 @@ def run(company: Company) -> None:
     log(f"Chat           appears below, and in full in chat.log\nFiles          {Path.cwd()}")
     active: set[str] = set()
     show(company, active)
-    for line in sys.stdin:
+    for line in read_lines():
         name = line.strip().lower()
         if not name:
             show(company, active)
@@ -39,5 +51,5 @@ def run(company: Company) -> None:
                 log(f"{'Started' if name in active else 'Ended'}: {fault.title}")
             except (EstateError, OSError) as error:
                 log(f"{name} failed, perhaps because of another active fault: {error}")
-    if not sys.stdin.isatty():
-        signal.pause()
+    while not sys.stdin.isatty():
+        time.sleep(0.5)
