@@ -20,7 +20,8 @@ pub(crate) async fn follow(shards: Shards) {
     }
 }
 
-async fn end_orphans(shards: &Shards) -> Result<(), Box<dyn Error + Send + Sync>> {
+/// Ends the pauses whose resources no longer exist.
+pub(crate) async fn end_orphans(shards: &Shards) -> Result<(), Box<dyn Error + Send + Sync>> {
     for view in shards.maintenance().await?.value {
         let Some(id) = view.window.resource_ids.first() else { continue };
         // The local replica may lag, so the shard's leader confirms the removal.

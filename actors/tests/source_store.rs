@@ -5,11 +5,15 @@ use std::{sync::Arc, time::Duration};
 use bellwether_actors::feed;
 use futures_util::future::{BoxFuture, pending};
 use kit::source::{Feed, Listener, ResourceLookup, Source};
-use model::{CheckSpec, Owner, ResourceId, ResourceSpec, ResourceType, check::RunsOn};
+use model::{
+    CheckSpec, HealthStatus, Owner, ResourceId, ResourceSpec, ResourceType, WallTime,
+    check::RunsOn, maintenance::Maintenance, pause,
+};
 use raft::{Options, Precondition, Registration, Shards};
 use serde_json::{Value, json};
 use tokio::{
     sync::{Notify, mpsc},
+    task::JoinHandle,
     time::timeout,
 };
 
@@ -50,35 +54,84 @@ impl Source for Writer {
     }
 }
 
+/// Shards with one source, and the reports of its runs.
+struct Fixture {
+    shards: Shards,
+    reports: mpsc::Sender<Value>,
+    reported: mpsc::Receiver<Value>,
+}
+
+impl Fixture {
+    async fn new() -> Self {
+        let shards = Shards::open(Options::in_memory("t", 4)).await.unwrap();
+        let spec = spec(&ResourceId::of_source("s"));
+        let registration =
+            Registration { spec, owner: Owner::Config, precondition: Precondition::None };
+        shards.declare(registration, None).await.unwrap();
+        let (reports, reported) = mpsc::channel(4);
+        Self { shards, reports, reported }
+    }
+
+    fn start(&self, name: &'static str) -> (Arc<Writer>, JoinHandle<()>) {
+        let writer = Arc::new(Writer { name, again: Notify::new(), reports: self.reports.clone() });
+        let (shards, source) = (self.shards.clone(), Arc::clone(&writer) as Arc<dyn Source>);
+        let run = async move { feed(&shards, &ResourceId::of_source("s"), &source).await };
+        (writer, tokio::spawn(run))
+    }
+
+    async fn next_report(&mut self) -> Value {
+        timeout(Duration::from_secs(20), self.reported.recv()).await.unwrap().unwrap()
+    }
+
+    async fn pause(&self, id: &ResourceId) {
+        let name = pause::window_name(id);
+        let window = Maintenance {
+            name: name.clone(),
+            selector: None,
+            resource_ids: [id.clone()].into(),
+            starts_at: self.shards.now(),
+            ends_at: WallTime::MAX,
+            reason: String::new(),
+        };
+        self.shards.set_maintenance(&name, Some(window), None).await.unwrap().unwrap();
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_later_run_inherits_the_checkpoint_and_fences_off_the_earlier_one() {
-    let (shards, id) =
-        (Shards::open(Options::in_memory("t", 4)).await.unwrap(), ResourceId::of_source("s"));
-    let registration =
-        Registration { spec: spec(&id), owner: Owner::Config, precondition: Precondition::None };
-    shards.declare(registration, None).await.unwrap();
-    let (reports, mut reported) = mpsc::channel(4);
-    let start = |name| {
-        let writer = Arc::new(Writer { name, again: Notify::new(), reports: reports.clone() });
-        let (shards, id, source) =
-            (shards.clone(), id.clone(), Arc::clone(&writer) as Arc<dyn Source>);
-        (writer, tokio::spawn(async move { feed(&shards, &id, &source).await }))
-    };
-    let mut next =
-        async || timeout(Duration::from_secs(20), reported.recv()).await.unwrap().unwrap();
-    let (first, first_run) = start("a");
-    assert_eq!(next().await, json!([null, []]));
-    assert!(shards.local_resource(&ResourceId::from_natural("service:a")).is_some());
-    let (second, _) = start("b");
-    assert_eq!(next().await, json!(["a", ["service:a"]]));
+    let mut fixture = Fixture::new().await;
+    let (first, first_run) = fixture.start("a");
+    assert_eq!(fixture.next_report().await, json!([null, []]));
+    assert!(fixture.shards.local_resource(&ResourceId::from_natural("service:a")).is_some());
+    let (second, _) = fixture.start("b");
+    assert_eq!(fixture.next_report().await, json!(["a", ["service:a"]]));
     first.again.notify_one();
     tokio::select! {
         biased;
-        results = next() => assert_eq!(results, json!([false, false])),
+        results = fixture.next_report() => assert_eq!(results, json!([false, false])),
         // On a slow machine, a rejected heartbeat ends the run first.
         _ = first_run => {}
     }
     second.again.notify_one();
-    assert_eq!(next().await, json!([true, true]));
-    shards.close().await;
+    assert_eq!(fixture.next_report().await, json!([true, true]));
+    fixture.shards.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_resource_does_not_inherit_the_pause_that_an_interrupted_removal_left() {
+    let mut fixture = Fixture::new().await;
+    let [stopped, removed] = ["service:stopped", "service:removed"].map(ResourceId::from_natural);
+    let (_, first_run) = fixture.start("stopped");
+    fixture.next_report().await;
+    fixture.pause(&stopped).await;
+    // A crash between a removal and the end of its pause leaves a pause without a resource.
+    fixture.pause(&removed).await;
+    first_run.abort();
+
+    fixture.start("removed");
+    fixture.next_report().await;
+    let status = |id| fixture.shards.local_resource(id).unwrap().status();
+    assert_eq!(status(&removed), HealthStatus::Unknown);
+    assert_eq!(status(&stopped), HealthStatus::Maintenance);
+    fixture.shards.close().await;
 }

@@ -62,7 +62,8 @@ pub trait Listener: Send + Sync {
 /// The replicated state of a source that follows a log of changes, and so cannot list its resources again. An error
 /// leaves the outcome unknown, and the source must start over with [`Self::load`].
 pub trait SourceStore: Send + Sync {
-    /// Fences off earlier runs. Returns the last saved checkpoint, or `null`, and the ids of the source's resources.
+    /// Fences off earlier runs, and ends the pauses of removed resources. Returns the last saved checkpoint, or `null`,
+    /// and the ids of the source's resources.
     fn load(&self) -> BoxFuture<'_, Result<(Value, BTreeSet<ResourceId>), String>>;
 
     /// Waits until the shards have applied everything that was passed to [`Listener::changed`].

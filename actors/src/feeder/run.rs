@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
 use super::pending::Pending;
+use crate::pauses;
 
 const CONFLICT: &str = "another run of the source has written its checkpoint";
 
@@ -87,6 +88,8 @@ impl SourceStore for Run {
             self.pending.flush().await;
             let mut record = self.record.lock().await;
             *record = self.claim().await?;
+            // An earlier run may have removed a resource but not its pause, which would mute the next one with that id.
+            pauses::end_orphans(&self.shards).await.map_err(|error| error.to_string())?;
             let of_shard = |shard| self.shards.local_ids_of_source(shard, &self.id);
             Ok((record["checkpoint"].clone(), self.shards.shard_ids().flat_map(of_shard).collect()))
         })
