@@ -84,11 +84,12 @@ def disturb(cluster: Cluster, name: str, fault: str) -> None:
 def report_usage(samples: list[dict[str, dict[str, float]]]) -> bool:
     print("| node | usage | median of each quarter | flat |\n|---|---|---|---|")
     verdicts, count = [], len(samples)
-    for name, (metric, allowance) in itertools.product(PORTS, ALLOWANCES.items()):
-        values = [sample[name][metric] for sample in samples]
+    # The nodes that restart trade shards, and usage with them, so only the cluster's mean shows their growth.
+    groups = {PROTECTED: [PROTECTED], "mean": list(PORTS)}
+    for (name, nodes), (metric, allowance) in itertools.product(groups.items(), ALLOWANCES.items()):
+        values = [statistics.fmean(sample[node][metric] for node in nodes) for sample in samples]
         medians = [statistics.median(values[count * n // 4 : count * (n + 1) // 4]) for n in range(4)]
-        # Connections move between the nodes with leadership, so one quarter alone can be low.
-        verdicts.append(medians[3] <= max(medians[1:3]) * 1.1 + allowance)
+        verdicts.append(medians[3] <= medians[2] * 1.1 + allowance)
         print(f"| {name} | {metric} | {', '.join(f'{m:.0f}' for m in medians)} | {'yes' if verdicts[-1] else 'NO'} |")
     return all(verdicts)
 
