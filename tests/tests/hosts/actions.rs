@@ -116,14 +116,23 @@ async fn perform_each_operation(
     Ok(())
 }
 
-async fn preserve_a_slow_container_with_rm(engine: &Engine, monitor: &Monitor) -> Result<()> {
+async fn restart_a_slow_container(engine: &Engine, monitor: &Monitor) -> Result<()> {
     let (client, id) = (&monitor.node.client(), "container:local:shop:slow:1");
-    let run = RUN_WEB.replace("web", "slow").replace("--stop-timeout 0", "--stop-timeout 11 --rm");
+    let run = RUN_WEB.replace("web", "slow").replace("--stop-timeout 0", "--stop-timeout 11");
     engine.cli(&run).await?;
     monitor.expect(id, "HEALTHY", "").await?;
-    expect(client, "stop", id, "failed", "a stop would delete it").await?;
     expect(client, "slow", id, "succeeded", "it took effect").await?;
     engine.cli("exec slow true").await.map(drop)
+}
+
+async fn preserve_a_container_with_rm(engine: &Engine, monitor: &Monitor) -> Result<()> {
+    let (client, id) = (&monitor.node.client(), "container:local:shop:cache:1");
+    engine.cli(&RUN_WEB.replace("web", "cache").replace("--detach", "--detach --rm")).await?;
+    monitor.expect(id, "HEALTHY", "").await?;
+    for operation in ["stop", "restart"] {
+        expect(client, operation, id, "failed", &format!("a {operation} can delete it")).await?;
+    }
+    engine.cli("exec cache true").await.map(drop)
 }
 
 async fn reject_wrong_targets(engine: &Engine, monitor: &Monitor) -> Result<()> {
@@ -149,7 +158,8 @@ async fn integration_hosts_actions_restart_a_failed_container_once_and_change_no
     let monitor = monitor(&engine).await?;
     tokio::try_join!(
         restart_a_failed_container(&engine, &monitor),
-        preserve_a_slow_container_with_rm(&engine, &monitor),
+        restart_a_slow_container(&engine, &monitor),
+        preserve_a_container_with_rm(&engine, &monitor),
         perform_each_operation(&engine, &monitor, "", "completed"),
         perform_each_operation(&engine, &monitor, "lossy-", "it took effect"),
     )?;
@@ -162,5 +172,7 @@ async fn integration_hosts_actions_restart_a_failed_container_once_and_change_no
 #[tokio::test(flavor = "multi_thread")]
 async fn integration_hosts_actions_change_the_containers_of_podman() -> Result<()> {
     let Some(engine) = start("podman").await? else { return Ok(()) };
-    perform_each_operation(&engine, &monitor(&engine).await?, "", "completed").await
+    let monitor = monitor(&engine).await?;
+    preserve_a_container_with_rm(&engine, &monitor).await?;
+    perform_each_operation(&engine, &monitor, "", "completed").await
 }

@@ -54,7 +54,6 @@ impl Executor for Action {
     fn inspect<'a>(&'a self, call: &'a Call, plan: &'a Plan) -> BoxFuture<'a, Option<String>> {
         Box::pin(async move {
             let client = Client::connect(&self.socket).await.ok()?;
-            let is_stopping = matches!(self.operation, Operation::Stop | Operation::Restart);
             let mut seconds = 0;
             loop {
                 let Some(found) = client.container(container(plan)).await.ok()? else {
@@ -63,7 +62,7 @@ impl Executor for Action {
                 };
                 let evidence = self.evidence(call, plan, &found);
                 // The daemon may still be waiting for the container to exit.
-                if evidence.is_some() || !is_stopping || seconds > found.stop_timeout() {
+                if evidence.is_some() || !self.is_stopping() || seconds > found.stop_timeout() {
                     return evidence;
                 }
                 tokio::time::sleep(Duration::from_secs(1)).await;
@@ -79,6 +78,10 @@ fn container(plan: &Plan) -> &str {
 }
 
 impl Action {
+    fn is_stopping(&self) -> bool {
+        matches!(self.operation, Operation::Stop | Operation::Restart)
+    }
+
     async fn plan_change(&self, call: &Call) -> Result<Plan, String> {
         let target = call.discovered_target()?;
         let id = sources::container_id(target)?;
@@ -121,9 +124,11 @@ impl Action {
         if self.operation == Operation::Delete {
             call.check_created(&name, found.label(CLUSTER_LABEL))?;
         }
-        if self.operation == Operation::Stop && found.host_config.auto_remove {
+        // In Docker 20.10 and Podman 4.3, a restart races with the removal that follows the exit.
+        if self.is_stopping() && found.host_config.auto_remove {
             return Err(format!(
-                "{name} runs with --rm, so a stop would delete it; run it without --rm"
+                "{name} runs with --rm, so a {} can delete it; run it without --rm",
+                self.operation.name()
             ));
         }
         Ok(found)
