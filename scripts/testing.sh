@@ -80,6 +80,14 @@ count() {
         awk '{ n += $1 } END { print n + 0 }'
 }
 
+# Prints the error of each failed test. In the full output it follows long node logs, which CI systems truncate.
+print_errors() {
+    awk '/^---- .* stdout ----$/ { inside = 1; left = 1 }
+        /^failures:$/ { inside = 0 }
+        /^Error: |^thread .* panicked at / { left = 6 }
+        inside && left-- > 0 && NF { print substr($0, 1, 1000) }' "$log"
+}
+
 # Prints skips, failures, a closing remark and the totals, and exits.
 finish() {
     local skips totals
@@ -95,6 +103,7 @@ finish() {
     if [ -s "$work/failed" ]; then
         log "test: failed: $(paste -sd, "$work/failed")"
         grep -aE '^test .* FAILED$' "$log" >&2 || true
+        print_errors >&2
         status=1
     fi
     [ "$(count passed)" != 0 ] || { log "test: no test passed" && status=1; }
