@@ -1,7 +1,8 @@
 //! Classifies failed TLS handshakes by reason and by the side that rejected them.
 
-use std::{error::Error as StdError, fmt, io};
+use std::{error::Error as StdError, fmt};
 
+use client::error::cause;
 use rustls::{AlertDescription, CertificateError, Error};
 
 /// A rejected handshake, with a message for the log and a label for metrics.
@@ -46,7 +47,7 @@ impl HandshakeRejection {
     /// handshake before the server has verified its certificate.
     #[must_use]
     pub fn of(error: &(dyn StdError + 'static)) -> Self {
-        match cause(error) {
+        match cause::<Error>(error) {
             Some(Error::AlertReceived(alert)) => {
                 Self { by: Side::Remote, reason: classify_alert(*alert) }
             }
@@ -167,21 +168,4 @@ fn classify_alert(alert: AlertDescription) -> Reason {
         }
         other => Reason::Other(format!("the peer rejected the handshake: {other:?}")),
     }
-}
-
-/// Returns the first rustls error in a chain of causes.
-fn cause<'a>(error: &'a (dyn StdError + 'static)) -> Option<&'a Error> {
-    let mut next = Some(error);
-    while let Some(error) = next {
-        if let Some(found) = error.downcast_ref() {
-            return Some(found);
-        }
-        // `io::Error::source` skips the wrapped error and returns that error's source.
-        let inside = error.downcast_ref::<io::Error>().and_then(io::Error::get_ref);
-        next = match inside {
-            Some(inside) => Some(inside),
-            None => error.source(),
-        };
-    }
-    None
 }
