@@ -34,12 +34,17 @@ impl Source for Writer {
         Box::pin(async move {
             let store = listener.store().unwrap();
             let loaded = store.load().await.unwrap();
-            listener.changed(ResourceId::from_natural(&format!("service:{}", self.name)));
+            let id = ResourceId::from_natural(&format!("service:{}", self.name));
+            listener.changed(id.clone());
             store.flush().await;
             store.save(json!(self.name)).await.unwrap();
             self.reports.send(json!(loaded)).await.unwrap();
             self.again.notified().await;
-            let results = [store.save(json!("late")).await.is_ok(), store.load().await.is_ok()];
+            let results = [
+                store.set_pause(&id, Some("stopped")).await.is_ok(),
+                store.save(json!("late")).await.is_ok(),
+                store.load().await.is_ok(),
+            ];
             self.reports.send(json!(results)).await.unwrap();
             pending::<()>().await;
         })
@@ -83,6 +88,10 @@ impl Fixture {
         timeout(Duration::from_secs(20), self.reported.recv()).await.unwrap().unwrap()
     }
 
+    fn status(&self, id: &str) -> HealthStatus {
+        self.shards.local_resource(&ResourceId::from_natural(id)).unwrap().status()
+    }
+
     async fn pause(&self, id: &ResourceId) {
         let name = pause::window_name(id);
         let window = Maintenance {
@@ -108,12 +117,14 @@ async fn a_later_run_inherits_the_checkpoint_and_fences_off_the_earlier_one() {
     first.again.notify_one();
     tokio::select! {
         biased;
-        results = fixture.next_report() => assert_eq!(results, json!([false, false])),
+        results = fixture.next_report() => assert_eq!(results, json!([false, false, false])),
         // On a slow machine, a rejected heartbeat ends the run first.
         _ = first_run => {}
     }
     second.again.notify_one();
-    assert_eq!(fixture.next_report().await, json!([true, true]));
+    assert_eq!(fixture.next_report().await, json!([true, true, true]));
+    assert_eq!(fixture.status("service:a"), HealthStatus::Unknown);
+    assert_eq!(fixture.status("service:b"), HealthStatus::Maintenance);
     fixture.shards.close().await;
 }
 
@@ -130,8 +141,7 @@ async fn a_resource_does_not_inherit_the_pause_that_an_interrupted_removal_left(
 
     fixture.start("removed");
     fixture.next_report().await;
-    let status = |id| fixture.shards.local_resource(id).unwrap().status();
-    assert_eq!(status(&removed), HealthStatus::Unknown);
-    assert_eq!(status(&stopped), HealthStatus::Maintenance);
+    assert_eq!(fixture.status(removed.as_str()), HealthStatus::Unknown);
+    assert_eq!(fixture.status(stopped.as_str()), HealthStatus::Maintenance);
     fixture.shards.close().await;
 }

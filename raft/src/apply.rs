@@ -140,6 +140,9 @@ fn dispatch(context: &mut Context<'_>, command: &Command) -> std::io::Result<Rep
         Command::SetMaintenance { name, window } => {
             maintenance::set(context, name, window.as_ref(), None, &Selector::ALL)
         }
+        Command::SetFencedMaintenance { name, window, fence } => {
+            maintenance::set_fenced(context, name, window.as_deref(), fence)
+        }
         Command::SetRecurringMaintenance(set) => {
             maintenance::set_recurring(context, set, &Selector::ALL)
         }
@@ -206,6 +209,7 @@ fn is_for_meta(command: &Command) -> bool {
     matches!(
         command,
         Command::SetMaintenance { .. }
+            | Command::SetFencedMaintenance { .. }
             | Command::SetRecurringMaintenance(_)
             | Command::AdvanceMaintenance { .. }
             | Command::SetConfig(_)

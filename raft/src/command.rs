@@ -24,7 +24,7 @@ use serde::{Deserialize, Serialize};
 pub use applied::ApplyConfigStep;
 pub use audit::{AuditRecord, Audited, AuditedAction, Token};
 pub use backfill::Backfill;
-pub use kv::{KvChange, KvSwap};
+pub use kv::{KvChange, KvFence, KvSwap};
 pub(crate) use node::BOOTSTRAP_NODE;
 pub use node::{CertIdentity, KeyDigest, NodeDescription, NodeStanding};
 pub use reply::{DeclareOutcome, Rejection, Reply, ReportReply};
@@ -276,6 +276,15 @@ pub enum Command {
     ActionEvent(model::Sequence, Box<model::event::ActionUpdate>),
     /// `meta`: a keyframe with its hash, to which later [`Command::Samples`] refer. See [`crate::KEYFRAME_LIFETIME`].
     Keyframe(u64, Arc<[u8]>),
+    /// `meta`: like [`Command::SetMaintenance`], but rejected unless the fence holds.
+    SetFencedMaintenance {
+        /// The window's name.
+        name: String,
+        /// The window; absent to delete.
+        window: Option<Box<Maintenance>>,
+        /// The record that must be unchanged.
+        fence: KvFence,
+    },
 }
 
 /// The parameters with which a group is bootstrapped.

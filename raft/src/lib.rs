@@ -48,10 +48,10 @@ pub use cluster::{
 };
 pub use command::{
     ApplyConfigStep, AuditRecord, Audited, AuditedAction, Backfill, CertIdentity, Command,
-    DeclareOutcome, Envelope, FeedStatus, JobEvent, KeyDigest, KvChange, KvSwap, NodeDescription,
-    NodeRun, NodeStanding, ParentStatus, Precondition, Push, RecurringWindow, Registration,
-    Rejection, Removal, Reply, Report, ReportBody, ReportReply, RestartLockChange, SinkChange,
-    SourceBatch, SourceUpdate, Token,
+    DeclareOutcome, Envelope, FeedStatus, JobEvent, KeyDigest, KvChange, KvFence, KvSwap,
+    NodeDescription, NodeRun, NodeStanding, ParentStatus, Precondition, Push, RecurringWindow,
+    Registration, Rejection, Removal, Reply, Report, ReportBody, ReportReply, RestartLockChange,
+    SinkChange, SourceBatch, SourceUpdate, Token,
 };
 pub use group::{
     Leadership, Role,

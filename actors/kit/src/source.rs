@@ -69,7 +69,8 @@ pub trait SourceStore: Send + Sync {
     /// Waits until the shards have applied everything that was passed to [`Listener::changed`].
     fn flush(&self) -> BoxFuture<'_, ()>;
 
-    /// Pauses a resource for a reason or, with `None`, resumes it; see [`model::pause`].
+    /// Pauses a resource for a reason or, with `None`, resumes it, unless a later run has loaded the checkpoint. See
+    /// [`model::pause`].
     fn set_pause<'a>(
         &'a self,
         id: &'a ResourceId,

@@ -1,13 +1,13 @@
 //! The listener and the store of one run of a source. The checkpoint is a record in `meta`.
 //!
-//! Invariant: once a run has loaded the checkpoint, no write that began earlier can replace it.
+//! Invariant: once a run has loaded the checkpoint, no write that began earlier can replace it or change a pause.
 
 use std::{collections::BTreeSet, sync::Arc};
 
 use futures_util::future::BoxFuture;
 use kit::source::{Listener, SourceStore};
 use model::{ResourceId, WallTime, maintenance::Maintenance, pause};
-use raft::{KvSwap, Rejection, Shards};
+use raft::{KvFence, KvSwap, Rejection, Shards};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
@@ -114,7 +114,8 @@ impl SourceStore for Run {
                 ends_at: WallTime::MAX,
                 reason: reason.to_owned(),
             });
-            match self.shards.set_maintenance(&name, window, None).await {
+            let fence = KvFence { key: key(&self.id), value: encode(&*self.record.lock().await) };
+            match self.shards.set_fenced_maintenance(&name, window, fence).await {
                 Ok(Ok(_) | Err(Rejection::NotFound)) => Ok(()),
                 Ok(Err(rejection)) => Err(rejection.to_string()),
                 Err(error) => Err(error.to_string()),

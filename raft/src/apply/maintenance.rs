@@ -14,7 +14,7 @@ use model::{
 
 use super::{Context, changes, events, register};
 use crate::{
-    command::{RecurringWindow, Rejection, Reply},
+    command::{KvFence, RecurringWindow, Rejection, Reply},
     state::{ChangeKind, FilterFields, MetaMaintenance},
     store::keys::Kind,
 };
@@ -64,6 +64,19 @@ pub(super) fn set(
     context.put(context.keys.text(Kind::Maintenance, name), &stored);
     context.state.meta_maintenance.insert(name.to_owned(), stored);
     Reply::Version(context.revision.0)
+}
+
+/// `meta`: like [`set`], if the fence holds.
+pub(super) fn set_fenced(
+    context: &mut Context<'_>,
+    name: &str,
+    window: Option<&Maintenance>,
+    fence: &KvFence,
+) -> Reply {
+    if context.state.kv.records.get(&fence.key) != Some(&fence.value) {
+        return Reply::Rejected(Rejection::SourceReplaced);
+    }
+    set(context, name, window, None, &Selector::ALL)
 }
 
 /// `meta`: like [`set`], for a recurring window.

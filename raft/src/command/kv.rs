@@ -35,3 +35,12 @@ impl From<KvSwap> for KvChange {
         Self { active: vec![(swap.key, swap.after)], ..Self::default() }
     }
 }
+
+/// The condition that an active record still has a value. A successor fences off a writer by changing the record.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KvFence {
+    /// The record's key.
+    pub key: String,
+    /// The value that the caller wrote last.
+    pub value: Arc<[u8]>,
+}

@@ -65,7 +65,17 @@ impl Groups {
             (window, _) => AuditedAction::SetMaintenance { name: name.to_owned(), window },
         };
         let command = self.command_for(self.meta(), action, by)?;
-        let response = self.meta().propose_or_forward(Envelope { request, command }).await?;
+        self.commit_window(name, window, Envelope { request, command }).await
+    }
+
+    /// Proposes a command that sets or deletes `window` to `meta`, and distributes the result to every shard.
+    pub(crate) async fn commit_window(
+        &self,
+        name: &str,
+        window: Option<Maintenance>,
+        envelope: Envelope,
+    ) -> Result<Result<MaintenanceOutcome, Rejection>, ProposeError> {
+        let response = self.meta().propose_or_forward(envelope).await?;
         let version = match response.reply {
             Reply::Version(version) => version,
             Reply::Rejected(rejection) => return Ok(Err(rejection)),

@@ -3,10 +3,10 @@
 use futures_util::future::BoxFuture;
 use model::{ResourceId, ResourceSpec, ShardId, maintenance::Maintenance};
 
-use super::Shards;
+use super::{Shards, kv::SWAP_RULES};
 use crate::{
     base::error::{ProposeError, ReadError},
-    command::Rejection,
+    command::{Command, KvFence, Rejection},
     groups::{
         config::{ConfigApplyParams, ConfigOutcome, NewConfig},
         maintenance::MaintenanceOutcome,
@@ -132,6 +132,24 @@ impl Shards {
         request: Option<String>,
     ) -> BoxFuture<'a, Result<Result<MaintenanceOutcome, Rejection>, ProposeError>> {
         Box::pin(self.groups().set_maintenance(name, window, None, request, None))
+    }
+
+    /// Like [`Self::set_maintenance`], if the fence holds. While some nodes run 0.2.0, the write is unconditional.
+    ///
+    /// # Errors
+    /// As for [`Self::set_maintenance`]. A fence that does not hold is [`Rejection::SourceReplaced`].
+    pub fn set_fenced_maintenance<'a>(
+        &'a self,
+        name: &'a str,
+        window: Option<Maintenance>,
+        fence: KvFence,
+    ) -> BoxFuture<'a, Result<Result<MaintenanceOutcome, Rejection>, ProposeError>> {
+        if self.rules_version() < SWAP_RULES {
+            return self.set_maintenance(name, window, None);
+        }
+        let boxed = window.clone().map(Box::new);
+        let command = Command::SetFencedMaintenance { name: name.to_owned(), window: boxed, fence };
+        Box::pin(self.groups().commit_window(name, window, command.into()))
     }
 
     /// Moves each recurring window to its current or next occurrence. The leader of `meta` calls this periodically.

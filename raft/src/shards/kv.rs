@@ -22,8 +22,8 @@ use crate::{
     store::{disk::Space, keys::Kind, record::decode},
 };
 
-/// First rules version that supports [`Command::SwapKv`].
-const SWAP_RULES: u32 = 7;
+/// First rules version that supports [`Command::SwapKv`] and [`Command::SetFencedMaintenance`].
+pub(super) const SWAP_RULES: u32 = 7;
 
 impl Shards {
     /// Subscribes to this node's role in `meta`.

@@ -1,5 +1,6 @@
 //! Any entry must apply without a panic: one that does not would crash every replica, on every restart.
 
+mod kinds;
 mod replicas;
 
 use model::{
@@ -17,6 +18,7 @@ use model::{
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use serde_json::json;
 
+use self::kinds::{KINDS, kind};
 use super::{audit::token, *};
 use crate::{
     command::{
@@ -27,57 +29,6 @@ use crate::{
     },
     fixture,
 };
-
-/// Number of command kinds. Add new ones to [`Any::command`] too.
-const KINDS: u8 = 43;
-
-fn kind(command: &Command) -> u8 {
-    match command {
-        Command::Bootstrap(_) => 0,
-        Command::TermStarted => 1,
-        Command::Tick => 2,
-        Command::Register(_) => 3,
-        Command::Remove(_) => 4,
-        Command::Observe(_) => 5,
-        Command::Push(_) => 6,
-        Command::SinkCursor(_) => 7,
-        Command::SetMaintenance { .. } => 8,
-        Command::AdoptMaintenance { .. } => 9,
-        Command::SetConfig(_) => 10,
-        Command::StageConfig { .. } => 11,
-        Command::AdoptConfig { .. } => 12,
-        Command::AdmitNode { .. } => 13,
-        Command::DescribeNode { .. } => 14,
-        Command::SetNodeState { .. } => 15,
-        Command::ChangeSink(_) => 16,
-        Command::RaiseRules(_) => 17,
-        Command::RecordOutage { .. } => 18,
-        Command::JoinNode { .. } => 19,
-        Command::RegisterNodeKey { .. } => 20,
-        Command::AllowNode { .. } => 21,
-        Command::StartSource(_) => 22,
-        Command::Feed(_) => 23,
-        Command::DropSource(_) => 24,
-        Command::Parents(_) => 25,
-        Command::Audited(_) => 26,
-        Command::AdoptScopedMaintenance { .. } => 27,
-        Command::ApplyConfig(_) => 28,
-        Command::RestartLock(_) => 29,
-        Command::ReplaceNode { .. } => 30,
-        Command::Samples(_) => 31,
-        Command::Forwarded { .. } => 32,
-        Command::Kv(_) => 33,
-        Command::DeleteSeries(_) => 34,
-        Command::Backfill(_) => 35,
-        Command::Job { .. } => 36,
-        Command::SetRecurringMaintenance(_) => 37,
-        Command::AdvanceMaintenance { .. } => 38,
-        Command::SwapKv(_) => 39,
-        Command::Estimates(_) => 40,
-        Command::ActionEvent(..) => 41,
-        Command::Keyframe(..) => 42,
-    }
-}
 
 /// Generator of arbitrary well-typed values.
 pub(super) struct Any(StdRng);
@@ -377,6 +328,11 @@ impl Any {
                 delete_archived_before: Some(self.text()),
             })),
             42 => Command::Keyframe(self.number(), self.text().into_bytes().into()),
+            43 => Command::SetFencedMaintenance {
+                name: self.text(),
+                window: self.maybe(Self::window).map(Box::new),
+                fence: crate::KvFence { key: self.text(), value: [1].into() },
+            },
             34 => Command::DeleteSeries(self.text().into_bytes().into()),
             35 => {
                 let (resource, at, metrics) = (self.id(), self.wall(), self.metrics());

@@ -3,7 +3,10 @@
 use model::{WallTime, maintenance::Maintenance};
 
 use super::*;
-use crate::apply::maintenance::MAX_WINDOWS;
+use crate::{
+    apply::maintenance::MAX_WINDOWS,
+    command::{KvChange, KvFence},
+};
 
 fn window(name: &str, ends_at: i64) -> Maintenance {
     Maintenance {
@@ -88,4 +91,26 @@ fn semantics_18_a_window_covers_resources_only_while_they_are_in_its_scope() {
     log.reload();
     assert!(!belongs(&mut log, "web"));
     assert!(belongs(&mut log, "shop"));
+}
+
+#[test]
+fn a_fenced_window_changes_only_while_the_record_has_the_writers_value() {
+    let mut meta = Harness::meta();
+    let claim = |meta: &mut Harness, run: u8| {
+        let active = vec![("run".to_owned(), Some([run].into()))];
+        meta.apply(Command::Kv(Box::new(KvChange { active, ..KvChange::default() })));
+    };
+    let is_set_after = |meta: &mut Harness, run: u8, set: bool| {
+        let fence = KvFence { key: "run".to_owned(), value: [run].into() };
+        let window = set.then(|| Box::new(window("pause", i64::MAX)));
+        meta.apply(Command::SetFencedMaintenance { name: "pause".to_owned(), window, fence });
+        meta.state.meta_maintenance.get("pause").is_some_and(|held| held.window.is_some())
+    };
+    assert!(!is_set_after(&mut meta, 1, true), "there is no record");
+    claim(&mut meta, 1);
+    assert!(is_set_after(&mut meta, 1, true));
+    claim(&mut meta, 2);
+    assert!(is_set_after(&mut meta, 1, false), "a late resume");
+    assert!(!is_set_after(&mut meta, 2, false));
+    assert!(!is_set_after(&mut meta, 1, true), "a late pause");
 }
