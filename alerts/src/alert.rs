@@ -10,6 +10,9 @@ use crate::{Fingerprint, Labels, NAME, Now, labels, labels::value};
 /// The `alertname` of health alerts.
 pub const HEALTH_ALERT_NAME: &str = "BellwetherHealth";
 
+/// The suppression reason of an alert whose resource is paused or in a maintenance window.
+pub const IN_MAINTENANCE: &str = "the resource is in maintenance";
+
 /// Tolerance for timers: evaluations are scheduled at multiples of their interval, and the two clocks drift apart.
 const JITTER: Millis = Millis(50);
 

@@ -26,7 +26,8 @@ mod silence;
 pub mod template;
 
 pub use alert::{
-    Alert, DesiredAlert, HEALTH_ALERT_NAME, Level, Outage, PostedAlert, resource_subject,
+    Alert, DesiredAlert, HEALTH_ALERT_NAME, IN_MAINTENANCE, Level, Outage, PostedAlert,
+    resource_subject,
 };
 pub use config::{Channel, DispatchConfig, Now};
 pub use dispatcher::{

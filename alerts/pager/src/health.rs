@@ -325,9 +325,7 @@ fn continue_or_resolve(
         return dispatcher.resolve(id, annotations, row.is_none(), now);
     };
     let suppression = match &row.state.suppressed_by {
-        _ if row.status() == HealthStatus::Maintenance => {
-            Some("the resource is in maintenance".to_owned())
-        }
+        _ if row.status() == HealthStatus::Maintenance => Some(alerts::IN_MAINTENANCE.to_owned()),
         Some((cause, _)) => Some(format!("it is caused by {cause}")),
         None if alert.is_outage() => None,
         None => {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use model::WallTime;
 
 use super::Dispatcher;
-use crate::{Alert, DispatchConfig, Fingerprint, HEALTH_ALERT_NAME, NAME, Now};
+use crate::{Alert, DispatchConfig, Fingerprint, HEALTH_ALERT_NAME, IN_MAINTENANCE, NAME, Now};
 
 /// Reasons why an alert is muted on all of its routes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -30,6 +30,13 @@ fn pairing<'a>(alert: &'a Alert, equal: &[String]) -> Option<Vec<&'a str>> {
     let values: Vec<_> = equal.iter().map(value).collect();
     let has_none = !values.is_empty() && values.iter().all(|value| value.is_empty());
     (!(is_of_resource && has_none)).then_some(values)
+}
+
+/// Returns false for the alert of a resource in maintenance, unless the rule pairs it only with that resource's alerts.
+/// A pause has no end, so one dead host would otherwise mute its team for good.
+fn may_inhibit(alert: &Alert, equal: &[String]) -> bool {
+    alert.excuse.as_deref() != Some(IN_MAINTENANCE)
+        || equal.iter().any(|name| ["resource_id", "instance"].contains(&name.as_str()))
 }
 
 impl Dispatcher {
@@ -60,8 +67,10 @@ impl Dispatcher {
         for rule in &config.routing.inhibit_rules {
             // An alert that is both source and target is inhibited only by one that is not.
             let mut sources = BTreeMap::new();
-            for (id, alert) in firing.iter().filter(|(_, alert)| rule.source.matches(&alert.labels))
-            {
+            let is_source = |alert: &Alert| {
+                rule.source.matches(&alert.labels) && may_inhibit(alert, &rule.equal)
+            };
+            for (id, alert) in firing.iter().filter(|(_, alert)| is_source(alert)) {
                 let Some(values) = pairing(alert, &rule.equal) else { continue };
                 let (any, pure) = sources.entry(values).or_insert((*id, None));
                 if pure.is_none() && !rule.target.matches(&alert.labels) {
@@ -96,7 +105,10 @@ impl Dispatcher {
             )
         });
         let source = mute_reason.inhibited_by.and_then(|id| {
-            Some(format!("inhibited by {} (alert {id})", self.alerts.get(&id)?.label(NAME)))
+            let source = self.alerts.get(&id)?;
+            let resource = source.labels.get("resource_id").map(|id| format!(" of {id}"));
+            let (name, resource) = (source.label(NAME), resource.unwrap_or_default());
+            Some(format!("inhibited by {name}{resource} (alert {id})"))
         });
         mute_reason
             .suppression

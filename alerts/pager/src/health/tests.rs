@@ -2,6 +2,7 @@
 
 mod default_routes;
 mod examples;
+mod inhibition;
 mod model_test;
 
 use std::{collections::BTreeMap, path::Path, sync::Arc};

@@ -162,27 +162,6 @@ fn outage_notified_by_version_0_2_is_not_sent_again_after_an_upgrade() {
 }
 
 #[test]
-fn the_usual_inhibit_rules_do_not_pair_different_resources() {
-    for equal in [
-        json!(["alertname", "cluster"]),
-        json!(["instance"]),
-        json!(["cluster", "service"]),
-        json!(["rack"]),
-    ] {
-        let rule = json!({"source_matchers": ["severity=critical"], "target_matchers": ["severity=warning"], "equal": equal});
-        let mut sim =
-            Simulation::new(json!({"receivers": [chat("chat")], "inhibit_rules": [rule]}));
-        for (name, status) in [("db", Critical), ("web", Warning)] {
-            sim.set(name, status);
-            sim.label(name, "rack", "7");
-        }
-        let expected =
-            if equal[0] == "rack" { "chat +db:critical" } else { "chat +db:critical +web:warning" };
-        assert_eq!(sim.lines(20), [expected], "{equal}");
-    }
-}
-
-#[test]
 fn a_silenced_outage_is_not_listed_and_is_sent_again_when_the_silence_ends() {
     let mut sim = one_chat();
     ["db", "web"].into_iter().for_each(|name| sim.set(name, Critical));
