@@ -52,7 +52,8 @@ pub struct Rule {
     pub name: String,
     /// True for an alerting rule.
     pub is_alert: bool,
-    /// Distinguishes its alerts from those of other rules. Unaffected by changes to the query.
+    /// Distinguishes its alerts from those of other rules. Unaffected by changes to the query, unless only the
+    /// query tells it from another rule.
     pub origin: String,
     /// The query, as written.
     pub expr: String,
@@ -178,10 +179,18 @@ impl Reader<'_> {
     }
 }
 
-/// Makes the origins of otherwise identical rules unique.
+/// Makes the origins of rules with the same group, name and labels unique. They are told apart by their queries, so
+/// that reordering them resolves no alert, and only then by position.
 pub fn deduplicate_origins(groups: &mut [Group]) {
+    let mut queries = BTreeMap::<String, BTreeSet<String>>::new();
+    for rule in groups.iter().flat_map(|group| &group.rules) {
+        queries.entry(rule.origin.clone()).or_default().insert(rule.expr.clone());
+    }
     let mut seen = BTreeMap::<String, usize>::new();
     for rule in groups.iter_mut().flat_map(|group| &mut group.rules) {
+        if queries[&rule.origin].len() > 1 {
+            rule.origin += &format!("/{}", crate::digest(&rule.expr));
+        }
         let earlier = seen.entry(rule.origin.clone()).or_default();
         // Alerts stored by 0.2.0 have a `+` for each earlier rule, which is quadratic for many.
         rule.origin += &if *earlier <= 64 { "+".repeat(*earlier) } else { format!("+{earlier}") };

@@ -74,6 +74,20 @@ fn equal_rules_get_short_distinct_origins_and_the_first_keep_those_of_0_2_0() {
 }
 
 #[test]
+fn no_rule_takes_over_the_origin_of_a_namesake_that_is_moved_added_or_removed() {
+    let mut queries = std::collections::BTreeMap::new();
+    for order in [&["a", "b"][..], &["b", "a"], &["c", "b", "a"], &["b", "c"]] {
+        let rules: Vec<_> =
+            order.iter().map(|expr| format!("{{alert: A, expr: {expr}}}")).collect();
+        let groups = read(&format!("groups: [{{name: g, rules: [{}]}}]", rules.join(","))).unwrap();
+        for rule in &groups[0].rules {
+            assert_eq!(*queries.entry(rule.origin.clone()).or_insert(rule.expr.clone()), rule.expr);
+        }
+    }
+    assert_eq!(queries.len(), 3);
+}
+
+#[test]
 fn the_labels_of_a_group_times_its_rules_are_bounded() {
     let labels: Vec<_> = (0..500).map(|n| format!("l{n}: v")).collect();
     let (labels, rules) = (labels.join(","), ["{alert: A, expr: up}"; 500].join(","));
