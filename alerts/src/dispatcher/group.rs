@@ -50,6 +50,9 @@ pub struct Group {
     pub(super) paged: Option<ShardTime>,
     /// Number of completed escalation steps.
     pub(super) steps: usize,
+    /// The longest wait of those steps, from which they are counted again if the policy was edited.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) escalated_after: Option<Millis>,
     /// Delivery state, by integration name.
     pub(super) outlets: BTreeMap<String, DeliveryState>,
 }
@@ -163,7 +166,10 @@ impl Dispatcher {
         now: Now,
     ) -> bool {
         let Some(steps) = config.escalation.escalations.get(&group.receiver) else { return false };
-        let before = (group.paged, group.steps);
+        let before = (group.paged, group.steps, group.escalated_after);
+        if let Some(reached) = group.escalated_after.filter(|_| group.steps > 0) {
+            group.steps = steps.iter().take_while(|step| step.after <= reached).count();
+        }
         if unacknowledged.is_empty() {
             group.paged = None;
         } else if group.paged.is_none() && is_due {
@@ -189,7 +195,8 @@ impl Dispatcher {
             );
             self.add_to_timelines(group.members.iter().copied(), now, &text);
         }
-        before != (group.paged, group.steps)
+        group.escalated_after = steps.iter().take(group.steps).map(|step| step.after).max();
+        before != (group.paged, group.steps, group.escalated_after)
     }
 
     /// Marks notifications as due for each receiver that is behind: at the group's flush, or immediately for a receiver

@@ -1,5 +1,6 @@
 //! Tests of the dispatcher with a simulated clock and mock receivers.
 
+mod escalation;
 mod upgrade;
 
 use model::{
