@@ -124,6 +124,10 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), n
         {
             refilled = slot.time.plus(GAP_GRACE);
         }
+        // A range such as `[1m]` is empty after a much shorter outage, which may skip no evaluation.
+        if let Some(recovered) = leader.shared.shards.meta_recovered_at() {
+            refilled = refilled.max(recovered.plus(GAP_GRACE));
+        }
         if lacks_samples.is_none() {
             lacks_samples = is_restored_without_samples(&leader.shared, started);
             if lacks_samples == Some(true) {

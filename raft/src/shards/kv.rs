@@ -82,6 +82,12 @@ impl Shards {
         self.groups().meta().replica.state.read().head.rules_version
     }
 
+    /// Returns the shard time at which `meta` last recovered from 30 s or more without a leader, and so without samples.
+    #[must_use]
+    pub fn meta_recovered_at(&self) -> Option<ShardTime> {
+        self.groups().meta().replica.state.read().head.last_outage.map(|(_, end)| end)
+    }
+
     /// Returns the active records with a key prefix, from the local replica.
     #[must_use]
     pub fn active_records(&self, prefix: &str) -> Vec<(String, Arc<[u8]>)> {

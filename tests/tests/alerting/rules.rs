@@ -46,33 +46,54 @@ async fn a_rule_reads_what_the_previous_one_records_and_its_pending_time_survive
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_restore_without_samples_resolves_no_alert() -> Result<()> {
+/// Makes a rule fire, lets `interrupt` stop the node, and starts it without the rule's input.
+async fn the_alert_outlasts(
+    interrupt: impl AsyncFnOnce(&mut Node, &Files) -> Result<()>,
+) -> Result<()> {
     let to = ok_receiver()?;
     let files = Files::new(json!({"receivers": [webhook("team", &to)]}))?;
+    let query = "last_over_time(input[20s])";
     let rules = |last: &str| {
-        let rules =
-            json!([{"alert": "Big", "expr": "input"}, {"record": last, "expr": "vector(1)"}]);
+        let rules = json!([{"alert": "Big", "expr": query}, {"record": last, "expr": "vector(1)"}]);
         let groups = json!({"groups": [{"name": "g", "interval": "1s", "rules": rules}]});
         files.write("a.rules", &groups.to_string())
     };
     let mut node = Node::start(&files.config(json!({"rule_files": [rules("input")?]}))).await?;
     calls(&to, "/team", 1).await?;
-    let [backups, config] =
-        [files.0.path().join("backups"), node.config_file()].map(|path| path.display().to_string());
-    stdout_of(node.cli(&["backup", "create", &backups, "--no-samples"])?)?;
-    node.kill()?;
-    std::fs::remove_dir_all(node.data_dir())?;
+    interrupt(&mut node, &files).await?;
     rules("evaluated")?;
-    stdout_of(node.cli(&["backup", "restore", &backups, "--config", &config])?)?;
     node.launch().await?;
 
     let api = Api::at(&node.address());
     eventually("the rules are evaluated", WAIT_TIMEOUT, || api.value("evaluated")).await?;
-    api.value("absent(input)").await?;
+    api.value(&format!("absent({query})")).await?;
     let alerts = node.client().get("/api/v1/rules?type=alert").await?.json();
     assert_eq!(alerts["data"]["groups"][0]["rules"][0]["state"], "firing");
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_without_samples_resolves_no_alert() -> Result<()> {
+    the_alert_outlasts(async |node, files| {
+        let [backups, config] = [files.0.path().join("backups"), node.config_file()]
+            .map(|path| path.display().to_string());
+        stdout_of(node.cli(&["backup", "create", &backups, "--no-samples"])?)?;
+        node.kill()?;
+        std::fs::remove_dir_all(node.data_dir())?;
+        stdout_of(node.cli(&["backup", "restore", &backups, "--config", &config])?).map(drop)
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn downtime_that_empties_the_range_of_a_query_resolves_no_alert() -> Result<()> {
+    the_alert_outlasts(async |node, _| {
+        node.kill()?;
+        // The downtime is the fault under test.
+        tokio::time::sleep(std::time::Duration::from_secs(31)).await;
+        Ok(())
+    })
+    .await
 }
 
 #[tokio::test]
