@@ -1,15 +1,17 @@
 //! Advances the shard's own time (SEMANTICS 1) and opens terms.
 
-use model::{Millis, Miss, WallTime, health::PUSH_RULES};
+use model::{Millis, Miss, ShardTime, WallTime, health::PUSH_RULES};
 
 use super::{Context, clock, uptime};
-use crate::command::Stamp;
+use crate::{command::Stamp, state::Head};
 
 /// Upper bound of a stamp's elapsed time. A larger value from a faulty leader would saturate the group's time and stop
 /// it.
 const MAX_ELAPSED: Millis = Millis(WallTime::MAX.0.unsigned_abs());
 /// Time that a job gets to retry its report after even the shortest failover.
 const MIN_PUSH_GRACE: Millis = Millis::from_secs(60);
+/// Short failovers renew that time for at most this long, so that a node in a crash loop still reports dead jobs.
+const MAX_PUSH_GRACE_RENEWAL: Millis = Millis::from_secs(300);
 /// A job may give up its report after this long. Well above the interval between the ticks of an idle group.
 const MIN_OUTAGE: Millis = Millis::from_secs(30);
 
@@ -21,19 +23,14 @@ pub(super) fn advance(context: &mut Context<'_>, stamp: &Stamp) {
     let stamped = Millis(stamp.elapsed);
     let elapsed = if head.rules_version >= 2 { stamped.min(MAX_ELAPSED) } else { stamped };
     if stamp.first_of_term {
+        let led = before.since(head.term_began);
         head.time = head.time.plus(elapsed);
         head.term = term;
         head.term_began = head.time;
         let same = head.stamp.is_none_or(|previous| previous.node == stamp.node);
         head.gap = if same { Miss::Restart } else { Miss::Takeover };
         if head.rules_version >= PUSH_RULES {
-            if elapsed >= MIN_OUTAGE {
-                let ongoing = head.last_outage.filter(|_| before < head.push_grace_until);
-                head.last_outage = Some((ongoing.map_or(before, |(from, _)| from), head.time));
-            }
-            // Jobs get as long as the shard was unavailable, so its own downtime makes none overdue.
-            let until = head.time.plus(elapsed.max(MIN_PUSH_GRACE));
-            head.push_grace_until = head.push_grace_until.max(until);
+            grant_push_grace(head, before, led, elapsed);
         }
     } else {
         head.time = head.time.max(head.term_began.plus(elapsed));
@@ -45,5 +42,22 @@ pub(super) fn advance(context: &mut Context<'_>, stamp: &Stamp) {
     if stamp.first_of_term {
         context.state.reset_stale_timers();
         uptime::on_term_start(context, elapsed);
+    }
+}
+
+/// Gives jobs time to retry. The previous term lasted for `led` and ended at `before`, and `downtime` followed.
+fn grant_push_grace(head: &mut Head, before: ShardTime, led: Millis, downtime: Millis) {
+    let is_ongoing = before < head.push_grace_until;
+    if downtime >= MIN_OUTAGE {
+        let ongoing = head.last_outage.filter(|_| is_ongoing);
+        head.last_outage = Some((ongoing.map_or(before, |(from, _)| from), head.time));
+    }
+    let is_renewal = is_ongoing && downtime < MIN_OUTAGE;
+    head.push_grace_renewed =
+        Millis(if is_renewal { head.push_grace_renewed.0.saturating_add(led.0) } else { 0 });
+    if head.push_grace_renewed < MAX_PUSH_GRACE_RENEWAL {
+        // Jobs get as long as the shard was unavailable, so its own downtime makes none overdue.
+        let until = head.time.plus(downtime.max(MIN_PUSH_GRACE));
+        head.push_grace_until = head.push_grace_until.max(until);
     }
 }
