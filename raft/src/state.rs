@@ -99,8 +99,8 @@ pub(crate) struct Head {
     pub(crate) last_outage: Option<(ShardTime, ShardTime)>,
     /// The size of the records of each of the [`REMOVED_KINDS`], in bytes.
     pub(crate) removed_bytes: [u64; 2],
-    /// The time with a leader for which short failovers have kept the push grace period from ending.
-    pub(crate) push_grace_renewed: Millis,
+    /// The start of the push grace period, which short failovers may have renewed since.
+    pub(crate) push_grace_began: ShardTime,
 }
 
 impl Record for Head {
@@ -129,7 +129,7 @@ impl Default for Head {
             last_outage: None,
             clock: ConfirmedClock::default(),
             removed_bytes: [0; 2],
-            push_grace_renewed: Millis(0),
+            push_grace_began: ShardTime(0),
         }
     }
 }

@@ -23,14 +23,13 @@ pub(super) fn advance(context: &mut Context<'_>, stamp: &Stamp) {
     let stamped = Millis(stamp.elapsed);
     let elapsed = if head.rules_version >= 2 { stamped.min(MAX_ELAPSED) } else { stamped };
     if stamp.first_of_term {
-        let led = before.since(head.term_began);
         head.time = head.time.plus(elapsed);
         head.term = term;
         head.term_began = head.time;
         let same = head.stamp.is_none_or(|previous| previous.node == stamp.node);
         head.gap = if same { Miss::Restart } else { Miss::Takeover };
         if head.rules_version >= PUSH_RULES {
-            grant_push_grace(head, before, led, elapsed);
+            grant_push_grace(head, before, elapsed);
         }
     } else {
         head.time = head.time.max(head.term_began.plus(elapsed));
@@ -45,17 +44,17 @@ pub(super) fn advance(context: &mut Context<'_>, stamp: &Stamp) {
     }
 }
 
-/// Gives jobs time to retry. The previous term lasted for `led` and ended at `before`, and `downtime` followed.
-fn grant_push_grace(head: &mut Head, before: ShardTime, led: Millis, downtime: Millis) {
+/// Gives jobs time to retry. The previous term's last entry was at `before`, and `downtime` followed.
+fn grant_push_grace(head: &mut Head, before: ShardTime, downtime: Millis) {
     let is_ongoing = before < head.push_grace_until;
     if downtime >= MIN_OUTAGE {
         let ongoing = head.last_outage.filter(|_| is_ongoing);
         head.last_outage = Some((ongoing.map_or(before, |(from, _)| from), head.time));
     }
-    let is_renewal = is_ongoing && downtime < MIN_OUTAGE;
-    head.push_grace_renewed =
-        Millis(if is_renewal { head.push_grace_renewed.0.saturating_add(led.0) } else { 0 });
-    if head.push_grace_renewed < MAX_PUSH_GRACE_RENEWAL {
+    if !is_ongoing || downtime >= MIN_OUTAGE {
+        head.push_grace_began = head.time;
+    }
+    if head.time.since(head.push_grace_began) < MAX_PUSH_GRACE_RENEWAL {
         // Jobs get as long as the shard was unavailable, so its own downtime makes none overdue.
         let until = head.time.plus(downtime.max(MIN_PUSH_GRACE));
         head.push_grace_until = head.push_grace_until.max(until);

@@ -88,16 +88,19 @@ fn semantics_2_a_job_gets_as_long_to_report_as_the_shard_was_down() {
 
 #[test]
 fn semantics_2_a_crash_loop_postpones_a_deadline_by_about_six_minutes() {
-    let mut log = job(RULES, DAY);
-    report(&mut log, MINUTE, Outcome::passed(), Metrics::default());
-    assert!(!is_overdue(&mut log, DAY + MINUTE - 1_000));
-    let first_overdue = (1..100).find(|_| {
-        log.reload();
-        log.new_term(1_000);
-        is_overdue(&mut log, 20_000)
-    });
-    // Fifteen terms of 20 s renew the grace period, and the last minute runs out during the seventeenth.
-    assert_eq!(first_overdue, Some(17));
+    // The time after an idle shard's last entry counts as downtime.
+    for (downtime, uptime) in [(1_000, 19_000), (20_000, 0)] {
+        let mut log = job(RULES, DAY);
+        report(&mut log, MINUTE, Outcome::passed(), Metrics::default());
+        assert!(!is_overdue(&mut log, DAY + MINUTE - 1_000));
+        let first_overdue = (1..100).find(|_| {
+            log.reload();
+            log.new_term(downtime);
+            is_overdue(&mut log, uptime)
+        });
+        // The first fifteen terms each grant a minute, which is three more terms.
+        assert_eq!(first_overdue, Some(18), "down for {downtime} ms");
+    }
 }
 
 #[test]
