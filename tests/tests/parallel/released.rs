@@ -3,7 +3,11 @@
 //! `tests/released/` has the data directories and the last API responses. Retention counts downtime, so each node
 //! runs under libfaketime with its clock set relative to the fixture's date, never to today's.
 
+mod agents;
 mod interface;
+mod keys;
+mod records;
+mod sources;
 mod stored;
 
 use std::{
@@ -176,4 +180,32 @@ async fn data_of_0_2_0_without_an_expiry_survives_a_year_of_downtime() -> Result
     fixture.check_dashboards().await?;
     fixture.check_queries().await?;
     fixture.check_next_event().await
+}
+
+#[tokio::test]
+async fn data_of_0_3_0_opens_unchanged_and_sequences_continue() -> Result<()> {
+    for name in ["0.3.0-stopped", "0.3.0-killed"] {
+        let Some(mut fixture) = Fixture::prepare(name, MINUTE)? else { return Ok(()) };
+        fixture.node.launch().await?;
+        let checked = async {
+            fixture.check_events(&[]).await?;
+            fixture.check_queries().await?;
+            fixture.check_routes().await?;
+            fixture.check_replicated_state().await
+        };
+        checked.await.context(name)?;
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_backup_of_0_3_0_is_restored_with_its_samples() -> Result<()> {
+    let name = "0.3.0-stopped";
+    let Some(mut fixture) = Fixture::prepare(name, MINUTE)? else { return Ok(()) };
+    fixture.restore(name)?;
+    fixture.node.launch().await?;
+    fixture.check_events(&["id", "event_id", "clusterincarnation"]).await?;
+    fixture.check_queries().await?;
+    fixture.check_routes().await?;
+    fixture.check_replicated_state().await
 }

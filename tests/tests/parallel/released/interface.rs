@@ -1,4 +1,4 @@
-//! Everything that 0.2.0 offered is still offered. Additions and new descriptions are allowed.
+//! Everything that a released version offered is still offered. Additions and new descriptions are allowed.
 
 use std::{
     collections::{BTreeMap, BTreeSet, btree_map::Entry},
@@ -16,14 +16,52 @@ use bellwether_tests::{
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-fn interface() -> Result<TempDir> {
+const VERSIONS: [&str; 2] = ["0.2.0", "0.3.0"];
+
+/// The parts of the configuration schema and of OpenAPI that need the cloud features: an object and its keys.
+const CLOUD_PARTS: [(&str, &[&str]); 5] = [
+    ("/properties/sources/items/properties", &["aws", "azure", "google"]),
+    ("/properties/templates/additionalProperties/properties", &["aws", "azure", "google"]),
+    ("/properties/actions/items/properties", &["ec2"]),
+    ("/components/schemas", &["AwsCheck", "AzureCheck", "GoogleCheck"]),
+    ("/components/schemas/Check/properties", &["aws", "azure", "google"]),
+];
+
+fn interface(version: &str) -> Result<TempDir> {
     let dir = tempfile::tempdir()?;
-    super::unpack("0.2.0-interface.tar.gz", dir.path())?;
+    super::unpack(&format!("{version}-interface.tar.gz"), dir.path())?;
     Ok(dir)
 }
 
-fn read(name: &str) -> Result<String> {
-    Ok(fs::read_to_string(interface()?.path().join(name))?)
+fn read(version: &str, name: &str) -> Result<String> {
+    Ok(fs::read_to_string(interface(version)?.path().join(name))?)
+}
+
+/// The lines that a file has in any version.
+fn released_lines(name: &str) -> Result<BTreeSet<String>> {
+    let mut lines = BTreeSet::new();
+    for version in VERSIONS {
+        lines.extend(read(version, name)?.lines().map(str::to_owned));
+    }
+    Ok(lines)
+}
+
+/// Fails unless `now` keeps a schema of every version, apart from the `omitted` parts.
+fn check_schema(name: &str, now: &Value, omitted: &[(&str, &[&str])]) -> Result<()> {
+    for version in VERSIONS {
+        let mut old: Value = serde_json::from_str(&read(version, name)?)?;
+        for (pointer, keys) in omitted {
+            if let Some(Value::Object(fields)) = old.pointer_mut(pointer) {
+                fields.retain(|key, _| !keys.contains(&key.as_str()));
+            }
+        }
+        oracle::none(&format!("removed from {name} of {version}"), &breaks(&old, now, ""))?;
+    }
+    Ok(())
+}
+
+fn configuration_schema(node: &Node) -> Result<Value> {
+    Ok(serde_json::from_str(&stdout(node, &["check", "config", "--schema"])?)?)
 }
 
 fn stdout(node: &Node, arguments: &[&str]) -> Result<String> {
@@ -138,7 +176,9 @@ fn has_option(help: &str, option: &str) -> bool {
     if let Some(variable) = detail.strip_prefix('$') {
         text.contains(&format!("[env: {variable}]")) || text.contains(&format!("[env: {variable}="))
     } else if let Some(default) = detail.strip_prefix("by default ") {
-        text.contains(&format!("[default: {default}]"))
+        // `commands.txt` has a line for each part of a default with commas.
+        let mut defaults = text.split("[default: ").skip(1).filter_map(|rest| rest.split_once(']'));
+        defaults.any(|(parts, _)| parts.split(", ").any(|part| part == default))
     } else {
         let values = text.split_once("ossible values:").map_or("", |(_, values)| values);
         detail.is_empty() || values.split([' ', ',', ':', ']']).any(|value| value == detail)
@@ -179,30 +219,35 @@ fn the_comparisons_find_removals_and_allow_additions() {
     let help = "  -a, --all\n          [default: 1]\n      --bare\n";
     assert!(has_option(help, "-a") && has_option(help, "--all by default 1"));
     assert!(!has_option(help, "--bar") && !has_option(help, "--bare by default 1"));
+    let help = "      --limit\n          [default: 100, or all]\n";
+    assert!(has_option(help, "--limit by default 100"));
+    assert!(!has_option(help, "--limit by default 10"));
 }
 
 #[test]
-fn grpc_keeps_the_services_and_fields_of_0_2_0() -> Result<()> {
-    let (old, dir) = (interface()?, "proto/bellwether/v1");
+fn grpc_keeps_the_released_services_and_fields() -> Result<()> {
+    let dir = "proto/bellwether/v1";
     let ours = Path::new(env!("CARGO_MANIFEST_DIR")).join("../api").join(dir);
-    for file in fs::read_dir(old.path().join(dir))? {
-        let file = file?;
-        let (was, is) =
-            (fs::read_to_string(file.path())?, fs::read_to_string(ours.join(file.file_name()))?);
-        oracle::none("removed from gRPC", &removed(&was, &is))?;
+    for version in VERSIONS {
+        let old = interface(version)?;
+        for file in fs::read_dir(old.path().join(dir))? {
+            let file = file?;
+            let was = fs::read_to_string(file.path())?;
+            let is = fs::read_to_string(ours.join(file.file_name()))?;
+            oracle::none(&format!("removed from gRPC of {version}"), &removed(&was, &is))?;
+        }
     }
     Ok(())
 }
 
 #[test]
-fn integration_clouds_the_binary_keeps_the_commands_flags_and_configuration_keys_of_0_2_0()
--> Result<()> {
+fn the_binary_keeps_the_released_commands_flags_and_configuration_keys() -> Result<()> {
     let node = Node::prepare(&Config::new())?;
-    let schema = serde_json::from_str(&stdout(&node, &["check", "config", "--schema"])?)?;
-    let old = serde_json::from_str(&read("config.schema.json")?)?;
-    oracle::none("removed from the configuration", &breaks(&old, &schema, ""))?;
-    let (commands, mut helps, mut missing) = (read("commands.txt")?, BTreeMap::new(), Vec::new());
-    for line in commands.lines() {
+    check_schema("config.schema.json", &configuration_schema(&node)?, &CLOUD_PARTS)?;
+    let commands = released_lines("commands.txt")?;
+    let mut helps = BTreeMap::new();
+    let mut missing = Vec::new();
+    for line in &commands {
         let (command, option) = line.split_at(line.find(" -").unwrap_or(line.len()));
         let help = match helps.entry(command) {
             Entry::Occupied(known) => known.into_mut(),
@@ -214,32 +259,42 @@ fn integration_clouds_the_binary_keeps_the_commands_flags_and_configuration_keys
         // A removed subcommand could pass as an argument of its parent, whose usage is then printed.
         let exists = help.contains(&format!("Usage: {command}"));
         if !exists || !option.is_empty() && !has_option(help, option.trim_start()) {
-            missing.push(line.to_owned());
+            missing.push(line.clone());
         }
     }
     oracle::none("removed from the command line", &missing)
 }
 
 #[tokio::test]
-async fn integration_clouds_a_node_keeps_the_routes_graphql_schema_and_metrics_of_0_2_0()
--> Result<()> {
+#[ignore = "needs every cargo feature; run `make test-integration AREA=full`"]
+async fn integration_full_the_schemas_keep_the_released_cloud_kinds() -> Result<()> {
+    let node = Node::start(&Config::new().shards(1)).await?;
+    check_schema("config.schema.json", &configuration_schema(&node)?, &[])?;
+    let openapi = node.client().get("/openapi.json").await?.success()?.json();
+    check_schema("openapi.json", &openapi, &[])
+}
+
+#[tokio::test]
+async fn a_node_keeps_the_released_routes_graphql_schema_and_metrics() -> Result<()> {
     let webhook = Receiver::listen(Ipv4Addr::LOCALHOST.into(), |_| Reply::of(200, ""))?;
     let dir = tempfile::tempdir()?;
     let node = busy_node(&webhook, dir.path()).await?;
     let client = node.client();
     let openapi = client.get("/openapi.json").await?.success()?.json();
-    let old = serde_json::from_str(&read("openapi.json")?)?;
-    oracle::none("removed from OpenAPI", &breaks(&old, &openapi, ""))?;
+    check_schema("openapi.json", &openapi, &CLOUD_PARTS)?;
     let graphql = client.get("/graphql").await?.success()?.text;
-    oracle::none("removed from GraphQL", &removed(&read("schema.graphql")?, &graphql))?;
-    for route in read("routes.txt")?.lines() {
+    for version in VERSIONS {
+        let old = read(version, "schema.graphql")?;
+        oracle::none(&format!("removed from GraphQL of {version}"), &removed(&old, &graphql))?;
+    }
+    for route in released_lines("routes.txt")? {
         let (method, path) = route.split_once(' ').context("no method")?;
         let status = client.send(method.parse::<Method>()?, path, &[], None).await?.status;
         ensure!(![404, 405].contains(&status.as_u16()), "{route} returns {status}");
     }
-    let metrics = read("metrics.txt")?;
+    let metrics = released_lines("metrics.txt")?;
     // The other metrics appear only after an error.
-    let always = || metrics.lines().filter(|line| !line.ends_with("when it has something to tell"));
+    let always = || metrics.iter().filter(|line| !line.ends_with("when it has something to tell"));
     eventually("all metrics are exported", Duration::from_secs(60), || async {
         let mut text = String::new();
         for path in ["/metrics", "/metrics/resources"] {
@@ -247,7 +302,7 @@ async fn integration_clouds_a_node_keeps_the_routes_graphql_schema_and_metrics_o
             text += &client.send(Method::GET, path, &accept, None).await?.success()?.text;
         }
         let missing = always().filter(|line| !has_metric(&text, line));
-        oracle::none("removed from the metrics", &missing.map(str::to_owned).collect::<Vec<_>>())
+        oracle::none("removed from the metrics", &missing.cloned().collect::<Vec<_>>())
     })
     .await
 }

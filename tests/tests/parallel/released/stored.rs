@@ -8,10 +8,10 @@ use serde_json::{Value, json};
 
 use super::Fixture;
 
-const TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Fails unless `now` equals `old`, apart from added fields and the `ignored` keys at any depth.
-fn same(old: &Value, now: &Value, ignored: &[&str]) -> Result<()> {
+pub(super) fn same(old: &Value, now: &Value, ignored: &[&str]) -> Result<()> {
     match (old, now) {
         (Value::Object(old), Value::Object(now)) => {
             for (key, old) in old.iter().filter(|(key, _)| !ignored.contains(&key.as_str())) {
@@ -33,13 +33,13 @@ fn starts_with(old: &[Value], now: &Value, ignored: &[&str]) -> Result<()> {
 }
 
 /// An empty list is an error, because a comparison with it could not fail.
-fn items(list: &Value) -> Result<&[Value]> {
+pub(super) fn items(list: &Value) -> Result<&[Value]> {
     let items = list.as_array().filter(|items| !items.is_empty());
     items.map(Vec::as_slice).with_context(|| format!("expected a list of items, not {list}"))
 }
 
 /// The item of `list` that agrees with `old` in all `keys`.
-fn find<'a>(list: &'a Value, old: &Value, keys: &[&str]) -> Result<&'a Value> {
+pub(super) fn find<'a>(list: &'a Value, old: &Value, keys: &[&str]) -> Result<&'a Value> {
     let found = items(list)?.iter().find(|now| keys.iter().all(|key| now[key] == old[key]));
     found.with_context(|| format!("missing: {old}"))
 }
@@ -66,6 +66,23 @@ impl Fixture {
         self.check_next_event().await?;
         self.check_next_incident().await?;
         self.check_audit().await.context("audit")
+    }
+
+    /// Compares the response to a path of `routes`, which fixtures have from 0.3.0 on.
+    pub(super) async fn check_route(&self, path: &str, ignored: &[&str]) -> Result<()> {
+        let old = self.expected["routes"].get(path).with_context(|| format!("no {path}"))?;
+        eventually(&format!("{path} is unchanged"), TIMEOUT, || async {
+            same(old, &self.get(path).await?, ignored)
+        })
+        .await
+    }
+
+    pub(super) async fn check_routes(&self) -> Result<()> {
+        for (path, _) in self.by_name("routes")? {
+            // The webhook has a new address, to which earlier deliveries do not apply.
+            self.check_route(path, &["last_success"]).await?;
+        }
+        Ok(())
     }
 
     pub(super) async fn check_resources(&self, at_least: usize) -> Result<()> {
