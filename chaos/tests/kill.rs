@@ -8,6 +8,7 @@ use bellwether_chaos::{
 };
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs porcupine; run `make test-integration AREA=chaos`"]
 async fn integration_chaos_short_run_passes_and_its_history_replays_until_tampered_with() {
     let scenario = scenarios::select(&["kill".to_owned()]).unwrap()[0];
     let options =

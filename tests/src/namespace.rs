@@ -48,15 +48,18 @@ pub async fn isolated(test: impl AsyncFnOnce(Namespace) -> Result<()>) -> Result
 #[expect(clippy::print_stderr, reason = "libtest shows it if the test fails")]
 fn rerun(name: &str) -> Result<()> {
     let mut command = Command::new("unshare");
-    command.arg("--net").arg(std::env::current_exe()?).args([name, "--exact", "--nocapture"]);
+    command.arg("--net").arg(std::env::current_exe()?);
+    command.args([name, "--exact", "--include-ignored", "--nocapture"]);
     let output = command.env(OUTER_NAMESPACE, identity(std::process::id())?).output()?;
     let errors = String::from_utf8_lossy(&output.stderr);
     // Skips must reach the summary even though the test passes.
     let (skips, log): (Vec<_>, Vec<_>) = errors.lines().partition(|l| l.starts_with("skipped: "));
     skips.into_iter().for_each(crate::control::note);
     eprintln!("{}", log.join("\n"));
-    let has_passed = String::from_utf8_lossy(&output.stdout).contains(" 1 passed;");
-    ensure!(has_passed, "the test failed in its namespace: {}", output.status);
+    ensure!(output.status.success(), "the test failed in its namespace: {}", output.status);
+    // libtest also succeeds if the name selects nothing.
+    let has_run = String::from_utf8_lossy(&output.stdout).contains(" 1 passed;");
+    ensure!(has_run, "{name} did not run in its namespace");
     Ok(())
 }
 

@@ -192,6 +192,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs porcupine; run `make test-integration AREA=chaos`"]
     fn integration_chaos_porcupine_detects_a_stale_read() {
         if !is_available() {
             return;
@@ -206,6 +207,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs porcupine; run `make test-integration AREA=chaos`"]
     fn integration_chaos_porcupine_also_checks_single_writer_resources() {
         if !is_available() {
             return;
@@ -217,6 +219,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs porcupine; run `make test-integration AREA=chaos`"]
     fn integration_chaos_final_state_is_checked_as_a_read() {
         if !is_available() {
             return;
@@ -231,6 +234,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs porcupine; run `make test-integration AREA=chaos`"]
     fn integration_chaos_porcupine_timeout_leaves_registers_undecided() {
         if !is_available() {
             return;

@@ -42,6 +42,7 @@ fn route(random: &mut StdRng, depth: u32) -> Value {
 }
 
 #[tokio::test]
+#[ignore = "needs amtool; run `make test-integration AREA=alertmanager`"]
 async fn integration_alertmanager_two_hundred_random_routing_trees_match_amtool() -> Result<()> {
     let Some(amtool) = program("amtool").await else { return Ok(()) };
     let (ours, (seed, mut random), mut several) = (binary::path()?, control::seeded("trees"), 0);
@@ -82,6 +83,7 @@ async fn integration_alertmanager_two_hundred_random_routing_trees_match_amtool(
 }
 
 #[tokio::test]
+#[ignore = "needs amtool; run `make test-integration AREA=alertmanager`"]
 async fn integration_alertmanager_a_file_that_amtool_rejects_is_rejected_with_a_line_number()
 -> Result<()> {
     let Some(amtool) = program("amtool").await else { return Ok(()) };
@@ -170,6 +172,7 @@ async fn integration_alertmanager_a_file_that_amtool_rejects_is_rejected_with_a_
 }
 
 #[tokio::test]
+#[ignore = "needs amtool; run `make test-integration AREA=alertmanager`"]
 async fn integration_alertmanager_amtool_adds_and_lists_alerts_and_creates_updates_and_expires_a_silence()
 -> Result<()> {
     let Some(amtool) = program("amtool").await else { return Ok(()) };

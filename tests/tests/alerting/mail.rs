@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use crate::support::*;
 
 #[tokio::test]
+#[ignore = "needs aiosmtpd; run `make test-integration AREA=mail`"]
 async fn integration_mail_arrives_as_one_thread_and_each_rejection_has_the_right_outcome()
 -> Result<()> {
     let Some(server) = program("aiosmtpd").await else { return Ok(()) };

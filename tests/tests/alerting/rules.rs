@@ -97,6 +97,7 @@ async fn downtime_that_empties_the_range_of_a_query_resolves_no_alert() -> Resul
 }
 
 #[tokio::test]
+#[ignore = "needs Prometheus; run `make test-integration AREA=prometheus`"]
 async fn integration_prometheus_rule_files_and_their_unit_tests_pass_and_fail_as_with_promtool()
 -> Result<()> {
     let Some(programs) = program("prometheus").await else { return Ok(()) };

@@ -123,6 +123,7 @@ async fn reject_wrong_targets(fixture: &CloudFixture, instance: &str) -> Result<
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the cloud features and mocks; run `make test-integration AREA=clouds`"]
 async fn integration_clouds_actions_create_stop_and_delete_an_instance() -> Result<()> {
     let Some(fixture) = start().await? else { return Ok(()) };
     follow_the_life_of_an_instance(&fixture).await?;

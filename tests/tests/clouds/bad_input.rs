@@ -26,7 +26,9 @@ fn ensure_no_false_alarms_or_leaks(fixture: &CloudFixture) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_failing_region_zone_or_account_does_not_affect_the_others() -> Result<()> {
+#[ignore = "needs the cloud features and mocks; run `make test-integration AREA=clouds`"]
+async fn integration_clouds_a_failing_region_zone_or_account_does_not_affect_the_others()
+-> Result<()> {
     // States must expire during the test.
     let keys = json!({"refresh": "3s", "ttl": "24s"});
     let Some(fixture) = CloudFixture::open(&keys).await? else { return Ok(()) };
@@ -51,8 +53,9 @@ async fn a_failing_region_zone_or_account_does_not_affect_the_others() -> Result
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_source_recovers_from_the_faults_it_can_and_reports_the_rest_as_unknown() -> Result<()>
-{
+#[ignore = "needs the cloud features and mocks; run `make test-integration AREA=clouds`"]
+async fn integration_clouds_the_source_recovers_from_the_faults_it_can_and_reports_the_rest_as_unknown()
+-> Result<()> {
     let Some(fixture) = CloudFixture::open(&json!({})).await? else { return Ok(()) };
     let everywhere = |faults: &[Fault]| {
         fixture.clouds.proxy.set(

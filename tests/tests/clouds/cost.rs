@@ -55,7 +55,9 @@ async fn source_leader(client: &Client) -> Result<usize> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_node_reports_costs_also_after_a_restated_bill_and_a_failover() -> Result<()> {
+#[ignore = "needs the cloud features and mocks; run `make test-integration AREA=clouds`"]
+async fn integration_clouds_every_node_reports_costs_also_after_a_restated_bill_and_a_failover()
+-> Result<()> {
     let Some((clouds, world)) = clouds().await? else { return Ok(()) };
     let mut cluster = Cluster::prepare(3, &Config::new().shards(2))?;
     for node in &mut cluster.nodes {

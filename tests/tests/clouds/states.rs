@@ -7,7 +7,9 @@ use serde_json::json;
 use crate::fixture::{CloudFixture, config, source};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn stopped_failing_and_terminated_instances_are_reported_alike_in_all_clouds() -> Result<()> {
+#[ignore = "needs the cloud features and mocks; run `make test-integration AREA=clouds`"]
+async fn integration_clouds_stopped_failing_and_terminated_instances_are_reported_alike_in_all_clouds()
+-> Result<()> {
     let Some(fixture) = CloudFixture::open(&json!({})).await? else { return Ok(()) };
     let (world, moto) = (&fixture.world, fixture.clouds.moto.within(ACCOUNTS[0], "eu-west-1"));
     let web = fixture
@@ -49,7 +51,9 @@ async fn stopped_failing_and_terminated_instances_are_reported_alike_in_all_clou
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn narrowing_a_source_removes_resources_and_its_limits_apply_to_the_rest() -> Result<()> {
+#[ignore = "needs the cloud features and mocks; run `make test-integration AREA=clouds`"]
+async fn integration_clouds_narrowing_a_source_removes_resources_and_its_limits_apply_to_the_rest()
+-> Result<()> {
     let Some(mut fixture) = CloudFixture::prepare(&[source(Cloud::Aws, &json!({}))]).await? else {
         return Ok(());
     };
@@ -67,7 +71,8 @@ async fn narrowing_a_source_removes_resources_and_its_limits_apply_to_the_rest()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_dry_run_estimates_the_cost_and_makes_no_paid_calls() -> Result<()> {
+#[ignore = "needs the cloud features and mocks; run `make test-integration AREA=clouds`"]
+async fn integration_clouds_a_dry_run_estimates_the_cost_and_makes_no_paid_calls() -> Result<()> {
     let all_regions = json!({"aws": {"kinds": ["databases"], "name": "own", "ttl": "4m"}});
     let sources = [
         source(Cloud::Aws, &json!({"cost": {"export": World::AWS_BILL}})),

@@ -16,7 +16,9 @@ use tempfile::NamedTempFile;
 const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
 
 #[tokio::test]
-async fn a_failover_pages_once_and_a_restart_of_the_node_resolves_no_incident() -> Result<()> {
+#[ignore = "needs a database server; run `make test-integration AREA=databases`"]
+async fn integration_databases_a_failover_pages_once_and_a_restart_of_the_node_resolves_no_incident()
+-> Result<()> {
     let Some(mut primary) = Server::start(Engine::Postgres, &[]).await? else { return Ok(()) };
     primary
         .run("CREATE ROLE mon LOGIN PASSWORD 'pw' CONNECTION LIMIT 3 IN ROLE pg_monitor")

@@ -25,6 +25,7 @@ async fn start_monitor(checks: &[(&str, Value)]) -> Result<Monitor> {
 }
 
 #[tokio::test]
+#[ignore = "needs a database server; run `make test-integration AREA=databases`"]
 async fn integration_databases_redis_explains_each_failed_login_over_tls() -> Result<()> {
     let Some(server) = Server::start_tls(Engine::Redis, &["requirepass=adm1n"]).await? else {
         return Ok(());
@@ -66,6 +67,7 @@ async fn integration_databases_redis_explains_each_failed_login_over_tls() -> Re
 }
 
 #[tokio::test]
+#[ignore = "needs a database server; run `make test-integration AREA=databases`"]
 async fn integration_databases_valkey_reports_commands_and_series_with_the_documented_grant()
 -> Result<()> {
     let Some(server) = Server::start(Engine::Valkey, &["slowlog-log-slower-than=0"]).await? else {

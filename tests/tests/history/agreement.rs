@@ -192,6 +192,7 @@ fn promtool_agrees(programs: &Path, both: [&Api; 2], from: i64) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Prometheus; run `make test-integration AREA=prometheus`"]
 async fn integration_prometheus_queries_promtool_and_grafana_requests_match_prometheus()
 -> Result<()> {
     let Some(programs) = Prometheus::available().await else { return Ok(()) };

@@ -93,6 +93,7 @@ async fn saved_dashboards_are_warmed_by_default_and_as_they_were_viewed() -> Res
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Redis; run `make test-integration AREA=databases`"]
 async fn integration_databases_nodes_share_results_through_redis_and_any_fault_is_a_miss()
 -> Result<()> {
     let Some(mut redis) = Server::start_tls(Engine::Redis, &["requirepass=s3cret"]).await? else {

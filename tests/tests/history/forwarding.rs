@@ -13,6 +13,7 @@ use serde_json::json;
 use crate::support::{HOUR, WAIT_TIMEOUT, api, body, config, start, until};
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Prometheus; run `make test-integration AREA=prometheus`"]
 async fn integration_prometheus_a_day_of_samples_is_queued_for_its_receiver_across_restarts_and_failovers()
 -> Result<()> {
     let Some(programs) = Prometheus::available().await else { return Ok(()) };
@@ -64,6 +65,7 @@ async fn integration_prometheus_a_day_of_samples_is_queued_for_its_receiver_acro
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Prometheus; run `make test-integration AREA=prometheus`"]
 async fn integration_prometheus_queries_are_forwarded_and_one_rejected_sample_drops_no_others()
 -> Result<()> {
     let Some(programs) = Prometheus::available().await else { return Ok(()) };

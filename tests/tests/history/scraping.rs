@@ -95,6 +95,7 @@ async fn a_reload_adds_changes_and_removes_jobs_without_interrupting_the_rest() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Prometheus; run `make test-integration AREA=prometheus`"]
 async fn integration_prometheus_is_scraped_and_federates_from_the_node() -> Result<()> {
     let Some(programs) = Prometheus::available().await else { return Ok(()) };
     let port = free_port()?;

@@ -14,6 +14,7 @@ use serde_json::json;
 use crate::support::{HOUR, WAIT_TIMEOUT, api, body, config};
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs VictoriaMetrics; run `make test-integration AREA=prometheus`"]
 async fn integration_prometheus_victoria_metrics_gets_queued_samples_and_serves_queries_beyond_the_retention()
 -> Result<()> {
     let found = component::find("victoria-metrics").await;

@@ -152,6 +152,7 @@ async fn reject_wrong_targets(engine: &Engine, monitor: &Monitor) -> Result<()> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a container engine; run `make test-integration AREA=hosts`"]
 async fn integration_hosts_actions_restart_a_failed_container_once_and_change_no_other()
 -> Result<()> {
     let Some(engine) = start("docker").await? else { return Ok(()) };
@@ -170,6 +171,7 @@ async fn integration_hosts_actions_restart_a_failed_container_once_and_change_no
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a container engine; run `make test-integration AREA=hosts`"]
 async fn integration_hosts_actions_change_the_containers_of_podman() -> Result<()> {
     let Some(engine) = start("podman").await? else { return Ok(()) };
     let monitor = monitor(&engine).await?;

@@ -93,6 +93,7 @@ async fn lose_the_daemon(engine: &mut Engine, monitor: &Monitor) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a container engine; run `make test-integration AREA=hosts`"]
 async fn integration_hosts_an_agent_follows_the_containers_of_docker() -> Result<()> {
     let Some(mut engine) = start("docker").await? else { return Ok(()) };
     let socket = engine.socket();
@@ -113,6 +114,7 @@ async fn integration_hosts_an_agent_follows_the_containers_of_docker() -> Result
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a container engine; run `make test-integration AREA=hosts`"]
 async fn integration_hosts_a_node_follows_the_containers_of_podman() -> Result<()> {
     let Some(mut engine) = start("podman").await? else { return Ok(()) };
     let monitor = Monitor::on_node("docker", json!({"socket": engine.socket()})).await?;

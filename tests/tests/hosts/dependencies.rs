@@ -58,6 +58,7 @@ connect 192.0.2.2 18001
 "#;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a container engine; run `make test-integration AREA=hosts`"]
 async fn integration_hosts_connections_of_a_container_lead_to_another_one_and_to_another_host()
 -> Result<()> {
     if let Err(missing) = Engine::available().await {

@@ -49,7 +49,7 @@ impl Driver {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn integration_hosts_an_agent_reports_the_usage_and_faults_of_gpus() -> Result<()> {
+async fn an_agent_reports_the_usage_and_faults_of_gpus() -> Result<()> {
     let driver = Driver(tempfile::tempdir()?);
     driver.install()?;
     let source = json!({"library": driver.library(), "count": 2});
@@ -80,7 +80,7 @@ async fn integration_hosts_an_agent_reports_the_usage_and_faults_of_gpus() -> Re
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn integration_hosts_a_missing_or_hung_gpu_driver_has_a_reason_and_recovers() -> Result<()> {
+async fn a_missing_or_hung_gpu_driver_has_a_reason_and_recovers() -> Result<()> {
     let driver = Driver(tempfile::tempdir()?);
     let source = json!({"library": driver.library(), "count": 3, "driver_timeout": "2s"});
     let monitor = Monitor::on_node("gpu", source).await?;
@@ -104,7 +104,7 @@ async fn integration_hosts_a_missing_or_hung_gpu_driver_has_a_reason_and_recover
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn integration_hosts_lasting_faults_of_a_gpu_are_seen_without_xid_events() -> Result<()> {
+async fn lasting_faults_of_a_gpu_are_seen_without_xid_events() -> Result<()> {
     let driver = Driver(tempfile::tempdir()?);
     driver.install()?;
     for (name, value) in [("handle-error", UNKNOWN_ERROR), ("excess", 5_000), ("xid", 79)] {
@@ -129,8 +129,7 @@ async fn integration_hosts_lasting_faults_of_a_gpu_are_seen_without_xid_events()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn integration_hosts_a_gpu_that_is_missing_after_a_restart_is_critical_until_replaced()
--> Result<()> {
+async fn a_gpu_that_is_missing_after_a_restart_is_critical_until_replaced() -> Result<()> {
     let driver = Driver(tempfile::tempdir()?);
     driver.install()?;
     let source = json!({"library": driver.library()});

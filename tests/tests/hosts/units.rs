@@ -127,6 +127,7 @@ fn remove_cgroup(cgroup: &Path) -> std::io::Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs systemd; run `make test-integration AREA=hosts`"]
 async fn integration_hosts_units_and_processes_follow_a_real_service_manager() -> Result<()> {
     let mut manager = match Manager::create_cgroup() {
         Ok(cgroup) => Manager::start(cgroup)?,

@@ -138,6 +138,7 @@ async fn reject_a_replaced_target(fixture: &Fixture) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a Kubernetes control plane; run `make test-integration AREA=kubernetes`"]
 async fn integration_kubernetes_actions_restart_a_failed_deployment_once_and_reject_unsafe_changes()
 -> Result<()> {
     let Some(fixture) = Fixture::start().await? else { return Ok(()) };

@@ -15,7 +15,9 @@ use serde_json::json;
 use crate::support::{WAIT_TIMEOUT, add_nodes, plane};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_workload_is_down_with_its_only_node_and_its_rollout_is_a_change() -> Result<()> {
+#[ignore = "needs a Kubernetes control plane; run `make test-integration AREA=kubernetes`"]
+async fn integration_kubernetes_a_workload_is_down_with_its_only_node_and_its_rollout_is_a_change()
+-> Result<()> {
     let Some(plane) = plane().await? else { return Ok(()) };
     add_nodes(&plane, &["n1"]).await?;
     plane.api().apply(&namespace("shop")).await?;

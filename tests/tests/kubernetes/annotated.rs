@@ -10,7 +10,9 @@ const INGRESS: &str = "/apis/networking.k8s.io/v1/namespaces/shop/ingresses/fron
 const CHECK: &str = "ingress-check:test:shop:front";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_annotation_creates_a_check_that_is_removed_with_it() -> Result<()> {
+#[ignore = "needs a Kubernetes control plane; run `make test-integration AREA=kubernetes`"]
+async fn integration_kubernetes_an_annotation_creates_a_check_that_is_removed_with_it() -> Result<()>
+{
     let Some(fixture) = KubernetesFixture::open(&["n1"]).await? else { return Ok(()) };
     let targets = Targets::start(Protocol::Http, 1).await?;
     let check = targets.url(0).replace("//127.0.0.1:", "");

@@ -10,7 +10,9 @@ use serde_json::json;
 use crate::fixture::KubernetesFixture;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_failed_instance_is_the_root_cause_of_its_node_failing() -> Result<()> {
+#[ignore = "needs Kubernetes and the cloud mocks; run `make test-integration AREA=clouds`"]
+async fn integration_clouds_a_failed_instance_is_the_root_cause_of_its_node_failing() -> Result<()>
+{
     let clouds = match Clouds::available().await {
         Ok(programs) => Clouds::start(programs).await?,
         Err(reason) => {

@@ -18,7 +18,8 @@ const NODE: &str = "/api/v1/nodes/n1";
 const PODS: &str = "/api/v1/namespaces/default/pods";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_status_written_to_a_simulated_pod_persists() -> Result<()> {
+#[ignore = "needs a Kubernetes control plane; run `make test-integration AREA=kubernetes`"]
+async fn integration_kubernetes_a_status_written_to_a_simulated_pod_persists() -> Result<()> {
     let Some(plane) = plane().await? else { return Ok(()) };
     add_nodes(&plane, &["n1"]).await?;
     plane.api().apply(&pod("default", "web", "n1")).await?;
@@ -37,7 +38,9 @@ async fn a_status_written_to_a_simulated_pod_persists() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_powered_off_node_stops_reporting_and_comes_back_with_its_pods() -> Result<()> {
+#[ignore = "needs a Kubernetes control plane; run `make test-integration AREA=kubernetes`"]
+async fn integration_kubernetes_a_powered_off_node_stops_reporting_and_comes_back_with_its_pods()
+-> Result<()> {
     let Some(plane) = plane().await? else { return Ok(()) };
     add_nodes(&plane, &["n1"]).await?;
     plane.api().apply(&deployment("default", "web", 3)).await?;
@@ -52,7 +55,9 @@ async fn a_powered_off_node_stops_reporting_and_comes_back_with_its_pods() -> Re
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restarted_api_server_has_all_objects_but_no_compacted_revisions() -> Result<()> {
+#[ignore = "needs a Kubernetes control plane; run `make test-integration AREA=kubernetes`"]
+async fn integration_kubernetes_a_restarted_api_server_has_all_objects_but_no_compacted_revisions()
+-> Result<()> {
     let Some(mut plane) = plane().await? else { return Ok(()) };
     let before = plane.api().get(PODS).await?;
     let before = before["metadata"]["resourceVersion"].as_str().context("no version")?.to_owned();
@@ -69,7 +74,8 @@ async fn a_restarted_api_server_has_all_objects_but_no_compacted_revisions() -> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reader_has_exactly_the_permissions_of_its_role() -> Result<()> {
+#[ignore = "needs a Kubernetes control plane; run `make test-integration AREA=kubernetes`"]
+async fn integration_kubernetes_a_reader_has_exactly_the_permissions_of_its_role() -> Result<()> {
     let Some(plane) = plane().await? else { return Ok(()) };
     let reader = plane.api_of(User::Reader)?;
     let rule = |what: &str| json!([{"apiGroups": [""], "resources": [what], "verbs": ["list"]}]);

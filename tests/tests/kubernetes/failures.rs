@@ -34,7 +34,8 @@ async fn age(fixture: &KubernetesFixture, name: &str, duration: Duration) -> Res
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rollout_of_a_missing_image_pages_once() -> Result<()> {
+#[ignore = "needs a Kubernetes control plane; run `make test-integration AREA=kubernetes`"]
+async fn integration_kubernetes_a_rollout_of_a_missing_image_pages_once() -> Result<()> {
     let Some(mut fixture) = KubernetesFixture::open(&["n1"]).await? else { return Ok(()) };
     fixture.run(&deployment("shop", "web", 3), WEB_ID).await?;
     fixture.start_recording().await?;
@@ -50,7 +51,8 @@ async fn a_rollout_of_a_missing_image_pages_once() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn unschedulable_pods_page_once_for_their_deployment() -> Result<()> {
+#[ignore = "needs a Kubernetes control plane; run `make test-integration AREA=kubernetes`"]
+async fn integration_kubernetes_unschedulable_pods_page_once_for_their_deployment() -> Result<()> {
     let Some(mut fixture) = KubernetesFixture::open(&["n1"]).await? else { return Ok(()) };
     fixture.run(&deployment("shop", "web", 4), WEB_ID).await?;
     fixture.start_recording().await?;
@@ -65,7 +67,9 @@ async fn unschedulable_pods_page_once_for_their_deployment() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stateful_set_that_loses_a_node_pages_only_for_the_node() -> Result<()> {
+#[ignore = "needs a Kubernetes control plane; run `make test-integration AREA=kubernetes`"]
+async fn integration_kubernetes_a_stateful_set_that_loses_a_node_pages_only_for_the_node()
+-> Result<()> {
     let Some(mut fixture) = KubernetesFixture::open(&["n1", "n2", "n3"]).await? else {
         return Ok(());
     };
@@ -90,7 +94,8 @@ async fn a_stateful_set_that_loses_a_node_pages_only_for_the_node() -> Result<()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_failed_job_pages_once() -> Result<()> {
+#[ignore = "needs a Kubernetes control plane; run `make test-integration AREA=kubernetes`"]
+async fn integration_kubernetes_a_failed_job_pages_once() -> Result<()> {
     let Some(mut fixture) = KubernetesFixture::open(&["n1"]).await? else { return Ok(()) };
     fixture.start_recording().await?;
     let report = job("shop", "report", FAILING);
@@ -100,7 +105,8 @@ async fn a_failed_job_pages_once() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_drain_does_not_page() -> Result<()> {
+#[ignore = "needs a Kubernetes control plane; run `make test-integration AREA=kubernetes`"]
+async fn integration_kubernetes_a_drain_does_not_page() -> Result<()> {
     let Some(mut fixture) = KubernetesFixture::open(&["n1", "n2"]).await? else { return Ok(()) };
     fixture.run(&deployment("shop", "web", 6), WEB_ID).await?;
     fixture.start_recording().await?;

@@ -139,7 +139,9 @@ async fn until(node: &Node, source: &str, predicate: impl Fn(&str) -> bool) -> R
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_manifest_permits_what_a_source_needs_and_nothing_else() -> Result<()> {
+#[ignore = "needs a Kubernetes control plane; run `make test-integration AREA=kubernetes`"]
+async fn integration_kubernetes_the_manifest_permits_what_a_source_needs_and_nothing_else()
+-> Result<()> {
     let Some(plane) = plane().await? else { return Ok(()) };
     plane.kubectl(&["apply", "--filename", MANIFEST])?;
     let _kubelet = mount_claim(&plane).await?;

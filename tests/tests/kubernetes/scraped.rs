@@ -15,7 +15,9 @@ use tokio::net::TcpListener;
 use crate::support::plane;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_annotated_pods_are_scraped_at_their_annotated_port_and_path() -> Result<()> {
+#[ignore = "needs a Kubernetes control plane; run `make test-integration AREA=kubernetes`"]
+async fn integration_kubernetes_only_annotated_pods_are_scraped_at_their_annotated_port_and_path()
+-> Result<()> {
     let Some(plane) = plane().await? else { return Ok(()) };
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let port = listener.local_addr()?.port().to_string();

@@ -53,7 +53,9 @@ async fn add_dead_node(plane: &ControlPlane) -> Result<JoinSet<()>> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_crash_loop_a_stuck_rollout_and_a_dead_node_can_be_queried() -> Result<()> {
+#[ignore = "needs a Kubernetes control plane; run `make test-integration AREA=kubernetes`"]
+async fn integration_kubernetes_a_crash_loop_a_stuck_rollout_and_a_dead_node_can_be_queried()
+-> Result<()> {
     let Some(plane) = plane().await? else { return Ok(()) };
     let _kubelet = add_dead_node(&plane).await?;
     let node = start(&plane).await?;
@@ -80,7 +82,9 @@ async fn a_crash_loop_a_stuck_rollout_and_a_dead_node_can_be_queried() -> Result
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn series_end_when_objects_vanish_during_a_restart_or_the_api_server_is_down() -> Result<()> {
+#[ignore = "needs a Kubernetes control plane; run `make test-integration AREA=kubernetes`"]
+async fn integration_kubernetes_series_end_when_objects_vanish_during_a_restart_or_the_api_server_is_down()
+-> Result<()> {
     let Some(mut plane) = plane().await? else { return Ok(()) };
     let mut node = start(&plane).await?;
     for name in ["kept", "lost"] {

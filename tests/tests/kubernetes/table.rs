@@ -114,7 +114,8 @@ fn owner(version: &str, kind: &str, name: &str) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_row_holds_for_an_object_of_a_real_api_server() -> Result<()> {
+#[ignore = "needs a Kubernetes control plane; run `make test-integration AREA=kubernetes`"]
+async fn integration_kubernetes_every_row_holds_for_an_object_of_a_real_api_server() -> Result<()> {
     let programs = match ControlPlane::available().await {
         Ok(programs) => programs,
         Err(reason) => {

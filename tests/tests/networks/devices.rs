@@ -105,6 +105,7 @@ async fn a_silent_device_and_a_slow_one_delay_no_other() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs network namespaces; run `make test-integration AREA=networks`"]
 async fn integration_networks_a_device_is_critical_only_if_ping_fails_too() -> Result<()> {
     isolated(async |network| {
         let switch = Switch::start("127.0.0.1:161", "access", 2).await?;

@@ -210,6 +210,7 @@ async fn expect_rate(node: &Node, source: &str) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs snmpd; run `make test-integration AREA=networks`"]
 async fn integration_networks_the_rate_from_snmpd_is_within_5_percent_of_the_traffic() -> Result<()>
 {
     if let Err(reason) = Snmpd::available().await {

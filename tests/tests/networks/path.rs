@@ -192,6 +192,7 @@ async fn lose_packets_at_the_second_hop(network: &Network, nftables: &Path) -> R
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs network namespaces; run `make test-integration AREA=networks`"]
 async fn integration_networks_path_loss_at_the_second_of_three_hops_is_blamed_on_it_without_privileges()
 -> Result<()> {
     let nftables = match component::find("nftables").await {
@@ -228,6 +229,7 @@ async fn expect_history(node: &Node) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs network namespaces; run `make test-integration AREA=networks`"]
 async fn integration_networks_path_a_rate_limit_is_no_loss_and_a_route_change_is_recorded()
 -> Result<()> {
     isolated(async |here| {

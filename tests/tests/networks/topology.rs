@@ -64,6 +64,7 @@ async fn start_node(receiver: &Receiver) -> Result<Node> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs network namespaces; run `make test-integration AREA=networks`"]
 async fn integration_networks_a_link_a_switch_and_both_uplinks_are_one_page_each() -> Result<()> {
     isolated(async |network| {
         let nowhere = network.another().await?;

@@ -63,6 +63,7 @@ fn source(name: &str, changes: &Value) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs snmpd; run `make test-integration AREA=networks`"]
 async fn integration_networks_snmpd_is_read_at_every_security_level_and_names_wrong_credentials()
 -> Result<()> {
     with_snmpd(async |here| {
@@ -106,6 +107,7 @@ async fn integration_networks_snmpd_is_read_at_every_security_level_and_names_wr
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs snmpd; run `make test-integration AREA=networks`"]
 async fn integration_networks_one_source_detects_the_protocols_of_each_snmpd() -> Result<()> {
     with_snmpd(async |here| {
         let auths = ["MD5", "SHA", "SHA-224", "SHA-256", "SHA-384", "SHA-512"];
@@ -130,6 +132,7 @@ async fn integration_networks_one_source_detects_the_protocols_of_each_snmpd() -
 
 /// Within the sources' interval of an hour, only a notification explains a second poll.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs snmpd; run `make test-integration AREA=networks`"]
 async fn integration_networks_traps_of_a_restarted_snmpd_trigger_polls_of_its_new_engine()
 -> Result<()> {
     with_snmpd(async |here| {
@@ -175,6 +178,7 @@ async fn integration_networks_traps_of_a_restarted_snmpd_trigger_polls_of_its_ne
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs snmpd; run `make test-integration AREA=networks`"]
 async fn integration_networks_a_sweep_finds_each_snmpd_once_and_skips_excluded_ones() -> Result<()>
 {
     with_snmpd(async |here| {

@@ -251,6 +251,7 @@ async fn bucket(directory: &Path) -> Result<Result<(Process, String), Missing>> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the cloud features and mocks; run `make test-integration AREA=clouds`"]
 async fn integration_clouds_a_backup_in_a_bucket_restores_the_configuration() -> Result<()> {
     let mut node = single_node().await?;
     let (_server, url) = match bucket(node.dir()).await? {

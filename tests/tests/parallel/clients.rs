@@ -58,6 +58,7 @@ async fn run_client_script(python: &Path, script: &str, client: &Path, node: &No
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a client generator; run `make test-integration AREA=clients`"]
 async fn integration_clients_a_client_from_openapi_generator_works() -> Result<()> {
     let test = "openapi-generator";
     let (Some(generator), Some(python)) =
@@ -78,6 +79,7 @@ async fn integration_clients_a_client_from_openapi_generator_works() -> Result<(
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a client generator; run `make test-integration AREA=clients`"]
 async fn integration_clients_a_client_from_openapi_python_client_works() -> Result<()> {
     let Some(python) = program("openapi-python-client", "python-clients").await else {
         return Ok(());

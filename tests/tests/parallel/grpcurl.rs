@@ -100,6 +100,7 @@ impl Grpcurl {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs grpcurl; run `make test-integration AREA=clients`"]
 async fn integration_clients_grpcurl_finds_every_method_by_reflection_and_calls_it() -> Result<()> {
     let program = match component::find("grpcurl").await {
         Ok(program) => program,

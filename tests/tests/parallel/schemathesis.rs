@@ -26,6 +26,7 @@ const INSTALL_TIMEOUT: Duration = Duration::from_secs(180);
 const UNAVAILABLE: i32 = 3;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Schemathesis; run `make test-integration AREA=clients`"]
 async fn integration_clients_schemathesis_finds_nothing() -> Result<()> {
     let Some(program) = program().await? else { return Ok(()) };
     // Two resources, so that there is a second page and requests can carry its continuation token.

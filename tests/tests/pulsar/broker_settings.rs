@@ -14,7 +14,8 @@ use crate::support::{
 };
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_incompatible_topic_is_rejected_with_a_remedy() -> Result<()> {
+#[ignore = "needs Pulsar; run `make test-integration AREA=pulsar`"]
+async fn integration_pulsar_an_incompatible_topic_is_rejected_with_a_remedy() -> Result<()> {
     let Some(broker) = shared().await? else { return Ok(()) };
     let http = reqwest::Client::new();
     let other = broker.admin("persistent/public/default/other/partitions");
@@ -34,7 +35,8 @@ async fn an_incompatible_topic_is_rejected_with_a_remedy() -> Result<()> {
 
 /// Broker deduplication is keyed by producer name, and the sink uses a new name for each session.
 #[tokio::test(flavor = "multi_thread")]
-async fn broker_deduplication_drops_no_event() -> Result<()> {
+#[ignore = "needs Pulsar; run `make test-integration AREA=pulsar`"]
+async fn integration_pulsar_broker_deduplication_drops_no_event() -> Result<()> {
     let Some(broker) = shared().await? else { return Ok(()) };
     // Use a separate namespace, so that the other tests on this broker are not affected.
     let namespace = broker.admin("namespaces/public/dropping");
@@ -79,7 +81,9 @@ async fn error_with(shards: &Shards, settings: PulsarSettings) -> Result<String>
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_renewed_token_is_sent_over_tls_when_the_old_one_expires() -> Result<()> {
+#[ignore = "needs Pulsar; run `make test-integration AREA=pulsar`"]
+async fn integration_pulsar_a_renewed_token_is_sent_over_tls_when_the_old_one_expires() -> Result<()>
+{
     let Some(broker) = secured().await? else { return Ok(()) };
     let (auth, directory) = (broker.auth()?, tempfile::tempdir()?);
     let token_file = directory.path().join("token");

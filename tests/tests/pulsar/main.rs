@@ -22,7 +22,9 @@ use support::{
 };
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_event_is_in_the_topic_in_order_and_a_graceful_stop_duplicates_none() -> Result<()> {
+#[ignore = "needs Pulsar; run `make test-integration AREA=pulsar`"]
+async fn integration_pulsar_each_event_is_in_the_topic_in_order_and_a_graceful_stop_duplicates_none()
+-> Result<()> {
     let Some(broker) = shared().await? else { return Ok(()) };
     let shards = Shards::open(Options::in_memory("home", SHARDS)).await?;
     for round in 0..3 {
@@ -48,7 +50,8 @@ async fn each_event_is_in_the_topic_in_order_and_a_graceful_stop_duplicates_none
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn semantics_10_nothing_is_lost_whatever_is_killed() -> Result<()> {
+#[ignore = "needs Pulsar; run `make test-integration AREA=pulsar`"]
+async fn integration_pulsar_semantics_10_nothing_is_lost_whatever_is_killed() -> Result<()> {
     let Some(mut broker) = exclusive().await? else { return Ok(()) };
     let shards = Shards::open(Options::in_memory("home", SHARDS)).await?;
     for round in 0..4_u64 {
@@ -77,7 +80,9 @@ async fn semantics_10_nothing_is_lost_whatever_is_killed() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn semantics_10_a_broker_that_comes_back_empty_is_sent_everything_again() -> Result<()> {
+#[ignore = "needs Pulsar; run `make test-integration AREA=pulsar`"]
+async fn integration_pulsar_semantics_10_a_broker_that_comes_back_empty_is_sent_everything_again()
+-> Result<()> {
     let Some(mut broker) = exclusive().await? else { return Ok(()) };
     let shards = Shards::open(Options::in_memory("home", SHARDS)).await?;
     let publishing = Publishing::start(&shards, settings(&broker, "emptied"))?;
@@ -121,7 +126,8 @@ async fn read_partition(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn foreign_messages_in_the_topic_are_skipped() -> Result<()> {
+#[ignore = "needs Pulsar; run `make test-integration AREA=pulsar`"]
+async fn integration_pulsar_foreign_messages_in_the_topic_are_skipped() -> Result<()> {
     let Some(broker) = shared().await? else { return Ok(()) };
     let python = match Consumer::available() {
         Ok(python) => python,
@@ -160,7 +166,8 @@ async fn foreign_messages_in_the_topic_are_skipped() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn subscriptions_are_created_reset_and_deleted() -> Result<()> {
+#[ignore = "needs Pulsar; run `make test-integration AREA=pulsar`"]
+async fn integration_pulsar_subscriptions_are_created_reset_and_deleted() -> Result<()> {
     let Some(broker) = shared().await? else { return Ok(()) };
     let shards = Shards::open(Options::in_memory("home", SHARDS)).await?;
     let publishing = Publishing::start(&shards, settings(broker, "subscribed"))?;

@@ -23,7 +23,8 @@ fn ensure_all_prefixed(broker: &Broker, before: usize, when: &str) -> Result<usi
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_subscription_of_a_sink_begins_with_the_prefix_also_after_a_reset_and_a_deletion()
+#[ignore = "needs Pulsar; run `make test-integration AREA=pulsar`"]
+async fn integration_pulsar_every_subscription_of_a_sink_begins_with_the_prefix_also_after_a_reset_and_a_deletion()
 -> Result<()> {
     let Some(broker) = shared().await? else { return Ok(()) };
     let shards = Shards::open(Options::in_memory("home", SHARDS)).await?;

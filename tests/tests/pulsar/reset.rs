@@ -15,7 +15,9 @@ use crate::support::{
 const TOPIC: &str = "persistent://public/default/infrastructure-status";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reset_to_oldest_resends_events_and_a_reset_to_latest_skips_them() -> Result<()> {
+#[ignore = "needs Pulsar; run `make test-integration AREA=pulsar`"]
+async fn integration_pulsar_a_reset_to_oldest_resends_events_and_a_reset_to_latest_skips_them()
+-> Result<()> {
     let Some(broker) = shared().await? else { return Ok(()) };
     let shards = Shards::open(Options::in_memory("home", SHARDS)).await?;
     let publishing = Publishing::start(&shards, settings(broker, "reset"))?;
@@ -48,7 +50,9 @@ async fn a_reset_to_oldest_resends_events_and_a_reset_to_latest_skips_them() -> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reset_does_not_let_a_rolled_back_shard_publish_conflicting_events() -> Result<()> {
+#[ignore = "needs Pulsar; run `make test-integration AREA=pulsar`"]
+async fn integration_pulsar_a_reset_does_not_let_a_rolled_back_shard_publish_conflicting_events()
+-> Result<()> {
     let Some(broker) = shared().await? else { return Ok(()) };
     let home = tempfile::tempdir()?;
     let (data, older) = (home.path().join("data"), home.path().join("older"));
@@ -102,7 +106,9 @@ fn copy(from: &Path, to: &Path) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn events_verify_detects_that_the_last_events_are_missing_from_a_topic() -> Result<()> {
+#[ignore = "needs Pulsar; run `make test-integration AREA=pulsar`"]
+async fn integration_pulsar_events_verify_detects_that_the_last_events_are_missing_from_a_topic()
+-> Result<()> {
     let Some(mut broker) = exclusive().await? else { return Ok(()) };
     let url = broker.url();
     let admin = broker.admin_url();

@@ -24,6 +24,7 @@ fn config(issuer: &str) -> Config {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs an OpenID provider; run `make test-integration AREA=oidc`"]
 async fn integration_oidc_users_sign_in_and_get_the_permissions_of_their_groups() -> Result<()> {
     let program = match IdentityProvider::available().await {
         Ok(program) => program,

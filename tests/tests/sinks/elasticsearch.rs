@@ -21,7 +21,9 @@ impl kills::Server for OpenSearch {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn indices_have_each_event_once_after_kills_deletions_and_replays() -> Result<()> {
+#[ignore = "needs OpenSearch; run `make test-integration AREA=sinks`"]
+async fn integration_sinks_indices_have_each_event_once_after_kills_deletions_and_replays()
+-> Result<()> {
     let Some(mut server) = OpenSearch::start().await? else { return Ok(()) };
     let sink = format!("elasticsearch: {{ url: \"{}\", metrics_interval: 1s }}", server.url());
     let Outcome { cluster, positions } = kills::run(&sink, &mut server).await?;

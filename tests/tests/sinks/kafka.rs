@@ -74,7 +74,9 @@ fn cli(node: &Node, line: &str) -> Result<String> {
 }
 
 #[tokio::test]
-async fn semantics_10_kills_of_leaders_and_of_the_broker_leave_no_gap_or_inversion() -> Result<()> {
+#[ignore = "needs Kafka; run `make test-integration AREA=sinks`"]
+async fn integration_sinks_semantics_10_kills_of_leaders_and_of_the_broker_leave_no_gap_or_inversion()
+-> Result<()> {
     let Some(program) = program().await else { return Ok(()) };
     let mut kafka = Kafka::start(program).await?;
     let sink = format!("kafka: {{brokers: [\"{}\"], lifecycle_topic: lifecycle}}", kafka.address());
@@ -98,7 +100,8 @@ async fn semantics_10_kills_of_leaders_and_of_the_broker_leave_no_gap_or_inversi
 }
 
 #[tokio::test]
-async fn a_node_fills_three_topics_over_tls_and_refills_one_after_a_deletion_or_replay()
+#[ignore = "needs Kafka; run `make test-integration AREA=sinks`"]
+async fn integration_sinks_a_node_fills_three_topics_over_tls_and_refills_one_after_a_deletion_or_replay()
 -> Result<()> {
     let Some(kafka) = shared().await? else { return Ok(()) };
     let directory = tempfile::tempdir()?;

@@ -73,7 +73,9 @@ async fn positions(server: &Server) -> Result<Vec<(u64, u64)>> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_tables_equal_the_api_after_kills_of_leaders_and_the_server() -> Result<()> {
+#[ignore = "needs PostgreSQL; run `make test-integration AREA=sinks`"]
+async fn integration_sinks_the_tables_equal_the_api_after_kills_of_leaders_and_the_server()
+-> Result<()> {
     let Some(mut server) = start().await? else { return Ok(()) };
     let mut keys = keys(&server);
     keys["ca_file"] = json!(server.ca_file());

@@ -107,7 +107,9 @@ async fn source_without_a_template_starts_and_says_what_to_add() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn messages_declare_pause_resume_and_remove_resources_across_failovers() -> Result<()> {
+#[ignore = "needs Kafka; run `make test-integration AREA=sinks`"]
+async fn integration_sinks_messages_declare_pause_resume_and_remove_resources_across_failovers()
+-> Result<()> {
     let target = Targets::start(Protocol::Http, 1).await?;
     let Some(service) = Service::start("failovers", target.address(0).port()).await? else {
         return Ok(());
@@ -141,7 +143,9 @@ async fn messages_declare_pause_resume_and_remove_resources_across_failovers() -
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn resources_outlive_their_messages_and_losses_are_reported() -> Result<()> {
+#[ignore = "needs Kafka; run `make test-integration AREA=sinks`"]
+async fn integration_sinks_resources_outlive_their_messages_and_losses_are_reported() -> Result<()>
+{
     let target = Targets::start(Protocol::Http, 1).await?;
     let Some(service) = Service::start("retention", target.address(0).port()).await? else {
         return Ok(());
@@ -185,7 +189,9 @@ async fn resources_outlive_their_messages_and_losses_are_reported() -> Result<()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn invalid_messages_are_counted_once_and_our_own_are_ignored() -> Result<()> {
+#[ignore = "needs Kafka; run `make test-integration AREA=sinks`"]
+async fn integration_sinks_invalid_messages_are_counted_once_and_our_own_are_ignored() -> Result<()>
+{
     let target = Targets::start(Protocol::Http, 1).await?;
     let Some(service) = Service::start("invalid", target.address(0).port()).await? else {
         return Ok(());

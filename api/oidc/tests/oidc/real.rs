@@ -82,6 +82,7 @@ impl Fixture {
 }
 
 #[tokio::test]
+#[ignore = "needs an OpenID provider; run `make test-integration AREA=oidc`"]
 async fn integration_oidc_user_signs_in() {
     let Some(fixture) = setup("oidc::user_signs_in").await else { return };
     let provider = fixture.provider();
@@ -103,6 +104,7 @@ async fn integration_oidc_user_signs_in() {
 }
 
 #[tokio::test]
+#[ignore = "needs an OpenID provider; run `make test-integration AREA=oidc`"]
 async fn integration_oidc_tokens_stay_valid_during_key_rotation_and_outage() {
     let Some(mut fixture) = setup("oidc::tokens_stay_valid_during_key_rotation").await else {
         return;

@@ -11,6 +11,7 @@ use serde_json::json;
 use super::{check, create_monitor};
 
 #[tokio::test]
+#[ignore = "needs a database server; run `make test-integration AREA=databases`"]
 async fn integration_databases_mariadb_galera_donor_warns_and_lost_quorum_is_critical() -> Result<()>
 {
     // Without the component, the server reports that the test is skipped.

@@ -10,11 +10,13 @@ const SCHEMA: &str = "CREATE DATABASE `web-shop`; USE `web-shop`; \
     CREATE TABLE orders (id INT PRIMARY KEY, note VARCHAR(50)); INSERT INTO orders VALUES (1, 'a'), (2, 'b')";
 
 #[tokio::test]
+#[ignore = "needs a database server; run `make test-integration AREA=databases`"]
 async fn integration_databases_mysql_logins_rules_and_details() -> Result<()> {
     scenarios(Engine::MySql).await
 }
 
 #[tokio::test]
+#[ignore = "needs a database server; run `make test-integration AREA=databases`"]
 async fn integration_databases_mariadb_logins_rules_and_details() -> Result<()> {
     scenarios(Engine::MariaDb).await
 }

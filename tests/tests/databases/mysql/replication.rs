@@ -7,11 +7,13 @@ use serde_json::{Value, json};
 use super::{check, create_monitor, reason};
 
 #[tokio::test]
+#[ignore = "needs a database server; run `make test-integration AREA=databases`"]
 async fn integration_databases_mysql_replication_and_failover() -> Result<()> {
     scenarios(Engine::MySql).await
 }
 
 #[tokio::test]
+#[ignore = "needs a database server; run `make test-integration AREA=databases`"]
 async fn integration_databases_mariadb_replication_and_failover() -> Result<()> {
     scenarios(Engine::MariaDb).await
 }

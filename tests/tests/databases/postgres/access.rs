@@ -12,6 +12,7 @@ use serde_json::json;
 use super::{CREATE_ROLE, check, has_note, start};
 
 #[tokio::test]
+#[ignore = "needs a database server; run `make test-integration AREA=databases`"]
 async fn integration_databases_postgres_needs_only_the_documented_grants() -> Result<()> {
     let Some(server) = Server::start_tls(Engine::Postgres, &[]).await? else {
         return Ok(());
@@ -75,6 +76,7 @@ async fn integration_databases_postgres_needs_only_the_documented_grants() -> Re
 }
 
 #[tokio::test]
+#[ignore = "needs a database server; run `make test-integration AREA=databases`"]
 async fn integration_databases_postgres_runs_only_reading_queries_behind_pgbouncer() -> Result<()> {
     let Some(server) = start(&[]).await? else { return Ok(()) };
     let settings = ["default_pool_size = 1", "stats_users = mon", "auth_type = md5"];
@@ -122,6 +124,7 @@ async fn integration_databases_postgres_runs_only_reading_queries_behind_pgbounc
 }
 
 #[tokio::test]
+#[ignore = "needs a database server; run `make test-integration AREA=databases`"]
 async fn integration_databases_postgres_ranks_recent_statements_without_literals() -> Result<()> {
     let Some(server) = start(&[]).await? else { return Ok(()) };
     server.run("SELECT pg_sleep(0.3) AS before_the_check").await?;

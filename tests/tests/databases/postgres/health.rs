@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use super::{check, start};
 
 #[tokio::test]
+#[ignore = "needs a database server; run `make test-integration AREA=databases`"]
 async fn integration_databases_postgres_names_old_and_blocking_transactions() -> Result<()> {
     let Some(server) = start(&["max_prepared_transactions=1"]).await? else { return Ok(()) };
     server.run("CREATE TABLE cards AS SELECT 'x' AS pin").await?;
@@ -40,6 +41,7 @@ async fn integration_databases_postgres_names_old_and_blocking_transactions() ->
 }
 
 #[tokio::test]
+#[ignore = "needs a database server; run `make test-integration AREA=databases`"]
 async fn integration_databases_postgres_reports_a_full_read_only_or_frozen_server() -> Result<()> {
     let Some(mut server) = start(&["max_connections=8"]).await? else { return Ok(()) };
     // Read-only mode for the check's own role is no problem of the server.
@@ -81,6 +83,7 @@ async fn integration_databases_postgres_reports_a_full_read_only_or_frozen_serve
 }
 
 #[tokio::test]
+#[ignore = "needs a database server; run `make test-integration AREA=databases`"]
 async fn integration_databases_postgres_reports_slots_and_archiving() -> Result<()> {
     let settings = ["archive_mode=on", "archive_command=true", "wal_keep_size=0"];
     let Some(server) = start(&settings).await? else { return Ok(()) };

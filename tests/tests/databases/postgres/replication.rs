@@ -22,6 +22,7 @@ fn pages(row: &Value, words: &str) -> bool {
 }
 
 #[tokio::test]
+#[ignore = "needs a database server; run `make test-integration AREA=databases`"]
 async fn integration_databases_postgres_reports_lag_a_broken_link_and_hanging_commits() -> Result<()>
 {
     // Only a session that turns `synchronous_commit` on waits for the standby, which never connects.
@@ -67,6 +68,7 @@ async fn integration_databases_postgres_reports_lag_a_broken_link_and_hanging_co
 }
 
 #[tokio::test]
+#[ignore = "needs a database server; run `make test-integration AREA=databases`"]
 async fn integration_databases_postgres_follows_a_failover() -> Result<()> {
     let Some(mut primary) = start(&[]).await? else { return Ok(()) };
     let mut standby = primary.replica(&[]).await?;

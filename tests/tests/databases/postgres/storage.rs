@@ -11,6 +11,7 @@ const MANY_TABLES: &str = "DO $$ BEGIN FOR n IN 1..10000 LOOP
   EXECUTE format('CREATE TABLE t%s ()', n); IF n % 500 = 0 THEN COMMIT; END IF; END LOOP; END $$";
 
 #[tokio::test]
+#[ignore = "needs a database server; run `make test-integration AREA=databases`"]
 async fn integration_databases_postgres_finds_the_problems_among_10_000_tables() -> Result<()> {
     let Some(server) = start(&["autovacuum=off"]).await? else { return Ok(()) };
     server.run(MANY_TABLES).await?;
@@ -61,6 +62,7 @@ async fn integration_databases_postgres_finds_the_problems_among_10_000_tables()
 }
 
 #[tokio::test]
+#[ignore = "needs a database server; run `make test-integration AREA=databases`"]
 async fn integration_databases_postgres_loses_only_what_a_managed_service_hides() -> Result<()> {
     let Some(server) = start(&[]).await? else { return Ok(()) };
     server
@@ -95,6 +97,7 @@ DO $$ BEGIN EXECUTE format('CREATE TABLE %I (n int)', 'men' || chr(252)); END $$
 CREATE SCHEMA "Admin"; CREATE EXTENSION pg_stat_statements SCHEMA "Admin""#;
 
 #[tokio::test]
+#[ignore = "needs a database server; run `make test-integration AREA=databases`"]
 async fn integration_databases_postgres_loses_only_the_text_that_is_not_utf8() -> Result<()> {
     let Some(server) = start(&["pg_stat_statements.track=all"]).await? else { return Ok(()) };
     server.run(LEGACY_DATABASE).await?;

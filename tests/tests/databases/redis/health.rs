@@ -9,11 +9,13 @@ use serde_json::json;
 use super::{CREATE_USER, as_mon, start_monitor};
 
 #[tokio::test]
+#[ignore = "needs a database server; run `make test-integration AREA=databases`"]
 async fn integration_databases_redis_reports_memory_saving_clients_and_stalls() -> Result<()> {
     produce_each_problem(Engine::Redis).await
 }
 
 #[tokio::test]
+#[ignore = "needs a database server; run `make test-integration AREA=databases`"]
 async fn integration_databases_valkey_reports_memory_saving_clients_and_stalls() -> Result<()> {
     produce_each_problem(Engine::Valkey).await
 }

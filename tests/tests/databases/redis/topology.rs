@@ -26,6 +26,7 @@ async fn critical(monitor: &Monitor, name: &str, words: &str, cause: Option<&str
 }
 
 #[tokio::test]
+#[ignore = "needs a database server; run `make test-integration AREA=databases`"]
 async fn integration_databases_redis_follows_a_failover() -> Result<()> {
     let Some(mut first) = Server::start(Engine::Redis, &[]).await? else { return Ok(()) };
     let mut second = first.replica(&[]).await?;
@@ -65,6 +66,7 @@ async fn integration_databases_redis_follows_a_failover() -> Result<()> {
 }
 
 #[tokio::test]
+#[ignore = "needs a database server; run `make test-integration AREA=databases`"]
 async fn integration_databases_valkey_warns_of_a_silent_primary_a_full_sync_and_loading()
 -> Result<()> {
     let settings = [
@@ -95,6 +97,7 @@ async fn integration_databases_valkey_warns_of_a_silent_primary_a_full_sync_and_
 }
 
 #[tokio::test]
+#[ignore = "needs a database server; run `make test-integration AREA=databases`"]
 async fn integration_databases_redis_reports_a_cluster_with_unassigned_slots() -> Result<()> {
     let bus = format!("cluster-port={}", free_port()?);
     let Some(server) = Server::start(Engine::Redis, &["cluster-enabled=yes", &bus]).await? else {
@@ -113,6 +116,7 @@ async fn integration_databases_redis_reports_a_cluster_with_unassigned_slots() -
 }
 
 #[tokio::test]
+#[ignore = "needs a database server; run `make test-integration AREA=databases`"]
 async fn integration_databases_valkey_sentinel_reports_a_primary_that_it_cannot_replace()
 -> Result<()> {
     let Some(mut primary) = Server::start(Engine::Valkey, &[]).await? else { return Ok(()) };

@@ -30,7 +30,9 @@ fn the_chart_has_the_current_definitions() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn checks_and_windows_work_and_are_confined_to_their_namespace() -> Result<()> {
+#[ignore = "needs a Kubernetes control plane; run `make test-integration AREA=kubernetes`"]
+async fn integration_kubernetes_checks_and_windows_work_and_are_confined_to_their_namespace()
+-> Result<()> {
     let Some(plane) = plane().await? else { return Ok(()) };
     let url = format!("http://{}", exporter("127.0.0.1").await?);
     let read = json!({"apiGroups": ["*"], "resources": ["*"], "verbs": ["get", "list", "watch"]});

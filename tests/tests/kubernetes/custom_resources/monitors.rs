@@ -23,7 +23,9 @@ const NAME: &str = "app.kubernetes.io/name";
 const TARGETS: &str = "/api/v1/targets";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn monitors_lead_to_samples_with_the_operators_labels_and_to_an_alert() -> Result<()> {
+#[ignore = "needs a Kubernetes control plane; run `make test-integration AREA=kubernetes`"]
+async fn integration_kubernetes_monitors_lead_to_samples_with_the_operators_labels_and_to_an_alert()
+-> Result<()> {
     let Some(plane) = plane().await? else { return Ok(()) };
     let (address, token) = (exporter("127.0.0.1").await?, tempfile::NamedTempFile::new()?);
     fs::write(&token, TOKEN)?;

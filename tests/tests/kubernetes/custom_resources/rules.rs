@@ -39,7 +39,9 @@ async fn firing_since(client: &Client) -> Result<Value> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_alert_outlasts_an_invalid_edit_an_outage_and_a_leader_change() -> Result<()> {
+#[ignore = "needs a Kubernetes control plane; run `make test-integration AREA=kubernetes`"]
+async fn integration_kubernetes_an_alert_outlasts_an_invalid_edit_an_outage_and_a_leader_change()
+-> Result<()> {
     let Some(plane) = plane().await? else { return Ok(()) };
     let (proxy, (token, certificate)) = (Proxy::start(plane.address()).await?, plane.credentials());
     let server = format!("https://{}", proxy.address());

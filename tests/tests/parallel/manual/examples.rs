@@ -170,7 +170,8 @@ fn every_yaml_example_is_valid() -> Result<()> {
 }
 
 #[test]
-fn integration_clouds_every_yaml_example_of_a_cloud_is_valid() -> Result<()> {
+#[ignore = "needs every cargo feature; run `make test-integration AREA=full`"]
+fn integration_full_every_yaml_example_of_a_cloud_is_valid() -> Result<()> {
     check_manual(true, 5)
 }
 

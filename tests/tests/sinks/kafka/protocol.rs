@@ -31,7 +31,8 @@ fn secured(kafka: &Kafka, mechanism: &str, (user, password): (&str, &str)) -> Re
 }
 
 #[tokio::test]
-async fn every_codec_is_read_and_aborted_transactions_are_not() -> Result<()> {
+#[ignore = "needs Kafka; run `make test-integration AREA=sinks`"]
+async fn integration_sinks_every_codec_is_read_and_aborted_transactions_are_not() -> Result<()> {
     let Some(kafka) = shared().await? else { return Ok(()) };
     kafka.client.create("codecs", 1).await?;
     let mut expected = Vec::new();
@@ -66,7 +67,8 @@ async fn every_codec_is_read_and_aborted_transactions_are_not() -> Result<()> {
 }
 
 #[tokio::test]
-async fn every_mechanism_accepts_only_the_right_password() -> Result<()> {
+#[ignore = "needs Kafka; run `make test-integration AREA=sinks`"]
+async fn integration_sinks_every_mechanism_accepts_only_the_right_password() -> Result<()> {
     let Some(kafka) = shared().await? else { return Ok(()) };
     let scram = ("a,b=c", "pä ss,=wörd");
     kafka.client.add_user(scram.0, scram.1).await?;
@@ -82,7 +84,8 @@ async fn every_mechanism_accepts_only_the_right_password() -> Result<()> {
 }
 
 #[tokio::test]
-async fn settings_that_do_not_match_the_listener_are_reported() -> Result<()> {
+#[ignore = "needs Kafka; run `make test-integration AREA=sinks`"]
+async fn integration_sinks_settings_that_do_not_match_the_listener_are_reported() -> Result<()> {
     let Some(kafka) = shared().await? else { return Ok(()) };
     let (plain, secured, ca_file) = (kafka.address(), kafka.secured_address(), kafka.ca_file());
     for (settings, expected) in [
@@ -98,7 +101,8 @@ async fn settings_that_do_not_match_the_listener_are_reported() -> Result<()> {
 }
 
 #[tokio::test]
-async fn dead_and_silent_bootstrap_brokers_are_passed_over() -> Result<()> {
+#[ignore = "needs Kafka; run `make test-integration AREA=sinks`"]
+async fn integration_sinks_dead_and_silent_bootstrap_brokers_are_passed_over() -> Result<()> {
     let Some(kafka) = shared().await? else { return Ok(()) };
     let silent = TcpListener::bind("127.0.0.1:0")?;
     let brokers =
@@ -108,7 +112,8 @@ async fn dead_and_silent_bootstrap_brokers_are_passed_over() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_read_only_topic_names_the_acls() -> Result<()> {
+#[ignore = "needs Kafka; run `make test-integration AREA=sinks`"]
+async fn integration_sinks_a_read_only_topic_names_the_acls() -> Result<()> {
     let Some(kafka) = shared().await? else { return Ok(()) };
     kafka.client.create("read-only", 1).await?;
     kafka.client.allow("read-only", "read").await?;
@@ -124,7 +129,8 @@ async fn a_read_only_topic_names_the_acls() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_connection_outlives_its_sasl_session() -> Result<()> {
+#[ignore = "needs Kafka; run `make test-integration AREA=sinks`"]
+async fn integration_sinks_a_connection_outlives_its_sasl_session() -> Result<()> {
     let Some(kafka) = shared().await? else { return Ok(()) };
     kafka.client.add_user("brief", "secret").await?;
     let client = secured(kafka, "scram-sha-512", ("brief", "secret"))?;

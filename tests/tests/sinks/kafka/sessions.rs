@@ -69,7 +69,9 @@ async fn resumes(sink: &dyn EventSink, cursor: &SinkCursor) -> Result<(u64, bool
 }
 
 #[tokio::test]
-async fn semantics_10_a_session_resumes_after_the_contiguous_events_of_its_epoch() -> Result<()> {
+#[ignore = "needs Kafka; run `make test-integration AREA=sinks`"]
+async fn integration_sinks_semantics_10_a_session_resumes_after_the_contiguous_events_of_its_epoch()
+-> Result<()> {
     let Some(kafka) = shared().await? else { return Ok(()) };
     let sink = &*open(kafka, "resume").await?;
     let first = batch(0, 1..=3);
@@ -90,7 +92,9 @@ async fn semantics_10_a_session_resumes_after_the_contiguous_events_of_its_epoch
 }
 
 #[tokio::test]
-async fn retention_is_no_loss_but_a_missing_or_different_message_is() -> Result<()> {
+#[ignore = "needs Kafka; run `make test-integration AREA=sinks`"]
+async fn integration_sinks_retention_is_no_loss_but_a_missing_or_different_message_is() -> Result<()>
+{
     let Some(kafka) = shared().await? else { return Ok(()) };
     let sink = &*open(kafka, "loss").await?;
     let cursor = publish(sink, &batch(0, 1..=5)).await?;
@@ -106,7 +110,9 @@ async fn retention_is_no_loss_but_a_missing_or_different_message_is() -> Result<
 }
 
 #[tokio::test]
-async fn a_recreated_topic_ends_the_session_and_gets_all_events_again() -> Result<()> {
+#[ignore = "needs Kafka; run `make test-integration AREA=sinks`"]
+async fn integration_sinks_a_recreated_topic_ends_the_session_and_gets_all_events_again()
+-> Result<()> {
     let Some(kafka) = shared().await? else { return Ok(()) };
     let sink = &*open(kafka, "recreated").await?;
     let cursor = publish(sink, &batch(0, 1..=3)).await?;
@@ -120,7 +126,9 @@ async fn a_recreated_topic_ends_the_session_and_gets_all_events_again() -> Resul
 }
 
 #[tokio::test]
-async fn batches_shrink_to_the_topics_limit_and_nothing_passes_a_rejected_event() -> Result<()> {
+#[ignore = "needs Kafka; run `make test-integration AREA=sinks`"]
+async fn integration_sinks_batches_shrink_to_the_topics_limit_and_nothing_passes_a_rejected_event()
+-> Result<()> {
     let Some(kafka) = shared().await? else { return Ok(()) };
     kafka.client.create("small", 2).await?;
     kafka.client.configure("small", "max.message.bytes", "4000").await?;
@@ -136,7 +144,8 @@ async fn batches_shrink_to_the_topics_limit_and_nothing_passes_a_rejected_event(
 }
 
 #[tokio::test]
-async fn a_topic_with_too_few_partitions_is_rejected() -> Result<()> {
+#[ignore = "needs Kafka; run `make test-integration AREA=sinks`"]
+async fn integration_sinks_a_topic_with_too_few_partitions_is_rejected() -> Result<()> {
     let Some(kafka) = shared().await? else { return Ok(()) };
     kafka.client.create("narrow", 1).await?;
     let sink = open(kafka, "narrow").await?;
@@ -146,7 +155,8 @@ async fn a_topic_with_too_few_partitions_is_rejected() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_compacted_topic_is_rejected_until_its_policy_changes() -> Result<()> {
+#[ignore = "needs Kafka; run `make test-integration AREA=sinks`"]
+async fn integration_sinks_a_compacted_topic_is_rejected_until_its_policy_changes() -> Result<()> {
     let Some(kafka) = shared().await? else { return Ok(()) };
     kafka.client.create("compacted", 2).await?;
     kafka.client.configure("compacted", "cleanup.policy", "delete,compact").await?;

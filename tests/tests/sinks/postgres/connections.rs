@@ -264,7 +264,8 @@ async fn a_client_certificate_replaces_the_password_and_can_be_renewed(
 
 /// The cases share a server, because starting one takes longer than any of them.
 #[tokio::test(flavor = "multi_thread")]
-async fn connections_are_fenced_atomic_and_survive_bad_input() -> Result<()> {
+#[ignore = "needs PostgreSQL; run `make test-integration AREA=sinks`"]
+async fn integration_sinks_connections_are_fenced_atomic_and_survive_bad_input() -> Result<()> {
     let Some(mut server) = start().await? else { return Ok(()) };
     let empty = "DROP TABLE infrastructure_resources, infrastructure_events, bellwether_cursors";
     a_deposed_leader_can_neither_write_nor_take_the_cursor_back(&server).await?;

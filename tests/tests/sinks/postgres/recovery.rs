@@ -53,7 +53,8 @@ async fn reports(node: &Node, problem: &str) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn truncated_dropped_and_restored_tables_are_repaired() -> Result<()> {
+#[ignore = "needs PostgreSQL; run `make test-integration AREA=sinks`"]
+async fn integration_sinks_truncated_dropped_and_restored_tables_are_repaired() -> Result<()> {
     let Some(server) = start().await? else { return Ok(()) };
     let node = Node::start(&config(&keys(&server), 2)).await?;
     declare(&node, 0..10).await?;
@@ -81,7 +82,9 @@ async fn truncated_dropped_and_restored_tables_are_repaired() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restored_cluster_replaces_the_rows_and_retains_the_events() -> Result<()> {
+#[ignore = "needs PostgreSQL; run `make test-integration AREA=sinks`"]
+async fn integration_sinks_a_restored_cluster_replaces_the_rows_and_retains_the_events()
+-> Result<()> {
     let Some(server) = start().await? else { return Ok(()) };
     let mut node = Node::start(&config(&keys(&server), 2)).await?;
     declare(&node, 0..5).await?;
@@ -104,8 +107,9 @@ async fn a_restored_cluster_replaces_the_rows_and_retains_the_events() -> Result
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn sixteen_shards_catch_up_through_pgbouncer_after_a_wrong_password_and_a_reset() -> Result<()>
-{
+#[ignore = "needs PostgreSQL; run `make test-integration AREA=sinks`"]
+async fn integration_sinks_sixteen_shards_catch_up_through_pgbouncer_after_a_wrong_password_and_a_reset()
+-> Result<()> {
     let Some(server) = start().await? else { return Ok(()) };
     let settings = ["max_client_conn=2", "default_pool_size=1"];
     let Some(pooler) = server.pgbouncer("sink", PASSWORD, &settings).await? else { return Ok(()) };

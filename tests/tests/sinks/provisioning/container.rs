@@ -62,7 +62,8 @@ async fn follow(service: &Service, engine: &Engine, search: &OpenSearch) -> Resu
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_container_is_monitored_from_created_to_deleted() -> Result<()> {
+#[ignore = "needs Kafka and a container engine; run `make test-integration AREA=sinks`"]
+async fn integration_sinks_a_container_is_monitored_from_created_to_deleted() -> Result<()> {
     if let Err(missing) = Engine::available().await {
         skip("container", &missing.to_string());
         return Ok(());

@@ -21,6 +21,7 @@ async fn resume(sink: &dyn EventSink, cursor: &SinkCursor) -> Result<(u64, bool)
 }
 
 #[tokio::test]
+#[ignore = "needs OpenSearch; run `make test-integration AREA=sinks`"]
 async fn integration_sinks_a_deleted_index_is_detected_even_after_it_was_created_again()
 -> Result<()> {
     let Some(server) = server().await? else { return Ok(()) };
@@ -53,6 +54,7 @@ async fn integration_sinks_a_deleted_index_is_detected_even_after_it_was_created
 }
 
 #[tokio::test]
+#[ignore = "needs OpenSearch; run `make test-integration AREA=sinks`"]
 async fn integration_sinks_events_wait_while_the_server_cannot_store_them() -> Result<()> {
     let Some(server) = server().await? else { return Ok(()) };
     let sink = open(json!({"url": server.url(), "index_prefix": "wait"})).await?;
@@ -88,6 +90,7 @@ async fn integration_sinks_events_wait_while_the_server_cannot_store_them() -> R
 }
 
 #[tokio::test]
+#[ignore = "needs OpenSearch; run `make test-integration AREA=sinks`"]
 async fn integration_sinks_a_document_that_does_not_fit_is_stored_as_text() -> Result<()> {
     let Some(server) = server().await? else { return Ok(()) };
     let sink = open(json!({"url": server.url(), "index_prefix": "unfit"})).await?;
@@ -108,6 +111,7 @@ async fn integration_sinks_a_document_that_does_not_fit_is_stored_as_text() -> R
 }
 
 #[tokio::test]
+#[ignore = "needs OpenSearch; run `make test-integration AREA=sinks`"]
 async fn integration_sinks_events_in_a_data_stream_are_not_resent() -> Result<()> {
     let Some(server) = server().await? else { return Ok(()) };
     let stream = json!({"timestamp_field": {"name": "timestamp"}});
@@ -124,6 +128,7 @@ async fn integration_sinks_events_in_a_data_stream_are_not_resent() -> Result<()
 }
 
 #[tokio::test]
+#[ignore = "needs OpenSearch; run `make test-integration AREA=sinks`"]
 async fn integration_sinks_a_deleted_template_is_installed_before_the_next_write() -> Result<()> {
     let Some(server) = server().await? else { return Ok(()) };
     let sink = open(json!({"url": server.url(), "index_prefix": "bare"})).await?;

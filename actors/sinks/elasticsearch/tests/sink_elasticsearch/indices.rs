@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use crate::{batch, day, days_ago, offsets, open, server};
 
 #[tokio::test]
+#[ignore = "needs OpenSearch; run `make test-integration AREA=sinks`"]
 async fn integration_sinks_resent_events_are_stored_once_in_the_index_of_their_day() -> Result<()> {
     let Some(server) = server().await? else { return Ok(()) };
     let sink = open(json!({"url": server.url(), "index_prefix": "once"})).await?;
@@ -38,6 +39,7 @@ async fn integration_sinks_resent_events_are_stored_once_in_the_index_of_their_d
 }
 
 #[tokio::test]
+#[ignore = "needs OpenSearch; run `make test-integration AREA=sinks`"]
 async fn integration_sinks_any_text_and_labels_can_be_searched() -> Result<()> {
     let Some(server) = server().await? else { return Ok(()) };
     let sink = open(json!({"url": server.url(), "index_prefix": "text"})).await?;
@@ -65,6 +67,7 @@ async fn integration_sinks_any_text_and_labels_can_be_searched() -> Result<()> {
 }
 
 #[tokio::test]
+#[ignore = "needs OpenSearch; run `make test-integration AREA=sinks`"]
 async fn integration_sinks_only_our_own_expired_metrics_indices_are_deleted() -> Result<()> {
     let Some(server) = server().await? else { return Ok(()) };
     let mut kept = [
@@ -95,6 +98,7 @@ async fn integration_sinks_only_our_own_expired_metrics_indices_are_deleted() ->
 }
 
 #[tokio::test]
+#[ignore = "needs OpenSearch; run `make test-integration AREA=sinks`"]
 async fn integration_sinks_one_prefix_may_start_with_another() -> Result<()> {
     let Some(server) = server().await? else { return Ok(()) };
     for prefix in ["team", "team-health"] {
@@ -105,6 +109,7 @@ async fn integration_sinks_one_prefix_may_start_with_another() -> Result<()> {
 }
 
 #[tokio::test]
+#[ignore = "needs OpenSearch; run `make test-integration AREA=sinks`"]
 async fn integration_sinks_an_administrators_template_is_left_alone() -> Result<()> {
     let Some(server) = server().await? else { return Ok(()) };
     let own = json!({"index_patterns": ["own-*"], "version": 7});
