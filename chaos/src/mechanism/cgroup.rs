@@ -1,4 +1,5 @@
-//! Resource limits on a process tree, using cgroups v1 (cgroups(7)).
+//! Resource limits on a process tree, using cgroups v1 (cgroups(7)). The limit on threads also works with v2, where
+//! its control files are the same.
 //!
 //! Invariant: a group is removed when dropped. Its remaining processes are first moved to the parent group.
 
@@ -24,6 +25,9 @@ pub(crate) const CPU: Mechanism =
 /// A limit on threads.
 pub(crate) const PIDS: Mechanism =
     Mechanism { name: "cgroup pids", probe: || probe(Controller::Pids) };
+
+/// Mount point of cgroups v2.
+const V2_MOUNT: &str = "/sys/fs/cgroup";
 
 static NEXT: AtomicU32 = AtomicU32::new(0);
 /// Number of attempts to remove a busy group.
@@ -138,16 +142,25 @@ impl Controller {
     }
 }
 
-/// Returns this process's group for the controller, under which new groups are created.
+/// Returns the group under which new groups are created: this process's group in v1, and the root in v2, where no
+/// other group may have both processes and children with limits.
 fn parent(controller: Controller) -> Result<PathBuf> {
     let mounts = fs::read_to_string("/proc/self/mounts")?;
     let name = controller.name();
     let Some(mount) = mount_of(&mounts, name) else {
+        if controller == Controller::Pids && is_enabled_in_v2(name) {
+            return Ok(PathBuf::from(V2_MOUNT));
+        }
         bail!("the cgroup v1 controller {name} is not mounted");
     };
     let own = own_group(&fs::read_to_string("/proc/self/cgroup")?, name).unwrap_or_default();
     let directory = Path::new(&mount).join(own.trim_start_matches('/'));
     Ok(if directory.is_dir() { directory } else { PathBuf::from(mount) })
+}
+
+fn is_enabled_in_v2(controller: &str) -> bool {
+    let enabled = fs::read_to_string(Path::new(V2_MOUNT).join("cgroup.subtree_control"));
+    enabled.is_ok_and(|names| names.split_whitespace().any(|name| name == controller))
 }
 
 /// Finds a controller's mount point in text in proc_mounts(5) format.
@@ -175,6 +188,8 @@ fn probe(controller: Controller) -> Result<(), String> {
 
 #[cfg(test)]
 mod tests {
+    use harness::control::skip;
+
     use super::*;
 
     #[test]
@@ -191,7 +206,10 @@ mod tests {
 
     #[test]
     fn a_group_is_gone_after_it_was_dropped() {
-        let Ok(group) = Group::new(Controller::Pids) else { return };
+        let group = match Group::new(Controller::Pids) {
+            Ok(group) => group,
+            Err(reason) => return skip("mechanism::cgroup", &format!("{reason:#}")),
+        };
         let directory = group.directory.clone();
         group.set("pids.max", &7).unwrap();
         assert_eq!(group.read("pids.max").unwrap(), 7);

@@ -170,7 +170,7 @@ async fn a_failure_behind_a_cut_link_appears_in_the_uptime_but_causes_no_event()
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backlog_survives_restarts_a_damaged_file_and_a_wrong_clock() -> Result<()> {
     let Some(library) = faketime::library() else {
-        control::skip("a backlog with a wrong clock", "libfaketime is not installed");
+        control::skip("agents::backlog", "libfaketime is not installed");
         return Ok(());
     };
     // The agent reads its clock without the C library, so the test moves the node's.

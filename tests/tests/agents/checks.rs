@@ -192,7 +192,7 @@ async fn an_agent_fails_over_to_a_node_that_it_was_not_given() -> Result<()> {
 #[tokio::test]
 async fn a_wrong_clock_warns_and_does_not_shift_the_agents_series() -> Result<()> {
     let Some(library) = faketime::library() else {
-        writeln!(std::io::stderr(), "skipped: agent's clock: libfaketime is not installed")?;
+        writeln!(std::io::stderr(), "skipped: agents::checks: libfaketime is not installed")?;
         return Ok(());
     };
     let node = Node::start(&config()).await?;

@@ -163,7 +163,7 @@ async fn a_restored_history_keeps_backfilled_samples_if_its_progress_file_is_los
 #[tokio::test(flavor = "multi_thread")]
 async fn a_start_with_a_clock_that_is_years_ahead_deletes_and_rolls_up_nothing() -> Result<()> {
     let Some(library) = faketime::library() else {
-        writeln!(std::io::stderr(), "skipped: wrong clock: libfaketime is not installed")?;
+        writeln!(std::io::stderr(), "skipped: history::recovery: libfaketime is not installed")?;
         return Ok(());
     };
     let history = json!({"late": "4d", "rollups": [{"after": "7d", "every": "12h"}]});

@@ -14,7 +14,9 @@ use anyhow::{Context, Result, ensure};
 const PERIOD: u32 = 100_000;
 const QUOTA: u32 = PERIOD / 10;
 /// Mount point of the CPU controller (cgroups(7), version 1).
-const MOUNT: &str = "/sys/fs/cgroup/cpu";
+const V1_MOUNT: &str = "/sys/fs/cgroup/cpu";
+/// Mount point of all controllers in version 2.
+const V2_MOUNT: &str = "/sys/fs/cgroup";
 /// Time limit for strace to attach.
 const ATTACH_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
@@ -38,14 +40,12 @@ impl CpuThrottle {
     /// Returns the reason if this machine does not support throttling.
     pub(super) fn available() -> Result<(), String> {
         let made = Self::create().map(drop);
-        made.map_err(|reason| format!("{reason:#}; this needs root and cgroups v1"))
+        made.map_err(|reason| format!("{reason:#}; this needs root and the cgroup controller cpu"))
     }
 
     pub(super) fn begin(pid: u32) -> Result<Self> {
         let cpu_throttle = Self::create()?;
-        cpu_throttle.set("cpu.cfs_period_us", PERIOD)?;
-        cpu_throttle.set("cpu.cfs_quota_us", QUOTA)?;
-        cpu_throttle.set("cgroup.procs", pid)?;
+        cpu_throttle.set("cgroup.procs", &pid)?;
         Ok(cpu_throttle)
     }
 
@@ -57,13 +57,22 @@ impl CpuThrottle {
     }
 
     fn create() -> Result<Self> {
-        let directory = Path::new(MOUNT).join(format!("bellwether-bench-{}", std::process::id()));
+        let is_v2 = Path::new(V2_MOUNT).join("cgroup.controllers").exists();
+        let mount = if is_v2 { V2_MOUNT } else { V1_MOUNT };
+        let directory = Path::new(mount).join(format!("bellwether-bench-{}", std::process::id()));
         fs::create_dir(&directory)
             .with_context(|| format!("cannot create {}", directory.display()))?;
-        Ok(Self { directory })
+        let cpu_throttle = Self { directory };
+        if is_v2 {
+            cpu_throttle.set("cpu.max", &format!("{QUOTA} {PERIOD}"))?;
+        } else {
+            cpu_throttle.set("cpu.cfs_period_us", &PERIOD)?;
+            cpu_throttle.set("cpu.cfs_quota_us", &QUOTA)?;
+        }
+        Ok(cpu_throttle)
     }
 
-    fn set(&self, file: &str, value: u32) -> Result<()> {
+    fn set(&self, file: &str, value: &impl ToString) -> Result<()> {
         let path = self.directory.join(file);
         fs::write(&path, value.to_string())
             .with_context(|| format!("cannot write {}", path.display()))
@@ -75,7 +84,7 @@ impl Drop for CpuThrottle {
         // Errors cannot be reported from `drop`. A process that has exited is in no cgroup.
         let members = fs::read_to_string(self.directory.join("cgroup.procs")).unwrap_or_default();
         for member in members.lines() {
-            let _ = fs::write(Path::new(MOUNT).join("cgroup.procs"), member);
+            let _ = fs::write(self.directory.with_file_name("cgroup.procs"), member);
         }
         let _ = fs::remove_dir(&self.directory);
     }
@@ -152,11 +161,16 @@ impl Drop for Tracer {
 
 #[cfg(test)]
 mod tests {
+    use harness::control::skip;
+
     use super::*;
 
     #[test]
     fn a_thread_is_traced_until_the_tracer_is_dropped() {
-        let Ok(slow_disk) = SlowDisk::prepare() else { return };
+        let slow_disk = match SlowDisk::prepare() {
+            Ok(slow_disk) => slow_disk,
+            Err(reason) => return skip("faults::slow_disk", &reason),
+        };
         let mut sleeper = Command::new("sleep").arg("60").spawn().unwrap();
         let pid = sleeper.id();
         // The child has this program's name until it calls exec.
@@ -174,8 +188,8 @@ mod tests {
 
     #[test]
     fn process_is_throttled_and_released() {
-        if CpuThrottle::available().is_err() {
-            return;
+        if let Err(reason) = CpuThrottle::available() {
+            return skip("faults::cpu_throttle", &reason);
         }
         let mut busy = Command::new("sh").args(["-c", "while :; do :; done"]).spawn().unwrap();
         let cpu_throttle = CpuThrottle::begin(busy.id()).unwrap();
