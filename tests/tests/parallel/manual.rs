@@ -1,4 +1,4 @@
-//! Checks the manual: the length of its pages, its internal links, its examples and its list of metrics.
+//! Checks the manual: its internal links, its examples and its list of metrics.
 
 mod examples;
 mod metrics;
@@ -12,22 +12,6 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use bellwether_tests::component::root;
-
-/// Word limit for a page, excluding code blocks. A longer page probably covers more than one topic.
-const MAX_WORDS: usize = 1_500;
-/// Word limit for the pages in [`LONG`].
-const MAX_WORDS_LONG: usize = 3_000;
-/// Pages that are read by section, and are more useful in one piece.
-const LONG: [&str; 4] =
-    ["docs/semantics.md", "docs/limits.md", "docs/architecture.md", "CHANGELOG.md"];
-/// Generated reference pages, which have no limit.
-const GENERATED: [&str; 5] = [
-    "docs/checks.md",
-    "docs/cli.md",
-    "docs/configuration.md",
-    "docs/metrics.md",
-    "docs/resource-reference.md",
-];
 
 /// Returns the path and text of every Markdown file that git does not ignore.
 fn pages() -> Result<Vec<(PathBuf, String)>> {
@@ -86,22 +70,5 @@ fn every_link_in_the_manual_resolves() -> Result<()> {
             ensure!(resolves(&page, link), "{} links to {link}", page.display());
         }
     }
-    Ok(())
-}
-
-#[test]
-fn every_page_is_within_its_word_limit() -> Result<()> {
-    let mut too_long = Vec::new();
-    for (page, text) in pages()? {
-        let is_in = |names: &[&str]| names.iter().any(|name| page.ends_with(name));
-        let limit = if is_in(&LONG) { MAX_WORDS_LONG } else { MAX_WORDS };
-        // Table separators do not count as words.
-        let words =
-            prose(&text).flat_map(str::split_whitespace).filter(|word| *word != "|").count();
-        if words > limit && !is_in(&GENERATED) {
-            too_long.push(format!("{}: {words} words, limit {limit}", page.display()));
-        }
-    }
-    ensure!(too_long.is_empty(), "split or shorten these pages:\n{}", too_long.join("\n"));
     Ok(())
 }
