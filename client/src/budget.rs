@@ -71,14 +71,13 @@ impl Budget {
 mod tests {
     use super::*;
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn a_budget_ends_before_the_deadline_and_is_shared_evenly() {
         let deadline = Instant::now() + Duration::from_secs(10);
         let budget = Budget::until(deadline);
         assert!(budget.end() < deadline);
-        assert!(budget.remaining() > Duration::from_millis(9_900));
-        let half = budget.share(2).remaining();
-        assert!(half > Duration::from_millis(4_900) && half < Duration::from_secs(5), "{half:?}");
+        assert_eq!(budget.remaining(), Duration::from_millis(9_980));
+        assert_eq!(budget.share(2).remaining(), Duration::from_millis(4_990));
     }
 
     #[tokio::test]

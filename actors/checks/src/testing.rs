@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
-    time::Instant,
+    time::{Instant, sleep, sleep_until},
 };
 
 use crate::{dns, domain, host, http, icmp, ntp, path, ports, process, push, systemd, tcp, tls};
@@ -45,8 +45,9 @@ pub(crate) const DESCRIPTIONS: [Kind; KINDS.len()] = descriptions(&KINDS);
 
 /// A timeout long enough for anything on loopback.
 pub(crate) const TEST_TIMEOUT: Duration = Duration::from_secs(10);
-/// Tolerance for late timers on a busy machine.
-const SLACK: Duration = Duration::from_secs(1);
+/// Timer ticks for which a probe may outlast its deadline. A count, because a stall of the machine uses up only one.
+const GRACE_TICKS: u32 = 100;
+const TICK: Duration = Duration::from_millis(10);
 /// A short timeout, for tests that wait for it to expire.
 pub(crate) const BRIEF: Duration = Duration::from_millis(300);
 
@@ -127,9 +128,17 @@ pub(crate) async fn run_check_from(
 ) -> ProbeResult {
     let probe = probes.build(&spec(&check), origin);
     let deadline = Instant::now() + time;
-    let result = probe.run(deadline).await;
-    assert!(Instant::now() <= deadline + SLACK, "{check} took longer than {time:?}");
-    result
+    let overdue = async {
+        sleep_until(deadline).await;
+        for _ in 0..GRACE_TICKS {
+            sleep(TICK).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        result = probe.run(deadline) => result,
+        () = overdue => panic!("{check} took longer than {time:?}"),
+    }
 }
 
 /// Returns the reason of a failed result.

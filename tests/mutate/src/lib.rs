@@ -13,16 +13,17 @@ use std::{
     io::Write,
     panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
     path::PathBuf,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use rand::{SeedableRng, rngs::StdRng};
+use rustix::time::{ClockId, clock_gettime};
 
 use mutation::mutate;
 
 /// The default seed; `BELLWETHER_SEED` overrides it.
 const SEED: u64 = 20_261_121;
-/// Time limit for one input, with headroom for a busy machine.
+/// Limit on the CPU time for one input.
 const INPUT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// One file of a corpus.
@@ -36,7 +37,8 @@ struct Sample {
 ///
 /// # Panics
 ///
-/// Panics if the corpus is missing, or if the property panics or takes more than 10 s. The failing input is printed.
+/// Panics if the corpus is missing, or if the property panics or takes more than 10 s of CPU time. The failing input
+/// is printed.
 pub fn short(target: &str, mutations: u32, property: impl Fn(&[u8])) {
     let samples = corpus(target);
     let seed = std::env::var("BELLWETHER_SEED").ok().and_then(|seed| seed.parse().ok());
@@ -80,9 +82,9 @@ fn corpus(target: &str) -> Vec<Sample> {
 }
 
 fn check_property(property: &impl Fn(&[u8]), input: &[u8], origin: &str) {
-    let started = Instant::now();
+    let started = cpu_time();
     let outcome = catch_unwind(AssertUnwindSafe(|| property(input)));
-    let took = started.elapsed();
+    let took = cpu_time() - started;
     if let Err(panic) = outcome {
         report(input, origin, "the property does not hold");
         resume_unwind(panic as Box<dyn Any + Send>);
@@ -91,6 +93,11 @@ fn check_property(property: &impl Fn(&[u8]), input: &[u8], origin: &str) {
         report(input, origin, "took too long");
         panic!("{origin} took {took:?}");
     }
+}
+
+/// The CPU time of this thread, which does not advance while a busy machine runs other work.
+fn cpu_time() -> Duration {
+    clock_gettime(ClockId::ThreadCPUTime).try_into().expect("CPU time is not negative")
 }
 
 /// Prints an input escaped so that `printf` can add it to the corpus.

@@ -4,16 +4,19 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use bellwether_tests::Config;
-use futures_util::future::join_all;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
+    task::JoinSet,
     time::timeout,
 };
 
 use crate::SecuredNode;
 
+const RESOURCES: &str = "/api/v1/infrastructure/resources";
 const CLIENTS: usize = 500;
+/// Normal requests that must be served before the first slow client is disconnected.
+const REQUESTS: usize = 20;
 /// Delay between two bytes of a request head that never ends.
 const PAUSE: Duration = Duration::from_millis(500);
 /// Time limit for the disconnect; the node's header timeout is 30 s.
@@ -23,25 +26,24 @@ const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(60);
 async fn slow_header_clients_are_disconnected_and_others_are_served() -> Result<()> {
     let secured_node = SecuredNode::start(&Config::new().extra("auth: {}")).await?;
     let address = secured_node.node.address();
-    let slow = (0..CLIENTS).map(|_| tokio::spawn(drip(address.clone())));
-    let slow = tokio::spawn(join_all(slow));
-    let (client, mut longest) = (secured_node.admin()?, Duration::ZERO);
-    while !slow.is_finished() {
-        let started = Instant::now();
-        client.get("/api/v1/infrastructure/resources").await?.success()?;
-        longest = longest.max(started.elapsed());
-        tokio::time::sleep(PAUSE / 10).await;
+    let client = secured_node.admin()?;
+    let mut slow = JoinSet::new();
+    for _ in 0..CLIENTS {
+        slow.spawn(drip(TcpStream::connect(&address).await?));
     }
-    for ended in slow.await? {
+    for _ in 0..REQUESTS {
+        client.get(RESOURCES).await?.success()?;
+    }
+    ensure!(slow.try_join_next().is_none(), "normal requests waited for a slow client to end");
+    while let Some(ended) = slow.join_next().await {
         ensure!(ended??, "a slow client is still connected after {DISCONNECT_TIMEOUT:?}");
     }
-    ensure!(longest < Duration::from_secs(2), "a normal request took {longest:?}");
+    secured_node.admin()?.get(RESOURCES).await?.success()?;
     Ok(())
 }
 
 /// Sends a request head byte by byte. Returns true if the node closed the connection.
-async fn drip(address: String) -> Result<bool> {
-    let mut stream = TcpStream::connect(address).await?;
+async fn drip(mut stream: TcpStream) -> Result<bool> {
     stream.write_all(b"GET / HTTP/1.1\r\nHost: a\r\nX: ").await?;
     let (began, mut piece) = (Instant::now(), [0; 512]);
     while began.elapsed() < DISCONNECT_TIMEOUT {

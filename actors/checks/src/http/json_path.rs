@@ -118,6 +118,17 @@ mod tests {
         }
     }
 
+    #[test]
+    fn no_pattern_is_compiled_after_the_deadline() {
+        let until = Instant::now() + Duration::from_secs(3_600);
+        let mut search = Search { until, is_late: false, patterns: HashMap::new() };
+        assert!(search.find("ab", "a".to_owned()));
+        search.until = Instant::now();
+        assert!(!search.find("ab", "b".to_owned()));
+        assert!(search.is_late);
+        assert_eq!(search.patterns.len(), 1);
+    }
+
     /// Builds an array of about the maximum body size.
     fn large(item: &str) -> Value {
         let count = super::super::body::MAX_BODY / (item.len() + 1);
@@ -139,10 +150,7 @@ mod tests {
             ("$[?search(@.v, @.p)]", &long),
             (&compare, &deep),
         ] {
-            let began = Instant::now();
             assert_eq!(count_matches(path, document, 10), Err(DeadlineExceeded), "{path}");
-            // Compiling one pattern may overrun the deadline.
-            assert!(began.elapsed() < Duration::from_secs(5), "{path}: {:?}", began.elapsed());
         }
         // Typical queries on a large body succeed.
         let status = large("{\"name\":\"shop-12\",\"up\":true}");

@@ -48,20 +48,25 @@ impl Pattern {
 
     /// Returns true if the pattern matches anywhere in the text.
     pub(super) fn is_match(&self, text: &[u8], until: Instant) -> Result<bool, DeadlineExceeded> {
-        match self.search_dfa(text, until)? {
+        let is_late = || Instant::now() >= until;
+        match self.search_dfa(text, &is_late)? {
             Some(found) => Ok(found),
-            None => search_nfa(self.0.get_nfa(), text, until),
+            None => search_nfa(self.0.get_nfa(), text, &is_late),
         }
     }
 
     /// Fast path using the lazy DFA. Returns `None` if that gives up: on some word boundaries, or with too many states.
-    fn search_dfa(&self, text: &[u8], until: Instant) -> Result<Option<bool>, DeadlineExceeded> {
+    fn search_dfa(
+        &self,
+        text: &[u8],
+        is_late: &impl Fn() -> bool,
+    ) -> Result<Option<bool>, DeadlineExceeded> {
         let (dfa, mut cache) = (&self.0, self.0.create_cache());
         let Ok(mut state) = dfa.start_state_forward(&mut cache, &Input::new(text)) else {
             return Ok(None);
         };
         for (at, byte) in text.iter().enumerate() {
-            check_deadline(at, until)?;
+            check_deadline(at, is_late)?;
             let Ok(next) = dfa.next_state(&mut cache, state, *byte) else { return Ok(None) };
             state = next;
             if state.is_tagged() {
@@ -78,19 +83,19 @@ impl Pattern {
     }
 }
 
-fn check_deadline(at: usize, until: Instant) -> Result<(), DeadlineExceeded> {
-    if at.is_multiple_of(CLOCK_CHECK_BYTES) && Instant::now() >= until {
-        Err(DeadlineExceeded)
-    } else {
-        Ok(())
-    }
+fn check_deadline(at: usize, is_late: &impl Fn() -> bool) -> Result<(), DeadlineExceeded> {
+    if at.is_multiple_of(CLOCK_CHECK_BYTES) && is_late() { Err(DeadlineExceeded) } else { Ok(()) }
 }
 
 /// Fallback that simulates the NFA (K. Thompson, Regular Expression Search Algorithm, 1968).
-fn search_nfa(nfa: &NFA, text: &[u8], until: Instant) -> Result<bool, DeadlineExceeded> {
+fn search_nfa(
+    nfa: &NFA,
+    text: &[u8],
+    is_late: &impl Fn() -> bool,
+) -> Result<bool, DeadlineExceeded> {
     let (mut now, mut next) = (States::of(nfa), States::of(nfa));
     for at in 0..=text.len() {
-        check_deadline(at, until)?;
+        check_deadline(at, is_late)?;
         // A match may start anywhere.
         if now.add(nfa, nfa.start_anchored(), text, at) {
             return Ok(true);
@@ -162,7 +167,7 @@ impl States {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
+    use std::{cell::Cell, time::Duration};
 
     use proptest::prelude::*;
 
@@ -177,8 +182,8 @@ mod tests {
     /// Searches with both the DFA and the NFA, which must agree.
     fn found(pattern: &str, text: &str) -> bool {
         let pattern = Pattern::new(pattern, MAX_PATTERN_BYTES, true).unwrap();
-        let sure = search_nfa(pattern.0.get_nfa(), text.as_bytes(), soon(10_000)).unwrap();
-        if let Some(quick) = pattern.search_dfa(text.as_bytes(), soon(10_000)).unwrap() {
+        let sure = search_nfa(pattern.0.get_nfa(), text.as_bytes(), &|| false).unwrap();
+        if let Some(quick) = pattern.search_dfa(text.as_bytes(), &|| false).unwrap() {
             assert_eq!(quick, sure);
         }
         assert_eq!(pattern.is_match(text.as_bytes(), soon(10_000)), Ok(sure));
@@ -212,9 +217,22 @@ mod tests {
         for (pattern, letter) in [(r"(a|b)*a(a|b){9000}c", "ab"), (r"\b(\w{9}){3}é\b!", "aé")] {
             let (pattern, text) =
                 (Pattern::new(pattern, MAX_PATTERN_BYTES, true).unwrap(), letter.repeat(1 << 18));
-            let began = Instant::now();
             assert_eq!(pattern.is_match(text.as_bytes(), soon(50)), Err(DeadlineExceeded));
-            assert!(began.elapsed() < Duration::from_secs(2), "{:?}", began.elapsed());
         }
+    }
+
+    #[test]
+    fn both_searches_check_the_clock_every_32_bytes_and_stop_when_it_is_late() {
+        let pattern = Pattern::new("b", MAX_PATTERN_BYTES, true).unwrap();
+        let text = [b'a'; 11 * 32];
+        let checks = Cell::new(0);
+        let is_late = || {
+            checks.set(checks.get() + 1);
+            checks.get() >= 10
+        };
+        assert_eq!(pattern.search_dfa(&text, &is_late), Err(DeadlineExceeded));
+        assert_eq!(checks.take(), 10);
+        assert_eq!(search_nfa(pattern.0.get_nfa(), &text, &is_late), Err(DeadlineExceeded));
+        assert_eq!(checks.take(), 10);
     }
 }

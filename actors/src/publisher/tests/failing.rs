@@ -61,6 +61,7 @@ async fn hanging_sink_is_reported_and_delays_a_stop_by_at_most_two_seconds() {
     let running = Running::start(publisher(&shards, Arc::clone(&sink) as Arc<dyn EventSink>));
     let health = running.until(|health| health.state == SinkState::Retrying).await;
     assert!(health.last_error.unwrap().contains("memory has not responded for"));
+    tokio::time::pause();
     let stop_requested = tokio::time::Instant::now();
     running.stop().await;
     assert!(

@@ -55,14 +55,23 @@ async fn hundreds_of_idle_connections_do_not_block_a_member() {
     let ca = Pki::new();
     let n1 = Node::start(&ca, 1, "n1", 7).await;
     let n2 = Node::start(&ca, 2, "n2", 7).await;
+    // While a blocking task runs, a paused clock moves only by `advance`.
+    let (_running, finished) = std::sync::mpsc::channel::<()>();
+    tokio::task::spawn_blocking(move || finished.recv());
+    tokio::time::pause();
     let mut silent = Vec::new();
     for _ in 0..300 {
         silent.push(TcpStream::connect(&n2.address).await.unwrap());
     }
     let began = Instant::now();
     n1.dial(&[&n2], Vec::new());
-    n1.until_connected(2).await;
-    // The member did not have to wait for any of them to time out.
-    assert!(began.elapsed() < 5 * SECOND, "{:?}", began.elapsed());
+    while !matches!(n1.links.state(NodeId(2)), LinkState::Connected { .. }) {
+        // An idle connection times out after two seconds.
+        assert!(began.elapsed() < SECOND, "the member waits for the idle connections");
+        let poll_interval = || std::thread::sleep(Duration::from_millis(20));
+        tokio::task::spawn_blocking(poll_interval).await.unwrap();
+        tokio::time::advance(Duration::from_millis(1)).await;
+    }
+    tokio::time::resume();
     assert_eq!(n1.call(2, 0, b"?").await.unwrap(), b"n2?");
 }

@@ -2,13 +2,17 @@
 
 use std::{net::SocketAddr, time::Duration};
 
+use model::spec::Origin;
 use serde_json::json;
-use tokio::{io::AsyncWriteExt, time::sleep};
+use tokio::{
+    io::AsyncWriteExt,
+    time::{Instant, sleep, timeout},
+};
 
 use super::check;
 use crate::testing::{
-    BRIEF, assert_passed, metric, probes, read_head, reason, run_check, run_check_within, serve,
-    serve_response,
+    BRIEF, TEST_TIMEOUT, assert_passed, metric, probes, read_head, reason, run_check,
+    run_check_within, serve, serve_response, spec,
 };
 
 const HEAD: &[u8] = b"HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n";
@@ -53,11 +57,15 @@ async fn endless_body_without_assertions_does_not_delay_the_check() {
         std::future::pending::<()>().await;
     })
     .await;
-    let began = std::time::Instant::now();
-    let result = run_check(check(quiet, json!({}))).await;
+    let probe = probes().build(&spec(&check(quiet, json!({}))), Origin::Config);
+    let began = Instant::now();
+    let running = probe.run(began + Duration::from_secs(3_600));
+    let result = timeout(TEST_TIMEOUT, running).await.expect("the check ends before its deadline");
+    let total_ms = began.elapsed().as_secs_f64() * 1_000.0;
     assert_passed(&result);
-    assert!(began.elapsed() < Duration::from_secs(3), "{:?}", began.elapsed());
-    assert!(metric(&result, "duration_ms").is_some_and(|ms| ms < 200.0), "{result:?}");
+    // The duration excludes the 200 ms for which the stream was idle. One is allowed for rounding.
+    let excluded_ms = total_ms - metric(&result, "duration_ms").unwrap();
+    assert!(excluded_ms >= 199.0, "{result:?} after {total_ms} ms");
 }
 
 #[tokio::test]
