@@ -1,5 +1,0 @@
-//! The body of a gRPC health response.
-
-#![no_main]
-
-libfuzzer_sys::fuzz_target!(|bytes: &[u8]| checks::fuzzing::grpc_health(bytes));
