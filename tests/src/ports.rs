@@ -4,8 +4,9 @@
 //! connection could take such a port before the program binds it.
 
 use std::{
+    collections::VecDeque,
     hash::{BuildHasher, RandomState},
-    net::{Ipv4Addr, TcpListener},
+    net::{Ipv4Addr, TcpListener, UdpSocket},
     sync::{
         LazyLock,
         atomic::{AtomicU32, Ordering},
@@ -13,11 +14,14 @@ use std::{
 };
 
 use anyhow::{Result, bail};
+use parking_lot::Mutex;
 
 /// Lower ports are left to system services.
 const MIN_PORT: u32 = 10_240;
 /// Start of the ephemeral range if the kernel does not report it.
 const DEFAULT_EPHEMERAL_START: u32 = 32_768;
+/// More ports than a test uses, and few enough for a low limit on open files.
+const MAX_RESERVATIONS: usize = 64;
 
 /// The next port to try. It starts at a random position so that concurrent processes choose different ports, and
 /// advances round-robin so that a port need not be bound immediately.
@@ -26,7 +30,11 @@ static NEXT: LazyLock<AtomicU32> = LazyLock::new(|| {
     AtomicU32::new((random >> 40) as u32)
 });
 
-/// Returns a free loopback port outside the ephemeral range.
+/// The latest ports of this process. Holding the UDP port of the same number keeps tests in other processes from taking
+/// a port while its program is starting or has been killed.
+static RESERVATIONS: Mutex<VecDeque<UdpSocket>> = Mutex::new(VecDeque::new());
+
+/// Returns a free loopback TCP port outside the ephemeral range.
 ///
 /// # Errors
 ///
@@ -36,11 +44,21 @@ pub fn free_port() -> Result<u16> {
     for _ in 0..range.len() {
         let n = NEXT.fetch_add(1, Ordering::Relaxed) % (range.end - range.start);
         let port = u16::try_from(range.start + n)?;
-        if TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok() {
+        if reserve(port).is_ok() {
             return Ok(port);
         }
     }
     bail!("all ports from {} to {} are in use", range.start, range.end - 1)
+}
+
+/// Fails if the port is in use, or reserved by any process.
+fn reserve(port: u16) -> std::io::Result<()> {
+    let reservation = UdpSocket::bind((Ipv4Addr::LOCALHOST, port))?;
+    TcpListener::bind((Ipv4Addr::LOCALHOST, port))?;
+    let mut reservations = RESERVATIONS.lock();
+    reservations.push_front(reservation);
+    reservations.truncate(MAX_RESERVATIONS);
+    Ok(())
 }
 
 fn range() -> std::ops::Range<u32> {
@@ -67,9 +85,14 @@ mod tests {
     }
 
     #[test]
-    fn a_port_in_use_is_skipped() {
-        let taken = TcpListener::bind((Ipv4Addr::LOCALHOST, free_port().unwrap())).unwrap();
-        let port = taken.local_addr().unwrap().port();
+    fn a_port_in_use_cannot_be_reserved() {
+        let taken = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+        assert!(reserve(taken.local_addr().unwrap().port()).is_err());
+    }
+
+    #[test]
+    fn a_reserved_port_is_skipped_although_nothing_listens_on_it() {
+        let port = free_port().unwrap();
         NEXT.store(u32::from(port) - range().start, Ordering::Relaxed);
         assert_ne!(free_port().unwrap(), port);
     }
