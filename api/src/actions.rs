@@ -1,18 +1,22 @@
 //! `/api/v1/actions` and `/api/v1/action-runs`: queries.
 
 pub(crate) mod requests;
-pub(crate) mod view;
+mod view;
 
 use std::sync::Arc;
 
 use actions::{Actions, RequestError, Run, State};
+use api_types::{
+    actions::{ActionListView, ActionRunListView, ActionRunView},
+    problem::ProblemView,
+};
 use axum::Json;
 use model::{Resource, ResourceId};
-use view::{ActionListView, ActionRunListView, ActionRunView, ActionView};
+use view::{action_run_list_view, action_run_view, action_stop_view, action_view};
 
 use crate::{
     access::RequestContext,
-    error::{ApiError, Kind, ProblemView},
+    error::{ApiError, Kind},
     path::NamePath,
     query::{NoQuery, Query, number, text},
     state::ApiState,
@@ -41,11 +45,11 @@ pub(crate) async fn list_actions(
             Some(id) => targets.iter().any(|row| row.id() == id),
             None => api.caller().scope().is_all() || !targets.is_empty(),
         };
-        is_wanted.then(|| ActionView::of(action, targets.len()))
+        is_wanted.then(|| action_view(action, targets.len()))
     });
     let items = items.collect();
     catch_up(&api).await;
-    Ok(Json(ActionListView { items, stopped: service.stopped().map(Into::into) }))
+    Ok(Json(ActionListView { items, stopped: service.stopped().map(action_stop_view) }))
 }
 
 /// Lists the retained runs, newest first.
@@ -86,7 +90,7 @@ pub(crate) async fn list_runs(
             && state.is_none_or(|state| state == run.state.as_str())
             && is_visible(&api, run)
     });
-    Ok(Json(runs.take(limit).collect()))
+    Ok(Json(action_run_list_view(runs.take(limit))))
 }
 
 /// Returns a run with its output.
@@ -103,7 +107,7 @@ pub(crate) async fn get_run(
     NamePath(id): NamePath,
     _: NoQuery,
 ) -> Result<Json<ActionRunView>, ApiError> {
-    Ok(Json(find_run(&api, &id).await?.into()))
+    Ok(Json(action_run_view(find_run(&api, &id).await?)))
 }
 
 async fn find_run(api: &ApiState, id: &str) -> Result<Run, ApiError> {

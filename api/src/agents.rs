@@ -3,71 +3,40 @@
 pub(crate) mod connect;
 pub(crate) mod tokens;
 
+use api_types::{
+    agents::{AgentConnectionView, AgentView},
+    problem::ProblemView,
+};
 use axum::{
     Json,
     http::StatusCode,
     response::{IntoResponse, Response},
 };
 use hub::{Connection, EnrolledAgent, Hub, RegistryError};
-use model::{WallTime, agent::agent_id};
-use serde::{Deserialize, Serialize};
+use model::agent::agent_id;
 use serde_json::{Value, json};
-use utoipa::ToSchema;
 
 use crate::{
     access::{Object, RequestContext},
-    error::{ApiError, Kind, ProblemView},
+    error::{ApiError, Kind},
     headers::Stamp,
     path::NamePath,
     query::NoQuery,
     state::ApiState,
 };
 
-/// An enrolled agent.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = Agent)]
-pub struct AgentView {
-    /// Name of the agent, as in `probe_agent`.
-    pub name: String,
-    /// Enrolment time.
-    #[schema(value_type = String, format = DateTime)]
-    pub enrolled_at: WallTime,
-    /// Id of the token that admitted it.
-    pub token_id: String,
-    /// Its connection; null if no reachable node has one.
-    #[schema(required)]
-    pub connection: Option<AgentConnectionView>,
-}
-
-/// The connection of an agent.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = AgentConnection)]
-pub struct AgentConnectionView {
-    /// Name of the node that holds the connection.
-    pub node: String,
-    /// Version of the agent.
-    pub version: String,
-    /// The time at which the agent connected.
-    #[schema(value_type = String, format = DateTime)]
-    pub since: WallTime,
-    /// Size of the backlog that the agent has not delivered yet.
-    pub spool_bytes: u64,
-}
-
-impl AgentView {
-    fn of(agent: EnrolledAgent, connection: Option<Connection>) -> Self {
-        let connection = connection.map(|connection| AgentConnectionView {
-            node: connection.node,
-            version: connection.version,
-            since: connection.since,
-            spool_bytes: connection.status.spool_bytes,
-        });
-        Self {
-            name: agent.name,
-            enrolled_at: agent.enrolled_at,
-            token_id: agent.token_id,
-            connection,
-        }
+fn agent_view(agent: EnrolledAgent, connection: Option<Connection>) -> AgentView {
+    let connection = connection.map(|connection| AgentConnectionView {
+        node: connection.node,
+        version: connection.version,
+        since: connection.since,
+        spool_bytes: connection.status.spool_bytes,
+    });
+    AgentView {
+        name: agent.name,
+        enrolled_at: agent.enrolled_at,
+        token_id: agent.token_id,
+        connection,
     }
 }
 
@@ -85,7 +54,7 @@ pub(crate) async fn list_agents(
     let mut connections = hub(&api)?.connections();
     let view = |agent: EnrolledAgent| {
         let connection = connections.remove(&agent.name);
-        AgentView::of(agent, connection)
+        agent_view(agent, connection)
     };
     let views: Vec<AgentView> = agents.into_iter().map(view).collect();
     Ok((Stamp::local(api.local_revision()), Json(views)).into_response())
@@ -109,7 +78,7 @@ pub(crate) async fn revoke_agent(
     let registry = hub(&api)?.registry();
     api.shards().meta_barrier().await?;
     if let Some(agent) = registry.agent(&name) {
-        let before = json!(AgentView::of(agent, None));
+        let before = json!(agent_view(agent, None));
         api.write_audit_record(Object { name: &name, before, after: Value::Null }).await?;
     }
     registry.revoke(&name).await?;

@@ -6,7 +6,6 @@ mod incidents;
 mod link;
 pub(crate) mod receivers;
 mod silences;
-pub(crate) mod view;
 
 use axum::{
     Extension, Json,
@@ -19,7 +18,6 @@ pub(crate) use incidents::*;
 use model::WallTime;
 use pager::{AlertingError, Pager};
 use serde::de::DeserializeOwned;
-pub(crate) use view::IncidentView;
 
 use crate::{
     access::Call,

@@ -3,10 +3,12 @@
 //! Invariant: if a source is missing, the request fails unless the client allows partial results, in which case the
 //! response names that source.
 
-pub(crate) mod view;
-
 use std::sync::Arc;
 
+use api_types::{
+    cost::{CostView, WasteListView},
+    problem::ProblemView,
+};
 use axum::{
     Json,
     response::{IntoResponse, Response},
@@ -18,7 +20,6 @@ use model::{
 };
 use raft::Consistency;
 
-use self::view::{CostView, WasteListView};
 use crate::{
     access::RequestContext,
     error::{ApiError, Kind},
@@ -51,7 +52,7 @@ const MAX_CONCURRENT_SOURCES: usize = 16;
     ),
     responses(
         (status = 200, description = "The costs", body = CostView),
-        (status = 422, description = "`from` is after `to`, or outside the retention period", body = crate::error::ProblemView, content_type = "application/problem+json"),
+        (status = 422, description = "`from` is after `to`, or outside the retention period", body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn get_cost(

@@ -2,16 +2,13 @@
 
 pub(crate) mod missed;
 
-use std::collections::BTreeMap;
-
+use api_types::coverage::CoverageView;
 use axum::{
     Json,
     response::{IntoResponse, Response},
 };
 use model::{Millis, ResourceId};
 use raft::{Consistency, CoverageReport};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 pub(crate) use missed::*;
 
@@ -27,46 +24,20 @@ use crate::{
 const DEFAULT_PERIOD: Millis = Millis::from_secs(3_600);
 const MAX_PERIOD: Millis = Millis::from_secs(30 * 86_400);
 
-/// Outcomes of scheduled checks. `expected` is the sum of `ok`, `failed` and all values of `missed`.
-#[derive(Serialize, Deserialize, ToSchema, async_graphql::SimpleObject)]
-#[schema(as = Coverage)]
-#[graphql(name = "Coverage")]
-pub struct CoverageView {
-    /// Start of the period.
-    #[schema(format = DateTime)]
-    pub from: String,
-    /// End of the period. All checks scheduled before this time have ended.
-    #[schema(format = DateTime)]
-    pub to: String,
-    /// Number of checks that were due, computed from the schedules.
-    pub expected: u64,
-    /// Number of checks that passed.
-    pub ok: u64,
-    /// Number of checks that failed.
-    pub failed: u64,
-    /// Number of checks without a result, by reason. Reasons that did not occur are omitted.
-    pub missed: BTreeMap<String, u64>,
-    /// Fraction of scheduled checks that produced a result (passed or failed), from 0 to 1; 1 if none was due. This is
-    /// not the availability of the target, which is `ok / (ok + failed)`.
-    pub uptime_ratio: f64,
-}
-
-impl CoverageView {
-    pub(crate) fn of(report: CoverageReport) -> Self {
-        let CoverageReport { from, to, coverage } = report;
-        Self {
-            from: from.to_string(),
-            to: to.to_string(),
-            uptime_ratio: coverage.uptime_ratio(),
-            expected: coverage.expected,
-            ok: coverage.ok,
-            failed: coverage.failed,
-            missed: coverage
-                .missed
-                .iter()
-                .map(|(reason, n)| (reason.as_str().to_owned(), *n))
-                .collect(),
-        }
+pub(crate) fn coverage_view(report: CoverageReport) -> CoverageView {
+    let CoverageReport { from, to, coverage } = report;
+    CoverageView {
+        from: from.to_string(),
+        to: to.to_string(),
+        uptime_ratio: coverage.uptime_ratio(),
+        expected: coverage.expected,
+        ok: coverage.ok,
+        failed: coverage.failed,
+        missed: coverage
+            .missed
+            .iter()
+            .map(|(reason, n)| (reason.as_str().to_owned(), *n))
+            .collect(),
     }
 }
 
@@ -84,7 +55,7 @@ pub(crate) async fn get_coverage(
     query: Query,
 ) -> Result<Response, ApiError> {
     let (stamp, report) = compute_report(&api, query).await?;
-    Ok((stamp, Json(CoverageView::of(report))).into_response())
+    Ok((stamp, Json(coverage_view(report))).into_response())
 }
 
 /// Parses the query and computes the report. Shared with gRPC and GraphQL.
@@ -127,6 +98,8 @@ fn parse_period(text: &str) -> Result<Millis, String> {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use model::{Miss, WallTime, coverage::Coverage};
     use serde_json::json;
 
@@ -138,7 +111,7 @@ mod tests {
         let coverage = Coverage { expected: 10, ok: 6, failed: 1, missed };
         let report = CoverageReport { from: WallTime(0), to: WallTime(1_000), coverage };
         assert_eq!(
-            serde_json::to_value(CoverageView::of(report)).unwrap(),
+            serde_json::to_value(coverage_view(report)).unwrap(),
             json!({"from": "1970-01-01T00:00:00.000Z", "to": "1970-01-01T00:00:01.000Z",
                 "expected": 10, "ok": 6, "failed": 1,
                 "missed": {"no_route": 1, "takeover": 2}, "uptime_ratio": 0.7})

@@ -5,6 +5,10 @@ mod variable;
 
 use std::sync::Arc;
 
+use api_types::{
+    dashboards::{Dashboard, Listed},
+    problem::ProblemView,
+};
 use axum::{
     Json,
     http::{
@@ -14,34 +18,22 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use raft::KvSwap;
-use serde::Serialize;
 use serde_json::Value;
-use utoipa::ToSchema;
 
 use crate::{
     access::{Object, RequestContext},
     body::JsonBody,
-    error::{ApiError, Kind, ProblemView},
+    error::{ApiError, Kind},
     path::WindowPath as Name,
     query::NoQuery,
     state::ApiState,
 };
-use document::Dashboard;
+use document::read_dashboard;
 
 const PREFIX: &str = history::DASHBOARD_PREFIX;
 /// The number and size of dashboards are limited because every node holds them in memory.
 const MAX_DASHBOARDS: usize = 200;
 const MAX_DASHBOARD_BYTES: usize = 256 * 1024;
-
-/// A dashboard in a list.
-#[derive(Serialize, ToSchema)]
-#[schema(as = ListedDashboard)]
-pub(crate) struct Listed {
-    /// Name used in the dashboard's URL.
-    name: String,
-    /// Display title.
-    title: String,
-}
 
 /// Lists the saved dashboards, sorted by name.
 #[utoipa::path(
@@ -96,7 +88,7 @@ pub(crate) async fn put_dashboard(
     _: NoQuery,
     JsonBody(body): JsonBody,
 ) -> Result<Response, ApiError> {
-    let new = serde_json::to_vec(&Dashboard::read(&body)?).expect("a dashboard is plain data");
+    let new = serde_json::to_vec(&read_dashboard(&body)?).expect("a dashboard is plain data");
     if new.len() > MAX_DASHBOARD_BYTES {
         let detail = format!("a dashboard may have at most {MAX_DASHBOARD_BYTES} bytes; split it");
         return Err(ApiError::new(Kind::Unprocessable, detail));

@@ -10,8 +10,9 @@ mod processes;
 mod services;
 #[cfg(test)]
 mod tests;
-pub(crate) mod view;
+mod view;
 
+use api_types::dependencies::DependenciesView;
 use axum::{
     Json,
     response::{IntoResponse, Response},
@@ -24,7 +25,6 @@ use self::{
     links::Link,
     network::{ADDRESSES, CONNECTIONS, CONTAINER_ADDRESSES, LISTENERS, Machine, PUBLISHED_PORTS},
     processes::CONTAINER_IDS,
-    view::{DependenciesView, DependencyView},
 };
 use crate::{
     access::RequestContext,
@@ -34,6 +34,7 @@ use crate::{
     query::{Query, number},
     state::ApiState,
 };
+use view::dependency_view;
 
 const SERIES: [&str; 6] =
     [ADDRESSES, LISTENERS, CONNECTIONS, CONTAINER_IDS, CONTAINER_ADDRESSES, PUBLISHED_PORTS];
@@ -91,7 +92,7 @@ impl Request {
         links.retain_mut(|link| link.restrict(|spec| scope.includes(&spec.labels)));
         links.retain(|link| self.resource.as_ref().is_none_or(|id| link.involves(id)));
         let owner = |id: &ResourceId| Some(shards.local_resource(id)?.identity.owner.to_string());
-        let view = |link: &Link<'_>| DependencyView::of(link, owner);
+        let view = |link: &Link<'_>| dependency_view(link, owner);
         let dependencies = links.iter().take(self.limit).map(view).collect();
         Ok(DependenciesView { dependencies, total: links.len() as u64, warnings: context.warnings })
     }

@@ -14,7 +14,7 @@ use model::decode::{Problem as FieldProblem, Problems};
 
 pub(crate) use kind::Kind;
 pub(crate) use mapping::rejection_error;
-pub(crate) use problem::{FieldView, KeepErrorBody, ProblemView, render};
+pub(crate) use problem::{KeepErrorBody, render};
 
 /// Maximum number of field errors in a response. A 1 MiB body can have hundreds of thousands.
 const MAX_FIELD_ERRORS: usize = 100;

@@ -1,5 +1,6 @@
 //! `GET …/resources/{id}/events`: a resource's published events, oldest first.
 
+use api_types::events::EventView;
 use axum::{
     http::{
         HeaderMap, HeaderValue,
@@ -11,8 +12,6 @@ use model::{ResourceId, Sequence, event::ClusterIdentity, replay::Inputs};
 use raft::{Consistency, OutboxRecord};
 use serde_json::{Value, json};
 
-pub(crate) mod view;
-
 use crate::{
     access::RequestContext,
     error::ApiError,
@@ -23,7 +22,6 @@ use crate::{
     resources::{RESOURCES, find, not_found},
     state::ApiState,
 };
-use view::EventView;
 
 /// Media type of the list if the client requests it (CloudEvents JSON format, section 4).
 const BATCH: &str = "application/cloudevents-batch+json";

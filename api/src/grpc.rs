@@ -21,12 +21,3 @@ mod sources;
 mod watch;
 
 pub use serve::serve_grpc;
-pub use watch::Message as WatchMessage;
-
-/// Code generated from `api/proto`.
-pub mod v1 {
-    tonic::include_proto!("bellwether.v1");
-
-    /// The file descriptor set, for reflection.
-    pub const DESCRIPTION: &[u8] = tonic::include_file_descriptor_set!("bellwether");
-}

@@ -40,7 +40,6 @@ mod prometheus;
 mod query;
 mod recent;
 mod resources;
-pub mod response;
 mod routes;
 mod serve;
 mod sinks;
@@ -54,17 +53,10 @@ mod view;
 mod waiting;
 mod watch;
 
-pub use self::actions::view::{
-    ActionDecisionView, ActionListView, ActionRequestView, ActionRunListView, ActionRunView,
-    ActionStopView, ActionView,
-};
 pub use access::{Group, OidcAuth};
-pub use config::{
-    AppliedConfig, ConfigChanges, ConfigDrift, ConfigFacts, ConfigRefusal, ConfigSnapshot,
-    ResourceIds,
-};
+pub use config::{AppliedConfig, ConfigDrift, ConfigFacts, ConfigSnapshot};
 pub use cost::CostHook;
-pub use grpc::{WatchMessage, serve_grpc, v1};
+pub use grpc::serve_grpc;
 pub use hosts::{HostName, Hosts};
 pub use limits::Limits;
 pub use links::Links;
@@ -81,6 +73,4 @@ pub use state::{
     ReadConfig, Readiness, ReadinessCheck, Reload,
 };
 pub use status::{StatusPage, StatusPages, serve_status};
-pub use waiting::{
-    BootstrapHook, BootstrappedCluster, WaitingHooks, serve_waiting, serve_waiting_locally,
-};
+pub use waiting::{BootstrapHook, WaitingHooks, serve_waiting, serve_waiting_locally};

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use alerts::Incident;
+use api_types::links::LinkView;
 use axum::{
     Json,
     response::{IntoResponse, Response},
@@ -12,8 +13,6 @@ use axum::{
 use config::links::{Link, Values};
 use model::{Millis, WallTime, event::Description};
 use parking_lot::RwLock;
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use crate::{
     access::RequestContext,
@@ -32,16 +31,6 @@ const AFTER_INCIDENT: Millis = Millis::from_secs(5 * 60);
 /// The configured links of a node. Clones share them.
 #[derive(Debug, Clone, Default)]
 pub struct Links(Arc<RwLock<Vec<Link>>>);
-
-/// A link to another system, from the `links` section of the configuration.
-#[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = ExternalLink)]
-pub struct LinkView {
-    /// Text of the link.
-    pub name: String,
-    /// HTTP or HTTPS URL.
-    pub url: String,
-}
 
 impl Links {
     /// Replaces all links.

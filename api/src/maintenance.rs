@@ -11,7 +11,6 @@ pub(crate) use covered::Window;
 pub(crate) use end::*;
 pub(crate) use set::*;
 pub(crate) use show::*;
-pub(crate) use view::WindowView;
 
 use axum::http::HeaderMap;
 use model::{

@@ -5,6 +5,7 @@
 
 mod tail;
 
+use api_types::schema::{health_statuses, resource_types};
 use axum::{
     http::{HeaderMap, HeaderValue, Uri, header::LINK},
     response::{IntoResponse, Response},
@@ -27,7 +28,6 @@ use crate::{
     json_stream,
     query::{Query, number, text},
     state::ApiState,
-    view::{health_statuses, resource_types},
 };
 use tail::{Tails, resource_of_event};
 

@@ -10,10 +10,10 @@ mod cache;
 mod causes;
 mod map;
 mod refresh;
-mod view;
 
 use std::{convert::Infallible, sync::Arc};
 
+use api_types::situation::SituationView;
 use axum::{
     Json,
     body::Bytes,
@@ -26,7 +26,6 @@ use tokio::time::{Instant, sleep_until};
 use crate::{access::RequestContext, error::ApiError, query::NoQuery, state::ApiState, watch};
 use cache::BEAT;
 pub(crate) use cache::{SituationCache, SituationSnapshot};
-pub(crate) use view::SituationView;
 
 /// Returns a summary of current problems, grouped by root cause, from this node's replicas.
 #[utoipa::path(

@@ -2,23 +2,17 @@
 
 use std::collections::BTreeMap;
 
+use api_types::{resources::metrics::MetricsView, sources::SourceView};
 use axum::{
     Json,
     response::{IntoResponse, Response},
 };
-use model::{HealthStatus, ResourceId, WallTime};
+use model::{HealthStatus, ResourceId};
 use raft::{Consistency, Filter, ListQuery, ReadError, Row};
-use serde::{Deserialize, Serialize};
 use tokio::task::yield_now;
-use utoipa::ToSchema;
 
 use crate::{
-    access::RequestContext,
-    error::ApiError,
-    headers::Stamp,
-    query::Query,
-    state::ApiState,
-    view::{MetricsView, health_status_schema},
+    access::RequestContext, error::ApiError, headers::Stamp, query::Query, state::ApiState,
 };
 
 /// Maximum number of sources in a response.
@@ -26,54 +20,23 @@ const MAX_SOURCES: usize = 1_000;
 /// Number of resources to count before yielding to other tasks.
 const COUNT_BATCH_SIZE: usize = 50_000;
 
-/// A discovery source, which finds resources and reports their health.
-#[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = Source)]
-pub struct SourceView {
-    /// Source name.
-    pub name: String,
-    /// Source kind, such as `kubernetes`.
-    pub kind: String,
-    /// Id of the resource that represents the source. Discovered resources have this id in `managed_by`.
-    #[schema(examples("source:prod"))]
-    pub resource_id: String,
-    /// Health status of the source itself: HEALTHY, WARNING, CRITICAL, UNKNOWN or MAINTENANCE.
-    #[schema(schema_with = health_status_schema)]
-    pub health_status: String,
-    /// Reason for the health status.
-    pub reason: String,
-    /// Time of the last check of the source.
-    #[schema(value_type = String, format = DateTime)]
-    pub last_updated: WallTime,
-    /// Number of managed resources by health status.
-    pub resources: BTreeMap<String, u64>,
-    /// Metrics of the source itself.
-    pub metrics: MetricsView,
-}
-
 /// A source's row, and the counts of the resources that it manages.
 pub(crate) struct Source {
     pub(crate) row: Row,
     pub(crate) resources: BTreeMap<HealthStatus, u64>,
 }
 
-impl SourceView {
-    fn of(source: &Source) -> Self {
-        let (spec, state) = (&source.row.resource.spec, &source.row.resource.state);
-        Self {
-            name: spec.name.clone(),
-            kind: spec.check.kind().to_owned(),
-            resource_id: spec.id.to_string(),
-            health_status: source.row.resource.status().to_string(),
-            reason: state.health.reason(),
-            last_updated: state.last_updated,
-            resources: source
-                .resources
-                .iter()
-                .map(|(health, n)| (health.to_string(), *n))
-                .collect(),
-            metrics: MetricsView::of(&state.metrics),
-        }
+fn source_view(source: &Source) -> SourceView {
+    let (spec, state) = (&source.row.resource.spec, &source.row.resource.state);
+    SourceView {
+        name: spec.name.clone(),
+        kind: spec.check.kind().to_owned(),
+        resource_id: spec.id.to_string(),
+        health_status: source.row.resource.status().to_string(),
+        reason: state.health.reason(),
+        last_updated: state.last_updated,
+        resources: source.resources.iter().map(|(health, n)| (health.to_string(), *n)).collect(),
+        metrics: MetricsView::of(&state.metrics),
     }
 }
 
@@ -91,7 +54,7 @@ pub(crate) async fn list_sources(
     query: Query,
 ) -> Result<Response, ApiError> {
     let (stamp, sources) = all(&api, query).await?;
-    let displayed: Vec<SourceView> = sources.iter().map(SourceView::of).collect();
+    let displayed: Vec<SourceView> = sources.iter().map(source_view).collect();
     Ok((stamp, Json(displayed)).into_response())
 }
 

@@ -12,7 +12,7 @@ pub(crate) mod manage;
 pub(crate) mod public;
 mod settings;
 mod store;
-pub(crate) mod view;
+mod view;
 
 pub use cache::StatusPages;
 pub use public::serve_status;

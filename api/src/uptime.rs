@@ -1,10 +1,14 @@
 //! Uptime endpoints: summaries, per-resource timelines and reports.
 
 mod report;
-pub(crate) mod view;
+mod view;
 
 use std::{collections::BTreeMap, ops::Range};
 
+use api_types::{
+    problem::ProblemView,
+    uptime::{OverviewView, SummaryView, TimelineView},
+};
 use axum::{
     Json,
     response::{IntoResponse, Response},
@@ -15,18 +19,17 @@ use pager::Summary;
 use raft::Consistency;
 use utoipa::IntoParams;
 
-pub(crate) use self::view::TimelineView;
-use self::view::{OverviewView, SummaryView};
 use crate::{
     access::RequestContext,
     alerting::pager,
-    error::{ApiError, Kind, ProblemView},
+    error::{ApiError, Kind},
     headers::Stamp,
     path::ResourcePath,
     query::{Query, number, text},
     resources::find,
     state::ApiState,
 };
+use view::summary_view;
 
 /// The reporting period, and how downtime is counted.
 #[derive(IntoParams)]
@@ -166,7 +169,7 @@ pub(crate) async fn get_uptime_summary(
     };
     let target = query.take("target_percent", percent).unwrap_or(99.9);
     let (terms, period, summary) = summarize(&api, query).await?;
-    Ok(Json(SummaryView::of(&summary, &period, terms.degraded(), target)))
+    Ok(Json(summary_view(&summary, &period, terms.degraded(), target)))
 }
 
 /// Returns a report of each resource's uptime, as HTML or CSV.

@@ -2,257 +2,83 @@
 
 mod check;
 mod fields;
-pub(crate) mod metrics;
-mod names;
-pub(crate) mod policy;
 
 use std::{borrow::Cow, collections::BTreeMap};
 
-use model::{
-    Kinds, Labels, Millis, Policy, Revision, Sequence, ShardId, Term, WallTime, health::Pending,
+use api_types::{
+    problem::FieldView,
+    resources::{
+        PendingView, ResourceChange, ResourceView, SuppressedBy,
+        metrics::MetricsView,
+        policy::{FlappingView, ThresholdView},
+    },
+    schema::name_of,
 };
+use model::{Kinds, Policy};
 use raft::{DeclareOutcome, Row};
-use serde::{Deserialize, Serialize};
-use serde_json::Value;
-use utoipa::ToSchema;
 
-use crate::error::FieldView;
-pub(crate) use check::{Check, schemas as check_schemas};
+pub(crate) use check::schemas as check_schemas;
 pub(crate) use fields::Fields;
-pub(crate) use metrics::MetricsView;
-pub(crate) use names::{
-    Health, declared_types, extensible_enum, health_status_schema, health_statuses, name_of,
-    one_of, previous_health, resource_type_schema, resource_types,
-};
-pub(crate) use policy::{FlappingView, ThresholdView};
 
-/// A resource: its declaration, health and latest metrics.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = InfrastructureResource)]
-pub struct ResourceView<'a> {
-    /// Unique id.
-    #[schema(value_type = String, examples("host:n1"))]
-    pub resource_id: Cow<'a, str>,
-    /// Resource type.
-    #[schema(schema_with = resource_type_schema)]
-    pub resource_type: Cow<'a, str>,
-    /// Display name.
-    pub name: Cow<'a, str>,
-    /// A Kubernetes namespace, or any other grouping.
-    #[schema(required)]
-    pub namespace: Option<Cow<'a, str>>,
-    /// The cluster that the resource belongs to.
-    #[schema(required)]
-    pub cluster_id: Option<Cow<'a, str>>,
-    /// Labels for selectors.
-    #[schema(value_type = std::collections::BTreeMap<String, String>)]
-    pub labels: Cow<'a, Labels>,
-    /// The region in which the resource runs.
-    #[schema(required)]
-    pub region: Option<Cow<'a, str>>,
-    /// The region whose nodes run the checks; absent if any node can.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub probe_region: Option<Cow<'a, str>>,
-    /// The agent that runs the checks; absent if a node does.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub probe_agent: Option<Cow<'a, str>>,
-    /// HEALTHY, WARNING, CRITICAL, UNKNOWN or MAINTENANCE.
-    #[schema(schema_with = health_status_schema)]
-    pub health_status: Cow<'a, str>,
-    /// Reason for the health status.
-    pub reason: String,
-    /// Latest metrics. A metric that was not measured is null.
-    pub metrics: MetricsView,
-    /// Time of the last accepted observation.
-    #[schema(value_type = String, format = DateTime)]
-    pub last_updated: WallTime,
-    /// Time at which the current health status began.
-    #[schema(value_type = String, format = DateTime)]
-    pub health_since: WallTime,
-    /// Number of events published for this incarnation.
-    #[schema(value_type = u64)]
-    pub sequence: Sequence,
-    /// Distinguishes this resource from earlier ones with the same id.
-    #[schema(value_type = String, examples("4100.0"))]
-    pub incarnation: String,
-    /// Version of the declaration. `If-Match` is compared with it.
-    pub generation: u64,
-    /// Revision at which the resource last changed.
-    #[schema(value_type = u64)]
-    pub revision: Revision,
-    /// The shard that stores the resource.
-    #[schema(value_type = u32)]
-    pub shard: ShardId,
-    /// The shard's Raft term.
-    #[schema(value_type = u64)]
-    pub term: Term,
-    /// Owner of the declaration: `config`, `api` or the id of a source.
-    pub managed_by: String,
-    /// The check, as declared.
-    #[schema(value_type = Check)]
-    pub check: Value,
-    /// Interval between checks.
-    #[schema(value_type = String, examples("10s"))]
-    pub interval: Millis,
-    /// Timeout of one check.
-    #[schema(value_type = String, examples("3s"))]
-    pub timeout: Millis,
-    /// Number of consecutive failed checks before the health status worsens.
-    pub failures: u32,
-    /// Number of consecutive passed checks before it recovers.
-    pub successes: u32,
-    /// The resource becomes UNKNOWN after this long without an observation.
-    #[schema(value_type = String, examples("30s"))]
-    pub stale_after: Millis,
-    /// Thresholds by metric name.
-    #[schema(value_type = BTreeMap<String, ThresholdView>)]
-    pub thresholds: BTreeMap<Cow<'a, str>, ThresholdView>,
-    /// Flap detection settings; null if it is disabled.
-    #[schema(required)]
-    pub flapping: Option<FlappingView>,
-    /// Free-form description.
-    #[schema(required)]
-    pub description: Option<Cow<'a, str>>,
-    /// Ids of the resources that this one depends on. While one of them is CRITICAL or in MAINTENANCE, `suppressed_by`
-    /// refers to it. Cycles are rejected in a configuration file, and suppress nothing.
-    #[schema(value_type = Vec<String>)]
-    pub depends_on: Vec<Cow<'a, str>>,
-    /// Ids of redundant dependencies, which suppress only while all of them are down; absent if there are none.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schema(value_type = Vec<String>)]
-    pub depends_on_any: Vec<Cow<'a, str>>,
-    /// Problems in the declaration that did not prevent it from being accepted, each with its location.
-    pub problems: Vec<FieldView>,
-    /// The dependency that suppresses notifications for this resource; absent if there is none. It need not be in
-    /// `depends_on`: a replica also depends on the server that it replicates from.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub suppressed_by: Option<SuppressedBy<'a>>,
-    /// Problems that will worsen the health status if they persist, earliest first; absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub pending: Vec<PendingView>,
-    /// Set while the resource's shard is not making progress: the data is as of this time.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>, format = DateTime, nullable = false)]
-    pub stale_since: Option<WallTime>,
-    /// Effect of the request: `created`, `changed` or `unchanged`. Present only in the response to a declaration.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>, nullable = false)]
-    pub change: Option<String>,
-    /// Secret URL to which the job of a `push` check reports. Present only when a caller who may report reads or
-    /// declares this one resource.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>, nullable = false)]
-    pub ping_url: Option<String>,
-}
-
-/// Effect of a request on a resource.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum ResourceChange {
-    /// The resource was created.
-    Created,
-    /// The declaration was changed.
-    Changed,
-    /// The declaration was already identical.
-    Unchanged,
-    /// The resource was removed.
-    Removed,
-}
-
-impl From<DeclareOutcome> for ResourceChange {
-    fn from(outcome: DeclareOutcome) -> Self {
-        match outcome {
-            DeclareOutcome::Created => Self::Created,
-            DeclareOutcome::Replaced => Self::Changed,
-            DeclareOutcome::Unchanged => Self::Unchanged,
-        }
+fn resource_change(outcome: DeclareOutcome) -> ResourceChange {
+    match outcome {
+        DeclareOutcome::Created => ResourceChange::Created,
+        DeclareOutcome::Replaced => ResourceChange::Changed,
+        DeclareOutcome::Unchanged => ResourceChange::Unchanged,
     }
 }
 
-/// The dependency that is the likely cause of a resource's problem.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-pub struct SuppressedBy<'a> {
-    /// Id of the dependency.
-    #[schema(value_type = String)]
-    pub resource_id: Cow<'a, str>,
-    /// Revision of the dependency when the decision was made; 0 if unknown.
-    #[schema(value_type = u64)]
-    pub revision: Revision,
-}
-
-/// The health status that a resource will have if a problem persists.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = PendingHealth)]
-pub struct PendingView {
-    /// The future health status.
-    #[schema(schema_with = health_status_schema)]
-    pub health_status: String,
-    /// Approximate time of the change.
-    #[schema(value_type = String, format = DateTime)]
-    pub at: WallTime,
-    /// Description of the problem.
-    pub reason: String,
-}
-
-impl From<Pending> for PendingView {
-    fn from(Pending { status, at, reason }: Pending) -> Self {
-        Self { health_status: status.to_string(), at, reason }
+pub(crate) fn resource_view(row: &Row, kinds: Kinds) -> ResourceView<'_> {
+    let (spec, state) = (&row.resource.spec, &row.resource.state);
+    let identity = &row.resource.identity;
+    ResourceView {
+        resource_id: spec.id.as_str().into(),
+        resource_type: spec.resource_type.as_str().into(),
+        name: Cow::Borrowed(&spec.name),
+        namespace: spec.namespace.as_deref().map(Cow::from),
+        cluster_id: spec.cluster_id.as_deref().map(Cow::from),
+        labels: Cow::Borrowed(&spec.labels),
+        region: spec.region.as_deref().map(Cow::from),
+        probe_region: spec.probe_region.as_deref().map(Cow::from),
+        probe_agent: spec.probe_agent.as_deref().map(Cow::from),
+        health_status: row.resource.status().as_str().into(),
+        reason: state.health.reason(),
+        metrics: MetricsView::of(&state.metrics),
+        last_updated: state.last_updated,
+        health_since: state.health_since,
+        sequence: state.sequence,
+        incarnation: identity.incarnation.to_string(),
+        generation: identity.generation.0,
+        revision: row.resource.revision(),
+        shard: row.shard,
+        term: row.term,
+        managed_by: identity.owner.to_string(),
+        check: check::displayed(kinds, &spec.check),
+        interval: spec.interval,
+        timeout: spec.timeout,
+        failures: spec.policy.failures,
+        successes: spec.policy.successes,
+        stale_after: spec.policy.stale_after,
+        thresholds: thresholds(&spec.policy),
+        flapping: spec.policy.flapping.map(FlappingView::from),
+        description: spec.description.as_deref().map(Cow::from),
+        depends_on: spec.depends_on.iter().map(|id| id.as_str().into()).collect(),
+        depends_on_any: spec.depends_on_any.iter().map(|id| id.as_str().into()).collect(),
+        problems: spec.warnings(kinds).iter().map(FieldView::from).collect(),
+        suppressed_by: state.suppressed_by.as_ref().map(|(id, revision)| SuppressedBy {
+            resource_id: id.as_str().into(),
+            revision: *revision,
+        }),
+        pending: row.resource.pending().into_iter().map(PendingView::from).collect(),
+        stale_since: row.stale_since,
+        change: None,
+        ping_url: None,
     }
 }
 
-impl<'a> ResourceView<'a> {
-    pub(crate) fn of(row: &'a Row, kinds: Kinds) -> Self {
-        let (spec, state) = (&row.resource.spec, &row.resource.state);
-        let identity = &row.resource.identity;
-        Self {
-            resource_id: spec.id.as_str().into(),
-            resource_type: spec.resource_type.as_str().into(),
-            name: Cow::Borrowed(&spec.name),
-            namespace: spec.namespace.as_deref().map(Cow::from),
-            cluster_id: spec.cluster_id.as_deref().map(Cow::from),
-            labels: Cow::Borrowed(&spec.labels),
-            region: spec.region.as_deref().map(Cow::from),
-            probe_region: spec.probe_region.as_deref().map(Cow::from),
-            probe_agent: spec.probe_agent.as_deref().map(Cow::from),
-            health_status: row.resource.status().as_str().into(),
-            reason: state.health.reason(),
-            metrics: MetricsView::of(&state.metrics),
-            last_updated: state.last_updated,
-            health_since: state.health_since,
-            sequence: state.sequence,
-            incarnation: identity.incarnation.to_string(),
-            generation: identity.generation.0,
-            revision: row.resource.revision(),
-            shard: row.shard,
-            term: row.term,
-            managed_by: identity.owner.to_string(),
-            check: check::displayed(kinds, &spec.check),
-            interval: spec.interval,
-            timeout: spec.timeout,
-            failures: spec.policy.failures,
-            successes: spec.policy.successes,
-            stale_after: spec.policy.stale_after,
-            thresholds: thresholds(&spec.policy),
-            flapping: spec.policy.flapping.map(FlappingView::from),
-            description: spec.description.as_deref().map(Cow::from),
-            depends_on: spec.depends_on.iter().map(|id| id.as_str().into()).collect(),
-            depends_on_any: spec.depends_on_any.iter().map(|id| id.as_str().into()).collect(),
-            problems: spec.warnings(kinds).iter().map(FieldView::from).collect(),
-            suppressed_by: state.suppressed_by.as_ref().map(|(id, revision)| SuppressedBy {
-                resource_id: id.as_str().into(),
-                revision: *revision,
-            }),
-            pending: row.resource.pending().into_iter().map(PendingView::from).collect(),
-            stale_since: row.stale_since,
-            change: None,
-            ping_url: None,
-        }
-    }
-
-    /// Adds the effect of a declaration, for the response to it.
-    pub(crate) fn declared(self, outcome: DeclareOutcome) -> Self {
-        Self { change: Some(name_of(ResourceChange::from(outcome))), ..self }
-    }
+/// Adds the effect of a declaration, for the response to it.
+pub(crate) fn with_change(view: ResourceView<'_>, outcome: DeclareOutcome) -> ResourceView<'_> {
+    ResourceView { change: Some(name_of(resource_change(outcome))), ..view }
 }
 
 fn thresholds(policy: &Policy) -> BTreeMap<Cow<'_, str>, ThresholdView> {

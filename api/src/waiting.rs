@@ -3,6 +3,7 @@
 
 use std::{io, sync::Arc};
 
+use api_types::cluster::BootstrappedCluster;
 use axum::{
     Extension, Json, Router,
     extract::{Request, State},
@@ -12,7 +13,6 @@ use axum::{
     routing::{get, post},
 };
 use futures_util::future::BoxFuture;
-use serde::{Deserialize, Serialize};
 use tokio::{
     net::{TcpListener, UnixListener},
     sync::Semaphore,
@@ -50,19 +50,6 @@ pub struct WaitingHooks {
     /// True if authentication is enabled. No token exists yet, so a cluster can then only be bootstrapped over the Unix
     /// socket.
     pub requires_auth: bool,
-}
-
-/// A newly bootstrapped cluster.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BootstrappedCluster {
-    /// Cluster name.
-    pub name: String,
-    /// Name of the first node.
-    pub node: String,
-    /// Number of shards.
-    pub shards: u32,
-    /// Peers that were unreachable, if that was allowed.
-    pub silent_peers: Vec<String>,
 }
 
 /// Serves the API of a waiting node until `shutdown` is cancelled.

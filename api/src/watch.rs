@@ -14,6 +14,7 @@ mod wakeups;
 
 use std::{convert::Infallible, sync::Arc};
 
+use api_types::{problem::ProblemView, watch::WatchEvent};
 use axum::{
     body::{Body, Bytes},
     http::{
@@ -60,9 +61,9 @@ const UNBUFFERED: HeaderName = HeaderName::from_static("x-accel-buffering");
     ),
     responses(
         (status = 200, description = "Server-sent events",
-            body = frame::WatchEvent, content_type = "text/event-stream"),
+            body = WatchEvent, content_type = "text/event-stream"),
         (status = 410, description = "The cursor is too old or from another cluster; start again without one",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn watch_resources(

@@ -1,29 +1,13 @@
 //! `GET /api/v1/me`: the caller's identity.
 
+use api_types::access::CallerView;
 use axum::{
     Json,
     response::{IntoResponse, Response},
 };
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::RequestContext;
 use crate::{error::ApiError, headers::Stamp, query::NoQuery};
-
-/// The caller's identity and permissions.
-#[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = Caller)]
-pub struct CallerView {
-    /// The caller's id in the audit log, such as `token:3f9a1c0b2d4e`; null if authentication is disabled.
-    #[schema(required)]
-    pub id: Option<String>,
-    /// Name of the user or token.
-    pub name: String,
-    /// `viewer`, `reporter`, `operator` or `admin`.
-    pub role: String,
-    /// Label selector for the resources that the caller can access; empty for all.
-    pub selector: String,
-}
 
 /// Returns the caller's identity and permissions.
 #[utoipa::path(

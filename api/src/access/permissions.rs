@@ -1,5 +1,5 @@
 //! The permission that each call requires. A call without an entry here does not compile: REST routes name their call
-//! when they are registered, and the build script names the call of each gRPC method.
+//! when they are registered, and `grpc_methods!` names the call of each gRPC method.
 
 use model::access::{
     AccessRight::{self, Manage, Read, Report, Write},
@@ -172,7 +172,8 @@ calls! {
     Health: Requirement::Public,
 }
 
-include!(concat!(env!("OUT_DIR"), "/methods.rs"));
+/// Maps each gRPC method path to its call.
+const METHODS: &[(&str, Call)] = api_types::grpc_methods!(Call);
 
 impl Call {
     /// Returns the roles that may make this call, and whether a caller with a selector may. `None` for a public call.

@@ -4,6 +4,7 @@
 //! the browser goes through the provider again, which refreshes the user's groups. This is transparent to a user who is
 //! still signed in there.
 
+use api_types::access::MethodsView;
 use axum::{
     Json,
     extract::Query as Parameters,
@@ -109,14 +110,6 @@ pub(crate) async fn signed_in(
     let known = set_cookie(&api, Cookie::Session, &session, max_age);
     let to = local_path(&to).unwrap_or_else(|_| HOME.to_owned());
     Ok(redirect(&proxy_prefix.path(&to), [known, set_cookie(&api, Cookie::Pending, "", 0)]))
-}
-
-/// The available sign-in methods, in addition to tokens.
-#[derive(Serialize, utoipa::ToSchema)]
-#[schema(as = SignInMethods)]
-pub(crate) struct MethodsView {
-    /// True if OpenID Connect is configured, so that `/auth/sign-in` can be used.
-    provider: bool,
 }
 
 /// Returns the available sign-in methods.

@@ -1,5 +1,9 @@
 //! `/api/v1/tokens`: create, list and revoke tokens.
 
+use api_types::{
+    access::{TokenRequest, TokenView},
+    problem::ProblemView,
+};
 use axum::{
     Json,
     http::StatusCode,
@@ -12,9 +16,7 @@ use model::{
     selector::{MAX_SELECTOR, Selector},
 };
 use raft::Token;
-use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use utoipa::ToSchema;
 
 use super::{RequestContext, audit_record::Object, token::NewToken};
 use crate::{
@@ -30,64 +32,16 @@ const MAX_NAME: usize = 100;
 /// Maximum lifetime of a token: ten years.
 const MAX_LIFETIME: Millis = Millis::from_secs(3_653 * 86_400);
 
-/// A token, without its secret.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = Token)]
-pub struct TokenView {
-    /// Public id of the token.
-    #[schema(examples("3f9a1c0b2d4e"))]
-    pub id: String,
-    /// The user or application that the token is for.
-    pub name: String,
-    /// `viewer`, `reporter`, `operator` or `admin`.
-    pub role: String,
-    /// Label selector for the resources that the token can access; empty for all.
-    pub selector: String,
-    /// Creation time.
-    #[schema(value_type = String, format = DateTime)]
-    pub made_at: WallTime,
-    /// Expiry time; null if the token does not expire.
-    #[schema(required, value_type = Option<String>, format = DateTime)]
-    pub expires_at: Option<WallTime>,
-    /// True if the token is a sign-in session.
-    pub session: bool,
-    /// The secret token. Returned only when it is created.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub token: Option<String>,
-}
-
-/// Request to create a token.
-#[derive(ToSchema)]
-#[schema(as = TokenRequest, examples(json!({"name": "ci", "role": "operator", "selector": "team=shop", "expires_in": "90d"})))]
-#[expect(dead_code, reason = "describes what `read` reads")]
-pub(crate) struct TokenRequest {
-    /// The user or application that the token is for.
-    #[schema(min_length = 1, max_length = 100, pattern = "^[^\\u0000-\\u001f\\u007f-\\u009f]+$")]
-    name: String,
-    /// The role to grant.
-    #[schema(pattern = "^(viewer|reporter|operator|admin)$")]
-    role: String,
-    /// Label selector for the resources that the token can access. Default: all. Not allowed for `admin`.
-    #[schema(format = "label-selector", max_length = 8192)]
-    selector: Option<String>,
-    /// Lifetime, such as `90d`. Default: valid until revoked.
-    #[schema(pattern = "^([0-9]+(y|w|d|h|m|s|ms))+$")]
-    expires_in: Option<String>,
-}
-
-impl TokenView {
-    fn of(token: &Token) -> Self {
-        Self {
-            id: token.id.clone(),
-            name: token.name.clone(),
-            role: token.role.to_string(),
-            selector: token.within.to_string(),
-            made_at: token.created_at,
-            expires_at: token.expires_at,
-            session: token.is_session,
-            token: None,
-        }
+fn token_view(token: &Token) -> TokenView {
+    TokenView {
+        id: token.id.clone(),
+        name: token.name.clone(),
+        role: token.role.to_string(),
+        selector: token.within.to_string(),
+        made_at: token.created_at,
+        expires_at: token.expires_at,
+        session: token.is_session,
+        token: None,
     }
 }
 
@@ -105,7 +59,7 @@ pub(crate) async fn create_token(
     let new_token =
         NewToken::new().map_err(|error| ApiError::new(Kind::Internal, error.to_string()))?;
     let token = read(&body, &new_token, api.shards().now())?;
-    let displayed = TokenView::of(&token);
+    let displayed = token_view(&token);
     let after = json!(displayed);
     let audit_record = api.audit_record(Object { name: &token.id, after, before: Value::Null });
     let made = api.shards().with_audit(audit_record).add_token(token).await?;
@@ -159,7 +113,7 @@ pub(crate) async fn list_tokens(
     _: NoQuery,
 ) -> Result<Response, ApiError> {
     let tokens = api.shards().tokens().await?;
-    let views: Vec<TokenView> = tokens.iter().map(|token| TokenView::of(token)).collect();
+    let views: Vec<TokenView> = tokens.iter().map(|token| token_view(token)).collect();
     Ok((Stamp::local(api.local_revision()), Json(views)).into_response())
 }
 
@@ -170,7 +124,7 @@ pub(crate) async fn list_tokens(
     responses(
         (status = 204, description = "The token is revoked"),
         (status = 404, description = "There is no such token",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn revoke_token(
@@ -184,7 +138,7 @@ pub(crate) async fn revoke_token(
 
 /// Revokes a token on behalf of the caller.
 pub(super) async fn revoke(api: &ApiState, id: &str) -> Result<(), ApiError> {
-    let before = api.shards().token(id).map_or(Value::Null, |token| json!(TokenView::of(&token)));
+    let before = api.shards().token(id).map_or(Value::Null, |token| json!(token_view(&token)));
     let audit_record = api.audit_record(Object { name: id, before, after: Value::Null });
     let revoked = api.shards().with_audit(audit_record).revoke_token(id).await?;
     revoked.map_err(|reason| rejection_error(&reason, &id))

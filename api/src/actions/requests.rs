@@ -3,6 +3,10 @@
 use std::collections::BTreeSet;
 
 use actions::{Author, MAX_TARGETS, Request, RequestError, RunRequest};
+use api_types::{
+    actions::{ActionDecisionView, ActionRequestView, ActionRunListView, ActionRunView},
+    problem::ProblemView,
+};
 use axum::{
     Json,
     http::{HeaderMap, StatusCode},
@@ -16,14 +20,14 @@ use serde_json::Value;
 
 use super::{
     find_run, service,
-    view::{ActionDecisionView, ActionRequestView, ActionRunListView, ActionRunView},
+    view::{action_run_list_view, action_run_view},
     visible_resources,
 };
 use crate::{
     access::{Object, RequestContext},
     alerting::{author_name, characters},
     body::JsonBody,
-    error::{ApiError, Kind, ProblemView},
+    error::{ApiError, Kind},
     headers::IdempotencyKey,
     path::NamePath,
     query::NoQuery,
@@ -71,7 +75,7 @@ pub(crate) async fn run_action(
     let runs = service(&api)?.submit(Request::Run(request)).await;
     // A client that sent no key needs the generated one to retry safely.
     let runs = runs.map_err(|error| ApiError::from(error).with_headers(key.header()))?;
-    Ok((StatusCode::ACCEPTED, Json(runs.into_iter().collect())))
+    Ok((StatusCode::ACCEPTED, Json(action_run_list_view(runs))))
 }
 
 /// Resolves the targets within the caller's scope. An empty selector selects nothing.
@@ -171,7 +175,7 @@ async fn decide(
     }
     audit(api, &format!("action:{}:{}", run.call.action, run.call.run), body).await?;
     let decided = service(api)?.submit(request(run.call.run, author)).await?.pop();
-    Ok(Json(decided.unwrap_or(run).into()))
+    Ok(Json(action_run_view(decided.unwrap_or(run))))
 }
 
 /// Stops all actions: cancels the runs whose calls have not begun, and rejects new ones.

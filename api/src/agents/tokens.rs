@@ -1,5 +1,9 @@
 //! `/api/v1/agent-tokens`: create, list and revoke the tokens with which agents enrol.
 
+use api_types::{
+    agents::{AgentTokenRequest, AgentTokenView},
+    problem::ProblemView,
+};
 use axum::{
     Json,
     http::StatusCode,
@@ -7,19 +11,17 @@ use axum::{
 };
 use hub::{EnrolmentToken, RegistryError};
 use model::{
-    Labels, Millis, WallTime,
+    Labels, Millis,
     decode::{Fields, Problems, duration, integer},
     selector::{is_label_key, is_label_value},
 };
-use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use utoipa::ToSchema;
 
 use super::{hub, no_content};
 use crate::{
     access::{Object, RequestContext},
     body::JsonBody,
-    error::{ApiError, ProblemView},
+    error::ApiError,
     headers::Stamp,
     path::NamePath,
     query::NoQuery,
@@ -33,77 +35,28 @@ const MAX_USES: u64 = 1_000_000;
 const MAX_LABELS: usize = 16;
 const MAX_LABEL_BYTES: usize = 100;
 
-/// A token with which agents enrol.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = AgentToken)]
-pub struct AgentTokenView {
-    /// Public id of the token.
-    #[schema(examples("3f9a1c0b2d4e5f60"))]
-    pub id: String,
-    /// Number of agents that it may admit.
-    pub uses: u32,
-    /// Number of agents that it has admitted.
-    pub used: u32,
-    /// Creation time.
-    #[schema(value_type = String, format = DateTime)]
-    pub created_at: WallTime,
-    /// Expiry time.
-    #[schema(value_type = String, format = DateTime)]
-    pub expires_at: WallTime,
-    /// Labels of the resources `agent:NAME` and `host:NAME`.
-    #[schema(value_type = std::collections::BTreeMap<String, String>)]
-    pub labels: Labels,
-    /// The secret token. Returned only when it is created.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub token: Option<String>,
-    /// The node's external URL, or else its listen address unless that is a wildcard. Returned only with `token`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub server: Option<String>,
-}
-
-/// Request to create a token with which agents enrol.
-#[derive(ToSchema)]
-#[schema(examples(json!({"uses": 50, "expires_in": "1d", "labels": {"site": "berlin"}})))]
-pub(crate) struct AgentTokenRequest {
-    /// Number of agents that the token may admit. Default: 1.
-    #[schema(minimum = 1, maximum = 1_000_000)]
-    uses: Option<u32>,
-    /// Lifetime, from `1s` to `10y`. Default: `1h`.
-    #[schema(value_type = Option<String>, pattern = "^([0-9]+(y|w|d|h|m|s|ms))+$")]
-    expires_in: Option<Millis>,
-    /// Up to 16 labels for the resources `agent:NAME` and `host:NAME`. Keys and values have at most 100 bytes.
-    #[schema(value_type = Option<std::collections::BTreeMap<String, String>>, required = false)]
-    labels: Labels,
-}
-
-impl AgentTokenView {
-    fn of(token: &EnrolmentToken) -> Self {
-        Self {
-            id: token.id().to_owned(),
-            uses: token.uses,
-            used: token.used,
-            created_at: token.created_at,
-            expires_at: token.expires_at,
-            labels: token.labels.clone(),
-            token: None,
-            server: None,
-        }
+fn agent_token_view(token: &EnrolmentToken) -> AgentTokenView {
+    AgentTokenView {
+        id: token.id().to_owned(),
+        uses: token.uses,
+        used: token.used,
+        created_at: token.created_at,
+        expires_at: token.expires_at,
+        labels: token.labels.clone(),
+        token: None,
+        server: None,
     }
 }
 
-impl AgentTokenRequest {
-    fn read(body: &Value) -> Result<Self, ApiError> {
-        let problems = Problems::default();
-        let read = |fields: &mut Fields<'_>| Self {
-            uses: fields.optional("uses", integer(1, MAX_USES)).and_then(|n| n.try_into().ok()),
-            expires_in: fields.optional("expires_in", duration(Millis(1_000), MAX_LIFETIME)),
-            labels: labels(fields, &problems),
-        };
-        let request = Fields::new(body, "", &problems).map(|fields| fields.decode_all(read));
-        request.filter(|_| problems.is_empty()).ok_or_else(|| ApiError::from_problems(problems))
-    }
+fn read_request(body: &Value) -> Result<AgentTokenRequest, ApiError> {
+    let problems = Problems::default();
+    let read = |fields: &mut Fields<'_>| AgentTokenRequest {
+        uses: fields.optional("uses", integer(1, MAX_USES)).and_then(|n| n.try_into().ok()),
+        expires_in: fields.optional("expires_in", duration(Millis(1_000), MAX_LIFETIME)),
+        labels: labels(fields, &problems),
+    };
+    let request = Fields::new(body, "", &problems).map(|fields| fields.decode_all(read));
+    request.filter(|_| problems.is_empty()).ok_or_else(|| ApiError::from_problems(problems))
 }
 
 fn labels(fields: &mut Fields<'_>, problems: &Problems) -> Labels {
@@ -139,10 +92,10 @@ pub(crate) async fn create_token(
     _: NoQuery,
     JsonBody(body): JsonBody,
 ) -> Result<Response, ApiError> {
-    let AgentTokenRequest { uses, expires_in, labels } = AgentTokenRequest::read(&body)?;
+    let AgentTokenRequest { uses, expires_in, labels } = read_request(&body)?;
     let (registry, lifetime) = (hub(&api)?.registry(), expires_in.unwrap_or(DEFAULT_LIFETIME));
     let (token, record) = registry.generate_token(uses.unwrap_or(1), lifetime, labels).await?;
-    let view = AgentTokenView::of(&record);
+    let view = agent_token_view(&record);
     api.write_audit_record(Object { name: &view.id, before: Value::Null, after: json!(view) })
         .await?;
     registry.add_token(record).await?;
@@ -169,7 +122,7 @@ pub(crate) async fn list_tokens(
     _: NoQuery,
 ) -> Result<Response, ApiError> {
     let tokens = hub(&api)?.registry().tokens().await?;
-    let views: Vec<AgentTokenView> = tokens.iter().map(AgentTokenView::of).collect();
+    let views: Vec<AgentTokenView> = tokens.iter().map(agent_token_view).collect();
     Ok((Stamp::local(api.local_revision()), Json(views)).into_response())
 }
 
@@ -189,7 +142,7 @@ pub(crate) async fn revoke_token(
 ) -> Result<Response, ApiError> {
     let registry = hub(&api)?.registry();
     let token = registry.tokens().await?.into_iter().find(|token| token.id() == id);
-    let before = json!(AgentTokenView::of(&token.ok_or(RegistryError::UnknownToken)?));
+    let before = json!(agent_token_view(&token.ok_or(RegistryError::UnknownToken)?));
     api.write_audit_record(Object { name: &id, before, after: Value::Null }).await?;
     registry.revoke_token(&id).await?;
     Ok(no_content(&api))

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use alerts::{
-    Alert, Dispatcher, Fingerprint, Labels, LeaderRequest, Matchers, MuteReason, PostedAlert,
-};
+use alerts::{Alert, Dispatcher, Fingerprint, LeaderRequest, Matchers, MuteReason, PostedAlert};
+use api_types::alertmanager::{AlertStatusView, AlertView, PostableAlert, ReceiverView};
 use axum::{
     Json,
     extract::{RawQuery, Request},
@@ -12,7 +11,6 @@ use axum::{
 };
 use model::{Millis, WallTime};
 use pager::Settings;
-use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use series::{Matcher, Operator};
 
@@ -51,56 +49,6 @@ pub(super) async fn receivers(
             .map(|name| json!({"name": name}))
             .collect(),
     ))
-}
-
-/// A firing alert.
-#[derive(Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct AlertView {
-    /// The user who acknowledged the alert's incident. Not in Alertmanager.
-    pub acknowledged_by: Option<String>,
-    /// Annotations of the alert.
-    pub annotations: Labels,
-    /// The time at which the alert expires unless it is sent again.
-    pub ends_at: WallTime,
-    /// Fingerprint of the alert's labels.
-    pub fingerprint: String,
-    /// Link to the source of the alert.
-    #[serde(rename = "generatorURL")]
-    pub generator_url: String,
-    /// Number of the alert's incident, or 0. Not in Alertmanager.
-    pub incident: u64,
-    /// Labels of the alert.
-    pub labels: Labels,
-    /// The receivers that the alert is routed to.
-    pub receivers: Vec<ReceiverView>,
-    /// The time at which the alert started firing.
-    pub starts_at: WallTime,
-    /// Suppression state.
-    pub status: AlertStatusView,
-    /// The same as `starts_at`.
-    pub updated_at: WallTime,
-}
-
-/// The suppression state of an alert.
-#[derive(Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct AlertStatusView {
-    /// The inhibiting alert, root cause or maintenance window.
-    pub inhibited_by: Vec<String>,
-    /// The time intervals that mute the alert.
-    pub muted_by: Vec<String>,
-    /// Ids of the matching silences.
-    pub silenced_by: Vec<String>,
-    /// `active` or `suppressed`.
-    pub state: String,
-}
-
-/// A receiver of notifications.
-#[derive(Serialize, Deserialize)]
-pub struct ReceiverView {
-    /// Receiver name.
-    pub name: String,
 }
 
 /// The filter of an alert query, and the state needed to render its results.
@@ -237,53 +185,44 @@ pub(super) async fn groups(
     pager(&api)?.run_blocking(list).await?
 }
 
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct PostableAlert {
-    labels: Labels,
-    annotations: Option<Labels>,
-    starts_at: Option<String>,
-    ends_at: Option<String>,
-    #[serde(rename = "generatorURL")]
-    link: Option<String>,
-}
-
-impl PostableAlert {
-    fn validate(self, now: WallTime, resolve_timeout: Millis) -> Result<PostedAlert, String> {
-        let (labels, annotations, link) = (
-            alerts::labels(self.labels),
-            self.annotations.unwrap_or_default(),
-            self.link.unwrap_or_default(),
+fn validate_alert(
+    alert: PostableAlert,
+    now: WallTime,
+    resolve_timeout: Millis,
+) -> Result<PostedAlert, String> {
+    let (labels, annotations, link) = (
+        alerts::labels(alert.labels),
+        alert.annotations.unwrap_or_default(),
+        alert.link.unwrap_or_default(),
+    );
+    let (starts_at, ends_at) = (time(alert.starts_at.as_deref())?, time(alert.ends_at.as_deref())?);
+    if labels.is_empty() || labels.contains_key("") {
+        return Err(
+            "an alert must have at least one label, and label names must not be empty".to_owned()
         );
-        let (starts_at, ends_at) =
-            (time(self.starts_at.as_deref())?, time(self.ends_at.as_deref())?);
-        if labels.is_empty() || labels.contains_key("") {
-            return Err("an alert must have at least one label, and label names must not be empty"
-                .to_owned());
-        }
-        if labels
-            .iter()
-            .chain(&annotations)
-            .map(|(name, value)| name.len() + value.len())
-            .sum::<usize>()
-            + link.len()
-            > MAX_ALERT_BYTES
-        {
-            return Err(format!(
-                "an alert may have at most {MAX_ALERT_BYTES} bytes of labels and annotations"
-            ));
-        }
-        if starts_at.zip(ends_at).is_some_and(|(start, end)| end < start) {
-            return Err("start time must be before end time".to_owned());
-        }
-        Ok(PostedAlert {
-            labels,
-            annotations,
-            link,
-            starts_at: starts_at.unwrap_or(now),
-            lasts: ends_at.map_or(resolve_timeout, |end| end.since(now)),
-        })
     }
+    if labels
+        .iter()
+        .chain(&annotations)
+        .map(|(name, value)| name.len() + value.len())
+        .sum::<usize>()
+        + link.len()
+        > MAX_ALERT_BYTES
+    {
+        return Err(format!(
+            "an alert may have at most {MAX_ALERT_BYTES} bytes of labels and annotations"
+        ));
+    }
+    if starts_at.zip(ends_at).is_some_and(|(start, end)| end < start) {
+        return Err("start time must be before end time".to_owned());
+    }
+    Ok(PostedAlert {
+        labels,
+        annotations,
+        link,
+        starts_at: starts_at.unwrap_or(now),
+        lasts: ends_at.map_or(resolve_timeout, |end| end.since(now)),
+    })
 }
 
 /// Accepts alerts. As in Alertmanager, the valid ones are stored even if the response is 400.
@@ -297,7 +236,8 @@ pub(super) async fn post(
         (parse_lenient::<Vec<PostableAlert>>(&api, request, MAX_BODY_BYTES).await?, None);
     let (now, resolve_timeout) = (api.shards().now(), pager.settings().resolve_timeout);
     let checked = postable_alert.into_iter().enumerate().map(|(index, one)| {
-        one.validate(now, resolve_timeout).map_err(|reason| format!("alert {index}: {reason}"))
+        validate_alert(one, now, resolve_timeout)
+            .map_err(|reason| format!("alert {index}: {reason}"))
     });
     let mut valid: Vec<_> = checked
         .filter_map(|one| one.map_err(|reason| first_error.get_or_insert(reason).len()).ok())

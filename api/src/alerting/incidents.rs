@@ -3,6 +3,10 @@
 use std::{collections::BTreeSet, slice};
 
 use alerts::{Acknowledgement, Incident, LeaderRequest, NAME};
+use api_types::{
+    alerting::{AcknowledgementView, IncidentView, ShiftView, WhyView},
+    problem::ProblemView,
+};
 use axum::{
     Json,
     http::header::CONTENT_TYPE,
@@ -14,14 +18,11 @@ use model::{
 };
 use serde_json::json;
 
-use super::{
-    pager,
-    view::{AcknowledgementView, IncidentView, ShiftView, WhyView},
-};
+use super::pager;
 use crate::{
     access::{Object, RequestContext},
     body::JsonBody,
-    error::{ApiError, Kind, ProblemView},
+    error::{ApiError, Kind},
     links,
     path::NamePath,
     query::{Query, boolean, number},

@@ -2,8 +2,12 @@
 //!
 //! Invariant: a receiver's settings are write-only. They appear in no response and no audit record.
 
-pub(crate) mod view;
+mod view;
 
+use api_types::{
+    problem::ProblemView,
+    receivers::{ReceiverKindView, ReceiverStatusView, ReceiverTestView, ReceiversView},
+};
 use axum::{Json, http::StatusCode};
 use pager::ReceiverError;
 use serde_json::{Value, json};
@@ -12,12 +16,12 @@ use super::pager;
 use crate::{
     access::{Object, RequestContext},
     body::JsonBody,
-    error::{ApiError, Kind, ProblemView},
+    error::{ApiError, Kind},
     path::{NamePath, WindowPath as Name},
     query::{NoQuery, Query},
     state::ApiState,
 };
-use view::{ReceiverKindView, ReceiverStatusView, ReceiverTestView, ReceiversView};
+use view::{receiver_kinds, receiver_status_view};
 
 impl From<ReceiverError> for ApiError {
     fn from(error: ReceiverError) -> Self {
@@ -41,7 +45,7 @@ pub(crate) async fn list_receivers(
 ) -> Result<Json<ReceiversView>, ApiError> {
     let settings = pager(&api)?.latest_settings().await?;
     Ok(Json(ReceiversView {
-        items: pager(&api)?.receivers(&settings).into_iter().map(Into::into).collect(),
+        items: pager(&api)?.receivers(&settings).into_iter().map(receiver_status_view).collect(),
         warning: settings.why_no_one_is_notified().map(str::to_owned),
     }))
 }
@@ -52,7 +56,7 @@ pub(crate) async fn list_receivers(
     responses((status = 200, description = "The kinds", body = Vec<ReceiverKindView>))
 )]
 pub(crate) async fn list_receiver_kinds(_: NoQuery) -> Json<Vec<ReceiverKindView>> {
-    Json(ReceiverKindView::all())
+    Json(receiver_kinds())
 }
 
 /// Adds or replaces a receiver. The body is an item of `alerts.receivers` that names no files. The receiver gets every
@@ -86,7 +90,7 @@ pub(crate) async fn put_receiver(
             "the receiver was saved, but this node does not list it",
         )
     };
-    Ok(Json(saved.ok_or_else(gone)?.into()))
+    Ok(Json(receiver_status_view(saved.ok_or_else(gone)?)))
 }
 
 /// Deletes a receiver that was added through the API.

@@ -1,13 +1,13 @@
 //! Alertmanager-compatible endpoints for silences.
 
-use alerts::{Silence, SilenceMatcher};
+use alerts::Silence;
+use api_types::alertmanager::PostableSilence;
 use axum::{
     Json,
     extract::{RawQuery, Request},
     http::StatusCode,
 };
 use model::WallTime;
-use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{AlertmanagerError, filter, pager, parse_lenient, time};
@@ -19,17 +19,6 @@ use crate::{
 
 const MAX_BODY_BYTES: usize = 32 * 1_024;
 const MAX_MATCHERS: usize = 32;
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct PostableSilence {
-    id: Option<String>,
-    matchers: Vec<SilenceMatcher>,
-    starts_at: Option<String>,
-    ends_at: String,
-    created_by: String,
-    comment: String,
-}
 
 fn to_json(silence: &Silence, now: WallTime) -> Value {
     let mut displayed = json!(silence);

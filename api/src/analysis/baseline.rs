@@ -1,6 +1,7 @@
 //! `GET /api/v1/analysis/baseline`: the usual range of one series, and its forecast.
 
 use analyzer::bands::{self, BaselineView, Subject};
+use api_types::problem::ProblemView;
 use axum::{
     Json,
     response::{IntoResponse, Response},
@@ -12,7 +13,7 @@ use raft::Consistency;
 use super::{analyzer, time};
 use crate::{
     access::RequestContext,
-    error::{ApiError, Kind, ProblemView},
+    error::{ApiError, Kind},
     prometheus::history,
     query::Query,
     resources,

@@ -12,7 +12,6 @@ mod similar;
 mod subject;
 mod suspects;
 mod versions;
-pub(crate) mod view;
 
 use std::{sync::Arc, time::Duration};
 
@@ -21,6 +20,7 @@ use analysis::{
     DAY, HOUR,
     causes::{FOLLOW_UP, LEAD},
 };
+use api_types::{causes::CausesView, problem::ProblemView};
 use axum::{
     Json,
     response::{IntoResponse, Response},
@@ -29,11 +29,11 @@ use history::QueryContext;
 use model::{ResourceId, WallTime};
 use tokio::{task::spawn_blocking, time::timeout};
 
-use self::{inquiry::Inquiry, view::CausesView};
+use self::inquiry::Inquiry;
 use crate::{
     access::RequestContext,
     alerting::pager,
-    error::{ApiError, Kind, ProblemView},
+    error::{ApiError, Kind},
     headers::Stamp,
     query::{Query, number},
     state::ApiState,

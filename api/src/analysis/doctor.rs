@@ -8,18 +8,15 @@ mod coverage;
 mod drift;
 mod metrics;
 mod routes;
-pub(crate) mod view;
 
 use std::{sync::Arc, time::Duration};
 
+use api_types::doctor::{DoctorCheckView, DoctorReportView};
 use axum::Json;
 use history::QueryContext;
 use model::Resource;
 
-use self::{
-    check::{Check, Outcome},
-    view::{DoctorCheckView, DoctorReportView},
-};
+use self::check::{Check, Outcome};
 use crate::{
     access::RequestContext, error::ApiError, prometheus::history, query::NoQuery, state::ApiState,
 };

@@ -4,11 +4,14 @@
 //! scope, and does not depend on the health or maintenance of the others.
 
 mod reason;
-pub(crate) mod view;
 
 use std::{collections::BTreeSet, time::Duration};
 
 use analysis::impact::{Affected, Effect, assume_down, simulate};
+use api_types::{
+    impact::{AffectedResourceView, ImpactView},
+    problem::ProblemView,
+};
 use axum::{
     Json,
     response::{IntoResponse, Response},
@@ -17,11 +20,10 @@ use model::{HealthStatus, Resource, ResourceId, ResourceType, WallTime, selector
 use raft::MaintenanceView;
 use tokio::{task::spawn_blocking, time::timeout};
 
-use self::view::{AffectedResourceView, ImpactView};
 use super::topology::Topology;
 use crate::{
     access::{AccessScope, RequestContext},
-    error::{ApiError, Kind, ProblemView},
+    error::{ApiError, Kind},
     headers::Stamp,
     query::{Query, number, text},
     resources::not_found,

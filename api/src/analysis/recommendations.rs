@@ -2,21 +2,22 @@
 //!
 //! Invariant: a caller with a selector sees only recommendations for its own resources.
 
-pub(crate) mod view;
+mod view;
 mod waste;
 
 use std::collections::BTreeSet;
 
+use api_types::recommendations::{RecommendationListView, RecommendationView};
 use axum::Json;
 use model::ResourceId;
 
-use self::view::{RecommendationListView, RecommendationView};
 use crate::{
     access::RequestContext,
     error::ApiError,
     query::{Query, number, text},
     state::ApiState,
 };
+use view::recommendation_view;
 
 const KINDS: [&str; 3] = ["failure", "requests", "waste"];
 const DEFAULT_LIMIT: u64 = 100;
@@ -45,7 +46,7 @@ pub(crate) async fn list_recommendations(
     let latest = super::analyzer(&api)?.recommendations().await?;
     let (waste, warnings) =
         if filter.has_kind("waste") { waste::list(&api).await } else { Default::default() };
-    let all = latest.items.into_iter().map(RecommendationView::from).chain(waste);
+    let all = latest.items.into_iter().map(recommendation_view).chain(waste);
     let mut all: Vec<_> = all.filter(|one| filter.matches(one) && is_visible(&api, one)).collect();
     all.sort_by_key(|one| (one.severity != "warning", one.finding == "not_enough_data"));
     let (computed_at, total) = (latest.computed_at.map(|time| time.to_string()), all.len());

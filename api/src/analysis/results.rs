@@ -4,6 +4,7 @@ use analyzer::{
     Filter,
     view::{AnomaliesView, ForecastsView, ScorecardView},
 };
+use api_types::problem::ProblemView;
 use axum::{
     Json,
     response::{IntoResponse, Response},
@@ -14,7 +15,7 @@ use raft::Consistency;
 use super::{analyzer, time};
 use crate::{
     access::RequestContext,
-    error::{ApiError, Kind, ProblemView},
+    error::{ApiError, Kind},
     query::{Query, number},
     resources,
     state::ApiState,

@@ -1,12 +1,11 @@
 //! `GET …/clusters/{cluster_id}/health`: the aggregated health of a monitored cluster.
 
+use api_types::cluster::ClusterHealthView;
 use axum::{
     Json,
     response::{IntoResponse, Response},
 };
-use model::{HealthStatus, rollup::ClusterHealth};
-use serde::Serialize;
-use utoipa::ToSchema;
+use model::rollup::ClusterHealth;
 
 use crate::{
     access::RequestContext,
@@ -15,43 +14,7 @@ use crate::{
     path::NamePath,
     query::Query,
     state::ApiState,
-    view::health_status_schema,
 };
-
-/// The health of a monitored cluster.
-#[derive(Serialize, ToSchema)]
-#[schema(as = ClusterHealth)]
-pub(crate) struct ClusterHealthView {
-    /// The `cluster_id` of the cluster's resources.
-    cluster_id: String,
-    /// Cluster name, or the id if it has no name.
-    cluster_name: String,
-    /// HEALTHY, WARNING, CRITICAL, UNKNOWN or MAINTENANCE.
-    #[schema(schema_with = health_status_schema)]
-    overall_health: HealthStatus,
-    /// Number of nodes.
-    node_count: u64,
-    /// Number of HEALTHY nodes.
-    healthy_nodes: u64,
-    /// Number of pods.
-    pod_count: u64,
-    /// Number of HEALTHY pods.
-    running_pods: u64,
-}
-
-impl From<ClusterHealth> for ClusterHealthView {
-    fn from(health: ClusterHealth) -> Self {
-        Self {
-            cluster_id: health.cluster_id,
-            cluster_name: health.cluster_name,
-            overall_health: health.overall_health,
-            node_count: health.node_count,
-            healthy_nodes: health.healthy_nodes,
-            pod_count: health.pod_count,
-            running_pods: health.running_pods,
-        }
-    }
-}
 
 /// Returns the aggregated health of a monitored cluster.
 #[utoipa::path(

@@ -1,5 +1,6 @@
 //! Membership changes: bootstrapping the cluster, and draining, removing and replacing nodes.
 
+use api_types::problem::ProblemView;
 use axum::{
     http::StatusCode,
     response::{IntoResponse, Response},
@@ -24,7 +25,7 @@ use crate::{
         description = "Bootstrap even if configured peers are unreachable", pattern = "^(|true|false|1|0)$")),
     responses(
         (status = 409, description = "This node already belongs to a cluster",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn init_cluster(
@@ -61,7 +62,7 @@ pub(crate) fn parse_alone(mut query: Query) -> Result<bool, ApiError> {
     responses(
         (status = 204, description = "Draining has started; `GET /api/v1/cluster` shows the progress"),
         (status = 404, description = "There is no such node",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn drain_node(
@@ -80,7 +81,7 @@ pub(crate) async fn drain_node(
     responses(
         (status = 204, description = "The node is active again"),
         (status = 404, description = "There is no such node",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn resume_node(
@@ -99,9 +100,9 @@ pub(crate) async fn resume_node(
     responses(
         (status = 204, description = "The node is removed. Its replicas move to other nodes, and its certificate is no longer accepted"),
         (status = 404, description = "There is no such node",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
         (status = 409, description = "A group would lose its quorum",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn remove_node(
@@ -121,9 +122,9 @@ pub(crate) async fn remove_node(
     responses(
         (status = 204, description = "The replacement joins automatically when it is started with an empty data_dir"),
         (status = 404, description = "There is no such node",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
         (status = 409, description = "The node is still reachable, or a group would lose its quorum",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn replace_node(
@@ -142,7 +143,7 @@ pub(crate) async fn replace_node(
     responses(
         (status = 204, description = "A node with this certificate may join"),
         (status = 404, description = "No such node was removed",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn allow_node(

@@ -1,13 +1,14 @@
 //! `…/cluster/nodes/{node}/turn`: the restart lock, which lets one node restart at a time.
 
+use api_types::{
+    cluster::{TurnView, TurnsView},
+    problem::ProblemView,
+};
 use axum::{
     Json,
     response::{IntoResponse, Response},
 };
-use model::NodeId;
 use raft::RestartLock;
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::members::{find, no_content};
 use crate::{
@@ -19,38 +20,11 @@ use crate::{
     state::ApiState,
 };
 
-/// Result of a request for the restart lock.
-#[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = Turn)]
-pub struct TurnView {
-    /// True if the node holds the lock and can be stopped now.
-    pub may_go: bool,
-    /// The reason for the decision, or what the node is waiting for.
-    pub reason: String,
-}
-
-/// The holder of the restart lock and the nodes that wait for it.
-#[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = ClusterTurns)]
-pub struct TurnsView {
-    /// The node that holds the lock; null if it is free.
-    #[schema(required, value_type = Option<u64>)]
-    pub node_id: Option<NodeId>,
-    /// Time at which the lock was granted; null if it is free.
-    #[schema(required, format = DateTime)]
-    pub since: Option<String>,
-    /// Waiting nodes, in queue order.
-    #[schema(value_type = Vec<u64>)]
-    pub waiting: Vec<NodeId>,
-}
-
-impl From<RestartLock> for TurnsView {
-    fn from(restart_lock: RestartLock) -> Self {
-        Self {
-            node_id: restart_lock.held.map(|turn| turn.run.node),
-            since: restart_lock.held.map(|turn| turn.at.to_string()),
-            waiting: restart_lock.waiting.iter().map(|turn| turn.run.node).collect(),
-        }
+pub(super) fn turns_view(restart_lock: &RestartLock) -> TurnsView {
+    TurnsView {
+        node_id: restart_lock.held.map(|turn| turn.run.node),
+        since: restart_lock.held.map(|turn| turn.at.to_string()),
+        waiting: restart_lock.waiting.iter().map(|turn| turn.run.node).collect(),
     }
 }
 
@@ -63,7 +37,7 @@ impl From<RestartLock> for TurnsView {
     responses(
         (status = 200, description = "The decision", body = TurnView),
         (status = 404, description = "There is no such node",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn take_turn(
@@ -84,7 +58,7 @@ pub(crate) async fn take_turn(
     responses(
         (status = 204, description = "The node neither holds the lock nor waits for it"),
         (status = 404, description = "There is no such node",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn end_turn(

@@ -5,21 +5,23 @@
 
 use std::time::Duration;
 
+use api_types::{
+    config::{AppliedView, ResourceIds},
+    problem::ProblemView,
+};
 use axum::{
     Json,
     response::{IntoResponse, Response},
 };
 use model::{ResourceId, ResourceSpec, decode::Problem};
 use raft::{ConfigApplyParams, ConfigStatus, NewConfig, ProposeError};
-use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::{
     task::spawn_blocking,
     time::{Instant, sleep, timeout},
 };
-use utoipa::ToSchema;
 
-use super::{ConfigSnapshot, ResourceIds, changes::Difference};
+use super::{ConfigSnapshot, changes::Difference};
 use crate::{
     access::{Object, RequestContext},
     body::ConfigBody,
@@ -66,26 +68,6 @@ pub(super) struct ApplyOptions {
     pub(super) file: String,
 }
 
-/// Result of applying a configuration.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = AppliedConfiguration)]
-pub struct AppliedView {
-    /// The active version. For a dry run, the version that would be replaced.
-    pub version: u64,
-    /// True if nothing was changed and the other fields describe what would change.
-    pub dry_run: bool,
-    /// Resources that were added.
-    pub added: ResourceIds,
-    /// Resources whose declaration changed.
-    pub changed: ResourceIds,
-    /// Resources that were removed.
-    pub removed: ResourceIds,
-    /// Number of unchanged resources.
-    pub unchanged: usize,
-    /// Resources that were left unchanged because they have another owner.
-    pub skipped: ResourceIds,
-}
-
 /// Applies a configuration to the whole cluster. The document has `resources`, `sources`, `templates`, `defaults` and
 /// `alerts` as in a configuration file, and cannot refer to files on a node. Resources that it no longer declares are removed.
 /// Returns once every shard has adopted it. Applying the same document again changes nothing.
@@ -102,7 +84,7 @@ pub struct AppliedView {
     responses(
         (status = 200, description = "The configuration is active", body = AppliedView),
         (status = 409, description = "Nothing was changed: the version does not match, the active configuration is from a node's file, or too \
-         many resources would be removed", body = crate::error::ProblemView, content_type = "application/problem+json"),
+         many resources would be removed", body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn put_config(
@@ -151,7 +133,7 @@ pub(super) async fn apply(
     let skipped = api.shards().owned_by_others(&new.resources);
     let (existing, found) =
         (config_snapshot.count(), config_snapshot.difference(&new.resources, &skipped));
-    let mut view = AppliedView::of(active.version, &options, found, skipped);
+    let mut view = applied_view(active.version, &options, found, skipped);
     check_removals(existing, &view.removed, &options)?;
     if !options.dry_run {
         if !has_receivers && !options.allow_removals {
@@ -266,17 +248,15 @@ async fn roll_out(
     }
 }
 
-impl AppliedView {
-    fn of(
-        version: u64,
-        options: &ApplyOptions,
-        found: Difference,
-        skipped: Vec<ResourceId>,
-    ) -> Self {
-        let Difference { added, changed, removed, unchanged } = found;
-        let (dry_run, skipped) = (options.dry_run, skipped.into_iter().collect());
-        Self { version, dry_run, added, changed, removed, unchanged, skipped }
-    }
+fn applied_view(
+    version: u64,
+    options: &ApplyOptions,
+    found: Difference,
+    skipped: Vec<ResourceId>,
+) -> AppliedView {
+    let Difference { added, changed, removed, unchanged } = found;
+    let (dry_run, skipped) = (options.dry_run, skipped.into_iter().collect());
+    AppliedView { version, dry_run, added, changed, removed, unchanged, skipped }
 }
 
 /// Default parser for nodes that do not accept configurations.

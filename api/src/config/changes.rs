@@ -2,10 +2,9 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use api_types::config::{ConfigChanges, ResourceIds};
 use model::{Resource, ResourceId, ResourceSpec};
 use raft::{ConfigOutcome, Shards};
-
-use super::{ConfigChanges, ResourceIds};
 
 /// Snapshot of the configured resources, taken before a new configuration is loaded.
 pub struct ConfigSnapshot(BTreeMap<ResourceId, Arc<ResourceSpec>>);

@@ -1,13 +1,14 @@
 //! `GET /api/v1/config/history` and `POST /api/v1/config/rollback`: previous configurations.
 
+use api_types::{
+    config::{AppliedView, VersionView},
+    problem::ProblemView,
+};
 use axum::{
     Json,
     response::{IntoResponse, Response},
 };
-use model::WallTime;
 use raft::ConfigVersion;
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::apply::{apply, parse_options};
 use crate::{
@@ -17,29 +18,9 @@ use crate::{
     query::{NoQuery, Query, number},
 };
 
-/// A version of the configuration.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = ConfigurationVersion)]
-pub struct VersionView {
-    /// Version number.
-    pub version: u64,
-    /// SHA-256 of the document, in hexadecimal.
-    pub digest: String,
-    /// Time at which this version became active.
-    #[schema(value_type = String, format = DateTime)]
-    pub loaded_at: WallTime,
-    /// The file that it was loaded from.
-    pub file: String,
-    /// The caller who applied it; empty if authentication is disabled. Null if it was loaded from a node's file.
-    #[schema(required)]
-    pub applied_by: Option<String>,
-}
-
-impl From<ConfigVersion> for VersionView {
-    fn from(retained: ConfigVersion) -> Self {
-        let ConfigVersion { version, digest, document: _, file, loaded_at, applied_by } = retained;
-        Self { version, digest, loaded_at, file, applied_by }
-    }
+fn version_view(retained: ConfigVersion) -> VersionView {
+    let ConfigVersion { version, digest, document: _, file, loaded_at, applied_by } = retained;
+    VersionView { version, digest, loaded_at, file, applied_by }
 }
 
 /// Lists the retained configuration versions, newest first. The first one is active.
@@ -52,7 +33,7 @@ pub(crate) async fn list_configs(
     _: NoQuery,
 ) -> Result<Response, ApiError> {
     let retained = api.shards().config_history().await?;
-    let retained: Vec<_> = retained.into_iter().map(VersionView::from).collect();
+    let retained: Vec<_> = retained.into_iter().map(version_view).collect();
     Ok((Stamp::local(api.local_revision()), Json(retained)).into_response())
 }
 
@@ -67,11 +48,11 @@ pub(crate) async fn list_configs(
         ("if_version" = Option<u64>, Query, description = "Roll back only if this version is active"),
     ),
     responses(
-        (status = 200, description = "The configuration is active again", body = super::apply::AppliedView),
+        (status = 200, description = "The configuration is active again", body = AppliedView),
         (status = 404, description = "There is no such version",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
         (status = 409, description = "Nothing was changed: as for `PUT /api/v1/config`",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn roll_back(

@@ -1,19 +1,17 @@
 //! `GET /api/v1/coverage/missed`: the resources that missed scheduled checks, and why.
 
-use std::collections::BTreeMap;
-
+use api_types::coverage::{CoverageView, MissedView};
 use axum::{
     Json,
     response::{IntoResponse, Response},
 };
 use futures_util::{StreamExt, TryStreamExt, stream};
 use model::ResourceId;
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
-use super::{CoverageView, DEFAULT_PERIOD, parse_period};
+use super::{DEFAULT_PERIOD, parse_period};
 use crate::{
     access::RequestContext,
+    coverage::coverage_view,
     error::ApiError,
     headers::Stamp,
     query::{FilterParams, Query, filter, number},
@@ -26,20 +24,6 @@ const MAX_ROWS: u64 = 1_000;
 const MAX_RESOURCES: usize = 20_000;
 /// Maximum number of concurrent coverage reads.
 const MAX_CONCURRENT_READS: usize = 32;
-
-/// A resource that missed scheduled checks.
-#[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = MissedChecks)]
-pub struct MissedView {
-    /// Resource id.
-    pub resource_id: String,
-    /// Number of checks that were due.
-    pub expected: u64,
-    /// Number of checks without a result.
-    pub count: u64,
-    /// Number of checks without a result, by reason.
-    pub missed: BTreeMap<String, u64>,
-}
 
 /// Lists the resources that missed scheduled checks, those with the most misses first.
 #[utoipa::path(
@@ -74,7 +58,7 @@ pub(crate) async fn list_missed(
     }
     let reports = stream::iter(wanted).map(|id| async move {
         let read = shards.coverage(since, Some(&id)).await?;
-        Ok::<_, ApiError>(read.value.and_then(|report| row(id, CoverageView::of(report))))
+        Ok::<_, ApiError>(read.value.and_then(|report| row(id, coverage_view(report))))
     });
     let reports: Vec<_> = reports.buffer_unordered(MAX_CONCURRENT_READS).try_collect().await?;
     let mut missed: Vec<MissedView> = reports.into_iter().flatten().collect();

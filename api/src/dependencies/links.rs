@@ -7,6 +7,7 @@ use std::{
     net::SocketAddr,
 };
 
+use api_types::dependencies::Status;
 use model::{ResourceId, ResourceSpec};
 use promql::Series;
 use series::Labels;
@@ -22,33 +23,6 @@ use super::{
 const IGNORED_PROGRAMS: [&str; 3] = ["bellwether", "bellwether-agent", "docker-proxy"];
 
 type PeerKey<'a> = (Machine<'a>, Process<'a>, SocketAddr);
-
-/// The relation of a link to `depends_on`, in the order of the response.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Status {
-    /// The client could depend on the server.
-    Suggested,
-    /// The server depends on the client or connects to it, directly or indirectly.
-    Cycle,
-    /// The client already depends on the server.
-    Declared,
-    /// No resource represents the client's process or the server, or one resource represents both.
-    Observed,
-}
-
-impl Status {
-    pub(super) const ALL: [Self; 4] =
-        [Self::Suggested, Self::Cycle, Self::Declared, Self::Observed];
-
-    pub(super) const fn as_str(self) -> &'static str {
-        match self {
-            Self::Suggested => "suggested",
-            Self::Cycle => "cycle",
-            Self::Declared => "declared",
-            Self::Observed => "observed",
-        }
-    }
-}
 
 /// One end of a link. Unknown parts are absent or empty.
 #[derive(Debug, Clone, Copy, Default)]

@@ -1,82 +1,26 @@
 //! The response of `GET /api/v1/dependencies`.
 
+use api_types::dependencies::{DependencyEndView, DependencyView};
 use model::{ResourceId, ResourceSpec};
-use serde::{Deserialize, Serialize};
-use utoipa::{ToSchema, openapi::Object};
 
-use super::links::{End, Link, Status};
-use crate::view::extensible_enum;
+use super::links::{End, Link};
 
-/// The dependencies that were discovered from TCP connections.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = DiscoveredDependencies)]
-pub struct DependenciesView {
-    /// The dependencies, suggestions first.
-    pub dependencies: Vec<DependencyView>,
-    /// Number of dependencies before `limit` was applied.
-    pub total: u64,
-    /// Reasons why recent connections may be missing.
-    pub warnings: Vec<String>,
-}
-
-/// The connections of one program to one address.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = DiscoveredDependency)]
-pub struct DependencyView {
-    /// The end that opened the connections.
-    pub client: DependencyEndView,
-    /// The end that accepted them.
-    pub server: DependencyEndView,
-    /// The address and port that the client connected to.
-    #[schema(examples("192.0.2.7:5432"))]
-    pub address: String,
-    /// Number of connections when they were last seen.
-    pub connections: u64,
-    /// Relation to the client's `depends_on`: suggested, cycle, declared or observed.
-    #[schema(schema_with = status_schema)]
-    pub status: String,
-}
-
-/// One end of a discovered dependency.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = DependencyEnd)]
-pub struct DependencyEndView {
-    /// The resource that checks the process or its port, or else the host. Null if there is neither.
-    #[schema(required)]
-    pub resource_id: Option<String>,
-    /// The owner of that resource: `config`, `api` or the id of a source.
-    #[schema(required)]
-    pub managed_by: Option<String>,
-    /// The host. Null if it is not monitored, or outside the caller's scope.
-    #[schema(required)]
-    pub host_id: Option<String>,
-    /// The name of the program or container. Null if the host is null, or its check may not inspect the process.
-    #[schema(required)]
-    pub process: Option<String>,
-}
-
-impl DependencyView {
-    pub(super) fn of(link: &Link<'_>, owner: impl Fn(&ResourceId) -> Option<String>) -> Self {
-        let id = |spec: &ResourceSpec| spec.id.to_string();
-        let view = |end: End<'_>| DependencyEndView {
-            resource_id: end.resource().map(id),
-            managed_by: end.resource().and_then(|spec| owner(&spec.id)),
-            host_id: end.host.map(id),
-            process: (!end.process.is_empty()).then(|| end.process.to_owned()),
-        };
-        Self {
-            client: view(link.client),
-            server: view(link.server),
-            address: link.address.to_string(),
-            connections: link.connections,
-            status: link.status.as_str().to_owned(),
-        }
+pub(super) fn dependency_view(
+    link: &Link<'_>,
+    owner: impl Fn(&ResourceId) -> Option<String>,
+) -> DependencyView {
+    let id = |spec: &ResourceSpec| spec.id.to_string();
+    let view = |end: End<'_>| DependencyEndView {
+        resource_id: end.resource().map(id),
+        managed_by: end.resource().and_then(|spec| owner(&spec.id)),
+        host_id: end.host.map(id),
+        process: (!end.process.is_empty()).then(|| end.process.to_owned()),
+    };
+    DependencyView {
+        client: view(link.client),
+        server: view(link.server),
+        address: link.address.to_string(),
+        connections: link.connections,
+        status: link.status.as_str().to_owned(),
     }
-}
-
-fn status_schema() -> Object {
-    extensible_enum(
-        "Relation to the client's `depends_on`",
-        Status::ALL.into_iter().map(Status::as_str),
-    )
 }

@@ -1,5 +1,6 @@
 //! Adds the parts of the OpenAPI document that are common to all handlers.
 
+use api_types::problem::{FieldView, ProblemView};
 use serde_json::Value;
 use utoipa::{
     PartialSchema, ToSchema,
@@ -14,10 +15,7 @@ use utoipa::{
 };
 
 use super::Document;
-use crate::{
-    error::{FieldView, ProblemView},
-    view::check_schemas,
-};
+use crate::view::check_schemas;
 
 const TAGS: [(&str, &str); 13] = [
     ("resources", "Monitored resources and their health"),

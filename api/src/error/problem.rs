@@ -1,49 +1,15 @@
 //! The body of an error response.
 
+use api_types::problem::{FieldView, ProblemView};
 use axum::{
     Json,
     http::{HeaderValue, header::CONTENT_TYPE},
     response::{IntoResponse, Response},
 };
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::{ApiError, Kind};
 
 const CONTENT: HeaderValue = HeaderValue::from_static("application/problem+json");
-
-/// Problem details (RFC 9457).
-#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
-#[schema(as = Problem)]
-pub struct ProblemView {
-    /// Machine-readable kind of the error, as a URN.
-    #[schema(examples("urn:bellwether:problem:not-found"))]
-    pub r#type: String,
-    /// Human-readable summary of the kind.
-    pub title: String,
-    /// The HTTP status.
-    #[schema(examples(404))]
-    pub status: u16,
-    /// Explanation of this error and how to fix it.
-    pub detail: String,
-    /// The id of the request, as in `X-Request-Id`.
-    pub request_id: String,
-    /// The invalid fields of the request.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub errors: Vec<FieldView>,
-}
-
-/// An invalid field.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = FieldProblem)]
-pub struct FieldView {
-    /// Location of the field: a JSON pointer (RFC 6901) into the body, `?NAME` for a query parameter, `{NAME}` for a
-    /// path parameter, or the name of a header.
-    #[schema(examples("/check/http/url"))]
-    pub pointer: String,
-    /// Explanation of the error and of the allowed values.
-    pub detail: String,
-}
 
 /// Marks an error response whose body format is defined by another protocol and must not be replaced.
 #[derive(Debug, Clone, Copy)]
@@ -91,12 +57,6 @@ fn default_detail(kind: Kind) -> &'static str {
         }
         Kind::Internal => "internal error; search the node's log for the request id",
         _ => "the request cannot be read",
-    }
-}
-
-impl From<&model::decode::Problem> for FieldView {
-    fn from(problem: &model::decode::Problem) -> Self {
-        Self { pointer: problem.pointer.clone(), detail: problem.detail.clone() }
     }
 }
 

@@ -1,5 +1,9 @@
 //! The GraphQL query root.
 
+use api_types::{
+    alerting::IncidentView, coverage::CoverageView, maintenance::WindowView, schema::Health,
+    situation::SituationView,
+};
 use async_graphql::{Context, InputObject, Object, Result, SimpleObject};
 use model::HealthStatus;
 use raft::Consistency;
@@ -11,14 +15,13 @@ use super::{
 };
 use crate::{
     access::Call,
-    alerting::{self, IncidentView},
-    coverage::{CoverageView, compute_report},
+    alerting,
+    coverage::{compute_report, coverage_view},
     error::Kind,
-    maintenance::{self, WindowView},
+    maintenance::{self, view::window_view},
     query::Query as Parameters,
     resources::{find, read_page},
-    situation::{self, SituationView},
-    view::Health,
+    situation,
 };
 
 /// Selects resources. All conditions must match; a list matches if any of its values does.
@@ -134,7 +137,7 @@ impl Query {
         #[graphql(default = "1h")] since: String,
     ) -> Result<Option<CoverageView>> {
         let question = Parameters::of([("since", since)]);
-        Ok(Some(CoverageView::of(
+        Ok(Some(coverage_view(
             compute_report(authorized(context, Call::GetCoverage)?, question).await?.1,
         )))
     }
@@ -143,7 +146,7 @@ impl Query {
     #[graphql(complexity = "report(SCAN, 100, child_complexity)")]
     async fn maintenance(&self, context: &Context<'_>) -> Result<Option<Vec<WindowView>>> {
         let (_, all) = maintenance::all(authorized(context, Call::ListMaintenance)?).await?;
-        Ok(Some(all.into_iter().map(WindowView::of).collect()))
+        Ok(Some(all.into_iter().map(window_view).collect()))
     }
 
     /// Incidents, newest first. Requires credentials without a selector.

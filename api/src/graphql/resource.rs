@@ -2,6 +2,9 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use api_types::{
+    coverage::CoverageView, resources::metrics::MetricsView, schema::Health, uptime::TimelineView,
+};
 use async_graphql::{Context, Json, Object, Result, SimpleObject};
 use model::{ResourceId, event::Event};
 use raft::{Consistency, Row};
@@ -13,13 +16,12 @@ use super::{
 };
 use crate::{
     access::Call,
-    coverage::{CoverageView, compute_report},
+    coverage::{compute_report, coverage_view},
     events::read_events,
     query::Query as Parameters,
     resources::{Span, find},
     state::ApiState,
-    uptime::{self, TimelineView},
-    view::{Health, MetricsView},
+    uptime,
 };
 
 pub(super) struct Resource(pub(super) Row);
@@ -234,7 +236,7 @@ impl Resource {
     ) -> Result<Option<CoverageView>> {
         let id = self.0.resource.id().to_string();
         let question = Parameters::of([("since", since), ("resource_id", id)]);
-        Ok(Some(CoverageView::of(
+        Ok(Some(coverage_view(
             compute_report(authorized(context, Call::GetCoverage)?, question).await?.1,
         )))
     }

@@ -1,5 +1,6 @@
 //! The GraphQL subscription root.
 
+use api_types::{schema::Health, situation::SituationView};
 use async_graphql::{Context, Enum, Result, SimpleObject, Subscription as Subscriptions};
 use futures_util::{Stream, StreamExt, stream};
 use model::{Millis, cursor::Cursor};
@@ -10,8 +11,7 @@ use crate::{
     access::Call,
     error::{ApiError, Kind},
     query::{Query as Parameters, filter as read_filter},
-    situation::{self, SituationView},
-    view::Health,
+    situation,
     watch::{self, EndReason, SharedChange, TOKEN_INVALID, TOO_SLOW, WatchEncoder, WatchKind},
 };
 

@@ -1,5 +1,9 @@
 //! `ClusterService`.
 
+use api_types::{
+    cluster::{ClusterNodeView, ClusterShardView, ClusterView, GroupView, TurnView, TurnsView},
+    v1::{self, cluster_service_server::ClusterService},
+};
 use model::NodeId;
 use raft::NodeStanding;
 use tonic::{Request, Response, Status};
@@ -7,16 +11,8 @@ use tonic::{Request, Response, Status};
 use super::{
     convert::{self, stamped},
     encode, guard,
-    v1::{self, cluster_service_server::ClusterService},
 };
-use crate::{
-    cluster::{
-        self, ClusterNodeView, ClusterShardView, ClusterView, GroupView, TurnView, TurnsView,
-    },
-    headers::Stamp,
-    query::Query,
-    state::ApiState,
-};
+use crate::{cluster, headers::Stamp, query::Query, state::ApiState};
 
 /// Implementation of `ClusterService`.
 pub(super) struct Clusters(pub(super) ApiState);

@@ -1,5 +1,6 @@
 //! Request and response conversions shared by all methods: parameters, idempotency keys and consistency.
 
+use api_types::v1;
 use axum::http::HeaderMap;
 use model::{HealthStatus, ResourceId, WallTime};
 use prost::Message;
@@ -7,7 +8,7 @@ use prost_types::Timestamp;
 use raft::Consistency;
 use tonic::metadata::MetadataMap;
 
-use super::{interceptor::GENERATED_KEY_HEADER, v1};
+use super::interceptor::GENERATED_KEY_HEADER;
 use crate::{
     error::ApiError,
     headers::{IdempotencyKey, Stamp},

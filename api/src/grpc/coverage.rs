@@ -1,13 +1,10 @@
 //! `CoverageService`.
 
+use api_types::v1::{self, coverage_service_server::CoverageService};
 use model::Millis;
 use tonic::{Request, Response, Status};
 
-use super::{
-    convert::stamped,
-    encode, guard,
-    v1::{self, coverage_service_server::CoverageService},
-};
+use super::{convert::stamped, encode, guard};
 use crate::{coverage, error::ApiError, query::Query, state::ApiState};
 
 /// Implementation of `CoverageService`.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use api_types::v1;
 use model::{
     HealthStatus, Kinds, Metrics, Millis, WallTime,
     decode::Problem,
@@ -11,7 +12,7 @@ use model::{
 use prost_types::{Duration, Timestamp};
 use raft::{DeclareOutcome, Row};
 
-use super::{document, v1};
+use super::document;
 
 pub(super) fn resource(row: &Row, kinds: Kinds) -> v1::Resource {
     let (spec, state) = (&row.resource.spec, &row.resource.state);

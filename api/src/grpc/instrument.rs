@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, sync::LazyLock, time::Instant};
 
+use api_types::v1;
 use axum::{
     body::Body,
     extract::{Request, State},
@@ -14,7 +15,6 @@ use prost::Message;
 use prost_types::FileDescriptorSet;
 use tonic::{Code, Status};
 
-use super::v1;
 use crate::{layer::spans, state::ApiState, usage::CallerSlot};
 
 /// Label for all unknown paths, which keeps the cardinality bounded.

@@ -1,5 +1,6 @@
 //! `MaintenanceService`.
 
+use api_types::v1::{self, maintenance_service_server::MaintenanceService};
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use model::WallTime;
 use raft::MaintenanceView;
@@ -11,7 +12,6 @@ use super::{
     encode,
     error::with_headers,
     guard,
-    v1::{self, maintenance_service_server::MaintenanceService},
 };
 use crate::{
     error::ApiError,

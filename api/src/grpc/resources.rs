@@ -2,6 +2,10 @@
 
 mod observations;
 
+use api_types::v1::{
+    self, put_resource_request::Precondition as RequestPrecondition,
+    resource_service_server::ResourceService,
+};
 use model::{Kinds, cursor::Cursor, event::ClusterIdentity};
 use raft::{DeclareOutcome, Precondition};
 use serde_json::json;
@@ -12,10 +16,6 @@ use super::{
     document, encode,
     error::with_headers,
     guard,
-    v1::{
-        self, put_resource_request::Precondition as RequestPrecondition,
-        resource_service_server::ResourceService,
-    },
     watch::{Messages, StallGuardedStream},
 };
 use crate::{

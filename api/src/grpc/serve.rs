@@ -2,6 +2,12 @@
 
 use std::{io, sync::Arc};
 
+use api_types::v1::{
+    self, cluster_service_server::ClusterServiceServer,
+    coverage_service_server::CoverageServiceServer,
+    maintenance_service_server::MaintenanceServiceServer,
+    resource_service_server::ResourceServiceServer, source_service_server::SourceServiceServer,
+};
 use axum::{Router, middleware};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
@@ -19,12 +25,6 @@ use super::{
     otlp::Otlp,
     resources::Resources,
     sources::Sources,
-    v1::{
-        self, cluster_service_server::ClusterServiceServer,
-        coverage_service_server::CoverageServiceServer,
-        maintenance_service_server::MaintenanceServiceServer,
-        resource_service_server::ResourceServiceServer, source_service_server::SourceServiceServer,
-    },
 };
 use crate::{
     layer::finalize_response,

@@ -1,11 +1,11 @@
 //! `SourceService`.
 
+use api_types::v1::{self, source_service_server::SourceService};
 use tonic::{Request, Response, Status};
 
 use super::{
     convert::{self, stamped},
     encode, guard,
-    v1::{self, source_service_server::SourceService},
 };
 use crate::{
     query::Query,

@@ -2,13 +2,14 @@
 
 mod stall;
 
+use api_types::v1::{self, WatchMessage};
 use axum::body::Bytes;
 use model::{HealthStatus, Kinds, Millis, cursor::Cursor};
 use prost::Message as _;
 use raft::Row;
 use tonic::Status;
 
-use super::{encode, v1};
+use super::encode;
 use crate::{
     error::{ApiError, Kind},
     watch::{EndReason, SharedChange, TOKEN_INVALID, TOO_SLOW, WatchEncoder, WatchKind},
@@ -16,31 +17,11 @@ use crate::{
 
 pub(super) use stall::StallGuardedStream;
 
-/// `WatchResourcesResponse` with the resource already encoded, so that it is encoded once for all watchers.
-#[derive(Clone, PartialEq, prost::Message)]
-pub struct Message {
-    /// Message type.
-    #[prost(enumeration = "v1::WatchKind", tag = "1")]
-    pub kind: i32,
-    /// Position after this message.
-    #[prost(string, tag = "2")]
-    pub cursor: String,
-    /// An encoded `Resource`.
-    #[prost(bytes = "bytes", optional, tag = "3")]
-    pub resource: Option<Bytes>,
-    /// For a transition, the previous health status.
-    #[prost(enumeration = "v1::HealthStatus", tag = "4")]
-    pub previous_status: i32,
-    /// For `SYNCED` and `BOOKMARK`: how stale the stream may be.
-    #[prost(message, optional, tag = "5")]
-    pub age: Option<prost_types::Duration>,
-}
-
 /// Buffered messages that have not been sent yet.
 #[derive(Default)]
 pub(super) struct Messages {
     kinds: Kinds,
-    waiting: Vec<Result<Message, Status>>,
+    waiting: Vec<Result<WatchMessage, Status>>,
     bytes: usize,
 }
 
@@ -49,14 +30,14 @@ impl Messages {
         Self { kinds, ..Self::default() }
     }
 
-    fn push(&mut self, message: Message) {
+    fn push(&mut self, message: WatchMessage) {
         self.bytes += message.encoded_len();
         self.waiting.push(Ok(message));
     }
 }
 
 impl WatchEncoder for Messages {
-    type Chunk = Vec<Result<Message, Status>>;
+    type Chunk = Vec<Result<WatchMessage, Status>>;
 
     fn bytes(&self) -> usize {
         self.bytes
@@ -64,12 +45,12 @@ impl WatchEncoder for Messages {
 
     fn row(&mut self, row: &Row) {
         let resource = Some(encode_resource(row, self.kinds));
-        self.push(Message { resource, ..message(WatchKind::Snapshot, None) });
+        self.push(WatchMessage { resource, ..message(WatchKind::Snapshot, None) });
     }
 
     fn checkpoint(&mut self, kind: WatchKind, cursor: &Cursor, age: Millis) {
         let age = Some(encode::duration(age));
-        self.push(Message { age, ..message(kind, Some(cursor)) });
+        self.push(WatchMessage { age, ..message(kind, Some(cursor)) });
     }
 
     fn change(&mut self, kind: WatchKind, cursor: &Cursor, shared: &SharedChange) {
@@ -78,7 +59,7 @@ impl WatchEncoder for Messages {
         let previous_status =
             previous.map_or(0, |status: HealthStatus| encode::health(status).into());
         let cursor = shared.cursor_text(cursor).into_owned();
-        self.push(Message { cursor, resource, previous_status, ..message(kind, None) });
+        self.push(WatchMessage { cursor, resource, previous_status, ..message(kind, None) });
     }
 
     /// Does nothing: the HTTP/2 connection has its own keepalive.
@@ -110,9 +91,9 @@ impl WatchEncoder for Messages {
     }
 }
 
-fn message(kind: WatchKind, cursor: Option<&Cursor>) -> Message {
+fn message(kind: WatchKind, cursor: Option<&Cursor>) -> WatchMessage {
     let cursor = cursor.map(ToString::to_string).unwrap_or_default();
-    Message {
+    WatchMessage {
         kind: to_proto_kind(kind).into(),
         cursor,
         resource: None,

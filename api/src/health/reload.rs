@@ -2,18 +2,16 @@
 
 use std::time::Duration;
 
+use api_types::{config::Reloaded, problem::ProblemView};
 use axum::{
     Json,
     response::{IntoResponse, Response},
 };
 use model::decode::Problem;
-use serde::Serialize;
 use tokio::time::timeout;
-use utoipa::ToSchema;
 
 use crate::{
     access::{Object, RequestContext},
-    config::ConfigChanges,
     error::{ApiError, Kind},
     headers::Stamp,
     query::NoQuery,
@@ -22,24 +20,13 @@ use crate::{
 /// Long enough to stage a 64 MiB document in every shard before it is adopted.
 const RELOAD_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Result of a successful reload.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct Reloaded {
-    /// Always true.
-    reloaded: bool,
-    /// Changes made by this node's last load; check `version` to see if that was this reload. Absent if no load has
-    /// changed anything since the node started.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    last_change: Option<ConfigChanges>,
-}
-
 /// Reloads the configuration. If it is invalid, nothing changes.
 #[utoipa::path(
     post, path = "/-/reload", tag = "operations", operation_id = "reload",
     responses(
         (status = 200, description = "The configuration is active", body = Reloaded),
         (status = 422, description = "The configuration was not reloaded; `errors` lists the problems",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn reload(

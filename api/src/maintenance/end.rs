@@ -1,5 +1,6 @@
 //! `DELETE …/maintenance/{name}`: ends a window.
 
+use api_types::problem::ProblemView;
 use axum::{
     http::{HeaderMap, StatusCode},
     response::{IntoResponse, Response},
@@ -28,7 +29,7 @@ use crate::{
     responses(
         (status = 204, description = "The window has ended in every shard"),
         (status = 503, description = "Recorded, but not yet applied by the shards that the error lists",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn delete_maintenance(

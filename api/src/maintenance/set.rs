@@ -1,5 +1,9 @@
 //! `PUT …/maintenance/{name}`. After it returns 200, every later transition of a matching resource is to MAINTENANCE.
 
+use api_types::{
+    maintenance::{WindowRequest, WindowView},
+    problem::ProblemView,
+};
 use axum::{
     Json,
     http::HeaderMap,
@@ -13,13 +17,7 @@ use model::{
 use raft::{MaintenanceOutcome, MaintenanceView};
 use serde_json::Value;
 
-use super::{
-    Window,
-    covered::count_covered,
-    scope,
-    view::{WindowRequest, WindowView},
-    write_window,
-};
+use super::{Window, covered::count_covered, scope, view::window_view, write_window};
 use crate::{
     access::RequestContext, body::JsonBody, error::ApiError, headers::IdempotencyKey,
     path::WindowPath, query::NoQuery, state::ApiState,
@@ -37,7 +35,7 @@ use crate::{
     responses(
         (status = 200, description = "The window is applied in every shard", body = WindowView),
         (status = 503, description = "Recorded, but not yet applied by the shards that the error lists",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn put_maintenance(
@@ -49,7 +47,7 @@ pub(crate) async fn put_maintenance(
 ) -> Result<Response, ApiError> {
     let (found, headers) = set(&api, &name, &key, &body).await?;
     let warning = warning_for(&api, &body, &found.found);
-    Ok((headers, Json(WindowView::of(found).with_warning(warning))).into_response())
+    Ok((headers, Json(window_view(found).with_warning(warning))).into_response())
 }
 
 /// Returns a warning if the window probably does not do what its author expects.

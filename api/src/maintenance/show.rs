@@ -1,10 +1,11 @@
 //! `GET …/maintenance` and `GET …/maintenance/{name}`.
 
-use super::{Window, covered::count_covered, not_found, scope, view::WindowView};
+use super::{Window, covered::count_covered, not_found, scope, view::window_view};
 use crate::{
     access::RequestContext, error::ApiError, headers::Stamp, path::WindowPath, query::NoQuery,
     state::ApiState,
 };
+use api_types::maintenance::WindowView;
 use axum::{
     Json,
     response::{IntoResponse, Response},
@@ -21,7 +22,7 @@ pub(crate) async fn list_maintenance(
     _: NoQuery,
 ) -> Result<Response, ApiError> {
     let (stamp, windows) = all(&api).await?;
-    let views: Vec<WindowView> = windows.into_iter().map(WindowView::of).collect();
+    let views: Vec<WindowView> = windows.into_iter().map(window_view).collect();
     Ok((stamp, Json(views)).into_response())
 }
 
@@ -49,7 +50,7 @@ pub(crate) async fn get_maintenance(
     _: NoQuery,
 ) -> Result<Response, ApiError> {
     let (stamp, window) = one(&api, &name).await?;
-    Ok((stamp, Json(WindowView::of(window))).into_response())
+    Ok((stamp, Json(window_view(window))).into_response())
 }
 
 /// Returns the window named `name`.

@@ -2,22 +2,21 @@
 
 use std::{convert::Infallible, time::Duration};
 
+use api_types::{ping::PingView, problem::ProblemView};
 use axum::{
     Json,
     extract::FromRequestParts,
     http::{header::HOST, request::Parts},
     response::{IntoResponse, Response},
 };
-use model::{Resource, ResourceId, WallTime};
+use model::{Resource, ResourceId};
 use raft::{Consistency, JobEvent, Rejection};
-use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
-use utoipa::ToSchema;
 
 use super::{PREFIX, key::key_of, record};
 use crate::{
     access::{Call, Object, RequestContext},
-    error::{ApiError, ProblemView, rejection_error},
+    error::{ApiError, rejection_error},
     headers::ForwardedPrefix,
     path::ResourcePath,
     query::NoQuery,
@@ -27,23 +26,6 @@ use crate::{
 
 /// A resource is returned without its ping URL if creating the cluster's secret takes longer than this.
 const SECRET_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// The ping URL of a `push` check, and the state of its job.
-#[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = Ping)]
-pub struct PingView {
-    /// Secret URL that takes a GET, HEAD or POST, optionally followed by `/start`, `/fail` or an exit code.
-    pub ping_url: String,
-    /// Start of the run in progress.
-    #[schema(value_type = Option<String>, format = DateTime, required)]
-    pub started_at: Option<WallTime>,
-    /// Time of the last report.
-    #[schema(value_type = Option<String>, format = DateTime, required)]
-    pub reported_at: Option<WallTime>,
-    /// Time by which the next report must arrive.
-    #[schema(value_type = String, format = DateTime)]
-    pub deadline: WallTime,
-}
 
 /// The URL of the API's root: `alerts.external_url`, or else the one that the client used.
 pub(crate) struct BaseUrl(String);

@@ -2,12 +2,12 @@
 
 use std::str::FromStr;
 
+use api_types::schema::{health_statuses, resource_types};
 use model::selector::Selector;
 use raft::Filter;
 use utoipa::IntoParams;
 
 use super::{Query, text};
-use crate::view::{health_statuses, resource_types};
 
 const MAX_TEXT: usize = 253;
 

@@ -1,5 +1,6 @@
 //! `PUT …/resources/{id}`: declares a resource.
 
+use api_types::resources::{ResourceView, declaration::Declaration};
 use axum::{
     Json,
     http::{
@@ -15,7 +16,7 @@ use serde_json::{Value, json};
 use super::{
     RESOURCES,
     agent_scope::check_agent_scope,
-    declaration::{self, Declaration},
+    declaration,
     preserve::{restore_hidden_dependencies, restore_secrets},
     write::{OWNER, Written, audited, unexpected},
 };
@@ -28,7 +29,7 @@ use crate::{
     ping::url::BaseUrl,
     query::NoQuery,
     state::ApiState,
-    view::ResourceView,
+    view::{resource_view, with_change},
 };
 
 /// Creates or replaces a resource. Returns once the change is durable on a majority of replicas.
@@ -67,7 +68,8 @@ pub(crate) async fn put_resource(
         StatusCode::OK
     };
     let ping_url = base.visible_ping_url(&api, &row.resource).await;
-    let view = ResourceView { ping_url, ..ResourceView::of(&row, api.kinds()).declared(outcome) };
+    let view = with_change(resource_view(&row, api.kinds()), outcome);
+    let view = ResourceView { ping_url, ..view };
     Ok((status, headers, Json(view)).into_response())
 }
 

@@ -6,22 +6,24 @@
 mod execute;
 mod plan;
 
+use api_types::{
+    problem::ProblemView,
+    resources::{
+        ResourceChange,
+        declaration::{Declaration, DeclaredView},
+    },
+};
 use axum::{
     Json,
     response::{IntoResponse, Response},
 };
-use model::ResourceId;
-use serde::Serialize;
-use utoipa::ToSchema;
 
-use super::declaration::Declaration;
 use crate::{
     access::RequestContext,
     body::LargeJsonBody,
     error::ApiError,
     headers::Stamp,
     query::{Query, boolean, text},
-    view::ResourceChange,
 };
 use plan::{MAX_SET, Plan};
 
@@ -33,39 +35,6 @@ struct BulkOptions {
     prune: bool,
     /// Report the changes without applying them.
     dry_run: bool,
-}
-
-/// Result of a bulk declaration.
-#[derive(Debug, Serialize, ToSchema)]
-#[schema(as = DeclaredResources)]
-pub(crate) struct DeclaredView {
-    /// The set that the resources belong to; null if none was given.
-    #[schema(required)]
-    set: Option<String>,
-    /// True if nothing was changed and the other fields describe what would change.
-    dry_run: bool,
-    /// Number of created resources.
-    created: usize,
-    /// Number of changed resources.
-    changed: usize,
-    /// Number of unchanged resources.
-    unchanged: usize,
-    /// Number of removed resources.
-    removed: usize,
-    /// The result for each resource in request order, followed by the removed resources.
-    resources: Vec<DeclaredOneView>,
-}
-
-/// The result for one resource of a bulk declaration.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
-#[schema(as = DeclaredResource)]
-pub(crate) struct DeclaredOneView {
-    /// Resource id.
-    #[schema(value_type = String)]
-    resource_id: ResourceId,
-    /// `created`, `changed`, `unchanged` or `removed`.
-    #[schema(value_type = String)]
-    change: ResourceChange,
 }
 
 /// Creates or replaces resources in bulk. Returns once all changes are durable on a majority of replicas. If the
@@ -81,7 +50,7 @@ pub(crate) struct DeclaredOneView {
     responses(
         (status = 200, description = "All resources are declared", body = DeclaredView),
         (status = 409, description = "Some resources have another owner or belong to another set; nothing was changed",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn put_resources(
@@ -97,7 +66,7 @@ pub(crate) async fn put_resources(
         execute::apply_plan(&api, &plan).await?;
     }
     let stamp = Stamp::committed(api.local_revision());
-    Ok((stamp, Json(DeclaredView::of(options, &plan))).into_response())
+    Ok((stamp, Json(declared_view(options, &plan))).into_response())
 }
 
 fn parse_options(query: &mut Query) -> Result<BulkOptions, ApiError> {
@@ -111,18 +80,16 @@ fn parse_options(query: &mut Query) -> Result<BulkOptions, ApiError> {
     Ok(BulkOptions { set, prune, dry_run })
 }
 
-impl DeclaredView {
-    fn of(options: BulkOptions, plan: &Plan) -> Self {
-        let resources = plan.results();
-        let count = |of| resources.iter().filter(|one| one.change == of).count();
-        Self {
-            set: options.set,
-            dry_run: options.dry_run,
-            created: count(ResourceChange::Created),
-            changed: count(ResourceChange::Changed),
-            unchanged: count(ResourceChange::Unchanged),
-            removed: count(ResourceChange::Removed),
-            resources,
-        }
+fn declared_view(options: BulkOptions, plan: &Plan) -> DeclaredView {
+    let resources = plan.results();
+    let count = |of| resources.iter().filter(|one| one.change == of).count();
+    DeclaredView {
+        set: options.set,
+        dry_run: options.dry_run,
+        created: count(ResourceChange::Created),
+        changed: count(ResourceChange::Changed),
+        unchanged: count(ResourceChange::Unchanged),
+        removed: count(ResourceChange::Removed),
+        resources,
     }
 }

@@ -3,10 +3,9 @@
 //! Invariant: the topology is stored with the resources, so it is returned even if the node that runs the check does
 //! not respond. A note then explains why the rest is missing.
 
-pub(crate) mod view;
-
 use std::sync::Arc;
 
+use api_types::resources::details::{DetailsView, ReplicationPeerView, ReplicationView};
 use axum::{
     Json,
     response::{IntoResponse, Response},
@@ -14,7 +13,6 @@ use axum::{
 use futures_util::future::BoxFuture;
 use model::{Resource, ResourceSpec, details::Details, diagnosis::Member};
 
-use self::view::{DetailsView, ReplicationPeerView, ReplicationView};
 use super::find;
 use crate::{
     access::RequestContext, error::ApiError, path::ResourcePath, query::Query, state::ApiState,

@@ -1,5 +1,6 @@
 //! `GET …/resources`: a page of rows, ordered by id.
 
+use api_types::resources::ResourceView;
 use axum::{
     http::{
         HeaderMap, HeaderValue, Uri,
@@ -18,7 +19,7 @@ use crate::{
     json_stream,
     query::{FieldsParam, FilterParams, PageParams, PageStart, Query, filter, page, page_link},
     state::ApiState,
-    view::{Fields, ResourceView},
+    view::{Fields, resource_view},
 };
 
 /// Lists resources, sorted by id. To follow later changes, start a watch from `Bellwether-Cursor`.
@@ -47,7 +48,7 @@ pub(crate) async fn list_resources(
     let kinds = api.kinds();
     let rows = json_stream::array(resource_list.rows, move |chunk, row| match &fields {
         Some(fields) => serde_json::to_writer(chunk, &fields.of(row, kinds)),
-        None => serde_json::to_writer(chunk, &ResourceView::of(row, kinds)),
+        None => serde_json::to_writer(chunk, &resource_view(row, kinds)),
     });
     Ok((stamp, places, rows).into_response())
 }

@@ -1,5 +1,6 @@
 //! `GET …/nodes/{node_id}/metrics`: the metrics of a node, by id or name.
 
+use api_types::resources::metrics::{MetricsView, SeriesView};
 use axum::{
     Json,
     response::{IntoResponse, Response},
@@ -8,7 +9,7 @@ use model::{ResourceId, ResourceType};
 use raft::{Consistency, Filter, ListQuery, Read, Row};
 use serde::Serialize;
 
-use super::{SeriesView, Span};
+use super::Span;
 use crate::{
     access::RequestContext,
     error::{ApiError, Kind},
@@ -16,7 +17,6 @@ use crate::{
     path::NamePath,
     query::Query,
     state::ApiState,
-    view::MetricsView,
 };
 
 const NODE_TYPES: [ResourceType; 2] = [ResourceType::KubernetesNode, ResourceType::Host];

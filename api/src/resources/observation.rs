@@ -1,4 +1,4 @@
-//! The OpenAPI schema of a pushed observation, and its decoding.
+//! Decodes a pushed observation.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -9,15 +9,9 @@ use model::{
 };
 use raft::Push;
 use serde_json::Value;
-use utoipa::{
-    ToSchema,
-    openapi::schema::{Object, ObjectBuilder, SchemaType, Type},
-};
 
 use crate::error::ApiError;
 
-/// Pattern for custom metric names, for the OpenAPI document.
-const METRIC_NAME_PATTERN: &str = "^[A-Za-z0-9_.:-]{1,100}$";
 const STANDARD_METRICS: [&str; 6] = [
     "cpu_usage_percent",
     "memory_usage_percent",
@@ -26,74 +20,6 @@ const STANDARD_METRICS: [&str; 6] = [
     "pod_count",
     "ready_replicas",
 ];
-
-/// An observation of a resource with a `push` check.
-#[derive(ToSchema)]
-#[schema(as = Observation, examples(json!({
-    "outcome": "warning", "message": "queue is long", "metrics": {"queue_length": 912.0},
-    "observed_at": "2026-11-21T10:00:00Z"
-})))]
-#[expect(dead_code, reason = "describes what `read` reads")]
-pub(crate) struct Observation {
-    /// `ok`, `warning` or `critical`.
-    #[schema(pattern = "^(ok|warning|critical)$")]
-    outcome: String,
-    /// Human-readable reason; truncated to 300 bytes.
-    message: Option<String>,
-    /// Measured values by name: the six standard metrics and at most 64 others.
-    #[schema(schema_with = metrics_schema)]
-    metrics: Option<BTreeMap<String, f64>>,
-    /// Time of the observation. Must be later than the previous one, not before 1970, and at most 5 minutes in the
-    /// future. Default: now, or just after the previous observation.
-    #[schema(value_type = Option<String>, format = DateTime)]
-    observed_at: Option<String>,
-}
-
-/// Returns the schema of `metrics`: numbers by name, with integers for the standard counts.
-pub(super) fn metrics_schema() -> Object {
-    let name = || {
-        ObjectBuilder::new().schema_type(Type::String).pattern(Some(METRIC_NAME_PATTERN)).build()
-    };
-    let extra = or_null(Type::Object)
-        .description(Some("Custom metrics by name, for clients that send them separately"))
-        .property_names(Some(name()))
-        .additional_properties(Some(or_null(Type::Number)));
-    or_null(Type::Object)
-        .description(Some(
-            "Measured values by name: the six standard metrics and at most 64 others",
-        ))
-        .property_names(Some(name()))
-        .additional_properties(Some(or_null(Type::Number)))
-        .property(
-            "cpu_usage_percent",
-            percent("CPU time in use; can exceed 100 if it is relative to one core"),
-        )
-        .property("memory_usage_percent", percent("memory in use"))
-        .property("disk_usage_percent", percent("fullest disk in use"))
-        .property(
-            "network_io_bytes_per_sec",
-            or_null(Type::Number).description(Some("Bytes received and sent per second")),
-        )
-        .property(
-            "pod_count",
-            or_null(Type::Integer).minimum(Some(0)).maximum(Some(9_007_199_254_740_991_i64)),
-        )
-        .property(
-            "ready_replicas",
-            or_null(Type::Integer).minimum(Some(0)).maximum(Some(9_007_199_254_740_991_i64)),
-        )
-        .property("extra", extra)
-        .max_properties(Some(MAX_EXTRA))
-        .build()
-}
-
-fn percent(of: &str) -> ObjectBuilder {
-    or_null(Type::Number).description(Some(format!("Percentage of the {of}")))
-}
-
-fn or_null(kind: Type) -> ObjectBuilder {
-    ObjectBuilder::new().schema_type(SchemaType::from_iter([kind, Type::Null]))
-}
 
 /// Returns true if the client supplied `observed_at`.
 pub(super) fn has_timestamp(document: &Value) -> bool {

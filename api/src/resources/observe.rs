@@ -1,19 +1,19 @@
 //! `POST …/resources/{id}/observations`: ingests one observation of a resource with a `push` check.
 
+use api_types::{
+    problem::ProblemView,
+    resources::observation::{Observation, Receipt},
+};
 use axum::{
     Json,
     http::StatusCode,
     response::{IntoResponse, Response},
 };
-use model::{Millis, ResourceId, Revision, WallTime};
+use model::Millis;
 use raft::{Rejection, Reply};
-use serde::Serialize;
-use utoipa::ToSchema;
 
 use super::{
-    check_in_scope,
-    observation::{self, Observation},
-    short_name,
+    check_in_scope, observation, short_name,
     write::{Written, unexpected},
 };
 use crate::{
@@ -29,21 +29,6 @@ use crate::{
 /// observations can make several retries necessary.
 const MAX_RETRIES: u32 = 10;
 
-/// Receipt for an accepted observation.
-#[derive(Serialize, ToSchema)]
-#[schema(as = ObservationReceipt)]
-pub(crate) struct Receipt {
-    /// Resource id.
-    #[schema(value_type = String)]
-    resource_id: ResourceId,
-    /// Time of the observation.
-    #[schema(value_type = String, format = DateTime)]
-    observed_at: WallTime,
-    /// Revision at which the observation was committed.
-    #[schema(value_type = u64)]
-    revision: Revision,
-}
-
 /// Ingests an observation of a resource with a `push` check. Returns once it is durable.
 #[utoipa::path(
     post, path = "/api/v1/infrastructure/resources/{id}/observations", tag = "resources",
@@ -55,9 +40,9 @@ pub(crate) struct Receipt {
     ),
     responses(
         (status = 202, description = "The observation was accepted", body = Receipt),
-        (status = 409, description = "The resource has no `push` check, or a newer observation was already accepted", body = crate::error::ProblemView,
+        (status = 409, description = "The resource has no `push` check, or a newer observation was already accepted", body = ProblemView,
             content_type = "application/problem+json"),
-        (status = 422, description = "`observed_at` is more than 5 minutes in the future", body = crate::error::ProblemView,
+        (status = 422, description = "`observed_at` is more than 5 minutes in the future", body = ProblemView,
             content_type = "application/problem+json"),
     )
 )]

@@ -5,6 +5,10 @@
 
 use std::collections::BTreeMap;
 
+use api_types::{
+    problem::ProblemView,
+    resources::observation::{ManyView, OneOfMany, RefusedView},
+};
 use axum::{
     Json,
     http::StatusCode,
@@ -15,10 +19,8 @@ use model::{
     ResourceId,
     decode::{Problem, Problems, child, resource_id},
 };
-use serde::Serialize;
 use serde_json::Value;
 use tokio::time::Instant;
-use utoipa::ToSchema;
 
 use super::{observation, observe_by_time};
 use crate::{
@@ -33,58 +35,6 @@ use crate::{
 /// Maximum number of resources processed concurrently.
 const MAX_CONCURRENT_RESOURCES: usize = 256;
 
-/// An observation with the id of its resource.
-#[derive(ToSchema)]
-#[schema(as = ResourceObservation, examples(json!({
-    "resource_id": "job:backup", "outcome": "ok", "metrics": {"cpu_usage_percent": 12.5},
-    "observed_at": "2026-11-21T10:00:00Z"
-})))]
-#[expect(dead_code, reason = "describes what `read` reads")]
-pub(crate) struct OneOfMany {
-    /// Resource id.
-    #[schema(pattern = "^[A-Za-z0-9._:@-]{1,200}$")]
-    resource_id: String,
-    /// `ok`, `warning` or `critical`.
-    #[schema(pattern = "^(ok|warning|critical)$")]
-    outcome: String,
-    /// Human-readable reason; truncated to 300 bytes.
-    message: Option<String>,
-    /// Measured values by name: the six standard metrics and at most 64 others.
-    #[schema(schema_with = observation::metrics_schema)]
-    metrics: Option<BTreeMap<String, f64>>,
-    /// Time of the observation. Must be later than the previous one, not before 1970, and at most 5 minutes in the
-    /// future. Default: now, or just after the previous observation.
-    #[schema(value_type = Option<String>, format = DateTime)]
-    observed_at: Option<String>,
-}
-
-/// Result of a batch of observations.
-#[derive(Debug, Serialize, ToSchema)]
-#[schema(as = ObservationsReceipt)]
-pub(crate) struct ManyView {
-    /// Number of accepted observations. Each is durable on a majority of replicas.
-    accepted: usize,
-    /// The rejected observations.
-    refused: Vec<RefusedView>,
-}
-
-/// A rejected observation.
-#[derive(Debug, Serialize, ToSchema)]
-#[schema(as = RefusedObservation)]
-pub(crate) struct RefusedView {
-    /// Zero-based position in the request.
-    index: usize,
-    /// Resource id.
-    #[schema(value_type = String)]
-    resource_id: ResourceId,
-    /// The HTTP status that the observation would have received on its own. Retry later on 429, 503 and 507.
-    status: u16,
-    /// Kind of the error, as in the `type` of problem details.
-    r#type: String,
-    /// Explanation of the error and how to fix it.
-    detail: String,
-}
-
 /// Ingests a batch of observations of resources with a `push` check. Returns once they are durable. Set `observed_at`
 /// on each to make retrying the whole request safe: duplicates are rejected with 409.
 #[utoipa::path(
@@ -93,9 +43,9 @@ pub(crate) struct RefusedView {
     responses(
         (status = 202, description = "The observations were accepted, except those listed in `refused`", body = ManyView),
         (status = 409, description = "None was accepted: newer observations exist, or the resources have no `push` check",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
         (status = 422, description = "None was accepted: `observed_at` is more than 5 minutes in the future",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn push_observations(
@@ -110,7 +60,7 @@ pub(crate) async fn push_observations(
         return Err(all_rejected(rejected));
     }
     let accepted = all - rejected.len();
-    let rejected = rejected.into_iter().map(RefusedView::from).collect();
+    let rejected = rejected.into_iter().map(refused_view).collect();
     let stamp = Stamp::committed(api.local_revision());
     Ok((StatusCode::ACCEPTED, stamp, Json(ManyView { accepted, refused: rejected }))
         .into_response())
@@ -202,9 +152,7 @@ fn all_rejected(rejected: Vec<RejectedObservation>) -> ApiError {
     ApiError::new(first.kind(), detail).with_errors(errors.collect())
 }
 
-impl From<RejectedObservation> for RefusedView {
-    fn from((index, resource_id, error): RejectedObservation) -> Self {
-        let (status, kind) = (error.status().as_u16(), error.kind().uri());
-        Self { index, resource_id, status, r#type: kind, detail: error.detail().to_owned() }
-    }
+fn refused_view((index, resource_id, error): RejectedObservation) -> RefusedView {
+    let (status, kind) = (error.status().as_u16(), error.kind().uri());
+    RefusedView { index, resource_id, status, r#type: kind, detail: error.detail().to_owned() }
 }

@@ -1,48 +1,18 @@
 //! `GET …/resources/{id}/policy`: the policy that determines a resource's health status.
 
+use api_types::resources::policy::PolicyView;
 use axum::{
     Json,
     response::{IntoResponse, Response},
 };
-use model::{Kinds, Millis, Policy, ResourceId, decode::Problem};
+use model::{Kinds, Policy, ResourceId, decode::Problem};
 use raft::{Consistency, Row};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::find;
 use crate::{
-    access::RequestContext,
-    error::ApiError,
-    headers::Stamp,
-    path::ResourcePath,
-    query::Query,
+    access::RequestContext, error::ApiError, headers::Stamp, path::ResourcePath, query::Query,
     state::ApiState,
-    view::{FlappingView, ThresholdView},
 };
-
-/// The effective policy that determines a resource's health status, with all defaults applied, in the format of a
-/// declaration.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = ResourcePolicy)]
-pub struct PolicyView {
-    /// Generation of the declaration.
-    pub generation: u64,
-    /// Number of consecutive failed checks before the health status worsens.
-    pub failures: u32,
-    /// Number of consecutive passed checks before it recovers.
-    pub successes: u32,
-    /// The resource becomes UNKNOWN after this long without an observation.
-    #[schema(value_type = String, examples("30s"))]
-    pub stale_after: Millis,
-    /// Thresholds by metric name.
-    #[schema(value_type = std::collections::BTreeMap<String, ThresholdView>)]
-    pub thresholds: serde_json::Value,
-    /// Flap detection settings; null if it is disabled.
-    #[schema(value_type = Option<FlappingView>, required)]
-    pub flapping: serde_json::Value,
-    /// Warnings about settings that have no effect, such as a threshold on a metric that the check does not report.
-    pub concerns: Vec<String>,
-}
 
 /// Returns the policy that determines a resource's health status.
 #[utoipa::path(
@@ -73,7 +43,7 @@ pub(crate) async fn policy(
     consistency: Consistency,
 ) -> Result<(Stamp, PolicyView), ApiError> {
     let (stamp, row) = find(api, id, consistency).await?;
-    Ok((stamp, PolicyView::of(&row, api.kinds())))
+    Ok((stamp, policy_view(&row, api.kinds())))
 }
 
 /// Formats a warning with its path, such as `thresholds.cpu: never fires`.
@@ -83,18 +53,16 @@ fn format_warning(concern: &Problem) -> String {
     format!("{path}: {}", concern.detail)
 }
 
-impl PolicyView {
-    fn of(row: &Row, kinds: Kinds) -> Self {
-        let Policy { failures, successes, stale_after, thresholds, flapping } =
-            &row.resource.spec.policy;
-        Self {
-            generation: row.resource.identity.generation.0,
-            failures: *failures,
-            successes: *successes,
-            stale_after: *stale_after,
-            thresholds: serde_json::json!(thresholds),
-            flapping: serde_json::json!(flapping),
-            concerns: row.resource.spec.warnings(kinds).iter().map(format_warning).collect(),
-        }
+fn policy_view(row: &Row, kinds: Kinds) -> PolicyView {
+    let Policy { failures, successes, stale_after, thresholds, flapping } =
+        &row.resource.spec.policy;
+    PolicyView {
+        generation: row.resource.identity.generation.0,
+        failures: *failures,
+        successes: *successes,
+        stale_after: *stale_after,
+        thresholds: serde_json::json!(thresholds),
+        flapping: serde_json::json!(flapping),
+        concerns: row.resource.spec.warnings(kinds).iter().map(format_warning).collect(),
     }
 }

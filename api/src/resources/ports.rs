@@ -2,25 +2,27 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use api_types::{
+    problem::ProblemView,
+    resources::ports::{PortDecisions, PortView, PortsView},
+};
 use axum::{
     Json,
     response::{IntoResponse, Response},
 };
 use model::{
-    ResourceId, WallTime,
+    ResourceId,
     decode::{Fields, Problems},
     ports::{ACCEPTED, DECISIONS, Inventory, MAX_PORTS, Port, REVOKED},
 };
 use raft::{Consistency, KvChange, Shards};
-use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use utoipa::ToSchema;
 
 use super::find;
 use crate::{
     access::{Object, RequestContext},
     body::JsonBody,
-    error::{ApiError, Kind, ProblemView},
+    error::{ApiError, Kind},
     headers::Stamp,
     path::ResourcePath,
     query::NoQuery,
@@ -33,63 +35,24 @@ const MAX_DECISIONS_PER_RESOURCE: usize = 1_000;
 
 type Record = (String, Option<Arc<[u8]>>);
 
-/// The ports of a resource that are open, expected or accepted.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = Ports)]
-pub struct PortsView {
-    /// The ports: TCP first, then by number.
-    pub ports: Vec<PortView>,
-}
-
-/// A port, as of the last scan that reached the host.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = Port)]
-pub struct PortView {
-    /// The port, such as `22` or `53/udp`.
-    pub port: String,
-    /// `expected`, `accepted` or `unexpected`.
-    pub status: String,
-    /// Time since which it is open; null if it is not.
-    #[schema(value_type = Option<String>, format = DateTime, required)]
-    pub open_since: Option<WallTime>,
-    /// Name of the listening process; null if it is unknown.
-    #[schema(required)]
-    pub process: Option<String>,
-}
-
-/// Request to accept ports, or to revoke that.
-#[derive(ToSchema)]
-#[schema(examples(json!({"accept": ["8080", "53/udp"]})))]
-pub(crate) struct PortDecisions {
-    /// Ports that may be open, such as `8080` or `53/udp`.
-    #[schema(value_type = Option<Vec<String>>, required = false, max_items = 256)]
-    accept: BTreeSet<Port>,
-    /// Ports that may no longer be open.
-    #[schema(value_type = Option<Vec<String>>, required = false, max_items = 256)]
-    revoke: BTreeSet<Port>,
-}
-
-impl PortDecisions {
-    fn read(body: &Value) -> Result<Self, ApiError> {
-        let problems = Problems::default();
-        let read = |fields: &mut Fields<'_>| Self {
-            accept: fields.optional("accept", port_list).unwrap_or_default(),
-            revoke: fields.optional("revoke", port_list).unwrap_or_default(),
-        };
-        let request = Fields::new(body, "", &problems).map(|fields| fields.decode_all(read));
-        if let Some(port) =
-            request.as_ref().and_then(|one| one.accept.intersection(&one.revoke).next())
-        {
-            problems.report("/revoke", format!("port {port} is also in `accept`"));
-        }
-        request.filter(|_| problems.is_empty()).ok_or_else(|| ApiError::from_problems(problems))
+fn read_decisions(body: &Value) -> Result<PortDecisions, ApiError> {
+    let problems = Problems::default();
+    let read = |fields: &mut Fields<'_>| PortDecisions {
+        accept: fields.optional("accept", port_list).unwrap_or_default(),
+        revoke: fields.optional("revoke", port_list).unwrap_or_default(),
+    };
+    let request = Fields::new(body, "", &problems).map(|fields| fields.decode_all(read));
+    if let Some(port) = request.as_ref().and_then(|one| one.accept.intersection(&one.revoke).next())
+    {
+        problems.report("/revoke", format!("port {port} is also in `accept`"));
     }
+    request.filter(|_| problems.is_empty()).ok_or_else(|| ApiError::from_problems(problems))
+}
 
-    fn records(&self, prefix: &str) -> Vec<Record> {
-        let accepted = self.accept.iter().map(|port| (port, ACCEPTED));
-        let all = accepted.chain(self.revoke.iter().map(|port| (port, REVOKED)));
-        all.map(|(port, decision)| (format!("{prefix}{port}"), Some(decision.into()))).collect()
-    }
+fn decision_records(decisions: &PortDecisions, prefix: &str) -> Vec<Record> {
+    let accepted = decisions.accept.iter().map(|port| (port, ACCEPTED));
+    let all = accepted.chain(decisions.revoke.iter().map(|port| (port, REVOKED)));
+    all.map(|(port, decision)| (format!("{prefix}{port}"), Some(decision.into()))).collect()
 }
 
 fn port_list(value: &Value) -> Result<BTreeSet<Port>, String> {
@@ -130,14 +93,14 @@ pub(crate) async fn accept_ports(
     _: NoQuery,
     JsonBody(body): JsonBody,
 ) -> Result<Response, ApiError> {
-    let decisions = PortDecisions::read(&body)?;
+    let decisions = read_decisions(&body)?;
     let (shards, (stamp, inventory)) = (api.shards(), load(&api, &id).await?);
     if let Some(port) = decisions.revoke.intersection(&inventory.expected).next() {
         let detail = format!("port {port} is in `expect`; remove it from the declaration of {id}");
         return Err(ApiError::new(Kind::Unprocessable, detail));
     }
     let prefix = inventory.decisions_prefix(&id);
-    let mut active = decisions.records(&prefix);
+    let mut active = decision_records(&decisions, &prefix);
     active.extend(make_room(shards, &prefix, &active)?);
     let before = accepted(shards, &id, &inventory);
     let after = &(&before | &decisions.accept) - &decisions.revoke;

@@ -1,5 +1,6 @@
 //! `GET …/resources/{id}`: reads one resource.
 
+use api_types::resources::ResourceView;
 use axum::{
     Json,
     http::{
@@ -21,7 +22,7 @@ use crate::{
     ping::url::BaseUrl,
     query::Query,
     state::ApiState,
-    view::ResourceView,
+    view::resource_view,
 };
 
 /// Reads one resource.
@@ -56,7 +57,7 @@ pub(crate) async fn get_resource(
         return Ok((StatusCode::NOT_MODIFIED, stamp, headers).into_response());
     }
     let ping_url = base.visible_ping_url(&api, &row.resource).await;
-    let view = ResourceView { ping_url, ..ResourceView::of(&row, api.kinds()) };
+    let view = ResourceView { ping_url, ..resource_view(&row, api.kinds()) };
     Ok((stamp, headers, Json(view)).into_response())
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use api_types::resources::metrics::SeriesView;
 use axum::{
     Json,
     response::{IntoResponse, Response},
@@ -9,8 +10,7 @@ use axum::{
 use history::{ITEM, PREFIX, QueryContext, was_selected};
 use model::{Millis, Resource, ResourceId};
 use promql::{QueryValue, Steps};
-use serde::Serialize;
-use utoipa::{IntoParams, ToSchema};
+use utoipa::IntoParams;
 
 use super::find;
 use crate::{
@@ -26,17 +26,6 @@ const HOUR: i64 = 3_600_000;
 const MAX_POINTS: i64 = 11_000;
 /// Without a step: the longest range that returns raw samples, and the number of points for longer ranges.
 const RAW: (i64, i64) = (24 * HOUR, 1_000);
-
-/// The metric history of a resource.
-#[derive(Debug, Serialize, ToSchema)]
-#[schema(as = ResourceSeries)]
-pub(crate) struct SeriesView {
-    /// Resource id.
-    resource_id: String,
-    /// Time series by metric, as pairs of Unix seconds and value.
-    #[schema(value_type = BTreeMap<String, Vec<Vec<f64>>>)]
-    series: BTreeMap<String, Vec<(serde_json::Number, f64)>>,
-}
 
 /// The requested time range.
 #[derive(Debug, Default, PartialEq, IntoParams)]

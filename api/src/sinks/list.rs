@@ -2,73 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use api_types::sinks::{SinkNodeView, SinkShardView, SinkView};
 use axum::{
     Json,
     response::{IntoResponse, Response},
 };
-use model::{NodeId, ShardId};
+use model::NodeId;
 use raft::{Shards, SinkHealth, SinkState, SinkStatus, SinkSurvey};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use crate::{access::RequestContext, error::ApiError, headers::Stamp, query::NoQuery};
-
-/// A destination for events.
-#[derive(Debug, PartialEq, Serialize, Deserialize, ToSchema)]
-#[schema(as = Sink)]
-pub struct SinkView {
-    /// Sink name.
-    pub name: String,
-    /// Sink kind, such as `file` or `pulsar`; null if no responding node runs the sink.
-    #[schema(required)]
-    pub kind: Option<String>,
-    /// Destination: a topic, or the path of a file on each node. Null if the nodes report different ones.
-    #[schema(required)]
-    pub place: Option<String>,
-    /// The worst state on any responding node: `ok`, `retrying` or `broken`. Null if none of them runs the sink.
-    #[schema(required)]
-    pub state: Option<String>,
-    /// Number of unacknowledged events in all shards.
-    pub lag_events: u64,
-    /// Acknowledged events per second on all nodes, averaged over the last minute.
-    pub events_per_second: f64,
-    /// The last error on a node with the worst state. It remains after the sink recovers.
-    #[schema(required)]
-    pub last_error: Option<String>,
-    /// State on each node that runs the sink or did not respond, sorted by name.
-    pub nodes: Vec<SinkNodeView>,
-    /// Progress in each shard.
-    pub shards: Vec<SinkShardView>,
-}
-
-/// The state of a sink on one node.
-#[derive(Debug, PartialEq, Serialize, Deserialize, ToSchema)]
-#[schema(as = SinkNode)]
-pub struct SinkNodeView {
-    /// The node's name.
-    pub node: String,
-    /// State on this node; null if the node did not respond.
-    #[schema(required)]
-    pub state: Option<String>,
-    /// Acknowledged events per second on this node, averaged over the last minute.
-    pub events_per_second: f64,
-    /// The last error, or the reason why the node did not respond.
-    #[schema(required)]
-    pub last_error: Option<String>,
-}
-
-/// A sink's progress in one shard.
-#[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = SinkShard)]
-pub struct SinkShardView {
-    /// Shard number.
-    #[schema(value_type = u32)]
-    pub shard: ShardId,
-    /// Everything up to this offset is acknowledged.
-    pub cursor_offset: u64,
-    /// The last offset that was written.
-    pub head_offset: u64,
-}
 
 /// Lists the sinks. A node that does not respond within a second is listed under each sink, with the error.
 #[utoipa::path(
@@ -102,73 +44,69 @@ fn merged(
         }
     }
     for (sink, on) in running {
-        let view = SinkView::running(&sink, on);
+        let view = running_sink_view(&sink, on);
         sinks.insert(sink, view);
     }
     for SinkStatus { sink, shard, cursor, head } in progress {
-        let view = sinks.entry(sink.clone()).or_insert_with(|| SinkView::new(&sink));
+        let view = sinks.entry(sink.clone()).or_insert_with(|| empty_sink_view(&sink));
         view.lag_events += head.saturating_sub(cursor);
         view.shards.push(SinkShardView { shard, cursor_offset: cursor, head_offset: head });
     }
     let unreachable: Vec<(String, String)> =
         survey.unreachable.into_iter().map(|(node, reason)| (name(node), reason)).collect();
-    sinks.into_values().map(|sink| sink.with_unreachable(&unreachable)).collect()
+    sinks.into_values().map(|sink| with_unreachable(sink, &unreachable)).collect()
 }
 
-impl SinkView {
-    fn new(name: &str) -> Self {
-        Self {
-            name: name.to_owned(),
-            kind: None,
-            place: None,
-            state: None,
-            lag_events: 0,
-            events_per_second: 0.0,
-            last_error: None,
-            nodes: Vec::new(),
-            shards: Vec::new(),
-        }
-    }
-
-    /// Aggregates the reports of the nodes that run a sink.
-    fn running(name: &str, on: Vec<(String, SinkHealth)>) -> Self {
-        let worst = on.iter().map(|(_, sink)| sink.state).max();
-        let place = on.first().map(|(_, sink)| sink.place.clone());
-        let place = place.filter(|place| on.iter().all(|(_, sink)| sink.place == *place));
-        let counts = on.iter().map(|(_, sink)| sink.last_minute);
-        let last_minute = counts.fold(0, u64::saturating_add);
-        let worst_of = on.iter().filter(|(_, sink)| Some(sink.state) == worst);
-        Self {
-            kind: on.first().map(|(_, sink)| sink.kind.clone()),
-            place,
-            state: worst.map(|state| state_name(state).to_owned()),
-            events_per_second: per_second(last_minute),
-            last_error: worst_of.into_iter().find_map(|(_, sink)| sink.last_error.clone()),
-            nodes: on.into_iter().map(|(node, sink)| SinkNodeView::of(node, sink)).collect(),
-            ..Self::new(name)
-        }
-    }
-
-    fn with_unreachable(mut self, unreachable: &[(String, String)]) -> Self {
-        self.nodes.extend(unreachable.iter().map(|(node, reason)| SinkNodeView {
-            node: node.clone(),
-            state: None,
-            events_per_second: 0.0,
-            last_error: Some(reason.clone()),
-        }));
-        self.nodes.sort_by(|a, b| a.node.cmp(&b.node));
-        self
+fn empty_sink_view(name: &str) -> SinkView {
+    SinkView {
+        name: name.to_owned(),
+        kind: None,
+        place: None,
+        state: None,
+        lag_events: 0,
+        events_per_second: 0.0,
+        last_error: None,
+        nodes: Vec::new(),
+        shards: Vec::new(),
     }
 }
 
-impl SinkNodeView {
-    fn of(node: String, sink: SinkHealth) -> Self {
-        Self {
-            node,
-            state: Some(state_name(sink.state).to_owned()),
-            events_per_second: per_second(sink.last_minute),
-            last_error: sink.last_error,
-        }
+/// Aggregates the reports of the nodes that run a sink.
+fn running_sink_view(name: &str, on: Vec<(String, SinkHealth)>) -> SinkView {
+    let worst = on.iter().map(|(_, sink)| sink.state).max();
+    let place = on.first().map(|(_, sink)| sink.place.clone());
+    let place = place.filter(|place| on.iter().all(|(_, sink)| sink.place == *place));
+    let counts = on.iter().map(|(_, sink)| sink.last_minute);
+    let last_minute = counts.fold(0, u64::saturating_add);
+    let worst_of = on.iter().filter(|(_, sink)| Some(sink.state) == worst);
+    SinkView {
+        kind: on.first().map(|(_, sink)| sink.kind.clone()),
+        place,
+        state: worst.map(|state| state_name(state).to_owned()),
+        events_per_second: per_second(last_minute),
+        last_error: worst_of.into_iter().find_map(|(_, sink)| sink.last_error.clone()),
+        nodes: on.into_iter().map(|(node, sink)| sink_node_view(node, sink)).collect(),
+        ..empty_sink_view(name)
+    }
+}
+
+fn with_unreachable(mut view: SinkView, unreachable: &[(String, String)]) -> SinkView {
+    view.nodes.extend(unreachable.iter().map(|(node, reason)| SinkNodeView {
+        node: node.clone(),
+        state: None,
+        events_per_second: 0.0,
+        last_error: Some(reason.clone()),
+    }));
+    view.nodes.sort_by(|a, b| a.node.cmp(&b.node));
+    view
+}
+
+fn sink_node_view(node: String, sink: SinkHealth) -> SinkNodeView {
+    SinkNodeView {
+        node,
+        state: Some(state_name(sink.state).to_owned()),
+        events_per_second: per_second(sink.last_minute),
+        last_error: sink.last_error,
     }
 }
 
@@ -189,6 +127,8 @@ fn per_second(count: u64) -> f64 {
 
 #[cfg(test)]
 mod tests {
+    use model::ShardId;
+
     use super::*;
 
     fn health(state: SinkState, last_error: Option<&str>, last_minute: u64) -> Vec<SinkHealth> {

@@ -1,5 +1,6 @@
 //! `POST /api/v1/sinks/{sink}/reset`: moves a sink's position.
 
+use api_types::{problem::ProblemView, sinks::SinkResetView};
 use axum::{
     Json,
     response::{IntoResponse, Response},
@@ -11,9 +12,7 @@ use model::{
     delivery::{Change, ResetTo},
 };
 use raft::{Reply, SinkChange};
-use serde::{Deserialize, Serialize};
 use serde_json::json;
-use utoipa::ToSchema;
 
 use crate::{
     access::{Object, RequestContext},
@@ -23,17 +22,6 @@ use crate::{
     query::Query,
     state::ApiState,
 };
-
-/// The new position of a sink in one shard.
-#[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = SinkReset)]
-pub struct SinkResetView {
-    /// Shard number.
-    #[schema(value_type = u32)]
-    pub shard: ShardId,
-    /// Events up to this offset count as acknowledged. Later ones are sent, or sent again.
-    pub cursor_offset: u64,
-}
 
 /// Moves a sink's position, to replay or skip events. Replayed events keep their ids.
 #[utoipa::path(
@@ -49,9 +37,9 @@ pub struct SinkResetView {
     responses(
         (status = 200, description = "The shards that changed", body = [SinkResetView]),
         (status = 404, description = "There is no such sink or shard",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
         (status = 409, description = "A sink of this kind cannot be reset",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn reset_sink(

@@ -1,14 +1,13 @@
 //! `/api/v1/sinks/{sink}/subscriptions`: manages the subscriptions of a sink's consumers.
 
+use api_types::{problem::ProblemView, sinks::SubscriptionView};
 use axum::{
     Json,
     http::StatusCode,
     response::{IntoResponse, Response},
 };
-use model::{WallTime, delivery::SubscribeFrom};
-use serde::{Deserialize, Serialize};
+use model::delivery::SubscribeFrom;
 use serde_json::json;
-use utoipa::ToSchema;
 
 use super::hook::{
     SubscriptionAction, SubscriptionCall, SubscriptionHookError, SubscriptionStatus,
@@ -22,24 +21,6 @@ use crate::{
     state::ApiState,
 };
 
-/// A subscription: a group of consumers and its progress.
-#[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = Subscription)]
-pub struct SubscriptionView {
-    /// Subscription name.
-    pub name: String,
-    /// Subscription type as the sink names it, such as `Failover`; null until a consumer has connected.
-    #[schema(required)]
-    pub kind: Option<String>,
-    /// Number of connected consumers.
-    pub consumers: u64,
-    /// Number of unacknowledged messages.
-    pub backlog: u64,
-    /// Time of the last acknowledgement.
-    #[schema(required, value_type = Option<String>, format = DateTime)]
-    pub last_acknowledged: Option<WallTime>,
-}
-
 /// Lists the subscriptions of a sink.
 #[utoipa::path(
     get, path = "/api/v1/sinks/{sink}/subscriptions", tag = "events",
@@ -49,9 +30,9 @@ pub struct SubscriptionView {
     responses(
         (status = 200, description = "The subscriptions, sorted by name", body = [SubscriptionView]),
         (status = 404, description = "This node runs no such sink",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
         (status = 409, description = "This kind of sink has no subscriptions",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn list_subscriptions(
@@ -60,7 +41,7 @@ pub(crate) async fn list_subscriptions(
     _: NoQuery,
 ) -> Result<Response, ApiError> {
     let found = call_hook(&api, sink, SubscriptionAction::List).await?;
-    let views: Vec<SubscriptionView> = found.into_iter().map(SubscriptionView::from).collect();
+    let views: Vec<SubscriptionView> = found.into_iter().map(subscription_view).collect();
     Ok((Stamp::local(api.local_revision()), Json(views)).into_response())
 }
 
@@ -78,9 +59,9 @@ pub(crate) async fn list_subscriptions(
     responses(
         (status = 204, description = "The subscription was created"),
         (status = 404, description = "This node runs no such sink",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
         (status = 409, description = "The subscription already exists",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn create_subscription(
@@ -108,9 +89,9 @@ pub(crate) async fn create_subscription(
     responses(
         (status = 204, description = "The position was moved"),
         (status = 404, description = "There is no such sink or subscription",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
         (status = 409, description = "The position cannot be moved in the current state",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn reset_subscription(
@@ -138,9 +119,9 @@ pub(crate) async fn reset_subscription(
     responses(
         (status = 204, description = "The subscription was deleted"),
         (status = 404, description = "There is no such sink or subscription",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
         (status = 409, description = "Consumers are connected",
-            body = crate::error::ProblemView, content_type = "application/problem+json"),
+            body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn delete_subscription(
@@ -176,9 +157,7 @@ async fn call_hook(
     })
 }
 
-impl From<SubscriptionStatus> for SubscriptionView {
-    fn from(status: SubscriptionStatus) -> Self {
-        let SubscriptionStatus { name, kind, consumers, backlog, last_acknowledged } = status;
-        Self { name, kind, consumers, backlog, last_acknowledged }
-    }
+fn subscription_view(status: SubscriptionStatus) -> SubscriptionView {
+    let SubscriptionStatus { name, kind, consumers, backlog, last_acknowledged } = status;
+    SubscriptionView { name, kind, consumers, backlog, last_acknowledged }
 }

@@ -3,6 +3,7 @@
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use alerts::Dispatcher;
+use api_types::situation::{Facts, Node, SituationView, Transition};
 use axum::body::Bytes;
 use model::{Millis, NodeId, Resource, event::Event};
 use raft::{NodeStanding, Shards};
@@ -15,7 +16,6 @@ use super::{
     causes::{self, IncidentIndex},
     map,
     refresh::{RefreshPolicy, RefreshedValue},
-    view::{Facts, Node, SituationView, Transition},
 };
 use crate::{
     access::AccessScope,

@@ -8,9 +8,8 @@ use std::{
 };
 
 use alerts::{Dispatcher, Incident};
+use api_types::situation::Cause;
 use model::{HealthStatus, Resource, ResourceId, WallTime};
-
-use super::view::Cause;
 
 const MAX_CAUSES: usize = 12;
 /// Minimum number of resources with the same problem to group as one cause.

@@ -2,9 +2,8 @@
 
 use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 
+use api_types::situation::{Cell, Counts, Mark};
 use model::{Resource, ResourceType};
-
-use super::view::{Cell, Counts, Mark};
 
 /// Individual resources are listed only up to this total. Ports are not listed and do not count towards it, because
 /// those of a few switches would outnumber everything else.

@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use api_types::status::StatusIncidentView;
 use futures_util::future::join_all;
 use jiff::{Timestamp, ToSpan, civil::Date, tz::TimeZone};
 use model::{
@@ -23,7 +24,7 @@ use super::{
     settings::Component,
     store,
     view::{
-        ComponentView, DayView, PageView, PlannedView, Status, StatusIncidentView, uptime_percent,
+        ComponentView, DayView, PageView, PlannedView, Status, incident_status, uptime_percent,
     },
 };
 use crate::{maintenance, state::ApiState};
@@ -73,7 +74,7 @@ impl Inputs {
             !components.iter().any(|one| incident.components.contains(&one.name))
         });
         let status = page_wide
-            .map(StatusIncidentView::status)
+            .map(incident_status)
             .fold(Status::combine(components.iter().map(|one| one.status)), Status::max);
         incidents.truncate(MAX_INCIDENTS);
         Ok(PageView {
@@ -162,7 +163,7 @@ impl Inputs {
         totals.iter().for_each(|day| sum += *day);
         ComponentView {
             name: name.clone(),
-            status: reported.map(StatusIncidentView::status).fold(measured, Status::max),
+            status: reported.map(incident_status).fold(measured, Status::max),
             down_since: down.map(|row| row.state.health_since).min(),
             uptime_percent: uptime_percent(&sum),
             days: days

@@ -1,10 +1,11 @@
 //! The page as one HTML document, without scripts or further requests. Links are relative, so any proxy prefix works.
 
+use api_types::status::StatusIncidentView;
 use model::WallTime;
 
 use super::{
     badge::colour,
-    view::{ComponentView, DayView, PageView, PlannedView, Status, StatusIncidentView, escape},
+    view::{ComponentView, DayView, PageView, PlannedView, Status, escape, incident_status},
 };
 
 const STYLE: &str = include_str!("page.css");
@@ -74,7 +75,7 @@ fn heading(title: &str, status: Status, label: &str) -> String {
 }
 
 fn incident(page: &PageView, incident: &StatusIncidentView) -> String {
-    let mut html = match incident.status() {
+    let mut html = match incident_status(incident) {
         _ if !incident.is_open() => heading(&incident.title, Status::Operational, "Resolved"),
         Status::Operational => heading(&incident.title, Status::Maintenance, "Notice"),
         status => heading(&incident.title, status, status.label()),
@@ -101,7 +102,7 @@ fn detected_outage(page: &PageView, component: &ComponentView) -> Option<String>
     let is_reported = page
         .incidents
         .iter()
-        .any(|one| one.status() != Status::Operational && one.components.contains(name));
+        .any(|one| incident_status(one) != Status::Operational && one.components.contains(name));
     let since = time(page, down_since.filter(|_| !is_reported)?);
     Some(format!(
         "{}<p class=\"muted\">Detected on {since}</p>",

@@ -1,93 +1,48 @@
 //! `/api/v1/status-pages`: lets operators publish, update and delete incidents.
 
+use api_types::{
+    problem::ProblemView,
+    status::{
+        IMPACTS, STATES, StatusIncidentView, StatusPageView, StatusUpdateRequest, StatusUpdateView,
+    },
+};
 use axum::{Json, http::StatusCode};
 use model::decode::{Fields, Problems};
 use raft::KvChange;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::task::yield_now;
-use utoipa::{ToSchema, openapi};
 
-use super::{
-    settings::MAX_COMPONENTS,
-    store,
-    view::{StatusIncidentView, StatusUpdateView},
-};
+use super::{settings::MAX_COMPONENTS, store};
 use crate::{
     access::{Object, RequestContext},
     body::JsonBody,
     dashboards::document::{one_of, text},
-    error::{ApiError, Kind, ProblemView},
+    error::{ApiError, Kind},
     path::{NamePath, TwoNames},
     query::NoQuery,
     state::ApiState,
 };
 
-const STATES: [&str; 4] = ["investigating", "identified", "monitoring", "resolved"];
-const IMPACTS: [&str; 3] = ["none", "degraded", "outage"];
 const MAX_UPDATES: usize = 100;
 
-/// A status page, for operators.
-#[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = StatusPage)]
-pub struct StatusPageView {
-    /// Name in the public URL, `/status/NAME`.
-    pub name: String,
-    /// Heading.
-    pub title: String,
-    /// Public names of the components.
-    pub components: Vec<String>,
-    /// Open incidents, then those resolved in the last 90 days.
-    pub incidents: Vec<StatusIncidentView>,
-    /// Likely mistakes in the configuration. They are not public.
-    pub warnings: Vec<String>,
-}
-
-/// A public update. Omitted fields keep their previous values.
-#[derive(ToSchema)]
-pub(crate) struct StatusUpdateRequest {
-    /// Plain text.
-    #[schema(max_length = 4_000)]
-    message: String,
-    /// Headline. Required for a new incident.
-    #[schema(max_length = 200)]
-    title: Option<String>,
-    #[schema(schema_with = states)]
-    state: Option<String>,
-    #[schema(schema_with = impacts)]
-    impact: Option<String>,
-    /// Public names of the affected components.
-    #[schema(max_items = 200)]
-    components: Option<Vec<String>>,
-}
-
-fn states() -> openapi::Object {
-    crate::view::one_of("Progress. Initially `investigating`", STATES.into_iter())
-}
-
-fn impacts() -> openapi::Object {
-    crate::view::one_of("Effect on the displayed status. Initially `degraded`", IMPACTS.into_iter())
-}
-
-impl StatusUpdateRequest {
-    fn read(body: &Value) -> Result<Self, ApiError> {
-        let problems = Problems::default();
-        let names = |value: &Value| {
-            let names = Vec::<String>::deserialize(value).ok();
-            names
-                .filter(|names| names.len() <= MAX_COMPONENTS)
-                .ok_or_else(|| format!("expected a list of at most {MAX_COMPONENTS} names"))
-        };
-        let read = |fields: &mut Fields<'_>| Self {
-            message: fields.required("message", text(4_000)).unwrap_or_default(),
-            title: fields.optional("title", text(200)),
-            state: fields.optional("state", one_of(&STATES)),
-            impact: fields.optional("impact", one_of(&IMPACTS)),
-            components: fields.optional("components", names),
-        };
-        let found = Fields::new(body, "", &problems).map(|fields| fields.decode_all(read));
-        found.filter(|_| problems.is_empty()).ok_or_else(|| ApiError::from_problems(problems))
-    }
+fn read_update(body: &Value) -> Result<StatusUpdateRequest, ApiError> {
+    let problems = Problems::default();
+    let names = |value: &Value| {
+        let names = Vec::<String>::deserialize(value).ok();
+        names
+            .filter(|names| names.len() <= MAX_COMPONENTS)
+            .ok_or_else(|| format!("expected a list of at most {MAX_COMPONENTS} names"))
+    };
+    let read = |fields: &mut Fields<'_>| StatusUpdateRequest {
+        message: fields.required("message", text(4_000)).unwrap_or_default(),
+        title: fields.optional("title", text(200)),
+        state: fields.optional("state", one_of(&STATES)),
+        impact: fields.optional("impact", one_of(&IMPACTS)),
+        components: fields.optional("components", names),
+    };
+    let found = Fields::new(body, "", &problems).map(|fields| fields.decode_all(read));
+    found.filter(|_| problems.is_empty()).ok_or_else(|| ApiError::from_problems(problems))
 }
 
 /// Lists the status pages of this node, with their public incidents.
@@ -138,7 +93,7 @@ pub(crate) async fn create_status_incident(
         components: Vec::new(),
         updates: Vec::new(),
     };
-    let incident = publish(&api, &page, blank, StatusUpdateRequest::read(&body)?).await?;
+    let incident = publish(&api, &page, blank, read_update(&body)?).await?;
     Ok((StatusCode::CREATED, Json(incident)))
 }
 
@@ -161,7 +116,7 @@ pub(crate) async fn update_status_incident(
     _: NoQuery,
     JsonBody(body): JsonBody,
 ) -> Result<Json<StatusIncidentView>, ApiError> {
-    let request = StatusUpdateRequest::read(&body)?;
+    let request = read_update(&body)?;
     api.shards().meta_barrier().await?;
     let before = store::find(api.shards(), &page, &id)?.incident;
     publish(&api, &page, before, request).await.map(Json)

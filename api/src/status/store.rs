@@ -5,11 +5,11 @@
 
 use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 
+use api_types::status::StatusIncidentView;
 use model::{Millis, WallTime};
 use raft::Shards;
 use uuid::Uuid;
 
-use super::view::StatusIncidentView;
 use crate::error::{ApiError, Kind};
 
 const PREFIX: &str = "status/";

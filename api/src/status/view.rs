@@ -1,9 +1,9 @@
 //! The public content of a status page.
 
+use api_types::status::StatusIncidentView;
 use jiff::{Timestamp, tz::TimeZone};
 use model::{HealthStatus, WallTime, uptime::UptimeTotals};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use serde::Serialize;
 
 /// The status of a component or a page, from best to worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -100,53 +100,12 @@ pub(super) struct PlannedView {
     pub(super) components: Vec<String>,
 }
 
-/// An incident that an operator has published on a status page.
-#[derive(Clone, Serialize, Deserialize, ToSchema)]
-#[schema(as = StatusIncident)]
-pub struct StatusIncidentView {
-    /// Random id, unrelated to the incidents of alerting.
-    pub id: String,
-    /// Headline.
-    pub title: String,
-    /// State of the latest update.
-    pub state: String,
-    /// `none`, `degraded` or `outage`.
-    pub impact: String,
-    /// Public names of the affected components.
-    pub components: Vec<String>,
-    /// The updates, newest first.
-    pub updates: Vec<StatusUpdateView>,
-}
-
-/// One update of a public incident.
-#[derive(Clone, Serialize, Deserialize, ToSchema)]
-#[schema(as = StatusUpdate)]
-pub struct StatusUpdateView {
-    /// Time of publication.
-    #[schema(value_type = String, format = DateTime)]
-    pub at: WallTime,
-    /// `investigating`, `identified`, `monitoring` or `resolved`.
-    pub state: String,
-    /// Plain text.
-    pub message: String,
-}
-
-impl StatusIncidentView {
-    pub(super) fn is_open(&self) -> bool {
-        self.state != "resolved"
-    }
-
-    pub(super) fn updated_at(&self) -> WallTime {
-        self.updates.first().map_or(WallTime(0), |update| update.at)
-    }
-
-    /// Returns the best status that the affected components can have.
-    pub(super) fn status(&self) -> Status {
-        match &*self.impact {
-            "outage" if self.is_open() => Status::Outage,
-            "degraded" if self.is_open() => Status::Degraded,
-            _ => Status::Operational,
-        }
+/// Returns the best status that the affected components can have.
+pub(super) fn incident_status(incident: &StatusIncidentView) -> Status {
+    match &*incident.impact {
+        "outage" if incident.is_open() => Status::Outage,
+        "degraded" if incident.is_open() => Status::Degraded,
+        _ => Status::Operational,
     }
 }
 

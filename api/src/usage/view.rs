@@ -2,12 +2,11 @@
 
 use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
 
+use api_types::usage::{UsageRowView, UsageView};
 use axum::Json;
 use futures_util::future::join_all;
 use model::NodeId;
 use raft::NodeStanding;
-use serde::Serialize;
-use utoipa::ToSchema;
 
 use super::{
     CALL,
@@ -21,43 +20,6 @@ use crate::{
 };
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// API calls in the last hour. A node counts only since it started.
-#[derive(Serialize, ToSchema)]
-#[schema(as = ApiUsage)]
-pub(crate) struct UsageView {
-    /// The rows with the most calls, in descending order.
-    items: Vec<UsageRowView>,
-    /// Number of rows before `limit` is applied.
-    total_items: usize,
-    /// Names of the nodes that did not respond. Their calls are not included.
-    missing_nodes: Vec<String>,
-}
-
-/// The calls of one caller, of one route, or of one caller to one route.
-#[derive(Serialize, ToSchema)]
-#[schema(as = ApiUsageRow)]
-pub(crate) struct UsageRowView {
-    /// `token`, `user`, `local`, `anonymous`, or `other` for callers beyond a node's 2,000 rows. Null with `by=route`.
-    #[schema(required)]
-    caller_kind: Option<String>,
-    /// Name of the token or user; empty if there is none. Null with `by=route`.
-    #[schema(required)]
-    caller: Option<String>,
-    /// An HTTP method and path template, `gRPC` and a method, or `WebSocket /graphql`. Null with `by=caller`.
-    #[schema(required)]
-    route: Option<String>,
-    /// Number of calls.
-    calls: u64,
-    /// Number of calls with an HTTP status of 400 or above, a gRPC error or a GraphQL error.
-    errors: u64,
-    /// Mean latency. Null if all calls were gRPC streams or GraphQL subscriptions.
-    #[schema(required)]
-    mean_seconds: Option<f64>,
-    /// Highest latency.
-    #[schema(required)]
-    max_seconds: Option<f64>,
-}
 
 /// The caller and the route of a row, unless the row sums over them.
 type Group = (Option<(CallerKind, String)>, Option<String>);
@@ -85,7 +47,7 @@ pub(crate) async fn get_usage(
         groups.entry(group).or_default().add(&counts);
     }
     let total_items = groups.len();
-    let mut items: Vec<_> = groups.into_iter().map(UsageRowView::of).collect();
+    let mut items: Vec<_> = groups.into_iter().map(usage_row_view).collect();
     items.sort_by_key(|row| Reverse(row.calls));
     items.truncate(limit);
     Ok(Json(UsageView { items, total_items, missing_nodes }))
@@ -122,18 +84,16 @@ async fn rows_of(api: &ApiState, node: NodeId) -> Option<Vec<(Key, Counts)>> {
     serde_json::from_slice(&call.await.ok()?).ok()
 }
 
-impl UsageRowView {
-    fn of(((caller, route), counts): (Group, Counts)) -> Self {
-        let (kind, caller) = caller.unzip();
-        let is_timed = counts.timed > 0;
-        Self {
-            caller_kind: kind.map(|kind| kind.as_str().to_owned()),
-            caller,
-            route,
-            calls: counts.calls,
-            errors: counts.errors,
-            mean_seconds: is_timed.then(|| counts.total_seconds / counts.timed as f64),
-            max_seconds: is_timed.then_some(counts.max_seconds),
-        }
+fn usage_row_view(((caller, route), counts): (Group, Counts)) -> UsageRowView {
+    let (kind, caller) = caller.unzip();
+    let is_timed = counts.timed > 0;
+    UsageRowView {
+        caller_kind: kind.map(|kind| kind.as_str().to_owned()),
+        caller,
+        route,
+        calls: counts.calls,
+        errors: counts.errors,
+        mean_seconds: is_timed.then(|| counts.total_seconds / counts.timed as f64),
+        max_seconds: is_timed.then_some(counts.max_seconds),
     }
 }

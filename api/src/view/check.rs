@@ -1,15 +1,8 @@
 //! Checks in responses, and their OpenAPI schemas. Those derive from the configuration schema, which defines every key.
 
+use api_types::schema::EXTENSIBLE_ENUM;
 use model::{check::CheckSpec, kind::Kinds};
 use serde_json::{Map, Value, json};
-use utoipa::ToSchema;
-
-use super::names::EXTENSIBLE_ENUM;
-
-/// The check: an object with a single key, the check kind. Its schema comes from [`schemas`].
-#[derive(ToSchema)]
-#[expect(dead_code, reason = "only provides the schema's name")]
-pub(crate) struct Check(Value);
 
 /// Returns a check without its secrets. Clients of 0.2.0 require a `ttl` in every push check, so one with a `schedule`
 /// shows the longest time between its reports.

@@ -7,7 +7,7 @@ use raft::Row;
 use serde::{Serialize, Serializer, ser::SerializeMap};
 use serde_json::Value;
 
-use super::ResourceView;
+use super::resource_view;
 
 /// Fields that change only with a declaration or a transition.
 const STABLE_FIELDS: [&str; 25] = [
@@ -82,7 +82,7 @@ impl Fields {
     }
 }
 
-/// The selected fields of a [`ResourceView`].
+/// The selected fields of a resource.
 pub(crate) struct PartView<'a> {
     fields: &'a Fields,
     row: &'a Row,
@@ -112,7 +112,7 @@ impl Serialize for PartView<'_> {
                 "health_since" => map.serialize_entry(name, &state.health_since),
                 "reason" => map.serialize_entry(name, &state.health.reason()),
                 _ => whole
-                    .get_or_init(|| serde_json::json!(ResourceView::of(self.row, self.kinds)))
+                    .get_or_init(|| serde_json::json!(resource_view(self.row, self.kinds)))
                     .get(name)
                     .map_or(Ok(()), |value| map.serialize_entry(name, value)),
             }?;
@@ -125,6 +125,7 @@ impl Serialize for PartView<'_> {
 mod tests {
     use std::collections::BTreeSet;
 
+    use api_types::resources::ResourceView;
     use utoipa::PartialSchema;
 
     use super::*;

@@ -5,7 +5,6 @@ use model::{HealthStatus, Kinds, Millis, cursor::Cursor};
 use raft::{Change, Row};
 use serde::Serialize;
 use serde_json::json;
-use utoipa::ToSchema;
 
 use super::{
     encoder::{EndReason, TOKEN_INVALID, TOO_SLOW, WatchEncoder},
@@ -13,26 +12,7 @@ use super::{
     recent::SharedChange,
     select::Kind,
 };
-use crate::view::{Fields, ResourceView};
-
-/// The fields of a server-sent event in a watch.
-#[derive(ToSchema)]
-#[schema(as = WatchEvent)]
-#[expect(dead_code, reason = "describes what this file writes")]
-pub(super) struct WatchEvent {
-    /// Event type.
-    #[schema(
-        pattern = "^(snapshot|synced|declared|updated|transition|removed|bookmark|overflow)$"
-    )]
-    event: String,
-    /// Cursor for the position after this event; absent on `snapshot` events.
-    #[schema(format = "bellwether-cursor", nullable = false)]
-    id: Option<String>,
-    /// JSON payload. For changes it is a resource, with `previous_status` for a `transition`. For `synced` and
-    /// `bookmark` it has `cursor` and `age_ms`: how stale the stream may be, that is, the time since the node was last
-    /// up to date with a majority of every shard. While the age exceeds 15 s, it is also sent every 15 s.
-    data: String,
-}
+use crate::view::{Fields, resource_view};
 
 #[derive(Serialize)]
 struct ChangeView<R> {
@@ -104,7 +84,7 @@ impl WatchEncoder for SseEncoder {
             Some(field_filter) => {
                 encode(Kind::Snapshot, None, &field_filter.fields.of(row, self.kinds))
             }
-            None => encode(Kind::Snapshot, None, &ResourceView::of(row, self.kinds)),
+            None => encode(Kind::Snapshot, None, &resource_view(row, self.kinds)),
         };
         self.push(&frame, &[]);
     }
@@ -153,7 +133,7 @@ impl WatchEncoder for SseEncoder {
 
 /// Encodes the data of a change, which all watches share. Each watch prepends its own [`head`].
 pub(super) fn data(kind: Kind, change: &Change, kinds: Kinds) -> Bytes {
-    let view = ChangeView::of(kind, change, ResourceView::of(&change.row, kinds));
+    let view = ChangeView::of(kind, change, resource_view(&change.row, kinds));
     let mut written = String::new();
     push_data(&mut written, &view);
     written.into()

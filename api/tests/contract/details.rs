@@ -2,7 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use bellwether_api::{DetailsHook, Hooks, response::DetailsView};
+use api_types::response::DetailsView;
+use bellwether_api::{DetailsHook, Hooks};
 use model::{
     Metrics, Outcome, WallTime,
     details::{Details, Table},
@@ -97,7 +98,7 @@ async fn old_details_are_returned_with_their_time_and_marked_as_outdated() {
         "facts": [{"title": "Version", "value": "17.2"}], "notes": ["a query failed"],
         "tables": [{"name": "statements", "title": "Top", "columns": columns, "rows": [[1.5, "SELECT $1", null]]}]});
     assert_eq!(sent, expected);
-    assert_eq!(json!(bellwether_api::response::decode::<DetailsView>(&sent).unwrap()), sent);
+    assert_eq!(json!(api_types::response::decode::<DetailsView>(&sent).unwrap()), sent);
 }
 
 #[tokio::test(flavor = "multi_thread")]

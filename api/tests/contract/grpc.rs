@@ -7,15 +7,13 @@ mod watch;
 
 use std::{net::SocketAddr, time::Duration};
 
-use bellwether_api::{
-    Hooks, Limits, serve_grpc,
-    v1::{
-        self, cluster_service_client::ClusterServiceClient,
-        coverage_service_client::CoverageServiceClient,
-        maintenance_service_client::MaintenanceServiceClient,
-        resource_service_client::ResourceServiceClient, source_service_client::SourceServiceClient,
-    },
+use api_types::v1::{
+    self, cluster_service_client::ClusterServiceClient,
+    coverage_service_client::CoverageServiceClient,
+    maintenance_service_client::MaintenanceServiceClient,
+    resource_service_client::ResourceServiceClient, source_service_client::SourceServiceClient,
 };
+use bellwether_api::{Hooks, Limits, serve_grpc};
 use serde_json::{Map, Value, json};
 use tokio::{net::TcpListener, task::JoinHandle};
 use tokio_util::sync::CancellationToken;

@@ -1,13 +1,11 @@
 //! Tests of host name validation, which protects against DNS rebinding.
 
+use api_types::v1::{ListResourcesRequest, resource_service_client::ResourceServiceClient};
 use axum::{
     body::Body,
     http::{Request, Version},
 };
-use bellwether_api::{
-    Hooks, Hosts, serve_grpc,
-    v1::{ListResourcesRequest, resource_service_client::ResourceServiceClient},
-};
+use bellwether_api::{Hooks, Hosts, serve_grpc};
 use serde_json::json;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;

@@ -1,6 +1,6 @@
 //! Tests that the response types decode responses from this version and from older and newer ones.
 
-use bellwether_api::{BootstrappedCluster, response::*};
+use api_types::response::*;
 use model::{Millis, NodeId, WallTime};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};

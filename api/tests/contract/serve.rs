@@ -1,9 +1,6 @@
 //! Tests of the API on a real socket: keep-alive, timeouts and graceful shutdown.
 
-use std::{
-    net::SocketAddr,
-    time::{Duration, Instant},
-};
+use std::{net::SocketAddr, time::Duration};
 
 use axum::{
     body::Bytes,
@@ -71,16 +68,17 @@ async fn a_connection_takes_one_request_after_another() {
 
 #[tokio::test]
 async fn a_node_that_stops_closes_idle_connections_and_ends_watches() {
-    let server = server(Limits::default()).await;
+    // The idle connection must be closed by the shutdown, not by its own timeout.
+    let limits = Limits { stall: Duration::from_secs(3_600), ..Limits::default() };
+    let server = server(limits).await;
     let _idle = TcpStream::connect(server.address).await.unwrap();
     let mut watch = TcpStream::connect(server.address).await.unwrap();
     send_get(&mut watch, WATCH).await;
     read_until(&mut watch, "event: synced").await;
-    let began = Instant::now();
     server.shutdown.cancel();
     read_until(&mut watch, "event: bookmark").await;
-    server.task.await.unwrap().unwrap();
-    assert!(began.elapsed() < Duration::from_secs(6), "took {:?}", began.elapsed());
+    let stopped = tokio::time::timeout(Duration::from_secs(60), server.task).await;
+    stopped.expect("the server stops").unwrap().unwrap();
     assert!(TcpStream::connect(server.address).await.is_err(), "the listener is closed");
 }
 

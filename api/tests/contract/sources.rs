@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use bellwether_api::{DeclarationContext, Hooks, v1};
+use api_types::v1;
+use bellwether_api::{DeclarationContext, Hooks};
 use model::{
     Millis, Owner, ResourceId, ResourceSpec, ResourceType, WallTime,
     kind::{Check, FileContent, Key, Metric, ValueType},

@@ -2,8 +2,8 @@
 
 use std::{io, sync::Arc, task::Poll};
 
+use api_types::v1;
 use axum::body::{Body, Bytes};
-use bellwether_api::v1;
 use futures_util::stream;
 use serde_json::{Value, json};
 use tokio::sync::Notify;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use api::v1::{self, resource_service_client::ResourceServiceClient};
+use api_types::v1::{self, resource_service_client::ResourceServiceClient};
 use bellwether_tests::{
     Cluster, Config, Node,
     cluster::{self, status},

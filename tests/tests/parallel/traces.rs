@@ -8,7 +8,7 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use api::v1::{self, resource_service_client::ResourceServiceClient};
+use api_types::v1::{self, resource_service_client::ResourceServiceClient};
 use bellwether_tests::{
     Client, Config, Method, Node, eventually,
     ports::free_port,

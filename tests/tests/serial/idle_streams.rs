@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use api::v1::{self, resource_service_client::ResourceServiceClient};
+use api_types::v1::{self, resource_service_client::ResourceServiceClient};
 use bellwether_tests::{Config, Node, control::note, eventually, ports::free_port, process};
 use futures_util::{StreamExt, stream};
 use tokio::task::JoinSet;

@@ -5,13 +5,14 @@ use std::{
     collections::{BTreeMap, HashSet},
 };
 
+use api_types::causes::RecordedChangeView;
 use model::{
     HealthStatus, Resource, ResourceType, WallTime,
     event::{Event, EventKind},
 };
 use raft::{ConfigVersion, MaintenanceView};
 
-use super::{super::topology::Topology, Period, view::RecordedChangeView};
+use super::{super::topology::Topology, Period};
 
 const MAX_CHANGES: usize = 50;
 

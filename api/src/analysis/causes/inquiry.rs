@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 
 use analysis::HOUR;
+use api_types::causes::CausesView;
 use history::QueryContext;
 use model::{WallTime, event::Event};
 use raft::{ConfigVersion, MaintenanceView};
@@ -17,7 +18,6 @@ use super::{
     subject,
     suspects::Candidates,
     versions,
-    view::CausesView,
 };
 use crate::{error::ApiError, state::ApiState};
 

@@ -3,11 +3,9 @@
 use std::{cmp::Reverse, collections::BTreeSet, sync::Arc};
 
 use alerts::{HEALTH_ALERT_NAME, Incident, NAME};
+use api_types::causes::{CausesView, SimilarIncidentView};
 
-use super::{
-    Period, Subject,
-    view::{CausesView, SimilarIncidentView},
-};
+use super::{Period, Subject};
 use crate::{error::ApiError, state::ApiState};
 
 const MAX_SIMILAR: usize = 5;

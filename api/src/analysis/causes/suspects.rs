@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use analysis::causes::{Component, Metric, Suspect, Symptom, describe_path, rank};
+use api_types::causes::SuspectView;
 use model::{
     HealthStatus, Resource, WallTime,
     event::{Event, EventKind},
@@ -13,7 +14,6 @@ use super::{
     Period,
     series::{MAX_RESOURCES, Reader},
     subject::dependencies,
-    view::SuspectView,
 };
 
 const MAX_SUSPECTS: usize = 3;

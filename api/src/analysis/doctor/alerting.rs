@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Instant};
 
 use alerts::{Dispatcher, NAME};
+use api_types::doctor::DoctorCheckView;
 use model::Millis;
 use pager::{Pager, Settings};
 
@@ -11,7 +12,6 @@ use super::{
     check::{Check, Outcome, fix},
     routes::{Routes, delivering},
     time_limit,
-    view::DoctorCheckView,
 };
 use crate::{alerting::pager, error::ApiError, state::ApiState};
 

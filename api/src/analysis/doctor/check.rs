@@ -1,8 +1,7 @@
 //! Turns what a check found into its part of the report.
 
+use api_types::doctor::{DoctorCheckView, DoctorExampleView, DoctorFixView};
 use model::ResourceId;
-
-use super::view::{DoctorCheckView, DoctorExampleView, DoctorFixView};
 
 pub(super) const NOT_EXAMINED: &str = "not_examined";
 pub(super) const TIMED_OUT: &str = "the time limit was reached";

@@ -3,15 +3,13 @@
 use std::sync::Arc;
 
 use alerts::human_duration;
+use api_types::doctor::DoctorCheckView;
 use history::QueryContext;
 use model::{HealthStatus, Millis, Resource, ResourceId, WallTime};
 use raft::Shards;
 use serde_json::json;
 
-use super::{
-    check::{Check, Outcome, fix},
-    view::DoctorCheckView,
-};
+use super::check::{Check, Outcome, fix};
 use crate::{
     backup::last_backup,
     dependencies::listeners::{self, ListeningService},

@@ -1,9 +1,8 @@
 //! Reports nodes whose own files differ, so that a failover would change the cluster's behaviour.
 
-use super::{
-    check::{Check, Outcome, fix},
-    view::DoctorCheckView,
-};
+use api_types::doctor::DoctorCheckView;
+
+use super::check::{Check, Outcome, fix};
 use crate::ConfigDrift;
 
 const DRIFT: Check = Check {

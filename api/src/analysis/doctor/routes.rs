@@ -4,13 +4,11 @@ use std::{sync::Arc, time::Instant};
 
 use ::analysis::rightsizing::quote;
 use alerts::{Labels, Matchers, Route, Silence};
+use api_types::doctor::DoctorFixView;
 use model::{HealthStatus, Millis, Resource, WallTime, maintenance::Maintenance};
 use pager::Settings;
 
-use super::{
-    check::{Outcome, TIMED_OUT, fix},
-    view::DoctorFixView,
-};
+use super::check::{Outcome, TIMED_OUT, fix};
 
 const HOUR: Millis = Millis::from_secs(3_600);
 /// Muting for longer than this many hours is more likely forgotten than planned.

@@ -1,16 +1,12 @@
 //! Presents the findings of `GET /api/v1/cost/waste` as recommendations.
 
+use api_types::{
+    cost::{BillView, WasteListView, WasteView},
+    recommendations::RecommendationView,
+};
 use model::cost::{CostQuery, MAX_ROWS};
 
-use super::view::RecommendationView;
-use crate::{
-    access::Caller,
-    cost::{
-        query_sources,
-        view::{BillView, WasteListView, WasteView},
-    },
-    state::ApiState,
-};
+use crate::{access::Caller, cost::query_sources, state::ApiState};
 
 const DAYS_PER_MONTH: f64 = 30.0;
 

@@ -7,6 +7,7 @@ mod breaker;
 
 use std::{collections::BTreeMap, time::Duration};
 
+use api_types::v1::{self, push_observations_request::Outcome};
 use futures_util::{FutureExt, Stream, StreamExt, future::pending, stream};
 use model::ShardId;
 use prost::Message as _;
@@ -17,10 +18,7 @@ use tonic::{Status, Streaming, metadata::MetadataValue};
 
 use crate::{
     error::{ApiError, Kind},
-    grpc::{
-        convert,
-        v1::{self, push_observations_request::Outcome},
-    },
+    grpc::convert,
     resources,
     state::ApiState,
     watch::TOKEN_INVALID,

@@ -12,25 +12,25 @@ use std::{
     vec,
 };
 
+use api_types::v1::WatchMessage;
 use futures_util::{Stream, stream::BoxStream};
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;
 use tonic::Status;
 
-use super::Message;
 use crate::{
     error::{ApiError, Kind},
     watch::TOO_SLOW,
 };
 
-type Chunk = Vec<Result<Message, Status>>;
+type Chunk = Vec<Result<WatchMessage, Status>>;
 
 /// A watch stream with a stall watchdog.
 pub(in crate::grpc) struct StallGuardedStream {
     source: Arc<Mutex<Source>>,
     /// Remaining messages of the last chunk.
-    rest: vec::IntoIter<Result<Message, Status>>,
+    rest: vec::IntoIter<Result<WatchMessage, Status>>,
     _watchdog: AbortOnDropHandle<()>,
 }
 
@@ -58,7 +58,7 @@ impl StallGuardedStream {
 }
 
 impl Stream for StallGuardedStream {
-    type Item = Result<Message, Status>;
+    type Item = Result<WatchMessage, Status>;
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         loop {

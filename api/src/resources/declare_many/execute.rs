@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use api_types::resources::ResourceChange;
 use futures_util::{StreamExt, stream};
 use model::{ResourceId, ResourceSpec, decode::Problem};
 use raft::{Committed, Precondition, ProposeError, Registration, Rejection, Removal, Reply};
@@ -12,7 +13,6 @@ use crate::{
     error::{ApiError, Kind, rejection_error},
     resources::write::{OWNER, audited, unexpected},
     state::ApiState,
-    view::ResourceChange,
 };
 
 /// Maximum number of concurrent writes.

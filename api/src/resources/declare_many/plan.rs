@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use api_types::resources::{ResourceChange, declaration::DeclaredOneView};
 use model::{
     ResourceId, ResourceSpec,
     decode::{Problem, Problems, child},
@@ -10,7 +11,7 @@ use model::{
 use raft::{Consistency, Filter, ListQuery, Row};
 use serde_json::{Map, Value, json};
 
-use super::{BulkOptions, DeclaredOneView};
+use super::BulkOptions;
 use crate::{
     error::{ApiError, Kind},
     resources::{
@@ -20,7 +21,6 @@ use crate::{
         write::OWNER,
     },
     state::ApiState,
-    view::ResourceChange,
 };
 
 /// The label that names the set of a resource.

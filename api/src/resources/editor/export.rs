@@ -3,6 +3,7 @@
 //! Invariant: secrets are redacted as in every other response.
 
 use ::config::yaml::to_yaml;
+use api_types::resources::{declaration::Declaration, editor::ExportedDeclaration};
 use axum::{
     Json,
     http::header::ETAG,
@@ -14,38 +15,18 @@ use model::{
     spec::{Origin, SpecDecoder},
 };
 use raft::Consistency;
-use serde::Serialize;
 use serde_json::{Map, Value, json};
-use utoipa::ToSchema;
 
 use super::read_draft;
 use crate::{
-    access::RequestContext,
-    body::JsonBody,
-    error::ApiError,
-    headers::EntityTag,
-    path::ResourcePath,
-    query::NoQuery,
-    resources::{declaration::Declaration, find},
-    state::ApiState,
+    access::RequestContext, body::JsonBody, error::ApiError, headers::EntityTag,
+    path::ResourcePath, query::NoQuery, resources::find, state::ApiState,
 };
 
 /// Keys whose defaults follow from other keys. They are omitted if possible, so that they follow an edit of those.
 const DERIVED: [&str; 6] = ["id", "stale_after", "timeout", "interval", "failures", "successes"];
 /// The keys that come first in YAML.
 const LEADING: [&str; 4] = ["type", "name", "id", "check"];
-
-/// A declaration without the keys that have their default value.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct ExportedDeclaration {
-    /// Resource id.
-    id: String,
-    /// The declaration, with secrets redacted.
-    #[schema(value_type = std::collections::BTreeMap<String, Value>)]
-    declaration: Map<String, Value>,
-    /// The same as a configuration file.
-    yaml: String,
-}
 
 /// Returns the declaration of a resource, for editing it or for a configuration file.
 #[utoipa::path(

@@ -1,37 +1,12 @@
 //! `POST /api/v1/checks/guess`: proposes a declaration for a pasted URL or address.
 
+use api_types::resources::editor::{CheckGuess, GuessRequest};
 use axum::Json;
 use model::decode::{Fields, Problems};
-use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use utoipa::ToSchema;
 
 use super::scope_labels;
 use crate::{access::RequestContext, body::JsonBody, error::ApiError, query::NoQuery};
-
-/// Text that names something to monitor.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct GuessRequest {
-    /// A URL, a host name, an IP address or `host:port`.
-    #[schema(min_length = 1, max_length = 2000, examples("shop.example"))]
-    target: String,
-}
-
-/// A proposed resource.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct CheckGuess {
-    /// The declaration. Its check can still be missing a required key, such as the `user` of a database.
-    #[schema(value_type = std::collections::BTreeMap<String, Value>)]
-    declaration: Value,
-    /// The host in ASCII, with an IPv6 address in brackets.
-    host: String,
-    /// The port; null if the target has none.
-    #[schema(required)]
-    port: Option<u16>,
-    /// True if the target had a password. It is discarded: a check names an entry of `secrets` instead.
-    password_removed: bool,
-}
 
 /// Guesses the check for a URL or address, without connecting to it.
 #[utoipa::path(

@@ -4,14 +4,13 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use api_types::resources::{declaration::Declaration, editor::CheckTest};
 use axum::Json;
 use futures_util::future::BoxFuture;
 use model::{HealthStatus, Metrics, Millis, Outcome, Policy, ResourceSpec, outcome::Severity};
 use raft::{Consistency, Rejection};
-use serde::Serialize;
 use serde_json::Value;
 use tokio::time::Instant;
-use utoipa::ToSchema;
 
 use super::read_draft;
 use crate::{
@@ -21,30 +20,16 @@ use crate::{
     query::NoQuery,
     resources::{
         agent_scope::{AGENT_KIND, check_agent_scope},
-        declaration::Declaration,
         preserve::previous_check,
         write::OWNER,
     },
     state::ApiState,
-    view::health_status_schema,
 };
 
 /// Runs a check once, with the restrictions of the API. The error is the reason why the monitor could not run it.
 pub type TestCheckHook = Arc<
     dyn Fn(ResourceSpec) -> BoxFuture<'static, Result<(Outcome, Metrics), String>> + Send + Sync,
 >;
-
-/// The result of one run of a check.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct CheckTest {
-    /// The health that this result leads to if it persists. UNKNOWN if the monitor could not run the check.
-    #[schema(schema_with = health_status_schema)]
-    health_status: HealthStatus,
-    /// The reason for the health status; may be empty.
-    reason: String,
-    /// The measurements.
-    metrics: BTreeMap<String, f64>,
-}
 
 /// Runs the check of a declaration once, for at most 8 seconds, without saving it.
 #[utoipa::path(

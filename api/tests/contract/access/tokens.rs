@@ -1,6 +1,6 @@
 //! Tests of invalid, revoked and expired tokens.
 
-use bellwether_api::v1::{self, push_observations_request::Outcome};
+use api_types::v1::{self, push_observations_request::Outcome};
 use futures_util::{StreamExt, stream};
 use serde_json::json;
 use tower::ServiceExt;

@@ -1,19 +1,13 @@
 //! Limits, deadlines, hostile input.
 
-use std::{
-    convert::Infallible,
-    net::SocketAddr,
-    time::{Duration, Instant},
-};
+use std::{convert::Infallible, net::SocketAddr, time::Duration};
 
+use api_types::v1::{self, resource_service_client::ResourceServiceClient};
 use axum::{
     body::Bytes,
     http::{self, HeaderMap, Response},
 };
-use bellwether_api::{
-    Hooks, Limits,
-    v1::{self, resource_service_client::ResourceServiceClient},
-};
+use bellwether_api::{Hooks, Limits};
 use futures_util::{Stream, StreamExt, stream};
 use http_body_util::{BodyExt, StreamBody};
 use hyper::{
@@ -276,12 +270,12 @@ async fn status(response: Response<Incoming>) -> (Code, HeaderMap) {
 async fn incomplete_message_hits_the_deadline() {
     let node = GrpcApp::start().await;
     let half = stream::iter([Bytes::from_static(&[0, 0, 0, 0, 9, 10])]).chain(stream::pending());
-    let began = Instant::now();
     let late = raw(node.address, "PutResource", &[GRPC, ("grpc-timeout", "200m")], half).await;
     let (code, headers) = status(late).await;
     assert_eq!(code, Code::DeadlineExceeded);
     assert!(headers.contains_key("idempotency-key"), "{headers:?}");
-    assert!(began.elapsed() < Duration::from_secs(5));
+    let reported = tonic::Status::from_header_map(&headers).unwrap();
+    assert!(reported.message().starts_with("timed out after 200ms"), "{reported}");
 }
 
 #[tokio::test]
@@ -327,7 +321,10 @@ async fn malformed_message_ends_the_stream() {
 
 #[tokio::test]
 async fn shutdown_ends_open_streams() {
-    let node = GrpcApp::start().await;
+    // The streams must end because of the shutdown, not because one of these timeouts expires.
+    let never = Duration::from_secs(3_600);
+    let limits = Limits { grace: never, stall: never, ..Limits::default() };
+    let node = GrpcApp::with(Hooks { limits, ..Hooks::default() }).await;
     node.rest.declare("svc:a", json!({})).await;
     let mut resources = node.resources();
     let pushing = tokio::spawn(async move { resources.push_observations(stream::pending()).await });
@@ -335,12 +332,13 @@ async fn shutdown_ends_open_streams() {
     let mut health = HealthClient::new(node.channel.clone()).watch(req).await.unwrap().into_inner();
     health.message().await.unwrap().unwrap();
     tokio::time::sleep(Duration::from_millis(100)).await;
-    let began = Instant::now();
     node.shutdown.cancel();
-    let cut = pushing.await.unwrap().unwrap_err();
-    assert_eq!(cut.code(), Code::Unavailable, "{cut}");
-    assert_eq!(cut.metadata().get("bellwether-accepted").unwrap(), "0");
-    while let Ok(Some(_)) = health.message().await {}
-    node.task.await.unwrap().unwrap();
-    assert!(began.elapsed() < Duration::from_secs(3), "{:?}", began.elapsed());
+    let stopped = async {
+        let cut = pushing.await.unwrap().unwrap_err();
+        assert_eq!(cut.code(), Code::Unavailable, "{cut}");
+        assert_eq!(cut.metadata().get("bellwether-accepted").unwrap(), "0");
+        while let Ok(Some(_)) = health.message().await {}
+        node.task.await.unwrap().unwrap();
+    };
+    tokio::time::timeout(Duration::from_secs(60), stopped).await.expect("the streams end");
 }

@@ -1,6 +1,6 @@
 //! Tests that REST and gRPC give the same results.
 
-use bellwether_api::v1;
+use api_types::v1;
 use serde_json::{Value, json};
 use tonic::{Request, Status};
 use tonic_types::StatusExt;

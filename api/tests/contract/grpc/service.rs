@@ -2,7 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use bellwether_api::{Hooks, ReadinessCheck, v1};
+use api_types::v1;
+use bellwether_api::{Hooks, ReadinessCheck};
 use futures_util::stream;
 use serde_json::json;
 use tonic::{Code, codec::CompressionEncoding};
@@ -92,8 +93,7 @@ async fn responses_are_compressed_on_request() {
     node.rest.declare("svc:a", serde_json::json!({})).await;
     for encoding in [CompressionEncoding::Gzip, CompressionEncoding::Zstd] {
         let mut client = node.resources().send_compressed(encoding).accept_compressed(encoding);
-        let response =
-            client.list_resources(bellwether_api::v1::ListResourcesRequest::default()).await;
+        let response = client.list_resources(v1::ListResourcesRequest::default()).await;
         let response = response.unwrap();
         let used = response.metadata().get("grpc-encoding").map(|value| value.to_str().unwrap());
         assert_eq!(used, Some(if encoding == CompressionEncoding::Gzip { "gzip" } else { "zstd" }));

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use bellwether_api::v1::{self, WatchKind};
+use api_types::v1::{self, WatchKind};
 use prost::Message;
 use serde_json::json;
 use tokio::time::timeout;
@@ -20,7 +20,7 @@ struct DecodedMessage {
     previous: v1::HealthStatus,
 }
 
-struct Watch(Streaming<bellwether_api::WatchMessage>);
+struct Watch(Streaming<v1::WatchMessage>);
 
 impl Watch {
     async fn open(node: &GrpcApp, cursor: &str, labels: &str) -> Result<Self, Status> {

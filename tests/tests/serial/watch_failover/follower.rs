@@ -10,7 +10,7 @@ use std::{
 };
 
 use anyhow::{Context, Result, bail, ensure};
-use api::v1::{self, WatchKind, resource_service_client::ResourceServiceClient};
+use api_types::v1::{self, WatchKind, resource_service_client::ResourceServiceClient};
 use bellwether_tests::{Client, eventually, watch::Watch};
 use futures_util::{FutureExt, future::BoxFuture};
 use parking_lot::Mutex;
@@ -191,7 +191,7 @@ impl WatchTransport for Sse {
 /// The gRPC transport.
 pub(crate) struct Grpc {
     urls: Vec<String>,
-    watch: Option<Streaming<api::WatchMessage>>,
+    watch: Option<Streaming<v1::WatchMessage>>,
 }
 
 impl Grpc {

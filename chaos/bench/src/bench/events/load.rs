@@ -12,7 +12,7 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use api::v1::{
+use api_types::v1::{
     PushObservationsRequest, push_observations_request::Outcome,
     resource_service_client::ResourceServiceClient,
 };

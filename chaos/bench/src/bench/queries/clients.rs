@@ -1,7 +1,7 @@
 //! Read clients for both sides. Each has its own connection and validates every response.
 
 use anyhow::{Context, Result, ensure};
-use api::v1::{self, resource_service_client::ResourceServiceClient};
+use api_types::v1::{self, resource_service_client::ResourceServiceClient};
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use tokio::task::JoinSet;
 use tonic::transport::Channel;

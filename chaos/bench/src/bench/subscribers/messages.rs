@@ -4,7 +4,7 @@
 //! the servers.
 
 use anyhow::{Context, Result};
-use api::v1::{self, WatchKind, resource_service_client::ResourceServiceClient};
+use api_types::v1::{self, WatchKind, resource_service_client::ResourceServiceClient};
 use tonic::{Streaming, transport::Channel};
 
 use super::changes::Reader;
@@ -37,7 +37,7 @@ pub(super) async fn connect(node: &str) -> Result<Channel> {
 }
 
 /// A watch that is open and synced.
-pub(super) struct Watch(Streaming<api::WatchMessage>);
+pub(super) struct Watch(Streaming<v1::WatchMessage>);
 
 impl Watch {
     pub(super) async fn open(channel: Channel) -> Result<Self> {
@@ -48,7 +48,7 @@ impl Watch {
         Ok(watch)
     }
 
-    async fn message(&mut self) -> Result<api::WatchMessage> {
+    async fn message(&mut self) -> Result<v1::WatchMessage> {
         self.0.message().await?.context("the node has ended the watch")
     }
 }

@@ -1,12 +1,12 @@
-//! Generates the gRPC code from `proto/`, and the list of gRPC methods. Each method must have an entry of the same name
-//! in the permission table, or the crate does not compile.
+//! Generates the gRPC code from `api/proto`, and the list of gRPC methods. Each method must have an entry of the same
+//! name in the server's permission table, or the server does not compile.
 
 use std::{env, fs, io, path::PathBuf};
 
 use prost::Message;
 use prost_types::FileDescriptorSet;
 
-const PROTO: &str = "proto";
+const PROTO: &str = "../proto";
 const SERVICES: [&str; 5] = ["resource", "source", "cluster", "coverage", "maintenance"];
 
 fn main() -> io::Result<()> {
@@ -19,25 +19,27 @@ fn main() -> io::Result<()> {
     tonic_prost_build::configure()
         .build_client(true)
         // Watch messages are encoded once and shared between watchers, so this type holds its resource as bytes.
-        .extern_path(".bellwether.v1.WatchResourcesResponse", "crate::grpc::watch::Message")
+        .extern_path(".bellwether.v1.WatchResourcesResponse", "crate::v1::WatchMessage")
         .file_descriptor_set_path(&description)
         .compile_protos(&files, &[PROTO.to_owned()])?;
     let described = FileDescriptorSet::decode(&*fs::read(description)?)?;
     fs::write(out.join("methods.rs"), methods(&described))
 }
 
-/// Generates a table that maps each method's path to the `Call` of the same name.
+/// Generates `grpc_methods!`. It is a macro because the enum of calls belongs to the server.
 fn methods(described: &FileDescriptorSet) -> String {
     let mut found = String::new();
     for file in &described.file {
         for service in &file.service {
             for method in &service.method {
                 let (package, service, name) = (file.package(), service.name(), method.name());
-                found += &format!("(\"/{package}.{service}/{name}\", Call::{name}),");
+                found += &format!("(\"/{package}.{service}/{name}\", $call::{name}),");
             }
         }
     }
     format!(
-        "/// Maps each gRPC method path to its call.\nconst METHODS: &[(&str, Call)] = &[{found}];"
+        "/// Maps each gRPC method path to the variant of the same name in the given enum.
+        #[macro_export]
+        macro_rules! grpc_methods {{ ($call:ident) => {{ &[{found}] }}; }}"
     )
 }

@@ -1,10 +1,34 @@
-//! API representations of thresholds and flap detection.
+//! The policy that decides a resource's health.
 
 use model::{Millis, spec::Flapping, threshold::Threshold};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::name_of;
+use crate::schema::name_of;
+
+/// The effective policy that determines a resource's health status, with all defaults applied, in the format of a
+/// declaration.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = ResourcePolicy)]
+pub struct PolicyView {
+    /// Generation of the declaration.
+    pub generation: u64,
+    /// Number of consecutive failed checks before the health status worsens.
+    pub failures: u32,
+    /// Number of consecutive passed checks before it recovers.
+    pub successes: u32,
+    /// The resource becomes UNKNOWN after this long without an observation.
+    #[schema(value_type = String, examples("30s"))]
+    pub stale_after: Millis,
+    /// Thresholds by metric name.
+    #[schema(value_type = std::collections::BTreeMap<String, ThresholdView>)]
+    pub thresholds: serde_json::Value,
+    /// Flap detection settings; null if it is disabled.
+    #[schema(value_type = Option<FlappingView>, required)]
+    pub flapping: serde_json::Value,
+    /// Warnings about settings that have no effect, such as a threshold on a metric that the check does not report.
+    pub concerns: Vec<String>,
+}
 
 /// Thresholds for one metric: at least one of `warning`, `critical` and `exhausted_within`.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]

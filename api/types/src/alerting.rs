@@ -88,11 +88,13 @@ pub struct MomentView {
 }
 
 impl IncidentView {
-    pub(super) fn summary(incident: Incident) -> Self {
+    /// Converts an incident without its timeline.
+    pub fn summary(incident: Incident) -> Self {
         Self::detailed(Incident { timeline: Vec::new(), ..incident }, &[])
     }
 
-    pub(crate) fn detailed(incident: Incident, similar: &[Incident]) -> Self {
+    /// Converts an incident with its timeline and the incidents similar to it.
+    pub fn detailed(incident: Incident, similar: &[Incident]) -> Self {
         let state = incident.state().to_owned();
         let alerts = incident.alerts.into_iter().map(|one| MemberView {
             fingerprint: one.fingerprint.to_string(),
@@ -130,18 +132,17 @@ impl IncidentView {
 /// Request to acknowledge an incident.
 #[derive(ToSchema)]
 #[schema(as = Acknowledgement)]
-#[expect(dead_code, reason = "it only describes the body")]
-pub(super) struct AcknowledgementView {
+pub struct AcknowledgementView {
     /// Name of the user. Ignored for authenticated callers, whose own name is used.
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 100)]
-    by: Option<String>,
+    pub by: Option<String>,
     /// Free-form comment.
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 300)]
-    comment: Option<String>,
+    pub comment: Option<String>,
     /// Seconds after which the acknowledgement expires and receivers are notified again. Default: it lasts until the
     /// incident is resolved.
     #[schema(minimum = 1, maximum = 31_536_000)]
-    for_seconds: Option<u64>,
+    pub for_seconds: Option<u64>,
 }
 
 /// Explains why a notification was or was not sent.

@@ -1,11 +1,22 @@
-//! API representation of a resource's metrics. A metric that was not measured is null, not 0.
+//! A resource's metrics and their history. A metric that was not measured is null, not 0.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use async_graphql::{Json, SimpleObject};
 use model::{Metrics, Pairs};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+
+/// The metric history of a resource.
+#[derive(Debug, Serialize, ToSchema)]
+#[schema(as = ResourceSeries)]
+pub struct SeriesView {
+    /// Resource id.
+    pub resource_id: String,
+    /// Time series by metric, as pairs of Unix seconds and value.
+    #[schema(value_type = BTreeMap<String, Vec<Vec<f64>>>)]
+    pub series: BTreeMap<String, Vec<(serde_json::Number, f64)>>,
+}
 
 /// Metrics of a resource.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema, SimpleObject)]
@@ -36,7 +47,8 @@ pub struct MetricsView {
 }
 
 impl MetricsView {
-    pub(crate) fn of(metrics: &Metrics) -> Self {
+    /// Converts stored metrics.
+    pub fn of(metrics: &Metrics) -> Self {
         Self {
             cpu_usage_percent: metrics.cpu_usage_percent,
             memory_usage_percent: metrics.memory_usage_percent,

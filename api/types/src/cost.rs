@@ -8,7 +8,7 @@ use model::cost::{
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::view::name_of;
+use crate::schema::name_of;
 
 /// Cloud providers invoice a month within this many days of its end, and can revise it until then.
 const INVOICE_DELAY_DAYS: i32 = 7;
@@ -102,12 +102,8 @@ pub struct WasteView {
 }
 
 impl CostView {
-    pub(super) fn of(
-        requested: &SpendQuery,
-        today: Day,
-        responses: SourceResults,
-        limit: usize,
-    ) -> Self {
+    /// Combines the spend that each source reported.
+    pub fn of(requested: &SpendQuery, today: Day, responses: SourceResults, limit: usize) -> Self {
         let (sources, responses) = split_results(responses);
         let mut rows =
             aggregate(responses.iter().flat_map(|response| response.rows.clone()), requested.by);
@@ -139,7 +135,8 @@ impl CostView {
 }
 
 impl WasteListView {
-    pub(crate) fn of(responses: SourceResults, limit: usize) -> Self {
+    /// Combines the waste that each source reported, and lists at most `limit` items.
+    pub fn of(responses: SourceResults, limit: usize) -> Self {
         let (sources, responses) = split_results(responses);
         let truncated = responses.iter().any(|response| response.truncated);
         let mut all: Vec<Waste> =

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use utoipa::ToSchema;
 
-use crate::view::{health_status_schema, previous_health, resource_type_schema};
+use crate::schema::{health_status_schema, previous_health, resource_type_schema};
 
 /// A CloudEvent 1.0 in JSON format. Use `id` to detect duplicates.
 #[derive(Deserialize, ToSchema)]

@@ -5,50 +5,51 @@ use model::HealthStatus;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::view::Health;
+use crate::schema::Health;
 
 /// A summary of current problems, as seen by one node.
 #[derive(Debug, Serialize, ToSchema, SimpleObject)]
 #[schema(as = Situation)]
 #[graphql(name = "Situation")]
-pub(crate) struct SituationView {
+pub struct SituationView {
     /// Current time, by the node's clock.
     #[schema(format = DateTime)]
-    pub(super) at: String,
+    pub at: String,
     /// How stale the data may be, in milliseconds. Do not rely on data with a high age.
-    pub(super) age_ms: u64,
+    pub age_ms: u64,
     #[serde(flatten)]
     #[graphql(flatten)]
-    pub(super) facts: Facts,
+    #[expect(missing_docs, reason = "a doc comment would be published in the API schemas")]
+    pub facts: Facts,
 }
 
 /// The parts of a situation that do not depend on the current time.
 #[derive(Debug, Clone, Serialize, ToSchema, SimpleObject)]
 #[schema(as = SituationFacts)]
-pub(crate) struct Facts {
+pub struct Facts {
     /// The cluster's name.
-    pub(super) cluster: String,
+    pub cluster: String,
     /// Counts of all resources.
-    pub(super) counts: Counts,
+    pub counts: Counts,
     /// Number of causes.
-    pub(super) problems: usize,
+    pub problems: usize,
     /// Number of unacknowledged causes.
-    pub(super) unowned: usize,
+    pub unowned: usize,
     /// Health status of the worst cause; HEALTHY if there is none.
-    pub(super) worst: Health,
+    pub worst: Health,
     /// False if alerts are unavailable. Problems and their owners may then be missing.
-    pub(super) alerts_known: bool,
+    pub alerts_known: bool,
     /// The 12 most important causes.
-    pub(super) causes: Vec<Cause>,
+    pub causes: Vec<Cause>,
     /// Resources by region and type. If there are more than 400 cells, those with problems are preferred.
-    pub(super) cells: Vec<Cell>,
+    pub cells: Vec<Cell>,
     /// The latest transitions, newest first.
-    pub(super) changes: Vec<Transition>,
+    pub changes: Vec<Transition>,
     /// Fraction of scheduled checks that ran in the last five minutes, from 0 to 1; null if unknown.
     #[schema(required)]
-    pub(super) coverage: Option<f64>,
+    pub coverage: Option<f64>,
     /// Bellwether's own nodes; empty for a caller with a selector.
-    pub(super) nodes: Vec<Node>,
+    pub nodes: Vec<Node>,
 }
 
 /// Number of resources by health status.
@@ -56,21 +57,22 @@ pub(crate) struct Facts {
 #[serde(rename_all = "UPPERCASE")]
 #[schema(as = HealthCounts)]
 #[graphql(name = "HealthCounts")]
-pub(crate) struct Counts {
+pub struct Counts {
     /// Number of HEALTHY resources.
-    pub(super) healthy: usize,
+    pub healthy: usize,
     /// Number of resources in WARNING.
-    pub(super) warning: usize,
+    pub warning: usize,
     /// Number of CRITICAL resources.
-    pub(super) critical: usize,
+    pub critical: usize,
     /// Number of UNKNOWN resources.
-    pub(super) unknown: usize,
+    pub unknown: usize,
     /// Number of resources in MAINTENANCE.
-    pub(super) maintenance: usize,
+    pub maintenance: usize,
 }
 
 impl Counts {
-    pub(super) fn add(&mut self, status: HealthStatus) {
+    /// Counts one resource.
+    pub fn add(&mut self, status: HealthStatus) {
         *match status {
             HealthStatus::Healthy => &mut self.healthy,
             HealthStatus::Warning => &mut self.warning,
@@ -85,87 +87,87 @@ impl Counts {
 /// to no resource.
 #[derive(Debug, Clone, Serialize, ToSchema, SimpleObject)]
 #[schema(as = SituationCause)]
-pub(crate) struct Cause {
+pub struct Cause {
     /// Severity, as a health status.
-    pub(super) health_status: Health,
+    pub health_status: Health,
     /// The resource that has had the problem longest, or the cause of the incident.
-    pub(super) subject: String,
+    pub subject: String,
     /// Type of the resources; null for an incident.
     #[schema(required)]
-    pub(super) resource_type: Option<String>,
+    pub resource_type: Option<String>,
     /// Number of resources with this problem.
-    pub(super) resources: usize,
+    pub resources: usize,
     /// Number of other resources that are affected because they depend on these.
-    pub(super) followers: usize,
+    pub followers: usize,
     /// Reason for the health status.
-    pub(super) reason: String,
+    pub reason: String,
     /// Start of the problem.
     #[schema(format = DateTime)]
-    pub(super) since: String,
+    pub since: String,
     /// The attribute that best distinguishes these resources from healthy ones, such as `zone=eu-1b`.
     #[schema(required)]
-    pub(super) place: Option<String>,
+    pub place: Option<String>,
     /// The `team` label, if all of the resources have the same one.
     #[schema(required)]
-    pub(super) team: Option<String>,
+    pub team: Option<String>,
     /// The user who acknowledged the problem.
     #[schema(required)]
-    pub(super) acknowledged_by: Option<String>,
+    pub acknowledged_by: Option<String>,
     /// The receivers that were successfully notified.
-    pub(super) notified: Vec<String>,
+    pub notified: Vec<String>,
     /// Numbers of up to 100 open incidents; empty for a caller with a selector.
-    pub(super) incidents: Vec<u64>,
+    pub incidents: Vec<u64>,
 }
 
 /// The resources of one type in one region.
 #[derive(Debug, Clone, Serialize, ToSchema, SimpleObject)]
 #[schema(as = SituationCell)]
-pub(crate) struct Cell {
+pub struct Cell {
     /// Region; empty for resources without one.
-    pub(super) region: String,
+    pub region: String,
     /// Resource type.
-    pub(super) resource_type: String,
+    pub resource_type: String,
     /// Number of resources by health status.
-    pub(super) counts: Counts,
+    pub counts: Counts,
     /// The individual resources; listed only if there are at most 1,000 in total.
-    pub(super) resources: Vec<Mark>,
+    pub resources: Vec<Mark>,
 }
 
 /// A resource on the map.
 #[derive(Debug, Clone, Serialize, ToSchema, SimpleObject)]
 #[schema(as = SituationMark)]
-pub(crate) struct Mark {
+pub struct Mark {
     /// Resource id.
-    pub(super) resource_id: String,
+    pub resource_id: String,
     /// Health status.
-    pub(super) health_status: Health,
+    pub health_status: Health,
 }
 
 /// A change of health status.
 #[derive(Debug, Clone, Serialize, ToSchema, SimpleObject)]
 #[schema(as = SituationTransition)]
-pub(crate) struct Transition {
+pub struct Transition {
     /// Time of the change.
     #[schema(format = DateTime)]
-    pub(super) at: String,
+    pub at: String,
     /// Resource id.
-    pub(super) resource_id: String,
+    pub resource_id: String,
     /// New health status.
-    pub(super) health_status: Health,
+    pub health_status: Health,
     /// Reason for the change.
-    pub(super) reason: String,
+    pub reason: String,
 }
 
 /// A Bellwether node.
 #[derive(Debug, Clone, Serialize, ToSchema, SimpleObject)]
 #[schema(as = SituationNode)]
 #[graphql(name = "MonitorNode")]
-pub(crate) struct Node {
+pub struct Node {
     /// Node name.
-    pub(super) name: String,
+    pub name: String,
     /// Address of the HTTP API.
-    pub(super) api: String,
+    pub api: String,
     /// True if the node is reachable from this node; null if that is not known yet.
     #[schema(required)]
-    pub(super) answers: Option<bool>,
+    pub answers: Option<bool>,
 }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::ToSchema;
 
-use crate::view::health_status_schema;
+use crate::schema::health_status_schema;
 
 /// The data that a check collects beyond its metrics.
 #[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
@@ -92,7 +92,8 @@ pub struct ColumnView {
 }
 
 impl DetailsView {
-    pub(super) fn of(details: &Details) -> Self {
+    /// Converts the details that a check collected.
+    pub fn of(details: &Details) -> Self {
         let facts = details.facts.iter().cloned().map(|(title, value)| FactView { title, value });
         Self {
             collected_at: Some(details.collected_at),
@@ -112,7 +113,8 @@ impl From<Table> for DetailsTableView {
 }
 
 impl ReplicationPeerView {
-    pub(super) fn of(row: &Resource) -> Self {
+    /// Describes a resource by its health and replication lag.
+    pub fn of(row: &Resource) -> Self {
         Self {
             resource_id: row.id().to_string(),
             health_status: row.status().to_string(),

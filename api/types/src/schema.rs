@@ -10,13 +10,14 @@ use utoipa::openapi::{
 };
 
 /// The conventional OpenAPI extension for the values of an extensible enum.
-pub(crate) const EXTENSIBLE_ENUM: &str = "x-extensible-enum";
+pub const EXTENSIBLE_ENUM: &str = "x-extensible-enum";
 
 /// Health status of a resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, async_graphql::Enum)]
 #[serde(rename_all = "UPPERCASE")]
 #[graphql(remote = "model::HealthStatus")]
-pub(crate) enum Health {
+#[expect(missing_docs, reason = "a doc comment would be published in the API schemas")]
+pub enum Health {
     Healthy,
     Warning,
     Critical,
@@ -33,32 +34,32 @@ impl utoipa::PartialSchema for Health {
 impl utoipa::ToSchema for Health {}
 
 /// Schema of a resource type in a filter.
-pub(crate) fn resource_types() -> Object {
+pub fn resource_types() -> Object {
     one_of("Resource type", ResourceType::ALL.iter().map(|known| known.as_str()))
 }
 
 /// Schema of a resource type in a declaration.
-pub(crate) fn declared_types() -> Object {
+pub fn declared_types() -> Object {
     one_of("Resource type", ResourceType::declarable().map(ResourceType::as_str))
 }
 
 /// Schema of a health status in a filter.
-pub(crate) fn health_statuses() -> Object {
+pub fn health_statuses() -> Object {
     one_of("Health status", HealthStatus::ALL.into_iter().map(HealthStatus::as_str))
 }
 
 /// Schema of a resource type in a response.
-pub(crate) fn resource_type_schema() -> Object {
+pub fn resource_type_schema() -> Object {
     extensible_enum("Resource type", ResourceType::ALL.iter().map(|known| known.as_str()))
 }
 
 /// Schema of a health status in a response.
-pub(crate) fn health_status_schema() -> Object {
+pub fn health_status_schema() -> Object {
     extensible_enum("Health status", HealthStatus::ALL.into_iter().map(HealthStatus::as_str))
 }
 
 /// Schema of the health status before an event, which is null for a new resource.
-pub(crate) fn previous_health() -> Object {
+pub fn previous_health() -> Object {
     let names = HealthStatus::ALL.into_iter().map(HealthStatus::as_str);
     let mut schema = extensible_enum("Previous health status, or null", names);
     schema.schema_type = [Type::String, Type::Null].into_iter().collect();
@@ -66,7 +67,7 @@ pub(crate) fn previous_health() -> Object {
 }
 
 /// The serialized name of a unit variant. Responses hold strings, so that clients can decode names added later.
-pub(crate) fn name_of(variant: impl serde::Serialize) -> String {
+pub fn name_of(variant: impl serde::Serialize) -> String {
     match serde_json::json!(variant) {
         serde_json::Value::String(name) => name,
         other => other.to_string(),
@@ -74,7 +75,7 @@ pub(crate) fn name_of(variant: impl serde::Serialize) -> String {
 }
 
 /// Builds the schema of a closed enum.
-pub(crate) fn one_of(meaning: &str, names: impl Iterator<Item = &'static str>) -> Object {
+pub fn one_of(meaning: &str, names: impl Iterator<Item = &'static str>) -> Object {
     ObjectBuilder::new()
         .schema_type(Type::String)
         .description(Some(meaning))
@@ -83,7 +84,7 @@ pub(crate) fn one_of(meaning: &str, names: impl Iterator<Item = &'static str>) -
 }
 
 /// Builds the schema of an extensible enum.
-pub(crate) fn extensible_enum(meaning: &str, names: impl Iterator<Item = &'static str>) -> Object {
+pub fn extensible_enum(meaning: &str, names: impl Iterator<Item = &'static str>) -> Object {
     let names: Vec<&str> = names.collect();
     let meaning = format!("{meaning}: {}. Later versions may add values", names.join(", "));
     ObjectBuilder::new()

@@ -1,0 +1,83 @@
+//! Dashboards and their panels.
+
+pub mod variable;
+
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use crate::{dashboards::variable::Variable, schema::one_of};
+
+/// A dashboard in a list.
+#[derive(Serialize, ToSchema)]
+#[schema(as = ListedDashboard)]
+pub struct Listed {
+    /// Name used in the dashboard's URL.
+    pub name: String,
+    /// Display title.
+    pub title: String,
+}
+
+/// The kinds of panel.
+pub const KINDS: [&str; 5] = ["line", "stat", "table", "text", "row"];
+
+/// Panels on a grid of twelve columns.
+#[derive(Serialize, ToSchema)]
+pub struct Dashboard {
+    /// Display title.
+    #[schema(max_length = 200)]
+    pub title: String,
+    /// The panels, from left to right, then top to bottom.
+    #[schema(max_items = 500, required = false, nullable)]
+    pub panels: Vec<Panel>,
+    /// Variables for queries, titles and texts.
+    #[schema(max_items = 50, required = false, nullable)]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub variables: Vec<Variable>,
+}
+
+/// A chart, a number, a table, a text, or a row that groups the panels up to the next row.
+#[derive(Serialize, ToSchema)]
+#[schema(as = DashboardPanel)]
+pub struct Panel {
+    /// Panel title.
+    #[schema(max_length = 200)]
+    pub title: String,
+    /// `line`, `stat`, `table`, `text` or `row`.
+    #[schema(schema_with = kinds)]
+    pub kind: String,
+    /// Width in columns. Default: 6.
+    #[schema(minimum = 1, maximum = 12, required = false, nullable)]
+    pub width: u64,
+    /// Unit of the values, by its Grafana name: `percent`, `bytes`, `ms` and others.
+    #[schema(max_length = 40, required = false, nullable)]
+    pub unit: String,
+    /// Content of a `text` panel.
+    #[schema(max_length = 8_000, required = false, nullable)]
+    pub text: String,
+    /// Queries of the other panel kinds.
+    #[schema(max_items = 20, required = false, nullable)]
+    pub queries: Vec<PanelQuery>,
+    /// Hides the panels of a `row` until it is opened.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub collapsed: Option<bool>,
+    /// Name of a variable. The panel or row is shown once for each selected value.
+    #[schema(max_length = 100)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub repeat: Option<String>,
+}
+
+/// A query of a panel.
+#[derive(Serialize, ToSchema)]
+#[schema(as = DashboardQuery)]
+pub struct PanelQuery {
+    /// PromQL expression. Variables, `$__range`, `$__interval` and `$__rate_interval` are substituted.
+    #[schema(max_length = 8_000)]
+    pub expr: String,
+    /// Legend template for the series, such as `{{name}}`.
+    #[schema(max_length = 200, required = false, nullable)]
+    pub legend: String,
+}
+
+fn kinds() -> utoipa::openapi::Object {
+    one_of("Panel kind", KINDS.into_iter())
+}

@@ -1,0 +1,38 @@
+//! Requests and responses of the REST and gRPC APIs, shared by the server and its clients.
+//!
+//! Invariants:
+//! - this crate does not depend on `raft`, so that it compiles in parallel with the store and the services;
+//! - doc comments of types and fields are published in the OpenAPI document and the GraphQL schema.
+
+pub mod access;
+pub mod actions;
+pub mod agents;
+pub mod alerting;
+pub mod alertmanager;
+pub mod causes;
+pub mod cluster;
+pub mod config;
+pub mod cost;
+pub mod coverage;
+pub mod dashboards;
+pub mod dependencies;
+pub mod doctor;
+pub mod events;
+pub mod impact;
+pub mod links;
+pub mod maintenance;
+pub mod ping;
+pub mod problem;
+pub mod receivers;
+pub mod recommendations;
+pub mod resources;
+pub mod response;
+pub mod schema;
+pub mod sinks;
+pub mod situation;
+pub mod sources;
+pub mod status;
+pub mod uptime;
+pub mod usage;
+pub mod v1;
+pub mod watch;

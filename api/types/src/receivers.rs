@@ -1,0 +1,78 @@
+//! Notification receivers, their tests and their forms.
+
+use model::WallTime;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// All receivers.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = Receivers)]
+pub struct ReceiversView {
+    /// The receivers, sorted by name.
+    pub items: Vec<ReceiverStatusView>,
+    /// The reason why no one would be notified of any alert; otherwise null.
+    #[schema(required)]
+    pub warning: Option<String>,
+}
+
+/// A receiver, without its settings.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = Receiver)]
+pub struct ReceiverStatusView {
+    /// Receiver name.
+    pub name: String,
+    /// The kind of each integration, such as `slack`.
+    pub kinds: Vec<String>,
+    /// Changes with each save. Null if the configuration declares the receiver.
+    #[schema(required)]
+    pub version: Option<String>,
+    /// Label matchers that limit the alerts of a receiver that was added through the API.
+    pub matchers: Vec<String>,
+    /// True if a route leads to it, directly or through a schedule, an escalation or a fallback.
+    pub routed: bool,
+    /// Time of the latest delivered notification or test message.
+    #[schema(required, value_type = Option<String>, format = DateTime)]
+    pub last_success: Option<WallTime>,
+    /// The error of an integration whose latest attempt failed.
+    #[schema(required)]
+    pub last_error: Option<String>,
+}
+
+/// The outcome of a test message.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = ReceiverTest)]
+pub struct ReceiverTestView {
+    /// Such as `ops/slack[0]`.
+    pub integration: String,
+    /// Null if the message was delivered.
+    #[schema(required)]
+    pub error: Option<String>,
+}
+
+/// A kind of integration.
+#[derive(Serialize, ToSchema)]
+#[schema(as = ReceiverKind)]
+pub struct ReceiverKindView {
+    /// Such as `slack`, whose list in a receiver is `slack_configs`.
+    pub name: String,
+    /// One-sentence description.
+    pub description: String,
+    /// At least one key of each list must be set.
+    pub required: Vec<Vec<String>>,
+    /// The keys that the API accepts.
+    pub fields: Vec<ReceiverFieldView>,
+}
+
+/// A key of an integration.
+#[derive(Serialize, ToSchema)]
+#[schema(as = ReceiverField)]
+pub struct ReceiverFieldView {
+    /// Path of the key, such as `http_config.bearer_token`.
+    pub key: String,
+    /// Help text.
+    pub description: String,
+    /// `text`, `secret`, `boolean` or `json`.
+    pub input: String,
+    /// The default value; empty if there is none.
+    pub placeholder: String,
+}

@@ -1,0 +1,76 @@
+//! Recommendations.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// Recommendations, most urgent first.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = RecommendationList)]
+pub struct RecommendationListView {
+    /// The time at which the history was last examined. Null until the first analysis has finished.
+    #[schema(format = DateTime, required)]
+    pub computed_at: Option<String>,
+    /// The recommendations.
+    pub recommendations: Vec<RecommendationView>,
+    /// The number of recommendations that match, including those beyond `limit`.
+    pub total: usize,
+    /// The reasons why recommendations may be missing, such as a cloud source that did not respond.
+    pub warnings: Vec<String>,
+}
+
+/// A recommended action and its evidence.
+#[derive(Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = Recommendation)]
+pub struct RecommendationView {
+    /// `failure` (a sign of coming failure), `requests` (of a Kubernetes workload) or `waste` (a cloud resource).
+    pub kind: String,
+    /// For `failure`: `memory_growth`, `restarts` or `smart`. For `requests`: `oom_killed`, `too_low`, `too_high` or
+    /// `not_enough_data`. For `waste`: `unattached`, `idle` or `oversized`.
+    pub finding: String,
+    /// `warning` if something may fail, otherwise `info`.
+    pub severity: String,
+    /// The resource. Null if the series belong to none, such as those of a scraped exporter.
+    #[schema(required)]
+    pub resource_id: Option<String>,
+    /// The name of the workload, container, host or drive, such as `deployment/shop`.
+    pub subject: String,
+    /// The Kubernetes cluster: the `cluster` label of the series.
+    #[schema(required)]
+    pub cluster: Option<String>,
+    /// The Kubernetes namespace.
+    #[schema(required)]
+    pub namespace: Option<String>,
+    /// The finding in one line.
+    pub summary: String,
+    /// The observations that support the finding, one sentence each.
+    pub evidence: Vec<String>,
+    /// The action to take.
+    pub action: String,
+    /// For `requests`: the values to change.
+    pub changes: Vec<RequestChangeView>,
+    /// A strategic merge patch that makes the changes, as JSON text.
+    #[schema(required)]
+    pub patch: Option<String>,
+    /// The `kubectl patch` command that applies the patch, quoted for a POSIX shell.
+    #[schema(required)]
+    pub command: Option<String>,
+    /// For `waste`: the estimated saving in 30 days, by currency. Empty if the cost is unknown.
+    pub saving_per_month: BTreeMap<String, f64>,
+}
+
+/// A change to a container's request or limit.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = RequestChange)]
+pub struct RequestChangeView {
+    /// The container's name.
+    pub container: String,
+    /// `requests.cpu`, `requests.memory` or `limits.memory`.
+    pub field: String,
+    /// The current quantity, such as `500m` or `256Mi`. Null if none is set.
+    #[schema(required)]
+    pub current: Option<String>,
+    /// The recommended quantity.
+    pub recommended: String,
+}
