@@ -1,66 +1,42 @@
 //! The CLI: dispatches the parsed command and maps its result to an exit code.
+//!
+//! The commands here need the node's configuration, kinds, store or cargo features. The others are in the crate `cli`.
 
-mod actions;
-mod add;
-mod agent;
-mod alerting;
 mod analysis;
 pub(crate) mod args;
-mod audit;
 mod backup;
 mod bench;
 mod certs;
 mod check;
-mod client;
-mod cluster;
 mod config;
-mod cost;
-mod coverage;
-mod delete;
-mod dependencies;
-mod describe;
-mod error;
-mod events;
 pub(crate) mod explain;
-mod follow;
-mod get;
 pub(crate) mod help;
 mod import;
-mod maintenance;
-mod offsets;
-mod output;
-mod pending;
-mod ports;
-mod prompt;
-mod quantity;
-mod query;
-mod replay;
-mod rows;
-mod series;
-mod short_names;
-mod sinks;
+mod route;
+mod rules;
 mod sources;
-mod status;
-mod subscriptions;
-mod table;
-pub(crate) mod text;
-mod time;
-mod token;
-mod topic;
-mod verify;
 mod version;
 
-use std::{io, process::ExitCode, time::Duration};
+use std::{io, process::ExitCode, slice, time::Duration};
 
 use clap::CommandFactory;
+use cli::{
+    actions, add, agent,
+    alerting::{self, AlertingCommand},
+    analyze,
+    audit::{self, AuditCommand},
+    client::Client,
+    cluster, cost, coverage, delete, dependencies, describe,
+    error::{CliError, Verdict},
+    events, get, maintenance,
+    output::{Output, note},
+    ports, query, replay, series, short_names, sinks, status, subscriptions, token, topic, verify,
+};
 
-use args::{AuditCommand, BackupCommand, Cli, Command, ConfigCommand, EventsCommand};
-use client::Client;
-use error::{CliError, Verdict};
-use output::Output;
-pub(crate) use output::note;
-
-use crate::run;
+use crate::{kinds::KINDS, run};
+use args::{Cli, Command, EventsCommand};
+use backup::BackupCommand;
+use config::ConfigCommand;
 
 /// The time to wait for file-reading threads at shutdown. On a hung mount they never finish and would keep the process
 /// alive.
@@ -76,13 +52,13 @@ pub(crate) fn execute(cli: Cli) -> ExitCode {
         Command::Version => version::run(&output),
         Command::Explain { kind, page } => explain::run(kind.as_deref(), page, &output),
         Command::Bench(args) => bench::run(&args, &output),
-        Command::Analyze(command) => analysis::analyze::run(&command, &output),
+        Command::Analyze(command) => analyze::run(&command, &output),
         Command::Import(command) => import::run(&command, &output),
         Command::Certs(args) => certs::run(&args, &output),
         Command::Config(ConfigCommand::Init { data_dir }) => config::init(&data_dir, &output),
         #[cfg(feature = "kubernetes")]
         Command::Config(ConfigCommand::Crds) => {
-            output.print(&operator::definitions(crate::kinds::KINDS)).map(|()| Verdict::Good)
+            output.print(&operator::definitions(KINDS)).map(|()| Verdict::Good)
         }
         Command::Audit(AuditCommand::Verify { files, known }) if !files.is_empty() => {
             audit::verify_files(&files, known.as_deref(), &output)
@@ -120,19 +96,21 @@ async fn run_remote(
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    short_names::resolve_arguments(&mut command, client).await?;
+    resolve_arguments(&mut command, client).await?;
     match command {
         Command::Get(args) => get::run(&args, client, output).await,
         Command::Add(args) => add::run(&args, client, output).await,
         Command::Delete(args) => delete::run(args, client, output).await,
-        Command::Describe { id } => describe::run(&id, client, output).await,
+        Command::Describe { id } => describe::run(&id, KINDS, client, output).await,
         Command::Events(EventsCommand::List(args)) => events::list(&args, client, output).await,
-        Command::Events(EventsCommand::Tail(args)) if args.topic.is_given() => {
-            topic::tail(&args, output).await
+        Command::Events(EventsCommand::Tail { args, topic }) if topic.is_given() => {
+            topic::tail(&args, &*topic.reader()?, output).await
         }
-        Command::Events(EventsCommand::Tail(args)) => events::tail(&args, client, output).await,
+        Command::Events(EventsCommand::Tail { args, .. }) => {
+            events::tail(&args, client, output).await
+        }
         Command::Events(EventsCommand::Verify { topic, .. }) if topic.is_given() => {
-            verify::run_topic(&topic, client, output).await
+            verify::run_topic(&*topic.reader()?, client, output).await
         }
         Command::Events(EventsCommand::Verify { .. }) => {
             verify::run_node_files(client, output).await
@@ -152,12 +130,14 @@ async fn run_remote(
         Command::Reload => config::reload(client, output).await,
         Command::Status => status::run(client, output).await,
         Command::Sinks { command } => sinks::run(command.as_ref(), client, output).await,
-        Command::Sources(_) => sources::run(client, output).await,
+        Command::Sources(_) => cli::sources::run(client, output).await,
         Command::Dependencies(args) => dependencies::run(args, client, output).await,
         Command::Ports(command) => ports::run(command, client, output).await,
         Command::Query(args) => query::run(&args, client, output).await,
         Command::Series(command) => series::run(&command, client, output).await,
         Command::Alerting(command) => alerting::run(&command, client, output).await,
+        Command::Route(command) => route::run(&command, client, output).await,
+        Command::Test(command) => rules::test(&command, output),
         Command::Actions(command) => actions::run(&command, client, output).await,
         Command::Analysis(command) => analysis::run(command, client, output).await,
         Command::Cost(args) => cost::run(&args, client, output).await,
@@ -183,6 +163,24 @@ async fn run_remote(
         #[cfg(feature = "kubernetes")]
         Command::Config(ConfigCommand::Crds) => unreachable!("it is handled in `execute`"),
     }
+}
+
+/// Resolves the arguments that are always resource ids. `get`, `maintenance add` and `why-not` resolve theirs
+/// themselves, because their argument can also be a type, a window name or an alert.
+async fn resolve_arguments(command: &mut Command, client: &Client) -> Result<(), CliError> {
+    let ids = match command {
+        Command::Describe { id } => slice::from_mut(id),
+        Command::Events(EventsCommand::List(args)) => args.id.as_mut_slice(),
+        // Reading a topic must work without a node.
+        Command::Events(EventsCommand::Tail { topic, .. }) if topic.is_given() => return Ok(()),
+        Command::Events(EventsCommand::Tail { args, .. }) => args.resource.as_mut_slice(),
+        Command::Events(EventsCommand::Replay(args)) => args.resources.as_mut_slice(),
+        Command::Actions(command) => command.resources_mut(),
+        Command::Coverage(args) => args.id.as_mut_slice(),
+        Command::Alerting(AlertingCommand::Uptime(args)) => args.id.as_mut_slice(),
+        _ => return Ok(()),
+    };
+    short_names::resolve(ids, client).await
 }
 
 fn run_node(args: args::RunArgs) -> ExitCode {

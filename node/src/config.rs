@@ -27,7 +27,7 @@ use std::{
 pub(crate) use config::{
     ConfigProblem, InvalidConfig, Secret, Sink,
     applied::Draft,
-    declared_id, declared_source_id, expand_home, load_thresholds,
+    declared_id, declared_source_id,
     overrides::as_environment,
     prometheus::{document, document_with_warnings},
     targets::Targets,

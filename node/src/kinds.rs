@@ -65,11 +65,6 @@ pub(crate) const ACTIONS: &[ActionKind] = &[
     source_aws::ACTION,
 ];
 
-/// Returns true if sinks of this kind have subscriptions. The node that the CLI talks to may be another build.
-pub(crate) fn has_subscriptions(kind: &str) -> bool {
-    kind == "pulsar"
-}
-
 /// The optional cargo features, each with true if it is enabled. A kind's feature is named after the kind.
 const FEATURES: [(&str, bool); 9] = [
     ("pulsar", cfg!(feature = "pulsar")),

@@ -179,7 +179,7 @@ async fn try_run(args: RunArgs) -> Result<(), RunError> {
         history.stop().await;
         served
     };
-    let served = served.await;
+    let served = Box::pin(served).await;
     member.stop();
     shards.close().await;
     stop.cancel();

@@ -5,12 +5,11 @@
 
 use std::io::{self, IsTerminal, Write};
 
+use cli::text::log_line;
 use traces::Context;
 use tracing_subscriber::{EnvFilter, fmt, layer::SubscriberExt, util::SubscriberInitExt};
 
 use model::terminal::escape_json;
-
-use crate::cli::text::log_line;
 
 /// The default filter. openraft logs every step at `info`, and the Kubernetes and SNMP clients log each failed request as
 /// an error; the node logs the relevant events itself. Two modules of openraft log an error for each message that

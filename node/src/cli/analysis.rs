@@ -1,21 +1,19 @@
-//! The analysis commands.
+//! The analysis commands. Those that decode the types of `analyzer` are implemented here.
 
-pub(super) mod analyze;
 mod anomalies;
-mod causes;
-mod doctor;
 mod forecast;
-pub(super) mod impact;
-mod recommend;
 mod scorecard;
 mod series;
 
 use clap::Subcommand;
-
-use super::{
+use cli::{
+    causes,
     client::Client,
+    doctor,
     error::{CliError, Verdict},
+    impact,
     output::Output,
+    recommend,
 };
 
 /// The top-level commands that query a node's analysis.

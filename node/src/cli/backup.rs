@@ -17,13 +17,13 @@ mod verify;
 use std::path::PathBuf;
 
 use clap::Subcommand;
-
-use super::{
-    args::RunArgs,
+use cli::{
     client::Client,
     error::{CliError, Verdict},
     output::Output,
 };
+
+use super::args::RunArgs;
 
 /// `bellwether backup`.
 #[derive(Debug, Subcommand)]

@@ -10,11 +10,11 @@ mod writes;
 use std::path::PathBuf;
 
 use clap::Args;
-
-use super::{
+use cli::{
     error::{CliError, Verdict},
     output::{Output, note},
 };
+
 use scratch::Scratch;
 
 /// `bellwether bench`.

@@ -14,15 +14,15 @@ use std::{
 };
 
 use clap::Args;
-use model::{Millis, WallTime, selector::is_plain_value};
-use serde_json::{Value, json};
-
-use super::{
+use cli::{
     error::{CliError, Verdict},
     output::{Output, note},
     rows::{items, text},
     table::TableView,
 };
+use model::{Millis, WallTime, selector::is_plain_value};
+use serde_json::{Value, json};
+
 use authority::Authority;
 use files::{Pending, write};
 

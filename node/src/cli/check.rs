@@ -2,14 +2,15 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use serde_json::{Value, json};
-
-use super::{
-    args::{CheckCommand, Format},
+use cli::{
+    args::Format,
     error::{CliError, Verdict},
     output::{Output, note},
     text::counted,
 };
+use serde_json::{Value, json};
+
+use super::args::CheckCommand;
 use crate::{
     config::{Config, ConfigInputs, ConfigProblem, InvalidConfig, schema},
     run::ServerCert,

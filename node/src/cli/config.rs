@@ -1,4 +1,4 @@
-//! `bellwether config`, and helpers for other commands that need the node's configuration.
+//! `bellwether config`.
 
 mod apply;
 mod args;
@@ -7,21 +7,17 @@ mod drift;
 mod init;
 mod reload;
 
-use std::path::{Path, PathBuf};
-
-use api::{ConfigRefusal, ResourceIds, response::ConfigView};
-use serde_json::Value;
-use sink_file::RotatedFile;
-
-use super::{
+use api_types::response::{ConfigRefusal, ConfigView, ResourceIds};
+use cli::{
     client::{Client, Query},
+    config::{PATH, has_no_stored_config},
     error::{CliError, Verdict},
     output::Output,
-    rows::{dash, decode, items, or_dash},
+    rows::{dash, decode, or_dash},
     table::TableView,
     text::{age, grouped, now},
 };
-use crate::config::expand_home;
+use serde_json::Value;
 
 pub(super) use apply::{apply, history, roll_back};
 pub(crate) use args::ConfigCommand;
@@ -29,18 +25,11 @@ pub(super) use drift::run as diff;
 pub(super) use init::run as init;
 pub(super) use reload::run as reload;
 
-const PATH: [&str; 3] = ["api", "v1", "config"];
-
 /// The maximum number of ids shown for each kind of change.
 const MAX_SHOWN: usize = 20;
 
 const NONE_STORED: &str =
     "no cluster configuration has been applied yet; apply one with `bellwether config apply FILE`";
-
-/// Returns true if no configuration is stored yet, as in a new multi-node cluster.
-fn has_no_stored_config(config: &ConfigView) -> bool {
-    config.version == 0
-}
 
 /// Shows the active version, overall and per shard. Exits 1 if a shard lags or a newer file was rejected.
 pub(super) async fn status(client: &Client, output: &Output) -> Result<Verdict, CliError> {
@@ -122,59 +111,4 @@ fn changes(added: &ResourceIds, changed: &ResourceIds, removed: &ResourceIds) ->
 
 fn first_ids(ids: &ResourceIds) -> Vec<&str> {
     ids.first().iter().take(MAX_SHOWN).map(model::ResourceId::as_str).collect()
-}
-
-/// Returns the files of the node's file sink, including rotated ones.
-pub(super) async fn event_files(client: &Client) -> Result<Vec<PathBuf>, CliError> {
-    let config: ConfigView = decode(&client.get(&PATH, &[], &Query::new()).await?.body)?;
-    if has_no_stored_config(&config) {
-        return Err(CliError::Failed(
-            "each node of a multi-node cluster writes its own file; specify the files: bellwether events verify \
-             n1/events*.jsonl n2/events*.jsonl"
-                .to_owned(),
-        ));
-    }
-    let sinks = items(&config.document["sinks"]);
-    let written = sinks.iter().find_map(|sink| sink["file"]["path"].as_str()).ok_or_else(|| {
-        CliError::Failed("the node has no file sink; specify the files to verify".to_owned())
-    })?;
-    // Paths in a configuration file are relative to its directory.
-    let base = Path::new(&config.file).parent();
-    let path = base.unwrap_or(Path::new("")).join(expand_home(written));
-    let files = with_rotated(&path);
-    if files.is_empty() {
-        let path = path.display();
-        return Err(CliError::Failed(format!(
-            "the node writes its events to {path}, which does not exist here; run this where the node was \
-             started, or specify the files"
-        )));
-    }
-    Ok(files)
-}
-
-/// Returns the rotated files, followed by the active file.
-fn with_rotated(path: &Path) -> Vec<PathBuf> {
-    let rotated_file = RotatedFile::list(path).unwrap_or_default();
-    let own = path.exists().then(|| path.to_owned());
-    rotated_file.iter().map(RotatedFile::path).chain(own).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn rotated_files_belong_to_their_sink() {
-        let directory = tempfile::tempdir().unwrap();
-        for name in
-            ["e.jsonl", "e.000001.jsonl", "e.000002.jsonl", "e.3.jsonl", "e..jsonl", "f.jsonl"]
-        {
-            std::fs::write(directory.path().join(name), "").unwrap();
-        }
-        let found = with_rotated(&directory.path().join("e.jsonl"));
-        let names: Vec<_> =
-            found.iter().map(|path| path.file_name().unwrap().to_str().unwrap()).collect();
-        assert_eq!(names, ["e.000001.jsonl", "e.000002.jsonl", "e.jsonl"]);
-        assert!(with_rotated(&directory.path().join("none")).is_empty());
-    }
 }

@@ -7,6 +7,11 @@ pub(crate) mod markdown;
 mod resource;
 mod sections;
 
+use cli::{
+    error::{CliError, Verdict},
+    output::{Output, note},
+    table::TableView,
+};
 use model::{
     decode::nearest,
     kind::{Absent, Key, Kind, Metric, Section, ValueType, schema::of_keys},
@@ -16,11 +21,6 @@ use serde_json::{Value, json};
 use self::{
     resource::{PARTS, Part},
     sections::{ALERTMANAGER, Row},
-};
-use super::{
-    error::{CliError, Verdict},
-    output::{Output, note},
-    table::TableView,
 };
 use crate::kinds::{KINDS, SINKS};
 

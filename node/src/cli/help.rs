@@ -6,8 +6,9 @@ use clap::{
     CommandFactory, Error, Parser,
     error::{ContextKind, ContextValue, ErrorKind},
 };
+use cli::text::printable;
 
-use super::{args::Cli, text::printable};
+use super::args::Cli;
 
 /// The headings of the top-level help, each with its commands.
 pub(crate) const GROUPS: &[(&str, &[&str])] = &[

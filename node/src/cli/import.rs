@@ -8,6 +8,12 @@ use std::{
 };
 
 use clap::{Args, Subcommand};
+use cli::{
+    args::Format,
+    error::{CliError, Verdict},
+    output::{Output, note},
+    text::{counted, printable},
+};
 use import::{
     Conversion, Outcome, Report,
     blackbox::{self, Target},
@@ -15,12 +21,6 @@ use import::{
 };
 use serde_json::{Value, json};
 
-use super::{
-    args::Format,
-    error::{CliError, Verdict},
-    output::{Output, note},
-    text::{counted, printable},
-};
 use crate::kinds::KINDS;
 
 const MAX_FILE_BYTES: u64 = 16 << 20;

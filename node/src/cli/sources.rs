@@ -1,26 +1,43 @@
-//! `bellwether sources`: lists discovery sources and their state.
+//! `bellwether sources --dry-run`: shows what the sources of a file would discover and cost.
 
-mod dry_run;
-
-use std::path::PathBuf;
-
-use api::response::SourceView;
-use clap::Args;
-use model::cost::format_money;
-use serde_json::Value;
-
-pub(super) use self::dry_run::run_dry;
-use super::{
-    args::Format,
-    client::{Client, Query},
-    error::{CliError, Verdict},
-    output::{Output, note},
-    rows::{dash, decode, names, or_dash},
-    table::TableView,
-    text::{age, grouped, now},
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io::IsTerminal,
+    path::PathBuf,
+    time::Duration,
 };
 
-const SOURCES: [&str; 4] = ["api", "v1", "infrastructure", "sources"];
+use clap::Args;
+use cli::{
+    error::{CliError, Verdict},
+    output::{Output, note},
+    sources::show,
+    text::now,
+};
+use futures_util::future::join_all;
+use kit::{
+    Probe, ProbeResult,
+    source::{Listener, ResourceLookup, Source},
+};
+use model::{
+    Health, HealthStatus, Metrics, Outcome, ResourceId, ResourceSpec, Severity, ShardTime,
+    health::{Input, RULES},
+    spec::Origin,
+};
+use parking_lot::Mutex;
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
+
+use crate::{
+    config::{Config, ConfigInputs},
+    kinds::KINDS,
+    run,
+};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// The interval between progress messages.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// `bellwether sources`.
 #[derive(Debug, Clone, Args)]
@@ -36,82 +53,111 @@ pub(crate) struct SourcesArgs {
     config: Option<PathBuf>,
 }
 
-/// Lists the sources. Exits 1 if one is failing.
-pub(super) async fn run(client: &Client, output: &Output) -> Result<Verdict, CliError> {
-    let sources = client.get(&SOURCES, &[], &Query::new()).await?.body;
-    show(&sources, output)
+/// The ids of the resources that a source has reported.
+#[derive(Default)]
+struct DiscoveredIds(Mutex<BTreeSet<ResourceId>>);
+
+impl Listener for DiscoveredIds {
+    fn changed(&self, id: ResourceId) {
+        self.0.lock().insert(id);
+    }
+
+    fn feed_changed(&self) {}
 }
 
-fn show(json: &Value, output: &Output) -> Result<Verdict, CliError> {
-    let sources: Vec<SourceView> = decode(json)?;
-    if sources.is_empty() && output.format == Format::Table {
-        note("there are no sources; declare them under `sources:` in the configuration");
-        return Ok(Verdict::Good);
+/// Runs one full discovery for each source. Exits 1 if one is failing.
+pub(crate) async fn run_dry(args: &SourcesArgs, output: &Output) -> Result<Verdict, CliError> {
+    let config_inputs = ConfigInputs {
+        file: args.config.clone(),
+        environment: std::env::vars_os().collect(),
+        ..ConfigInputs::default()
+    };
+    let config = Config::load(&config_inputs)
+        .map_err(|invalid| CliError::Failed(invalid.to_string().trim_end().to_owned()))?;
+    let client =
+        run::client(&config, false).map_err(|error| CliError::Failed(error.to_string()))?;
+    let probes = run::probes(&config, client, None);
+    let sources = config
+        .resources
+        .iter()
+        .filter(|spec| KINDS.of(&spec.check).is_some_and(|kind| kind.is_source));
+    // The files and sockets that an agent's source names are not those of this machine.
+    let (remote, sources): (Vec<_>, Vec<_>) = sources.partition(|spec| spec.probe_agent.is_some());
+    for spec in remote {
+        note(&format!("skipping {}, which runs on an agent", spec.id));
     }
-    output.show(
-        json,
-        |_| names(&sources, |one| &one.name),
-        |output| output.table(&table(&sources)),
-    )?;
-    let is_failing = |one: &SourceView| matches!(&*one.health_status, "CRITICAL" | "UNKNOWN");
-    Ok(if sources.iter().any(is_failing) { Verdict::Bad } else { Verdict::Good })
+    let tried = join_all(
+        sources
+            .into_iter()
+            .map(async |spec| run_source(spec, &*probes.build(spec, Origin::Config)).await),
+    )
+    .await;
+    show(&Value::Array(tried), output)
 }
 
-fn table(sources: &[SourceView]) -> TableView {
-    let now = now();
-    let daily = |source: &SourceView, name: &str| source.metrics.extra.get(name).copied();
-    let mut table = TableView::new(&[
-        "NAME",
-        "KIND",
-        "STATUS",
-        "UPDATED",
-        "RESOURCES",
-        "NOT HEALTHY",
-        "CALLS/DAY",
-        "USD/DAY",
-        "REASON",
-    ]);
-    for source in sources {
-        let unhealthy =
-            source.resources.iter().filter(|(status, count)| *status != "HEALTHY" && **count > 0);
-        let unhealthy: Vec<String> =
-            unhealthy.map(|(status, count)| format!("{} {status}", grouped(*count))).collect();
-        table.row([
-            &source.name,
-            &source.kind,
-            &source.health_status,
-            &age(source.last_updated, now),
-            &grouped(source.resources.values().sum()),
-            &dash(&unhealthy.join(", ")),
-            &or_dash(
-                daily(source, "calls_per_day").map(|calls| format_money(calls).replace(".00", "")),
-            ),
-            &or_dash(daily(source, "usd_per_day").map(format_money)),
-            &source.reason,
-        ]);
-    }
-    if sources.iter().all(|source| daily(source, "calls_per_day").is_none()) {
-        table.remove_column("CALLS/DAY");
-        table.remove_column("USD/DAY");
-    }
-    table
+/// Runs one source and returns its state in the format of `GET …/sources`.
+async fn run_source(spec: &ResourceSpec, probe: &dyn Probe) -> Value {
+    let (reported, source) = (DiscoveredIds::default(), probe.source());
+    let result = match &source {
+        Some(source) => {
+            source.enable_dry_run();
+            tokio::select! {
+                result = wait_for_discovery(&spec.name, probe) => result,
+                () = source.watch(&reported) => probe.run(Instant::now()).await,
+            }
+        }
+        None => probe.run(Instant::now()).await,
+    };
+    let (status, reason, metrics) = match result {
+        ProbeResult::Concluded { outcome, metrics }
+        | ProbeResult::Diagnosed { outcome, metrics, .. } => match outcome {
+            Outcome::Passed { message } => (HealthStatus::Healthy, message, metrics),
+            Outcome::Failed { severity: Severity::Warning, reason } => {
+                (HealthStatus::Warning, reason, metrics)
+            }
+            Outcome::Failed { reason, .. } => (HealthStatus::Critical, reason, metrics),
+        },
+        ProbeResult::Missed { detail, .. } => (HealthStatus::Unknown, detail, Metrics::default()),
+    };
+    let resources = source
+        .map(|source| count_by_health(&*source, &reported.0.into_inner()))
+        .unwrap_or_default();
+    json!({"name": spec.name, "kind": spec.check.kind(), "resource_id": spec.id, "health_status": status, "reason": reason,
+        "last_updated": now(), "resources": resources, "metrics": {"extra": metrics.extra}})
 }
 
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-    use crate::cli::rows::fixture;
-
-    #[test]
-    fn source_row_shows_its_resource_counts() {
-        let sources = json!([{"name": "prod", "kind": "kubernetes", "health_status": "WARNING",
-            "last_updated": "9999-01-01T00:00:00Z", "reason": "may not list jobs",
-            "resources": {"CRITICAL": 3, "HEALTHY": 1200, "UNKNOWN": 0, "WARNING": 1}}]);
-        let text = table(&fixture::<Vec<_>>(&sources)).render(false, None);
-        let line = text.lines().nth(1).unwrap().split_whitespace().collect::<Vec<_>>().join(" ");
-        let expected = "prod kubernetes WARNING 0s 1,204 3 CRITICAL, 1 WARNING may not list jobs";
-        assert_eq!(line, expected);
+/// Polls the probe until the initial discovery is complete, and returns its result.
+async fn wait_for_discovery(name: &str, probe: &dyn Probe) -> ProbeResult {
+    let (began, mut reported) = (Instant::now(), Instant::now());
+    loop {
+        let result = probe.run(Instant::now() + POLL_INTERVAL).await;
+        // Also wait after the last listing, because its resources are reported a moment later.
+        sleep(POLL_INTERVAL).await;
+        match &result {
+            ProbeResult::Missed { detail, .. } if began.elapsed() < DISCOVERY_TIMEOUT => {
+                if reported.elapsed() >= PROGRESS_INTERVAL && std::io::stderr().is_terminal() {
+                    note(&format!("{name}: {detail}"));
+                    reported = Instant::now();
+                }
+            }
+            _ => return result,
+        }
     }
+}
+
+/// Counts the discovered resources by health.
+fn count_by_health(source: &dyn Source, ids: &BTreeSet<ResourceId>) -> BTreeMap<HealthStatus, u64> {
+    let mut counts = BTreeMap::from(HealthStatus::ALL.map(|status| (status, 0)));
+    for id in ids {
+        let mut health = Health::with_rules(RULES);
+        match source.lookup(id) {
+            ResourceLookup::Present(found) => {
+                health.observe(&found.spec.policy, ShardTime(0), &Input::Seen(found.sighting));
+            }
+            ResourceLookup::Checked(_) => {}
+            ResourceLookup::Gone | ResourceLookup::Unknown => continue,
+        }
+        *counts.entry(health.status()).or_default() += 1;
+    }
+    counts
 }

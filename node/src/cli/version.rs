@@ -1,11 +1,10 @@
 //! `bellwether version`.
 
-use serde_json::json;
-
-use super::{
+use cli::{
     error::{CliError, Verdict},
     output::Output,
 };
+use serde_json::json;
 
 /// Marks a build with fail points and seeded bugs, so that it cannot be mistaken for a production build.
 const SUFFIX: &str = if cfg!(feature = "chaos") { "+chaos" } else { "" };

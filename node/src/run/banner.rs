@@ -8,11 +8,12 @@ use std::{
     sync::Arc,
 };
 
+use cli::output::note;
 use raft::Shards;
 use tracing::info;
 
 use super::admin_socket;
-use crate::{cli::note, config::Config};
+use crate::config::Config;
 
 /// Prints the errors of a configuration, one per line.
 pub(super) fn problems(problems: &str) {

@@ -9,7 +9,8 @@ use std::{
     time::Duration,
 };
 
-use api::{ConfigChanges, ConfigFacts, ConfigRefusal, ConfigSnapshot, DeclarationContext};
+use api::{ConfigFacts, ConfigSnapshot, DeclarationContext};
+use api_types::response::{ConfigChanges, ConfigRefusal};
 use raft::{ConfigOutcome, NodeStanding, ProposeError, ReadError, Shards};
 use tokio::{
     runtime::Handle,

@@ -2,10 +2,7 @@
 
 use analyzer::view::{AnomaliesView, AnomalyView};
 use clap::Args;
-use model::{Millis, ResourceId, WallTime, selector::Selector};
-
-use super::series::{amounts, note_limit, note_progress, subject};
-use crate::cli::{
+use cli::{
     client::{Client, Query},
     error::{CliError, Verdict},
     output::Output,
@@ -14,6 +11,9 @@ use crate::cli::{
     table::TableView,
     text::{age, now},
 };
+use model::{Millis, ResourceId, WallTime, selector::Selector};
+
+use super::series::{amounts, note_limit, note_progress, subject};
 
 /// `bellwether anomalies`.
 #[derive(Debug, Args)]

@@ -5,10 +5,7 @@ use analyzer::{
     view::{ForecastView, ForecastsView, HeadroomView, LossView, SeriesView},
 };
 use clap::Args;
-use model::{Millis, ResourceId, WallTime, selector::Selector};
-
-use super::series::{amounts, note_limit, note_progress, subject};
-use crate::cli::{
+use cli::{
     client::{Client, Query},
     error::{CliError, Verdict},
     output::{Output, note},
@@ -17,6 +14,9 @@ use crate::cli::{
     table::TableView,
     text::printable,
 };
+use model::{Millis, ResourceId, WallTime, selector::Selector};
+
+use super::series::{amounts, note_limit, note_progress, subject};
 
 /// `bellwether forecast`.
 #[derive(Debug, Args)]

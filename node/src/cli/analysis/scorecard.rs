@@ -1,15 +1,15 @@
 //! `bellwether scorecard`.
 
 use analyzer::view::{AnomalyScoreView, ForecastScoreView, ScorecardView};
-
-use super::series::note_progress;
-use crate::cli::{
+use cli::{
     client::{Client, Query},
     error::{CliError, Verdict},
     output::Output,
     rows::{decode, or_dash},
     table::TableView,
 };
+
+use super::series::note_progress;
 
 pub(super) async fn run(client: &Client, output: &Output) -> Result<Verdict, CliError> {
     let json = client.get(&["api", "v1", "analysis", "scorecard"], &[], &Query::new()).await?.body;

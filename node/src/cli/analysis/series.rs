@@ -1,8 +1,7 @@
 //! Formats what forecasts, anomalies and the scorecard share.
 
 use analyzer::view::{ProgressView, SeriesView};
-
-use crate::cli::{
+use cli::{
     output::note,
     quantity::Unit,
     text::{grouped, printable},

@@ -1,6 +1,8 @@
 //! Tests of argument parsing and usage errors.
 
 use clap::{CommandFactory, ValueEnum};
+use cli::{args::Format, text::sanitize_output};
+use model::Millis;
 
 use super::*;
 
@@ -101,6 +103,17 @@ fn completion_scripts_are_printed_unchanged() {
         let mut script = Vec::new();
         clap_complete::generate(*shell, &mut Cli::command(), "bellwether", &mut script);
         let script = String::from_utf8(script).unwrap();
-        assert!(crate::cli::text::sanitize_output(&script, false) == script, "{shell}");
+        assert!(sanitize_output(&script, false) == script, "{shell}");
     }
+}
+
+#[test]
+fn action_runs_can_be_filtered_by_every_state() {
+    let root = Cli::command();
+    let subcommands = root.find_subcommand("actions").unwrap().get_subcommands();
+    let mut arguments = subcommands.flat_map(clap::Command::get_arguments);
+    let state = arguments.find(|argument| argument.get_id() == "state").unwrap();
+    let values = state.get_possible_values();
+    let names: Vec<&str> = values.iter().map(|value| value.get_name()).collect();
+    assert_eq!(names, actions::State::NAMES);
 }

@@ -8,8 +8,7 @@ mod pulsar;
 use std::path::PathBuf;
 
 use clap::Args;
-
-use crate::cli::{error::CliError, topic::Reader};
+use cli::{error::CliError, topic::Reader};
 
 /// The heading of these flags.
 const TOPIC: &str = "Topic options";

@@ -8,6 +8,7 @@ mod tests;
 
 use std::{iter::successors, ops::Range, sync::Arc, time::Duration};
 
+use cli::error::CliError;
 use futures_util::future::{BoxFuture, FutureExt as _};
 use hyper::body::Bytes;
 use object_store::{
@@ -18,7 +19,6 @@ use reqwest::Url;
 use self::settings::Variables;
 pub(super) use self::settings::environment;
 use super::store::{PartWriter, ReadError, Store};
-use crate::cli::error::CliError;
 
 /// The part size of multipart uploads. A file can have up to 10,000 parts.
 const PART_SIZE: usize = 8 << 20;

@@ -2,6 +2,12 @@
 
 use std::time::{Duration, Instant};
 
+use cli::{
+    client::{Client, Query},
+    error::{CliError, Verdict},
+    output::{Output, note},
+    quantity::size,
+};
 use model::{event::ClusterIdentity, hexadecimal};
 use raft::BackupSummary;
 use reqwest::{Response, StatusCode};
@@ -14,12 +20,6 @@ use super::{
     manifest::{self, Manifest, Part},
     samples,
     store::{self, Store, path},
-};
-use crate::cli::{
-    client::{Client, Query},
-    error::{CliError, Verdict},
-    output::{Output, note},
-    quantity::size,
 };
 
 const BACKUP: [&str; 3] = ["api", "v1", "backup"];

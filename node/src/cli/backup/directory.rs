@@ -10,11 +10,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use cli::error::CliError;
 use futures_util::future::{BoxFuture, FutureExt as _, ready};
 use hyper::body::Bytes;
 
 use super::store::{PartWriter, ReadError, Store};
-use crate::cli::error::CliError;
 
 /// A backup store in a local directory.
 pub(super) struct DirectoryStore(PathBuf);

@@ -1,19 +1,19 @@
 //! `bellwether backup list`, and the summary of a backup.
 
-use serde_json::{Value, json};
-
-use super::{
-    manifest::Manifest,
-    pick::{BackupEntry, State, all},
-    store,
-};
-use crate::cli::{
+use cli::{
     error::{CliError, Verdict},
     output::Output,
     quantity::size,
     rows::{format_scalar, items, text},
     table::TableView,
     text::{age_of, counted, grouped, now},
+};
+use serde_json::{Value, json};
+
+use super::{
+    manifest::Manifest,
+    pick::{BackupEntry, State, all},
+    store,
 };
 
 /// Formats a one-line summary of a backup.

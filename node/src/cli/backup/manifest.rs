@@ -88,7 +88,7 @@ impl Manifest {
     /// Creates the manifest for a new backup.
     pub(super) fn new(version: String, cluster: ClusterIdentity, shards: u32) -> Self {
         let (format, sha256) = (FORMAT, DIGEST_PLACEHOLDER.to_owned());
-        let (rules, made_at, stale, files) = (0, crate::cli::text::now(), false, Vec::new());
+        let (rules, made_at, stale, files) = (0, cli::text::now(), false, Vec::new());
         Self {
             format,
             sha256,

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use cli::{error::CliError, output::note, text::printable};
 use model::hexadecimal;
 use raft::GroupBackup;
 use sha2::{Digest as _, Sha256};
@@ -10,7 +11,6 @@ use super::{
     manifest::{Manifest, Part, is_backup_name},
     store::{Store, path},
 };
-use crate::cli::{error::CliError, output::note, text::printable};
 
 /// A directory that contains a finished or unfinished backup.
 pub(super) struct BackupEntry {

@@ -6,6 +6,11 @@ use std::{
     path::Path,
 };
 
+use cli::{
+    error::{CliError, Verdict},
+    output::{Output, note},
+    text::now,
+};
 use model::{Millis, WallTime, event::ClusterIdentity, health::RULES};
 use raft::{BackupRestorer, GroupName, RestoreError};
 use rustix::process::geteuid;
@@ -17,14 +22,7 @@ use super::{
     pick, samples,
     store::{self, Store, path},
 };
-use crate::{
-    cli::{
-        error::{CliError, Verdict},
-        output::{Output, note},
-        text::now,
-    },
-    config::{Config, ConfigInputs},
-};
+use crate::config::{Config, ConfigInputs};
 
 /// Samples expire by whole days, so any history has some that are slightly older than its retention.
 const RETENTION_SLACK: Millis = Millis(2 * 86_400_000);

@@ -12,6 +12,12 @@ use std::{
     time::Instant,
 };
 
+use cli::{
+    client::{Client, Query},
+    error::CliError,
+    output::note,
+    quantity::size,
+};
 use history::{BlockListing, ListedBlock, RestoredHistory};
 use model::{WallTime, hexadecimal};
 use reqwest::StatusCode;
@@ -22,12 +28,6 @@ use super::{
     manifest::{BlockFile, Manifest, Samples},
     pick::{self, State},
     store::{Store, path},
-};
-use crate::cli::{
-    client::{Client, Query},
-    error::CliError,
-    output::note,
-    quantity::size,
 };
 
 const BLOCKS: [&str; 5] = ["api", "v1", "admin", "tsdb", "blocks"];

@@ -2,11 +2,11 @@
 
 use std::{ops::Range, path::PathBuf};
 
+use cli::error::CliError;
 use futures_util::future::BoxFuture;
 use hyper::body::Bytes;
 
 use super::directory::DirectoryStore;
-use crate::cli::error::CliError;
 
 /// The URL prefix of S3 locations.
 const BUCKET: &str = "s3://";

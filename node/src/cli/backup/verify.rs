@@ -1,12 +1,12 @@
 //! `bellwether backup verify`.
 
-use serde_json::json;
-
-use super::{list::summary, pick, samples, store};
-use crate::cli::{
+use cli::{
     error::{CliError, Verdict},
     output::{Output, note},
 };
+use serde_json::json;
+
+use super::{list::summary, pick, samples, store};
 
 /// Reads every record, as a node would when it starts from the backup.
 pub(super) async fn run(location: &str, output: &Output) -> Result<Verdict, CliError> {

@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::super::error::CliError;
+use cli::error::CliError;
 
 /// The measurement ends after this time, or once it has enough samples.
 const MAX_DURATION: Duration = Duration::from_secs(2);

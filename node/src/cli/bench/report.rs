@@ -2,13 +2,10 @@
 
 use std::time::Duration;
 
+use cli::{output::Output, table::TableView, text::grouped};
 use serde_json::{Value, json};
 
-use super::{
-    super::{output::Output, table::TableView, text::grouped},
-    BenchArgs, BenchResults,
-    writes::Load,
-};
+use super::{BenchArgs, BenchResults, writes::Load};
 
 pub(super) fn json(args: &BenchArgs, bench_results: &BenchResults) -> Value {
     let writes = bench_results.writes.iter().map(|load| {

@@ -6,9 +6,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use cli::error::CliError;
 use uuid::Uuid;
-
-use super::super::error::CliError;
 
 /// The path of the directory.
 pub(super) struct Scratch(PathBuf);

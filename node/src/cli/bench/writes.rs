@@ -9,6 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use cli::error::CliError;
 use futures_util::future::try_join_all;
 use model::{
     CheckSpec, Metrics, Millis, Outcome, Owner, Policy, ResourceSpec, ResourceType, WallTime,
@@ -17,7 +18,7 @@ use model::{
 use raft::{Command, Options, Precondition, Push, Registration, Reply, Shards};
 use serde_json::json;
 
-use super::{super::error::CliError, disk::Latency};
+use super::disk::Latency;
 
 /// The number of resources to write to. Each client has at least one of its own.
 const RESOURCES: usize = 1_024;

@@ -7,6 +7,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
+use cli::error::CliError;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, SanType,
@@ -20,7 +21,7 @@ use rustls::{
     sign::CertifiedKey,
 };
 
-use super::{super::error::CliError, files::Pending, wall};
+use super::{files::Pending, wall};
 
 /// The common name of the CA. It is the same for every cluster; only the key differs.
 const NAME: &str = "Bellwether cluster CA";

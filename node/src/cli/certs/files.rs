@@ -7,9 +7,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use cli::error::CliError;
 use uuid::Uuid;
-
-use super::super::error::CliError;
 
 /// A file to be written.
 pub(super) struct Pending {

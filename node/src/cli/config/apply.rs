@@ -2,26 +2,24 @@
 
 use std::io::Read;
 
-use api::response::{AppliedView, VersionView};
+use api_types::response::{AppliedView, VersionView};
+use cli::{
+    client::{Client, Query},
+    config::PATH,
+    error::{CliError, Verdict},
+    output::{Output, note},
+    rows::{dash, decode},
+    table::TableView,
+    text::{age, grouped, now},
+};
 use reqwest::Method;
 use serde_json::Value;
 
 use super::{
-    PATH,
     args::{ApplyArgs, ApplyOptions},
     changes, first_ids,
 };
-use crate::{
-    cli::{
-        client::{Client, Query},
-        error::{CliError, Verdict},
-        output::{Output, note},
-        rows::{dash, decode},
-        table::TableView,
-        text::{age, grouped, now},
-    },
-    config::Draft,
-};
+use crate::config::Draft;
 
 /// The maximum size of standard input, in bytes. It equals the size limit of a configuration.
 const MAX_STDIN_BYTES: u64 = 64 << 20;

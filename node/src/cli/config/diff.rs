@@ -3,13 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anstyle::{AnsiColor, Style};
+use cli::{output::Output, text::printable};
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::{
-    cli::{output::Output, text::printable},
-    config::{declared_id, declared_source_id, is_unset},
-};
+use crate::config::{declared_id, declared_source_id, is_unset};
 
 /// One key or resource that differs.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -145,7 +143,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::cli::args::Format;
+    use cli::args::Format;
 
     #[test]
     fn differences_are_listed_key_by_key() {

@@ -2,18 +2,19 @@
 
 use std::{collections::BTreeSet, path::PathBuf};
 
-use api::response::ConfigView;
+use api_types::response::ConfigView;
+use cli::{
+    client::{Client, Query},
+    config::{PATH, has_no_stored_config},
+    error::{CliError, Verdict},
+    output::{Output, note},
+    rows::decode,
+};
 use model::redact::{REDACTED, redact_configuration};
 use serde_json::{Value, json};
 
-use super::{PATH, apply::standard_input, diff, has_no_stored_config};
+use super::{apply::standard_input, diff};
 use crate::{
-    cli::{
-        client::{Client, Query},
-        error::{CliError, Verdict},
-        output::{Output, note},
-        rows::decode,
-    },
     config::{
         Config, ConfigInputs, Draft, IncludedDigest, InvalidConfig, as_environment, cluster_wide,
     },

@@ -17,11 +17,11 @@ mod write;
 use std::path::Path;
 
 use checks::host::volumes;
-
-use super::super::{
+use cli::{
     error::{CliError, Verdict},
     output::{Output, note},
 };
+
 use checks::machine::Owners;
 use containers::Containers;
 use listeners::Ports;

@@ -1,17 +1,18 @@
 //! `bellwether reload`.
 
-use api::{ConfigChanges, ResourceIds};
-use reqwest::{Method, StatusCode};
-use serde_json::{Value, json};
-
-use super::{PATH, changes};
-use crate::cli::{
+use api_types::response::{ConfigChanges, ResourceIds};
+use cli::{
     client::{Client, Query},
+    config::PATH,
     error::{CliError, Verdict},
     output::Output,
     rows::decode,
     text::printable_lines,
 };
+use reqwest::{Method, StatusCode};
+use serde_json::{Value, json};
+
+use super::changes;
 
 /// Reloads the node's files, and prints what this reload changed.
 pub(in crate::cli) async fn run(client: &Client, output: &Output) -> Result<Verdict, CliError> {

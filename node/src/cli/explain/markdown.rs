@@ -134,7 +134,8 @@ mod tests {
 
     #[cfg(all(feature = "core", feature = "aws", feature = "google", feature = "azure"))]
     #[test]
-    fn integration_clouds_the_documentation_has_the_tables_of_the_kinds() {
+    #[ignore = "needs a build with every feature; run `make test-integration AREA=full`"]
+    fn integration_full_the_documentation_has_the_tables_of_the_kinds() {
         let written = include_str!("../../../../docs/checks.md");
         assert_eq!(page(), written, "`make fix` regenerates docs/checks.md");
     }

@@ -1,5 +1,6 @@
 //! The topics `resource` and `thresholds`, and docs/resource-reference.md. The keys come from the JSON Schema.
 
+use cli::{output::Output, table::TableView};
 use model::ResourceType;
 use serde_json::{Value, json};
 
@@ -7,10 +8,7 @@ use super::{
     example_text, key_table, markdown, render_untruncated,
     sections::{self, Row},
 };
-use crate::{
-    cli::{output::Output, table::TableView},
-    config,
-};
+use crate::config;
 
 const HEAD: &str = "# Resource reference
 

@@ -271,7 +271,8 @@ mod tests {
 
     #[cfg(all(feature = "core", feature = "aws", feature = "google", feature = "azure"))]
     #[test]
-    fn integration_clouds_the_reference_page_is_up_to_date() {
+    #[ignore = "needs a build with every feature; run `make test-integration AREA=full`"]
+    fn integration_full_the_reference_page_is_up_to_date() {
         let written = include_str!("../../../../docs/configuration.md");
         assert_eq!(page(), written, "`make fix` regenerates docs/configuration.md");
     }

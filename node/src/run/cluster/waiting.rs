@@ -10,9 +10,8 @@ use std::{
     time::Duration,
 };
 
-use api::{
-    BootstrappedCluster, Certificates, Hosts, WaitingHooks, serve_waiting, serve_waiting_locally,
-};
+use api::{Certificates, Hosts, WaitingHooks, serve_waiting, serve_waiting_locally};
+use api_types::response::BootstrappedCluster;
 use futures_util::future::{FutureExt, join_all, pending, ready};
 use net::{DialError, Host, Joined, Outcome, Standing, query_membership, request_join};
 use tokio::{net::TcpListener, sync::oneshot, time::sleep};

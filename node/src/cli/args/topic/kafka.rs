@@ -3,6 +3,10 @@
 use std::{env, path::PathBuf};
 
 use clap::{Args, builder::PossibleValuesParser};
+use cli::{
+    error::CliError,
+    topic::{OnMessage, Reader, failed, retry_after},
+};
 use client::{Client, dial::Endpoint};
 use futures_util::future::{BoxFuture, FutureExt};
 use sink_kafka::{
@@ -10,10 +14,6 @@ use sink_kafka::{
 };
 
 use super::{BROKER, TopicArgs};
-use crate::cli::{
-    error::CliError,
-    topic::{OnMessage, Reader, failed, retry_after},
-};
 
 const HEADING: &str = "Kafka options";
 
@@ -44,7 +44,11 @@ pub(super) fn reader(args: &TopicArgs) -> Result<Box<dyn Reader>, CliError> {
     check_topic(&topic).map_err(|problem| CliError::Usage(format!("--topic: {problem}")))?;
     let brokers = args.kafka.kafka.clone().unwrap_or_default();
     let settings = Settings { brokers, tls: tls(args), sasl: sasl(&args.kafka) };
-    Ok(Box::new(TopicReader::new(settings, Client::unrestricted().map_err(failed)?, topic)))
+    Ok(Box::new(KafkaReader(TopicReader::new(
+        settings,
+        Client::unrestricted().map_err(failed)?,
+        topic,
+    ))))
 }
 
 fn tls(args: &TopicArgs) -> Option<Tls> {
@@ -71,14 +75,17 @@ fn broker(text: &str) -> Result<String, &'static str> {
     endpoint.map(|_| text.to_owned()).ok_or("expected HOST:PORT, such as kafka:9092")
 }
 
-impl Reader for TopicReader {
+struct KafkaReader(TopicReader);
+
+impl Reader for KafkaReader {
     fn destination(&self) -> String {
-        self.topic().to_owned()
+        self.0.topic().to_owned()
     }
 
     fn partition_names(&self) -> BoxFuture<'_, Result<Vec<String>, CliError>> {
-        let name = |partition| format!("{}-{partition}", self.topic());
-        async move { Ok((0..self.partitions().await.map_err(failed)?).map(name).collect()) }.boxed()
+        let name = |partition| format!("{}-{partition}", self.0.topic());
+        async move { Ok((0..self.0.partitions().await.map_err(failed)?).map(name).collect()) }
+            .boxed()
     }
 
     fn read_partition<'a>(
@@ -86,7 +93,7 @@ impl Reader for TopicReader {
         (number, _): (u32, &'a str),
         on_message: &'a mut OnMessage<'_>,
     ) -> BoxFuture<'a, Result<(), CliError>> {
-        async move { self.read(number, on_message).await.map_err(failed) }.boxed()
+        async move { self.0.read(number, on_message).await.map_err(failed) }.boxed()
     }
 
     fn follow_partition<'a>(
@@ -97,7 +104,7 @@ impl Reader for TopicReader {
     ) -> BoxFuture<'a, ()> {
         let mut position = if from_oldest { ReadPosition::Oldest } else { ReadPosition::Latest };
         Box::pin(async move {
-            while let Err(error) = self.follow(number, &mut position, on_message).await {
+            while let Err(error) = self.0.follow(number, &mut position, on_message).await {
                 retry_after(error).await;
             }
         })

@@ -3,12 +3,10 @@
 use std::convert::Infallible;
 
 use clap::Args;
+use cli::{error::CliError, topic::Reader};
 
 use super::{BROKER, TopicArgs};
-use crate::{
-    cli::{error::CliError, topic::Reader},
-    kinds::missing_feature,
-};
+use crate::kinds::missing_feature;
 
 /// A hidden `--kafka` flag that always fails.
 #[derive(Debug, Clone, Args)]

@@ -3,6 +3,10 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use cli::{
+    error::CliError,
+    topic::{OnMessage, Reader, failed, retry_after},
+};
 use futures_util::future::{BoxFuture, FutureExt, TryFutureExt};
 use sink_pulsar::{
     PulsarAuth, PulsarCompression, PulsarOAuth2, PulsarSettings, PulsarTarget, PulsarTls,
@@ -10,10 +14,6 @@ use sink_pulsar::{
 };
 
 use super::{BROKER, TopicArgs};
-use crate::cli::{
-    error::CliError,
-    topic::{OnMessage, Reader, failed, retry_after},
-};
 
 const HEADING: &str = "Pulsar options";
 const DEFAULT_TOPIC: &str = "persistent://public/default/infrastructure-status";
@@ -60,7 +60,7 @@ pub(super) fn reader(args: &TopicArgs) -> Result<Box<dyn Reader>, CliError> {
     let target = target(args);
     PulsarSettings::check_topic(&target.topic)
         .map_err(|error| CliError::Usage(error.to_string()))?;
-    Ok(Box::new(TopicReader::new(&target).map_err(failed)?))
+    Ok(Box::new(PulsarReader(TopicReader::new(&target).map_err(failed)?)))
 }
 
 fn target(args: &TopicArgs) -> PulsarTarget {
@@ -77,13 +77,15 @@ fn target(args: &TopicArgs) -> PulsarTarget {
     }
 }
 
-impl Reader for TopicReader {
+struct PulsarReader(TopicReader);
+
+impl Reader for PulsarReader {
     fn destination(&self) -> String {
-        self.topic()
+        self.0.topic()
     }
 
     fn partition_names(&self) -> BoxFuture<'_, Result<Vec<String>, CliError>> {
-        self.partitions().map_err(failed).boxed()
+        self.0.partitions().map_err(failed).boxed()
     }
 
     fn read_partition<'a>(
@@ -91,7 +93,7 @@ impl Reader for TopicReader {
         (_, name): (u32, &'a str),
         on_message: &'a mut OnMessage<'_>,
     ) -> BoxFuture<'a, Result<(), CliError>> {
-        async move { self.read(name, on_message).await.map_err(failed) }.boxed()
+        async move { self.0.read(name, on_message).await.map_err(failed) }.boxed()
     }
 
     fn follow_partition<'a>(
@@ -102,7 +104,7 @@ impl Reader for TopicReader {
     ) -> BoxFuture<'a, ()> {
         let mut position = if from_oldest { ReadPosition::OLDEST } else { ReadPosition::LATEST };
         Box::pin(async move {
-            while let Err(error) = self.follow(name, &mut position, on_message).await {
+            while let Err(error) = self.0.follow(name, &mut position, on_message).await {
                 retry_after(error).await;
             }
         })

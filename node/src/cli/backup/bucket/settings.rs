@@ -3,13 +3,12 @@
 
 use std::{collections::BTreeMap, env, fs, time::Duration};
 
+use cli::{error::CliError, output::note};
 use object_store::{
     Certificate, ClientConfigKey, ClientOptions, RetryConfig,
     aws::{AmazonS3Builder, AmazonS3ConfigKey},
 };
 use reqwest::Url;
-
-use crate::cli::{error::CliError, output::note};
 
 /// Retries are limited in number, because a user is waiting. A download resumes where it stalled.
 const MAX_RETRIES: usize = 4;

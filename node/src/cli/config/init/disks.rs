@@ -1,11 +1,10 @@
 //! Generates a threshold for each of the host's disks.
 
 use checks::host::Volume;
+use cli::quantity::size;
 
 use super::{comment::comment, sanitize};
 use config::yaml::plain_or_quoted;
-
-use crate::cli::quantity::size;
 
 /// The maximum number of disks with their own threshold. A resource can have at most 64 thresholds.
 const MAX_DISKS: usize = 40;

@@ -1,6 +1,6 @@
 //! Sanitises untrusted names of processes, containers and mount points before they are written into YAML.
 
-use super::super::super::text::ellipsize;
+use cli::text::ellipsize;
 
 /// The maximum length of a name in a comment.
 const MAX_COMMENT_CHARS: usize = 80;

@@ -5,6 +5,7 @@ mod services;
 mod tests;
 
 use checks::host::Volume;
+use cli::text::counted;
 
 use super::{
     comment::{comment, truncated_list},
@@ -13,7 +14,6 @@ use super::{
     sanitize::{plain, truncated},
     services::{PortOwner, Services},
 };
-use crate::cli::text::counted;
 
 const HEAD: &str = include_str!("head.yaml");
 const EXAMPLES: &str = include_str!("examples.yaml");

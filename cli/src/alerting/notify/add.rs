@@ -1,0 +1,157 @@
+//! `bellwether notify add`: builds a receiver from a URL. Errors never quote the URL, which is usually the secret.
+
+use std::io::Read;
+
+use clap::Args;
+use model::decode::nearest;
+use reqwest::{Method, Url};
+use serde_json::{Value, json};
+
+use super::PATH;
+use crate::{
+    client::{Client, Query},
+    error::{CliError, Verdict},
+    output::Output,
+};
+
+const MAX_URL_BYTES: u64 = 8_192;
+/// The domains of hosted services, and their kinds.
+const SERVICES: [(&str, &str); 7] = [
+    ("hooks.slack.com", "slack"),
+    ("discord.com", "discord"),
+    ("discordapp.com", "discord"),
+    ("chat.googleapis.com", "googlechat"),
+    ("logic.azure.com", "msteamsv2"),
+    ("api.powerplatform.com", "msteamsv2"),
+    ("ntfy.sh", "ntfy"),
+];
+
+/// `bellwether notify add`.
+#[derive(Debug, Clone, Default, Args)]
+#[command(
+    after_help = "Examples:\n  bellwether notify add me https://ntfy.sh/TOPIC\n  bellwether notify add shop - --match team=shop < slack.url\n  bellwether notify add pager --kind pagerduty --set routing_key=KEY"
+)]
+pub struct AddArgs {
+    /// Receiver name
+    name: String,
+    /// URL of a webhook or an ntfy topic; `-` reads it from standard input
+    #[arg(required_unless_present = "kind")]
+    url: Option<String>,
+    /// Kind of receiver, such as slack [default: from the URL's host, or else webhook]
+    #[arg(long)]
+    kind: Option<String>,
+    /// Set a key that `bellwether explain KIND` lists; repeatable
+    #[arg(long, value_name = "KEY=VALUE")]
+    set: Vec<String>,
+    /// Only alerts whose labels match, such as team=shop; repeatable
+    #[arg(long = "match", value_name = "MATCHER")]
+    matchers: Vec<String>,
+    /// Replace the receiver if it exists
+    #[arg(long)]
+    replace: bool,
+}
+
+pub(super) async fn run(
+    args: &AddArgs,
+    client: &Client,
+    output: &Output,
+) -> Result<Verdict, CliError> {
+    let (kind, settings) = integration(args).map_err(CliError::Failed)?;
+    let body = json!({format!("{kind}_configs"): [settings], "matchers": args.matchers});
+    let query = Query::from_iter((!args.replace).then(|| ("if_version", "none".to_owned())));
+    let name = args.name.as_str();
+    let json = client.apply(Method::PUT, (&PATH, &[name]), &query, &body).await?.body;
+    let text = format!(
+        "Saved the {kind} receiver {name}. To test it, run `bellwether notify test {name}`.\n"
+    );
+    output.show(&json, |_| vec![name.to_owned()], |_| text)?;
+    Ok(Verdict::Good)
+}
+
+fn read_url(argument: &str) -> Result<Url, String> {
+    let text = match argument {
+        "-" => std::io::read_to_string(std::io::stdin().take(MAX_URL_BYTES))
+            .map_err(|error| format!("cannot read the URL from standard input: {error}"))?,
+        _ => argument.to_owned(),
+    };
+    let scheme = if text.contains("://") || text.contains('@') { "" } else { "https://" };
+    let url = Url::parse(&format!("{scheme}{}", text.trim())).ok();
+    url.filter(|url| matches!(url.scheme(), "http" | "https")).ok_or_else(|| {
+        "expected an http:// or https:// URL; for email and other kinds, use --kind and --set"
+            .to_owned()
+    })
+}
+
+fn guess_kind(url: Option<&Url>) -> &'static str {
+    let host = format!(".{}", url.and_then(Url::host_str).unwrap_or_default());
+    let found = SERVICES.iter().find(|(domain, _)| host.ends_with(&format!(".{domain}")));
+    found.map_or("webhook", |(_, kind)| kind)
+}
+
+/// Returns the kind and the settings of the receiver's only integration.
+fn integration(args: &AddArgs) -> Result<(&'static str, Value), String> {
+    let url = args.url.as_deref().map(read_url).transpose()?;
+    let (forms, kind) =
+        (receivers::forms(), args.kind.as_deref().unwrap_or(guess_kind(url.as_ref())));
+    let form = forms.iter().find(|form| form.kind.eq_ignore_ascii_case(kind)).ok_or_else(|| {
+        let known: Vec<_> = forms.iter().map(|form| form.kind).collect();
+        format!("unknown kind {kind:?}{}", nearest(kind, &known))
+    })?;
+    let (kind, mut settings) = (form.kind, json!({"send_resolved": true}));
+    if let Some(mut url) = url {
+        let path = url.path().trim_end_matches('/').to_owned();
+        if let Some((base, topic)) = path.rsplit_once('/').filter(|_| kind == "ntfy") {
+            settings["topic"] = json!(topic);
+            url.set_path(base);
+        }
+        let token = url.query_pairs().into_owned().find(|(name, _)| name == "token");
+        if let Some((_, token)) = token.filter(|_| kind == "gotify") {
+            settings["token"] = json!(token);
+            url.set_query(None);
+        }
+        // `url` is last, because Pushover's is a link in the message.
+        let key = ["api_url", "webhook_url", "homeserver_url", "url"]
+            .into_iter()
+            .find(|key| form.fields.iter().any(|field| field.path == *key));
+        settings[key.ok_or_else(|| format!("{kind} takes no URL; use --set"))?] =
+            json!(url.as_str());
+    }
+    for pair in &args.set {
+        let (key, text) = pair.split_once('=').ok_or("--set expects KEY=VALUE")?;
+        let field = form.fields.iter().find(|field| field.path == key).ok_or_else(|| {
+            format!("cannot set {key:?}; `bellwether explain {kind}` lists the keys, of which files are not allowed")
+        })?;
+        *key.split('.').fold(&mut settings, |parent, part| &mut parent[part]) = match field.input {
+            "json" => serde_json::from_str(text).map_err(|_| format!("{key} expects JSON"))?,
+            _ => json!(text),
+        };
+    }
+    Ok((kind, settings))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_kind_and_its_keys_follow_from_the_url() {
+        let of =
+            |url: &str| integration(&AddArgs { url: Some(url.to_owned()), ..AddArgs::default() });
+        let ntfy = json!({"send_resolved": true, "topic": "Shop", "url": "https://ntfy.sh/"});
+        assert_eq!(of(" NTFY.sh/Shop/ "), Ok(("ntfy", ntfy)));
+        assert_eq!(of("https://hooks.slack.com.example/a").unwrap().0, "webhook");
+        assert!(of("ops@example.com").unwrap_err().contains("--kind"));
+        for (kind, key, expected) in
+            [("gotify", "token", "t"), ("pushover", "api_url", "https://a.example/?token=t")]
+        {
+            let (url, kind) = (Some("a.example?token=t".to_owned()), Some(kind.to_owned()));
+            assert_eq!(
+                integration(&AddArgs { url, kind, ..AddArgs::default() }).unwrap().1[key],
+                expected
+            );
+        }
+        for (domain, kind) in SERVICES {
+            assert_eq!(of(&format!("{domain}/a")).unwrap().0, kind);
+        }
+    }
+}

@@ -1,0 +1,162 @@
+//! `bellwether uptime`.
+
+use api_types::response::{SummaryView, TimelineView, UptimeView};
+use clap::Args;
+use model::{Millis, ResourceId};
+
+use crate::{
+    client::Client,
+    error::{CliError, Verdict},
+    output::Output,
+    rows::{decode, names},
+    table::TableView,
+    text::printable_lines,
+};
+
+/// `bellwether uptime`.
+#[derive(Debug, Clone, Args)]
+#[command(
+    after_help = "Examples:\n  bellwether uptime                              30 days by resource type, with error budgets\n  bellwether uptime database:orders --since 7d   the health timeline of one resource\n  bellwether uptime --month 2027-01 --time-zone Europe/Berlin --report html > january.html"
+)]
+pub struct UptimeArgs {
+    /// Show the timeline of this resource
+    #[arg(value_name = "ID", conflicts_with_all = ["selector", "report"])]
+    pub id: Option<ResourceId>,
+    /// Length of the period, at most 400d [default: 30d]
+    #[arg(long, value_name = "SPAN", conflicts_with = "month")]
+    since: Option<Millis>,
+    /// Report on this calendar month instead
+    #[arg(long, value_name = "YYYY-MM")]
+    month: Option<String>,
+    /// Report on this calendar year instead
+    #[arg(long, value_name = "YYYY", conflicts_with_all = ["since", "month"])]
+    year: Option<u16>,
+    /// Time zone of the month or year [default: UTC]
+    #[arg(long, value_name = "ZONE")]
+    time_zone: Option<String>,
+    /// Only resources with these labels
+    #[arg(short = 'l', long, value_name = "SELECTOR")]
+    selector: Option<String>,
+    /// Percentage of the time in WARNING that counts as downtime [default: 0]
+    #[arg(long, value_name = "PERCENT")]
+    warning_percent: Option<u8>,
+    /// Print a per-resource report in this format
+    #[arg(long, value_name = "FORMAT", value_parser = ["html", "csv"])]
+    report: Option<String>,
+}
+
+pub(super) async fn run(
+    args: &UptimeArgs,
+    client: &Client,
+    output: &Output,
+) -> Result<Verdict, CliError> {
+    let query = [
+        ("since", args.since.map(|since| since.to_string())),
+        ("month", args.month.clone()),
+        ("year", args.year.map(|year| year.to_string())),
+        ("time_zone", args.time_zone.clone()),
+        ("labels", args.selector.clone()),
+        ("warning_percent", args.warning_percent.map(|percent| percent.to_string())),
+        ("format", args.report.clone()),
+    ];
+    let query = query.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
+    if args.report.is_some() {
+        let report = client.text(&["api", "v1", "uptime", "report"], &query).await?;
+        return output.print(&printable_lines(&report.replace('\r', ""))).map(|()| Verdict::Good);
+    }
+    let rest = args.id.as_ref().map_or(vec!["summary"], |id| vec![id.as_str(), "timeline"]);
+    let response = client.get(&["api", "v1", "uptime"], &rest, &query).await?.body;
+    let (tables, incidents) = if args.id.is_some() {
+        let timeline: TimelineView = decode(&response)?;
+        (timeline_tables(&timeline), timeline.incidents)
+    } else {
+        let summary: SummaryView = decode(&response)?;
+        (summary_tables(&summary), summary.incidents)
+    };
+    let displayed = |output: &Output| {
+        tables.iter().map(|table| output.table(table)).collect::<Vec<_>>().join("\n")
+    };
+    output.show(&response, |_| names(&incidents, |span| &span.resource_id), displayed)?;
+    Ok(Verdict::Good)
+}
+
+fn span(seconds: f64) -> String {
+    format!(
+        "{}{}",
+        if seconds < 0.0 { "-" } else { "" },
+        Millis::from_secs(seconds.abs().round() as u64)
+    )
+}
+
+/// Rounds down, so that a resource with any downtime never shows 100 %.
+fn percent(value: Option<f64>) -> String {
+    value.map_or_else(
+        || "-".to_owned(),
+        |percent| format!("{:.3} %", (percent * 1e3 + 1e-6).floor() / 1e3),
+    )
+}
+
+fn totals_table<'a>(
+    first: &'static str,
+    rows: impl Iterator<Item = (&'a str, &'a UptimeView)>,
+) -> TableView {
+    let mut table = TableView::new(&[
+        first,
+        "UPTIME",
+        "COVERAGE",
+        "CRITICAL",
+        "WARNING",
+        "UNKNOWN",
+        "MAINTENANCE",
+    ]);
+    for (name, row) in rows {
+        let [down, degraded, unknown, maintenance] =
+            ["CRITICAL", "WARNING", "UNKNOWN", "MAINTENANCE"]
+                .map(|status| span(row.seconds.get(status).copied().unwrap_or_default()));
+        table.row([
+            name,
+            &percent(row.uptime_percent),
+            &percent(row.coverage_percent),
+            &down,
+            &degraded,
+            &unknown,
+            &maintenance,
+        ]);
+    }
+    table
+}
+
+fn timeline_tables(response: &TimelineView) -> Vec<TableView> {
+    let mut table = TableView::new(&["FROM", "LASTED", "STATUS", "REASON"]);
+    for row in &response.timeline {
+        table.row([
+            &format!("{:.19}Z", row.from),
+            &span(row.duration_seconds),
+            &row.health_status,
+            &row.reason,
+        ]);
+    }
+    let TimelineView { uptime_percent, coverage_percent, .. } = *response;
+    let total = UptimeView { uptime_percent, coverage_percent, seconds: response.seconds.clone() };
+    vec![table, totals_table("RESOURCE", [(&*response.resource_id, &total)].into_iter())]
+}
+
+fn summary_tables(response: &SummaryView) -> Vec<TableView> {
+    let types = response.by_type.iter().map(|(name, row)| (&**name, row));
+    let mut objectives = TableView::new(&["OBJECTIVE", "TARGET", "UPTIME", "BUDGET", "LEFT"]);
+    for row in &response.objectives {
+        let [target, uptime] = [Some(row.target_percent), row.uptime.uptime_percent].map(percent);
+        objectives.row([
+            &row.name,
+            &target,
+            &uptime,
+            &span(row.budget_seconds),
+            &span(row.budget_left_seconds),
+        ]);
+    }
+    let objectives = Some(objectives).filter(|_| !response.objectives.is_empty());
+    [totals_table("TYPE", types.chain([("all", &response.overall)]))]
+        .into_iter()
+        .chain(objectives)
+        .collect()
+}

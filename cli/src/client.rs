@@ -1,0 +1,495 @@
+//! The client for the REST API.
+
+mod conditional;
+mod credentials;
+mod diagnostics;
+mod redirect;
+mod stream;
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
+    time::Duration,
+};
+
+use client::http::{Builder, Proxy, read_body, root_cause};
+use reqwest::{
+    Method, RequestBuilder, Response, StatusCode, Url,
+    header::{HeaderMap, HeaderValue, LINK, RETRY_AFTER},
+};
+use serde_json::Value;
+use tokio::time::sleep;
+
+use crate::{
+    error::{CliError, ErrorResponse},
+    output::note,
+};
+pub use credentials::Credentials;
+pub(crate) use credentials::SOCKET;
+use diagnostics::{certificate_remedy, without_credentials};
+
+/// The timeout for establishing a connection.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The timeout of a request, including the response body.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+/// The timeout of a request that every shard has to apply.
+const APPLY_TIMEOUT: Duration = Duration::from_secs(300);
+/// A stream that is idle for this long is considered dead. Keep-alives arrive far more often.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+/// The number of retries of a write that is temporarily unavailable or has an unknown outcome.
+const MAX_RETRIES: usize = 2;
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// The header with the node-assigned idempotency key. A write that is retried with this key is applied once.
+const IDEMPOTENCY_KEY: &str = "idempotency-key";
+/// The maximum size of a response body, in bytes.
+const MAX_BODY: usize = 64 << 20;
+/// The maximum number of redirects.
+const MAX_REDIRECTS: usize = 10;
+/// The maximum number of pages to fetch for one list.
+const MAX_PAGES: usize = 10_000;
+
+/// The path of the resources API, as segments.
+pub(crate) const RESOURCES: [&str; 4] = ["api", "v1", "infrastructure", "resources"];
+/// The path of the maintenance windows.
+pub(crate) const MAINTENANCE: [&str; 4] = ["api", "v1", "infrastructure", "maintenance"];
+/// The path of the watch stream.
+pub(crate) const WATCH: [&str; 4] = ["api", "v1", "infrastructure", "watch"];
+
+/// Query parameters.
+pub type Query = Vec<(&'static str, String)>;
+
+/// A client for one node.
+#[derive(Debug, Clone)]
+pub struct Client {
+    base: Url,
+    /// The server URL as the user gave it.
+    server: Url,
+    http: reqwest::Client,
+    /// A client with a longer read timeout, for requests that every shard has to apply.
+    http_long_timeout: reqwest::Client,
+    /// True once the warning about stale responses has been printed.
+    warned_stale: Arc<AtomicBool>,
+}
+
+/// A successful response.
+#[derive(Debug)]
+pub struct JsonResponse {
+    /// The response headers.
+    pub(crate) headers: HeaderMap,
+    /// The response body; null if it is empty.
+    pub body: Value,
+}
+
+impl Client {
+    /// Creates a client for the node at `server`, which may be a Unix socket.
+    ///
+    /// # Errors
+    ///
+    /// The URL uses HTTPS and this machine has no trusted CA certificates, or a credentials file is unusable.
+    pub fn new(server: Url, credentials: &Credentials) -> Result<Self, CliError> {
+        let socket = (server.scheme() == SOCKET).then(|| credentials::socket(&server));
+        let base = match &socket {
+            Some(_) => Url::parse("http://localhost/").expect("this is a URL"),
+            None => server.clone(),
+        };
+        let (auth_headers, ca_certificates) =
+            (credentials.headers()?, credentials.ca_certificates()?);
+        let local = base.host_str().is_some_and(|host| {
+            let ip = host.trim_matches(['[', ']']).parse::<std::net::IpAddr>();
+            host == "localhost" || ip.is_ok_and(|ip| ip.is_loopback())
+        });
+        let builder = |read_timeout| Builder {
+            // Watches and backups stream for as long as data arrives.
+            timeout: None,
+            connect_timeout: Some(CONNECT_TIMEOUT),
+            read_timeout: Some(read_timeout),
+            headers: auth_headers.clone(),
+            // Bypass proxies for loopback addresses: a proxy would connect to its own localhost.
+            proxy: if local { Proxy::Direct } else { Proxy::Environment },
+            ca_certificates: ca_certificates.clone(),
+            unix_socket: socket.clone(),
+            ..Builder::default()
+        };
+        let build = |read_timeout| builder(read_timeout).build();
+        let rejected = |e| CliError::Failed(format!("cannot set up HTTPS: {}", root_cause(&e)));
+        let (http, http_long_timeout) =
+            (build(IDLE_TIMEOUT).map_err(rejected)?, build(APPLY_TIMEOUT).map_err(rejected)?);
+        Ok(Self { base, server, http, http_long_timeout, warned_stale: Arc::default() })
+    }
+
+    /// Returns the server URL without credentials, for messages.
+    pub(crate) fn display_url(&self) -> Url {
+        without_credentials(&self.server)
+    }
+
+    /// Sends a GET to `path` followed by `rest`.
+    ///
+    /// # Errors
+    ///
+    /// See [`CliError`].
+    pub async fn get(
+        &self,
+        path: &[&str],
+        rest: &[&str],
+        query: &Query,
+    ) -> Result<JsonResponse, CliError> {
+        self.send(Method::GET, self.url(path, rest, query), None).await
+    }
+
+    /// Sends a GET and returns the body as text.
+    ///
+    /// # Errors
+    ///
+    /// See [`CliError`].
+    pub(crate) async fn text(&self, path: &[&str], query: &Query) -> Result<String, CliError> {
+        let response =
+            self.send_once(&Method::GET, &self.url(path, &[], query), None, None).await?;
+        let (_, body) = self.read_success_body(response).await?;
+        String::from_utf8(body)
+            .map_err(|_| CliError::Failed("the response is not valid UTF-8".to_owned()))
+    }
+
+    /// Sends a POST with a JSON body.
+    ///
+    /// # Errors
+    ///
+    /// See [`CliError`].
+    pub(crate) async fn create(
+        &self,
+        path: &[&str],
+        body: &Value,
+    ) -> Result<JsonResponse, CliError> {
+        self.send(Method::POST, self.url(path, &[], &Query::new()), Some(body)).await
+    }
+
+    /// Sends a PUT, or a DELETE if there is no body.
+    ///
+    /// # Errors
+    ///
+    /// See [`CliError`].
+    pub(crate) async fn write(
+        &self,
+        path: &[&str],
+        name: &str,
+        body: Option<&Value>,
+    ) -> Result<JsonResponse, CliError> {
+        let method = if body.is_some() { Method::PUT } else { Method::DELETE };
+        self.send(method, self.url(path, &[name], &Query::new()), body).await
+    }
+
+    /// Sends a slow request that every shard has to apply.
+    ///
+    /// # Errors
+    ///
+    /// See [`CliError`].
+    pub async fn apply(
+        &self,
+        method: Method,
+        (path, rest): (&[&str], &[&str]),
+        query: &Query,
+        body: &Value,
+    ) -> Result<JsonResponse, CliError> {
+        let complete = |request: RequestBuilder| request.timeout(APPLY_TIMEOUT).json(body);
+        let url = self.url(path, rest, query);
+        self.read(self.follow_redirects(&self.http_long_timeout, &method, url, complete).await?)
+            .await
+    }
+
+    /// Sends a POST without a body to `path` followed by `rest`.
+    ///
+    /// # Errors
+    ///
+    /// See [`CliError`].
+    pub(crate) async fn post(
+        &self,
+        path: &[&str],
+        rest: &[&str],
+        query: &Query,
+    ) -> Result<JsonResponse, CliError> {
+        self.send(Method::POST, self.url(path, rest, query), None).await
+    }
+
+    /// Sends a PUT without a body to `path` followed by `rest`.
+    ///
+    /// # Errors
+    ///
+    /// See [`CliError`].
+    pub(crate) async fn put(
+        &self,
+        path: &[&str],
+        rest: &[&str],
+        query: &Query,
+    ) -> Result<JsonResponse, CliError> {
+        self.send(Method::PUT, self.url(path, rest, query), None).await
+    }
+
+    /// Sends a DELETE to `path` followed by `rest`.
+    ///
+    /// # Errors
+    ///
+    /// See [`CliError`].
+    pub(crate) async fn delete(
+        &self,
+        path: &[&str],
+        rest: &[&str],
+    ) -> Result<JsonResponse, CliError> {
+        self.send(Method::DELETE, self.url(path, rest, &Query::new()), None).await
+    }
+
+    /// Fetches the pages of a list, up to `max` items.
+    ///
+    /// # Errors
+    ///
+    /// See [`CliError`].
+    pub(crate) async fn list(
+        &self,
+        path: &[&str],
+        rest: &[&str],
+        query: &Query,
+        max: usize,
+    ) -> Result<Vec<Value>, CliError> {
+        let mut url = self.url(path, rest, query);
+        let mut rows = Vec::new();
+        for _ in 0..MAX_PAGES {
+            let response = self.send(Method::GET, url.clone(), None).await?;
+            let Value::Array(page) = response.body else {
+                return Err(CliError::Failed(format!(
+                    "{} did not return a list",
+                    without_credentials(&url)
+                )));
+            };
+            rows.extend(page);
+            if rows.len() >= max {
+                rows.truncate(max);
+                return Ok(rows);
+            }
+            let next = response.headers.get(LINK).and_then(|link| next_page(link.to_str().ok()?));
+            match next.map(|next| self.base.join(&next)) {
+                None => return Ok(rows),
+                // Never send the token to another origin.
+                Some(Ok(next)) if next.origin() == self.base.origin() => url = next,
+                Some(_) => {
+                    let detail = format!(
+                        "the next-page link of {} points to another server",
+                        without_credentials(&url)
+                    );
+                    return Err(CliError::Failed(detail));
+                }
+            }
+        }
+        Err(CliError::Failed(format!(
+            "there are more than {MAX_PAGES} pages; narrow the selection"
+        )))
+    }
+
+    fn url(&self, path: &[&str], rest: &[&str], query: &Query) -> Url {
+        let mut url = self.base.clone();
+        if let Ok(mut parts) = url.path_segments_mut() {
+            parts.pop_if_empty().extend(path).extend(rest);
+        }
+        if !query.is_empty() {
+            url.query_pairs_mut().extend_pairs(query);
+        }
+        url
+    }
+
+    async fn send(
+        &self,
+        method: Method,
+        url: Url,
+        body: Option<&Value>,
+    ) -> Result<JsonResponse, CliError> {
+        let mut key = None;
+        for _ in 0..MAX_RETRIES {
+            let response = self.send_once(&method, &url, body, key.as_ref()).await?;
+            let Some(name) = retry_key(&response) else { return self.read(response).await };
+            note("the node cannot confirm yet that the change was applied; retrying");
+            key = Some(name);
+            sleep(RETRY_DELAY).await;
+        }
+        let last = self.send_once(&method, &url, body, key.as_ref()).await?;
+        if retry_key(&last).is_some() {
+            note("the change may still have been applied: check before you run this again");
+        }
+        self.read(last).await
+    }
+
+    async fn send_once(
+        &self,
+        method: &Method,
+        url: &Url,
+        body: Option<&Value>,
+        key: Option<&HeaderValue>,
+    ) -> Result<Response, CliError> {
+        let complete = |request: RequestBuilder| {
+            let mut request = request.timeout(REQUEST_TIMEOUT);
+            if let Some(body) = body {
+                request = request.json(body);
+            }
+            if let Some(key) = key {
+                request = request.header(IDEMPOTENCY_KEY, key);
+            }
+            request
+        };
+        self.follow_redirects(&self.http, method, url.clone(), complete).await
+    }
+
+    /// Sends a request and follows same-origin redirects.
+    async fn follow_redirects(
+        &self,
+        http: &reqwest::Client,
+        method: &Method,
+        mut url: Url,
+        complete: impl Fn(RequestBuilder) -> RequestBuilder,
+    ) -> Result<Response, CliError> {
+        for _ in 0..=MAX_REDIRECTS {
+            let request = complete(http.request(method.clone(), url));
+            let response = request.send().await.map_err(|e| self.unreachable(&e))?;
+            match redirect::next(&self.base, method, &response)? {
+                Some(next) => url = next,
+                None => return Ok(response),
+            }
+        }
+        Err(CliError::Failed(format!("too many redirects from {}", self.display_url())))
+    }
+
+    async fn read(&self, response: Response) -> Result<JsonResponse, CliError> {
+        let status = response.status();
+        let (headers, body) = self.read_success_body(response).await?;
+        let body = match body.is_empty() || status == StatusCode::NO_CONTENT {
+            true => Value::Null,
+            false => serde_json::from_slice(&body).map_err(|_| {
+                let node = self.display_url();
+                CliError::Failed(format!("{node} did not return JSON; is it a Bellwether node?"))
+            })?,
+        };
+        Ok(JsonResponse { headers, body })
+    }
+
+    /// Reads the complete body, and converts an error status into an error.
+    async fn read_success_body(
+        &self,
+        mut response: Response,
+    ) -> Result<(HeaderMap, Vec<u8>), CliError> {
+        let (status, headers) = (response.status(), response.headers().clone());
+        self.note_stale(&headers);
+        let body = read_body(&mut response, MAX_BODY).await.map_err(|e| self.unreachable(&e))?;
+        let body = body.ok_or_else(|| {
+            CliError::Failed(format!("the response is larger than {} MiB", MAX_BODY >> 20))
+        })?;
+        if !status.is_success() {
+            let retry = headers.get(RETRY_AFTER).and_then(|value| value.to_str().ok());
+            return Err(CliError::Api(ErrorResponse::read(status, retry, &body)));
+        }
+        Ok((headers, body))
+    }
+
+    /// Warns once that responses may be stale, because the node has stopped evaluating health.
+    fn note_stale(&self, headers: &HeaderMap) {
+        let since = headers.get("bellwether-stale-since").and_then(|value| value.to_str().ok());
+        if let Some(since) = since
+            && !self.warned_stale.swap(true, Relaxed)
+        {
+            note(&format!(
+                "the response is stale: this node has not evaluated health since {since}; run `curl \
+                 {}readyz?verbose` for the reason",
+                self.display_url()
+            ));
+        }
+    }
+
+    /// Converts a connection or transfer error into a message with a remedy.
+    pub fn unreachable(&self, error: &reqwest::Error) -> CliError {
+        let (base, cause) = (self.display_url(), root_cause(error));
+        if let Some(remedy) = certificate_remedy(&cause) {
+            return CliError::Unreachable(format!(
+                "cannot verify the certificate of {base}: {cause}\n{remedy}"
+            ));
+        }
+        let what = match (error.is_connect(), error.is_timeout()) {
+            (_, true) => format!("the request to {base} timed out"),
+            (true, _) => format!("cannot connect to {base}: {}", root_cause(error)),
+            _ => format!("the connection to {base} was interrupted: {}", root_cause(error)),
+        };
+        CliError::Unreachable(format!(
+            "{what}\nstart a node with `bellwether run`, or select another with --server URL or BELLWETHER_SERVER"
+        ))
+    }
+}
+
+/// Returns the idempotency key if the write can be retried.
+fn retry_key(response: &Response) -> Option<HeaderValue> {
+    let later = response.status() == StatusCode::SERVICE_UNAVAILABLE;
+    response.headers().get(IDEMPOTENCY_KEY).filter(|_| later).cloned()
+}
+
+/// The target of `rel="next"` (RFC 8288).
+fn next_page(link: &str) -> Option<String> {
+    link.split(',').find_map(|part| {
+        let (target, parameters) = part.trim().strip_prefix('<')?.split_once('>')?;
+        let next = parameters.split(';').any(|p| {
+            p.trim().strip_prefix("rel=").is_some_and(|rel| rel.trim_matches('"') == "next")
+        });
+        next.then(|| target.to_owned())
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::{
+        io::{AsyncReadExt, AsyncWriteExt},
+        net::TcpListener,
+    };
+
+    use super::*;
+
+    #[tokio::test]
+    async fn write_with_unknown_outcome_is_retried_with_its_idempotency_key() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let client = Client::new(
+            format!("http://{}", listener.local_addr().unwrap()).parse().unwrap(),
+            &Credentials::default(),
+        );
+        let node = tokio::spawn(async move {
+            let mut requests = Vec::new();
+            for response in ["503 Service Unavailable\r\nidempotency-key: k1", "204 No Content"] {
+                let (mut stream, _) = listener.accept().await.unwrap();
+                let mut request = vec![0; 4_096];
+                let length = stream.read(&mut request).await.unwrap();
+                requests.push(String::from_utf8_lossy(&request[..length]).into_owned());
+                let response = format!(
+                    "HTTP/1.1 {response}\r\ncontent-length: 0\r\nconnection: close\r\n\r\n"
+                );
+                stream.write_all(response.as_bytes()).await.unwrap();
+            }
+            requests
+        });
+        client.unwrap().write(&MAINTENANCE, "m", None).await.unwrap();
+        let requests = node.await.unwrap();
+        assert!(!requests[0].contains("idempotency-key"), "{}", requests[0]);
+        assert!(requests[1].contains("idempotency-key: k1"), "{}", requests[1]);
+    }
+
+    #[test]
+    fn the_next_page_is_found_among_links() {
+        let link = "</a?x=1>; rel=\"prev\", </a?continue=b%2C>; title=x; rel=\"next\"";
+        assert_eq!(next_page(link).as_deref(), Some("/a?continue=b%2C"));
+        assert_eq!(next_page("</a>; rel=prev"), None);
+        assert_eq!(next_page(""), None);
+    }
+
+    #[test]
+    fn ids_and_queries_are_encoded() {
+        let client =
+            Client::new("http://127.0.0.1:1/base/".parse().unwrap(), &Credentials::default())
+                .unwrap();
+        let query = vec![("labels", "a in (b,c)".to_owned())];
+        let url = client.url(&RESOURCES, &["a/b@c:d", "events"], &query);
+        assert_eq!(
+            url.as_str(),
+            "http://127.0.0.1:1/base/api/v1/infrastructure/resources/a%2Fb@c:d/events?labels=a+in+%28b%2Cc%29"
+        );
+    }
+}

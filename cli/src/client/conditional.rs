@@ -1,0 +1,67 @@
+//! Conditional writes, which never overwrite another client's declaration and are never applied twice.
+
+use reqwest::{
+    Method, RequestBuilder,
+    header::{IF_MATCH, IF_NONE_MATCH},
+};
+use serde_json::Value;
+
+use super::{Client, IDEMPOTENCY_KEY, JsonResponse, Query, REQUEST_TIMEOUT, RESOURCES};
+use crate::error::CliError;
+
+impl Client {
+    /// Sends a POST that the node ignores if it has already applied one with this idempotency key.
+    ///
+    /// # Errors
+    ///
+    /// See [`CliError`].
+    pub(crate) async fn create_once(
+        &self,
+        path: &[&str],
+        body: &Value,
+        key: &str,
+    ) -> Result<JsonResponse, CliError> {
+        let complete = |request: RequestBuilder| {
+            request.timeout(REQUEST_TIMEOUT).header(IDEMPOTENCY_KEY, key).json(body)
+        };
+        let url = self.url(path, &[], &Query::new());
+        self.read(self.follow_redirects(&self.http, &Method::POST, url, complete).await?).await
+    }
+
+    /// Declares a resource, unless one with this id exists.
+    ///
+    /// # Errors
+    ///
+    /// See [`CliError`].
+    pub(crate) async fn create_resource(
+        &self,
+        id: &str,
+        declaration: &Value,
+    ) -> Result<JsonResponse, CliError> {
+        let complete = |request: RequestBuilder| {
+            request.timeout(REQUEST_TIMEOUT).header(IF_NONE_MATCH, "*").json(declaration)
+        };
+        let url = self.url(&RESOURCES, &[id], &Query::new());
+        self.read(self.follow_redirects(&self.http, &Method::PUT, url, complete).await?).await
+    }
+
+    /// Reads a resource, changes it and writes it back.
+    ///
+    /// # Errors
+    ///
+    /// See [`CliError`].
+    pub(crate) async fn modify_resource(
+        &self,
+        id: &str,
+        change: impl FnOnce(&mut Value),
+    ) -> Result<JsonResponse, CliError> {
+        let mut resource = self.get(&RESOURCES, &[id], &Query::new()).await?.body;
+        let tag = format!("\"g{}.r{}\"", resource["generation"], resource["revision"]);
+        change(&mut resource);
+        let complete = |request: RequestBuilder| {
+            request.timeout(REQUEST_TIMEOUT).header(IF_MATCH, &tag).json(&resource)
+        };
+        let url = self.url(&RESOURCES, &[id], &Query::new());
+        self.read(self.follow_redirects(&self.http, &Method::PUT, url, complete).await?).await
+    }
+}

@@ -1,0 +1,83 @@
+//! The client's token and trusted CA certificates.
+
+use std::{env, fs, path::PathBuf};
+
+use clap::Args;
+use client::http::parse_ca_certificates;
+use reqwest::{
+    Certificate, Url,
+    header::{AUTHORIZATION, HeaderMap, HeaderValue},
+};
+
+use crate::error::CliError;
+
+/// The URL scheme of a Unix socket.
+pub(crate) const SOCKET: &str = "unix";
+/// The name of a node's socket in its data directory.
+const NAME: &str = "api.sock";
+/// There is no flag for the token itself, because other local users can read command lines.
+const TOKEN: &str = "BELLWETHER_TOKEN";
+
+/// Flags for authenticating to the node and for verifying it.
+#[derive(Debug, Clone, Default, Args)]
+pub struct Credentials {
+    /// Authenticate with the token in FILE [default: the token in BELLWETHER_TOKEN, if set]
+    #[arg(
+        help_heading = "Common options",
+        long,
+        global = true,
+        env = "BELLWETHER_TOKEN_FILE",
+        value_name = "FILE"
+    )]
+    token_file: Option<PathBuf>,
+    /// CA certificates (PEM) to verify the node with, such as ca.pem from `bellwether certs`
+    #[arg(
+        help_heading = "Common options",
+        long,
+        global = true,
+        env = "BELLWETHER_CA_FILE",
+        value_name = "FILE"
+    )]
+    ca_file: Option<PathBuf>,
+}
+
+impl Credentials {
+    pub(super) fn headers(&self) -> Result<HeaderMap, CliError> {
+        let token = match &self.token_file {
+            Some(path) => Some(fs::read_to_string(path).map_err(|error| {
+                CliError::Failed(format!("cannot read the token in {}: {error}", path.display()))
+            })?),
+            None => env::var(TOKEN).ok(),
+        };
+        let Some(token) = token.filter(|token| !token.trim().is_empty()) else {
+            return match &self.token_file {
+                Some(path) => Err(CliError::Failed(format!("{} is empty", path.display()))),
+                None => Ok(HeaderMap::new()),
+            };
+        };
+        let value = HeaderValue::from_str(&format!("Bearer {}", token.trim()));
+        let mut value =
+            value.map_err(|_| CliError::Failed("the token has more than one line".to_owned()))?;
+        value.set_sensitive(true);
+        Ok(HeaderMap::from_iter([(AUTHORIZATION, value)]))
+    }
+
+    pub(super) fn ca_certificates(&self) -> Result<Option<Vec<Certificate>>, CliError> {
+        let Some(path) = &self.ca_file else { return Ok(None) };
+        let unusable = |reason: String| {
+            CliError::Failed(format!(
+                "{} contains no usable CA certificate: {reason}",
+                path.display()
+            ))
+        };
+        let pem = fs::read(path).map_err(|error| unusable(error.to_string()))?;
+        parse_ca_certificates(&pem).map(Some).map_err(unusable)
+    }
+}
+
+/// Returns the socket path of a `unix:` URL, which names a socket or a data directory.
+pub(super) fn socket(url: &Url) -> PathBuf {
+    let path = percent_encoding::percent_decode_str(url.path()).decode_utf8_lossy().into_owned();
+    let path = PathBuf::from(path);
+    if path.is_dir() { path.join(NAME) } else { path }
+}

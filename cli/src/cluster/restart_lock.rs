@@ -1,0 +1,72 @@
+//! `bellwether cluster wait-to-restart`: waits for the restart lock, which means that a node is safe to restart.
+
+use std::time::{Duration, Instant};
+
+use api_types::response::{ClusterView, TurnView};
+use clap::Args;
+use model::Millis;
+use tokio::time::sleep;
+
+use super::{NODES, fetch_cluster};
+use crate::{
+    client::{Client, Query},
+    error::{CliError, Verdict},
+    output::note,
+    rows::decode,
+};
+
+/// The polling interval. Each request renews the node's position in the queue.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// `bellwether cluster wait-to-restart`.
+#[derive(Debug, Clone, Args)]
+pub struct RestartLockArgs {
+    /// Node name or ID [default: the node at --server]
+    #[arg(value_name = "NODE")]
+    node: Option<String>,
+    /// Exit 1 if the restart is not safe within this duration
+    #[arg(long, value_name = "DURATION")]
+    wait: Option<Millis>,
+    /// Release the restart lock without restarting the node
+    #[arg(long, conflicts_with = "wait")]
+    release: bool,
+}
+
+pub(super) async fn run(args: &RestartLockArgs, client: &Client) -> Result<Verdict, CliError> {
+    let node = match &args.node {
+        Some(node) => node.clone(),
+        None => own_name(&fetch_cluster(client).await?.0),
+    };
+    if args.release {
+        client.delete(&NODES, &[&node, "turn"]).await?;
+        note(&format!("{node} no longer holds or waits for the restart lock"));
+        return Ok(Verdict::Good);
+    }
+    let (began, mut last_reason) = (Instant::now(), String::new());
+    loop {
+        let response = client.post(&NODES, &[&node, "turn"], &Query::new()).await?.body;
+        let TurnView { may_go, reason } = decode(&response)?;
+        if may_go {
+            note(&format!("{node} may be stopped: {reason}"));
+            return Ok(Verdict::Good);
+        }
+        if reason != last_reason {
+            note(&format!("{node} is waiting for the restart lock: {reason}"));
+            last_reason.clone_from(&reason);
+        }
+        if let Some(max) = args.wait.filter(|max| began.elapsed() >= Duration::from_millis(max.0)) {
+            // Leave the queue, so that other nodes are not blocked.
+            client.delete(&NODES, &[&node, "turn"]).await?;
+            note(&format!("{node} did not get the restart lock within {max}: {reason}"));
+            return Ok(Verdict::Bad);
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Returns the name of the responding node, or its id if it has no name yet.
+fn own_name(cluster: &ClusterView) -> String {
+    let own = cluster.nodes.iter().find(|node| node.node_id == cluster.node_id);
+    let name = own.map(|node| node.name.clone()).filter(|name| !name.is_empty());
+    name.unwrap_or_else(|| cluster.node_id.to_string())
+}

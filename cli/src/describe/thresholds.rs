@@ -1,0 +1,110 @@
+//! The thresholds of a resource, and the state of its metrics against them.
+
+use model::{Severity, threshold::Threshold};
+
+use super::metrics::Reader;
+use crate::{rows::dash, text::printable};
+
+/// Formats one line per threshold, followed by warnings about settings that have no effect.
+pub(super) fn page(reader: &Reader<'_>) -> String {
+    let lines: Vec<[String; 4]> =
+        reader.thresholds().map(|(name, threshold)| line(name, &threshold, reader)).collect();
+    let mut page = String::new();
+    let width = |n: usize| lines.iter().map(|line| line[n].chars().count()).max().unwrap_or(0);
+    let [names, values, stands] = [width(0), width(1), width(2)];
+    for [name, value, state, limit] in &lines {
+        page.push_str(&format!("  {name:names$}  {value:values$}  {state:stands$}  {limit}\n"));
+    }
+    for concern in &reader.policy.concerns {
+        page.push_str(&format!("  {}\n", dash(concern)));
+    }
+    if page.is_empty() { "  none\n".to_owned() } else { page }
+}
+
+fn line(name: &str, threshold: &Threshold, reader: &Reader<'_>) -> [String; 4] {
+    let worst = reader
+        .values(name)
+        .max_by_key(|value| (threshold.violated(*value, None), Ordered(*threshold, *value)));
+    let state = match worst.map(|value| threshold.violated(value, None)) {
+        None => "not measured",
+        Some(None) => "fine",
+        Some(Some(Severity::Warning)) => "beyond warning",
+        Some(Some(Severity::Critical)) => "beyond critical",
+    };
+    let numbers = [worst, threshold.warning, threshold.critical];
+    // Format the numbers together, so that a value beyond its threshold never looks equal to it.
+    let present: Vec<f64> = numbers.into_iter().flatten().collect();
+    let mut texts = reader.show(name, &present).into_iter();
+    let [value, warning, critical] = numbers.map(|number| number.and_then(|_| texts.next()));
+    let value = value.unwrap_or_else(|| "-".to_owned());
+    [printable(name), value, state.to_owned(), format_threshold(threshold, [warning, critical])]
+}
+
+/// Orders values from best to worst for a threshold.
+#[derive(PartialEq)]
+struct Ordered(Threshold, f64);
+
+impl Eq for Ordered {}
+
+impl PartialOrd for Ordered {
+    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Ord for Ordered {
+    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
+        match self.0.direction {
+            model::threshold::Direction::Above => self.1.total_cmp(&other.1),
+            model::threshold::Direction::Below => other.1.total_cmp(&self.1),
+        }
+    }
+}
+
+/// Formats a threshold, such as `warning above 85 %, critical above 95 %, for 30s`.
+fn format_threshold(threshold: &Threshold, [warning, critical]: [Option<String>; 2]) -> String {
+    let side = match threshold.direction {
+        model::threshold::Direction::Above => "above",
+        model::threshold::Direction::Below => "below",
+    };
+    let level =
+        |name: &str, limit: Option<String>| limit.map(|limit| format!("{name} {side} {limit}"));
+    let adaptive = threshold.adaptive.map(|_| format!("warning {side} its usual range"));
+    let forecast = threshold.exhausted_within.map(|time| format!("warning if full within {time}"));
+    let levels = [forecast, adaptive, level("warning", warning), level("critical", critical)];
+    let hold = (threshold.hold.0 > 0).then(|| format!("for {}", threshold.hold));
+    levels.into_iter().flatten().chain(hold).collect::<Vec<_>>().join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::{describe::fixture::KINDS, rows::fixture};
+
+    #[test]
+    fn each_threshold_is_shown_with_the_state_of_its_metric() {
+        let policy = json!({"thresholds": {
+            "cpu_usage_percent": {"warning": 85.0, "critical": 95.0, "direction": "above", "hysteresis": 5.0, "for": "30s"},
+            "disk_usage_percent:*": {"warning": null, "critical": 90.0, "direction": "above", "hysteresis": 0.0, "for": "0s"},
+            "free_bytes": {"warning": 1_073_741_824.0_f64, "critical": null, "direction": "below", "hysteresis": 0.0, "for": "0s"},
+            "gone": {"warning": 1.0, "critical": null, "direction": "above", "hysteresis": 0.0, "for": "0s"}},
+            "concerns": ["thresholds.gone: never fires"]});
+        let resource = json!({"check": {"host": {"node": "n1"}}, "metrics": {"cpu_usage_percent": 95.04,
+            "pod_count": null, "extra": {"disk_usage_percent:_": 95.0, "disk_usage_percent:_var": 40.0,
+            "free_bytes": 1_288_490_189.0_f64}}});
+        assert_eq!(
+            page(&Reader::of(&fixture(&resource), &fixture(&policy), KINDS)),
+            "  cpu_usage_percent     95.04 %  beyond critical  warning above 85 %, critical above 95 %, for 30s\n\
+             \x20 disk_usage_percent:*  95 %     beyond critical  critical above 90 %\n\
+             \x20 free_bytes            1.2 GiB  fine             warning below 1 GiB\n\
+             \x20 gone                  -        not measured     warning above 1\n\
+             \x20 thresholds.gone: never fires\n"
+        );
+        assert_eq!(
+            page(&Reader::of(&fixture(&json!({})), &fixture(&json!(null)), KINDS)),
+            "  none\n"
+        );
+    }
+}

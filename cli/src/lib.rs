@@ -1,0 +1,53 @@
+//! The commands of `bellwether` that need nothing of the node's code, with the HTTP client and the output formats.
+//!
+//! A command's module exports its arguments and `run`. The binary assembles the command line from them, and builds its
+//! own commands on [`client`] and [`output`]. Doc comments on argument types are help text.
+//!
+//! Invariant: this crate has no cargo features and depends on neither `api` nor `raft`, so that it compiles once, and in
+//! parallel with them.
+
+pub mod actions;
+pub mod add;
+pub mod agent;
+pub mod alerting;
+pub mod analyze;
+pub mod args;
+pub mod audit;
+pub mod causes;
+pub mod client;
+pub mod cluster;
+pub mod config;
+pub mod cost;
+pub mod coverage;
+pub mod delete;
+pub mod dependencies;
+pub mod describe;
+pub mod doctor;
+pub mod error;
+pub mod events;
+mod follow;
+pub mod get;
+pub mod impact;
+pub mod maintenance;
+mod offsets;
+pub mod output;
+mod pending;
+pub mod ports;
+mod prompt;
+pub mod quantity;
+pub mod query;
+pub mod recommend;
+pub mod replay;
+pub mod rows;
+pub mod series;
+pub mod short_names;
+pub mod sinks;
+pub mod sources;
+pub mod status;
+pub mod subscriptions;
+pub mod table;
+pub mod text;
+mod time;
+pub mod token;
+pub mod topic;
+pub mod verify;

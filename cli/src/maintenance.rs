@@ -1,0 +1,282 @@
+//! `bellwether maintenance`.
+
+mod preflight;
+mod recurring;
+
+use api_types::response::WindowView;
+use model::{ResourceId, WallTime};
+use reqwest::StatusCode;
+use serde_json::{Value, json};
+
+use crate::{
+    args::{AddArgs, MaintenanceCommand},
+    client::{Client, MAINTENANCE, Query},
+    error::{CliError, Verdict},
+    impact,
+    output::{Output, note},
+    prompt::confirm,
+    rows::{decode, names},
+    short_names,
+    table::TableView,
+    text::{age, counted, now, printable},
+};
+
+/// Adds, lists or ends maintenance windows.
+pub async fn run(
+    command: &MaintenanceCommand,
+    client: &Client,
+    output: &Output,
+) -> Result<Verdict, CliError> {
+    match command {
+        MaintenanceCommand::Add(args) => {
+            add(&complete(args, client).await?, client, output).await?;
+        }
+        MaintenanceCommand::List => list(client, output).await?,
+        MaintenanceCommand::Skip { name } => recurring::skip(name, client, output).await?,
+        MaintenanceCommand::End { name } => {
+            let name = end(name, client).await?;
+            note(&format!(
+                "{name} has ended; its resources show their own health from the next check on"
+            ));
+        }
+    }
+    Ok(Verdict::Good)
+}
+
+/// Ends the window with this name, or else the only window that was added for a resource of this id or short name.
+/// Returns the window's name.
+async fn end(name: &str, client: &Client) -> Result<String, CliError> {
+    let missing = match client.write(&MAINTENANCE, name, None).await {
+        Err(CliError::Api(error)) if error.status == StatusCode::NOT_FOUND => CliError::Api(error),
+        other => return other.map(|_| name.to_owned()),
+    };
+    let Ok(response) = client.get(&MAINTENANCE, &[], &Query::new()).await else {
+        return Err(missing);
+    };
+    let windows: Vec<WindowView> = decode(&response.body)?;
+    let is_generated_for = |window: &&WindowView| {
+        matches!(window.resource_ids.as_slice(), [id] if window.name.starts_with(&format!("{id}-"))
+            && (id == name || id.rsplit(':').next() == Some(name)))
+    };
+    let found: Vec<&str> =
+        windows.iter().filter(is_generated_for).map(|window| window.name.as_str()).collect();
+    match found.as_slice() {
+        [] => Err(missing),
+        [only] => client.write(&MAINTENANCE, only, None).await.map(|_| (*only).to_owned()),
+        several => Err(CliError::Failed(format!(
+            "`{name}` has several maintenance windows; name one of them: {}",
+            printable(&several.join(", "))
+        ))),
+    }
+}
+
+/// Resolves short names. A lone argument without a selector is the resource, and its window gets a generated name.
+async fn complete(args: &AddArgs, client: &Client) -> Result<AddArgs, CliError> {
+    let mut args = args.clone();
+    let is_lone = args.resources.is_empty() && args.selector.is_none();
+    if is_lone {
+        let id = ResourceId::new(&args.name)
+            .map_err(|e| CliError::Usage(format!("invalid resource id: {e}")))?;
+        args.resources.push(id);
+    }
+    short_names::resolve(&mut args.resources, client).await?;
+    if is_lone {
+        // The name includes the start, so that scheduling a later window does not replace the current one.
+        let starts = args.starts.unwrap_or_else(now).to_string().replace(['-', ':'], "");
+        let name = format!("{}-{starts:.15}Z", args.resources[0]);
+        args.name = ResourceId::from_natural(&name).to_string();
+    }
+    Ok(args)
+}
+
+async fn add(args: &AddArgs, client: &Client, output: &Output) -> Result<(), CliError> {
+    if !args.yes
+        && let Some(warning_text) = preflight::find_unmatched(args, client).await?
+        && !confirm(&warning_text)?
+    {
+        return Err(CliError::Failed("no maintenance window was created".to_owned()));
+    }
+    let ends = args.lasts.map(|span| args.starts.unwrap_or_else(now).plus(span)).or(args.until);
+    let period = if args.schedule.is_some() { (None, None) } else { (args.starts, ends) };
+    impact::print_note(&args.resources, args.selector.as_deref(), period, client).await;
+    if args.schedule.is_some() {
+        return recurring::add(args, client, output).await;
+    }
+    let body = body(args, now());
+    let response = client.write(&MAINTENANCE, &args.name, Some(&body)).await?.body;
+    let (requested, stored): (WindowView, Option<WindowView>) =
+        (decode(&body)?, decode(&response)?);
+    let warning = stored.as_ref().and_then(|window| window.warning.as_ref());
+    if let Some(warning) = warning {
+        note(&format!("warning: {}", printable(warning)));
+    }
+    output.show(
+        if stored.is_some() { &response } else { &body },
+        |_| vec![args.name.clone()],
+        |_| {
+            let ends = &requested.ends_at;
+            if warning.is_some() && WallTime::parse_rfc3339(ends).is_some_and(|ends| ends <= now())
+            {
+                return format!("{} ended at {ends}; it is stored but has no effect\n", args.name);
+            }
+            let planned = args.starts.filter(|starts| *starts > now());
+            let from = planned.map(|starts| format!(" from {starts}")).unwrap_or_default();
+            let covered = covered(stored.as_ref().map(|window| window.covers));
+            let within = narrowed(&requested, stored.as_ref().unwrap_or(&requested));
+            format!(
+                "{} is scheduled until {ends}{within}; {covered} shown as MAINTENANCE{from}\n",
+                args.name
+            )
+        },
+    )
+}
+
+/// Returns a note if the node narrowed the window's selector to the caller's scope.
+fn narrowed(requested: &WindowView, window: &WindowView) -> String {
+    match window.selector.as_deref().unwrap_or_default() {
+        selector if selector == requested.selector.as_deref().unwrap_or_default() => String::new(),
+        selector => format!(" for {}, the limit of your scope", printable(selector)),
+    }
+}
+
+/// Describes the resources that a window covers.
+fn covered(count: Option<u64>) -> String {
+    match count {
+        None => "its resources are".to_owned(),
+        Some(0) => "resources that it covers later are".to_owned(),
+        Some(1) => "the resource that it covers is".to_owned(),
+        Some(count) => format!("the {} that it covers are", counted(as_size(count), "resource")),
+    }
+}
+
+fn as_size(count: u64) -> usize {
+    usize::try_from(count).unwrap_or(usize::MAX)
+}
+
+fn body(args: &AddArgs, now: WallTime) -> Value {
+    let starts = args.starts.unwrap_or(now);
+    let ends = args.lasts.map(|span| starts.plus(span)).or(args.until).unwrap_or(starts);
+    let mut body = json!({"resource_ids": args.resources, "ends_at": ends});
+    // Without `starts_at`, the window starts when the node accepts it, regardless of this machine's clock.
+    if args.starts.is_some() {
+        body["starts_at"] = json!(starts);
+    }
+    if let Some(selector) = &args.selector {
+        body["selector"] = json!(selector);
+    }
+    if let Some(reason) = &args.reason {
+        body["reason"] = json!(reason);
+    }
+    body
+}
+
+async fn list(client: &Client, output: &Output) -> Result<(), CliError> {
+    let json = client.get(&MAINTENANCE, &[], &Query::new()).await?.body;
+    let windows: Vec<WindowView> = decode(&json)?;
+    if windows.is_empty() {
+        note("there are no maintenance windows");
+    }
+    output.show(
+        &json,
+        |_| names(&windows, |window| &window.name),
+        |output| {
+            if windows.is_empty() { String::new() } else { output.table(&table(&windows, now())) }
+        },
+    )
+}
+
+fn table(windows: &[WindowView], now: WallTime) -> TableView {
+    let mut table =
+        TableView::new(&["NAME", "STATE", "STARTS", "ENDS", "SELECTS", "COVERS", "REASON"]);
+    for window in windows {
+        let repeats = recurring::format_schedule(window).map(|at| format!(", repeats at {at}"));
+        table.row([
+            &window.name,
+            &format!("{}{}", state(window, now), repeats.unwrap_or_default()),
+            &window.starts_at,
+            &window.ends_at,
+            &selects(window),
+            &covers(window),
+            &window.reason,
+        ]);
+    }
+    table
+}
+
+fn state(window: &WindowView, now: WallTime) -> String {
+    let time = WallTime::parse_rfc3339;
+    match (time(&window.starts_at), time(&window.ends_at)) {
+        (Some(starts), _) if starts > now => format!("begins in {}", age(now, starts)),
+        (_, Some(ends)) if ends > now => format!("ends in {}", age(now, ends)),
+        (_, Some(_)) => "over".to_owned(),
+        _ => "-".to_owned(),
+    }
+}
+
+/// Formats the number of covered resources and of unknown ids.
+fn covers(window: &WindowView) -> String {
+    match window.unknown_ids.len() {
+        0 => window.covers.to_string(),
+        unknown => format!("{}, {unknown} unknown", window.covers),
+    }
+}
+
+fn selects(window: &WindowView) -> String {
+    match (window.selector.as_deref().unwrap_or_default(), window.resource_ids.len()) {
+        (selector, 0) => selector.to_owned(),
+        ("", ids) => format!("{ids} named"),
+        (selector, ids) => format!("{selector} and {ids} named"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::Millis;
+
+    use super::*;
+    use crate::rows::fixture;
+
+    fn args() -> AddArgs {
+        AddArgs {
+            name: "m".to_owned(),
+            resources: vec!["host:n1".parse().unwrap()],
+            selector: Some("team=shop".to_owned()),
+            starts: None,
+            lasts: Some(Millis::from_secs(60)),
+            until: None,
+            schedule: None,
+            time_zone: None,
+            repeat_until: None,
+            reason: None,
+            yes: false,
+        }
+    }
+
+    #[test]
+    fn window_starts_on_acceptance_by_default() {
+        let now = WallTime::parse_rfc3339("2027-01-01T00:00:00Z").unwrap();
+        assert_eq!(
+            body(&args(), now),
+            json!({"resource_ids": ["host:n1"], "selector": "team=shop",
+                "ends_at": "2027-01-01T00:01:00.000Z"})
+        );
+        let later = AddArgs { starts: Some(now.plus(Millis::from_secs(60))), ..args() };
+        assert_eq!(body(&later, now)["ends_at"], "2027-01-01T00:02:00.000Z");
+        assert_eq!(body(&later, now)["starts_at"], "2027-01-01T00:01:00.000Z");
+    }
+
+    #[test]
+    fn table_shows_the_state_of_each_window() {
+        let now = WallTime::parse_rfc3339("2027-01-01T00:00:00Z").unwrap();
+        let window = fixture(
+            &json!({"starts_at": "2026-12-31T23:00:00Z", "ends_at": "2027-01-01T01:30:00Z"}),
+        );
+        assert_eq!(state(&window, now), "ends in 1h30m");
+        assert_eq!(state(&window, now.plus(Millis::from_secs(7_200))), "over");
+        assert_eq!(state(&window, now.minus(Millis::from_secs(5_400))), "begins in 30m");
+        assert_eq!(
+            selects(&fixture(&json!({"selector": "a=b", "resource_ids": ["x"]}))),
+            "a=b and 1 named"
+        );
+    }
+}

@@ -1,0 +1,65 @@
+//! Recurring windows: `maintenance add --schedule` and `maintenance skip`.
+
+use api_types::response::WindowView;
+use jiff::tz::TimeZone;
+use model::{WallTime, cron::Calendar};
+use serde_json::{Value, json};
+
+use crate::{
+    args::AddArgs,
+    client::{Client, MAINTENANCE, Query},
+    error::CliError,
+    output::{Output, note},
+    rows::decode,
+    text::{counted, now, printable},
+};
+
+/// Creates a recurring window.
+pub(super) async fn add(args: &AddArgs, client: &Client, output: &Output) -> Result<(), CliError> {
+    let local = || TimeZone::try_system().ok()?.iana_name().map(str::to_owned);
+    let body = json!({"resource_ids": args.resources, "selector": args.selector, "reason": args.reason,
+        "schedule": args.schedule, "time_zone": args.time_zone.clone().or_else(local), "duration": args.lasts,
+        "starts_at": args.starts, "repeat_until": args.repeat_until});
+    save(&args.name, &body, client, output).await
+}
+
+/// Makes a window resume after its current or next occurrence.
+pub(super) async fn skip(name: &str, client: &Client, output: &Output) -> Result<(), CliError> {
+    let window: WindowView = decode(&client.get(&MAINTENANCE, &[name], &Query::new()).await?.body)?;
+    if window.schedule.is_none() {
+        return Err(CliError::Failed(format!(
+            "{name} does not repeat; use `bellwether maintenance end {name}`"
+        )));
+    }
+    let reason = Some(&window.reason).filter(|reason| !reason.is_empty());
+    let body = json!({"resource_ids": window.resource_ids, "selector": window.selector, "reason": reason,
+        "schedule": window.schedule, "time_zone": window.time_zone, "duration": window.duration,
+        "starts_at": window.ends_at, "repeat_until": window.repeat_until});
+    save(name, &body, client, output).await
+}
+
+/// Formats a window's schedule, such as `0 2 * * sun (Europe/Berlin)`.
+pub(super) fn format_schedule(window: &WindowView) -> Option<String> {
+    Some(format!("{} ({})", window.schedule.as_ref()?, window.time_zone.as_ref()?))
+}
+
+async fn save(name: &str, body: &Value, client: &Client, output: &Output) -> Result<(), CliError> {
+    let response = client.write(&MAINTENANCE, name, Some(body)).await?.body;
+    let window: WindowView = decode(&response)?;
+    if let Some(warning) = &window.warning {
+        note(&format!("warning: {}", printable(warning)));
+    }
+    let calendar =
+        Calendar::new(window.schedule.as_deref().unwrap_or_default(), window.time_zone.as_deref());
+    let [starts, ends] = [&window.starts_at, &window.ends_at]
+        .map(|time| WallTime::parse_rfc3339(time).unwrap_or_default());
+    let line = format!(
+        "{name} repeats at {} for {}; the {} occurrence is from {} to {}",
+        format_schedule(&window).unwrap_or_default(),
+        counted(super::as_size(window.covers), "resource"),
+        if starts > now() { "next" } else { "current" },
+        calendar.format(starts),
+        calendar.format(ends),
+    );
+    output.show(&response, |_| vec![name.to_owned()], |_| printable(&line) + "\n")
+}

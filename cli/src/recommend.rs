@@ -1,0 +1,151 @@
+//! `bellwether recommend`: lists signs of coming failure, better requests for workloads, and waste.
+
+use std::collections::BTreeSet;
+
+use anstyle::{AnsiColor, Style};
+use api_types::response::{RecommendationListView, RecommendationView, RequestChangeView};
+use clap::Args;
+use model::{ResourceId, cost::format_money};
+
+use crate::{
+    client::{Client, Query, RESOURCES},
+    error::{CliError, Verdict},
+    output::{Output, note},
+    rows::{decode, names},
+    short_names,
+    text::{counted, printable},
+};
+
+const PATH: [&str; 4] = ["api", "v1", "analysis", "recommendations"];
+const MAX_LIMIT: u64 = 5_000;
+
+/// `bellwether recommend`.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Examples:\n  bellwether recommend\n  bellwether recommend --kind failure\n  bellwether recommend shop --patch              print the kubectl command for one workload\n  bellwether recommend --namespace web --patch"
+)]
+pub struct RecommendArgs {
+    /// Only this resource
+    id: Option<ResourceId>,
+    /// Only these kinds, separated by commas
+    #[arg(long, value_delimiter = ',', value_parser = ["failure", "requests", "waste"])]
+    kind: Vec<String>,
+    /// Only this Kubernetes cluster
+    #[arg(long, value_name = "NAME")]
+    cluster: Option<String>,
+    /// Only this namespace
+    #[arg(short, long, value_name = "NAME")]
+    namespace: Option<String>,
+    /// Maximum number of recommendations [default: 100, or all with --patch]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=MAX_LIMIT))]
+    limit: Option<u64>,
+    /// Print only the kubectl commands that apply the recommended requests
+    #[arg(long, conflicts_with = "kind")]
+    patch: bool,
+}
+
+/// Lists the recommendations.
+pub async fn run(
+    mut args: RecommendArgs,
+    client: &Client,
+    output: &Output,
+) -> Result<Verdict, CliError> {
+    short_names::resolve(args.id.as_mut_slice(), client).await?;
+    let json = client.get(&PATH, &[], &args.query()).await?.body;
+    let list: RecommendationListView = decode(&json)?;
+    let all = &list.recommendations;
+    if let Some(id) = args.id.as_ref().filter(|_| all.is_empty()) {
+        // Reports a misspelled id, which must not look like a resource without problems.
+        client.get(&RESOURCES, &[id.as_str()], &Query::new()).await?;
+    }
+    let text = if args.patch { commands(all)? } else { render(all, args.id.is_some(), output) };
+    output.show(
+        &json,
+        |_| names(all, |one| one.resource_id.as_ref().unwrap_or(&one.subject)),
+        |_| text,
+    )?;
+    remarks(&list, args.patch).iter().for_each(|line| note(&printable(line)));
+    Ok(Verdict::Good)
+}
+
+impl RecommendArgs {
+    fn query(&self) -> Query {
+        let kinds = if self.patch { "requests".to_owned() } else { self.kind.join(",") };
+        let all = [
+            ("kind", Some(kinds).filter(|kinds| !kinds.is_empty())),
+            ("cluster", self.cluster.clone()),
+            ("namespace", self.namespace.clone()),
+            ("resource_id", self.id.as_ref().map(ToString::to_string)),
+            (
+                "limit",
+                self.limit.or(self.patch.then_some(MAX_LIMIT)).map(|limit| limit.to_string()),
+            ),
+        ];
+        all.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
+    }
+}
+
+/// Rejects workloads of several clusters, because all commands would go to kubectl's current context.
+fn commands(all: &[RecommendationView]) -> Result<String, CliError> {
+    let patches = || all.iter().filter(|one| one.command.is_some());
+    let clusters =
+        BTreeSet::from_iter(patches().map(|one| one.cluster.as_deref().unwrap_or("unnamed")));
+    if clusters.len() > 1 {
+        let names = Vec::from_iter(clusters).join(", ");
+        return Err(CliError::Failed(format!(
+            "the workloads are in several clusters ({names}); choose one with --cluster"
+        )));
+    }
+    Ok(patches().flat_map(|one| &one.command).map(|command| printable(command) + "\n").collect())
+}
+
+/// Counts the workloads without enough data in one line, unless `is_detailed`.
+fn render(all: &[RecommendationView], is_detailed: bool, output: &Output) -> String {
+    let (waiting, listed): (Vec<_>, Vec<_>) =
+        all.iter().partition(|one| one.finding == "not_enough_data" && !is_detailed);
+    let mut blocks: Vec<_> = listed.into_iter().map(|one| render_one(one, output)).collect();
+    if let Some(first) = waiting.first() {
+        let (count, example) = (counted(waiting.len(), "workload"), printable(&first.subject));
+        blocks.push(format!(
+            "Not enough data for {count}, such as {example}: requests need 24 hours of usage.\n"
+        ));
+    }
+    blocks.join("\n")
+}
+
+fn render_one(one: &RecommendationView, output: &Output) -> String {
+    let colour = (one.severity == "warning").then_some(AnsiColor::Yellow.into());
+    let severity = format!("{:7}", printable(&one.severity.to_uppercase()));
+    let severity = output.styled(&severity, Style::new().fg_color(colour).bold());
+    let place: Vec<&str> = one.cluster.iter().chain(&one.namespace).map(String::as_str).collect();
+    let place = if place.is_empty() { String::new() } else { format!(" in {}", place.join("/")) };
+    let heading = printable(&format!("{}{place} - {}", one.subject, one.summary));
+    let saving = one.saving_per_month.iter().map(|(currency, amount)| {
+        format!("Saving: about {} {currency} per month", format_money(*amount))
+    });
+    let lines = one.evidence.iter().cloned().chain(one.changes.iter().map(change)).chain(saving);
+    let lines = lines.chain([format!("Action: {}", one.action)]);
+    let lines: String = lines.map(|line| format!("         {}\n", printable(&line))).collect();
+    format!("{severity}  {heading}\n{lines}")
+}
+
+fn change(change: &RequestChangeView) -> String {
+    let RequestChangeView { container, field, current, recommended } = change;
+    format!("  {container}  {field:15}  {} -> {recommended}", current.as_deref().unwrap_or("unset"))
+}
+
+fn remarks(list: &RecommendationListView, is_patch: bool) -> Vec<String> {
+    let all = &list.recommendations;
+    let has_patch = all.iter().any(|one| one.command.is_some());
+    let remark = match (is_patch, has_patch) {
+        _ if list.computed_at.is_none() => {
+            Some("the first analysis of the history has not finished; retry in a few minutes")
+        }
+        (true, false) => Some("no workload has a patch"),
+        (false, true) => Some("`bellwether recommend --patch` prints the kubectl commands"),
+        _ => all.is_empty().then_some("no recommendations"),
+    };
+    let rest = (list.total > all.len())
+        .then(|| format!("showing {} of {}; use --limit or a filter", all.len(), list.total));
+    list.warnings.iter().cloned().chain(rest).chain(remark.map(str::to_owned)).collect()
+}

@@ -1,0 +1,187 @@
+//! `bellwether status`: the dashboard's overview in a terminal.
+//!
+//! Invariant: stale or incomplete data is never reported as "no problems".
+
+use std::collections::BTreeMap;
+
+use alerts::human_duration;
+use model::{Millis, WallTime};
+use serde::Deserialize;
+
+use crate::{
+    alerting::notify::warn_if_no_one_is_notified,
+    client::{Client, Query},
+    error::{CliError, Verdict},
+    output::Output,
+    rows::{dash, decode, names, or_dash},
+    table::TableView,
+    text::{age_of, grouped, now, printable},
+};
+
+const PATH: [&str; 4] = ["api", "v1", "dashboard", "situation"];
+const STALE_AFTER: Millis = Millis::from_secs(15);
+
+/// The displayed part of the API's `Situation`.
+#[derive(Deserialize)]
+struct Situation {
+    at: String,
+    age_ms: u64,
+    cluster: String,
+    counts: BTreeMap<String, u64>,
+    problems: usize,
+    unowned: usize,
+    alerts_known: bool,
+    causes: Vec<Cause>,
+    coverage: Option<f64>,
+    nodes: Vec<Node>,
+}
+
+#[derive(Deserialize)]
+struct Cause {
+    health_status: String,
+    subject: String,
+    resources: u64,
+    followers: u64,
+    reason: String,
+    since: String,
+    acknowledged_by: Option<String>,
+    notified: Vec<String>,
+    incidents: Vec<u64>,
+    #[serde(skip)]
+    not_notified: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct Node {
+    name: String,
+    answers: Option<bool>,
+}
+
+/// Prints the summary. Exits 1 if there is a problem, also with the monitor itself.
+pub async fn run(client: &Client, output: &Output) -> Result<Verdict, CliError> {
+    let json = client.get(&PATH, &[], &Query::new()).await?.body;
+    let mut situation: Situation = decode(&json)?;
+    for cause in situation.causes.iter_mut().filter(|cause| cause.notified.is_empty()) {
+        let Some(id) = cause.incidents.first().map(u64::to_string) else { continue };
+        // The summary is still useful without the reasons.
+        let Ok(incident) = client.get(&["api", "v1", "incidents"], &[&id], &Query::new()).await
+        else {
+            break;
+        };
+        cause.not_notified = incident.body["not_notified"].as_str().map(str::to_owned);
+    }
+    output.show(
+        &json,
+        |_| names(&situation.causes, |cause| &cause.subject),
+        |output| situation.summary(output) + &situation.cause_table(output),
+    )?;
+    warn_if_no_one_is_notified(client).await;
+    let is_good = situation.problems == 0 && situation.warnings().is_empty();
+    Ok(if is_good { Verdict::Good } else { Verdict::Bad })
+}
+
+impl Situation {
+    /// Returns the problems of the monitor itself.
+    fn warnings(&self) -> Vec<String> {
+        let down = self.nodes.iter().filter(|node| node.answers == Some(false));
+        let mut all: Vec<_> = down
+            .map(|node| {
+                format!("node {} is unreachable; run `bellwether cluster status`", dash(&node.name))
+            })
+            .collect();
+        if Millis(self.age_ms) > STALE_AFTER {
+            all.push(format!("this data is {} old", human_duration(Millis(self.age_ms))));
+        }
+        if !self.alerts_known {
+            all.push("alerts are unavailable, so problems may be missing".to_owned());
+        }
+        all
+    }
+
+    fn summary(&self, output: &Output) -> String {
+        let warnings = self.warnings();
+        let problems = match self.problems {
+            0 if warnings.is_empty() => "none".to_owned(),
+            0 => "none known".to_owned(),
+            count => format!("{count} ({} unacknowledged)", self.unowned),
+        };
+        let mut lines = vec![("Cluster", dash(&self.cluster))];
+        if self.nodes.len() > 1 {
+            let up = self.nodes.iter().filter(|node| node.answers == Some(true)).count();
+            lines.push(("Nodes", format!("{up} of {} reachable", self.nodes.len())));
+        }
+        lines.push(("Resources", self.resource_counts(output)));
+        if let Some(coverage) = self.coverage {
+            // Round down, so that only complete coverage is 100 %.
+            let percent = (coverage * 1_000.0).floor() / 10.0;
+            lines.push((
+                "Coverage",
+                format!("{percent} % of scheduled checks ran in the last 5 min"),
+            ));
+        }
+        lines.push(("Problems", problems));
+        lines.extend(warnings.into_iter().map(|warning| ("Warning", warning)));
+        lines.iter().map(|(name, value)| format!("{name:11}{value}\n")).collect()
+    }
+
+    fn resource_counts(&self, output: &Output) -> String {
+        let part = |status: &str| {
+            let count = self.counts.get(status).filter(|count| **count > 0)?;
+            Some(format!("{} {}", grouped(*count), output.status(status, 0)))
+        };
+        let statuses = ["CRITICAL", "WARNING", "UNKNOWN", "MAINTENANCE", "HEALTHY"];
+        let parts: Vec<_> = statuses.into_iter().filter_map(part).collect();
+        if parts.is_empty() {
+            return "none; add one with `bellwether add URL`".to_owned();
+        }
+        parts.join(", ")
+    }
+
+    fn cause_table(&self, output: &Output) -> String {
+        if self.causes.is_empty() {
+            return String::new();
+        }
+        let at = WallTime::parse_rfc3339(&self.at).unwrap_or_else(now);
+        let mut table =
+            TableView::new(&["STATUS", "CAUSE", "AGE", "INCIDENT", "RESPONSE", "REASON"]);
+        for cause in &self.causes {
+            table.row([
+                &cause.health_status,
+                &cause.title(),
+                &age_of(&cause.since, at),
+                &or_dash(cause.incidents.first()),
+                &cause.response(),
+                &cause.reason,
+            ]);
+        }
+        let more = match self.problems.saturating_sub(self.causes.len()) {
+            0 => String::new(),
+            count => format!("and {count} more; run `bellwether incidents --open`\n"),
+        };
+        let reason = |cause: &Cause| {
+            let (id, reason) = (cause.incidents.first()?, cause.not_notified.as_ref()?);
+            Some(format!("No one was notified of incident {id}: {}\n", printable(reason)))
+        };
+        let reasons: String = self.causes.iter().filter_map(reason).collect();
+        format!("\n{}{more}{reasons}", output.table(&table))
+    }
+}
+
+impl Cause {
+    fn title(&self) -> String {
+        match self.resources.saturating_sub(1).saturating_add(self.followers) {
+            0 => self.subject.clone(),
+            others => format!("{} (+{})", self.subject, grouped(others)),
+        }
+    }
+
+    fn response(&self) -> String {
+        match &self.acknowledged_by {
+            Some(by) => format!("acknowledged by {by}"),
+            None if !self.notified.is_empty() => format!("notified {}", self.notified.join(",")),
+            // Callers with a selector cannot see incidents.
+            None if self.incidents.is_empty() => "-".to_owned(),
+            None => "not notified".to_owned(),
+        }
+    }
+}

@@ -1,0 +1,200 @@
+//! `bellwether token` and `bellwether whoami`.
+
+use api_types::response::{CallerView, TokenView};
+use clap::Subcommand;
+use model::{Millis, access::Role};
+use serde_json::json;
+
+use crate::{
+    args::{Format, selector},
+    client::{Client, Query},
+    error::{CliError, Verdict},
+    output::{Output, note},
+    rows::{decode, names, or_dash},
+    table::TableView,
+    text::{age, now, printable},
+};
+
+/// The API path of tokens.
+pub(crate) const TOKENS: [&str; 3] = ["api", "v1", "tokens"];
+const ME: [&str; 3] = ["api", "v1", "me"];
+
+/// `bellwether token`.
+#[derive(Debug, Subcommand)]
+pub enum TokenCommand {
+    /// Create a token and print it; it cannot be displayed again
+    #[command(
+        after_help = "Examples:\n  bellwether token create --role viewer dashboard\n  bellwether token create --role operator -l team=shop --expires-in 90d ci\n  bellwether --server unix:/var/lib/bellwether token create --role admin ann\n\nThe last example needs no token: it uses the Unix socket in the node's data directory, as the node's user or as root. Use it to create the first token, or to recover from a lockout."
+    )]
+    Create {
+        /// Name of the user or service that the token is for
+        #[arg(value_name = "NAME")]
+        name: String,
+        /// Role: viewer (read), reporter (report observations), operator (read, report, declare resources, schedule
+        /// maintenance) or admin
+        #[arg(long)]
+        role: Role,
+        /// Limit the token to resources with these labels; others are hidden from it
+        #[arg(short = 'l', long, value_name = "SELECTOR", value_parser = selector)]
+        selector: Option<String>,
+        /// Lifetime of the token [default: until revoked]
+        #[arg(long, value_name = "DURATION")]
+        expires_in: Option<Millis>,
+    },
+    /// List tokens, without their secrets
+    #[command(after_help = "Example:\n  bellwether token list")]
+    List,
+    /// Revoke a token and close its open streams
+    #[command(after_help = "Example:\n  bellwether token revoke 3f9a1c0b2d4e")]
+    Revoke {
+        /// Token ID from `token list`, or the token's name if it is unique
+        #[arg(value_name = "ID")]
+        id: String,
+    },
+}
+
+/// Creates, lists or revokes tokens.
+pub async fn run(
+    command: &TokenCommand,
+    client: &Client,
+    output: &Output,
+) -> Result<Verdict, CliError> {
+    match command {
+        TokenCommand::Create { name, role, selector, expires_in } => {
+            let mut body = json!({"name": name, "role": role.to_string()});
+            for (key, value) in [
+                ("selector", selector.clone()),
+                ("expires_in", expires_in.map(|span| span.to_string())),
+            ] {
+                if let Some(value) = value {
+                    body[key] = json!(value);
+                }
+            }
+            let json = client.create(&TOKENS, &body).await?.body;
+            let TokenView { id, token, .. } = decode(&json)?;
+            let token = token.unwrap_or_default();
+            output.show(&json, |_| vec![token.clone()], |_| format!("{token}\n"))?;
+            if output.format == Format::Table {
+                note(&format!(
+                    "Copy it now: it cannot be displayed again. To use it: export BELLWETHER_TOKEN=…; to revoke \
+                     it: bellwether token revoke {id}"
+                ));
+            }
+            if is_authentication_off(client).await {
+                note(
+                    "warning: this node does not require authentication, so it accepts every request with or \
+                     without a token; to enable it, see `bellwether explain auth`",
+                );
+            }
+        }
+        TokenCommand::List => {
+            let json = client.get(&TOKENS, &[], &Query::new()).await?.body;
+            let tokens: Vec<TokenView> = decode(&json)?;
+            output.show(
+                &json,
+                |_| names(&tokens, |one| &one.id),
+                |output| output.table(&table(&tokens)),
+            )?;
+        }
+        TokenCommand::Revoke { id } => {
+            let tokens: Vec<TokenView> =
+                decode(&client.get(&TOKENS, &[], &Query::new()).await?.body)?;
+            let id = resolve_token_id(&tokens, id)?;
+            client.delete(&TOKENS, &[id]).await?;
+            note(&format!("{} is revoked", printable(id)));
+        }
+    }
+    Ok(Verdict::Good)
+}
+
+/// Returns true if the node reports that it does not authenticate callers, and false if the request fails.
+async fn is_authentication_off(client: &Client) -> bool {
+    let me = client.get(&ME, &[], &Query::new()).await;
+    me.and_then(|me| decode::<CallerView>(&me.body)).is_ok_and(|me| me.id.is_none())
+}
+
+/// Resolves a token id or name to its id.
+fn resolve_token_id<'a>(tokens: &'a [TokenView], wanted: &str) -> Result<&'a str, CliError> {
+    let by_id = tokens.iter().filter(|token| token.id == wanted);
+    let by_name = tokens.iter().filter(|token| token.name == wanted);
+    let found: Vec<&str> = by_id.chain(by_name).map(|token| &*token.id).collect();
+    let wanted = printable(wanted);
+    match found[..] {
+        [only] => Ok(only),
+        [] => Err(CliError::Failed(format!(
+            "there is no token {wanted}; see `bellwether token list`"
+        ))),
+        _ => Err(CliError::Failed(format!(
+            "several tokens are named {wanted}; specify one by its id: {}",
+            found.join(", ")
+        ))),
+    }
+}
+
+fn table(tokens: &[TokenView]) -> TableView {
+    let now = now();
+    let mut table = TableView::new(&["ID", "NAME", "ROLE", "SELECTOR", "MADE", "EXPIRES"]);
+    for token in tokens {
+        table.row([
+            &token.id,
+            &token.name,
+            &token.role,
+            &token.selector,
+            &age(token.made_at, now),
+            &or_dash(token.expires_at),
+        ]);
+    }
+    table
+}
+
+/// Shows the caller's identity, role and scope.
+pub async fn whoami(client: &Client, output: &Output) -> Result<Verdict, CliError> {
+    let json = client.get(&ME, &[], &Query::new()).await?.body;
+    let me: CallerView = decode(&json)?;
+    output.show(&json, |_| vec![or_dash(me.id.as_ref())], |_| format_caller(&me))?;
+    Ok(Verdict::Good)
+}
+
+fn format_caller(me: &CallerView) -> String {
+    let Some(id) = &me.id else {
+        return "anonymous: this node does not require authentication\n".to_owned();
+    };
+    let (id, name) = (printable(id), printable(&me.name));
+    let name = if name.is_empty() { String::new() } else { format!(" ({name})") };
+    let scope = match me.selector.as_str() {
+        "" => "all resources".to_owned(),
+        selector => format!("resources with {}", printable(selector)),
+    };
+    format!("{id}{name}, {} of {scope}\n", me.role)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::rows::fixture;
+
+    #[test]
+    fn token_can_be_revoked_by_a_unique_name() {
+        let tokens: Vec<TokenView> = fixture(
+            &json!([{"id": "1", "name": "ann"}, {"id": "2", "name": "ci"}, {"id": "3", "name": "ci"}]),
+        );
+        assert_eq!(
+            ["2", "ann"].map(|wanted| resolve_token_id(&tokens, wanted).unwrap()),
+            ["2", "1"]
+        );
+        assert!(resolve_token_id(&tokens, "ci").unwrap_err().to_string().contains("2, 3"));
+        assert!(resolve_token_id(&tokens, "bob").unwrap_err().to_string().contains("no token bob"));
+    }
+
+    #[test]
+    fn whoami_shows_identity_role_and_scope() {
+        let me =
+            json!({"id": "token:a1", "name": "ci", "role": "operator", "selector": "team=shop"});
+        assert_eq!(
+            format_caller(&fixture(&me)),
+            "token:a1 (ci), operator of resources with team=shop\n"
+        );
+        let anonymous = json!({"id": null, "name": "", "role": "admin", "selector": ""});
+        assert!(format_caller(&fixture(&anonymous)).starts_with("anonymous"));
+    }
+}

@@ -1,0 +1,137 @@
+//! `bellwether route test`: shows the receivers that a routing file selects for an alert.
+
+use std::path::PathBuf;
+
+use alerts::{Labels, Routing};
+use api_types::response::IncidentView;
+use clap::Subcommand;
+use cli::{
+    alerting::{print_list, texts},
+    client::Client,
+    error::{CliError, Verdict},
+    output::{Output, note},
+    rows::{decode, items, text},
+    table::TableView,
+    text::{now, printable},
+};
+use model::{Millis, WallTime};
+use serde_json::{Value, json};
+
+use super::rules::routes;
+
+/// `bellwether route`.
+#[derive(Debug, Clone, Subcommand)]
+pub(crate) enum RouteCommand {
+    /// Show the receivers that a routing file selects for an alert, or for past alerts
+    #[command(
+        after_help = "Examples:\n  bellwether route test -f alertmanager.yml team=shop severity=critical\n  bellwether route test -f alertmanager.yml team=shop --at 2027-01-02T03:00:00Z\n  bellwether route test -f alertmanager.yml --past 7d    route last week's alerts, each at the time it fired"
+    )]
+    Test {
+        /// A node's configuration file, or one in Alertmanager's format
+        #[arg(short, long, value_name = "FILE")]
+        file: PathBuf,
+        /// Labels of the alert
+        #[arg(value_name = "NAME=VALUE", required_unless_present = "past", value_parser = label)]
+        labels: Vec<(String, String)>,
+        /// Time at which to evaluate time intervals [default: now]
+        #[arg(long, value_name = "TIME", value_parser = |text: &str| WallTime::parse_rfc3339(text).ok_or("expected a time such as 2027-01-02T03:00:00Z"))]
+        at: Option<WallTime>,
+        /// Route the alerts of the node's incidents within this duration instead
+        #[arg(long, value_name = "SPAN", conflicts_with_all = ["labels", "at"])]
+        past: Option<Millis>,
+    },
+}
+
+fn label(text: &str) -> Result<(String, String), &'static str> {
+    let (name, value) = text.split_once('=').ok_or("expected a label such as team=shop")?;
+    Ok((
+        name.to_owned(),
+        value
+            .strip_prefix('"')
+            .and_then(|inner| inner.strip_suffix('"'))
+            .unwrap_or(value)
+            .to_owned(),
+    ))
+}
+
+fn matching_routes(routing: &Routing, labels: &Labels, at: WallTime) -> Value {
+    let one = |route: &alerts::Route| json!({"receiver": route.receiver, "route": route.path, "group": route.group_labels(labels), "muted_by": routing.muted_by(route, at)});
+    routing.matching(labels).map(one).collect()
+}
+
+pub(super) async fn run(
+    command: &RouteCommand,
+    client: &Client,
+    output: &Output,
+) -> Result<Verdict, CliError> {
+    let RouteCommand::Test { file, labels, at, past } = command;
+    let routing = match routes(file) {
+        Ok((read, _)) => read.routing,
+        Err(invalid) => return crate::cli::check::report_invalid(file, &invalid, output),
+    };
+    if let Some(span) = past {
+        return replay(&routing, now().minus(*span), client, output).await;
+    }
+    let found =
+        matching_routes(&routing, &alerts::labels(labels.iter().cloned()), at.unwrap_or_else(now));
+    output.show(
+        &found,
+        |found| texts(found, "receiver"),
+        |_| printable(&texts(&found, "receiver").join(",")) + "\n",
+    )?;
+    for route in items(&found).iter().filter(|route| !items(&route["muted_by"]).is_empty()) {
+        note(&format!(
+            "note: {} is muted at that time by {}",
+            text(route, "receiver"),
+            texts(&route["muted_by"], "").join(", ")
+        ));
+    }
+    Ok(Verdict::Good)
+}
+
+async fn replay(
+    routing: &Routing,
+    since: WallTime,
+    client: &Client,
+    output: &Output,
+) -> Result<Verdict, CliError> {
+    let incidents = client
+        .get(&["api", "v1", "incidents"], &[], &vec![("limit", "1000".to_owned())])
+        .await?
+        .body;
+    let incidents: Vec<IncidentView> = decode(&incidents)?;
+    let mut ids = Vec::new();
+    let (mut table, mut all) =
+        (TableView::new(&["INCIDENT", "FIRED", "WAS SENT TO", "WOULD GO TO", "ALERT"]), Vec::new());
+    for (incident, alert) in incidents
+        .iter()
+        .flat_map(|incident| incident.alerts.iter().map(move |alert| (incident, alert)))
+    {
+        let Some(at) = WallTime::parse_rfc3339(&alert.fired_at).filter(|at| *at >= since) else {
+            continue;
+        };
+        let labels = &alert.labels;
+        let routes = matching_routes(routing, labels, at);
+        let displayed = |route: &Value| {
+            format!(
+                "{}{}",
+                text(route, "receiver"),
+                if items(&route["muted_by"]).is_empty() { "" } else { " (muted)" }
+            )
+        };
+        let would = items(&routes).iter().map(displayed).collect::<Vec<_>>().join(",");
+        table.row([
+            &incident.id.to_string(),
+            &format!("{:.19}Z", at.to_string()),
+            &incident.notified.join(","),
+            &would,
+            &alerts::format_labels(labels),
+        ]);
+        ids.push(incident.id.to_string());
+        all.push(json!({"incident": incident.id, "fired_at": at, "labels": labels, "notified": incident.notified, "routes": routes}));
+    }
+    if incidents.len() == 1_000 {
+        note("note: only the last 1,000 incidents were evaluated");
+    }
+    print_list(&all.into(), ids, (&table, "No alert fired in that period."), output)
+}
