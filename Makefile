@@ -1,7 +1,7 @@
-.PHONY: help run demo drill cluster pulsar-demo deploy-demo regions-demo package image test test-integration verify fix chaos chaos-mutants soak coverage fuzz bench profile
+.PHONY: help run demo drill cluster pulsar-demo deploy-demo regions-demo package image test test-integration test-all verify fix chaos chaos-mutants soak coverage fuzz bench profile
 
 help: ## List the targets (default)
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 run: ## Install build dependencies, build, and monitor this host; ARGS='…' is passed to `bellwether run`, FEATURES=aws adds an SDK
 	@scripts/run $(ARGS)
@@ -33,10 +33,13 @@ image: ## Build a container image, without a daemon, and print its path; BIN=bel
 test: ## Run the tests that need no external server; CRATE=model selects one crate
 	@scripts/test $(CRATE)
 
-test-integration: ## Run the tests against real components; AREA=pulsar selects one area
+test-integration: ## Run the tests against real components; AREA='pulsar ui' selects areas
 	@scripts/test-integration $(AREA)
 
-verify: ## Check formatting, lints, licences and documentation; changes nothing
+test-all: ## Run .ci/run, the other integration areas and feature sets, and rustdoc; needs root; PART=rustdoc selects one part
+	@scripts/test-all $(PART)
+
+verify: ## Check formatting, types, lints and licences; changes nothing
 	@scripts/verify
 
 coverage: ## Report line coverage per crate; fails below the minimum

@@ -16,6 +16,14 @@ die() {
     exit 1
 }
 
+# Exits unless each value is valid. Arguments: the start of the message, the valid values as one string, the values.
+require_one_of() {
+    local value
+    for value in "${@:3}"; do
+        [[ " $2 " = *" $value "* ]] || die "$1 \`$value\`; expected one of: $2"
+    done
+}
+
 # Succeeds if the script may prompt the user.
 can_prompt() { [ -t 0 ] && [ -z "${CI:-}" ] && [ "${BELLWETHER_YES:-}" != 1 ]; }
 
@@ -82,23 +90,33 @@ profile_dir() {
 # shellcheck disable=SC2034 # used by the scripts that source this one
 optional_features=(aws google azure s3)
 
-# Prints cargo's arguments for a profile and a comma-separated list of optional features, or `all`. Features are resolved
-# for the whole workspace and include what tests need, so that all builds and tests share the compiled dependencies.
-cargo_arguments() {
-    local profile=$1 feature
-    printf -- '--profile %s --workspace' "$profile"
-    case $profile in dev | test) printf ' --features bellwether-node/test-util,bellwether-cloud/testing' ;; esac
-    [ "$2" != all ] || return 0
-    printf ' --no-default-features'
-    for feature in core ${2//,/ }; do printf ' --features bellwether-node/%s' "$feature"; done
+# The areas of integration tests that .ci/run includes, and those that `make test-all` adds.
+# shellcheck disable=SC2034
+core_areas=(databases full kubernetes pulsar ui)
+# shellcheck disable=SC2034
+other_areas=(alertmanager chaos clients clouds hosts mail networks oidc prometheus sinks)
+
+# Sets `selection` to cargo's arguments. Arguments: the profile, and a comma-separated list of optional features or `all`.
+select_crates() {
+    local name
+    selection=(--workspace)
+    if [ -z "$2" ]; then
+        for name in cloud source-aws source-google source-azure bench fuzz; do selection+=(--exclude "bellwether-$name"); done
+    fi
+    for name in ${2//,/ }; do selection+=(--features "bellwether-node/${name/#all/full}"); done
+    # Development builds have the features that tests need, so that both share their crates. Optimised builds must not.
+    case $1 in
+        dev | test) [ -z "$2" ] || selection+=(--features bellwether-cloud/testing) ;;
+        *) selection+=(--exclude bellwether-workspace-hack) ;;
+    esac
 }
 
 # Builds binaries. $features limits the optional features. Arguments: the profile, then cargo's arguments.
 build() {
-    local profile=$1
+    local profile=$1 selection
     shift
-    # shellcheck disable=SC2046 # several words
-    cargo build $(cargo_arguments "$profile" "${features-all}") "$@"
+    select_crates "$profile" "${features-all}"
+    cargo build --profile "$profile" "${selection[@]}" "$@"
 }
 
 # Sets `bin` to the binary that $BIN selects for a package or an image, and `crate` to its cargo package.
@@ -117,9 +135,7 @@ select_binary() {
 prepare_build() {
     local owner_file=$CARGO_TARGET_DIR/.bellwether-clone
     select_rocksdb
-    # Build the dashboard only once, even if scripts call each other.
-    [ -n "${BELLWETHER_PAGES_TRIED:-}" ] || scripts/ui
-    export BELLWETHER_PAGES_TRIED=1
+    scripts/ui retry
     mkdir -p "$CARGO_TARGET_DIR"
     [ "$(cat "$owner_file" 2>/dev/null)" = "$root" ] && return
     rm -rf "$CARGO_TARGET_DIR"/*/.fingerprint/bellwether-*

@@ -4,15 +4,9 @@
 # is a failure.
 # shellcheck shell=bash
 
-# Prints the area of a binary that contains only integration tests. In other binaries, integration tests are named
-# `integration_AREA_…`.
-area_of() {
-    case $1 in
-        pulsar | kubernetes | clouds | databases | hosts | sinks) echo "$1" ;;
-        bellwether_source_aws | bellwether_source_google | bellwether_source_azure) echo clouds ;;
-    esac
-}
-
+# Selects the tests of `run_binaries`.
+libtest_arguments=()
+skip_pattern='skipped: .+: .*'
 work=$(mktemp -d)
 log=$work/all.log
 touch "$log"
@@ -51,21 +45,19 @@ run_binary() {
     tee -a "$log" <"$output"
 }
 
-# Runs a number of binaries at once: those that match the patterns and have not run yet, in that order. The caller
-# defines `filter_of NAME`, which prints libtest's arguments, or fails for a binary that is not to run.
+# Runs a number of binaries at once: those that match the patterns and have not run yet, in that order.
 run_binaries() {
-    local parallel=$1 pattern name executable directory filter
+    local parallel=$1 pattern name executable directory
     shift
-    # shellcheck disable=SC2053,SC2086 # the pattern is a glob, and the filter is several words
+    # shellcheck disable=SC2053 # the pattern is a glob
     for pattern in "$@"; do
         while IFS=$'\t' read -r name executable directory; do
             [[ $name = $pattern && ! -e $work/${executable##*/}.started ]] || continue
             touch "$work/${executable##*/}.started"
-            filter=$(filter_of "$name") || continue
             # A binary that cannot list its tests is run, so that its error is reported.
-            "$executable" --list $filter 2>&1 | grep '^0 tests' >/dev/null && continue
+            "$executable" --list "${libtest_arguments[@]}" 2>&1 | grep '^0 tests' >/dev/null && continue
             while [ "$(jobs -rp | wc -l)" -ge "$parallel" ]; do sleep 0.2; done
-            run_binary "$name" "$executable" "$directory" $filter &
+            run_binary "$name" "$executable" "$directory" "${libtest_arguments[@]}" &
         done <"$work/binaries"
     done
     wait
@@ -73,6 +65,18 @@ run_binaries() {
 
 # Runs a command and includes its output in the summary.
 run_logged() { "$@" 2>&1 | tee -a "$log" || echo "$*" >>"$work/failed"; }
+
+# Runs each test in its own process, as .config/nextest.toml schedules them. Arguments: the program, cargo's arguments.
+run_nextest() {
+    local nextest=$1 report=$work/junit.xml
+    shift
+    printf '[profile.default.junit]\npath = "%s"\nstore-success-output = true\n' "$report" >"$work/nextest.toml"
+    run_logged "$nextest" nextest run --color never --tool-config-file "bellwether:$work/nextest.toml" "$@"
+    # A skipped test passes, so only the report has its output.
+    grep -ahosE "$skip_pattern" "$report" >>"$log" || true
+    # Use libtest's words in the summary: what nextest calls skipped are the ignored tests.
+    sed -i -E '/^ +Summary \[/ { s/^/test result:/; s/skipped/ignored/; s/timed out|exec failed/failed/g; }' "$log"
+}
 
 # Sums a count, such as `passed`, over the summary lines of libtest, Vitest and Playwright.
 count() {
@@ -92,7 +96,7 @@ print_errors() {
 finish() {
     local skips totals
     # libtest may have begun the line already.
-    skips=$(grep -aoE 'skipped: [A-Za-z0-9_.:-]+: .*' "$log" | sort -u || true)
+    skips=$(grep -aoE "$skip_pattern" "$log" | sort -u || true)
     totals="$(count passed) passed, $(count failed) failed"
     log ""
     if [ -n "$skips" ]; then

@@ -1,14 +1,23 @@
-//! Generates the table of embedded assets from the compressed files that Vite writes to `built/pages`.
+//! Builds the dashboard with `scripts/ui`, and generates the table of embedded assets from its compressed files.
 
 use std::{
-    env, fs, io,
+    env, fs,
+    io::{self, Write},
     path::{Path, PathBuf},
+    process::Command,
 };
 
+/// The exit status of `scripts/ui` if Node.js, npm or the packages are unavailable.
+const UNAVAILABLE: i32 = 3;
+const INPUTS: [&str; 5] = ["src", "public", "index.html", "vite.config.ts", "package-lock.json"];
+
 fn main() -> io::Result<()> {
-    // Watch `built`, which always exists. A missing path would make Cargo rebuild the node every time.
-    println!("cargo::rerun-if-changed=built");
-    let pages = env::current_dir()?.join("built/pages");
+    for input in INPUTS {
+        watch(Path::new(input))?;
+    }
+    let out = PathBuf::from(env::var_os("OUT_DIR").expect("cargo sets OUT_DIR"));
+    let pages = out.join("pages");
+    build_dashboard(&pages)?;
     let mut files = Vec::new();
     for dir in ["", "assets/"] {
         files.extend(compressed(&pages, dir));
@@ -16,8 +25,43 @@ fn main() -> io::Result<()> {
     files.sort();
     let lines: String =
         files.iter().map(|(name, path)| format!("({name:?}, include_bytes!({path:?})),")).collect();
-    let out = env::var_os("OUT_DIR").map(PathBuf::from).unwrap_or_default();
     fs::write(out.join("files.rs"), format!("&[{lines}]"))
+}
+
+/// Watches `src` file by file, because each type check rewrites a declaration file there, which would relink the node.
+fn watch(path: &Path) -> io::Result<()> {
+    if path.starts_with("src") && path.is_dir() {
+        for entry in fs::read_dir(path)? {
+            watch(&entry?.path())?;
+        }
+    } else if !path.ends_with("schemas.d.ts") {
+        println!("cargo::rerun-if-changed={}", path.display());
+    }
+    Ok(())
+}
+
+/// Missing tools cause a warning, and an error in the dashboard's source fails the build.
+fn build_dashboard(pages: &Path) -> io::Result<()> {
+    let output = match Command::new("bash").args(["../scripts/ui", "build"]).arg(pages).output() {
+        Ok(output) => output,
+        Err(error) => {
+            warn(&format!("cannot run bash: {error}"));
+            return Ok(());
+        }
+    };
+    let log = String::from_utf8_lossy(&output.stderr);
+    io::stderr().write_all(&output.stderr)?;
+    match output.status.code() {
+        Some(0) => {}
+        Some(UNAVAILABLE) => warn(log.lines().last().unwrap_or("no reason given")),
+        _ => return Err(io::Error::other("cannot build the dashboard")),
+    }
+    Ok(())
+}
+
+fn warn(reason: &str) {
+    println!("cargo::warning=building the node without the dashboard: {reason}");
+    println!("cargo::warning=after you fix that, use `make run`, or first `touch ui/build.rs`");
 }
 
 /// Returns the URL path and the file path of each `.gz` file in a directory.

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { defineConfig, type Plugin } from "vite";
 
-const OUT = "built/pages";
+const OUT = process.env.BELLWETHER_PAGES ?? "built/pages";
 const node = process.env.BELLWETHER_SERVER ?? "http://127.0.0.1:7420";
 
 /** Writes a gzip copy of each output file, to be embedded in the binary. */

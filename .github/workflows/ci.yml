@@ -1,4 +1,4 @@
-# Runs the make targets of .ci/run, one job each.
+# Runs the parts of `make test-all`, one job each. The part `ci` is .ci/run.
 name: CI
 
 on:
@@ -15,19 +15,19 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 env:
-  BELLWETHER_STRICT: "1"
   BELLWETHER_YES: "1"
+  CARGO_INCREMENTAL: "0"
 
 jobs:
   make:
-    name: make ${{ matrix.target }}
+    name: ${{ matrix.part }}
     # Provides rustup, Java 17, Maven, Chromium and shellcheck.
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     strategy:
       fail-fast: false
       matrix:
-        target: [verify, test, test-integration]
+        part: [ci, other-areas, default-features, fail-points, rustdoc]
     steps:
       - uses: actions/checkout@v6
         with:
@@ -71,7 +71,7 @@ jobs:
       # environments of components link to one Python version.
       - uses: actions/cache@v5
         env:
-          PREFIX: ${{ matrix.target }}-${{ steps.python.outputs.python-version }}-${{ hashFiles('Cargo.lock', 'Cargo.toml') }}
+          PREFIX: ${{ matrix.part }}-${{ steps.python.outputs.python-version }}-${{ hashFiles('Cargo.lock', 'Cargo.toml') }}
         with:
           path: |
             ~/.cache/bellwether
@@ -83,8 +83,8 @@ jobs:
 
       # As root, because tests of file ownership are skipped otherwise, and a skip fails the job. The scripts then also
       # install the packages that they need, such as libfaketime and monitoring-plugins-basic.
-      - name: make ${{ matrix.target }}
-        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" make ${{ matrix.target }}
+      - name: make test-all PART=${{ matrix.part }}
+        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" make test-all PART=${{ matrix.part }}
 
       - name: Return the files to the runner's user
         if: always()

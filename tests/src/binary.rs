@@ -16,7 +16,7 @@ use anyhow::{Context, Result, bail};
 ///
 /// Fails, with the build command, if the binary is missing or older than one of its sources.
 pub fn path() -> Result<PathBuf> {
-    locate("bellwether-node", "bellwether")
+    locate("bellwether")
 }
 
 /// Like [`path`], for the agent.
@@ -25,11 +25,11 @@ pub fn path() -> Result<PathBuf> {
 ///
 /// Same as [`path`].
 pub fn agent_path() -> Result<PathBuf> {
-    locate("bellwether-agent", "bellwether-agent")
+    locate("bellwether-agent")
 }
 
-fn locate(package: &str, name: &str) -> Result<PathBuf> {
-    let hint = format!("run: cargo build -p {package} --bin {name}");
+fn locate(name: &str) -> Result<PathBuf> {
+    let hint = "run: cargo build";
     let own =
         std::env::current_exe().context("cannot determine the path of the current executable")?;
     let directory = own.parent().context("the executable is not in a target directory")?;

@@ -14,7 +14,6 @@ pub mod local;
 pub mod series;
 pub mod sink;
 pub mod source;
-#[cfg(feature = "testing")]
 pub mod testing;
 
 mod failpoint;
