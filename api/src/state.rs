@@ -9,7 +9,7 @@ use model::{
     spec::{Defaults, Origin, SpecDecoder},
 };
 use prometheus_client::registry::Registry;
-use raft::Shards;
+use raft::{Opaque, Shards};
 use serde_json::Value;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
@@ -35,7 +35,7 @@ use crate::{
 
 /// The state of the handlers. Cheap to clone.
 #[derive(Clone)]
-pub struct ApiState(Arc<Inner>, Caller);
+pub struct ApiState(Opaque<Inner>, Caller);
 
 struct Inner {
     shards: Shards,
@@ -240,7 +240,7 @@ impl ApiState {
     /// These shards already have an API state.
     #[must_use]
     pub fn new(shards: Shards, hooks: Hooks) -> Self {
-        let inner = Arc::new(Inner {
+        let inner = Opaque::new(Inner {
             http: HttpMetrics::new(),
             grpc: GrpcMetrics::new(),
             usage: Usage::start(&shards),
@@ -270,7 +270,7 @@ impl ApiState {
 
     /// Returns the same state, bound to `caller`.
     pub(crate) fn with_caller(&self, caller: Caller) -> Self {
-        Self(Arc::clone(&self.0), caller)
+        Self(self.0.clone(), caller)
     }
 
     /// Returns the caller of the current request.

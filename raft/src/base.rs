@@ -6,6 +6,7 @@ pub(crate) mod clock;
 pub(crate) mod error;
 pub(crate) mod failpoint;
 pub(crate) mod name;
+pub(crate) mod opaque;
 pub(crate) mod poll;
 pub(crate) mod stalls;
 pub(crate) mod timing;

@@ -299,9 +299,9 @@ async fn start(
     let config =
         Arc::new(config(group, shared.purge_policy).validate().map_err(|e| failed(e.to_string()))?);
     let (machine, starting) = Machine::starting(replica, shared.workers.applier.clone());
-    let raft = Raft::new(node, config, peers, log, machine).await;
+    let raft = openraft::Raft::new(node, config, peers, log, machine).await;
     starting.finish();
-    let raft = raft.map_err(|e| failed(e.to_string()))?;
+    let raft = Raft::new(raft.map_err(|e| failed(e.to_string()))?);
     let voters = raft.with_raft_state(|state| {
         state.membership_state.effective().voter_ids().collect::<Vec<u64>>()
     });

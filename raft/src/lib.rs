@@ -35,6 +35,7 @@ pub use base::{
     clock::{Clock, SystemClock},
     error::{OpenError, ProposeError, ReadError},
     name::GroupName,
+    opaque::Opaque,
     poll::next_poll,
     stalls::{StallTimer, Stalls},
 };

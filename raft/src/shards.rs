@@ -25,7 +25,7 @@ use futures_util::future::BoxFuture;
 use model::{NodeId, ResourceId, ShardId, WallTime, event::ClusterIdentity};
 
 use crate::{
-    base::{clock::Clock, error::OpenError, name::GroupName, stalls::Stalls},
+    base::{clock::Clock, error::OpenError, name::GroupName, opaque::Opaque, stalls::Stalls},
     cluster::ClusterManager,
     groups::{Groups, Options, query::ShardStatus},
     store::disk_space::DataDirSpace,
@@ -36,7 +36,7 @@ pub use audited::AuditedWriter;
 /// The handle on all groups of this node. Clones share it.
 #[derive(Clone)]
 pub struct Shards {
-    manager: Arc<ClusterManager>,
+    manager: Opaque<Arc<ClusterManager>>,
 }
 
 impl Shards {
@@ -46,9 +46,10 @@ impl Shards {
     /// # Errors
     /// The directory cannot be used. The message names the remedy.
     pub fn open(options: Options) -> BoxFuture<'static, Result<Self, OpenError>> {
-        Box::pin(
-            async move { Ok(Self { manager: Arc::new(ClusterManager::open(options).await?) }) },
-        )
+        Box::pin(async move {
+            let manager = Arc::new(ClusterManager::open(options).await?);
+            Ok(Self { manager: Opaque::new(manager) })
+        })
     }
 
     /// Waits for in-flight proposals, makes them durable, and stops.

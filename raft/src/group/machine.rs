@@ -23,7 +23,7 @@ use tokio::sync::watch;
 use super::{applier::Applier, peer::OutgoingSnapshots};
 use crate::{
     apply,
-    base::name::GroupName,
+    base::{name::GroupName, opaque::Opaque},
     failpoint,
     state::{self, Gap, State},
     store::{
@@ -202,7 +202,7 @@ fn load(view: &dyn View, keys: Keys) -> io::Result<State> {
 }
 
 /// openraft's handle on a group.
-pub(crate) type Raft = openraft::Raft<TypeConfig, Machine>;
+pub(crate) type Raft = Opaque<openraft::Raft<TypeConfig, Machine>>;
 
 /// openraft's handle on a replica.
 #[derive(Clone)]
