@@ -71,7 +71,8 @@ run_nextest() {
     local nextest=$1 report=$work/junit.xml
     shift
     printf '[profile.default.junit]\npath = "%s"\nstore-success-output = true\n' "$report" >"$work/nextest.toml"
-    run_logged "$nextest" nextest run --color never --tool-config-file "bellwether:$work/nextest.toml" "$@"
+    "$nextest" nextest run --color never --tool-config-file "bellwether:$work/nextest.toml" "$@" 2>&1 | tee -a "$log" ||
+        echo nextest >>"$work/failed"
     # A skipped test passes, so only the report has its output.
     grep -ahosE "$skip_pattern" "$report" >>"$log" || true
     # Use libtest's words in the summary: what nextest calls skipped are the ignored tests.
@@ -86,9 +87,9 @@ count() {
 
 # Prints the error of each failed test. In the full output it follows long node logs, which CI systems truncate.
 print_errors() {
-    awk '/^---- .* stdout ----$/ { inside = 1; left = 1 }
+    awk '/^---- .* stdout ----$|^ +FAIL \[/ { inside = 1; left = 1 }
         /^failures:$/ { inside = 0 }
-        /^Error: |^thread .* panicked at / { left = 6 }
+        /^ *Error: |^ *thread .* panicked at / { left = 6 }
         inside && left-- > 0 && NF { print substr($0, 1, 1000) }' "$log"
 }
 
@@ -106,7 +107,7 @@ finish() {
     fi
     if [ -s "$work/failed" ]; then
         log "test: failed: $(paste -sd, "$work/failed")"
-        grep -aE '^test .* FAILED$' "$log" >&2 || true
+        grep -aE '^test .* FAILED$|^ +(FAIL|TIMEOUT|SIG[A-Z]+) \[' "$log" | sort -u >&2 || true
         print_errors >&2
         status=1
     fi

@@ -68,17 +68,22 @@ impl HttpResponse {
     }
 }
 
+/// Starts a client without root certificates. Tests create a client for each poll, and loading them would cost more
+/// than the request.
+pub(crate) fn plain_http() -> reqwest::ClientBuilder {
+    reqwest::Client::builder().no_proxy().tls_certs_only([])
+}
+
 impl Client {
     /// Creates a client for the node at `base`, such as `http://127.0.0.1:7420`.
     ///
     /// # Panics
     ///
-    /// Panics if the machine has no TLS root certificates, which reqwest needs even for plain HTTP.
+    /// Panics if reqwest cannot build a client.
     #[must_use]
     pub fn new(base: &str) -> Self {
-        let http = reqwest::Client::builder()
+        let http = plain_http()
             .pool_idle_timeout(POOL_IDLE_TIMEOUT)
-            .no_proxy()
             .build()
             .expect("the default HTTP client can be built");
         Self::with_http_client(http, base)
@@ -97,7 +102,7 @@ impl Client {
     /// Fails if the token is not a valid header value.
     pub fn with_token(&self, token: &str) -> Result<Self> {
         let headers = HeaderMap::from_iter([(AUTHORIZATION, format!("Bearer {token}").parse()?)]);
-        let http = reqwest::Client::builder().no_proxy().default_headers(headers).build()?;
+        let http = plain_http().default_headers(headers).build()?;
         Ok(Self { http, ..self.clone() })
     }
 

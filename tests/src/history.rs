@@ -39,7 +39,7 @@ impl Api {
     pub fn at(address: &str) -> Self {
         Self {
             url: format!("http://{}", address.trim_start_matches("http://")),
-            http: reqwest::Client::new(),
+            http: crate::client::plain_http().build().expect("a plain HTTP client can be built"),
         }
     }
 

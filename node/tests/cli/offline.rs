@@ -151,10 +151,15 @@ fn quick_start_needs_a_fixed_port() {
 #[cfg(not(feature = "chaos"))]
 #[test]
 fn default_binary_contains_no_fail_points() {
-    let binary = std::fs::read(env!("CARGO_BIN_EXE_bellwether")).unwrap();
+    // An unoptimised search of the binary would take a minute.
+    let contains = |text: &str| {
+        let mut grep = std::process::Command::new("grep");
+        grep.env("LC_ALL", "C").args(["-qaF", text, env!("CARGO_BIN_EXE_bellwether")]);
+        grep.status().unwrap().success()
+    };
+    assert!(contains("BELLWETHER_SERVER"), "the search finds nothing");
     for name in ["bug-ack-before-fsync", "after-sync-before-ack", "FAILPOINTS"] {
-        let found = binary.windows(name.len()).any(|window| window == name.as_bytes());
-        assert!(!found, "{name} is in the binary");
+        assert!(!contains(name), "{name} is in the binary");
     }
     let run = bellwether(&["version"]);
     assert!(run.code == 0 && !run.stdout.contains("chaos"), "{run:?}");

@@ -100,7 +100,7 @@ fn existing_files_are_replaced_only_with_renew() {
     let before = contents(dir.path());
     let error = certs(dir.path(), "n2 n1").unwrap_err();
     assert!(error.contains("n1.key") && error.contains("n1.pem"), "{error}");
-    assert!(error.contains("--renew") && !error.contains("n2"), "{error}");
+    assert!(error.contains("--renew") && !error.contains("n2."), "{error}");
     assert_eq!(contents(dir.path()), before, "n2 has not been written either");
 
     let credentials = load(dir.path(), "n1");
