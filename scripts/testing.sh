@@ -42,6 +42,7 @@ run_binary() {
     wait $! || code=$?
     trap - TERM
     [ "$code" = 0 ] || echo "$name (exit status $code)" >>"$work/failed"
+    grep -aq '^test result:' "$output" || echo "$name (ended early)" >>"$work/failed"
     tee -a "$log" <"$output"
 }
 
@@ -71,8 +72,8 @@ run_nextest() {
     local nextest=$1 report=$work/junit.xml
     shift
     printf '[profile.default.junit]\npath = "%s"\nstore-success-output = true\n' "$report" >"$work/nextest.toml"
-    "$nextest" nextest run --color never --tool-config-file "bellwether:$work/nextest.toml" "$@" 2>&1 | tee -a "$log" ||
-        echo nextest >>"$work/failed"
+    "$nextest" nextest run --retries 0 --color never --tool-config-file "bellwether:$work/nextest.toml" "$@" 2>&1 |
+        tee -a "$log" || echo nextest >>"$work/failed"
     # A skipped test passes, so only the report has its output.
     grep -ahosE "$skip_pattern" "$report" >>"$log" || true
     # Use libtest's words in the summary: what nextest calls skipped are the ignored tests.
@@ -96,8 +97,8 @@ print_errors() {
 # Prints skips, failures, a closing remark and the totals, and exits.
 finish() {
     local skips totals
-    # libtest may have begun the line already.
-    skips=$(grep -aoE "$skip_pattern" "$log" | sort -u || true)
+    # libtest may have begun the line already. Vitest and Playwright only count their skips.
+    skips=$(grep -aoE -e "$skip_pattern" -e '^ +(Tests .*)?[0-9]+ (skipped|todo)' "$log" | sort -u || true)
     totals="$(count passed) passed, $(count failed) failed"
     log ""
     if [ -n "$skips" ]; then

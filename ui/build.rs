@@ -9,7 +9,16 @@ use std::{
 
 /// The exit status of `scripts/ui` if Node.js, npm or the packages are unavailable.
 const UNAVAILABLE: i32 = 3;
-const INPUTS: [&str; 5] = ["src", "public", "index.html", "vite.config.ts", "package-lock.json"];
+const INPUTS: [&str; 8] = [
+    "src",
+    "public",
+    "index.html",
+    "vite.config.ts",
+    "tsconfig.json",
+    "package.json",
+    "package-lock.json",
+    "../scripts/ui",
+];
 
 fn main() -> io::Result<()> {
     for input in INPUTS {
@@ -42,7 +51,11 @@ fn watch(path: &Path) -> io::Result<()> {
 
 /// Missing tools cause a warning, and an error in the dashboard's source fails the build.
 fn build_dashboard(pages: &Path) -> io::Result<()> {
-    let output = match Command::new("bash").args(["../scripts/ui", "build"]).arg(pages).output() {
+    let mut script = Command::new("bash");
+    script.args(["../scripts/ui", "build"]).arg(pages);
+    // The script caches nothing, but would require HOME without this.
+    script.env("BELLWETHER_CACHE", pages);
+    let output = match script.output() {
         Ok(output) => output,
         Err(error) => {
             warn(&format!("cannot run bash: {error}"));
@@ -61,7 +74,7 @@ fn build_dashboard(pages: &Path) -> io::Result<()> {
 
 fn warn(reason: &str) {
     println!("cargo::warning=building the node without the dashboard: {reason}");
-    println!("cargo::warning=after you fix that, use `make run`, or first `touch ui/build.rs`");
+    println!("cargo::warning=after you fix that, use `make run` or `cargo install --force`");
 }
 
 /// Returns the URL path and the file path of each `.gz` file in a directory.
