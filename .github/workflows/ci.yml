@@ -27,7 +27,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [ci, other-areas, default-features, fail-points, rustdoc]
+        part: [ci, other-areas, default-features, fail-points, install, rustdoc]
     steps:
       - uses: actions/checkout@v6
         with:
