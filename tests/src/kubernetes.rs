@@ -61,7 +61,7 @@ impl ControlPlane {
     /// Fails if they are not available on this machine.
     pub async fn available() -> Result<Programs, Missing> {
         Ok(Programs {
-            etcd: component::find("etcd-server").await?.join("bin/etcd"),
+            etcd: component::find("etcd").await?,
             kubernetes: component::find("kubernetes").await?,
             kwok: component::find("kwok").await?,
         })

@@ -10,7 +10,7 @@ from ..system import Process, component, run
 
 
 def start(company: Company) -> None:
-    *_, programs = map(component, ["etcd-server", "kwok", "kubernetes"])
+    *_, programs = map(component, ["etcd", "kwok", "kubernetes"])
     plane = Process("kubernetes", company.binaries / "control-plane")
     plane.wait_for("/")
     shutil.copy(plane.log.read_text().strip(), "kubeconfig")
