@@ -9,7 +9,7 @@ libtest_arguments=()
 skip_pattern='skipped: .+: .*'
 work=$(mktemp -d)
 log=$work/all.log
-touch "$log"
+touch "$log" "$work/binaries"
 status=0
 trap 'rm -rf "$work"' EXIT
 # Background jobs of a script ignore Ctrl-C.
