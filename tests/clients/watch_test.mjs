@@ -28,7 +28,8 @@ const stop = new AbortController();
 const kinds = [];
 try {
   for await (const event of watch(`http://127.0.0.1:${proxy.address().port}`, { signal: stop.signal, name: "sh" })) {
-    kinds.push(event.kind);
+    // The resource's first check may update it at any time.
+    if (event.kind !== "updated") kinds.push(event.kind);
     // After reconnecting, a bookmark confirms that no event was missed.
     if (event.kind === "bookmark") break;
   }
