@@ -1,4 +1,4 @@
-//! The scripts list packages before installing them, and ask for confirmation on a terminal.
+//! The scripts ask before installing packages, and never report an incomplete test run as passed.
 
 use std::{
     fs,
@@ -78,5 +78,33 @@ fn a_terminal_user_is_prompted_and_declining_installs_nothing() -> Result<()> {
     ensure!(succeeded && ran(directory.path()).contains("protobuf-compiler make"), "{printed}");
     let (succeeded, printed) = at_a_terminal(directory.path(), "1", "")?;
     ensure!(succeeded && !printed.contains("[Y/n]"), "{printed}");
+    Ok(())
+}
+
+/// Returns whether CI accepts a run of one passing test binary and of one that runs `script`.
+fn is_accepted_by_ci(script: &str) -> Result<bool> {
+    const RUN: &str = r#". scripts/lib.sh && . scripts/testing.sh
+        run_binary first /bin/echo . 'test result: ok. 1 passed; 0 failed'
+        run_binary second /bin/sh . -c "$SCRIPT"
+        finish"#;
+    let mut command = Command::new("bash");
+    command.args(["-c", RUN, "scripts/test"]).current_dir(component::root());
+    command.env("SCRIPT", script).env("BELLWETHER_STRICT", "1");
+    Ok(command.output()?.status.success())
+}
+
+#[test]
+fn ci_fails_if_a_test_is_skipped_or_its_binary_ends_early() -> Result<()> {
+    let passed = "echo 'test result: ok. 1 passed; 0 failed'";
+    ensure!(is_accepted_by_ci(passed)?);
+    for script in [
+        "exit 0".to_owned(),
+        format!("{passed}; exit 101"),
+        format!("{passed}; echo 'test ping ... skipped: ping: needs a raw socket'"),
+        format!("{passed}; echo '      Tests  78 passed | 1 skipped (79)'"),
+        format!("{passed}; echo '  2 skipped'"),
+    ] {
+        ensure!(!is_accepted_by_ci(&script)?, "accepted: {script}");
+    }
     Ok(())
 }
