@@ -66,13 +66,20 @@ def differences(wanted: Features) -> dict[Unit, str]:
     commands = {"cargo build": built}
     with ThreadPoolExecutor(os.cpu_count()) as pool:
         commands.update(pool.map(lambda crate: (f"cargo test -p {crate}", resolve("-p", crate)), crates))
-    return {
-        unit: command
-        for command, resolved in commands.items()
-        for unit, features in resolved.items()
-        # The node is the one crate whose features the user selects.
-        if unit in built and unit.name != "bellwether-node" and features != wanted[unit]
-    }
+    found: dict[Unit, str] = {}
+    for command, resolved in commands.items():
+        for unit, features in resolved.items():
+            # The node is the one crate whose features the user selects.
+            if unit not in built or unit.name == "bellwether-node":
+                continue
+            if features != wanted[unit]:
+                found[unit] = command
+            # Macros share a package with programs if the features match. Otherwise cargo compiles it for them with
+            # another LTO setting, so the programs' unit must be in every build or in none.
+            for_programs = unit._replace(is_for_build=False)
+            if wanted.get(for_programs) == wanted[unit] and for_programs not in resolved:
+                found[for_programs] = command
+    return found
 
 
 def requirement(version: str) -> str:
