@@ -4,6 +4,7 @@
 //! start of the run on the harness's monotonic clock.
 
 mod faults;
+mod links;
 mod objects;
 mod operation;
 
@@ -16,6 +17,7 @@ pub use faults::{
     Damage, HealthObservation, IsolationSamples, Lag, MemoryPressure, Minority, MinorityRequest,
     RequestKind, Steady, TimerRecord, Unbounded,
 };
+pub use links::{Cut, LinkFault, LinkPlan, LinkRound, Notification, Outage, Remote, Site};
 pub use objects::{Object, Objects};
 pub use operation::{Operation, RegisterOp};
 
@@ -92,6 +94,12 @@ pub struct History {
     /// Write latencies while another shard was overloaded or being moved.
     #[serde(default)]
     pub spared: Vec<IsolationSamples>,
+    /// Rounds of cut links and outages.
+    #[serde(default)]
+    pub link_rounds: Vec<LinkRound>,
+    /// The alerts that reached the receiver in those rounds, in arrival order.
+    #[serde(default)]
+    pub notifications: Vec<Notification>,
     /// The tail of each node's log, if an invariant was violated.
     #[serde(default)]
     pub log: String,

@@ -18,6 +18,7 @@ mod gap;
 mod isolation;
 mod linearizability;
 mod minority;
+pub(crate) mod notified;
 mod poller;
 mod porcupine;
 mod timers;
@@ -64,7 +65,7 @@ impl From<Vec<String>> for CheckResult {
 }
 
 /// All invariants in the order of the fault matrix, followed by those specific to single rows.
-pub const ALL: [Invariant; 12] = [
+pub const ALL: [Invariant; 13] = [
     Invariant {
         letter: 'A',
         description: "no acknowledged write is lost",
@@ -124,6 +125,11 @@ pub const ALL: [Invariant; 12] = [
         letter: 'F',
         description: "discovered resources match the source's API, and none is ever wrongly removed",
         check: discovery::check,
+    },
+    Invariant {
+        letter: 'N',
+        description: "outages are paged within two minutes, one node's bad network is not, and every alert is resolved",
+        check: |history| notified::violations(history).into(),
     },
 ];
 

@@ -19,7 +19,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
-pub(crate) use network::BANDWIDTH_LIMIT;
+pub(crate) use network::{BANDWIDTH_LIMIT, Rule};
 pub use network::{Dropped, NETWORK, Network};
 pub use power_cut::{POWER_CUT, cut};
 pub use small_fs::{Filler, SMALL_FS, SmallFs, free_bytes};

@@ -31,6 +31,8 @@ pub struct Scenario {
     pub invariants: &'static str,
     /// Number of nodes.
     pub nodes: usize,
+    /// The region of each node; empty if all share one.
+    pub regions: &'static [&'static str],
     /// True if each node runs in its own network namespace, whose links can be cut.
     pub network: bool,
     /// The workload during the fault.
@@ -105,6 +107,7 @@ impl Scenario {
         fault: "",
         invariants: "AEPLCMU",
         nodes: 1,
+        regions: &[],
         network: false,
         workload: Workload::STANDARD,
         gap: 0,

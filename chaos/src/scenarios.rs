@@ -21,6 +21,7 @@ mod io_error;
 mod kubernetes;
 mod leader_kill;
 mod leader_pause;
+mod links;
 mod loss;
 mod majority_kill;
 mod membership;
@@ -60,6 +61,8 @@ pub const ALL: &[Scenario] = &[
     partition::PARTITION,
     partition::RING,
     one_way::ONE_WAY,
+    links::LINKS,
+    links::LINKS_OF_FIVE,
     loss::LOSS,
     impairments::REORDER,
     impairments::DELAY,

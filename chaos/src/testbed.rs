@@ -2,6 +2,7 @@
 //!
 //! Invariant: every process exit that the scenario did not request is recorded, whichever code path notices it.
 
+pub(crate) mod five_nodes;
 mod inspect;
 mod members;
 mod process;

@@ -1,7 +1,9 @@
 //! An isolated network: a bridge with the harness on it, and one namespace per node. nftables rules in the namespaces
-//! cut the links between nodes; the links to the bridge are never cut.
+//! cut the links between nodes, or to single ports of the harness. The harness always reaches the nodes' APIs.
 //!
 //! Invariant: names and addresses are unique to this process and network, and everything is removed on drop.
+
+mod firewall;
 
 use std::{
     net::{IpAddr, Ipv4Addr},
@@ -14,6 +16,8 @@ use harness::Launcher;
 use serde_json::Value;
 
 use super::{Mechanism, run_tool, unavailable_reason};
+
+pub(crate) use firewall::Rule;
 
 /// Network namespaces with nftables rules.
 pub const NETWORK: Mechanism = Mechanism { name: "network namespaces", probe };

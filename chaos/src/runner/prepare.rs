@@ -12,7 +12,7 @@ use crate::{
     lag::{LagMonitor, prioritize_harness},
     mechanism::{Network, fail_points},
     scenario::{Scenario, Setup},
-    testbed::Testbed,
+    testbed::{Testbed, five_nodes},
     workload::{Clients, TargetSet, since},
 };
 
@@ -36,6 +36,10 @@ pub(crate) async fn prepare<F>(
     let fault = begin(&mut setup)?;
     let (config, consumer) = (setup.config, setup.consumer);
     cluster.configure(&config)?;
+    for (n, region) in scenario.regions.iter().enumerate() {
+        let regional = config.clone().region(region).member(cluster.membership(n, &name(n)));
+        cluster.nodes[n].configure(&regional)?;
+    }
     let started_at = Instant::now();
     let starts = start(&mut cluster).await?;
     let targets = TargetSet::start(scenario.workload, host).await?;
@@ -119,7 +123,11 @@ async fn start(cluster: &mut Cluster) -> Result<Vec<ProcessStart>> {
     } else {
         cluster.nodes.iter_mut().try_for_each(Node::start_process)?;
         cluster.bootstrap().await?;
-        cluster.formed().await?;
+        if cluster.nodes.len() == five_nodes::NODES {
+            five_nodes::formed(cluster).await?;
+        } else {
+            cluster.formed().await?;
+        }
     }
     let ready_after = u64::try_from(started_at.elapsed().as_millis()).ok();
     let start = |n| ProcessStart { node: name(n), at: 0, ready_after };

@@ -4,14 +4,18 @@ use std::{slice, time::Duration};
 
 use anyhow::{Result, ensure};
 use futures_util::future::{BoxFuture, FutureExt};
-use harness::cluster::{is_formed, name, status};
+use harness::cluster::{name, status};
 use serde_json::Value;
 
 use crate::{
     lag::prioritize_harness,
     mechanism::cgroup::{CPU, Controller, Group},
     scenario::{Fault, Scenario, Setup},
-    testbed::{Testbed, groups, terms},
+    testbed::{
+        Testbed,
+        five_nodes::{NODES, has_settled},
+        groups, terms,
+    },
     workload::Workload,
 };
 
@@ -29,7 +33,6 @@ pub(super) const OVERLOAD: Scenario = Scenario {
 
 /// Microseconds of CPU in each period of 100 ms.
 const QUOTA: i32 = 10_000;
-const NODES: usize = 5;
 /// Milliseconds from a kill until every group has a leader.
 const FAILOVER_TIMEOUT: u64 = 30_000;
 /// Milliseconds until new nodes have their share of the replicas.
@@ -111,16 +114,6 @@ async fn kill(testbed: &mut Testbed) -> Result<usize> {
     let took = until(testbed, "every group has a leader", FAILOVER_TIMEOUT, led).await?;
     testbed.record_fault(format!("every group has a leader after {took} ms"));
     Ok(victim)
-}
-
-/// Returns true if five nodes respond, `meta` has five voters and each shard three, and no rebalancing is pending.
-fn has_settled(cluster_status: &Value) -> bool {
-    let meta = &cluster_status["meta"];
-    let voters = meta["voters"].as_array().map_or(0, Vec::len);
-    // `is_formed` expects the same number of voters in every group.
-    let mut shards = cluster_status.clone();
-    shards["meta"] = cluster_status["shards"][0].clone();
-    voters == NODES && !meta["leader"].is_null() && is_formed(&shards, 3).is_ok()
 }
 
 /// Polls the cluster's status until a condition holds. Returns the milliseconds that it took.

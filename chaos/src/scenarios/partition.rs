@@ -97,11 +97,11 @@ pub(super) async fn drop_packets_during(
     testbed.wait_until_formed().await
 }
 
-fn network(testbed: &Testbed) -> Result<&Network> {
+pub(super) fn network(testbed: &Testbed) -> Result<&Network> {
     testbed.network.as_ref().context("there is no network")
 }
 
-fn dropped(testbed: &Testbed) -> Result<u64> {
+pub(super) fn dropped(testbed: &Testbed) -> Result<u64> {
     let network = network(testbed)?;
     (0..testbed.nodes().len()).map(|n| network.dropped(n)).sum()
 }

@@ -11,7 +11,7 @@ use harness::{
 use rand::{RngExt, seq::IteratorRandom};
 use serde_json::Value;
 
-use super::Testbed;
+use super::{Testbed, five_nodes};
 
 /// Time limit for a node to accept a membership change.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -111,6 +111,9 @@ impl Testbed {
     pub async fn wait_until_formed(&mut self) -> Result<()> {
         if self.nodes().len() == 1 {
             return Ok(());
+        }
+        if self.history.bounds.nodes == five_nodes::NODES {
+            return five_nodes::formed(&self.cluster).await;
         }
         self.cluster.formed_of(3).await
     }

@@ -76,10 +76,13 @@ impl TargetSet {
 
     /// Starts flipping the targets.
     pub fn start_flipping(&mut self, seed: u64) {
-        let flipping = (0..self.workload.http)
+        let flipping: Vec<_> = (0..self.workload.http)
             .map(|n| Arc::clone(self.http.target(n)))
             .chain((0..self.workload.tcp).map(|n| Arc::clone(self.tcp.target(n))))
             .collect();
+        if flipping.is_empty() {
+            return;
+        }
         let pause = Duration::from_millis(self.workload.flip_every);
         self.flipper = Some(Flipper::start(flipping, pause, seed));
     }

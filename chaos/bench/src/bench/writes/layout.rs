@@ -46,6 +46,7 @@ pub(super) fn spec(number: usize) -> ResourceSpec {
         probe_region: None,
         probe_agent: None,
         depends_on_any: Vec::new(),
+        skips_confirmation: false,
         policy: Policy {
             failures: 1,
             successes: 1,
