@@ -16,8 +16,9 @@ pub(crate) mod report;
 pub(crate) mod slowdown;
 pub(crate) mod workers;
 
-use std::{sync::Arc, time::Duration};
+use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
+use futures_util::FutureExt;
 use model::{Millis, NodeId, ShardId, ShardTime, Term};
 use openraft::{Config, LinearizerOption, SnapshotPolicy, impls::BasicNode};
 use tokio::{
@@ -203,7 +204,13 @@ impl Group {
             slowdown: shared.slowdown.clone(),
             paused: handover.paused(),
         };
-        let batcher = tokio::spawn(batcher.run());
+        let batcher = tokio::spawn(async move {
+            let fatal = Arc::clone(&batcher.fatal);
+            // A restart is not safe, because the outcome of the entries in flight is unknown.
+            if AssertUnwindSafe(batcher.run()).catch_unwind().await.is_err() {
+                fatal("the batcher of proposals panicked");
+            }
+        });
         Ok(Self {
             shard,
             replica,

@@ -77,7 +77,7 @@ pub use groups::{
     },
     restore::{BackupRestorer, RestoreError},
 };
-pub use shards::{AuditedWriter, Shards};
+pub use shards::{AuditedWriter, LeaderCall, LeaderCallError, Shards};
 pub use state::{
     AuditLine, ChangeKind, Filter, FilterFields, Gap, JournalEntry, NodeRecord, OutboxRecord,
     ResourceSample, ResourceUpdate, RestartClaim, RestartLock, SinkCursor,

@@ -1,6 +1,6 @@
 //! The crate's public interface: access to all shards of the cluster from any node.
 //!
-//! Invariant: there is no logic here; each method delegates to a lower layer. The futures are boxed, so that consensus
+//! Invariant: apart from `meta_leader`, each method delegates to a lower layer. The futures are boxed, so that consensus
 //! is compiled once in this crate instead of in every caller's.
 
 mod access;
@@ -12,6 +12,7 @@ mod jobs;
 mod journal;
 mod kv;
 mod leadership;
+mod meta_leader;
 mod nodes;
 mod resources;
 mod sinks;
@@ -32,6 +33,7 @@ use crate::{
 };
 
 pub use audited::AuditedWriter;
+pub use meta_leader::{LeaderCall, LeaderCallError};
 
 /// The handle on all groups of this node. Clones share it.
 #[derive(Clone)]

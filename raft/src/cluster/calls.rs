@@ -82,6 +82,17 @@ impl ClusterManager {
         here.map(|(id, node)| (id, node.facts))
     }
 
+    /// Returns the other members. Each other region comes before any region, including this node's, comes again.
+    pub(crate) fn peers(&self) -> Vec<(NodeId, NodeDescription)> {
+        let here = self.groups.node_id();
+        let mut members: Vec<_> = self.members().collect();
+        members.sort_by_key(|(node, _)| *node != here);
+        let mut regions = BTreeSet::new();
+        let (first, further): (Vec<_>, Vec<_>) =
+            members.into_iter().partition(|(_, facts)| regions.insert(facts.region.clone()));
+        first.into_iter().chain(further).filter(|(node, _)| *node != here).collect()
+    }
+
     /// Returns the nodes of a region.
     ///
     /// # Errors

@@ -60,19 +60,22 @@ struct ReconcilerState {
 impl ClusterManager {
     /// Starts the task that enforces `policy` whenever this node leads `meta`.
     pub(crate) fn reconcile(self: Arc<Self>, policy: Policy) -> JoinHandle<()> {
-        tokio::spawn(async move {
-            let mut reconciler_state = ReconcilerState::default();
-            while !self.groups.is_closing() {
-                let moved = if self.should_reconcile() {
-                    self.reconcile_once(&policy, &mut reconciler_state).await
-                } else {
-                    reconciler_state = ReconcilerState::default();
-                    self.moves.set(Vec::new());
-                    false
-                };
-                sleep(if moved { STEP_DELAY } else { POLL_INTERVAL }).await;
-            }
-        })
+        let enforce = move |manager: Arc<Self>| manager.enforce(policy.clone());
+        tokio::spawn(tasks::supervised("raft-placement", self, enforce))
+    }
+
+    async fn enforce(self: Arc<Self>, policy: Policy) {
+        let mut reconciler_state = ReconcilerState::default();
+        while !self.groups.is_closing() {
+            let moved = if self.should_reconcile() {
+                self.reconcile_once(&policy, &mut reconciler_state).await
+            } else {
+                reconciler_state = ReconcilerState::default();
+                self.moves.set(Vec::new());
+                false
+            };
+            sleep(if moved { STEP_DELAY } else { POLL_INTERVAL }).await;
+        }
     }
 
     /// Returns the current and the blocked moves, if this node leads `meta`.

@@ -153,6 +153,7 @@ impl Drop for Elections {
 }
 
 /// The election task's view of one group.
+#[derive(Clone)]
 struct Watched {
     number: u64,
     raft: Raft,
@@ -167,9 +168,10 @@ impl Elections {
             let (raft, timer) = (group.raft.clone(), group.election_timer.clone());
             Watched { number, raft, timer, vote: None }
         });
-        let mut watched: Vec<Watched> = watched.collect();
-        let mut quiescence = super::quiescence::Quiescence::of(groups);
-        Self(tokio::spawn(async move {
+        let watched: Vec<Watched> = watched.collect();
+        let state = (watched, super::quiescence::Quiescence::of(groups));
+        let task = tasks::supervised("raft-elections", state, |state| async move {
+            let (mut watched, mut quiescence) = state;
             loop {
                 if quiescence.is_standalone() {
                     quiescence.changed().await;
@@ -181,7 +183,8 @@ impl Elections {
                 )
                 .await;
             }
-        }))
+        });
+        Self(tokio::spawn(task))
     }
 }
 

@@ -54,13 +54,15 @@ impl HeartbeatTask {
     pub(crate) fn start(groups: &[Group], shared: &Shared) -> Self {
         let (heartbeat_tick, sync) = (shared.heartbeat_tick.clone(), shared.workers.sync.clone());
         let slowdown = shared.slowdown.clone();
-        let mut quiescence = Quiescence::of(groups);
+        let quiescence = Quiescence::of(groups);
         let receiver =
             groups.iter().map(|group| (group.raft.clone(), group.snapshot_receiver.clone()));
         let receiver: Vec<(Raft, SnapshotReceiver)> = receiver.collect();
         let groups = groups.iter().map(|group| (group.raft.clone(), group.gate.clone()));
         let groups: Vec<(Raft, HeartbeatGate)> = groups.collect();
-        Self(tokio::spawn(async move {
+        let state = (groups, receiver, quiescence, slowdown, heartbeat_tick, sync);
+        let task = tasks::supervised("raft-heartbeats", state, |state| async move {
+            let (groups, receiver, mut quiescence, slowdown, heartbeat_tick, sync) = state;
             let mut estimator = Estimator::new(slowdown.clone());
             let (mut hung, mut starved) = (false, false);
             loop {
@@ -93,7 +95,8 @@ impl HeartbeatTask {
                     sleep_until(began + slowdown.scale(HEARTBEAT)).await;
                 }
             }
-        }))
+        });
+        Self(tokio::spawn(task))
     }
 }
 

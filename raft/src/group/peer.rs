@@ -7,7 +7,7 @@
 //! Invariants:
 //! - every call is bounded in size and time;
 //! - an undecodable request changes nothing and gets an error response;
-//! - a node can vote, lead or transfer leadership only under its own id.
+//! - a node can vote, lead or transfer leadership only under the id that the transport reports for it.
 
 mod authorize;
 mod bounds;

@@ -7,6 +7,7 @@ use super::Group;
 use crate::store::types::ServerMetrics;
 
 /// Follows the role and the members of all groups.
+#[derive(Clone)]
 pub(super) struct Quiescence(Vec<ServerMetrics>);
 
 impl Quiescence {

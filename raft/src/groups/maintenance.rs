@@ -155,9 +155,8 @@ impl Groups {
         adopted.into_iter().filter(|(_, done)| !done).map(|(shard, _)| shard).collect()
     }
 
-    /// All windows that were not deleted.
-    pub(crate) async fn maintenance(&self) -> Result<Read<Vec<MaintenanceView>>, ReadError> {
-        self.meta().barrier().await?;
+    /// The windows in the local replica.
+    pub(crate) fn local_maintenance(&self) -> Vec<MaintenanceView> {
         let windows = self.meta().replica.state.read().meta_maintenance.clone();
         let mut value = Vec::new();
         for (name, stored) in windows {
@@ -172,6 +171,13 @@ impl Groups {
             let missing = self.shards_missing(&name, version);
             value.push(MaintenanceView { window, recurrence, within, version, missing });
         }
+        value
+    }
+
+    /// All windows that were not deleted.
+    pub(crate) async fn maintenance(&self) -> Result<Read<Vec<MaintenanceView>>, ReadError> {
+        self.meta().barrier().await?;
+        let value = self.local_maintenance();
         let revision = self.meta().replica.revision();
         let read_freshness = crate::groups::query::ReadFreshness {
             consistency: Consistency::Linearizable,

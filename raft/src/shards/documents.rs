@@ -168,6 +168,12 @@ impl Shards {
         Box::pin(self.groups().maintenance())
     }
 
+    /// Like [`Shards::maintenance`], from the local replica, which needs no quorum.
+    #[must_use]
+    pub fn local_maintenance(&self) -> Vec<MaintenanceView> {
+        self.groups().local_maintenance()
+    }
+
     /// Proposes the windows of `meta` that a shard is missing. Its leader calls this at the start of its term and
     /// whenever `meta` changes.
     ///

@@ -24,6 +24,12 @@ impl Shards {
         self.manager.nodes()
     }
 
+    /// Returns the other members, in the order in which they should take over outbound work: other regions first.
+    #[must_use]
+    pub fn peers(&self) -> Vec<(NodeId, NodeDescription)> {
+        self.manager.peers()
+    }
+
     /// Returns the number of removed nodes.
     #[must_use]
     pub fn removed_node_count(&self) -> usize {

@@ -63,13 +63,15 @@ impl LogPurger {
         let (sender, receiver) = channel::<Job>();
         let after = sync.clone();
         let thread = thread::Builder::new().name("log-purge".to_owned()).spawn(move || {
-            while let Ok(first) = receiver.recv() {
-                flush_and_purge(
-                    disk.as_ref(),
-                    &after,
-                    std::iter::once(first).chain(receiver.try_iter()),
-                );
-            }
+            tasks::supervised_blocking("raft-log-purge", || {
+                while let Ok(first) = receiver.recv() {
+                    flush_and_purge(
+                        disk.as_ref(),
+                        &after,
+                        std::iter::once(first).chain(receiver.try_iter()),
+                    );
+                }
+            });
         })?;
         let submit: Submit = Box::new(move |job| {
             // If the thread has stopped, the entries stay.

@@ -5,6 +5,7 @@
 
 use std::{
     io,
+    panic::{AssertUnwindSafe, catch_unwind},
     sync::{
         Arc,
         atomic::{AtomicU32, AtomicU64, Ordering},
@@ -116,9 +117,12 @@ impl SyncQueue {
         let (sender, receiver) = channel();
         let stats = Arc::new(SyncStats::default());
         let seen = Arc::clone(&stats);
-        let thread = thread::Builder::new()
-            .name("sync".to_owned())
-            .spawn(move || run(disk.as_ref(), &receiver, &fatal, &seen))?;
+        let thread = thread::Builder::new().name("sync".to_owned()).spawn(move || {
+            let syncing = AssertUnwindSafe(|| run(disk.as_ref(), &receiver, &fatal, &seen));
+            if catch_unwind(syncing).is_err() {
+                fatal("the thread that syncs the logs panicked");
+            }
+        })?;
         let submit: Submit = Box::new(move |job| sender.send(job).map_err(|unsent| unsent.0));
         let (jobs, thread) =
             (Arc::new(Mutex::new(Some(submit))), Arc::new(Mutex::new(Some(thread))));

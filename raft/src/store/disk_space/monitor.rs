@@ -46,11 +46,13 @@ impl DiskMonitor {
             };
             let named = thread::Builder::new().name("disk-space".to_owned());
             let spawned = named.spawn(move || {
-                while stopped.recv_timeout(poller.interval())
-                    == Err(mpsc::RecvTimeoutError::Timeout)
-                {
-                    poller.measure();
-                }
+                tasks::supervised_blocking("raft-disk-space", || {
+                    while stopped.recv_timeout(poller.interval())
+                        == Err(mpsc::RecvTimeoutError::Timeout)
+                    {
+                        poller.measure();
+                    }
+                });
             });
             spawned
                 .inspect_err(
