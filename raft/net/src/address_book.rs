@@ -68,6 +68,15 @@ impl AddressBook {
         known.is_some_and(|known| known.eq_ignore_ascii_case(name))
     }
 
+    /// Like [`Self::is_known`], for the origin of a relayed call.
+    pub(crate) fn contains(&self, node: NodeId) -> bool {
+        let is_known = self.members.borrow().contains_key(&node);
+        if !is_known {
+            self.unknown_peers.send_modify(|count| *count += 1);
+        }
+        is_known
+    }
+
     pub(crate) fn unknown_peers(&self) -> watch::Receiver<u64> {
         self.unknown_peers.subscribe()
     }

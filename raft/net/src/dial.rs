@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use model::{Backoff, NodeId};
+use tasks::spawn_supervised;
 use tokio::{
-    sync::mpsc,
     task::JoinSet,
     time::{sleep, timeout},
 };
@@ -55,11 +55,37 @@ impl Dialer {
             (links.clone(), credentials.clone(), address_book.clone());
         let stop = links.stop().clone();
         links.set_address_book(address_book.clone());
-        let discovery =
-            discover_members(links.clone(), credentials.clone(), address_book.clone(), seeds);
-        tokio::spawn(stop.clone().run_until_cancelled_owned(discovery));
         let dialer = Self { links, credentials, address_book, myself: local_node };
-        tokio::spawn(stop.run_until_cancelled_owned(dialer.run()));
+        for seed in seeds {
+            spawn_supervised("peer-discovery", &stop, dialer.clone(), move |dialer| {
+                dialer.discover_members(seed.clone())
+            });
+        }
+        spawn_supervised("peer-dialer", &stop, dialer, Self::run);
+    }
+
+    /// Queries a configured peer for the member list until it has responded, and again whenever an unknown node
+    /// connects. The address book may be stale after downtime, and is empty just after joining.
+    async fn discover_members(self, seed: String) {
+        let mut unknown_peers = self.address_book.unknown_peers();
+        loop {
+            unknown_peers.borrow_and_update();
+            if let Ok(seed_info) = query_node(&self.credentials, &seed).await
+                && let Standing::Member(there) = seed_info.standing
+                && self.links.is_cluster_member(&there, &seed_info.name, &seed_info.presented)
+            {
+                self.address_book.observed(there.node, seed.clone());
+                let itself =
+                    Member { node: there.node, name: seed_info.name, address: seed.clone() };
+                let all = [itself].into_iter().chain(there.members);
+                self.address_book
+                    .add_reported(all.filter(|member| member.node != self.myself.node));
+                if unknown_peers.changed().await.is_err() {
+                    return;
+                }
+            }
+            sleep(SEED_RETRY_INTERVAL).await;
+        }
     }
 
     async fn run(self) {
@@ -84,7 +110,9 @@ impl Dialer {
     /// Keeps one node connected until the guard is dropped.
     fn spawn_connection(self, member: Member) -> DropGuard {
         let cancel = self.links.stop().child_token();
-        tokio::spawn(cancel.clone().run_until_cancelled_owned(self.maintain_connection(member)));
+        spawn_supervised("peer-connection", &cancel, self, move |dialer| {
+            dialer.maintain_connection(member.clone())
+        });
         cancel.drop_guard()
     }
 
@@ -196,57 +224,5 @@ async fn exchange_hellos(
             let detail = format!("the peer sent no Hello within {CONNECT_TIMEOUT:?}");
             Err(DialError::Unreachable { address: address.to_owned(), detail })
         }
-    }
-}
-
-/// Queries the configured peers for the member list until each has responded, and again whenever an unknown node
-/// connects. The address book may be stale after downtime, and is empty just after joining.
-async fn discover_members(
-    links: Links,
-    credentials: Credentials,
-    address_book: AddressBook,
-    seeds: Vec<String>,
-) {
-    let (reported, mut receiver) = mpsc::channel(1);
-    for seed in seeds {
-        let (links, credentials, address_book) =
-            (links.clone(), credentials.clone(), address_book.clone());
-        let reported = reported.clone();
-        tokio::spawn(async move {
-            let polling = poll_seed(&links, &credentials, &address_book, &seed, &reported);
-            // The receiver is dropped when the node shuts down.
-            tokio::select! { () = polling => {}, () = reported.closed() => {} }
-        });
-    }
-    drop(reported);
-    let here = links.local_node().map(|local_node| local_node.node);
-    while let Some(members) = receiver.recv().await {
-        address_book.add_reported(members.into_iter().filter(|member| Some(member.node) != here));
-    }
-}
-
-async fn poll_seed(
-    links: &Links,
-    credentials: &Credentials,
-    address_book: &AddressBook,
-    seed: &str,
-    reported: &mpsc::Sender<Vec<Member>>,
-) {
-    let mut unknown_peers = address_book.unknown_peers();
-    loop {
-        unknown_peers.borrow_and_update();
-        if let Ok(seed_info) = query_node(credentials, seed).await
-            && let Standing::Member(there) = seed_info.standing
-            && links.is_cluster_member(&there, &seed_info.name, &seed_info.presented)
-        {
-            address_book.observed(there.node, seed.to_owned());
-            let (node, address) = (there.node, seed.to_owned());
-            let itself = Member { node, name: seed_info.name, address };
-            let all = [vec![itself], there.members].concat();
-            if reported.send(all).await.is_err() || unknown_peers.changed().await.is_err() {
-                return;
-            }
-        }
-        sleep(SEED_RETRY_INTERVAL).await;
     }
 }

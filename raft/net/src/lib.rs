@@ -1,7 +1,7 @@
 //! The transport between nodes: tonic over mutual TLS, with one connection per pair of nodes.
 //!
 //! The node with the lower id dials, and [`Links`] multiplexes the calls of both nodes over that connection. Call
-//! bodies are opaque here; `raft` creates and handles them.
+//! bodies are opaque here; `raft` creates and handles them. While a connection is broken, other nodes relay its calls.
 //!
 //! Invariants:
 //! - every peer needs a certificate that the cluster's CA has signed and that contains its node name;
@@ -20,6 +20,8 @@ mod links;
 mod listen;
 mod metrics;
 mod pending_handshakes;
+mod relay;
+mod routes;
 mod serve;
 #[cfg(test)]
 mod tests;

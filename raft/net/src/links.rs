@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 
 use futures_util::future::{BoxFuture, FutureExt};
 use model::NodeId;
-use parking_lot::{Mutex, RwLock};
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use raft::{Call, CertIdentity, PeerError, PeerMembership, PeerTransport};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
@@ -16,6 +16,7 @@ use crate::{
     host::{Host, Joined},
     link::{Failure, Inbound, Link},
     metrics::PeerMetrics,
+    routes::Routes,
     text::{MAX_REASON_BYTES, sanitize},
     tls::{Credentials, HandshakeRejection, Reason},
 };
@@ -36,6 +37,7 @@ struct Inner {
     address_book: RwLock<Option<AddressBook>>,
     /// The last connection error of each peer.
     failures: Mutex<BTreeMap<NodeId, String>>,
+    routes: Mutex<Routes>,
     host: RwLock<Option<Host>>,
     local_node: RwLock<Option<LocalNode>>,
     metrics: PeerMetrics,
@@ -73,6 +75,7 @@ impl Links {
             peer_ips: Mutex::default(),
             address_book: RwLock::default(),
             failures: Mutex::default(),
+            routes: Mutex::default(),
             host: RwLock::default(),
             local_node: RwLock::default(),
             metrics,
@@ -111,6 +114,20 @@ impl Links {
             return LinkState::Connected { since, version };
         }
         LinkState::Down(self.0.failures.lock().get(&node).cloned())
+    }
+
+    /// Returns the nodes that are reached through others, because the direct link is down or flapping.
+    #[must_use]
+    pub fn relayed_nodes(&self) -> Vec<NodeId> {
+        self.routes().relayed()
+    }
+
+    pub(crate) fn routes(&self) -> MutexGuard<'_, Routes> {
+        self.0.routes.lock()
+    }
+
+    pub(crate) fn is_in_address_book(&self, node: NodeId) -> bool {
+        self.0.address_book.read().as_ref().is_some_and(|address_book| address_book.contains(node))
     }
 
     pub(crate) fn host(&self) -> Option<Host> {
@@ -244,7 +261,12 @@ impl Links {
         // The peer may have been removed since it was admitted.
         self.disconnect_if_removed(peer, &link);
         let registration = LinkRegistration { links: self, node, link: &link };
-        let reason = Inbound::new(node, Arc::clone(&link), host.handle_call).read(frames).await;
+        let inbound = Inbound::new(node, Arc::clone(&link), self.with_relaying(host.handle_call));
+        let reason = tokio::select! {
+            biased;
+            reason = inbound.read(frames) => reason,
+            never = self.poll_routes(node, &link) => match never {},
+        };
         drop(registration);
         if self.get(node).is_some() {
             debug!(%node, name, "a replaced peer connection closed");
@@ -295,6 +317,7 @@ impl Links {
         let mut links = self.0.links.lock();
         if links.get(&node).is_some_and(|connected| Arc::ptr_eq(&connected.link, link)) {
             links.remove(&node);
+            self.routes().on_close(node);
         }
         self.count(links.len());
         drop(links);
@@ -331,15 +354,20 @@ impl Drop for LinkRegistration<'_> {
 
 impl PeerTransport for Links {
     fn is_connected(&self, node: NodeId) -> bool {
-        self.get(node).is_some()
+        self.get(node).is_some() || self.routes().detour(node).is_some()
     }
 
     fn call(&self, to: NodeId, call: Call) -> BoxFuture<'static, Result<Vec<u8>, PeerError>> {
         let links = self.clone();
         async move {
-            let Some(link) = links.get(to) else { return Err(links.unreachable(to)) };
             let deadline = call.deadline;
-            link.call(call).await.map_err(|failure| match failure {
+            let detour = links.routes().detour(to).map(<[NodeId]>::to_vec);
+            let response = match (detour, links.get(to)) {
+                (Some(hops), _) => Box::pin(links.call_through(&hops, call)).await,
+                (None, Some(link)) => link.call(call).await,
+                (None, None) => return Err(links.unreachable(to)),
+            };
+            response.map_err(|failure| match failure {
                 Failure::NotSent(detail) => PeerError::Unreachable { node: to, detail },
                 Failure::TimedOut => PeerError::TimedOut { node: to, deadline },
                 Failure::Lost => PeerError::Lost { node: to },

@@ -1,7 +1,8 @@
 //! Accepts connections from other nodes.
 
-use std::{io, net::SocketAddr, time::Duration};
+use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
+use tasks::spawn_supervised;
 use tokio::{
     net::{TcpListener, TcpStream},
     sync::mpsc,
@@ -70,8 +71,15 @@ impl Listener {
     /// Serves until the links stop.
     pub fn serve(self, links: &Links, credentials: Credentials) -> JoinHandle<()> {
         let (accepted, connections) = mpsc::channel(ACCEPT_QUEUE);
-        let accepting = accept(self.listener, links.clone(), credentials.clone(), accepted);
-        tokio::spawn(links.stop().clone().run_until_cancelled_owned(accepting));
+        let state = (Arc::new(self.listener), links.clone(), credentials.clone());
+        spawn_supervised(
+            "peer-listener",
+            links.stop(),
+            state,
+            move |(listener, links, credentials)| {
+                accept(listener, links, credentials, accepted.clone())
+            },
+        );
         let incoming = futures_util::stream::unfold(connections, |mut connections| async move {
             let connection: TlsConnection = connections.recv().await?;
             Some((Ok::<_, io::Error>(connection), connections))
@@ -97,7 +105,7 @@ impl Listener {
 }
 
 async fn accept(
-    listener: TcpListener,
+    listener: Arc<TcpListener>,
     links: Links,
     credentials: Credentials,
     accepted: mpsc::Sender<TlsConnection>,

@@ -36,6 +36,7 @@ struct Reason {
 pub struct PeerMetrics {
     rejected: Family<Reason, Counter>,
     pub(crate) calls: Counter,
+    pub(crate) relayed_calls: Counter,
     pub(crate) frames: Counter,
     pub(crate) bytes: Counter,
     pub(crate) responses_dropped: Counter,
@@ -52,6 +53,8 @@ impl PeerMetrics {
         let help = "Rejected peer connections, by reason";
         registry.register("connections_refused", help, self.rejected.clone());
         registry.register("calls", "Calls to other nodes", self.calls.clone());
+        let help = "Calls sent through another node because the direct link is broken";
+        registry.register("relayed_calls", help, self.relayed_calls.clone());
         registry.register("frames", "Frames sent to other nodes", self.frames.clone());
         registry.register(
             "sent_bytes",

@@ -1,6 +1,7 @@
 //! Real connections over loopback, with real certificates.
 
 mod non_members;
+mod relaying;
 mod trust;
 
 use std::{sync::Arc, time::Duration};

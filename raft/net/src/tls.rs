@@ -113,6 +113,12 @@ impl Credentials {
         self.current().expires
     }
 
+    /// Returns the earliest expiry of the trusted CAs and of the intermediates in this node's chain.
+    #[must_use]
+    pub fn ca_expires(&self) -> Option<SystemTime> {
+        self.current().contents.ca_expires()
+    }
+
     /// Returns the server configuration for the current credentials.
     #[must_use]
     pub fn server(&self) -> Arc<ServerConfig> {

@@ -8,10 +8,12 @@ use tokio::{sync::Semaphore, time::timeout};
 use tonic::Status;
 
 use super::{Link, outbound::Full};
-use crate::{host::CallHandler, wire::proto};
+use crate::{host::CallHandler, relay::RELAY_GROUP, wire::proto};
 
 /// Maximum number of concurrent calls from one peer.
 const MAX_CONCURRENT_CALLS: usize = 4_096;
+/// Relayed calls come from several nodes, and must not displace those of the peer itself.
+const MAX_RELAYED_CALLS: usize = 4 * MAX_CONCURRENT_CALLS;
 /// Upper limit on the deadline of a call.
 const MAX_DEADLINE: Duration = raft::MAX_CALL_TIMEOUT;
 
@@ -22,6 +24,7 @@ pub(crate) struct Inbound {
     link: Arc<Link>,
     handler: CallHandler,
     permits: Arc<Semaphore>,
+    relay_permits: Arc<Semaphore>,
 }
 
 impl Inbound {
@@ -31,6 +34,7 @@ impl Inbound {
             link,
             handler: response,
             permits: Arc::new(Semaphore::new(MAX_CONCURRENT_CALLS)),
+            relay_permits: Arc::new(Semaphore::new(MAX_RELAYED_CALLS)),
         }
     }
 
@@ -69,9 +73,12 @@ impl Inbound {
     }
 
     fn spawn_call(&self, call: proto::Call) {
-        let Ok(permit) = Arc::clone(&self.permits).try_acquire_owned() else {
-            let reason =
-                format!("the peer is at its limit of {MAX_CONCURRENT_CALLS} concurrent calls");
+        let (permits, limit) = match call.group {
+            RELAY_GROUP => (&self.relay_permits, MAX_RELAYED_CALLS),
+            _ => (&self.permits, MAX_CONCURRENT_CALLS),
+        };
+        let Ok(permit) = Arc::clone(permits).try_acquire_owned() else {
+            let reason = format!("the peer is at its limit of {limit} concurrent calls");
             return self.reject(call.id, reason);
         };
         let link = Arc::clone(&self.link);

@@ -1,6 +1,6 @@
 //! The raw contents of the CA, certificate and key files.
 
-use std::{fs, os::unix::fs::PermissionsExt, path::Path};
+use std::{fs, os::unix::fs::PermissionsExt, path::Path, time::SystemTime};
 
 use rustls::{
     RootCertStore,
@@ -41,6 +41,13 @@ impl Contents {
     /// Parses this node's certificate chain.
     pub(super) fn chain(&self, path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
         certificates(&self.cert, path)
+    }
+
+    /// Returns the earliest expiry of the trusted CAs and of the intermediates in this node's chain.
+    pub(super) fn ca_expires(&self) -> Option<SystemTime> {
+        let intermediates = CertificateDer::pem_slice_iter(&self.cert).skip(1);
+        let all = CertificateDer::pem_slice_iter(&self.ca).chain(intermediates);
+        all.filter_map(|certificate| super::expires(&certificate.ok()?)).min()
     }
 
     pub(super) fn key(&self, path: &Path) -> Result<PrivateKeyDer<'static>, TlsError> {
