@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use model::{
-    HealthStatus, Owner, Resource, ResourceId, ResourceSpec, ids::Generation, ids::Incarnation,
+    HealthStatus, Resource, ResourceId, ResourceSpec, ids::Generation, ids::Incarnation,
     schedule::Epoch, spec::Origin,
 };
 
@@ -36,10 +36,7 @@ impl From<&Resource> for ScheduledResource {
         let Resource { spec, identity, state } = resource;
         Self {
             spec: Arc::clone(spec),
-            origin: match identity.owner {
-                Owner::Config => Origin::Config,
-                Owner::Api | Owner::Source(_) | Owner::Applied => Origin::Api,
-            },
+            origin: identity.owner.origin(),
             incarnation: identity.incarnation,
             generation: identity.generation,
             epoch: *state.ledger.epoch(),

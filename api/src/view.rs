@@ -40,6 +40,7 @@ pub(crate) fn resource_view(row: &Row, kinds: Kinds) -> ResourceView<'_> {
         labels: Cow::Borrowed(&spec.labels),
         region: spec.region.as_deref().map(Cow::from),
         probe_region: spec.probe_region.as_deref().map(Cow::from),
+        confirm: spec.skips_confirmation.then_some(false),
         probe_agent: spec.probe_agent.as_deref().map(Cow::from),
         health_status: row.resource.status().as_str().into(),
         reason: state.health.reason(),

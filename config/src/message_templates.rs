@@ -48,6 +48,7 @@ impl Renderer {
             timeout: source.timeout,
             failures: source.policy.failures,
             successes: source.policy.successes,
+            confirm: !source.skips_confirmation,
             flapping: source.policy.flapping,
             labels: source.labels.clone(),
             namespace: source.namespace.clone(),

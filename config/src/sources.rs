@@ -17,7 +17,7 @@ use super::{
 /// The maximum number of sources in a configuration.
 pub(crate) const MAX_SOURCES: usize = 1_000;
 /// The resource keys that a source accepts next to its kind.
-pub(crate) const RESOURCE_KEYS: [&str; 14] = [
+pub(crate) const RESOURCE_KEYS: [&str; 15] = [
     "description",
     "labels",
     "region",
@@ -29,6 +29,7 @@ pub(crate) const RESOURCE_KEYS: [&str; 14] = [
     "timeout",
     "failures",
     "successes",
+    "confirm",
     "stale_after",
     "flapping",
     "thresholds",

@@ -32,8 +32,8 @@ pub use subjects::append_subject;
 /// The latest rules version that this build supports. A Raft group adopts a version once all its nodes support it
 /// (SEMANTICS 3); earlier decisions replay under their original version. Version 3 decides like version 2 and stores
 /// checks of any kind; 4 adds observations from sources, 5 samples, and 6 alerts and uptime. For version 7 see
-/// [`PUSH_RULES`], [`ESTIMATE_RULES`] and [`crate::diagnosis::DIAGNOSIS_RULES`].
-pub const RULES: u32 = 7;
+/// [`PUSH_RULES`], [`ESTIMATE_RULES`] and [`crate::diagnosis::DIAGNOSIS_RULES`]. Version 8 stores `confirm`.
+pub const RULES: u32 = 8;
 /// First rules under which a push check's `ttl` may exceed 7 days, keeps running across leader changes, and leaves
 /// the last report in the reason when it expires.
 pub const PUSH_RULES: u32 = 7;

@@ -112,6 +112,7 @@ impl Legacy for ResourceSpec {
             probe_region: None,
             probe_agent: None,
             depends_on_any: Vec::new(),
+            skips_confirmation: false,
         })
     }
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Generation, Health, HealthStatus, Incarnation, Metrics, Miss, Pairs, ResourceId, ResourceSpec,
     Revision, Sequence, ShardTime, Term, WallTime, diagnosis::Diagnosis, health::RULES,
-    schedule::Epoch, schema_evolution, slots::Ledger,
+    schedule::Epoch, schema_evolution, slots::Ledger, spec::Origin,
 };
 
 /// Labels by key, as in Kubernetes.
@@ -133,6 +133,15 @@ impl Owner {
     #[must_use]
     pub fn is_configuration(&self) -> bool {
         matches!(self, Self::Config | Self::Applied)
+    }
+
+    /// Returns the origin that decides which files and secrets the owner's checks may use.
+    #[must_use]
+    pub fn origin(&self) -> Origin {
+        match self {
+            Self::Config => Origin::Config,
+            Self::Api | Self::Source(_) | Self::Applied => Origin::Api,
+        }
     }
 }
 

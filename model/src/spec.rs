@@ -20,6 +20,8 @@ pub const MAX_LABELS: usize = 64;
 pub const MAX_PARENTS: usize = 64;
 /// First rules version whose nodes apply `depends_on_any`.
 const REDUNDANT_PARENT_RULES: u32 = 7;
+/// First rules version whose nodes store `confirm`.
+const CONFIRM_RULES: u32 = 8;
 /// Maximum number of thresholds per resource.
 pub const MAX_THRESHOLDS: usize = 64;
 /// Longest `ttl` and `stale_after` of a push check; enough for a yearly job.
@@ -65,6 +67,9 @@ pub struct ResourceSpec {
     /// Redundant parents. While all of them are down, paging for this resource is suppressed.
     #[serde(default)]
     pub depends_on_any: Vec<ResourceId>,
+    /// `confirm: false`: a connection failure counts without an attempt from another node.
+    #[serde(default)]
+    pub skips_confirmation: bool,
 }
 
 schema_evolution::marked!(ResourceSpec, "ResourceSpec");
@@ -138,12 +143,16 @@ impl ResourceSpec {
             probe_region: None,
             probe_agent: None,
             depends_on_any: Vec::new(),
+            skips_confirmation: false,
         }
     }
 
     /// Returns the first rules version ([`crate::health::RULES`]) whose nodes can read this spec.
     #[must_use]
     pub fn readable_since(&self) -> u32 {
+        if self.skips_confirmation {
+            return CONFIRM_RULES;
+        }
         if !self.depends_on_any.is_empty() {
             return REDUNDANT_PARENT_RULES;
         }
@@ -213,6 +222,7 @@ impl ResourceSpec {
         }
         put("probe_region", json!(self.probe_region));
         put("probe_agent", json!(self.probe_agent));
+        put("confirm", json!(self.skips_confirmation.then_some(false)));
         put("interval", json!(self.interval));
         put("timeout", json!(self.timeout));
         put("failures", json!(self.policy.failures));

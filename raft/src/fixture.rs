@@ -40,6 +40,7 @@ pub(crate) fn spec(id: &str) -> ResourceSpec {
         probe_region: None,
         probe_agent: None,
         depends_on_any: Vec::new(),
+        skips_confirmation: false,
         policy: Policy {
             failures: 1,
             successes: 1,

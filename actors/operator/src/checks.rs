@@ -19,13 +19,14 @@ use crate::{
 const ID_PREFIX: &str = "check:";
 const MIN_INTERVAL: Millis = Millis::from_secs(1);
 /// The keys of a resource that an author may set.
-pub(crate) const KEYS: [&str; 10] = [
+pub(crate) const KEYS: [&str; 11] = [
     "check",
     "description",
     "interval",
     "timeout",
     "failures",
     "successes",
+    "confirm",
     "flapping",
     "stale_after",
     "thresholds",

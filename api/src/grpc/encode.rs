@@ -58,6 +58,7 @@ pub(super) fn resource(row: &Row, kinds: Kinds) -> v1::Resource {
         stale_since: row.stale_since.map(timestamp),
         pending: row.resource.pending().into_iter().map(pending).collect(),
         probe_region: spec.probe_region.clone(),
+        confirm: spec.skips_confirmation.then_some(false),
         probe_agent: spec.probe_agent.clone(),
         depends_on_any: spec.depends_on_any.iter().map(ToString::to_string).collect(),
     }

@@ -44,7 +44,9 @@ pub(super) fn read_one(
     let NormalizedBody { body, was_read } = round_trip::declaration(body, pointer, problems);
     let mut decoder = context.decoder(kinds);
     let specifies = |key: &str| was_read && body.get(key).is_some();
-    let defaults = without_specified(context.defaults.clone(), specifies);
+    let mut defaults = without_specified(context.defaults.clone(), specifies);
+    // A read omits `confirm: true`.
+    defaults.confirm |= was_read;
     decoder.defaults = &defaults;
     decoder.region = decoder.region.filter(|_| !specifies("region"));
     decoder.decode(&body, pointer, id, problems)
@@ -98,6 +100,7 @@ mod tests {
         let defaults = Defaults {
             labels: [("team", Box::from("shop"))].into_iter().collect(),
             namespace: Some("web".to_owned()),
+            confirm: false,
             thresholds: [("duration_ms".to_owned(), threshold)].into(),
             ..Defaults::default()
         };
@@ -108,6 +111,7 @@ mod tests {
 
         let declared = read(json!({"type": "ENDPOINT", "name": "a", "check": check}));
         assert_eq!(declared.namespace.as_deref(), Some("web"));
+        assert!(declared.skips_confirmation);
         assert_eq!((declared.labels.len(), declared.policy.thresholds.len()), (1, 1));
 
         let back = read(
@@ -115,6 +119,7 @@ mod tests {
             "labels": {}, "namespace": null, "thresholds": {}}),
         );
         assert_eq!(back.namespace, None);
+        assert!(!back.skips_confirmation);
         assert_eq!((back.labels.len(), back.policy.thresholds.len()), (0, 0));
     }
 }

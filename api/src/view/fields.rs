@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::resource_view;
 
 /// Fields that change only with a declaration or a transition.
-const STABLE_FIELDS: [&str; 25] = [
+const STABLE_FIELDS: [&str; 26] = [
     "resource_id",
     "resource_type",
     "name",
@@ -30,6 +30,7 @@ const STABLE_FIELDS: [&str; 25] = [
     "timeout",
     "failures",
     "successes",
+    "confirm",
     "stale_after",
     "thresholds",
     "flapping",

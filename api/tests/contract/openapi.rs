@@ -238,6 +238,7 @@ async fn resource_schema_matches_the_response() {
         "change",
         "probe_region",
         "probe_agent",
+        "confirm",
         "ping_url",
         "depends_on_any",
     ] {

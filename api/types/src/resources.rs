@@ -54,6 +54,9 @@ pub struct ResourceView<'a> {
     /// The agent that runs the checks; absent if a node does.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub probe_agent: Option<Cow<'a, str>>,
+    /// False if a connection failure counts without an attempt from another node; otherwise absent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub confirm: Option<bool>,
     /// HEALTHY, WARNING, CRITICAL, UNKNOWN or MAINTENANCE.
     #[schema(schema_with = health_status_schema)]
     pub health_status: Cow<'a, str>,

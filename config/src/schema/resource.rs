@@ -121,6 +121,8 @@ fn timing() -> Value {
         "timeout": duration("Timeout of one check, at most `interval`. Defaults to 3s."),
         "failures": count("Consecutive failed checks before the health gets worse. Defaults to 2.", 1_000),
         "successes": count("Consecutive passed checks before the health recovers. Defaults to 1.", 1_000),
+        "confirm": {"description": "In a cluster, retry a failed connection from other nodes before it counts. Defaults to true.",
+            "type": ["boolean", "null"]},
         "flapping": flapping(),
     })
 }

@@ -34,6 +34,8 @@ pub struct Defaults {
     pub failures: u32,
     /// Consecutive passes before it recovers.
     pub successes: u32,
+    /// True if other nodes must confirm a connection failure.
+    pub confirm: bool,
     /// Flap detection; disabled if absent.
     pub flapping: Option<Flapping>,
     /// Labels, which a declaration can extend or override.
@@ -51,6 +53,7 @@ impl Default for Defaults {
             timeout: Millis::from_secs(3),
             failures: 2,
             successes: 1,
+            confirm: true,
             flapping: None,
             labels: Labels::default(),
             namespace: None,
@@ -71,6 +74,7 @@ impl Defaults {
     pub fn decode(mut fields: Fields<'_>, problems: &Problems) -> Self {
         let base = Self::default();
         let timing = Timing::decode(&mut fields, &base, base.interval);
+        let confirm = fields.optional("confirm", boolean).unwrap_or(base.confirm);
         let flapping = flapping(&mut fields, None);
         let labels = labels(&mut fields, problems);
         let namespace = fields.optional("namespace", text(100));
@@ -81,6 +85,7 @@ impl Defaults {
             timeout: timing.timeout,
             failures: timing.failures,
             successes: timing.successes,
+            confirm,
             flapping,
             labels,
             namespace,
@@ -160,6 +165,9 @@ impl SpecDecoder<'_> {
         let interval = self.default_interval(&value["check"]);
         let mut timing = Timing::decode(&mut fields, self.defaults, interval);
         let Placement { check, probe_region, probe_agent } = self.placement(&mut fields, problems);
+        let confirm = fields.optional("confirm", boolean).unwrap_or(self.defaults.confirm);
+        // Agents confirm nothing, and those of version 0.3.0 do not know the key.
+        let skips_confirmation = !confirm && probe_agent.is_none();
         if let Some(agent) = &probe_agent {
             placement::depend_on_agent(agent, &mut depends_on, &fields);
         }
@@ -203,6 +211,7 @@ impl SpecDecoder<'_> {
             probe_region,
             probe_agent,
             depends_on_any,
+            skips_confirmation,
         };
         if let Some(detail) = self.source_id_error(&spec) {
             problems.report(child(&child(pointer, "check"), spec.check.kind()), detail);

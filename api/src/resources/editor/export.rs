@@ -24,7 +24,8 @@ use crate::{
 };
 
 /// Keys whose defaults follow from other keys. They are omitted if possible, so that they follow an edit of those.
-const DERIVED: [&str; 6] = ["id", "stale_after", "timeout", "interval", "failures", "successes"];
+const DERIVED: [&str; 7] =
+    ["id", "stale_after", "timeout", "interval", "failures", "successes", "confirm"];
 /// The keys that come first in YAML.
 const LEADING: [&str; 4] = ["type", "name", "id", "check"];
 
@@ -82,6 +83,7 @@ fn without_defaults(api: &ApiState, spec: &ResourceSpec) -> Map<String, Value> {
     let decoder = SpecDecoder { origin: Origin::Config, ..context.decoder(api.kinds()) };
     let decode = |keys: &Value| decoder.decode(keys, "", None, &Problems::default());
     let mut keys = spec.to_json();
+    keys["confirm"] = Value::Bool(!spec.skips_confirmation);
     if let Some(complete) = decode(&keys) {
         for key in DERIVED {
             let value = keys[key].take();

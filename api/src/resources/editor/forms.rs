@@ -24,6 +24,7 @@ pub(crate) async fn get_forms(RequestContext(api): RequestContext, _: NoQuery) -
             "timeout" => context.defaults.timeout.to_string(),
             "failures" => context.defaults.failures.to_string(),
             "successes" => context.defaults.successes.to_string(),
+            "confirm" => context.defaults.confirm.to_string(),
             "type" => {
                 "Used for grouping and filtering.".clone_into(&mut field.about);
                 let types = model::ResourceType::declarable().map(|one| one.as_str().into());

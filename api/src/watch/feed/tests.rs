@@ -35,6 +35,7 @@ fn large(id: &str) -> Registration {
         probe_region: None,
         probe_agent: None,
         depends_on_any: Vec::new(),
+        skips_confirmation: false,
     };
     Registration { spec, owner: Owner::Api, precondition: Precondition::None }
 }

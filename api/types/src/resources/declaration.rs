@@ -57,6 +57,8 @@ pub struct Declaration {
     /// `agent:NAME`, and excludes `probe_region`.
     #[schema(pattern = "^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$")]
     pub probe_agent: Option<String>,
+    /// In a cluster, retry a failed connection from other nodes before it counts. Defaults to true.
+    pub confirm: Option<bool>,
     /// Ids of the resources that this one depends on. While one of them is CRITICAL or in MAINTENANCE, notifications
     /// for this one are suppressed. Cycles are rejected in a configuration file, and suppress nothing.
     #[schema(max_items = 64)]

@@ -1141,6 +1141,9 @@ spec:
                         - url
                       type: object
                   type: object
+                confirm:
+                  description: In a cluster, retry a failed connection from other nodes before it counts. Defaults to true.
+                  type: boolean
                 depends_on:
                   description: IDs of dependencies. While one is CRITICAL or in MAINTENANCE, notifications for this resource are suppressed. Cycles are rejected.
                   items:

@@ -160,6 +160,7 @@ async fn declare(shards: &Shards, number: usize) -> Result<(), CliError> {
         probe_region: None,
         probe_agent: None,
         depends_on_any: Vec::new(),
+        skips_confirmation: false,
         policy: Policy {
             failures: 1,
             successes: 1,

@@ -26,7 +26,7 @@ const ALIASES: Record<string, string> = {
 /** A kind with at most this many keys shows all of them. */
 const SHORT_FORM = 6;
 /** The keys of a resource that have no effect on a push check. */
-const PROBE_KEYS = ["interval", "timeout", "probe_region", "probe_agent"];
+const PROBE_KEYS = ["interval", "timeout", "probe_region", "probe_agent", "confirm"];
 
 interface Props {
   forms: CheckForms;
