@@ -31,15 +31,19 @@ use run::Run;
 const RESTART_DELAY: Duration = Duration::from_secs(5);
 
 /// Starts feeding. Stops when the returned guard is dropped.
-pub(crate) fn start(shards: Shards, id: ResourceId, source: Arc<dyn Source>) -> DropGuard {
+pub fn start(shards: Shards, id: ResourceId, source: Arc<dyn Source>) -> DropGuard {
     let stop = CancellationToken::new();
-    let feeding = async move {
-        loop {
-            feed(&shards, &id, &source).await;
-            sleep(RESTART_DELAY).await;
-        }
-    };
-    tokio::spawn(stop.clone().run_until_cancelled_owned(feeding));
+    tasks::spawn_supervised(
+        "source-feeder",
+        &stop,
+        (shards, id, source),
+        |(shards, id, source)| async move {
+            loop {
+                feed(&shards, &id, &source).await;
+                sleep(RESTART_DELAY).await;
+            }
+        },
+    );
     stop.drop_guard()
 }
 

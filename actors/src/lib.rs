@@ -31,7 +31,7 @@ mod scheduler;
 mod shard;
 mod sinks;
 
-pub use feeder::feed;
+pub use feeder::{feed, start as start_feeding};
 pub use node::{Actors, Settings, StartError};
 pub use pool::Pool;
 pub use probe::BuildProbe;

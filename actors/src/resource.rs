@@ -11,13 +11,14 @@ mod span;
 mod tests;
 mod uncheckable;
 
-use std::{any::Any, panic::AssertUnwindSafe, pin::pin, sync::Arc, time::Duration};
+use std::{panic::AssertUnwindSafe, pin::pin, sync::Arc, time::Duration};
 
 use futures_util::FutureExt;
 use kit::{Probe, ProbeResult};
 use model::{Millis, Miss};
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use raft::{ReportBody, failpoint};
+use tasks::panic_message;
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::warn;
@@ -309,7 +310,8 @@ impl Slot {
         probe: Arc<dyn Probe>,
     ) -> (ProbeResult, Option<String>) {
         let timeout = self.resource.spec.timeout.as_duration();
-        let probing = AssertUnwindSafe(resource_context.pool.run(probe, timeout, self.until));
+        let local = resource_context.pool.run(Arc::clone(&probe), timeout, self.until);
+        let probing = AssertUnwindSafe(probe.with_peers(local.boxed()));
         match probing.catch_unwind().await {
             Ok(result) => (result, None),
             Err(panic) => {
@@ -334,11 +336,4 @@ async fn release_if_slow<T>(permit: &mut Option<Permit>, probing: impl Future<Ou
         }
     }
     probing.await
-}
-
-/// Extracts the message of a panic.
-fn panic_message(panic: &(dyn Any + Send)) -> &str {
-    let text = panic.downcast_ref::<&str>().copied();
-    let text = text.or_else(|| panic.downcast_ref::<String>().map(String::as_str));
-    text.unwrap_or("no panic message")
 }

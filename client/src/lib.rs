@@ -16,10 +16,12 @@ mod address;
 mod address_policy;
 mod budget;
 mod client;
+mod node_local;
 
 pub use self::{
     address_policy::AddressPolicy,
     budget::Budget,
     client::Client,
     error::{Phase, ProbeError},
+    node_local::is_node_local,
 };

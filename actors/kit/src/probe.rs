@@ -44,6 +44,12 @@ pub trait Probe: Send + Sync + 'static {
     /// dropped at any await.
     fn run(&self, deadline: Instant) -> BoxFuture<'_, ProbeResult>;
 
+    /// Returns the result of a slot, given this node's own attempt. The attempts of other nodes have their own
+    /// deadlines, so they cannot be part of [`Self::run`].
+    fn with_peers<'a>(&'a self, local: BoxFuture<'a, ProbeResult>) -> BoxFuture<'a, ProbeResult> {
+        local
+    }
+
     /// Returns the discovery source, if any, that runs for as long as this resource is checked. The probe then reports
     /// the health of that source.
     fn source(&self) -> Option<Arc<dyn Source>> {

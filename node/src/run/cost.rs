@@ -29,7 +29,7 @@ pub(super) fn hook(running: &RunningProbes, shards: &Shards) -> CostHook {
         let (running, shards, runtime) = (running.clone(), shards.clone(), runtime.clone());
         Box::pin(async move {
             let body = json!({KEY: (&id, &cost_query)});
-            let local = query_local(&running, &runtime, &id, cost_query);
+            let local = query_local(&running, &shards, &runtime, &id, cost_query);
             let query = PeerQuery { call: COST, body, timeout: QUERY_TIMEOUT };
             query.send_to_leader((&shards, &id), local).await
         })
@@ -38,25 +38,36 @@ pub(super) fn hook(running: &RunningProbes, shards: &Shards) -> CostHook {
 
 /// Serves the cost queries of other nodes from now on.
 pub(super) fn register_call(running: &RunningProbes, shards: &Shards) {
-    shards
-        .register_call(COST, running.clone(), |running, body, _| handle_peer_query(running, body));
+    let state = (running.clone(), shards.clone());
+    shards.register_call(COST, state, |(running, shards), body, _| {
+        handle_peer_query(running, shards, body)
+    });
 }
 
-async fn handle_peer_query(running: RunningProbes, body: Vec<u8>) -> Result<Vec<u8>, String> {
+async fn handle_peer_query(
+    running: RunningProbes,
+    shards: Shards,
+    body: Vec<u8>,
+) -> Result<Vec<u8>, String> {
     let mut document: Map<String, Value> =
         serde_json::from_slice(&body).map_err(|error| error.to_string())?;
     let query = document.remove(KEY).unwrap_or_default();
     let (id, cost_query) = serde_json::from_value(query).map_err(|error| error.to_string())?;
-    serde_json::to_vec(&query_local(&running, &Handle::current(), &id, cost_query).await?)
+    serde_json::to_vec(&query_local(&running, &shards, &Handle::current(), &id, cost_query).await?)
         .map_err(|error| error.to_string())
 }
 
 async fn query_local(
     running: &RunningProbes,
+    shards: &Shards,
     runtime: &Handle,
     id: &ResourceId,
     cost_query: CostQuery,
 ) -> Result<CostReport, String> {
+    if let Some(node) = running.moved_to(id) {
+        let body = json!({KEY: (id, &cost_query)});
+        return PeerQuery { call: COST, body, timeout: QUERY_TIMEOUT }.send(shards, node).await;
+    }
     let source = running.local.get(id).and_then(|probe| probe.source());
     let source = source.ok_or("the source is not running; see `bellwether sources`")?;
     let permit = QUERY_PERMITS.acquire().await;

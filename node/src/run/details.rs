@@ -31,24 +31,32 @@ pub(super) fn hook(running: &RunningProbes, shards: &Shards, hub: &Hub) -> Detai
                 return hub.details(agent, &spec.id).await;
             }
             let query = PeerQuery { call: DETAILS, body: json!(spec.id), timeout: QUERY_TIMEOUT };
-            query.send_to_leader((&shards, &spec.id), query_as_leader(&running, &spec.id)).await
+            query
+                .send_to_leader((&shards, &spec.id), query_as_leader(&running, &shards, &spec.id))
+                .await
         })
     })
 }
 
 /// Serves the queries of other nodes from now on.
 pub(super) fn register_call(running: &RunningProbes, shards: &Shards) {
-    shards.register_call(DETAILS, running.clone(), |running, body, _| async move {
+    let state = (running.clone(), shards.clone());
+    shards.register_call(DETAILS, state, |(running, shards), body, _| async move {
         let id = serde_json::from_slice(&body).map_err(|error| error.to_string())?;
-        serde_json::to_vec(&query_as_leader(&running, &id).await?)
+        serde_json::to_vec(&query_as_leader(&running, &shards, &id).await?)
             .map_err(|error| error.to_string())
     });
 }
 
 async fn query_as_leader(
     running: &RunningProbes,
+    shards: &Shards,
     id: &ResourceId,
 ) -> Result<Option<Arc<Details>>, String> {
+    if let Some(node) = running.moved_to(id) {
+        let query = PeerQuery { call: DETAILS, body: json!(id), timeout: QUERY_TIMEOUT };
+        return query.send(shards, node).await;
+    }
     if let Some(probe) = running.pinned.get(id) {
         return probe.query_details(id).await;
     }

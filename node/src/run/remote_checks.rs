@@ -1,17 +1,24 @@
-//! Checks that run elsewhere on behalf of a resource's leader: on the node that a `host` check names, in a region, or
-//! on an agent.
+//! Checks that run elsewhere on behalf of a resource's leader: on the node that a `host` check names, in a region, on
+//! an agent, or on a peer that reaches a target which the leader does not.
 
 mod cache;
+mod confirm;
 mod feeding;
+mod moving_source;
+mod peers;
 mod pinned;
+mod reachability;
 mod region;
 mod test_run;
+#[cfg(test)]
+mod tests;
 
 use std::{collections::BTreeSet, sync::Arc};
 
 use actors::{BuildProbe, Pool};
 use hub::Hub;
-use kit::Probes;
+use kit::{Probe, Probes};
+use model::ResourceId;
 use raft::{Shards, legacy_calls::REGION_CHECK};
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -22,7 +29,12 @@ use crate::{
     config::{Config, Node},
     kinds::has_details,
 };
+use cache::ProbeCache;
+pub(super) use confirm::ConfirmedProbe;
+pub(super) use moving_source::MovingSource;
+use peers::{Members, PeerCheckRunner, is_movable};
 pub(super) use pinned::PinnedProbe;
+pub(super) use reachability::is_unreachable;
 pub(super) use region::RegionProbe;
 use region::{REGION_DETAILS, RegionCheckRunner};
 pub(super) use test_run::test_hook;
@@ -36,17 +48,24 @@ pub(super) struct LocalNode {
     pub(super) region: Option<String>,
     /// The names in its `secrets:` map.
     pub(super) secrets: BTreeSet<String>,
+    /// True if no other node can join it.
+    pub(super) is_standalone: bool,
 }
 
 impl LocalNode {
     pub(super) fn of(config: &Config) -> Self {
         let Node { name, region, .. } = config.node.clone();
-        Self { name, region, secrets: config.secrets.keys().cloned().collect() }
+        Self {
+            name,
+            region,
+            secrets: config.secrets.keys().cloned().collect(),
+            is_standalone: config.peers.tls.is_none(),
+        }
     }
 }
 
 /// Returns the probe factory, which delegates checks that belong on other nodes. Also registers the handlers that run
-/// checks for other nodes, with at most `max_concurrent` concurrent region checks.
+/// checks for other nodes, with at most `max_concurrent` at a time.
 pub(super) fn build_probe(
     (probes, extend): (Probes, ExtendProbe),
     local_node: LocalNode,
@@ -54,11 +73,8 @@ pub(super) fn build_probe(
     (shards, running, hub): (&Shards, &RunningProbes, &Hub),
 ) -> BuildProbe {
     let probes = Arc::new(probes);
-    let runner = RegionCheckRunner::new(
-        Arc::clone(&probes),
-        local_node.clone(),
-        Pool::new(max_concurrent, shards.stalls()),
-    );
+    let pool = Pool::new(max_concurrent, shards.stalls());
+    let runner = RegionCheckRunner::new(Arc::clone(&probes), local_node.clone(), pool.clone());
     let runner = Arc::new(runner.with_sources(shards.clone()));
     shards.register_call(REGION_CHECK, Arc::clone(&runner), |runner, body, deadline| async move {
         encode(&runner.run_check(&decode(&body)?, deadline).await)
@@ -67,37 +83,83 @@ pub(super) fn build_probe(
         encode(&runner.details(&decode(&body)?))
     });
     pinned::register_calls(shards, &probes, &local_node.name);
-    let (replicas, shards, running, hub) =
-        (shards.clone(), shards.clone(), running.clone(), hub.clone());
-    let place: BuildProbe = Arc::new(move |spec, origin| {
+    let build_local = build_local_probe(probes, extend, shards.clone(), running.clone());
+    let cache = ProbeCache::start();
+    let build = Arc::clone(&build_local);
+    PeerCheckRunner { shards: shards.clone(), build, pool, cache: Arc::clone(&cache) }.register();
+    let (shards, running, hub) = (shards.clone(), running.clone(), hub.clone());
+    Arc::new(move |spec, origin| {
         if let Some(probe) = hub.probe(spec) {
-            return probe;
+            return reviewed(&shards, spec, probe);
         }
         if let Some(node) = spec.check.node().filter(|node| **node != *local_node.name) {
             let probe = Arc::new(PinnedProbe::new(&shards, node, spec));
             running.pinned.insert(&spec.id, &probe);
-            return probe;
+            return reviewed(&shards, spec, probe);
         }
         let region = spec.probe_region.as_ref();
-        match region.filter(|region| local_node.region.as_ref() != Some(*region)) {
+        let probe = match region.filter(|region| local_node.region.as_ref() != Some(*region)) {
             Some(region) => {
                 let probe = Arc::new(RegionProbe::new(&shards, region, spec));
                 if has_details(&spec.check) {
                     running.delegated.insert(&spec.id, &probe);
                 }
-                probe
+                reviewed(&shards, spec, probe)
             }
             None => {
                 runner.release(&spec.id);
-                let probe = extend(spec, probes.build(spec, origin));
-                if has_details(&spec.check) || probe.source().is_some() {
-                    running.local.insert(&spec.id, &probe);
-                }
-                probe
+                cache.remove(&spec.id);
+                build_local(spec, origin)
             }
+        };
+        if local_node.is_standalone || !is_movable(spec) {
+            return probe;
         }
-    });
-    Arc::new(move |spec, origin| reviewed(&replicas, spec, place(spec, origin)))
+        with_failover(probe, &spec.id, &shards, &running)
+    })
+}
+
+/// Returns the factory of probes that run on this node, for its own actors or for a peer.
+fn build_local_probe(
+    probes: Arc<Probes>,
+    extend: ExtendProbe,
+    shards: Shards,
+    running: RunningProbes,
+) -> BuildProbe {
+    Arc::new(move |spec, origin| {
+        let probe = extend(spec, probes.build(spec, origin));
+        if has_details(&spec.check) || probe.source().is_some() {
+            running.local.insert(&spec.id, &probe);
+        }
+        reviewed(&shards, spec, probe)
+    })
+}
+
+/// Lets other nodes take over when a probe cannot reach its target.
+fn with_failover(
+    probe: Arc<dyn Probe>,
+    id: &ResourceId,
+    shards: &Shards,
+    running: &RunningProbes,
+) -> Arc<dyn Probe> {
+    let members = Members { shards: shards.clone(), id: id.clone() };
+    let Some(source) = probe.source() else {
+        let probe = Arc::new(ConfirmedProbe::new(probe, members));
+        running.confirmed.insert(id, &probe);
+        return probe;
+    };
+    let shards = shards.clone();
+    let source_id = id.clone();
+    let start =
+        move || actors::start_feeding(shards.clone(), source_id.clone(), Arc::clone(&source));
+    let probe = Arc::new(MovingSource::start(probe, Box::new(start), members));
+    running.sources.insert(id, &probe);
+    tokio::spawn(tasks::supervised(
+        "source-failover",
+        Arc::downgrade(&probe),
+        MovingSource::poll_api,
+    ));
+    probe
 }
 
 fn decode<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {

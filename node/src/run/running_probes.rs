@@ -9,12 +9,13 @@ use std::{
 
 use kit::Probe;
 use model::{NodeId, ResourceId};
+use pager::NodeProblem;
 use parking_lot::Mutex;
 use raft::Shards;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::remote_checks::{PinnedProbe, RegionProbe};
+use super::remote_checks::{ConfirmedProbe, MovingSource, PinnedProbe, RegionProbe};
 
 /// The probes of this node's actors that can be queried.
 #[derive(Clone, Default)]
@@ -25,6 +26,26 @@ pub(super) struct RunningProbes {
     pub(super) delegated: Registry<RegionProbe>,
     /// The probes that delegate to the node that their check names.
     pub(super) pinned: Registry<PinnedProbe>,
+    /// The checks that other nodes take over if this one cannot reach their targets.
+    pub(super) confirmed: Registry<ConfirmedProbe>,
+    /// Likewise, the sources.
+    pub(super) sources: Registry<MovingSource>,
+}
+
+impl RunningProbes {
+    /// Returns the node that has taken over a check or a source of this leader.
+    pub(super) fn moved_to(&self, id: &ResourceId) -> Option<NodeId> {
+        match self.confirmed.get(id) {
+            Some(check) => check.moved_to(),
+            None => self.sources.get(id)?.moved_to(),
+        }
+    }
+
+    /// Returns a warning for each target that only other nodes reach.
+    pub(super) fn unreachable_targets(&self) -> Vec<NodeProblem> {
+        let checks = self.confirmed.0.lock();
+        checks.iter().filter_map(|(id, check)| check.upgrade()?.problem(id)).collect()
+    }
 }
 
 /// Probes by resource. An entry lasts as long as its actor holds the probe. Cloning is cheap.

@@ -1,4 +1,4 @@
-//! The probes that this node runs for other regions and that carry state between runs, such as a connection.
+//! The probes that this node runs for other nodes and that carry state between runs, such as a connection.
 //!
 //! Invariant: a resource has at most one cached probe. No message says that a leader has stopped using it, so it
 //! expires.
@@ -34,7 +34,7 @@ impl ProbeCache {
     /// Creates a cache, and a task that drops its expired probes for as long as it exists.
     pub(super) fn start() -> Arc<Self> {
         let cache = Arc::default();
-        tokio::spawn(Self::sweep(Arc::downgrade(&cache)));
+        tokio::spawn(tasks::supervised("probe-cache", Arc::downgrade(&cache), Self::sweep));
         cache
     }
 

@@ -1,4 +1,4 @@
-//! A source that this node runs for a leader in another region. It writes to the shards itself.
+//! A source that this node runs for a leader on another node. It writes to the shards itself.
 //!
 //! Invariant: only a check that the leader requests starts a run. A run that another node has replaced therefore stays
 //! stopped, instead of replacing that one in turn.

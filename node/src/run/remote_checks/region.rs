@@ -204,6 +204,7 @@ mod tests {
             name: "n1".to_owned(),
             region: Some("us-1".to_owned()),
             secrets: ["key".to_owned()].into(),
+            is_standalone: false,
         };
         RegionCheckRunner::new(Arc::new(probes), local_node, Pool::new(1, raft::Stalls::watch()))
     }

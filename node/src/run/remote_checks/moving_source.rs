@@ -1,0 +1,218 @@
+//! Moves a source that cannot reach its API to the next node, until one can.
+//!
+//! Unlike a check, a source runs on one node at a time: each run fences the previous one out of the shards.
+//!
+//! Invariant: a connection failure makes the source CRITICAL only once every other node has had its turn.
+
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use futures_util::future::{BoxFuture, FutureExt};
+use kit::{Probe, ProbeResult};
+use model::{Miss, NodeId, Outcome, Severity};
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::DropGuard;
+
+use super::{
+    peers::{Peers, Place, tried_from, with_note},
+    reachability::{is_unreachable, outcome_of},
+};
+
+/// While no node reaches the API, the source stays this long on each. A move makes it list everything again.
+const OUTAGE_TURN: Duration = Duration::from_secs(60);
+
+/// Longer than one failed ping of a Kubernetes API server, and well below the 10 s after which its cluster is CRITICAL.
+const API_GRACE: Duration = Duration::from_secs(4);
+const API_POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Starts the source on this node. It runs until the guard is dropped.
+pub(super) type StartHere = Box<dyn Fn() -> DropGuard + Send + Sync>;
+
+enum Site {
+    Here { _running: DropGuard },
+    There(Place),
+}
+
+struct State {
+    site: Site,
+    moved_at: Instant,
+    /// The last time at which the source reached its API or moved.
+    grace_began: Instant,
+    /// The number of moves since the source last reached its API.
+    moves: usize,
+    /// The nodes that have failed since then, and the latest of their failures.
+    tried: Vec<Place>,
+    failure: Option<ProbeResult>,
+}
+
+/// The probe of a source that any node can run.
+pub(in crate::run) struct MovingSource {
+    local: Arc<dyn Probe>,
+    start_here: StartHere,
+    peers: Box<dyn Peers>,
+    state: Mutex<State>,
+    /// Keeps a slot and a poll from both moving the source.
+    deciding: tokio::sync::Mutex<()>,
+}
+
+impl MovingSource {
+    pub(super) fn start(local: Arc<dyn Probe>, start_here: StartHere, peers: impl Peers) -> Self {
+        let state = State {
+            site: Site::Here { _running: start_here() },
+            moved_at: Instant::now(),
+            grace_began: Instant::now(),
+            moves: 0,
+            tried: Vec::new(),
+            failure: None,
+        };
+        Self {
+            local,
+            start_here,
+            peers: Box::new(peers),
+            state: Mutex::new(state),
+            deciding: tokio::sync::Mutex::default(),
+        }
+    }
+
+    /// Checks a source between its slots, so that it moves before it reports its API as down. Ends when the source is
+    /// dropped, or turns out not to report `api_reachable`.
+    pub(super) async fn poll_api(source: Weak<Self>) {
+        loop {
+            sleep(API_POLL_INTERVAL).await;
+            let Some(source) = source.upgrade() else { return };
+            let result = source.run_slot(source.run(Instant::now() + API_POLL_INTERVAL)).await;
+            if outcome_of(&result).is_some() && reaches_api(&result).is_none() {
+                return;
+            }
+        }
+    }
+
+    /// Returns the other node that runs the source, if there is one.
+    pub(in crate::run) fn moved_to(&self) -> Option<NodeId> {
+        self.there().map(|place| place.node)
+    }
+
+    fn there(&self) -> Option<Place> {
+        match &self.state.lock().site {
+            Site::Here { .. } => None,
+            Site::There(place) => Some(place.clone()),
+        }
+    }
+
+    async fn run_slot(&self, local: BoxFuture<'_, ProbeResult>) -> ProbeResult {
+        let _deciding = self.deciding.lock().await;
+        let there = self.there();
+        let result = match &there {
+            Some(place) => self.peers.check(place.node).await.filter(can_run),
+            None => Some(local.await),
+        };
+        let others = self.peers.others();
+        let is_lost = result.is_none();
+        let is_in_grace = self.state.lock().grace_began.elapsed() < API_GRACE;
+        match result.clone() {
+            Some(result) if is_in_grace && reaches_api(&result) == Some(false) => {
+                return self.confirmed_failure(&others).unwrap_or(result);
+            }
+            Some(result) if is_disconnected(&result) && !others.is_empty() => {
+                self.on_failure(result, there)
+            }
+            Some(result) if outcome_of(&result).is_some() => return self.on_reached(result, there),
+            Some(starting) => return self.confirmed_failure(&others).unwrap_or(starting),
+            None => {}
+        }
+        let has_had_its_turn = self.state.lock().moved_at.elapsed() >= OUTAGE_TURN;
+        if is_lost || has_had_its_turn || self.confirmed_failure(&others).is_none() {
+            self.move_on(&others).await;
+        }
+        // Only a total failure is withheld, because alerting needs `api_reachable`.
+        let harmless = result.filter(|result| !is_total_failure(result));
+        self.confirmed_failure(&others).or(harmless).unwrap_or_else(|| ProbeResult::Missed {
+            reason: Miss::Takeover,
+            detail: "the source cannot connect, and is moving to another node".to_owned(),
+        })
+    }
+
+    fn on_reached(&self, result: ProbeResult, there: Option<Place>) -> ProbeResult {
+        let mut state = self.state.lock();
+        state.grace_began = Instant::now();
+        state.moves = 0;
+        state.tried.clear();
+        state.failure = None;
+        match there {
+            Some(there) => {
+                with_note(result, &format!("moved to {there} after a connection failure"))
+            }
+            None => result,
+        }
+    }
+
+    fn on_failure(&self, result: ProbeResult, there: Option<Place>) {
+        let place = there.or_else(|| self.peers.here());
+        let mut state = self.state.lock();
+        let place = place.filter(|place| !state.tried.contains(place));
+        state.tried.extend(place);
+        if outcome_of(&result).is_some() || state.failure.is_none() {
+            state.failure = Some(result);
+        }
+    }
+
+    fn confirmed_failure(&self, others: &[Place]) -> Option<ProbeResult> {
+        let state = self.state.lock();
+        let failure = state.failure.clone().filter(|_| state.moves > others.len())?;
+        Some(with_note(failure, &tried_from(&state.tried)))
+    }
+
+    /// Starts the source on the next node that responds. This node follows the last of the others.
+    async fn move_on(&self, others: &[Place]) {
+        let current =
+            self.there().and_then(|there| others.iter().position(|other| *other == there));
+        for place in &others[current.map_or(0, |index| index + 1)..] {
+            self.set_site(Site::There(place.clone()));
+            // The request starts the source. Its result may be from an earlier run.
+            if self.peers.check(place.node).await.as_ref().is_some_and(can_run) {
+                return;
+            }
+        }
+        self.set_site(Site::Here { _running: (self.start_here)() });
+    }
+
+    fn set_site(&self, site: Site) {
+        let mut state = self.state.lock();
+        state.site = site;
+        state.moved_at = Instant::now();
+        state.grace_began = Instant::now();
+        state.moves += 1;
+    }
+}
+
+/// Returns true if the source reaches nothing. One that only misses a part, such as one cloud region, stays.
+fn is_disconnected(result: &ProbeResult) -> bool {
+    reaches_api(result) == Some(false) || (is_unreachable(result) && is_total_failure(result))
+}
+
+fn reaches_api(result: &ProbeResult) -> Option<bool> {
+    let ProbeResult::Concluded { metrics, .. } = result else { return None };
+    metrics.get("api_reachable").map(|value| value > 0.0)
+}
+
+fn is_total_failure(result: &ProbeResult) -> bool {
+    matches!(outcome_of(result), None | Some(Outcome::Failed { severity: Severity::Critical, .. }))
+}
+
+/// Returns false if a node is missing the source's kind or its credentials.
+fn can_run(result: &ProbeResult) -> bool {
+    !matches!(result, ProbeResult::Missed { reason: Miss::NoProber | Miss::Secret, .. })
+}
+
+impl Probe for MovingSource {
+    fn run(&self, deadline: Instant) -> BoxFuture<'_, ProbeResult> {
+        self.local.run(deadline)
+    }
+
+    fn with_peers<'a>(&'a self, local: BoxFuture<'a, ProbeResult>) -> BoxFuture<'a, ProbeResult> {
+        self.run_slot(local).boxed()
+    }
+}

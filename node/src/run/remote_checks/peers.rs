@@ -1,0 +1,199 @@
+//! Runs a check or a source on another node, because its leader cannot reach the target.
+//!
+//! Invariant: a request names only the resource. The peer takes the declaration from its own replica, so it runs exactly
+//! what it would run as the leader.
+
+use std::{fmt, sync::Arc, time::Duration};
+
+use actors::{BuildProbe, Pool};
+use futures_util::future::{BoxFuture, FutureExt};
+use kit::{Probe, ProbeResult};
+use model::{
+    Metrics, NodeId, Outcome, ResourceId, ResourceSpec,
+    ids::{Generation, Incarnation},
+    outcome::{MAX_REASON, sanitize},
+};
+use raft::{NodeDescription, Shards};
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+
+use super::{
+    cache::ProbeCache, decode, encode, feeding::FeedingProbe, reachability::is_node_local,
+};
+use crate::kinds::KINDS;
+
+const PEER_CHECK: &str = "peer-check";
+/// The time allowed for a request and its response in transit, also through a relay.
+pub(super) const TRANSIT_ALLOWANCE: Duration = Duration::from_secs(1);
+/// Bounds the extra load on a target that no node reaches.
+const MAX_PEERS: usize = 4;
+
+/// A node that can run a check.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Place {
+    pub(super) node: NodeId,
+    pub(super) name: String,
+    /// Empty if the node has no region.
+    pub(super) region: String,
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.region.as_str() {
+            "" => f.write_str(&self.name),
+            region => write!(f, "{} ({region})", self.name),
+        }
+    }
+}
+
+/// The cluster, as the leader of one resource needs it. Tests simulate it.
+pub(super) trait Peers: Send + Sync + 'static {
+    /// Returns this node, unless it is outside the `probe_region`.
+    fn here(&self) -> Option<Place>;
+
+    /// Returns the other nodes that may run the check, those of other regions first.
+    fn others(&self) -> Vec<Place>;
+
+    /// Runs the check on another node with its full timeout. Returns `None` if that node cannot be asked.
+    fn check(&self, node: NodeId) -> BoxFuture<'_, Option<ProbeResult>>;
+
+    /// Returns true if a failure after a check that took this long must be confirmed in the next slot: a second attempt
+    /// would overrun this one, and one failure does not change the health.
+    fn defers_confirmation(&self, elapsed: Duration) -> bool;
+}
+
+/// Returns true if any node may run a check in place of its leader.
+pub(super) fn is_movable(spec: &ResourceSpec) -> bool {
+    let is_source = KINDS.of(&spec.check).is_some_and(|kind| kind.is_source);
+    let runs_anywhere = match is_source {
+        true => spec.check.node().is_none() && spec.probe_region.is_none(),
+        false => KINDS.can_run_remotely(&spec.check),
+    };
+    runs_anywhere
+        && !spec.skips_confirmation
+        && spec.probe_agent.is_none()
+        && !is_node_local(&spec.check)
+}
+
+/// Appends a note about the places of a check to its reason. A long reason is cut, so that the note fits.
+pub(super) fn with_note(mut result: ProbeResult, note: &str) -> ProbeResult {
+    if let ProbeResult::Concluded { outcome, .. } | ProbeResult::Diagnosed { outcome, .. } =
+        &mut result
+    {
+        let (Outcome::Passed { message: text } | Outcome::Failed { reason: text, .. }) = outcome;
+        let separator = if text.is_empty() { "" } else { "; " };
+        let room = MAX_REASON.saturating_sub(note.len() + separator.len()).max(MAX_REASON / 2);
+        text.truncate(text.floor_char_boundary(room));
+        *text = sanitize(&format!("{text}{separator}{note}"));
+    }
+    result
+}
+
+/// Lists places in the order of their names, so that a new leader gives the same reason.
+pub(super) fn tried_from(places: &[Place]) -> String {
+    let mut names: Vec<String> = places.iter().map(Place::to_string).collect();
+    names.sort();
+    format!("tried from {}", names.join(", "))
+}
+
+#[derive(Serialize, Deserialize)]
+struct Request {
+    id: ResourceId,
+    version: (Incarnation, Generation),
+}
+
+/// The members of the cluster, from the local replicas.
+pub(super) struct Members {
+    pub(super) shards: Shards,
+    pub(super) id: ResourceId,
+}
+
+impl Members {
+    /// Returns `None` for a node outside the `probe_region`.
+    fn place(&self, (node, facts): (NodeId, NodeDescription)) -> Option<Place> {
+        let row = self.shards.local_resource(&self.id)?;
+        let is_eligible =
+            row.spec.probe_region.as_ref().is_none_or(|region| *region == facts.region);
+        is_eligible.then_some(Place { node, name: facts.name, region: facts.region })
+    }
+}
+
+impl Peers for Members {
+    fn here(&self) -> Option<Place> {
+        let mut nodes = self.shards.nodes().into_iter();
+        let (node, record) = nodes.find(|(node, _)| *node == self.shards.node_id())?;
+        self.place((node, record.facts))
+    }
+
+    fn others(&self) -> Vec<Place> {
+        let eligible = self.shards.peers().into_iter().filter_map(|peer| self.place(peer));
+        let places: Vec<_> = eligible.take(MAX_PEERS).collect();
+        // The only node of another region has made the first attempt itself.
+        if places.len() == 1 && self.here().is_none() { Vec::new() } else { places }
+    }
+
+    fn check(&self, node: NodeId) -> BoxFuture<'_, Option<ProbeResult>> {
+        async move {
+            let row = self.shards.local_resource(&self.id)?;
+            let version = (row.identity.incarnation, row.identity.generation);
+            let body = encode(&Request { id: self.id.clone(), version }).ok()?;
+            let timeout = row.spec.timeout.as_duration();
+            let limits = (timeout, timeout + TRANSIT_ALLOWANCE);
+            decode(&self.shards.call_node(node, PEER_CHECK, body, limits).await.ok()?).ok()
+        }
+        .boxed()
+    }
+
+    fn defers_confirmation(&self, elapsed: Duration) -> bool {
+        self.shards.local_resource(&self.id).is_some_and(|row| {
+            let spec = &row.spec;
+            elapsed + spec.timeout.as_duration() > spec.interval.as_duration()
+                && spec.policy.failures > 1
+                && row.state.health.is_steady_with(
+                    &spec.policy,
+                    &Outcome::passed(),
+                    &Metrics::default(),
+                )
+        })
+    }
+}
+
+/// Runs checks for the leaders on other nodes.
+pub(super) struct PeerCheckRunner {
+    pub(super) shards: Shards,
+    /// Builds a probe that runs on this node.
+    pub(super) build: BuildProbe,
+    pub(super) pool: Pool,
+    pub(super) cache: Arc<ProbeCache>,
+}
+
+impl PeerCheckRunner {
+    pub(super) fn register(self) {
+        let shards = self.shards.clone();
+        shards.register_call(PEER_CHECK, Arc::new(self), |runner, body, _| async move {
+            encode(&runner.run(decode(&body)?).await?)
+        });
+    }
+
+    async fn run(&self, Request { id, version }: Request) -> Result<ProbeResult, String> {
+        let shard = self.shards.shard_of(&id);
+        let current = || {
+            let row = self.shards.local_resource(&id);
+            row.filter(|row| (row.identity.incarnation, row.identity.generation) == version)
+        };
+        // The first check of a declaration can overtake its replication.
+        if current().is_none() {
+            self.shards.barrier(shard).await.map_err(|error| error.to_string())?;
+        }
+        let row = current().ok_or("the resource has changed")?;
+        if self.shards.role(shard).borrow().is_leader() || !is_movable(&row.spec) {
+            return Err("this node does not run that check for others".to_owned());
+        }
+        let probe = self.cache.get_or_build(&row.spec, Instant::now(), || -> Arc<dyn Probe> {
+            let probe = (self.build)(&row.spec, row.identity.owner.origin());
+            Arc::new(FeedingProbe::new(self.shards.clone(), id.clone(), probe))
+        });
+        let latest_start = Instant::now() + TRANSIT_ALLOWANCE / 2;
+        Ok(self.pool.run(probe, row.spec.timeout.as_duration(), latest_start).await)
+    }
+}

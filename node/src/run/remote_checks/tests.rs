@@ -1,0 +1,183 @@
+//! Checks and sources on a simulated cluster, whose leader is n0.
+
+use std::{sync::Arc, time::Duration};
+
+use futures_util::future::{BoxFuture, FutureExt};
+use kit::{Idle, Probe, ProbeResult};
+use model::{Metrics, Miss, NodeId, Outcome, ResourceId};
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
+
+use super::{
+    ConfirmedProbe, MovingSource,
+    peers::{Peers, Place, with_note},
+    reachability::outcome_of,
+};
+use Sees::{Dead, Error, NoRoute, Timeout, Up};
+
+const TIMEOUT: Duration = Duration::from_secs(3);
+const FROM_ALL: &str = "timed out; tried from n0 (eu), n1 (us), n2 (ap)";
+
+/// The result of a node's attempt.
+#[derive(Clone, Copy)]
+enum Sees {
+    Up,
+    Error,
+    Timeout,
+    NoRoute,
+    Dead,
+}
+
+#[derive(Clone, Default)]
+struct Cluster {
+    nodes: Arc<Mutex<Vec<Sees>>>,
+    attempts: Arc<Mutex<usize>>,
+    defers: bool,
+}
+
+fn place(index: usize) -> Place {
+    let region = ["eu", "us", "ap"][index].to_owned();
+    Place { node: NodeId(index as u64), name: format!("n{index}"), region }
+}
+
+impl Peers for Cluster {
+    fn here(&self) -> Option<Place> {
+        Some(place(0))
+    }
+
+    fn others(&self) -> Vec<Place> {
+        (1..self.nodes.lock().len()).map(place).collect()
+    }
+
+    fn check(&self, node: NodeId) -> BoxFuture<'_, Option<ProbeResult>> {
+        async move {
+            *self.attempts.lock() += 1;
+            let sees = self.nodes.lock()[usize::try_from(node.0).unwrap()];
+            let outcome = match sees {
+                Up => Outcome::passed(),
+                Error => Outcome::critical("status 500"),
+                Timeout => sleep(TIMEOUT).map(|()| Outcome::critical("timed out")).await,
+                NoRoute => {
+                    return Some(ProbeResult::Missed {
+                        reason: Miss::NoRoute,
+                        detail: String::new(),
+                    });
+                }
+                Dead => return None,
+            };
+            Some(ProbeResult::Concluded { outcome, metrics: Metrics::default() })
+        }
+        .boxed()
+    }
+
+    fn defers_confirmation(&self, _: Duration) -> bool {
+        self.defers
+    }
+}
+
+impl Cluster {
+    async fn slot(&self, probe: &dyn Probe, nodes: &[Sees]) -> Option<Outcome> {
+        *self.nodes.lock() = nodes.to_vec();
+        *self.attempts.lock() = 0;
+        let local = self.check(NodeId(0)).map(Option::unwrap).boxed();
+        outcome_of(&probe.with_peers(local).await).cloned()
+    }
+}
+
+fn unused() -> Arc<dyn Probe> {
+    Arc::new(Idle { reason: Miss::NoProber, detail: String::new() })
+}
+
+fn passed(message: &str) -> Option<Outcome> {
+    Some(Outcome::Passed { message: message.to_owned() })
+}
+
+fn failed(reason: &str) -> Option<Outcome> {
+    Some(Outcome::critical(reason))
+}
+
+#[tokio::test(start_paused = true)]
+async fn semantics_21_a_connection_failure_counts_only_if_no_node_reaches_the_target() {
+    for (nodes, expected) in [
+        (&[Timeout, Timeout, Up][..], passed("checked from n2 (ap), unreachable from n0 (eu)")),
+        (
+            &[NoRoute, Error, Dead],
+            failed("status 500; checked from n1 (us), unreachable from n0 (eu)"),
+        ),
+        (&[Error, Up, Up], failed("status 500")),
+        (&[Timeout, Timeout, Timeout], failed(FROM_ALL)),
+        (&[NoRoute, Timeout, Timeout], failed(FROM_ALL)),
+        (&[Timeout, Dead, Dead], failed("timed out; tried from n0 (eu)")),
+        (&[NoRoute, NoRoute, Dead], None),
+        (&[Timeout], failed("timed out")),
+    ] {
+        let cluster = Cluster::default();
+        let probe = ConfirmedProbe::new(unused(), cluster.clone());
+        for _ in 0..3 {
+            assert_eq!(cluster.slot(&probe, nodes).await, expected);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_check_follows_the_node_that_reaches_its_target_and_warns_meanwhile() {
+    let cluster = Cluster::default();
+    let probe = ConfirmedProbe::new(unused(), cluster.clone());
+    let id = ResourceId::from_natural("endpoint:shop");
+    for (nodes, node) in [([Timeout, Up, Timeout], 1), ([Timeout, Dead, Up], 2)] {
+        assert!(cluster.slot(&probe, &nodes).await.unwrap().is_passed());
+        assert_eq!(probe.moved_to(), Some(NodeId(node)));
+        assert_eq!(probe.problem(&id).unwrap().labels["region"], "eu");
+    }
+    for _ in 0..2 {
+        assert_eq!(cluster.slot(&probe, &[Up, Up, Up]).await, passed(""));
+    }
+    assert!(probe.problem(&id).is_none());
+    assert_eq!(*cluster.attempts.lock(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn confirmation_within_the_retries_takes_no_time_and_few_attempts() {
+    let cluster = Cluster { defers: true, ..Cluster::default() };
+    let probe = ConfirmedProbe::new(unused(), cluster.clone());
+    let began = Instant::now();
+    for (reason, attempts) in [("timed out", 1), (FROM_ALL, 3), (FROM_ALL, 2)] {
+        assert_eq!(cluster.slot(&probe, &[Timeout; 3]).await, failed(reason));
+        assert_eq!(*cluster.attempts.lock(), attempts);
+    }
+    assert_eq!(began.elapsed(), 3 * TIMEOUT);
+    assert!(cluster.slot(&probe, &[Timeout, Timeout, Up]).await.unwrap().is_passed());
+}
+
+#[test]
+fn a_long_reason_leaves_room_for_the_note() {
+    let result = kit::conclude(Ok(Outcome::critical("ü".repeat(200))), Metrics::default());
+    let expected = format!("{}; n1 or", "ü".repeat(146));
+    assert_eq!(outcome_of(&with_note(result, "n1 or")).cloned(), failed(&expected));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_source_runs_on_one_node_and_fails_only_after_all_have_tried() {
+    let cluster = Cluster::default();
+    let run_here = Arc::new(Mutex::new(CancellationToken::new()));
+    let latest = Arc::clone(&run_here);
+    let start_here = Box::new(move || {
+        *latest.lock() = CancellationToken::new();
+        latest.lock().clone().drop_guard()
+    });
+    let source = MovingSource::start(unused(), start_here, cluster.clone());
+    let moved = passed("moved to n2 (ap) after a connection failure");
+    for expected in [None, moved.clone()] {
+        assert_eq!(cluster.slot(&source, &[Timeout, Dead, Up]).await, expected);
+        assert!(run_here.lock().is_cancelled());
+    }
+    for expected in [None, None, failed(FROM_ALL), failed(FROM_ALL)] {
+        assert_eq!(cluster.slot(&source, &[Timeout; 3]).await, expected);
+    }
+    assert_eq!(cluster.slot(&source, &[Up; 3]).await, moved);
+    for expected in [None, passed("")] {
+        assert_eq!(cluster.slot(&source, &[Up, Up, Dead]).await, expected);
+        assert!(!run_here.lock().is_cancelled());
+    }
+}
