@@ -24,6 +24,7 @@ pub mod rules;
 mod scalars;
 mod silence;
 pub mod template;
+mod unconfirmed;
 
 pub use alert::{
     Alert, DesiredAlert, HEALTH_ALERT_NAME, IN_MAINTENANCE, Level, Outage, PostedAlert,
@@ -42,3 +43,4 @@ pub use objective::{Burn, Objective};
 pub use routing::{Route, Routing};
 pub use scalars::{BOOLEAN, DURATION, LABELS, human_duration, parse_bool, parse_duration};
 pub use silence::{Silence, SilenceMatcher};
+pub use unconfirmed::UNCONFIRMED_BY;

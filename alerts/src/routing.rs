@@ -108,6 +108,8 @@ pub struct Routing {
     pub(crate) routes: Vec<Route>,
     pub(crate) inhibit_rules: Vec<InhibitRule>,
     intervals: BTreeMap<String, Vec<Interval>>,
+    /// True if outages that begin together share a notification for every kind of receiver.
+    pub(crate) merges_outages: bool,
 }
 
 /// A node of the routing tree, including inherited settings.

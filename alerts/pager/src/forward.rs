@@ -11,7 +11,7 @@ use futures_util::future::join;
 use history::Alertmanagers;
 use model::{Millis, WallTime};
 use parking_lot::Mutex;
-use reqwest::{Method, RequestBuilder, Url};
+use reqwest::Url;
 use serde_json::{Value, json};
 use tokio::{
     sync::watch,
@@ -20,42 +20,43 @@ use tokio::{
 };
 use tracing::warn;
 
-use crate::{Settings, Shared, leader_state::LeaderState, settings::ExternalServer};
+use crate::{
+    Settings, Shared, finished,
+    senders::{Message, deliver},
+};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const RESEND_INTERVAL: Millis = Millis::from_secs(60);
 const BATCH_SIZE: usize = 256;
 
 /// The error of each server whose last request failed.
 type Failing = Mutex<BTreeMap<String, String>>;
 
-impl ExternalServer {
-    /// Posts JSON to `path` under the server's URL. Returns false if the request should be retried.
-    pub(crate) async fn post(&self, shared: &Shared, path: &str, body: Value) -> bool {
-        let prepare = || {
-            let url = self.url.clone().or_else(|file| receivers::read(&file))?;
-            self.http.request(
-                Method::POST,
-                &if path.is_empty() { url } else { format!("{}{path}", url.trim_end_matches('/')) },
-            )
-        };
-        let request = tokio::task::block_in_place(prepare);
-        let request = request.map(|request| request.json(&body).timeout(REQUEST_TIMEOUT));
-        send(request, &self.name, &shared.counts.failing).await
+/// A dispatcher whose alerts are forwarded.
+#[derive(Clone)]
+pub(crate) struct Source {
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) settings: Arc<Settings>,
+    pub(crate) dispatcher: Arc<Mutex<Dispatcher>>,
+    /// True for the leader's alerts, which are outdated once it is deposed.
+    pub(crate) needs_quorum: bool,
+}
+
+impl Source {
+    pub(crate) fn spawn(&self, tasks: &mut JoinSet<()>) {
+        for number in 0..self.settings.alertmanagers.len() {
+            tasks.spawn(run(self.clone(), number));
+        }
+        for group in &self.settings.discovered_alertmanagers {
+            tasks.spawn(run_group(self.clone(), Arc::clone(group)));
+        }
     }
 }
 
-/// Sends a request and records its outcome. Returns false if it should be retried.
-async fn send(request: Result<RequestBuilder, String>, name: &str, failing: &Failing) -> bool {
-    let outcome = match request {
-        Ok(request) => {
-            receivers::call(request).await.and_then(|response| response.ensure_success()).err()
-        }
-        Err(reason) => Some(Outcome::NotSent(reason, None)),
-    };
-    let Some(Outcome::NotSent(reason, _) | Outcome::Refused(reason) | Outcome::Unknown(reason)) =
-        &outcome
+/// Records the outcome of a request. Returns false if it should be retried.
+pub(crate) fn record_outcome(outcome: &Outcome, name: &str, failing: &Failing) -> bool {
+    let (Outcome::NotSent(reason, _) | Outcome::Refused(reason) | Outcome::Unknown(reason)) =
+        outcome
     else {
         failing.lock().remove(name);
         return true;
@@ -64,15 +65,18 @@ async fn send(request: Result<RequestBuilder, String>, name: &str, failing: &Fai
         warn!(receiver = name, reason, "request to the receiver failed; retrying");
     }
     // An Alertmanager that responds with 400 has stored the valid alerts.
-    matches!(outcome, Some(Outcome::Refused(_)))
+    matches!(outcome, Outcome::Refused(_))
 }
 
 /// Forwards to an entry of `alerts.alertmanagers`.
-pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), number: usize) {
-    let (server, mut sent) = (&settings.alertmanagers[number], Sent::default());
+async fn run(source: Source, number: usize) {
+    let server = &source.settings.alertmanagers[number];
+    let mut sent = Sent::default();
     loop {
-        for batch in sent.due(&leader, &settings, None).await.chunks(BATCH_SIZE) {
-            if !server.post(&leader.shared, "/api/v2/alerts", body(batch)).await {
+        for batch in sent.due(&source, None).await.chunks(BATCH_SIZE) {
+            let message = Message::external(server, body(batch));
+            let outcome = deliver(&source.shared, &source.settings, &message, None).await;
+            if !record_outcome(&outcome, &server.name, &source.shared.counts.failing) {
                 break;
             }
             sent.record(batch);
@@ -81,7 +85,7 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), n
 }
 
 /// Forwards to each server of an entry in `prometheus.yml`. They are replicas, so the entry fails only if all do.
-pub(crate) async fn run_group(both: (Arc<LeaderState>, Arc<Settings>), group: Arc<Alertmanagers>) {
+async fn run_group(source: Source, group: Arc<Alertmanagers>) {
     let (publish, mut urls) = watch::channel(BTreeSet::<Url>::new());
     let supervise = async {
         let (mut tasks, failing) = (JoinSet::new(), Arc::<Failing>::default());
@@ -93,17 +97,17 @@ pub(crate) async fn run_group(both: (Arc<LeaderState>, Arc<Settings>), group: Ar
             running
                 .extract_if(.., |url, _| !wanted.contains(url))
                 .for_each(|(_, task)| task.abort());
-            while tasks.try_join_next().is_some() {}
+            finished(&mut tasks);
             for url in &wanted {
                 let (group, failing) = (Arc::clone(&group), Arc::clone(&failing));
-                let task = run_member(both.clone(), group, url.clone(), failing);
+                let task = run_member(source.clone(), group, url.clone(), failing);
                 running.entry(url.clone()).or_insert_with(|| tasks.spawn(task));
             }
-            report(&both.0.shared, &group.name, &wanted, &failing);
+            report(&source.shared, &group.name, &wanted, &failing);
             let _ = timeout(POLL_INTERVAL, urls.changed()).await;
         }
     };
-    join(group.discover(publish), supervise).await;
+    join(group.discover(&source.shared.history, publish), supervise).await;
 }
 
 fn report(shared: &Shared, name: &str, urls: &BTreeSet<Url>, members: &Failing) {
@@ -119,17 +123,13 @@ fn report(shared: &Shared, name: &str, urls: &BTreeSet<Url>, members: &Failing) 
     }
 }
 
-async fn run_member(
-    (leader, settings): (Arc<LeaderState>, Arc<Settings>),
-    group: Arc<Alertmanagers>,
-    url: Url,
-    failing: Arc<Failing>,
-) {
+async fn run_member(source: Source, group: Arc<Alertmanagers>, url: Url, failing: Arc<Failing>) {
     let (name, mut sent) = (model::redact::url(url.as_str()), Sent::default());
     loop {
-        for batch in sent.due(&leader, &settings, Some(&group)).await.chunks(BATCH_SIZE) {
-            let request = group.request(url.clone()).await;
-            if !send(request.map(|request| request.json(&body(batch))), &name, &failing).await {
+        for batch in sent.due(&source, Some(&group)).await.chunks(BATCH_SIZE) {
+            let message = Message::discovered(&group, &url, body(batch));
+            let outcome = deliver(&source.shared, &source.settings, &message, None).await;
+            if !record_outcome(&outcome, &name, &failing) {
                 break;
             }
             sent.record(batch);
@@ -149,15 +149,10 @@ struct Sent(BTreeMap<Fingerprint, (Version, Instant)>);
 
 impl Sent {
     /// Waits for the next poll, and returns the alerts that the server does not have, relabeled for `group`.
-    async fn due(
-        &mut self,
-        leader: &LeaderState,
-        settings: &Settings,
-        group: Option<&Alertmanagers>,
-    ) -> Vec<Due> {
+    async fn due(&mut self, source: &Source, group: Option<&Alertmanagers>) -> Vec<Due> {
         sleep(POLL_INTERVAL).await;
         let mut due = Vec::new();
-        for (id, version, labels, mut alert) in self.changed(leader, settings) {
+        for (id, version, labels, mut alert) in self.changed(source) {
             let labels = match group {
                 Some(group) => group.relabel_alert(&labels),
                 None => Some(labels),
@@ -169,18 +164,17 @@ impl Sent {
                 self.0.insert(id, (version, Instant::now()));
             }
         }
-        if due.is_empty() || leader.shared.shards.meta_barrier().await.is_err() {
+        if due.is_empty()
+            || source.needs_quorum && source.shared.shards.meta_barrier().await.is_err()
+        {
             return Vec::new();
         }
         due
     }
 
-    fn changed(
-        &mut self,
-        leader: &LeaderState,
-        settings: &Settings,
-    ) -> Vec<(Fingerprint, Version, alerts::Labels, Value)> {
-        let (dispatcher, now) = (leader.dispatcher.lock(), leader.now().wall);
+    fn changed(&mut self, source: &Source) -> Vec<(Fingerprint, Version, alerts::Labels, Value)> {
+        let dispatcher = source.dispatcher.lock();
+        let now = source.shared.shards.now();
         self.0.retain(|id, (_, at)| {
             dispatcher.alert(*id).is_some() && at.elapsed() < RESEND_INTERVAL.as_duration()
         });
@@ -190,7 +184,7 @@ impl Sent {
         let changed = own
             .filter(|(id, alert)| self.0.get(id).is_none_or(|(sent, _)| *sent != version(alert)));
         let describe = |(id, alert): (Fingerprint, &Alert)| {
-            let mut labels = settings.external_labels.clone();
+            let mut labels = source.settings.external_labels.clone();
             labels.extend(alert.labels.clone());
             (id, version(alert), labels, without_labels(alert, now))
         };

@@ -7,6 +7,7 @@ mod causes;
 #[cfg(test)]
 mod tests;
 mod text;
+pub(crate) mod unconfirmed;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

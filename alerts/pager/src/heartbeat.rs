@@ -5,19 +5,35 @@ use std::sync::Arc;
 use serde_json::json;
 use tokio::time::sleep;
 
-use crate::{Settings, leader_state::LeaderState};
+use crate::{
+    Settings,
+    forward::record_outcome,
+    leader_state::LeaderState,
+    senders::{Message, deliver},
+};
 
 pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>)) {
-    let Some((external_server, interval)) = &settings.heartbeat else { return };
-    let shards = &leader.shared.shards;
+    let Some((server, interval)) = &settings.heartbeat else { return };
+    let shared = &leader.shared;
+    let body = json!({"cluster": shared.shards.cluster().name, "status": "alive"});
+    let message = Message::external(server, body);
     loop {
-        // Probe with a write, because a reachable quorum may still be unable to store an alert.
-        let is_healthy =
-            leader.probe().await && !leader.shared.is_stalled() && can_deliver(&leader, &settings);
-        let body = json!({"cluster": shards.cluster().name, "status": "alive"});
-        let is_sent = is_healthy && external_server.post(&leader.shared, "", body).await;
+        let mut is_sent = false;
+        if can_detect(&leader).await && can_deliver(&leader, &settings) {
+            let outcome = deliver(shared, &settings, &message, None).await;
+            is_sent = record_outcome(&outcome, &server.name, &shared.counts.failing);
+        }
         sleep(if is_sent { interval.as_duration() } else { interval.as_duration() / 4 }).await;
     }
+}
+
+/// Returns false while an outage would not become an alert: a shard has no leader, this node's replica of it is stale,
+/// or alerts cannot be stored.
+async fn can_detect(leader: &LeaderState) -> bool {
+    // Probe with a write, because a reachable quorum may still be unable to store an alert.
+    leader.shared.shards.caught_up().await.is_ok()
+        && leader.probe().await
+        && !leader.shared.is_stalled()
 }
 
 /// Returns false while a notification is undeliverable. The alert about that failure may take the same broken route.

@@ -3,23 +3,23 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use alerts::{Changes, Dispatcher, LeaderRequest, Notification, Now, Outcome, Receipt, records};
-use model::Term;
 use parking_lot::Mutex;
-use raft::{KvChange, Role};
+use raft::{KvChange, Leadership};
 use tokio::{
     task::JoinSet,
     time::{Instant, sleep, sleep_until},
 };
+use tokio_util::sync::CancellationToken;
 use tracing::{error, warn};
 
 use crate::{
-    Evaluations, Settings, Shared, UPGRADED_RULES_VERSION, forward,
+    Evaluations, Settings, Shared, UPGRADED_RULES_VERSION, finished, forward,
     health::{HealthAlerts, ResourceView},
     heartbeat, last_delivery,
     leader_state::{LeaderState, store},
     rules, self_alerts,
     send::{Lease, send},
-    uptime,
+    unwind_on_panic, uptime,
 };
 
 /// Minimum time between two full passes.
@@ -30,25 +30,22 @@ const QUICK_PASS: Duration = Duration::from_millis(2);
 /// again anyway.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(12);
 
-pub(crate) async fn run(shared: Arc<Shared>) {
-    let mut role = shared.shards.meta_role();
-    while let Some(Ok(Role::Leader(leadership))) = shared
-        .stop
-        .run_until_cancelled(role.wait_for(Role::is_leader))
-        .await
-        .map(|role| role.map(|role| *role))
-    {
-        // A panic ends only this run; the next one starts from the stored state.
-        if let Err(error) = tokio::spawn(lead(Arc::clone(&shared), leadership.term)).await {
-            error!(%error, "alerting failed; restarting it");
-            sleep(Duration::from_secs(1)).await;
-        }
-        (*shared.evaluations.lock(), *shared.stored.lock()) = (None, None);
-        shared.counts.reset_gauges();
+/// Clears the state that only a leader has, also after a panic.
+struct TermGuard(Arc<Shared>);
+
+impl Drop for TermGuard {
+    fn drop(&mut self) {
+        *self.0.evaluations.lock() = None;
+        *self.0.stored.lock() = None;
+        self.0.counts.reset_gauges();
     }
 }
 
-async fn lead(shared: Arc<Shared>, term: Term) {
+/// Runs for one term. A panic of a child task may leave the dispatcher half updated, so all of them start again from
+/// the stored state.
+pub(crate) async fn lead(shared: Arc<Shared>, leadership: Leadership, ended: CancellationToken) {
+    let _guard = TermGuard(Arc::clone(&shared));
+    let term = leadership.term;
     let elected = *shared.stored.lock().insert(Instant::now());
     // Once this entry is applied, so is everything that earlier leaders stored.
     let Some(time) = store(&shared, KvChange { term: Some(term), ..KvChange::default() }).await
@@ -76,7 +73,7 @@ async fn lead(shared: Arc<Shared>, term: Term) {
     *shared.evaluations.lock() = Some(Evaluations::stored(&shared));
     let leader = Arc::new(LeaderState {
         shared,
-        dispatcher: Mutex::new(dispatcher),
+        dispatcher: Arc::new(Mutex::new(dispatcher)),
         caught_up: Mutex::default(),
         confirmed: Mutex::new(elected),
         term,
@@ -92,7 +89,7 @@ async fn lead(shared: Arc<Shared>, term: Term) {
         }
         let mut tasks = leader.start_tasks(&current, generation > 0);
         let still_leader = leader
-            .dispatch_loop(&current, &settings, &mut tasks, (&mut sends, &mut receipts))
+            .dispatch_loop(&current, &settings, &mut tasks, (&mut sends, &mut receipts), &ended)
             .await;
         // No task may raise an alert from outdated settings.
         tasks.shutdown().await;
@@ -162,12 +159,13 @@ impl LeaderState {
         for group in 0..settings.rules.len() {
             tasks.spawn(rules::run(both(), group));
         }
-        for peer in 0..settings.alertmanagers.len() {
-            tasks.spawn(forward::run(both(), peer));
-        }
-        for group in &settings.discovered_alertmanagers {
-            tasks.spawn(forward::run_group(both(), Arc::clone(group)));
-        }
+        let forwarded = forward::Source {
+            shared: Arc::clone(&self.shared),
+            settings: Arc::clone(settings),
+            dispatcher: Arc::clone(&self.dispatcher),
+            needs_quorum: true,
+        };
+        forwarded.spawn(&mut tasks);
         tasks
     }
 
@@ -178,6 +176,7 @@ impl LeaderState {
         newer: &tokio::sync::watch::Receiver<Arc<Settings>>,
         tasks: &mut JoinSet<()>,
         (sends, receipts): (&mut JoinSet<Receipt>, &mut Vec<Receipt>),
+        ended: &CancellationToken,
     ) -> Option<()> {
         let (shards, mut next, mut version) = (&self.shared.shards, Instant::now(), None);
         let (mut applied, mut health) = (shards.meta_applied(), HealthAlerts::default());
@@ -185,17 +184,13 @@ impl LeaderState {
         let mut was_quick = false;
         while !newer.has_changed().ok()? {
             tokio::select! {
-                () = self.shared.stop.cancelled() => return None,
+                () = ended.cancelled() => return None,
                 () = sleep_until(next) => {}
-                Some(Err(error)) = tasks.join_next() => {
-                    error!(%error, "an alerting task failed; restarting alerting");
-                    sleep(Duration::from_secs(1)).await;
-                    return None;
-                }
-                Some(sent) = sends.join_next() => receipts.extend(sent.ok()),
+                Some(joined) = tasks.join_next() => unwind_on_panic(joined)?,
+                Some(sent) = sends.join_next() => receipts.extend(unwind_on_panic(sent)),
                 Ok(()) = applied.changed() => if version == Some(shards.kv_version()) { continue },
             }
-            receipts.extend(std::iter::from_fn(|| sends.try_join_next()).flatten());
+            receipts.extend(std::iter::from_fn(|| finished(sends)));
             let is_new = version.replace(shards.kv_version()) != version;
             let began = Instant::now();
             let mut decide = || self.decide(settings, &mut health, receipts, is_new, &mut next);

@@ -19,7 +19,7 @@ const MAX_ENTRY_BYTES: usize = 512 * 1_024;
 /// Lives as long as one term of the leader of `meta`.
 pub(crate) struct LeaderState {
     pub(crate) shared: Arc<Shared>,
-    pub(crate) dispatcher: Mutex<Dispatcher>,
+    pub(crate) dispatcher: Arc<Mutex<Dispatcher>>,
     /// The shards that this node has caught up with at some point in this term. On the others it may be behind the
     /// previous leader, and would resolve alerts that still fire.
     pub(crate) caught_up: Mutex<BTreeSet<ShardId>>,

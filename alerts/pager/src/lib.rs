@@ -2,7 +2,7 @@
 //! before sending. Every node serves queries from its replica and queues requests for the leader.
 //!
 //! Invariants:
-//! - only one node sends stored alerts, and a deposed leader cannot store an attempt;
+//! - only one node decides to send stored alerts, and a deposed leader cannot store an attempt;
 //! - all work runs on dedicated threads, so that an alert storm does not delay checks.
 
 mod forward;
@@ -13,23 +13,28 @@ mod layers;
 mod leader;
 mod leader_state;
 mod metrics;
+mod node_problems;
+mod peers;
 mod query;
 mod registry;
 mod rules;
 mod self_alerts;
 mod send;
+mod senders;
 mod settings;
 mod stored_rules;
 mod test_message;
 mod unstored;
 mod uptime;
 
-use std::{io, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, io, panic::resume_unwind, sync::Arc, time::Duration};
 
 use alerts::Dispatcher;
+pub use health::unconfirmed::CheckResult;
 use history::History;
 pub use layers::has_applied_receivers;
-use model::{Revision, WallTime};
+use model::{Revision, ShardId, WallTime};
+pub use node_problems::NodeProblem;
 use parking_lot::Mutex;
 pub use query::AlertingError;
 use raft::Shards;
@@ -41,7 +46,7 @@ pub use stored_rules::decode_rule_object;
 use tokio::{
     runtime::{Builder, Handle, Runtime},
     sync::{Semaphore, watch},
-    task::JoinHandle,
+    task::{JoinError, JoinHandle, JoinSet},
     time::Instant,
 };
 use tokio_util::sync::CancellationToken;
@@ -83,6 +88,13 @@ struct Shared {
     stored: Mutex<Option<Instant>>,
     /// Records of this node's alerts that cannot be stored.
     unstored: Mutex<Vec<(String, Arc<[u8]>)>>,
+    unconfirmed: Mutex<health::unconfirmed::Unconfirmed>,
+    /// The shards whose checks this node runs itself.
+    without_quorum: watch::Sender<BTreeSet<ShardId>>,
+    senders: senders::Senders,
+    /// Limits the number of messages in flight for other nodes.
+    peer_sends: Semaphore,
+    problems: node_problems::Sources,
     counts: metrics::Counts,
 }
 
@@ -116,14 +128,17 @@ impl Pager {
             evaluations: Mutex::default(),
             stored: Mutex::default(),
             unstored: Mutex::default(),
+            unconfirmed: Mutex::default(),
+            without_quorum: watch::Sender::default(),
+            senders: senders::Senders::default(),
+            peer_sends: Semaphore::new(senders::MAX_PEER_SENDS as usize),
+            problems: node_problems::Sources::default(),
             counts: metrics::Counts::default(),
         });
-        runtime.spawn(
-            shared.stop.clone().run_until_cancelled_owned(unstored::run(Arc::clone(&shared))),
-        );
-        runtime
-            .spawn(shared.stop.clone().run_until_cancelled_owned(layers::run(Arc::clone(&shared))));
-        let leading = runtime.spawn(leader::run(Arc::clone(&shared)));
+        node_problems::register(&shared);
+        senders::register(&shared);
+        unstored::register(&shared);
+        let leading = shared.spawn_tasks();
         *shared.running.lock() = Some((runtime, Some(leading)));
         Ok(Self(shared))
     }
@@ -131,12 +146,6 @@ impl Pager {
     /// Applies new settings without losing any alert or timer.
     pub fn configure(&self, settings: Settings) {
         self.0.refresh(Some(settings));
-    }
-
-    /// Raises an alert while `shortage` reports that this node is low on memory.
-    pub fn watch_memory(&self, shortage: impl Fn() -> Option<String> + Send + 'static) {
-        let report = unstored::report_memory(Arc::clone(&self.0), shortage);
-        self.0.handle.spawn(self.0.stop.clone().run_until_cancelled_owned(report));
     }
 
     /// Returns the current settings.
@@ -156,8 +165,11 @@ impl Pager {
         self.0.stop.cancel();
         let leading = self.0.running.lock().as_mut().and_then(|(_, leading)| leading.take());
         if let Some(leading) = leading {
+            let draining = async {
+                tokio::join!(leading, self.0.peer_sends.acquire_many(senders::MAX_PEER_SENDS))
+            };
             // Notifications still in flight after the timeout have an unknown outcome.
-            let _ = tokio::time::timeout(DRAIN_TIMEOUT, leading).await;
+            let _ = tokio::time::timeout(DRAIN_TIMEOUT, draining).await;
         }
     }
 
@@ -171,6 +183,19 @@ impl Pager {
 }
 
 impl Shared {
+    /// Returns the task of the leader, which shutdown waits for.
+    fn spawn_tasks(self: &Arc<Self>) -> JoinHandle<()> {
+        let _runtime = self.handle.enter();
+        tasks::spawn_supervised("pager-unstored", &self.stop, Arc::clone(self), unstored::run);
+        tasks::spawn_supervised("pager-settings", &self.stop, Arc::clone(self), layers::run);
+        tokio::spawn(self.shards.while_leader(
+            "pager-leader",
+            &self.stop,
+            Arc::clone(self),
+            leader::lead,
+        ))
+    }
+
     fn settings(&self) -> Arc<Settings> {
         Arc::clone(&self.settings.borrow())
     }
@@ -200,5 +225,19 @@ impl Shared {
             .map_err(io::Error::other)
             .flatten()
             .map_err(|reason| AlertingError::Unavailable(reason.to_string()))
+    }
+}
+
+/// Returns the result of a child task that has ended. Passes its panic on to the supervisor of the caller.
+fn finished<T: 'static>(tasks: &mut JoinSet<T>) -> Option<T> {
+    std::iter::from_fn(|| tasks.try_join_next()).find_map(unwind_on_panic)
+}
+
+/// Returns `None` for a task that was aborted.
+fn unwind_on_panic<T>(joined: Result<T, JoinError>) -> Option<T> {
+    match joined.map_err(JoinError::try_into_panic) {
+        Ok(result) => Some(result),
+        Err(Ok(panic)) => resume_unwind(panic),
+        Err(Err(_)) => None,
     }
 }

@@ -1,19 +1,21 @@
 //! Makes one notification attempt.
 //!
-//! Invariant: an attempt ends within the integration's timeout of a time at which this node was still the leader. A new
-//! leader waits that long before sending anything for the same group, so a resolve never overtakes its trigger.
+//! Invariant: each node's request ends within the integration's timeout of a time at which this node was still the
+//! leader. A new leader waits that long before sending for the same group, so a resolve never overtakes its trigger.
 
 use std::{sync::Arc, time::Duration};
 
 use alerts::{Notification, Outcome, Receipt};
 use model::Term;
 use raft::KvChange;
-use receivers::RenderedMessage;
 use tokio::time::Instant;
 use traces::{Span, SpanKind};
 use tracing::{error, info, warn};
 
-use crate::{Settings, Shared};
+use crate::{
+    Settings, Shared,
+    senders::{Message, Skipped, deliver},
+};
 
 /// Proof of leadership: a write that began at `confirmed` was committed in `term`.
 #[derive(Clone, Copy)]
@@ -38,10 +40,7 @@ pub(crate) async fn send(
 ) -> Receipt {
     let (receipt, alerts) = (notification.receipt.clone(), notification.alerts.len());
     let span = Span::start(SpanKind::Client, "notify", None);
-    let outcome = span
-        .scope(attempt(&shared, settings, notification, lease))
-        .await
-        .unwrap_or_else(|reason| Outcome::NotSent(reason, None));
+    let outcome = span.scope(attempt(&shared, &settings, notification, lease)).await;
     span.in_scope(|| log(&receipt.channel, alerts, &outcome));
     let receipt = receipt.with_outcome(outcome);
     finish_span(span, &receipt, alerts);
@@ -78,35 +77,28 @@ fn finish_span(mut span: Span, receipt: &Receipt, alerts: usize) {
 
 pub(crate) async fn attempt(
     shared: &Shared,
-    settings: Arc<Settings>,
+    settings: &Arc<Settings>,
     notification: Notification,
     lease: Option<Lease>,
-) -> Result<Outcome, String> {
-    let (channel, now) = (notification.receipt.channel.clone(), shared.shards.now());
-    let integration = Arc::clone(
-        settings.integrations.get(&channel).ok_or("the integration is no longer configured")?,
-    );
-    let timeout = integration.channel.timeout.as_duration();
-    let prepare =
-        move || RenderedMessage::new(integration, notification, &settings.external_url, now);
-    let message =
-        tokio::task::spawn_blocking(prepare).await.map_err(|error| error.to_string())??;
-    for (key, reason) in &message.template_errors {
-        warn!(channel, key, reason, "a template failed; sending the default text");
-    }
-    let deadline = start(shared, lease, timeout).await.ok_or("the leader has changed")? + timeout;
-    // Runs as a separate task, so that a panic still produces a receipt.
-    let sending = tokio::spawn(async move { message.send(deadline).await });
-    Ok(sending.await.unwrap_or_else(|error| Outcome::Unknown(error.to_string())))
+) -> Outcome {
+    let Some(integration) = settings.integrations.get(&notification.receipt.channel) else {
+        return Outcome::NotSent("the integration is no longer configured".to_owned(), None);
+    };
+    deliver(shared, settings, &Message::notification(&integration.channel, notification), lease)
+        .await
 }
 
-/// Returns the time from which the timeout runs. If storing and rendering were slow, leadership is confirmed again, so
-/// that the receiver still gets nearly the full timeout.
-async fn start(shared: &Shared, lease: Option<Lease>, timeout: Duration) -> Option<Instant> {
+/// Returns the deadline of one node's request. If storing, rendering or other nodes took long, leadership is confirmed
+/// again, so that the receiver still gets nearly the full timeout.
+pub(crate) async fn deadline(
+    shared: &Shared,
+    lease: Option<Lease>,
+    timeout: Duration,
+) -> Result<Instant, Skipped> {
     let now = Instant::now();
     match lease {
-        Some(lease) if now - lease.confirmed < timeout / 10 => Some(lease.confirmed),
-        Some(lease) => shared.confirm(lease.term).await.then_some(now),
-        None => Some(now),
+        Some(lease) if now - lease.confirmed < timeout / 10 => Ok(lease.confirmed + timeout),
+        Some(lease) if !shared.confirm(lease.term).await => Err(Skipped::Deposed),
+        Some(_) | None => Ok(now + timeout),
     }
 }

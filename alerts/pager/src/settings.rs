@@ -48,6 +48,7 @@ pub struct Settings {
     pub(crate) external_labels: Labels,
     pub(crate) monitoring_labels: Labels,
     pub(crate) health_for: Millis,
+    pub(crate) without_quorum: bool,
     pub(crate) alertmanagers: Vec<ExternalServer>,
     /// The Alertmanagers of `history.prometheus_config_file`.
     pub(crate) discovered_alertmanagers: Vec<Arc<Alertmanagers>>,
@@ -132,6 +133,7 @@ impl Settings {
             external_labels,
             monitoring_labels: table.value("monitoring_labels"),
             health_for: table.value("health_for"),
+            without_quorum: table.value("without_quorum"),
             objectives: table.each("objectives", Objective::decode),
             alertmanagers: alertmanagers(table, context),
             discovered_alertmanagers: context.prometheus.alertmanagers.clone(),

@@ -73,8 +73,7 @@ async fn test(
         let notification = Notification::standalone(&id, receiver, &channel.name, alert);
         async move {
             let receipt = notification.receipt.clone();
-            let outcome = attempt(shared, Arc::clone(settings), notification, None).await;
-            receipt.with_outcome(outcome.unwrap_or_else(|reason| Outcome::NotSent(reason, None)))
+            receipt.with_outcome(attempt(shared, settings, notification, None).await)
         }
     };
     let receipt = send(alert.clone()).await;

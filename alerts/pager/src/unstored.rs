@@ -1,16 +1,26 @@
 //! Pages when the cluster cannot store alerts because the disk is full or there is no quorum.
 //!
-//! Every node runs its own in-memory dispatcher for this. Its alerts carry the node's name, so no two nodes send the
-//! same alert.
+//! Every node runs two dispatchers of its own for this: one for that problem, and one for the outages that it sees
+//! meanwhile. Their alerts carry the node's name, so no two nodes send the same alert.
+
+mod checkpoint;
+mod notifier;
+mod quorum;
+mod survivor;
 
 use std::{sync::Arc, time::Duration};
 
-use alerts::{DesiredAlert, Dispatcher, LeaderRequest, Now, PostedAlert, records};
-use futures_util::future::join_all;
-use model::{Millis, ShardTime};
-use tokio::time::{Instant, sleep, timeout};
+use alerts::{DesiredAlert, Dispatcher, records};
+use model::Millis;
+use notifier::Notifier;
+use survivor::Survivor;
+pub(crate) use survivor::register;
+use tokio::{
+    task::block_in_place,
+    time::{Instant, sleep_until, timeout},
+};
 
-use crate::{Settings, Shared, send::send};
+use crate::{Settings, Shared};
 
 const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 const ACTIVE_INTERVAL: Duration = Duration::from_secs(1);
@@ -24,52 +34,47 @@ const KEEP_FIRING_FOR: Millis = Millis::from_secs(15);
 const DISK_FULL: &str = "BellwetherDiskFull";
 
 pub(crate) async fn run(shared: Arc<Shared>) {
-    let (began, mut dispatcher) = (Instant::now(), Dispatcher::default());
-    let now =
-        || Now { time: ShardTime(0).plus(Millis::of(began.elapsed())), wall: shared.shards.now() };
-    dispatcher.take_over(0, uuid::Uuid::new_v4().simple().to_string(), now());
-    let mut settings = shared.settings();
+    // Alerts from before a restart may have been sent to receivers that only the replica knows.
+    block_in_place(|| shared.refresh(None));
+    let mut notifier = Notifier::open(&shared, "node-alerts.json", Clone::clone);
+    let mut survivor = Survivor::new(&shared);
+    let mut last_pass = Instant::now();
     loop {
-        let is_active = dispatcher.alerts().any(|(_, alert)| alert.active.is_some())
-            || dispatcher.groups().next().is_some();
-        sleep(if is_active { ACTIVE_INTERVAL } else { IDLE_INTERVAL }).await;
-        if !Arc::ptr_eq(&std::mem::replace(&mut settings, shared.settings()), &settings) {
-            dispatcher.reconfigure(&settings.dispatch, now());
-            dispatcher.retry(true);
-        }
-        let was_full = dispatcher
-            .alerts()
-            .any(|(_, alert)| alert.is_firing() && alert.label(alerts::NAME) == DISK_FULL);
-        let desired_alert = problem(&shared, &settings, was_full).await;
-        if desired_alert.is_some() {
-            dispatcher.read_silences(&shared.shards.active_records(records::SILENCE));
-        }
-        dispatcher.raise(
-            Dispatcher::SELF_ALERTS,
-            Vec::from_iter(desired_alert),
-            KEEP_FIRING_FOR,
-            now(),
-        );
-        dispatcher.advance(&settings.dispatch, now());
-        let sends = dispatcher.due_notifications(&settings.dispatch, now()).into_iter().map(
-            |mut notification| {
-                // Neither an acknowledgement nor an incident can be stored.
-                notification.secret.clear();
-                notification.alerts.iter_mut().for_each(|(_, alert)| alert.incident = 0);
-                send(Arc::clone(&shared), Arc::clone(&settings), notification, None)
-            },
-        );
-        for receipt in join_all(sends).await {
-            dispatcher.record_outcome(&receipt, now());
-        }
-        dispatcher.take_changes();
-        let active = dispatcher.alerts().filter(|(_, alert)| alert.active.is_some());
-        let records: Vec<_> = active.map(|(id, alert)| records::unstored(id, alert)).collect();
-        if *shared.unstored.lock() != records {
-            *shared.unstored.lock() = records;
-            *shared.view.lock().await = None;
-        }
+        let is_active = notifier.is_active() || survivor.is_active();
+        sleep_until(last_pass + if is_active { ACTIVE_INTERVAL } else { IDLE_INTERVAL }).await;
+        last_pass = Instant::now();
+        tokio::join!(report_problem(&shared, &mut notifier), survivor.step());
     }
+}
+
+async fn report_problem(shared: &Shared, notifier: &mut Notifier) {
+    let was_full = notifier
+        .dispatcher
+        .lock()
+        .alerts()
+        .any(|(_, alert)| alert.is_firing() && alert.label(alerts::NAME) == DISK_FULL);
+    let desired = Vec::from_iter(problem(shared, &shared.settings(), was_full).await);
+    notifier.dispatcher.lock().raise(
+        Dispatcher::SELF_ALERTS,
+        desired,
+        KEEP_FIRING_FOR,
+        notifier.now(),
+    );
+    if notifier.is_active() {
+        notifier.read_silences();
+    }
+    notifier.notify().await;
+    let records = active_records(&notifier.dispatcher.lock());
+    if *shared.unstored.lock() != records {
+        *shared.unstored.lock() = records;
+        *shared.view.lock().await = None;
+    }
+}
+
+/// Returns the records through which queries see the alerts. Actions do too, so unconfirmed outages are never listed.
+fn active_records(dispatcher: &Dispatcher) -> Vec<(String, Arc<[u8]>)> {
+    let active = dispatcher.alerts().filter(|(_, alert)| alert.active.is_some());
+    active.map(|(id, alert)| records::unstored(id, alert)).collect()
 }
 
 /// Returns an alert that says why alerts cannot be stored, unless another node is the leader and can report it.
@@ -105,39 +110,4 @@ async fn problem(shared: &Shared, settings: &Settings, was_full: bool) -> Option
         "the node {name} cannot store alerts, so outages may go unnoticed: {reason}; see `bellwether cluster status`"
     );
     alert("BellwetherAlertingDown", PENDING_FOR, summary)
-}
-
-/// Posts an alert while this node is low on memory, which other nodes cannot detect.
-pub(crate) async fn report_memory(shared: Arc<Shared>, shortage: impl Fn() -> Option<String>) {
-    const INTERVAL: Duration = Duration::from_secs(20);
-    let mut since = None;
-    loop {
-        sleep(INTERVAL).await;
-        let (found, now) = (shortage(), shared.shards.now());
-        since = found.as_ref().and(since.or(Some(now)));
-        let Some((found, since)) =
-            found.zip(since).filter(|(_, since)| now.since(*since) >= PENDING_FOR)
-        else {
-            continue;
-        };
-        let name = shared.node_name();
-        let summary = format!(
-            "the node {name} is short of memory and rejects queries: {found}; raise node.memory_limit"
-        );
-        let DesiredAlert { labels, annotations, generator_url, .. } = shared.settings().self_alert(
-            "BellwetherMemoryShort",
-            "warning",
-            &[("node", &name)],
-            summary,
-        );
-        let posted_alert = PostedAlert {
-            labels,
-            annotations,
-            link: generator_url,
-            starts_at: since,
-            lasts: Millis::of(INTERVAL * 4),
-        };
-        // The next iteration retries. A failure to store has its own alert.
-        let _ = shared.store_request(&LeaderRequest::Post(vec![posted_alert])).await;
-    }
 }

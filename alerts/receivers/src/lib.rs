@@ -27,7 +27,7 @@ use alerts::{Channel, template::Library};
 pub use check::{check_file, check_url};
 pub use declared::{GLOBAL, HTTP_CONFIG, RECEIVER, URL};
 pub use form::{Field, Form, forms};
-pub use http::{Http, HttpResponse, call, url};
+pub use http::{Http, HttpResponse, call, may_depend_on_sender, url};
 use kinds::{KINDS, Kind};
 pub use message::RenderedMessage;
 use model::{Millis, kind::Table};

@@ -65,7 +65,9 @@ fn opens_incidents(config: &DispatchConfig, receiver: &str) -> bool {
 
 /// True if an outage gets its own batch while this many batches are waiting.
 fn separates(config: &DispatchConfig, route: &Route, waiting: usize) -> bool {
-    if opens_incidents(config, &route.receiver) {
+    if config.routing.merges_outages {
+        false
+    } else if opens_incidents(config, &route.receiver) {
         waiting <= MAX_SEPARATE
     } else {
         route.is_default && waiting <= MAX_SEPARATE_BY_DEFAULT

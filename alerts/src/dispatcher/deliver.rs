@@ -36,7 +36,7 @@ pub(super) struct SendQueue {
 }
 
 /// A notification to send.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Notification {
     /// Must be passed back with the outcome.
     pub receipt: Receipt,
@@ -391,6 +391,14 @@ impl Dispatcher {
         deliveries
             .filter_map(|(name, delivery)| Some((name.clone(), delivery.error.clone()?)))
             .collect()
+    }
+
+    /// Returns the firing alerts that a receiver has been sent since they last got worse, once per integration.
+    pub fn notified_alerts(&self) -> impl Iterator<Item = &Alert> {
+        self.groups.values().flat_map(|group| group.outlets.values()).flat_map(|delivery| {
+            let sent = delivery.told.iter().filter_map(|id| self.alerts.get(id));
+            sent.filter(|alert| alert.is_firing() && alert.sequence <= delivery.sequence)
+        })
     }
 
     /// Returns the number of notifications that are due but not yet delivered.

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use model::WallTime;
 
 use super::Dispatcher;
-use crate::{Alert, DispatchConfig, Fingerprint, HEALTH_ALERT_NAME, IN_MAINTENANCE, NAME, Now};
+use crate::{
+    Alert, DispatchConfig, Fingerprint, HEALTH_ALERT_NAME, IN_MAINTENANCE, Labels, NAME, Now,
+};
 
 /// Reasons why an alert is muted on all of its routes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -91,6 +93,14 @@ impl Dispatcher {
             }
         }
         all
+    }
+
+    /// True if a silence would mute an alert with these labels.
+    #[must_use]
+    pub fn is_silenced(&self, labels: &Labels, now: WallTime) -> bool {
+        self.silences.values().any(|(_, silence, matchers)| {
+            silence.state(now) == "active" && matchers.matches(labels)
+        })
     }
 
     /// Formats the reasons for display.

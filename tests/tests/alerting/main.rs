@@ -16,3 +16,4 @@ mod self_alerts;
 mod status_pages;
 mod support;
 mod uptime;
+mod without_quorum;

@@ -4,6 +4,7 @@ mod default_routes;
 mod examples;
 mod inhibition;
 mod model_test;
+mod unconfirmed;
 
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 

@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use alerts::{DURATION, EscalationConfig, LABELS, Objective, Routing};
+use alerts::{BOOLEAN, DURATION, EscalationConfig, LABELS, Objective, Routing};
 use model::{
     Millis,
     kind::{Key, PATH, SCALAR, SCALARS, ValueType},
@@ -59,6 +59,12 @@ pub(crate) const NODE_KEYS: &[Key] = &[
         .defaults_to(r#"{"team": "monitoring"}"#),
     Key::new("health_for", DURATION, "How long a resource must be unhealthy before it alerts.")
         .defaults_to("0s"),
+    Key::new(
+        "without_quorum",
+        BOOLEAN,
+        "After a minute without a quorum, run the checks on this node and send unconfirmed alerts.",
+    )
+    .defaults_to("true"),
     Key::new(
         "heartbeat",
         ValueType::Object(HEARTBEAT),

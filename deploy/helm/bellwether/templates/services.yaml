@@ -18,6 +18,23 @@ spec:
     - { name: http, port: 7420, targetPort: http }
     - { name: grpc, port: 7421, targetPort: grpc }
 ---
+{{- $statusPort := dig "listen" "status" "" .Values.config | toString | splitList ":" | last }}
+{{- if or $statusPort .Values.config.status_pages }}
+# For status pages, which a pod also serves while it has no quorum and so is not ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-status
+  {{- include "bellwether.metadata" . | nindent 2 }}
+spec:
+  ipFamilyPolicy: PreferDualStack
+  publishNotReadyAddresses: true
+  selector:
+    {{- include "bellwether.selector" . | nindent 4 }}
+  ports:
+    - { name: status, port: 7420, targetPort: {{ $statusPort | default "http" }} }
+---
+{{- end }}
 # For traffic between nodes, which must resolve each other's names before any of them is ready.
 apiVersion: v1
 kind: Service
@@ -62,7 +79,7 @@ spec:
         - podSelector:
             matchLabels:
               {{- include "bellwether.selector" . | nindent 14 }}
-    - ports: [{ port: http }, { port: grpc }]
+    - ports: [{ port: http }, { port: grpc }{{ with $statusPort }}, { port: {{ . }} }{{ end }}]
       {{- with .Values.networkPolicy.clients }}
       from:
         {{- toYaml . | nindent 8 }}

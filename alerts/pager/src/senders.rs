@@ -1,0 +1,124 @@
+//! Chooses the node that sends a message, so that one node's broken network does not lose it.
+//!
+//! Invariant: within one attempt, the next node is tried only if the receiver cannot have accepted the message.
+
+mod message;
+mod peer;
+#[cfg(test)]
+mod tests;
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use alerts::Outcome;
+pub(crate) use message::Message;
+use model::NodeId;
+use parking_lot::Mutex;
+pub(crate) use peer::{MAX_PEER_SENDS, register};
+use tracing::debug;
+
+use crate::{
+    Settings, Shared,
+    send::{Lease, deadline},
+};
+
+/// Bounds the entries that removed receivers and discovered Alertmanagers leave behind.
+const MAX_DESTINATIONS: usize = 10_000;
+
+/// The node to try first for each destination.
+#[derive(Default)]
+pub(crate) struct Senders(Mutex<BTreeMap<String, NodeId>>);
+
+/// The reason why a node did not contact the receiver.
+pub(crate) enum Skipped {
+    /// The peer is down or too old.
+    Unavailable(String),
+    /// This node may no longer send the message, through any node.
+    Deposed,
+}
+
+/// Makes one attempt. `lease` is `None` for a message that no later leader sends again.
+pub(crate) async fn deliver(
+    shared: &Shared,
+    settings: &Arc<Settings>,
+    message: &Message,
+    lease: Option<Lease>,
+) -> Outcome {
+    let own = shared.shards.node_id();
+    let mut nodes = vec![(own, shared.node_name())];
+    nodes.extend(shared.shards.peers().into_iter().map(|(id, peer)| (id, peer.name)));
+    let send = |node| async move {
+        if node != own {
+            return peer::send(shared, node, message, lease).await;
+        }
+        match message.clone().prepare(shared, Arc::clone(settings)).await {
+            Ok(ready) => Ok(ready.send(deadline(shared, lease, message.timeout).await?).await),
+            Err(reason) => Ok(Outcome::NotSent(reason, None)),
+        }
+    };
+    Box::pin(shared.senders.try_in_turn(&message.destination, &nodes, send)).await
+}
+
+impl Senders {
+    /// `nodes` are the ids and names of all members, starting with this node.
+    async fn try_in_turn<F: Future<Output = Result<Outcome, Skipped>>>(
+        &self,
+        destination: &str,
+        nodes: &[(NodeId, String)],
+        send: impl Fn(NodeId) -> F,
+    ) -> Outcome {
+        let preferred = self.0.lock().get(destination).copied();
+        let first = nodes.iter().position(|(id, _)| Some(*id) == preferred).unwrap_or(0);
+        let mut failures = Vec::new();
+        for index in (first..nodes.len()).chain(0..first) {
+            let (node, name) = &nodes[index];
+            let outcome = match send(*node).await {
+                Ok(outcome) => outcome,
+                Err(Skipped::Deposed) => {
+                    return Outcome::NotSent("the leader has changed".to_owned(), None);
+                }
+                Err(Skipped::Unavailable(reason)) => {
+                    debug!(node = name, reason, "a peer cannot send a notification");
+                    continue;
+                }
+            };
+            // A receiver that requests a delay was reached. Any other failure may be due to the node's network.
+            let works = matches!(outcome, Outcome::Sent | Outcome::NotSent(_, Some(_)));
+            let (next, _) = &nodes[(index + 1) % nodes.len()];
+            self.prefer(destination, if works { *node } else { *next });
+            // A rejection delays the retry by minutes, which a peer's outdated secret file must not cause.
+            let is_peer_rejected = index > 0 && matches!(outcome, Outcome::Refused(_));
+            let tries_next = is_peer_rejected || receivers::may_depend_on_sender(&outcome);
+            if !tries_next || nodes.len() == 1 {
+                return outcome;
+            }
+            failures.push((name.as_str(), outcome));
+        }
+        combine(&failures)
+    }
+
+    fn prefer(&self, destination: &str, node: NodeId) {
+        let mut preferred = self.0.lock();
+        if preferred.len() >= MAX_DESTINATIONS {
+            preferred.clear();
+        }
+        preferred.insert(destination.to_owned(), node);
+    }
+}
+
+/// Lists each error with the nodes that got it. The message counts as rejected only if it was for every node.
+fn combine(failures: &[(&str, Outcome)]) -> Outcome {
+    let mut by_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for (node, outcome) in failures {
+        if let Outcome::NotSent(reason, _) | Outcome::Refused(reason) = outcome {
+            by_reason.entry(reason).or_default().push(node);
+        }
+    }
+    let reasons =
+        by_reason.iter().map(|(reason, nodes)| format!("{reason} (from {})", nodes.join(", ")));
+    let reason = reasons.collect::<Vec<_>>().join("; ");
+    if failures.iter().all(|(_, outcome)| matches!(outcome, Outcome::Refused(_))) {
+        Outcome::Refused(reason)
+    } else {
+        Outcome::NotSent(reason, None)
+    }
+}

@@ -1,0 +1,184 @@
+//! An outbound message in a form that any node can send.
+//!
+//! Invariant: it contains no address, file name or credential of the receiver. The sending node takes those from its
+//! own settings, and only if they lead to the same destination.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use alerts::{Channel, Notification, Outcome, digest};
+use history::{Alertmanagers, History};
+use model::WallTime;
+use receivers::RenderedMessage;
+use reqwest::{Method, RequestBuilder, Url};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use tokio::{
+    sync::watch,
+    task::{block_in_place, spawn_blocking},
+    time::{Instant, timeout_at},
+};
+use tracing::warn;
+
+use crate::{Settings, Shared, settings::ExternalServer};
+
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+const NOT_CONFIGURED: &str =
+    "the receiver is missing from the node's configuration, or has another address there";
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Message {
+    /// Digest of the receiver's address.
+    pub(super) destination: String,
+    /// Time that each node gets.
+    pub(super) timeout: Duration,
+    content: Content,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+enum Content {
+    Notification(Box<Notification>),
+    /// For the heartbeat's server, or an entry of `alerts.alertmanagers`.
+    External(Value),
+    /// For an Alertmanager of `prometheus.yml`.
+    Discovered {
+        group: String,
+        body: Value,
+        /// A peer has to discover the server itself.
+        #[serde(skip)]
+        url: Option<Url>,
+    },
+}
+
+/// A message with this node's address and credentials of the receiver.
+pub(super) enum Prepared {
+    Notification(Box<RenderedMessage>),
+    Request(Box<RequestBuilder>),
+}
+
+impl Message {
+    pub(crate) fn notification(channel: &Channel, notification: Notification) -> Self {
+        Self {
+            destination: channel.destination.clone(),
+            timeout: channel.timeout.as_duration(),
+            content: Content::Notification(Box::new(notification)),
+        }
+    }
+
+    pub(crate) fn external(server: &ExternalServer, body: Value) -> Self {
+        Self {
+            destination: destination_of(server),
+            timeout: REQUEST_TIMEOUT,
+            content: Content::External(body),
+        }
+    }
+
+    pub(crate) fn discovered(group: &Alertmanagers, url: &Url, body: Value) -> Self {
+        Self {
+            destination: digest(url.as_str()),
+            timeout: group.timeout.as_duration(),
+            content: Content::Discovered {
+                group: group.name.clone(),
+                body,
+                url: Some(url.clone()),
+            },
+        }
+    }
+
+    pub(super) async fn prepare(
+        self,
+        shared: &Shared,
+        settings: Arc<Settings>,
+    ) -> Result<Prepared, String> {
+        let now = shared.shards.now();
+        let Self { destination, content, .. } = self;
+        let request = match content {
+            Content::Notification(notification) => {
+                let rendering =
+                    spawn_blocking(move || render(&settings, &destination, *notification, now));
+                return rendering.await.map_err(|error| error.to_string())?;
+            }
+            Content::External(body) => {
+                block_in_place(|| external_request(&settings, &destination))?.json(&body)
+            }
+            Content::Discovered { group, body, url } => {
+                let mut groups = settings.discovered_alertmanagers.iter();
+                let group = groups.find(|one| one.name == group).ok_or(NOT_CONFIGURED)?;
+                let url = match url {
+                    Some(url) => url,
+                    None => discover(&shared.history, group, &destination)
+                        .await
+                        .ok_or(NOT_CONFIGURED)?,
+                };
+                group.request(url).await?.json(&body)
+            }
+        };
+        Ok(Prepared::Request(Box::new(request)))
+    }
+}
+
+impl Prepared {
+    pub(super) async fn send(self, deadline: Instant) -> Outcome {
+        // Runs as a separate task, so that a panic still produces an outcome.
+        let sending = match self {
+            Self::Notification(message) => {
+                tokio::spawn(async move { message.send(deadline).await })
+            }
+            Self::Request(request) => tokio::spawn(post(*request, deadline)),
+        };
+        sending.await.unwrap_or_else(|error| Outcome::Unknown(error.to_string()))
+    }
+}
+
+async fn post(request: RequestBuilder, deadline: Instant) -> Outcome {
+    let Ok(response) = timeout_at(deadline, receivers::call(request)).await else {
+        return Outcome::Unknown("the request timed out".to_owned());
+    };
+    response.and_then(receivers::HttpResponse::ensure_success).err().unwrap_or(Outcome::Sent)
+}
+
+pub(super) fn render(
+    settings: &Settings,
+    destination: &str,
+    notification: Notification,
+    now: WallTime,
+) -> Result<Prepared, String> {
+    let channel = notification.receipt.channel.clone();
+    let integration = settings.integrations.get(&channel);
+    let integration =
+        integration.filter(|one| one.channel.destination == destination).ok_or(NOT_CONFIGURED)?;
+    let message =
+        RenderedMessage::new(Arc::clone(integration), notification, &settings.external_url, now)?;
+    for (key, reason) in &message.template_errors {
+        warn!(channel, key, reason, "a template failed; sending the default text");
+    }
+    Ok(Prepared::Notification(Box::new(message)))
+}
+
+/// Omits the path of a `url_file`, which depends on the directory of each node's configuration.
+fn destination_of(server: &ExternalServer) -> String {
+    digest(&format!("{} {}", server.name, server.url.as_deref().unwrap_or("file")))
+}
+
+fn external_request(settings: &Settings, destination: &str) -> Result<RequestBuilder, String> {
+    let heartbeat = settings.heartbeat.iter().map(|(server, _)| (server, None));
+    let alertmanagers = settings.alertmanagers.iter().map(|server| (server, Some("api/v2/alerts")));
+    let found =
+        heartbeat.chain(alertmanagers).find(|(server, _)| destination_of(server) == destination);
+    let (server, path) = found.ok_or(NOT_CONFIGURED)?;
+    let mut url = server.url.clone().or_else(|file| receivers::read(&file))?;
+    if let Some(path) = path {
+        url = format!("{}/{path}", url.trim_end_matches('/'));
+    }
+    server.http.request(Method::POST, &url)
+}
+
+/// Waits until this node discovers the server. The caller limits the time.
+async fn discover(history: &History, group: &Alertmanagers, destination: &str) -> Option<Url> {
+    let (publish, mut urls) = watch::channel(BTreeSet::new());
+    let find =
+        |all: &BTreeSet<Url>| all.iter().find(|url| digest(url.as_str()) == destination).cloned();
+    tokio::select! {
+        () = Box::pin(group.discover(history, publish)) => None,
+        all = urls.wait_for(|all| find(all).is_some()) => find(&*all.ok()?),
+    }
+}

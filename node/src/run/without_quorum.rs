@@ -1,0 +1,173 @@
+//! Runs the checks of the shards whose quorum this node has lost, for the pager's unconfirmed alerts.
+//!
+//! Invariant: the probes have no stores and the results go only to the pager, so they cause no write, event or action.
+
+use std::{collections::BTreeMap, panic::AssertUnwindSafe, sync::Arc, time::Duration};
+
+use actors::Pool;
+use client::Client;
+use futures_util::FutureExt;
+use kit::{ProbeResult, Probes};
+use model::{Resource, ResourceId, ResourceSpec};
+use pager::{CheckResult, Pager};
+use raft::Shards;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio_util::sync::{CancellationToken, DropGuard};
+
+use super::{
+    accepted_ports::reviewed,
+    remote_checks::{LocalNode, is_unreachable},
+    wiring,
+};
+use crate::{config::Config, kinds::KINDS};
+
+/// Spreads the first checks. Later ones keep their offset.
+const START_SPACING: Duration = Duration::from_millis(2);
+/// A replica still changes while its quorum flaps.
+const REFRESH_INTERVAL: Duration = Duration::from_secs(10);
+
+struct Checker {
+    shards: Shards,
+    pager: Pager,
+    probes: Probes,
+    pool: Pool,
+    own: LocalNode,
+}
+
+struct RunningCheck {
+    spec: Arc<ResourceSpec>,
+    _stop: DropGuard,
+}
+
+pub(super) fn start(
+    config: &Config,
+    client: &Arc<Client>,
+    shards: &Shards,
+    pager: &Pager,
+    max_concurrent: usize,
+    stop: &CancellationToken,
+) {
+    let checker = Checker {
+        shards: shards.clone(),
+        pager: pager.clone(),
+        probes: wiring::probes(config, Arc::clone(client), None),
+        pool: Pool::new(max_concurrent, shards.stalls()),
+        own: LocalNode::of(config),
+    };
+    tasks::spawn_supervised("checks-without-quorum", stop, Arc::new(checker), Checker::run);
+}
+
+impl Checker {
+    async fn run(self: Arc<Self>) {
+        let mut lost = self.pager.shards_without_quorum();
+        let mut running = BTreeMap::new();
+        loop {
+            let shards = lost.borrow_and_update().clone();
+            let rows = shards.iter().flat_map(|shard| self.shards.resources(*shard));
+            running = self.reconcile(rows, running);
+            // The pager in `self` keeps the sender alive.
+            if shards.is_empty() {
+                let _ = lost.changed().await;
+            } else {
+                let _ = timeout(REFRESH_INTERVAL, lost.changed()).await;
+            }
+        }
+    }
+
+    fn reconcile(
+        self: &Arc<Self>,
+        rows: impl Iterator<Item = Arc<Resource>>,
+        mut previous: BTreeMap<ResourceId, RunningCheck>,
+    ) -> BTreeMap<ResourceId, RunningCheck> {
+        let mut running = BTreeMap::new();
+        for (position, row) in (0..).zip(rows.filter(|row| runs_on(&self.own, &row.spec))) {
+            let unchanged = previous.remove(row.id()).filter(|check| check.spec == row.spec);
+            running.insert(
+                row.id().clone(),
+                unchanged.unwrap_or_else(|| self.spawn(row, START_SPACING * position)),
+            );
+        }
+        running
+    }
+
+    fn spawn(self: &Arc<Self>, row: Arc<Resource>, delay: Duration) -> RunningCheck {
+        let stop = CancellationToken::new();
+        let spec = Arc::clone(&row.spec);
+        tasks::spawn_supervised(
+            "checks-without-quorum-resource",
+            &stop,
+            Arc::clone(self),
+            move |checker| checker.check(Arc::clone(&row), delay),
+        );
+        RunningCheck { spec, _stop: stop.drop_guard() }
+    }
+
+    async fn check(self: Arc<Self>, row: Arc<Resource>, delay: Duration) {
+        sleep(delay).await;
+        let spec = &row.spec;
+        let probe =
+            reviewed(&self.shards, spec, self.probes.build(spec, row.identity.owner.origin()));
+        loop {
+            let next = Instant::now() + spec.interval.as_duration();
+            let probing = self.pool.run(Arc::clone(&probe), spec.timeout.as_duration(), next);
+            // A crash is a missed check. A restart would run the probe again before its interval has passed.
+            let result = AssertUnwindSafe(probing).catch_unwind().await;
+            self.pager.observe_without_quorum(&row, result.ok().and_then(conclusion));
+            sleep_until(next).await;
+        }
+    }
+}
+
+/// Excludes agents, which leave a node without a quorum, and sources, whose results would have to be stored.
+fn runs_on(own: &LocalNode, spec: &ResourceSpec) -> bool {
+    let needs_agent = spec.probe_agent.is_some() || spec.check.kind() == "agent";
+    spec.check.is_probed()
+        && !needs_agent
+        && KINDS.of(&spec.check).is_some_and(|kind| !kind.is_source)
+        && spec.check.node().is_none_or(|node| node == own.name)
+        && (spec.probe_region.is_none() || spec.probe_region == own.region)
+}
+
+fn conclusion(result: ProbeResult) -> Option<CheckResult> {
+    let is_unreachable = is_unreachable(&result);
+    match result {
+        ProbeResult::Concluded { outcome, metrics }
+        | ProbeResult::Diagnosed { outcome, metrics, .. } => {
+            Some(CheckResult { outcome, metrics, is_unreachable })
+        }
+        ProbeResult::Missed { .. } => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::{CheckSpec, Millis, ResourceType, check::RunsOn};
+    use serde_json::json;
+
+    use super::*;
+
+    fn spec(kind: &str, place: RunsOn) -> ResourceSpec {
+        let fed = ResourceSpec::fed(ResourceId::from_natural("a"), ResourceType::Host, "a", "");
+        ResourceSpec { check: CheckSpec::new(kind, &json!({}), place), ..fed }
+    }
+
+    #[test]
+    fn a_survivor_runs_only_the_checks_that_may_run_on_it() {
+        let own =
+            LocalNode { name: "n1".to_owned(), region: Some("eu".to_owned()), secrets: [].into() };
+        let http = || spec("http", RunsOn::Anywhere);
+        for (spec, runs) in [
+            (http(), true),
+            (ResourceSpec { probe_region: Some("eu".into()), ..http() }, true),
+            (ResourceSpec { probe_region: Some("us".into()), ..http() }, false),
+            (ResourceSpec { probe_agent: Some("edge".into()), ..http() }, false),
+            (spec("host", RunsOn::On("n1".to_owned())), true),
+            (spec("host", RunsOn::On("n2".to_owned())), false),
+            (spec("push", RunsOn::Reported(Millis(1))), false),
+            (spec("agent", RunsOn::Anywhere), false),
+            (spec("kubernetes", RunsOn::Anywhere), false),
+        ] {
+            assert_eq!(runs_on(&own, &spec), runs, "{spec:?}");
+        }
+    }
+}
