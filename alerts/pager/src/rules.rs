@@ -105,7 +105,10 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), n
     let (started, mut lacks_samples) = (leader.now().wall, None);
     loop {
         let now = leader.now();
-        let wait = Millis(interval.0 - now.wall.0.cast_unsigned() % interval.0);
+        // Differs from `now.wall` if this node's clock is off.
+        let sample_time = leader.shared.history.now();
+        let wait = Millis(interval.0 - sample_time.0.cast_unsigned() % interval.0);
+        let timestamp = sample_time.plus(wait);
         // The extra millisecond prevents evaluating the same timestamp twice.
         sleep(wait.as_duration() + Duration::from_millis(1)).await;
         // No samples are being stored either, and their absence would resolve alerts.
@@ -120,7 +123,7 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), n
             .as_ref()
             .and_then(|all| all.groups.get(&number).copied());
         if last
-            .is_some_and(|(last, _)| last.0.abs_diff(slot.wall.0) > interval.0 + EVALUATION_GAP.0)
+            .is_some_and(|(last, _)| last.0.abs_diff(timestamp.0) > interval.0 + EVALUATION_GAP.0)
         {
             refilled = slot.time.plus(GAP_GRACE);
         }
@@ -143,6 +146,7 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), n
                     (&leader, &settings),
                     (number, range.clone()),
                     (slot, interval, refilled.since(slot.time), slot.time < held_until),
+                    timestamp,
                     &mut written_series[range.clone()],
                 )
                 .await,
@@ -156,7 +160,7 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), n
             .fetch_add(errors.iter().flatten().count() as u64, Relaxed);
         let mut all = leader.shared.evaluations.lock();
         let Some(all) = all.as_mut() else { return };
-        all.groups.insert(number, (slot.wall, began.elapsed().as_secs_f64()));
+        all.groups.insert(number, (timestamp, began.elapsed().as_secs_f64()));
         for (rule, error) in group.rules.iter().zip(errors) {
             let previous = all.errors.remove(&rule.origin);
             if let Some(reason) = error {
@@ -179,13 +183,14 @@ async fn evaluate(
     (leader, settings): (&LeaderState, &Arc<Settings>),
     (number, range): (usize, Range<usize>),
     (slot, interval, keep, is_held): (Now, Millis, Millis, bool),
+    timestamp: WallTime,
     written_series: &mut [WrittenSeries],
 ) -> Vec<Option<String>> {
     let (history, timeout) =
         (&leader.shared.history, interval.as_duration().max(Duration::from_secs(10)));
     let (rules, at) = (
         &settings.rules[number].rules[range.clone()],
-        slot.wall.minus(settings.rules[number].query_offset.unwrap_or_default()),
+        timestamp.minus(settings.rules[number].query_offset.unwrap_or_default()),
     );
     let theirs = Arc::clone(settings);
     let query = move |query_context: history::QueryContext<'_>| {

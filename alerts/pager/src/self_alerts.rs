@@ -8,7 +8,7 @@ use model::{Millis, ShardId};
 use raft::{NodeStanding, SinkState};
 use tokio::time::sleep;
 
-use crate::{Settings, leader_state::LeaderState};
+use crate::{Settings, leader_state::LeaderState, node_problems};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// Longer than a restart or an election takes.
@@ -36,7 +36,12 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>)) {
             (leaderless > 0)
                 .then(|| settings.self_alert("BellwetherShardsDown", "critical", &[], summary)),
         );
-        desired_alert.extend(node_alerts(&leader, &settings).await);
+        let (nodes, problems) = tokio::join!(
+            node_alerts(&leader, &settings),
+            node_problems::poll(&leader.shared, &settings)
+        );
+        desired_alert.extend(nodes);
+        desired_alert.extend(problems);
         desired_alert.extend(alerting_failures(&leader, &settings));
         desired_alert.iter_mut().for_each(|one| one.pending_for = PENDING_FOR);
         {

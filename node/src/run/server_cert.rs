@@ -4,7 +4,7 @@ use std::{
     fs,
     path::{Path, PathBuf},
     sync::Arc,
-    time::Duration,
+    time::{Duration, SystemTime},
 };
 
 use api::Certificates;
@@ -50,6 +50,12 @@ impl ServerCert {
     pub(super) fn certificates(self: &Arc<Self>) -> Certificates {
         let server_cert = Arc::clone(self);
         Arc::new(move || Arc::clone(&server_cert.current.read().1))
+    }
+
+    /// Returns the earliest expiry in the current chain.
+    pub(super) fn expires(&self) -> Option<SystemTime> {
+        let ([chain, _], _) = &*self.current.read();
+        strict_certificates(chain).ok()?.iter().filter_map(net::tls::expires).min()
     }
 
     /// Polls the files until dropped. If they are invalid, the previous certificate remains active.

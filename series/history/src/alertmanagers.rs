@@ -10,8 +10,9 @@ use tokio::{sync::watch, time::sleep};
 use url::Url;
 
 use crate::{
+    History,
     endpoint::HttpAccess,
-    scrape::{Discovered, Discovery, relabel::Relabel},
+    scrape::{Discovered, Discovery, Failover, Owner, relabel::Relabel},
 };
 
 /// Maximum number of servers of one entry.
@@ -25,7 +26,8 @@ pub struct Alertmanagers {
     pub name: String,
     pub(crate) scheme: String,
     pub(crate) path_prefix: String,
-    pub(crate) timeout: Millis,
+    /// Timeout of each request.
+    pub timeout: Millis,
     pub(crate) access: HttpAccess,
     pub(crate) discoveries: Vec<Discovery>,
     pub(crate) relabel: Relabel,
@@ -34,10 +36,11 @@ pub struct Alertmanagers {
 
 impl Alertmanagers {
     /// Publishes the URL for alerts of each server after every refresh. Never returns.
-    pub async fn discover(&self, urls: watch::Sender<BTreeSet<Url>>) {
+    pub async fn discover(&self, history: &History, urls: watch::Sender<BTreeSet<Url>>) {
         let mut found = Discovered::default();
+        let failover = Failover { shared: &history.0, owner: Owner::Alertmanagers };
         loop {
-            found.refresh(&self.name, &self.discoveries).await;
+            found.refresh(&self.name, &self.discoveries, Some(failover)).await;
             let all: BTreeSet<_> = found.targets().filter_map(|labels| self.url(labels)).collect();
             urls.send_replace(all.into_iter().take(MAX_SERVERS).collect());
             sleep(found.pause(REFRESH_INTERVAL)).await;

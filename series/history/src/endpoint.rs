@@ -33,31 +33,6 @@ impl Endpoint {
     pub async fn request(&self, method: Method, url: Url) -> Result<RequestBuilder, String> {
         self.access.request(method, url).await
     }
-
-    /// Proxies a Prometheus API request. `path` is appended to the base URL, and `form` holds the parameters.
-    ///
-    /// # Errors
-    ///
-    /// Fails if no response was received.
-    pub async fn relay(
-        &self,
-        path: &str,
-        form: String,
-        may_post: bool,
-    ) -> Result<Response, String> {
-        let mut url = self.url.clone();
-        url.set_path(&format!("{}{path}", self.url.path().trim_end_matches('/')));
-        let request = if may_post {
-            self.request(Method::POST, url)
-                .await?
-                .header("Content-Type", "application/x-www-form-urlencoded")
-                .body(form)
-        } else {
-            url.set_query(Some(&form));
-            self.request(Method::GET, url).await?
-        };
-        request.timeout(crate::QUERY_TIMEOUT).send().await.map_err(describe_chain)
-    }
 }
 
 /// Describes an error response by its status and the start of its body, without the credentials that

@@ -5,12 +5,14 @@
 //! be sent again.
 
 mod deliver;
+mod request;
 
-use std::{collections::VecDeque, io, sync::Arc, time::Duration};
+use std::{collections::VecDeque, convert::Infallible, io, sync::Arc, time::Duration};
 
-use raft::{JournalEntry, JournalPage};
+use raft::{JournalEntry, JournalPage, Leadership};
 use series::Labels;
 use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
 use tracing::warn;
 use wire::remote_write::Message;
 
@@ -21,6 +23,7 @@ use crate::{
     settings::RemoteWriteTarget,
 };
 use deliver::RemoteWriter;
+pub(crate) use request::WriteRequest;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// A message is sent once it reaches this many samples or bytes.
@@ -28,13 +31,22 @@ const MESSAGE_LIMITS: (usize, usize) = (5_000, 4 << 20);
 /// Time to wait for an unreachable node that may have entries missing from this one.
 const PEER_WAIT_TIMEOUT: Duration = Duration::from_secs(600);
 
-pub(crate) async fn run(shared: Arc<Shared>, receiver: Arc<RemoteWriteTarget>) {
+pub(crate) async fn lead(
+    (shared, receiver): (Arc<Shared>, Arc<RemoteWriteTarget>),
+    _: Leadership,
+    ended: CancellationToken,
+) {
+    ended.run_until_cancelled(Box::pin(run(&shared, &receiver))).await;
+}
+
+async fn run(shared: &Arc<Shared>, receiver: &Arc<RemoteWriteTarget>) {
+    let mut sender = RemoteWriter::new(shared, receiver);
     let mut last_logged = String::new();
     loop {
-        if shared.shards.leads_meta()
-            && let Err(Unavailable(reason)) = send_while_leader(&shared, &receiver).await
-            && reason != last_logged
-        {
+        let Err(Unavailable(reason)) = send_queue(shared, receiver, &mut sender).await;
+        sender.is_resending = true;
+        sender.report_failure(&reason);
+        if reason != last_logged {
             warn!(receiver = receiver.name, reason, "remote write has paused");
             last_logged = reason;
         }
@@ -54,20 +66,21 @@ impl GroupBuffer {
     }
 }
 
-/// Sends while this node is the leader.
-async fn send_while_leader(
+/// Sends from the stored position, until the journal or the log fails.
+async fn send_queue(
     shared: &Arc<Shared>,
     receiver: &Arc<RemoteWriteTarget>,
-) -> Result<(), Unavailable> {
+    sender: &mut RemoteWriter<'_>,
+) -> Result<Infallible, Unavailable> {
     let failed = |error: &dyn std::error::Error| Unavailable(error.to_string());
     shared.shards.meta_barrier().await.map_err(|error| failed(&error))?;
     let sent = shared.shards.forwarded(&receiver.name).map_err(|error| failed(&error))?;
     let mut buffers: Vec<GroupBuffer> =
         sent.into_iter().map(|read| GroupBuffer { entries: VecDeque::new(), read }).collect();
-    let mut sender = RemoteWriter::new(shared, receiver);
-    while shared.shards.leads_meta() {
+    loop {
         refill(shared, &mut buffers).await?;
         if buffers.iter().all(|buffer| buffer.entries.is_empty()) {
+            sender.report_idle();
             sleep(POLL_INTERVAL).await;
             continue;
         }
@@ -81,10 +94,10 @@ async fn send_while_leader(
             .zip(shared.shards.applied_indexes())
             .all(|(buffer, applied)| buffer.entries.is_empty() && buffer.read + 8 > applied);
         for message in &messages.current {
-            sender.deliver(message).await?;
+            sender.deliver(message).await;
         }
         for message in &messages.backlog {
-            sender.deliver_backlog(message).await?;
+            sender.deliver_backlog(message).await;
         }
         let upto = buffers.iter().map(GroupBuffer::sent).collect();
         shared
@@ -97,7 +110,6 @@ async fn send_while_leader(
             sleep(POLL_INTERVAL / 5).await;
         }
     }
-    Ok(())
 }
 
 async fn refill(shared: &Arc<Shared>, buffers: &mut [GroupBuffer]) -> Result<(), Unavailable> {

@@ -7,7 +7,7 @@
 use std::{sync::Arc, time::Duration};
 
 use model::Term;
-use raft::Role;
+use raft::{LeaderCall, LeaderCallError, Role};
 use serde::{Deserialize, Serialize};
 use series::{Admission, Batch};
 use tokio::{
@@ -17,8 +17,8 @@ use tokio::{
 
 use crate::{History, Shared, Unavailable, otlp, push, write::not_stored};
 
-const CALL: &str = "history-write";
-/// Time that a write waits for a leader, and for the writes before it.
+static CALL: LeaderCall<Request, Rejections> = LeaderCall::postcard("history-write", CALL_TIMEOUT);
+/// Time that a write waits for the writes before it.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(5);
 const CALL_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -77,13 +77,13 @@ pub(crate) fn unreadable<E>(_: E) -> Unavailable {
     Unavailable("a message or record cannot be read; upgrade all nodes".to_owned())
 }
 
+async fn serve(shared: Arc<Shared>, request: Request) -> Result<Rejections, String> {
+    shared.run_as_leader(request).await.map_err(|error| error.0)
+}
+
 impl History {
     pub(crate) fn register_leader_call(&self) {
-        self.0.shards.register_call(CALL, Arc::clone(&self.0), |shared, body, _| async move {
-            let request = postcard::from_bytes(&body).map_err(|error| error.to_string())?;
-            let rejections = shared.run_as_leader(request).await.map_err(|error| error.0)?;
-            postcard::to_stdvec(&rejections).map_err(|error| error.to_string())
-        });
+        CALL.register(&self.0.shards, Arc::clone(&self.0), serve);
     }
 }
 
@@ -94,18 +94,11 @@ impl Shared {
         request: Request,
         admission: &mut Admission,
     ) -> Result<(), Unavailable> {
-        let mut roles = self.shards.meta_role();
-        let has_leader = |role: &Role| *role != Role::Follower { leader: None };
-        let elected = async { roles.wait_for(has_leader).await.ok().map(|role| *role) };
-        let role = timeout(WAIT_TIMEOUT, elected).await.ok().flatten().ok_or_else(no_leader)?;
-        let (count, reasons) = match role {
-            Role::Follower { leader: Some(node) } if node != self.shards.node_id() => {
-                let body = postcard::to_stdvec(&request).map_err(unreadable)?;
-                let call = self.shards.call_node(node, CALL, body, (CALL_TIMEOUT, CALL_TIMEOUT));
-                postcard::from_bytes(&call.await.map_err(Unavailable)?).map_err(unreadable)?
-            }
-            _ => self.run_as_leader(request).await?,
-        };
+        let call = CALL.call(&self.shards, request, |request| serve(Arc::clone(self), request));
+        let (count, reasons) = call.await.map_err(|error| match error {
+            LeaderCallError::NoLeader => no_leader(),
+            LeaderCallError::Failed(reason) => Unavailable(reason),
+        })?;
         admission.rejected += count;
         reasons.into_iter().for_each(|(reason, series)| admission.reject(0, &reason, || series));
         Ok(())

@@ -12,9 +12,11 @@ mod alertmanagers;
 mod backlog;
 mod backup;
 mod cache;
+mod clock;
 mod deletion;
 mod endpoint;
 mod eviction;
+mod failover;
 mod forward;
 mod ingest;
 mod keyframes;
@@ -22,10 +24,12 @@ mod leader;
 mod metrics;
 mod otlp;
 mod peers;
+mod problems;
 mod progress;
 mod push;
 mod query;
 mod reload;
+mod remote_read;
 mod repair;
 mod reports;
 mod resources;
@@ -43,16 +47,18 @@ use std::{
 
 use raft::Shards;
 use series::{AdmissionController, Store};
-use tokio::sync::{Notify, watch};
+use tokio::sync::{Notify, Semaphore, watch};
 use tracing::error;
 
 pub use alertmanagers::Alertmanagers;
 pub use backup::{BlockListing, ListedBlock, RestoredHistory};
 pub use cache::{DASHBOARD_PREFIX, RangeQuery, RangeResponse};
 pub use endpoint::{Endpoint, body as read_response};
+pub use problems::Problem;
 pub use push::PushMethod;
 pub use query::{QUERY_TIMEOUT, QueryContext};
 pub use reload::RELOADABLE_KEYS;
+pub use remote_read::RemoteResponse;
 pub use reports::{AGENT_LABEL, AgentReport, AgentWriter};
 pub use resources::{ITEM, PREFIX, label_name, series_name, was_selected};
 pub use scrape::{
@@ -116,6 +122,11 @@ struct Shared {
     targets: scrape::TargetStates,
     otlp: otlp::State,
     pushes: leader::Writer<push::LastWrite>,
+    clocks: clock::PeerClocks,
+    problems: problems::Problems,
+    /// Limits the outbound requests that peers are sending for this node.
+    failover_calls: Semaphore,
+    read_route: failover::Route,
 }
 
 impl History {
@@ -157,12 +168,17 @@ impl History {
             targets: scrape::TargetStates::default(),
             otlp: otlp::State::default(),
             pushes: leader::Writer::default(),
+            clocks: clock::PeerClocks::default(),
+            problems: problems::Problems::default(),
+            failover_calls: Semaphore::new(failover::MAX_CALLS),
+            read_route: failover::Route::default(),
             monitors: parking_lot::Mutex::default(),
             reloaded: watch::Sender::new(Arc::new(settings.clone())),
             shards,
             settings,
             memory,
         });
+        shared.threads.supervise("history-clock", Arc::clone(&shared), clock::run);
         shared.threads.spawn(Arc::clone(&shared).open(directory));
         Ok(Self(shared))
     }
@@ -221,20 +237,21 @@ impl Shared {
             error!("{reason}");
         }
         let shared = || Arc::clone(&self);
-        self.threads.spawn(ingest::run(shared()));
-        self.threads.spawn(retention::run_flushes(shared()));
-        self.threads.spawn(retention::run_compaction(shared()));
-        self.threads.spawn(retention::run_ticks(shared()));
-        self.threads.spawn(eviction::run(shared()));
-        self.threads.spawn(repair::run(shared()));
-        self.threads.spawn(reload::run(shared()));
-        self.threads.spawn(push::run(shared()));
-        self.threads.spawn(cache::run_warming(shared()));
-        self.threads.spawn(cache::run_writes(shared()));
-    }
-
-    fn now(&self) -> i64 {
-        self.shards.now().0
+        self.threads.supervise("history-ingest", shared(), ingest::run);
+        self.threads.supervise("history-flush", shared(), retention::run_flushes);
+        self.threads.supervise("history-compaction", shared(), retention::run_compaction);
+        self.threads.supervise("history-ticks", shared(), retention::run_ticks);
+        self.threads.supervise("history-eviction", shared(), eviction::run);
+        self.threads.supervise("history-repair", shared(), repair::run);
+        self.threads.supervise("history-reload", shared(), reload::run);
+        self.threads.spawn(self.shards.while_leader(
+            "history-push",
+            &self.threads.stop,
+            shared(),
+            push::lead,
+        ));
+        self.threads.supervise("history-cache-warming", shared(), cache::run_warming);
+        self.threads.supervise("history-cache-writes", shared(), cache::run_writes);
     }
 
     /// Returns the time by which samples may be deleted or rolled up. A clock that is briefly wrong does not affect it.

@@ -6,12 +6,17 @@ use std::{collections::HashMap, io, ops::RangeInclusive, sync::Arc, time::Durati
 
 use model::{NodeId, schema_evolution};
 use parking_lot::Mutex;
-use raft::{JournalPage, NodeStanding, legacy_calls::HISTORY};
+use raft::{JournalPage, legacy_calls::HISTORY};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use series::{Block, Store, frame::KeyframeId};
 use tokio::time::Instant;
 
-use crate::{History, Shared, Unavailable};
+use crate::{
+    History, Shared, Unavailable, clock, failover,
+    forward::WriteRequest,
+    remote_read::ReadRequest,
+    scrape::{ScrapeRequest, discovery::DiscoveryRequest},
+};
 
 /// Prefix of every request, by which version 0.2.0 recognises the call.
 const REQUEST_PREFIX: &[u8] = b"\0history";
@@ -88,6 +93,11 @@ impl History {
             history.handle_peer_request(&body).await.map_err(|error| error.0)
         });
         self.register_leader_call();
+        clock::register(&self.0);
+        failover::register::<ScrapeRequest>(&self.0);
+        failover::register::<DiscoveryRequest>(&self.0);
+        failover::register::<WriteRequest>(&self.0);
+        failover::register::<ReadRequest>(&self.0);
     }
 
     async fn handle_peer_request(&self, bytes: &[u8]) -> Result<Vec<u8>, Unavailable> {
@@ -124,14 +134,9 @@ impl History {
 }
 
 impl Shared {
-    /// Returns the other members of the cluster.
+    /// Returns the other members of the cluster, those of other regions first.
     pub(crate) fn peers(&self) -> Vec<NodeId> {
-        let members = self
-            .shards
-            .nodes()
-            .into_iter()
-            .filter(|(_, node)| node.standing != NodeStanding::Removed);
-        members.map(|(id, _)| id).filter(|id| *id != self.shards.node_id()).collect()
+        self.shards.peers().into_iter().map(|(node, _)| node).collect()
     }
 
     pub(crate) async fn call_peer<T: DeserializeOwned>(

@@ -7,10 +7,10 @@ mod group;
 
 use std::{sync::Arc, time::Duration};
 
-use raft::KvChange;
+use raft::{KvChange, Leadership};
 use serde::{Deserialize, Serialize};
 use series::{Admission, Batch, Labels};
-use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 use tracing::warn;
 use wire::{DecodeError, push::Families};
 
@@ -22,7 +22,6 @@ use crate::{
 use group::{Group, PREFIX, Record};
 
 const REFRESH_INTERVAL: Duration = Duration::from_secs(15);
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Size at which a refresh writes the samples that it has collected.
 const REFRESH_BATCH_BYTES: usize = 1 << 20;
 
@@ -151,20 +150,15 @@ fn prepare(
 }
 
 /// Writes the samples of all groups periodically, and as soon as this node becomes the leader.
-pub(crate) async fn run(shared: Arc<Shared>) {
-    let (mut refreshed, mut last_logged) = (None::<Instant>, None);
-    loop {
-        raft::next_poll(POLL_INTERVAL).await;
-        if !shared.shards.leads_meta() {
-            refreshed = None;
-        } else if refreshed.is_none_or(|at| at.elapsed() >= REFRESH_INTERVAL) {
-            refreshed = Some(Instant::now());
-            let failure = Box::pin(refresh(&shared)).await.err();
-            if let Some(Unavailable(reason)) = failure.as_ref().filter(|_| failure != last_logged) {
-                warn!(reason, "the samples of pushed groups were not refreshed");
-            }
-            last_logged = failure;
+pub(crate) async fn lead(shared: Arc<Shared>, _: Leadership, ended: CancellationToken) {
+    let mut last_logged = None;
+    while !ended.is_cancelled() {
+        let failure = Box::pin(refresh(&shared)).await.err();
+        if let Some(Unavailable(reason)) = failure.as_ref().filter(|_| failure != last_logged) {
+            warn!(reason, "the samples of pushed groups were not refreshed");
         }
+        last_logged = failure;
+        ended.run_until_cancelled(raft::next_poll(REFRESH_INTERVAL)).await;
     }
 }
 

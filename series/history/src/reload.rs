@@ -60,7 +60,10 @@ impl Running {
         for job in settings.scrape_configs.iter().chain(monitors.iter().map(|job| &job.0)) {
             let sender = previous.remove(&job.name).unwrap_or_else(|| {
                 let (sender, jobs) = watch::channel(Arc::new(job.clone()));
-                shared.threads.spawn(scrape::run(Arc::clone(shared), jobs));
+                let state = (Arc::clone(shared), jobs);
+                shared.threads.supervise("history-scrape-job", state, |(shared, jobs)| {
+                    scrape::run(shared, jobs)
+                });
                 sender
             });
             if sender.borrow().definition != job.definition {
@@ -76,11 +79,14 @@ impl Running {
         for receiver in wanted {
             self.receivers.entry(receiver.definition).or_insert_with(|| {
                 let removed = CancellationToken::new();
-                let task = Box::pin(forward::run(Arc::clone(shared), Arc::new(receiver.clone())));
-                let task = removed.clone().run_until_cancelled_owned(task);
-                shared.threads.spawn(async move {
-                    task.await;
-                });
+                let state = (Arc::clone(shared), Arc::new(receiver.clone()));
+                let task = shared.shards.while_leader(
+                    "history-remote-write",
+                    &removed,
+                    state,
+                    forward::lead,
+                );
+                shared.threads.spawn(task);
                 removed.drop_guard()
             });
         }

@@ -110,7 +110,11 @@ pub(crate) async fn run_flushes(shared: Arc<Shared>) {
             }
             state
         };
-        let Ok(after) = shared.blocking(pass).await else { return };
+        let Ok(after) = shared.blocking(pass).await else {
+            // A panic on the blocking thread has taken the state with it, so the task must restart.
+            assert!(shared.threads.stop.is_cancelled(), "a flush has panicked");
+            return;
+        };
         state = after;
         if shared.counts.log_bytes.load(Relaxed)
             > RETAINED_LOG_BYTES.min(shared.max_head_bytes() as u64)

@@ -1,5 +1,5 @@
 //! Scraping. Every node discovers the targets of each job, and the leader of the shard that a target hashes to scrapes
-//! it.
+//! it, through another node if it cannot reach the target.
 //!
 //! Invariant: a sample has its scheduled scrape time, which depends only on the target. So two leaders never double the
 //! samples.
@@ -13,6 +13,7 @@ mod limits;
 mod no_targets;
 mod protocols;
 pub(crate) mod relabel;
+mod request;
 mod samples;
 mod store;
 mod target;
@@ -34,13 +35,14 @@ use tokio::{
 };
 use tracing::warn;
 
-use crate::{History, Shared, endpoint::HttpAccess};
+use crate::{History, Shared, endpoint::HttpAccess, failover::Route};
 use cache::Cache;
-pub(crate) use discovery::{Discovered, Discovery};
+pub(crate) use discovery::{Discovered, Discovery, Failover, Owner};
 pub(crate) use limits::Limits;
 pub use no_targets::NoTargets;
 pub(crate) use protocols::Protocols;
 use relabel::Relabel;
+pub(crate) use request::ScrapeRequest;
 use target::{Plan, Target};
 
 const MAX_TARGETS: usize = 20_000;
@@ -89,12 +91,18 @@ pub struct TargetState {
     pub error: Option<String>,
 }
 
+struct KnownTarget {
+    state: TargetState,
+    /// For scrapes on behalf of other nodes.
+    plan: Plan,
+}
+
 pub(crate) struct TargetStates {
-    all: Mutex<BTreeMap<(String, Target), TargetState>>,
+    all: Mutex<BTreeMap<(String, Target), KnownTarget>>,
     /// By the name of the job; `None` while it has targets.
     empty_jobs: Mutex<HashMap<String, Option<NoTargets>>>,
     /// Limits the number of response bodies read concurrently.
-    body_reads: Semaphore,
+    body_reads: Arc<Semaphore>,
     commits: OnceLock<commit::Queue>,
 }
 
@@ -103,7 +111,7 @@ impl Default for TargetStates {
         Self {
             all: Mutex::default(),
             empty_jobs: Mutex::default(),
-            body_reads: Semaphore::new(16),
+            body_reads: Arc::new(Semaphore::new(16)),
             commits: OnceLock::new(),
         }
     }
@@ -113,7 +121,7 @@ impl History {
     /// Returns all targets that this node has discovered.
     #[must_use]
     pub fn targets(&self) -> Vec<TargetState> {
-        self.0.targets.all.lock().values().cloned().collect()
+        self.0.targets.all.lock().values().map(|known| known.state.clone()).collect()
     }
 }
 
@@ -134,7 +142,9 @@ pub(crate) async fn run(shared: Arc<Shared>, mut jobs: watch::Receiver<Arc<Job>>
     loop {
         let job = Arc::clone(&jobs.borrow_and_update());
         let update = async {
-            found.refresh(&job.name, &job.discoveries).await;
+            let failover =
+                Failover { shared: &shared, owner: Owner::Job { definition: job.definition } };
+            found.refresh(&job.name, &job.discoveries, Some(failover)).await;
             let (wanted, is_truncated) = target::plan(&job, found.targets(), MAX_TARGETS);
             if !std::mem::replace(&mut was_truncated, is_truncated) && is_truncated {
                 warn!(job = job.name, "only {MAX_TARGETS} targets of a job are scraped; split it");
@@ -147,7 +157,10 @@ pub(crate) async fn run(shared: Arc<Shared>, mut jobs: watch::Receiver<Arc<Job>>
                     plans.send_if_modified(|old| std::mem::replace(old, plan.clone()) != plan);
                 } else {
                     let (sender, plans) = watch::channel(plan);
-                    shared.threads.spawn(scrape_loop(Arc::clone(&shared), target.clone(), plans));
+                    let state = (Arc::clone(&shared), target.clone(), plans);
+                    shared.threads.supervise("history-scrape", state, |(shared, target, plans)| {
+                        scrape_loop(shared, target, plans)
+                    });
                     running.insert(target, sender);
                 }
             }
@@ -180,7 +193,11 @@ async fn scrape_loop(shared: Arc<Shared>, target: Target, mut plans: watch::Rece
         error: plan.error.clone(),
         ..TargetState::default()
     };
-    shared.targets.all.lock().insert(key.clone(), idle(&plan));
+    let publish = |state, plan: &Plan| {
+        shared.targets.all.lock().insert(key.clone(), KnownTarget { state, plan: plan.clone() });
+    };
+    publish(idle(&plan), &plan);
+    let mut route = Route::default();
     let mut was_failing = false;
     loop {
         let time = tokio::select! {
@@ -192,15 +209,20 @@ async fn scrape_loop(shared: Arc<Shared>, target: Target, mut plans: watch::Rece
         let Some(time) = time else {
             plan = plans.borrow_and_update().clone();
             cache.invalidate();
+            route = Route::default();
+            if let Some(known) = shared.targets.all.lock().get_mut(&key) {
+                known.plan = plan.clone();
+            }
             continue;
         };
         let mut state = idle(&plan);
         if role.borrow().is_leader() {
             (state.seconds, state.error) =
-                Box::pin(fetch::scrape(&shared, (&target, &plan), time, &mut cache)).await;
+                Box::pin(fetch::scrape(&shared, (&target, &plan), &route, time, &mut cache)).await;
             state.at = Some(time);
         } else {
             cache = Cache::default();
+            route = Route::default();
         }
         if let Some(reason) = state.error.as_ref().filter(|_| !was_failing) {
             warn!(
@@ -211,7 +233,7 @@ async fn scrape_loop(shared: Arc<Shared>, target: Target, mut plans: watch::Rece
             );
         }
         was_failing = state.error.is_some();
-        shared.targets.all.lock().insert(key.clone(), state);
+        publish(state, &plan);
     }
     shared.targets.all.lock().remove(&key);
     let stale_markers = cache.stale_markers(shared.now());

@@ -8,7 +8,10 @@ use tokio::{
     sync::Semaphore,
     time::timeout,
 };
-use tokio_util::{sync::CancellationToken, task::TaskTracker};
+use tokio_util::{
+    sync::CancellationToken,
+    task::{AbortOnDropHandle, TaskTracker},
+};
 
 use crate::Unavailable;
 
@@ -22,7 +25,7 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) struct Threads {
     runtime: Mutex<Option<Runtime>>,
     handle: Handle,
-    stop: CancellationToken,
+    pub(crate) stop: CancellationToken,
     tasks: TaskTracker,
     /// Maximum number of concurrent queries, and of writes being decoded.
     pub(crate) parallelism: usize,
@@ -64,6 +67,24 @@ impl Threads {
     /// Runs a task until the history stops.
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         self.tasks.spawn_on(self.stop.clone().run_until_cancelled_owned(task), &self.handle);
+    }
+
+    /// Runs a long-lived task until the history stops, and restarts it after a panic.
+    pub(crate) fn supervise<S, F>(&self, name: &'static str, state: S, task: fn(S) -> F)
+    where
+        S: Clone + Send + 'static,
+        F: Future<Output = ()> + Send + 'static,
+    {
+        self.spawn(tasks::supervised(name, state, task));
+    }
+
+    /// Runs a task until the history stops or the handle is dropped.
+    pub(crate) fn spawn_owned<T: Send + 'static>(
+        &self,
+        task: impl Future<Output = T> + Send + 'static,
+    ) -> AbortOnDropHandle<Option<T>> {
+        let task = self.stop.clone().run_until_cancelled_owned(task);
+        AbortOnDropHandle::new(self.tasks.spawn_on(task, &self.handle))
     }
 
     pub(crate) async fn blocking<T: Send + 'static>(

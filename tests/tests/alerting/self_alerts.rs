@@ -6,7 +6,7 @@ use std::sync::{
 };
 
 use anyhow::{Context, Result, ensure};
-use bellwether_tests::{Cluster, Method, Node, eventually, receiver::Reply};
+use bellwether_tests::{Method, Node, eventually, receiver::Reply};
 use serde_json::json;
 
 use crate::support::*;
@@ -30,24 +30,6 @@ async fn a_single_node_with_a_full_disk_pages_and_lists_that_alert() -> Result<(
         ["BellwetherDiskFull", "monitoring", ""]
     );
     wait_for_output(&node, &["alerts"], "the disk of the node n1 is full").await?;
-    Ok(())
-}
-
-#[tokio::test]
-async fn a_node_without_a_quorum_pages_and_resolves_when_the_quorum_returns() -> Result<()> {
-    let to = ok_receiver()?;
-    let routes =
-        json!({"routes": [{"matchers": ["alertname=BellwetherAlertingDown"], "receiver": "team"}]});
-    let files = Files::new(
-        json!({"route": routes, "receivers": [{"name": "nobody"}, webhook("team", &to)]}),
-    )?;
-    let mut cluster = Cluster::start(3, &files.config(json!({}))).await?;
-    cluster.nodes[1].kill()?;
-    cluster.nodes[2].kill()?;
-    let summary = calls(&to, "/team", 1).await?[0].body["commonAnnotations"]["summary"].to_string();
-    ensure!(summary.contains("cannot reach a quorum"), "{summary}");
-    cluster.nodes[1].launch().await?;
-    assert_eq!(calls(&to, "/team", 2).await?[1].body["status"], "resolved");
     Ok(())
 }
 

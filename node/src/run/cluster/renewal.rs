@@ -6,19 +6,23 @@ use net::{Credentials, Links};
 use tokio::time::{Instant, sleep};
 use tracing::{error, info, warn};
 
+use crate::run::problems::EXPIRY_WARNING;
+
 /// The interval for polling the certificate files.
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 const DAY: Duration = Duration::from_secs(86_400);
-/// A daily warning is logged when fewer days than this remain.
-const EXPIRY_WARNING_DAYS: u64 = 14;
 
 /// Reloads this node's credentials when they change, and closes connections to peers whose certificates are no longer
 /// valid. Runs until dropped.
 pub(super) async fn watch_certificate(links: Links, credentials: Credentials, name: String) {
+    tasks::supervised("node-peer-certificate", (), |()| poll(&links, &credentials, &name)).await;
+}
+
+async fn poll(links: &Links, credentials: &Credentials, name: &str) {
     let (mut last_error, mut reminded) = (String::new(), None);
     loop {
         sleep(POLL_INTERVAL).await;
-        match credentials.reload(&name) {
+        match credentials.reload(name) {
             Ok(true) => {
                 info!("this node's certificate was renewed");
                 links.renew();
@@ -31,7 +35,7 @@ pub(super) async fn watch_certificate(links: Links, credentials: Credentials, na
             }
             Err(_) => {}
         }
-        links.revalidate_certificates(&credentials);
+        links.revalidate_certificates(credentials);
         if let Some(days) = due(credentials.expires(), SystemTime::now())
             && reminded.is_none_or(|at: Instant| at.elapsed() >= DAY)
         {
@@ -49,7 +53,7 @@ pub(super) async fn watch_certificate(links: Links, credentials: Credentials, na
 fn due(expires: SystemTime, now: SystemTime) -> Option<u64> {
     let left = expires.duration_since(now).unwrap_or_default();
     let days = left.as_secs() / DAY.as_secs();
-    (days < EXPIRY_WARNING_DAYS).then_some(days)
+    (left < EXPIRY_WARNING.as_duration()).then_some(days)
 }
 
 #[cfg(test)]

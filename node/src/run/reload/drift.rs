@@ -38,7 +38,9 @@ impl DriftDetector {
         shards.register_call(CALL, Arc::clone(&state), |state, _, _| async move {
             serde_json::to_vec(&*state.own.lock()).map_err(|error| error.to_string())
         });
-        let task = tokio::spawn(Arc::clone(&state).poll(shards.clone()));
+        let shards = shards.clone();
+        let poll = move |state: Arc<State>| state.poll(shards.clone());
+        let task = tokio::spawn(tasks::supervised("node-config-drift", Arc::clone(&state), poll));
         Self { state, _task: AbortOnDropHandle::new(task) }
     }
 

@@ -10,7 +10,7 @@ use series::{
     frame::{self, Part},
 };
 use tokio::{
-    sync::{mpsc, oneshot},
+    sync::{Mutex, mpsc, oneshot},
     time::{Instant, timeout_at},
 };
 
@@ -42,7 +42,10 @@ pub(super) async fn commit(
 async fn enqueue(shared: &Arc<Shared>, parts: Vec<Part>) -> Result<u64, Unavailable> {
     let queue = shared.targets.commits.get_or_init(|| {
         let (queue, requests) = mpsc::channel(MAX_QUEUED);
-        shared.threads.spawn(run(Arc::clone(shared), requests));
+        let state = (Arc::clone(shared), Arc::new(Mutex::new(requests)));
+        shared
+            .threads
+            .supervise("history-scrape-commit", state, |(shared, requests)| run(shared, requests));
         queue
     });
     let (reply, response) = oneshot::channel();
@@ -51,7 +54,8 @@ async fn enqueue(shared: &Arc<Shared>, parts: Vec<Part>) -> Result<u64, Unavaila
     response.await.map_err(|_| Unavailable("the node is stopping".to_owned()))?
 }
 
-async fn run(shared: Arc<Shared>, mut requests: mpsc::Receiver<Request>) {
+async fn run(shared: Arc<Shared>, requests: Arc<Mutex<mpsc::Receiver<Request>>>) {
+    let mut requests = requests.lock().await;
     while let Some((mut parts, reply)) = requests.recv().await {
         let (deadline, mut replies, mut total) =
             (Instant::now() + LINGER, vec![reply], weight(&parts));

@@ -4,6 +4,7 @@
 
 mod dns;
 pub(crate) mod kubernetes;
+mod request;
 #[cfg(test)]
 mod tests;
 
@@ -19,8 +20,13 @@ use tokio::time::Instant;
 use tracing::warn;
 
 use super::target::ADDRESS;
-use crate::{Endpoint, endpoint};
+use crate::{
+    Endpoint, Shared, endpoint,
+    failover::{Outbound, Route, own_reason},
+};
 use kubernetes::Kubernetes;
+use request::Reference;
+pub(crate) use request::{DiscoveryRequest, Failover, LabelPairs, Owner};
 
 const FILE: &str = "__meta_filepath";
 /// Maximum size of a targets file.
@@ -71,15 +77,26 @@ struct State {
     error: Option<String>,
     /// Time of the next refresh, for [`Discovery::Every`].
     due: Option<Instant>,
+    route: Route,
 }
 
 impl Discovered {
     /// Refreshes the discoveries that are due. One that fails is logged, and retains its previous targets.
-    pub(crate) async fn refresh(&mut self, job: &str, discoveries: &[Discovery]) {
+    pub(crate) async fn refresh(
+        &mut self,
+        job: &str,
+        discoveries: &[Discovery],
+        failover: Option<Failover<'_>>,
+    ) {
         self.0.resize_with(discoveries.len(), State::default);
         let mut pending = Vec::new();
-        for (state, discovery) in self.0.iter_mut().zip(discoveries) {
-            pending.push(state.refresh(job, discovery));
+        for (index, (state, discovery)) in self.0.iter_mut().zip(discoveries).enumerate() {
+            let movable = failover.and_then(|Failover { shared, owner }| {
+                let reference = Reference { owner, name: job.to_owned(), index };
+                let request = DiscoveryRequest { reference, discovery: discovery.clone() };
+                request.server().map(|_| (shared, request))
+            });
+            pending.push(state.refresh(job, discovery, movable));
         }
         join_all(pending).await;
     }
@@ -100,28 +117,46 @@ impl Discovered {
 }
 
 impl State {
-    async fn refresh(&mut self, job: &str, discovery: &Discovery) {
+    async fn refresh(
+        &mut self,
+        job: &str,
+        discovery: &Discovery,
+        movable: Option<(&Arc<Shared>, DiscoveryRequest)>,
+    ) {
         if self.due.is_some_and(|due| due > Instant::now()) {
             return;
         }
-        let (interval, discovery) = match discovery {
-            Discovery::Every(interval, inner) => (Some(*interval), &**inner),
-            other => (None, other),
+        let refreshed = match movable {
+            Some((shared, request)) => self.route.send(shared, &request).await.map(|found| {
+                self.targets = found.into_iter().map(|labels| labels.0).collect();
+            }),
+            None => discovery.refresh(&mut self.targets).await,
         };
-        let error = discovery.refresh(&mut self.targets, interval.unwrap_or(MAX_PAUSE)).await.err();
-        if let Some(reason) = error.as_ref().filter(|_| error != self.error) {
+        let error = refreshed.err();
+        let is_new = error.as_deref().map(own_reason) != self.error.as_deref().map(own_reason);
+        if let Some(reason) = error.as_ref().filter(|_| is_new) {
             warn!(job, reason, "service discovery failed; keeping the previous targets");
         }
         let max = if error.is_some() { MAX_PAUSE } else { Duration::MAX };
+        let (interval, _) = discovery.split_interval();
         self.due = interval.map(|interval| Instant::now() + interval.min(max));
         self.error = error;
     }
 }
 
 impl Discovery {
+    /// Unwraps [`Self::Every`].
+    fn split_interval(&self) -> (Option<Duration>, &Self) {
+        match self {
+            Self::Every(interval, inner) => (Some(*interval), inner),
+            other => (None, other),
+        }
+    }
+
     /// Refreshes `targets` as far as possible, and returns any error.
-    async fn refresh(&self, targets: &mut Vec<Labels>, interval: Duration) -> Result<(), String> {
-        *targets = match self {
+    async fn refresh(&self, targets: &mut Vec<Labels>) -> Result<(), String> {
+        let (interval, discovery) = self.split_interval();
+        *targets = match discovery {
             Self::Static(targets) => Ok(targets.clone()),
             Self::Services(name) => {
                 dns::find(name, None).await.map_err(|error| format!("{name}: {error}"))
@@ -129,7 +164,7 @@ impl Discovery {
             Self::Addresses(name, port, is_v6) => dns::find(name, Some((*port, *is_v6)))
                 .await
                 .map_err(|error| format!("{name}: {error}")),
-            Self::Http(server) => http(server, interval).await,
+            Self::Http(server) => http(server, interval.unwrap_or(MAX_PAUSE)).await,
             Self::Kubernetes(cluster) => cluster.find().await,
             Self::Cloud(Cloud(list)) => list().await.map(|all| {
                 all.iter()

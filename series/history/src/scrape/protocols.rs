@@ -60,10 +60,13 @@ impl Protocols {
     }
 
     /// Returns the format of a response.
-    pub(super) fn format(&self, response: &HeaderMap) -> Format {
-        let named = response.get(CONTENT_TYPE).and_then(|value| Format::of(value.to_str().ok()?));
-        named.unwrap_or(self.fallback)
+    pub(super) fn format(&self, content_type: Option<&str>) -> Format {
+        content_type.and_then(Format::of).unwrap_or(self.fallback)
     }
+}
+
+pub(super) fn content_type(response: &HeaderMap) -> Option<String> {
+    Some(response.get(CONTENT_TYPE)?.to_str().ok()?.to_owned())
 }
 
 pub(super) fn request_headers(Plan { job, timeout, .. }: &Plan) -> HeaderMap {

@@ -61,7 +61,10 @@ fn protocols_decide_the_accept_header_and_the_fallback() {
     let job = job(json!({"fallback_scrape_protocol": "OpenMetricsText1.0.0"}));
     for (kind, format) in [("text/html", Format::OpenMetrics), ("Text/Plain; a=b", Format::Text)] {
         let headers = HeaderMap::from_iter([(CONTENT_TYPE, HeaderValue::from_static(kind))]);
-        assert_eq!(job.protocols.format(&headers), format);
+        assert_eq!(
+            job.protocols.format(super::protocols::content_type(&headers).as_deref()),
+            format
+        );
     }
 }
 

@@ -42,17 +42,17 @@ async fn http_discovery_obeys_its_interval_and_keeps_its_targets_if_the_server_f
     let origin = format!("{url}/sd");
     let expected = Labels::of([(ADDRESS, "a:1"), ("team", "shop"), ("__meta_url", &origin)]);
     let mut found = Discovered::default();
-    found.refresh("j", &discoveries).await;
-    found.refresh("j", &discoveries).await;
+    found.refresh("j", &discoveries, None).await;
+    found.refresh("j", &discoveries, None).await;
     assert_eq!(*requests.lock(), ["/sd"]);
     for broken in [Value::Null, json!({"targets": []}), json!([{"target": []}])] {
         (*body.lock(), found.0[0].due) = (broken, None);
-        found.refresh("j", &discoveries).await;
+        found.refresh("j", &discoveries, None).await;
         assert_eq!(found.targets().collect::<Vec<_>>(), [&expected]);
         assert!(found.0[0].error.is_some());
         assert!(found.0[0].due.unwrap() <= Instant::now() + MAX_PAUSE, "a failure is retried soon");
     }
     (*body.lock(), found.0[0].due) = (json!([]), None);
-    found.refresh("j", &discoveries).await;
+    found.refresh("j", &discoveries, None).await;
     assert_eq!(found.targets().count(), 0);
 }

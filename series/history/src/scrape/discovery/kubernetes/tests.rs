@@ -52,7 +52,7 @@ fn cluster(target: &str) -> Value {
 async fn discover(url: &str, mut config: Value, names: &str) -> Vec<String> {
     config["api_server"] = url.into();
     let mut found = Discovered::default();
-    found.refresh("j", &job(json!({"kubernetes_sd_configs": [config]})).discoveries).await;
+    found.refresh("j", &job(json!({"kubernetes_sd_configs": [config]})).discoveries, None).await;
     assert_eq!(found.0[0].error, None);
     let row = |labels: &Labels| {
         let values = names.split(' ').map(|name| labels.get(&format!("__meta_kubernetes_{name}")));
@@ -133,7 +133,7 @@ async fn concurrent_jobs_share_a_list_only_if_their_credentials_are_the_same() {
         |tenant: &str| json!({"role": "node", "api_server": url, "headers": {"X-Tenant": tenant}});
     let configs = [config("a"), config("a"), config("b")];
     let discoveries = job(json!({"kubernetes_sd_configs": configs})).discoveries;
-    Discovered::default().refresh("j", &discoveries).await;
+    Discovered::default().refresh("j", &discoveries, None).await;
     assert_eq!(requests.lock().len(), 2);
 }
 

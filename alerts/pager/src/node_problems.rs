@@ -1,0 +1,175 @@
+//! Problems that only the affected node can detect. The leader of `meta` polls all nodes, and raises them as warnings.
+//!
+//! Invariant: a problem that several nodes or subsystems report is one alert of bounded size.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use alerts::DesiredAlert;
+use futures_util::future::join_all;
+use model::NodeId;
+use parking_lot::RwLock;
+use raft::NodeStanding;
+use serde::{Deserialize, Serialize};
+use tracing::debug;
+
+use crate::{Pager, Settings, Shared};
+
+const CALL: &str = "node-problems";
+const CALL_TIMEOUT: Duration = Duration::from_secs(3);
+/// Maximum number of subjects that a node reports for one problem.
+const MAX_SUBJECTS: usize = 1_000;
+/// Maximum number of subjects that a summary names.
+const MAX_NAMED_SUBJECTS: usize = 20;
+
+/// A problem of one node. Problems with equal `alert` and `labels` become one alert.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct NodeProblem {
+    /// Name of the alert.
+    pub alert: String,
+    /// Labels that identify the alert.
+    pub labels: BTreeMap<String, String>,
+    /// Start of the alert's summary.
+    pub summary: String,
+    /// The affected things, such as targets. Those of all nodes follow the summary.
+    pub subjects: Vec<String>,
+}
+
+type Source = Box<dyn Fn() -> Vec<NodeProblem> + Send + Sync>;
+
+/// The functions that find this node's problems.
+#[derive(Default)]
+pub(crate) struct Sources(RwLock<Vec<Source>>);
+
+impl Sources {
+    fn find(&self) -> Vec<NodeProblem> {
+        let mut problems = merge(self.0.read().iter().flat_map(|find| find()));
+        for problem in &mut problems {
+            problem.subjects.truncate(MAX_SUBJECTS);
+        }
+        problems
+    }
+}
+
+impl Pager {
+    /// Raises a warning for each problem that `find` keeps returning for a minute. It must not block.
+    pub fn watch_problems(&self, find: impl Fn() -> Vec<NodeProblem> + Send + Sync + 'static) {
+        self.0.problems.0.write().push(Box::new(find));
+    }
+
+    /// Raises a warning while `shortage` reports that this node is low on memory.
+    pub fn watch_memory(&self, shortage: impl Fn() -> Option<String> + Send + Sync + 'static) {
+        let shared = Arc::downgrade(&self.0);
+        self.watch_problems(move || {
+            let Some((found, shared)) = shortage().zip(shared.upgrade()) else { return Vec::new() };
+            let name = shared.node_name();
+            vec![NodeProblem {
+                alert: "BellwetherMemoryShort".to_owned(),
+                summary: format!(
+                    "the node {name} is short of memory and rejects queries: {found}; raise node.memory_limit"
+                ),
+                labels: [("node".to_owned(), name)].into(),
+                subjects: Vec::new(),
+            }]
+        });
+    }
+}
+
+/// Serves this node's problems to the leader.
+pub(crate) fn register(shared: &Arc<Shared>) {
+    shared.shards.register_call(CALL, Arc::downgrade(shared), |shared, _, _| async move {
+        let shared = shared.upgrade().ok_or("this node is stopping")?;
+        serde_json::to_vec(&shared.problems.find()).map_err(|error| error.to_string())
+    });
+}
+
+/// Returns the alerts for the problems of all nodes that respond.
+pub(crate) async fn poll(shared: &Shared, settings: &Settings) -> Vec<DesiredAlert> {
+    let mut nodes = shared.shards.nodes();
+    nodes.retain(|(_, record)| record.standing != NodeStanding::Removed);
+    let requests: Vec<_> = nodes.iter().map(|(node, _)| fetch(shared, *node)).collect();
+    let problems = merge(join_all(requests).await.into_iter().flatten());
+    problems.iter().map(|problem| problem.to_alert(settings)).collect()
+}
+
+async fn fetch(shared: &Shared, node: NodeId) -> Vec<NodeProblem> {
+    if node == shared.shards.node_id() {
+        return shared.problems.find();
+    }
+    let call = shared.shards.call_node(node, CALL, Vec::new(), (CALL_TIMEOUT, CALL_TIMEOUT));
+    let decode = |body: Vec<u8>| serde_json::from_slice(&body).map_err(|error| error.to_string());
+    call.await.and_then(decode).unwrap_or_else(|reason| {
+        // It runs an older version, or `BellwetherNodeDown` reports it.
+        debug!(%node, reason, "the problems of a node are unknown");
+        Vec::new()
+    })
+}
+
+/// Combines the problems of each alert, with the first summary and all subjects.
+fn merge(problems: impl Iterator<Item = NodeProblem>) -> Vec<NodeProblem> {
+    let mut merged = BTreeMap::new();
+    for NodeProblem { alert, labels, summary, subjects } in problems {
+        let (_, all) = merged.entry((alert, labels)).or_insert((summary, BTreeSet::new()));
+        all.extend(subjects);
+    }
+    let problems = merged.into_iter().map(|((alert, labels), (summary, subjects))| NodeProblem {
+        alert,
+        labels,
+        summary,
+        subjects: Vec::from_iter(subjects),
+    });
+    problems.collect()
+}
+
+impl NodeProblem {
+    fn to_alert(&self, settings: &Settings) -> DesiredAlert {
+        let labels: Vec<_> = self.labels.iter().map(|(name, value)| (&**name, &**value)).collect();
+        settings.self_alert(&self.alert, "warning", &labels, self.full_summary())
+    }
+
+    fn full_summary(&self) -> String {
+        let Self { summary, subjects, .. } = self;
+        let named = subjects[..subjects.len().min(MAX_NAMED_SUBJECTS)].join(", ");
+        let more = subjects.len().saturating_sub(MAX_NAMED_SUBJECTS);
+        match subjects.len() {
+            0 => summary.clone(),
+            1..=MAX_NAMED_SUBJECTS => format!("{summary}: {named}"),
+            MAX_SUBJECTS.. => format!("{summary}: {named} and at least {more} more"),
+            _ => format!("{summary}: {named} and {more} more"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn problem(region: &str, subjects: std::ops::Range<usize>) -> NodeProblem {
+        NodeProblem {
+            alert: "Unreachable".to_owned(),
+            labels: [("region".to_owned(), region.to_owned())].into(),
+            summary: region.to_owned(),
+            subjects: subjects.map(|number| format!("{number:04}")).collect(),
+        }
+    }
+
+    #[test]
+    fn problems_with_equal_labels_are_one_alert_that_names_each_subject_once() {
+        let reported = [problem("eu", 1..3), problem("us", 0..0), problem("eu", 0..2)];
+        let merged = merge(reported.into_iter());
+        let summaries: Vec<_> = merged.iter().map(NodeProblem::full_summary).collect();
+        assert_eq!(summaries, ["eu: 0000, 0001, 0002", "us"]);
+    }
+
+    #[test]
+    fn reports_and_summaries_are_bounded() {
+        assert!(problem("eu", 0..21).full_summary().ends_with("0019 and 1 more"));
+        let sources = Sources::default();
+        sources.0.write().push(Box::new(|| vec![problem("eu", 0..5_000)]));
+        assert!(sources.find()[0].full_summary().ends_with("0019 and at least 980 more"));
+    }
+}
