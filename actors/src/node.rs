@@ -12,10 +12,11 @@ use tracing::error;
 
 use crate::{
     metrics::Metrics,
+    pauses,
     pool::Pool,
     probe::BuildProbe,
-    publisher::PublishMetrics,
-    report,
+    publisher::{Delegate, PublishMetrics},
+    recurring, report,
     scheduler::StartPacer,
     shard::{Common, ShardArguments, ShardMessage, ShardSupervisor},
     sinks::Sinks,
@@ -48,6 +49,7 @@ pub struct StartError(String);
 pub struct Actors {
     supervisor: ActorRef<NodeMessage>,
     sinks: Sinks,
+    delegate: Delegate,
 }
 
 impl Actors {
@@ -66,6 +68,7 @@ impl Actors {
             publish_metrics,
         } = settings;
         let sinks = Sinks::new(sinks, publish_metrics);
+        let delegate = Delegate::start(&shards, &sinks);
         let displayed = sinks.clone();
         shards.register_sink_health(Box::new(move || displayed.health()));
         let (pool, start_pacer) =
@@ -83,7 +86,7 @@ impl Actors {
         };
         let spawned = Actor::spawn(None, NodeSupervisor, common).await;
         let (supervisor, _) = spawned.map_err(|e| StartError(e.to_string()))?;
-        Ok(Self { supervisor, sinks })
+        Ok(Self { supervisor, sinks, delegate })
     }
 
     /// Returns a function that looks up a sink by name.
@@ -99,6 +102,7 @@ impl Actors {
         if self.supervisor.stop_and_wait(None, Some(STOP_TIMEOUT)).await.is_err() {
             error!("the actors did not stop in time");
         }
+        self.delegate.stop().await;
         self.sinks.close().await;
     }
 }
@@ -140,14 +144,25 @@ impl Actor for NodeSupervisor {
         common: Common,
     ) -> Result<NodeState, ActorProcessingErr> {
         let stop = CancellationToken::new();
-        for shard in common.shards.shard_ids() {
-            let watching = watch_role(common.shards.clone(), shard, myself.clone());
-            tokio::spawn(stop.clone().run_until_cancelled_owned(watching));
+        let shards = &common.shards;
+        for shard in shards.shard_ids() {
+            let supervisor = myself.clone();
+            tasks::spawn_supervised("shard-role", &stop, shards.clone(), move |shards| {
+                watch_role(shards, shard, supervisor.clone())
+            });
         }
-        let windows = crate::recurring::follow(common.shards.clone());
-        tokio::spawn(stop.clone().run_until_cancelled_owned(windows));
-        let pauses = crate::pauses::follow(common.shards.clone());
-        tokio::spawn(stop.clone().run_until_cancelled_owned(pauses));
+        tokio::spawn(shards.while_leader(
+            "maintenance-recurring",
+            &stop,
+            shards.clone(),
+            recurring::lead,
+        ));
+        tokio::spawn(shards.while_leader(
+            "maintenance-pauses",
+            &stop,
+            shards.clone(),
+            pauses::lead,
+        ));
         Ok(NodeState { common, leading: HashMap::new(), _roles: stop.drop_guard() })
     }
 

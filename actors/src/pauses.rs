@@ -3,18 +3,17 @@
 use std::{error::Error, time::Duration};
 
 use model::pause;
-use raft::{Consistency, Role, Shards};
+use raft::{Consistency, Leadership, Shards};
 use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
 use tracing::{debug, info};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Runs until dropped.
-pub(crate) async fn follow(shards: Shards) {
-    let mut role = shards.meta_role();
-    while role.wait_for(|role| matches!(role, Role::Leader(_))).await.is_ok() {
-        sleep(POLL_INTERVAL).await;
-        if let Err(error) = end_orphans(&shards).await {
+/// Runs for one term.
+pub(crate) async fn lead(shards: Shards, _: Leadership, ended: CancellationToken) {
+    while ended.run_until_cancelled(sleep(POLL_INTERVAL)).await.is_some() {
+        if let Some(Err(error)) = ended.run_until_cancelled(end_orphans(&shards)).await {
             debug!(%error, "cannot end the pauses of removed resources; retrying");
         }
     }

@@ -4,6 +4,8 @@
 //! position from the sink (SEMANTICS 10). Each shard and sink pair has its own publisher, so a dead sink does not slow
 //! down others.
 
+mod delegate;
+mod delegation;
 mod error;
 mod metrics;
 mod minute;
@@ -31,6 +33,7 @@ use self::{
     session::Session,
 };
 
+pub(crate) use delegate::Delegate;
 pub use metrics::PublishMetrics;
 pub use monitor::SinkMonitor;
 
@@ -38,11 +41,12 @@ pub use monitor::SinkMonitor;
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(30));
 
-/// Publishes one shard to one sink while this node leads the shard.
+/// Publishes one shard to one sink while this node leads the shard, or for the node that does.
+#[derive(Clone)]
 pub struct Publisher {
     /// The replicated state.
     pub shards: Shards,
-    /// The shard, which this node leads.
+    /// The shard.
     pub shard: ShardId,
     /// The destination of the events.
     pub sink: Arc<dyn EventSink>,
@@ -84,7 +88,12 @@ impl Publisher {
         loop {
             let session = Session::run(self, &mut progress, &mut backoff, stop);
             let Err(error) = session.await else { break };
+            // A connection that has worked gets a second attempt from here, because the sink may only have restarted.
+            let was_working = self.monitor.is_working(self.shard);
             self.report(&error, progress.acknowledged()).await;
+            if !was_working && self.delegate(&error, stop).await {
+                backoff.reset();
+            }
             let pause = backoff.next_jittered(rand::random());
             if stop.run_until_cancelled(sleep(pause)).await.is_none() {
                 break;
@@ -131,6 +140,9 @@ impl Publisher {
 
     async fn finish(&self, progress: &mut Progress) {
         let (shard, sink) = (self.shard, self.sink.name());
+        if progress.is_superseded(self.target().cursor().as_ref()) {
+            return;
+        }
         match progress.commit(&self.target()).await {
             Ok(()) => debug!(%shard, sink, "stopped publishing"),
             Err(error) => {

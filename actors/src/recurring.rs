@@ -2,15 +2,19 @@
 
 use std::time::Duration;
 
-use raft::{Role, Shards};
+use raft::{Leadership, Shards};
+use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Runs until dropped.
-pub(crate) async fn follow(shards: Shards) {
-    let mut role = shards.meta_role();
-    while role.wait_for(|role| matches!(role, Role::Leader(_))).await.is_ok() {
+/// Runs for one term.
+pub(crate) async fn lead(shards: Shards, _: Leadership, ended: CancellationToken) {
+    ended.run_until_cancelled(advance(&shards)).await;
+}
+
+async fn advance(shards: &Shards) {
+    loop {
         if let Err(error) = shards.advance_maintenance().await {
             debug!(%error, "cannot advance the recurring maintenance windows; retrying");
         }

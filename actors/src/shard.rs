@@ -20,6 +20,8 @@ use std::{sync::Arc, time::Duration};
 use model::ShardId;
 use ractor::{Actor, ActorProcessingErr, ActorRef, SupervisionEvent};
 use raft::{Change, ChangeKind, Leadership, Role};
+use tasks::spawn_supervised;
+use tokio::sync::Mutex;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::{debug, error};
 
@@ -86,7 +88,7 @@ impl Actor for ShardSupervisor {
         let resource_context =
             Arc::new(ResourceContext { build_probe, pool, reporter: reporter.clone() });
         let children = Children::new(resource_context, scheduler.clone());
-        let publishers = publishing::Publishers::start(&myself, &common, shard).await?;
+        let publishers = publishing::Publishers::start(&common, shard).await;
         // Deferred, so that the shards of a node start concurrently.
         myself.cast(ShardMessage::Begin)?;
         let following = None;
@@ -126,9 +128,6 @@ impl Actor for ShardSupervisor {
             }
             #[cfg(test)]
             ShardMessage::Crash(id) => state.children.crash(&id),
-            ShardMessage::RestartPublisher(number) => {
-                state.publishers.restart(&myself, &state.common, state.shard, number).await?;
-            }
         }
         Ok(())
     }
@@ -143,12 +142,7 @@ impl Actor for ShardSupervisor {
         if failed_actor.get_id() == state.scheduler.get_id() {
             return Err(error);
         }
-        if let Some(number) = state.publishers.number_of(&failed_actor) {
-            error!(shard = %state.shard, %error, "a publisher crashed");
-            myself
-                .send_after(Duration::from_secs(1), move || ShardMessage::RestartPublisher(number));
-        } else if let Some((id, pause)) = state.children.crashed(&failed_actor, &error.to_string())
-        {
+        if let Some((id, pause)) = state.children.crashed(&failed_actor, &error.to_string()) {
             error!(shard = %state.shard, resource = %id, %error, ?pause, "a resource actor crashed");
             myself.send_after(pause, move || ShardMessage::Restart(id));
         }
@@ -165,10 +159,12 @@ impl Actor for ShardSupervisor {
             // Checks continue while receipts are awaited, which takes seconds with an unresponsive sink (SEMANTICS 23).
             state.publishers.stop().await;
         }
+        state.publishers.cancel();
         // Stop the scheduler first: a slot that is due while actors stop would find no actor.
         let _ = state.scheduler.stop_and_wait(None, Some(STOP_TIMEOUT)).await;
         state.reporter.stop_batching();
         myself.get_cell().stop_children_and_wait(None, Some(STOP_TIMEOUT)).await;
+        state.publishers.stop().await;
         Ok(())
     }
 }
@@ -194,15 +190,24 @@ impl ShardState {
             }
         }
         let stop = CancellationToken::new();
-        let windows = maintenance::follow(shards.clone(), shard);
-        tokio::spawn(stop.clone().run_until_cancelled_owned(windows));
-        let jobs = heartbeats::follow(shards.clone(), shard, self.leadership);
-        tokio::spawn(stop.clone().run_until_cancelled_owned(jobs));
-        let orphans = orphans::remove(shards.clone(), shard);
-        tokio::spawn(stop.clone().run_until_cancelled_owned(orphans));
-        let roots = parents::follow(shards.clone(), shard);
-        tokio::spawn(stop.clone().run_until_cancelled_owned(roots));
-        tokio::spawn(feed::follow(shards, shard, position, myself.clone(), stop.clone()));
+        let leadership = self.leadership;
+        let supervisor = myself.clone();
+        let position = Arc::new(Mutex::new(position));
+        spawn_supervised("shard-maintenance", &stop, shards.clone(), move |shards| {
+            maintenance::follow(shards, shard)
+        });
+        spawn_supervised("shard-heartbeats", &stop, shards.clone(), move |shards| {
+            heartbeats::follow(shards, shard, leadership)
+        });
+        spawn_supervised("shard-orphans", &stop, shards.clone(), move |shards| {
+            orphans::remove(shards, shard)
+        });
+        spawn_supervised("shard-parents", &stop, shards.clone(), move |shards| {
+            parents::follow(shards, shard)
+        });
+        spawn_supervised("shard-changes", &stop, shards, move |shards| {
+            feed::follow(shards, shard, Arc::clone(&position), supervisor.clone())
+        });
         self.following = Some(stop.drop_guard());
         debug!(%shard, term = %self.leadership.term, resources = self.children.len(), "monitoring");
         Ok(())

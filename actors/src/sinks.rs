@@ -4,20 +4,20 @@ use std::{sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
 use kit::sink::EventSink;
-use raft::SinkHealth;
+use model::ShardId;
+use raft::{Shards, SinkHealth};
 use tokio::time::timeout;
 use tracing::warn;
 
-use crate::publisher::{PublishMetrics, SinkMonitor};
+use crate::publisher::{PublishMetrics, Publisher, SinkMonitor};
 
 /// Time that the sinks get to flush when the node stops.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A sink and its health monitor.
-#[derive(Clone)]
-pub(crate) struct SinkHandle {
-    pub(crate) sink: Arc<dyn EventSink>,
-    pub(crate) monitor: Arc<SinkMonitor>,
+struct SinkHandle {
+    sink: Arc<dyn EventSink>,
+    monitor: Arc<SinkMonitor>,
 }
 
 impl SinkHandle {
@@ -41,16 +41,20 @@ impl Sinks {
         Self { handles: Arc::new(handles), metrics }
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = &SinkHandle> {
-        self.handles.iter()
-    }
-
-    pub(crate) fn get(&self, number: usize) -> Option<&SinkHandle> {
-        self.handles.get(number)
-    }
-
-    pub(crate) fn metrics(&self) -> &PublishMetrics {
-        &self.metrics
+    /// Returns a publisher of the shard for each sink.
+    pub(crate) fn publishers(
+        &self,
+        shards: &Shards,
+        shard: ShardId,
+    ) -> impl Iterator<Item = Publisher> {
+        self.handles.iter().map(move |handle| Publisher {
+            shards: shards.clone(),
+            shard,
+            sink: Arc::clone(&handle.sink),
+            monitor: Arc::clone(&handle.monitor),
+            metrics: self.metrics.clone(),
+            from_start: false,
+        })
     }
 
     pub(crate) fn named(&self, name: &str) -> Option<Arc<dyn EventSink>> {

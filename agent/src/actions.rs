@@ -88,10 +88,10 @@ impl Actions {
                 plan.state = json!({"entry": digest, "executor": plan.state});
             }
             Ok(StepOutput::Text(_)) => log("an action has succeeded"),
-            Err(ActionError::Failed(_)) => log("an action has failed"),
+            Err(ActionError::Failed(_) | ActionError::NotSent(_)) => log("an action has failed"),
             Err(ActionError::Unknown(_)) => log("an action has ended with an unknown outcome"),
         }
-        result
+        result.map_err(ActionError::into_final)
     }
 }
 

@@ -35,7 +35,8 @@ impl Cache {
         });
         let cached = read.ok().filter(|cached| cached.owner == owner);
         let (sender, changes) = watch::channel(Cached { owner, ..cached.unwrap_or_default() });
-        (Self(sender), tokio::spawn(write_changes(directory.clone(), changes)))
+        let write = move |directory| write_changes(directory, changes.clone());
+        (Self(sender), tokio::spawn(tasks::supervised("agent-cache", directory.clone(), write)))
     }
 
     pub(crate) fn get(&self) -> watch::Ref<'_, Cached> {

@@ -13,7 +13,7 @@ use kit::{Probe, ProbeResult, Probes, source::Listener};
 use model::{Miss, ResourceSpec};
 use tokio::{
     sync::{
-        Semaphore,
+        Mutex, Semaphore,
         mpsc::{self, error::TrySendError},
         oneshot,
     },
@@ -76,7 +76,13 @@ impl Check {
         });
         let (requests, queue) = mpsc::channel(MAX_WAITING_REQUESTS);
         let schedule = Schedule::new(spec.interval.as_duration(), Instant::now(), is_connected);
-        tasks.spawn(serve(attempt, schedule, queue));
+        tasks.spawn(async move {
+            let queue = Mutex::new(queue);
+            tasks::supervised("agent-check", schedule, |schedule| {
+                serve(&attempt, schedule, &queue)
+            })
+            .await;
+        });
         Self { spec, probe, discovery, requests, tasks: tasks.into() }
     }
 
@@ -103,7 +109,12 @@ impl Check {
     }
 }
 
-async fn serve(attempt: Attempt, mut schedule: Schedule, mut queue: mpsc::Receiver<Requested>) {
+async fn serve(
+    attempt: &Attempt,
+    mut schedule: Schedule,
+    queue: &Mutex<mpsc::Receiver<Requested>>,
+) {
+    let mut queue = queue.lock().await;
     loop {
         tokio::select! {
             biased;

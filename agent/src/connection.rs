@@ -5,16 +5,20 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use client::Client;
-use link::Proxy;
+use link::{
+    Proxy, Receiver, Sender,
+    protocol::{FromAgent, FromNode},
+};
 use model::{Backoff, outcome::sanitize};
 use tokio::time::{Instant, sleep};
 use tracing::{error, info, warn};
-use url::{Host, Url};
+use url::Url;
 
 use crate::{
     Error,
     data_dir::DataDir,
     identity::{self, Identity},
+    servers::{candidates, first_to_connect},
     session::{Agent, Failure, Session},
 };
 
@@ -24,6 +28,8 @@ const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from
 const REJECTED_BACKOFF: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(120));
 /// A connection that lasts this long resets the backoff.
 const STABLE_AFTER: Duration = Duration::from_secs(5);
+
+type Halves = (Sender<FromAgent>, Receiver<FromNode>);
 
 /// The state of the attempts to connect.
 pub(crate) struct Connector<'a> {
@@ -88,8 +94,13 @@ impl<'a> Connector<'a> {
         let servers =
             candidates(&self.identity.servers, &learned, self.turn, self.silent.take().as_ref());
         let mut of_other_clusters = 0;
-        for server in &servers {
-            let (failure, was_connected) = match self.connect(server).await {
+        for group in &servers {
+            let (server, dialed) = first_to_connect(group, |server| self.dial(server)).await;
+            let opened = match dialed {
+                Ok(halves) => self.open(server, halves).await,
+                Err(error) => Err(error.into()),
+            };
+            let (failure, was_connected) = match opened {
                 Ok(session) => (self.serve(session).await, true),
                 Err(failure) => (failure, false),
             };
@@ -114,12 +125,17 @@ impl<'a> Connector<'a> {
         Ok(())
     }
 
-    async fn connect(&mut self, server: &Url) -> Result<Session, Failure> {
+    async fn dial(&self, server: &Url) -> Result<Halves, link::Error> {
+        let (credentials, _) =
+            self.identity.credentials(self.is_rejected).expect("they were required at the start");
+        link::connect(&self.client, server, &self.proxy(), credentials.pin).await
+    }
+
+    async fn open(&mut self, server: &Url, halves: Halves) -> Result<Session, Failure> {
         let (credentials, token) =
             self.identity.credentials(self.is_rejected).expect("they were required at the start");
         let (hello, had_token) = (credentials.hello(token, self.instance), token.is_some());
         let name = hello.name.clone();
-        let halves = link::connect(&self.client, server, &self.proxy(), credentials.pin).await?;
         let session = Session::open(self.agent, halves, hello).await?;
         self.is_rejected = false;
         if self.identity.accept(had_token) {
@@ -170,59 +186,5 @@ impl<'a> Connector<'a> {
             _ if was_connected => warn!("lost the connection to {server}: {reason}; reconnecting"),
             _ => warn!("cannot connect to {server}: {reason}; retrying"),
         }
-    }
-}
-
-/// Returns the servers of a round: all given ones, then one of those that the cluster has announced. A firewall may
-/// drop connections to all of these, and waiting for each would delay the next attempt at the given ones.
-fn candidates(given: &[String], learned: &[String], turn: usize, silent: Option<&Url>) -> Vec<Url> {
-    let parse = |all: &[String]| -> Vec<Url> {
-        all.iter().filter_map(|server| link::parse_server(server).ok()).collect()
-    };
-    let (mut servers, mut learned) = (parse(given), parse(learned));
-    // A node behind a reverse proxy announces its loopback address, which here would be another machine's.
-    let is_local = servers.iter().any(is_loopback);
-    learned.retain(|server| !servers.contains(server) && (is_local || !is_loopback(server)));
-    let first = turn.checked_rem(servers.len()).unwrap_or_default();
-    servers.rotate_left(first);
-    servers.extend(turn.checked_rem(learned.len()).map(|index| learned.swap_remove(index)));
-    servers.sort_by_key(|server| Some(server) == silent);
-    servers
-}
-
-fn is_loopback(server: &Url) -> bool {
-    match server.host() {
-        Some(Host::Ipv4(address)) => address.is_loopback(),
-        Some(Host::Ipv6(address)) => address.is_loopback(),
-        name => name == Some(Host::Domain("localhost")),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn round(given: &[&str], learned: &[&str], turn: usize, silent: Option<&str>) -> String {
-        let owned = |all: &[&str]| all.iter().map(ToString::to_string).collect::<Vec<_>>();
-        let silent = silent.map(|server| link::parse_server(server).unwrap());
-        let servers = candidates(&owned(given), &owned(learned), turn, silent.as_ref());
-        servers.iter().filter_map(Url::host_str).collect::<Vec<_>>().join(" ")
-    }
-
-    #[test]
-    fn each_round_has_all_given_servers_and_one_other_in_turn() {
-        let round = |turn| round(&["a", "b"], &["http://a/", "c", "ftp://x", "d"], turn, None);
-        assert_eq!([round(0), round(1)], ["a b c", "b a d"]);
-    }
-
-    #[test]
-    fn silent_server_is_tried_last() {
-        assert_eq!(round(&["a", "b"], &["c"], 0, Some("a")), "b c a");
-    }
-
-    #[test]
-    fn loopback_address_of_a_remote_node_is_ignored() {
-        assert_eq!(round(&["a"], &["127.0.0.1:1", "[::1]:1"], 0, None), "a");
-        assert_eq!(round(&["localhost:2"], &["127.0.0.1:1"], 0, None), "localhost 127.0.0.1");
     }
 }

@@ -21,6 +21,7 @@ mod recorder;
 mod reload;
 mod run;
 mod series;
+mod servers;
 mod session;
 mod settings;
 mod source;

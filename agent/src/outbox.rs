@@ -90,7 +90,7 @@ impl Outbox {
     fn start(directory: PathBuf, max_bytes: u64, spill_after: Duration) -> io::Result<Self> {
         let shared = Arc::new(Shared::default());
         let own = Arc::clone(&shared);
-        let run = move || worker::run(&own, directory, max_bytes, spill_after);
+        let run = move || worker::supervise(&own, &directory, max_bytes, spill_after);
         thread::Builder::new().name("spool".to_owned()).spawn(run)?;
         Ok(Self(Arc::new(Handle(shared))))
     }

@@ -21,6 +21,8 @@ pub struct Hosts {
     names: Arc<[HostName]>,
     /// Shared by all clones, because a reload can change it.
     external: Arc<RwLock<Option<Arc<ExternalUrl>>>>,
+    /// True if the API listens on all addresses, so that the node cannot know which one a client reaches.
+    pub listens_everywhere: bool,
 }
 
 /// The parts of `alerts.external_url` that requests are compared with.
@@ -44,7 +46,7 @@ impl Hosts {
     /// Accepts `names` in addition to IP addresses and private names.
     #[must_use]
     pub fn new(names: impl IntoIterator<Item = HostName>) -> Self {
-        Self { names: names.into_iter().collect(), external: Arc::default() }
+        Self { names: names.into_iter().collect(), ..Self::default() }
     }
 
     /// Also accepts the host, origin and path prefix of this URL, in place of those of the previous one.

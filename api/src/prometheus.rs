@@ -96,7 +96,8 @@ async fn run_query(
 ) -> Result<Response, PrometheusError> {
     let history = history(api)?;
     if let Some(engine) = &history.settings().read_url {
-        let response = engine.relay(&params.path, params.form(), params.may_post()).await;
+        let response =
+            history.read_remote(engine, &params.path, params.form(), params.may_post()).await;
         let response = response.map_err(|reason| {
             PrometheusError::unavailable(format!("history.read_url: {reason}"))
         })?;

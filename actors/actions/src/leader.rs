@@ -1,16 +1,17 @@
 //! Main loop of the `meta` leader: decide, store the decisions, and only then respond and make calls.
 
-use std::{collections::BTreeSet, panic::AssertUnwindSafe, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use alerts::Now;
 use futures_util::{FutureExt, future::join_all};
 use model::{Millis, ShardTime, Term, event::ACTION_RULES};
-use raft::{KvChange, Role};
+use raft::{KvChange, Leadership};
 use tokio::{
     sync::{mpsc, watch},
     task::{JoinSet, block_in_place},
     time::{Instant, sleep, timeout},
 };
+use tokio_util::sync::CancellationToken;
 use tracing::error;
 
 use crate::{
@@ -32,21 +33,15 @@ const MAX_ENTRY_BYTES: usize = 512 * 1_024;
 /// Maximum number of concurrent preparations and inspections, and of concurrent publications.
 const MAX_TASKS: usize = 32;
 
-pub(crate) async fn run(service: Actions, mut queued: mpsc::Receiver<Queued>) {
-    let mut role = service.shards.meta_role();
-    while let Ok(Role::Leader(leadership)) = role.wait_for(Role::is_leader).await.map(|role| *role)
-    {
-        let term = leadership.term;
-        let deposed =
-            role.wait_for(|role| !matches!(role, Role::Leader(now) if now.term == term)).map(drop);
-        // After a panic, the next attempt starts from the stored state.
-        let leading =
-            AssertUnwindSafe(Leader::lead(&service, term, &mut queued)).catch_unwind().map(drop);
-        tokio::select! {
-            () = deposed => {}
-            () = leading => sleep(TICK * 10).await,
-        }
-    }
+/// Leads for one term. Each run starts from the stored state.
+pub(crate) async fn run(service: Actions, leadership: Leadership, ended: CancellationToken) {
+    let leading = async {
+        let mut queued = service.queued.lock().await;
+        Leader::lead(&service, leadership.term, &mut queued).await;
+        // Each attempt writes a log entry, and an unreadable record stays so.
+        sleep(TICK * 10).await;
+    };
+    ended.run_until_cancelled(leading).await;
 }
 
 enum Completed {
@@ -120,7 +115,8 @@ impl<'a> Leader<'a> {
             )
             .ok()?;
         let (alerts, wanted) = watch::channel(None);
-        tokio::spawn(service.clone().notify(wanted));
+        let notify = move |service: Actions| service.notify(wanted.clone());
+        tokio::spawn(tasks::supervised("actions-alerts", service.clone(), notify));
         let (tasks, reading, publishing) = Default::default();
         Some(Self { service, term, began, ledger, tasks, reading, publishing, alerts })
     }

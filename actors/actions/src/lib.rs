@@ -3,6 +3,7 @@
 //! Invariant: a call is made only by the leader of `meta` that stored its intent in its own term, and only once.
 
 mod action;
+mod failover;
 mod leader;
 mod ledger;
 mod notify;

@@ -4,10 +4,11 @@ use std::{panic::AssertUnwindSafe, time::Duration};
 
 use futures_util::FutureExt;
 use kit::action::{ActionError, Call, Step, StepOutput};
+use model::Millis;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
-use crate::{Action, Actions, Request, Run, action::Runner, ledger::encode};
+use crate::{Action, Actions, Request, Run, action::Runner, failover::Failover, ledger::encode};
 
 const CALL: &str = "actions.step";
 /// Time for a response to travel between nodes.
@@ -24,6 +25,9 @@ struct StepRequest {
     digest: String,
     call: Call,
     step: Step,
+    /// True if the caller can decode [`ActionError::NotSent`].
+    #[serde(default)]
+    can_fail_over: bool,
 }
 
 pub(crate) fn register_call(service: &Actions) {
@@ -61,10 +65,20 @@ impl Actions {
     }
 
     async fn perform(&self, run: &Run, step: Step) -> StepResult {
-        let request = StepRequest { digest: run.digest.clone(), call: run.call.clone(), step };
+        let request = StepRequest {
+            digest: run.digest.clone(),
+            call: run.call.clone(),
+            step,
+            can_fail_over: false,
+        };
         let action = self.definition(&request)?;
         let timeout = action.timeout.as_duration();
         match (&action.runner, &run.location) {
+            (Runner::Node { operation, .. }, None)
+                if operation.executor(&self.context).is_remote() =>
+            {
+                self.perform_anywhere(&request, timeout).await
+            }
             (Runner::Node { .. }, None) => self.perform_here(&request).await,
             (Runner::Node { .. }, Some(node)) => self.perform_on(node, &request, timeout).await,
             (Runner::Agent { action, .. }, Some(agent)) => {
@@ -74,6 +88,27 @@ impl Actions {
                 "no agent monitors the target; set `agent.name`".to_owned(),
             )),
         }
+    }
+
+    async fn perform_anywhere(&self, request: &StepRequest, timeout: Duration) -> StepResult {
+        let nodes = self.shards.peers();
+        if nodes.is_empty() {
+            return self.perform_here(request).await;
+        }
+        let attempt = |peer: Option<String>, step, timeout| async move {
+            let request = StepRequest {
+                digest: request.digest.clone(),
+                call: Call { timeout: Some(Millis::of(timeout)), ..request.call.clone() },
+                step,
+                can_fail_over: true,
+            };
+            match peer {
+                Some(name) => self.perform_on(&name, &request, timeout).await,
+                None => self.perform_here(&request).await,
+            }
+        };
+        let peers = nodes.into_iter().map(|(_, node)| node.name).collect();
+        Failover { peers, timeout, attempt }.perform(&request.step).await
     }
 
     async fn perform_on(&self, name: &str, request: &StepRequest, timeout: Duration) -> StepResult {
@@ -98,11 +133,13 @@ impl Actions {
             return Err(ActionError::Failed("only an agent can perform this action".to_owned()));
         };
         let executor = operation.executor(&self.context);
-        let step = request.step.perform(&*executor, &request.call, action.timeout.as_duration());
-        let result = AssertUnwindSafe(step).catch_unwind().await;
-        result.unwrap_or_else(|_| {
-            Err(ActionError::Unknown("internal error; see the node's log".to_owned()))
-        })
+        let timeout = request.call.timeout.unwrap_or(action.timeout).min(action.timeout);
+        let step = request.step.perform(&*executor, &request.call, timeout.as_duration());
+        match AssertUnwindSafe(step).catch_unwind().await {
+            Ok(result) if request.can_fail_over => result,
+            Ok(result) => result.map_err(ActionError::into_final),
+            Err(_) => Err(ActionError::Unknown("internal error; see the node's log".to_owned())),
+        }
     }
 
     fn definition(&self, request: &StepRequest) -> Result<Action, ActionError> {

@@ -6,20 +6,20 @@ use hub::Hub;
 use kit::action::ActionContext;
 use model::event::ACTION_RULES;
 use pager::Pager;
-use raft::{Role, Shards};
+use raft::{LeaderCall, Shards};
 use tokio::{
-    sync::{mpsc, oneshot, watch},
+    sync::{Mutex, mpsc, oneshot, watch},
     time::timeout,
 };
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
     Action, Request, RequestError, Run, Stop, leader,
-    ledger::{self, Head, encode},
+    ledger::{self, Head},
     perform,
 };
 
-const CALL: &str = "actions.request";
+static CALL: LeaderCall<Request, Response> = LeaderCall::json("actions.request", REQUEST_TIMEOUT);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
 /// Time that shutdown waits for calls in flight.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(4);
@@ -38,6 +38,7 @@ pub struct Actions {
     pub(crate) configured: watch::Receiver<Arc<[Action]>>,
     /// Calls outlive the leadership that started them. Once this is closed, no new one starts.
     pub(crate) calls: TaskTracker,
+    pub(crate) queued: Arc<Mutex<mpsc::Receiver<Queued>>>,
     queue: mpsc::Sender<Queued>,
     stop: CancellationToken,
 }
@@ -60,17 +61,18 @@ impl Actions {
             context,
             configured,
             calls: TaskTracker::new(),
+            queued: Arc::new(Mutex::new(queued)),
             queue,
             stop: CancellationToken::new(),
         };
-        shards.register_call(CALL, service.clone(), |service, body, _| async move {
-            let request = serde_json::from_slice(&body).map_err(|error| error.to_string())?;
-            Ok(encode(&service.enqueue(request).await))
-        });
+        CALL.register(shards, service.clone(), Self::serve);
         perform::register_call(&service);
-        tokio::spawn(
-            service.stop.clone().run_until_cancelled_owned(leader::run(service.clone(), queued)),
-        );
+        tokio::spawn(shards.while_leader(
+            "actions-leader",
+            &service.stop,
+            service.clone(),
+            leader::run,
+        ));
         service
     }
 
@@ -114,23 +116,20 @@ impl Actions {
         if self.shards.rules_version() < ACTION_RULES {
             return Err(unavailable("actions are supported once every node runs this version"));
         }
-        let role = *self.shards.meta_role().borrow();
-        let Role::Follower { leader } = role else { return self.enqueue(request).await };
-        let leader = leader.ok_or_else(|| unavailable("the cluster is electing a leader"))?;
-        let response = self.shards.call_node(
-            leader,
-            CALL,
-            encode(&request),
-            (REQUEST_TIMEOUT, REQUEST_TIMEOUT),
-        );
-        serde_json::from_slice(&response.await.map_err(unavailable)?).map_err(unavailable)?
+        let response = CALL.call(&self.shards, request, |request| self.clone().serve(request));
+        response.await.map_err(unavailable)?
+    }
+
+    async fn serve(self, request: Request) -> Result<Response, String> {
+        if self.stop.is_cancelled() {
+            return Err("the leader is stopping".to_owned());
+        }
+        Ok(self.enqueue(request).await)
     }
 
     async fn enqueue(&self, request: Request) -> Response {
         let (reply, response) = oneshot::channel();
-        self.queue
-            .try_send((request, reply))
-            .map_err(|_| unavailable("the leader is busy or stopping"))?;
+        self.queue.try_send((request, reply)).map_err(|_| unavailable("the leader is busy"))?;
         let response = timeout(REQUEST_TIMEOUT, response).await.ok().and_then(Result::ok);
         response.unwrap_or_else(|| Err(unavailable("the leader did not confirm the request")))
     }

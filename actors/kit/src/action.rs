@@ -33,6 +33,11 @@ pub trait Executor: Send + Sync {
     fn inspect<'a>(&'a self, _call: &'a Call, _plan: &'a Plan) -> BoxFuture<'a, Option<String>> {
         Box::pin(std::future::ready(None))
     }
+
+    /// Returns true if the call goes to another machine, so that it has the same effect from every node.
+    fn is_remote(&self) -> bool {
+        false
+    }
 }
 
 /// The purpose of an operation, which determines its targets and whether health is verified afterwards.
@@ -131,12 +136,26 @@ pub struct Plan {
 /// The reason why a call did not succeed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum ActionError {
-    /// The request was never sent, or the target reported a failure.
+    /// The call is impossible, or the target reported a failure.
     #[error("{0}")]
     Failed(String),
     /// The request may have been performed, but no response arrived.
     #[error("{0}")]
     Unknown(String),
+    /// No connection could be opened, so another node may make the call.
+    #[error("{0}")]
+    NotSent(String),
+}
+
+impl ActionError {
+    /// Returns the error of a call that is not tried elsewhere. Version 0.3.0 cannot decode [`Self::NotSent`].
+    #[must_use]
+    pub fn into_final(self) -> Self {
+        match self {
+            Self::NotSent(reason) => Self::Failed(reason),
+            other => other,
+        }
+    }
 }
 
 /// A method of [`Executor`] as a message, so that another node or an agent can perform it.
@@ -201,7 +220,8 @@ pub fn truncated(mut result: Result<StepOutput, ActionError>) -> Result<StepOutp
     const MARK: &str = "\n[output truncated]\n";
     const HALF: usize = (MAX_OUTPUT_BYTES - MARK.len()) / 2;
     let (Ok(StepOutput::Text(text) | StepOutput::Plan(Plan { summary: text, .. }))
-    | Err(ActionError::Failed(text) | ActionError::Unknown(text))) = &mut result;
+    | Err(ActionError::Failed(text) | ActionError::Unknown(text) | ActionError::NotSent(text))) =
+        &mut result;
     if text.len() > MAX_OUTPUT_BYTES {
         let middle = text.floor_char_boundary(HALF)..text.ceil_char_boundary(text.len() - HALF);
         text.replace_range(middle, MARK);

@@ -43,6 +43,11 @@ pub trait EventSink: Send + Sync + 'static {
         true
     }
 
+    /// Returns true if each node has a destination of its own, so that no other node can publish in its place.
+    fn is_local(&self) -> bool {
+        false
+    }
+
     /// Returns the sink's subscriptions, if it supports them.
     fn subscriptions(&self) -> Option<&dyn Subscriptions> {
         None

@@ -27,6 +27,7 @@ use kit::{CheckKind, Idle, Probe, Probes, Shared};
 use model::{Miss, Owner, ResourceId, ResourceSpec, spec::Origin};
 use parking_lot::Mutex;
 use raft::Shards;
+use tokio_util::sync::CancellationToken;
 
 pub use definitions::definitions;
 
@@ -59,7 +60,12 @@ impl Operator {
 
     /// Runs the tasks that every node has, until it is dropped.
     pub async fn run(self: Arc<Self>) {
-        tokio::join!(Box::pin(self.jobs.run()), Box::pin(orphans::run(&self.clusters.shards)));
+        let shards = &self.clusters.shards;
+        let never = CancellationToken::new();
+        let jobs = tasks::supervised("operator-jobs", &*self.jobs, Jobs::run);
+        let orphans =
+            shards.while_leader("operator-orphans", &never, shards.clone(), orphans::lead);
+        tokio::join!(jobs, orphans);
     }
 
     /// Adds custom resources to a `kubernetes` source, and the Secrets of its namespace to a `Check`. Other probes are

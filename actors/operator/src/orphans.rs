@@ -3,8 +3,9 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use model::{Resource, ResourceId};
-use raft::{Consistency, KvChange, Role, Shards};
+use raft::{Consistency, KvChange, Leadership, Shards};
 use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
 use crate::{cluster::SOURCE_KIND, object::PREFIX, windows};
@@ -13,9 +14,13 @@ const INTERVAL: Duration = Duration::from_secs(5);
 /// Keeps a log entry small. The next round deletes more.
 const MAX_DELETIONS: usize = 1_000;
 
-pub(crate) async fn run(shards: &Shards) {
-    let mut role = shards.meta_role();
-    while role.wait_for(Role::is_leader).await.is_ok() {
+/// Runs for one term.
+pub(crate) async fn lead(shards: Shards, _: Leadership, ended: CancellationToken) {
+    ended.run_until_cancelled(run(&shards)).await;
+}
+
+async fn run(shards: &Shards) {
+    loop {
         let mut by_source = BTreeMap::<ResourceId, Vec<String>>::new();
         for (key, _) in shards.active_records(PREFIX) {
             if let Some(source) = key.split('/').nth(2).and_then(|id| id.parse().ok()) {

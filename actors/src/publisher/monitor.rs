@@ -1,6 +1,6 @@
 //! The health of a sink, as observed by its publishers on this node.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kit::sink::EventSink;
 use model::ShardId;
@@ -26,6 +26,8 @@ pub struct SinkMonitor {
 struct MonitorState {
     /// Shards whose publisher is unhealthy.
     shards: BTreeMap<ShardId, (SinkState, String)>,
+    /// Shards whose current session on this node has caught up or got a receipt.
+    working: BTreeSet<ShardId>,
     last_error: Option<String>,
     acknowledged: LastMinute,
 }
@@ -71,16 +73,25 @@ impl SinkMonitor {
         if state == SinkState::Ok {
             inner.shards.remove(&shard);
         } else {
+            inner.working.remove(&shard);
             inner.shards.insert(shard, (state, error));
         }
     }
 
     pub(super) fn mark_healthy(&self, shard: ShardId) {
-        self.state.lock().shards.remove(&shard);
+        let mut inner = self.state.lock();
+        inner.shards.remove(&shard);
+        inner.working.insert(shard);
+    }
+
+    pub(super) fn is_working(&self, shard: ShardId) -> bool {
+        self.state.lock().working.contains(&shard)
     }
 
     /// Drops the state of a shard that this node no longer publishes.
     pub(super) fn forget(&self, shard: ShardId) {
-        self.mark_healthy(shard);
+        let mut inner = self.state.lock();
+        inner.shards.remove(&shard);
+        inner.working.remove(&shard);
     }
 }

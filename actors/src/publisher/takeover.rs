@@ -13,7 +13,7 @@ use super::{Publisher, error::PublishError};
 
 /// Timeouts for opening a connection and for reading the sink's position. The second is long because a read from an
 /// unresponsive sink ends by itself.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 const READ_TIMEOUT: Duration = Duration::from_secs(3_600);
 
 /// A session that is ready to send.

@@ -1,5 +1,6 @@
 //! Tests of publishers on a real shard, with misbehaving sinks.
 
+mod delegated;
 mod failing;
 mod restarts;
 mod retention;

@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use model::ShardId;
 use raft::Report;
 use tokio::{
-    sync::{Notify, mpsc, oneshot},
+    sync::{Mutex, Notify, mpsc, oneshot},
     time::{Instant, sleep_until},
 };
 
@@ -50,7 +50,9 @@ impl Collector {
         let flush = Arc::<Notify>::default();
         let [urgent, batched] = [Arc::default(), Arc::clone(&flush)].map(|flush| {
             let (queue, reports) = mpsc::channel(QUEUE_CAPACITY);
-            tokio::spawn(forward(reports, flush, send.clone()));
+            let reports = Arc::new(Mutex::new(reports));
+            let run = move |send| forward(Arc::clone(&reports), Arc::clone(&flush), send);
+            tokio::spawn(tasks::supervised("check-reports", send.clone(), run));
             queue
         });
         Self { urgent, batched, flush }
@@ -70,10 +72,11 @@ impl Collector {
 
 /// Sends a batch when it is full, or at the earliest deadline of its reports.
 async fn forward(
-    mut reports: mpsc::Receiver<Queued>,
+    reports: Arc<Mutex<mpsc::Receiver<Queued>>>,
     flush: Arc<Notify>,
     send: impl Fn(Vec<PendingReport>),
 ) {
+    let mut reports = reports.lock().await;
     while let Some((first, deadline)) = reports.recv().await {
         let (mut batch, mut timer) = (vec![first], pin!(sleep_until(deadline)));
         while batch.len() < MAX_BATCH {

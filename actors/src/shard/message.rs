@@ -13,8 +13,6 @@ pub(crate) enum ShardMessage {
     Reload,
     /// The backoff of a crashed resource actor has elapsed.
     Restart(ResourceId),
-    /// The backoff of a crashed publisher has elapsed.
-    RestartPublisher(usize),
     /// Makes a resource actor crash.
     #[cfg(test)]
     Crash(ResourceId),

@@ -1,64 +1,60 @@
-//! The publishers of a shard: one actor per sink, so that a dead sink does not slow down others.
-
-use std::{sync::Arc, time::Duration};
+//! The publishers of a shard: one task per sink, so that a dead sink does not slow down others.
 
 use model::{Millis, Offset, Sequence, ShardId, ShardTime};
-use ractor::{Actor, ActorCell, ActorProcessingErr, ActorRef, SpawnErr};
 use raft::{Consistency, Shards};
-use tokio::task::JoinHandle;
-use tokio_util::sync::{CancellationToken, DropGuard};
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
 
-use super::{common::Common, message::ShardMessage};
-use crate::{publisher::Publisher, sinks::SinkHandle};
+use super::common::Common;
+use crate::publisher::Publisher;
 
-/// How long a publisher may take to commit its cursor when its term ends.
-const STOP_TIMEOUT: Duration = Duration::from_secs(3);
 /// A shard counts as new for this long after its first event. The sinks of a new cluster start well within that time.
 const NEW_SHARD_AGE: Millis = Millis::from_secs(60);
 
-/// The publisher actors, in the order of the sinks.
+/// The running publishers. Dropping this stops them in the background.
 pub(super) struct Publishers {
-    actors: Vec<ActorRef<Ended>>,
-    from_start: bool,
+    running: JoinSet<()>,
+    stop: CancellationToken,
 }
 
 impl Publishers {
-    pub(super) async fn start(
-        myself: &ActorRef<ShardMessage>,
-        common: &Common,
-        shard: ShardId,
-    ) -> Result<Self, SpawnErr> {
+    pub(super) async fn start(common: &Common, shard: ShardId) -> Self {
         // The sinks of a new shard start at its first event; a sink added later starts at the next event.
         let from_start = is_new(&common.shards, shard).await;
-        let mut actors = Vec::new();
-        for sink in common.sinks.iter() {
-            actors.push(spawn(myself, common, shard, sink, from_start).await?);
+        let stop = CancellationToken::new();
+        let mut running = JoinSet::new();
+        for publisher in common.sinks.publishers(&common.shards, shard) {
+            let publisher = Publisher { from_start, ..publisher };
+            let publish = move |stop: CancellationToken| {
+                let publisher = publisher.clone();
+                async move {
+                    // A publisher that always panics must end with its term, too.
+                    if !stop.is_cancelled() {
+                        publisher.run(stop).await;
+                    }
+                }
+            };
+            running.spawn(tasks::supervised("sink-publisher", stop.clone(), publish));
         }
-        Ok(Self { actors, from_start })
+        Self { running, stop }
     }
 
-    pub(super) fn number_of(&self, failed_actor: &ActorCell) -> Option<usize> {
-        self.actors.iter().position(|actor| actor.get_id() == failed_actor.get_id())
+    /// Makes all publishers send no more events.
+    pub(super) fn cancel(&self) {
+        self.stop.cancel();
     }
 
-    pub(super) async fn restart(
-        &mut self,
-        myself: &ActorRef<ShardMessage>,
-        common: &Common,
-        shard: ShardId,
-        number: usize,
-    ) -> Result<(), SpawnErr> {
-        if let (Some(actor), Some(sink)) = (self.actors.get_mut(number), common.sinks.get(number)) {
-            *actor = spawn(myself, common, shard, sink, self.from_start).await?;
-        }
-        Ok(())
+    /// Stops all publishers and waits until their cursors are committed, which [`Publisher::run`] limits.
+    pub(super) async fn stop(&mut self) {
+        self.cancel();
+        while self.running.join_next().await.is_some() {}
     }
+}
 
-    /// Stops all publishers and waits until their cursors are committed.
-    pub(super) async fn stop(&self) {
-        let stopping =
-            self.actors.iter().map(|actor| actor.stop_and_wait(None, Some(STOP_TIMEOUT)));
-        futures_util::future::join_all(stopping).await;
+impl Drop for Publishers {
+    fn drop(&mut self) {
+        self.cancel();
+        self.running.detach_all();
     }
 }
 
@@ -82,85 +78,12 @@ async fn first_event_time(shards: &Shards, shard: ShardId) -> Option<ShardTime> 
     (record.event.offset == Offset(1)).then_some(record.at)
 }
 
-async fn spawn(
-    myself: &ActorRef<ShardMessage>,
-    common: &Common,
-    shard: ShardId,
-    handle: &SinkHandle,
-    from_start: bool,
-) -> Result<ActorRef<Ended>, SpawnErr> {
-    let publisher = Publisher {
-        shards: common.shards.clone(),
-        shard,
-        sink: Arc::clone(&handle.sink),
-        monitor: Arc::clone(&handle.monitor),
-        metrics: common.sinks.metrics().clone(),
-        from_start,
-    };
-    let spawned = Actor::spawn_linked(None, PublisherActor, publisher, myself.get_cell()).await?;
-    Ok(spawned.0)
-}
-
-/// The publisher's task has ended, which is expected only on a stop.
-struct Ended;
-
-struct PublisherActor;
-
-struct Running {
-    stop: CancellationToken,
-    /// Cancels the task if the actor is killed without `post_stop`, as when its supervisor fails.
-    _stopped: DropGuard,
-    task: Option<JoinHandle<()>>,
-}
-
-impl Actor for PublisherActor {
-    type Msg = Ended;
-    type State = Running;
-    type Arguments = Publisher;
-
-    async fn pre_start(
-        &self,
-        myself: ActorRef<Ended>,
-        publisher: Publisher,
-    ) -> Result<Running, ActorProcessingErr> {
-        let stop = CancellationToken::new();
-        let (stopped, watched) = (stop.clone(), stop.clone());
-        let publishing = tokio::spawn(publisher.run(stopped));
-        let task = tokio::spawn(async move {
-            let _ = publishing.await;
-            if !watched.is_cancelled() {
-                let _ = myself.cast(Ended);
-            }
-        });
-        let _stopped = stop.clone().drop_guard();
-        Ok(Running { stop, _stopped, task: Some(task) })
-    }
-
-    async fn handle(
-        &self,
-        _myself: ActorRef<Ended>,
-        _ended: Ended,
-        _state: &mut Running,
-    ) -> Result<(), ActorProcessingErr> {
-        Err("the publisher has crashed".into())
-    }
-
-    async fn post_stop(
-        &self,
-        _myself: ActorRef<Ended>,
-        state: &mut Running,
-    ) -> Result<(), ActorProcessingErr> {
-        state.stop.cancel();
-        if let Some(task) = state.task.take() {
-            let _ = task.await;
-        }
-        Ok(())
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use std::sync::atomic::{AtomicU64, Ordering};
+    use std::sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    };
 
     use model::{Owner, WallTime};
     use raft::{Clock, Command, Options, Precondition, Registration, SystemClock};

@@ -46,7 +46,7 @@ impl Hub {
             return deliver(self.clone(), routed, Instant::now() + limit).await;
         }
         let _permit =
-            self.paths.reserve_call(node).ok_or_else(|| not_sent(agent, RequestError::Busy))?;
+            self.permits.reserve_call(node).ok_or_else(|| not_sent(agent, RequestError::Busy))?;
         calls::call(self, node, CALL, &routed, limit).await.unwrap_or_else(|| Err(lost(agent)))
     }
 }
@@ -96,7 +96,9 @@ fn sanitize(result: StepResult) -> StepResult {
     match &mut result {
         Ok(StepOutput::Plan(plan)) => plan.summary = plan.summary.replace(char::is_control, " "),
         Ok(StepOutput::Text(text))
-        | Err(ActionError::Failed(text) | ActionError::Unknown(text)) => {
+        | Err(
+            ActionError::Failed(text) | ActionError::Unknown(text) | ActionError::NotSent(text),
+        ) => {
             text.retain(|c| !c.is_control() || matches!(c, '\n' | '\t'));
         }
     }

@@ -28,6 +28,10 @@ const PAUSE: Duration = Duration::from_millis(100);
 pub(crate) async fn follow(hub: Hub, shard: ShardId) {
     let end = || hub.shards.cursor().shards.get(&shard).copied().unwrap_or_default();
     let (mut applied, mut position) = (hub.shards.applied(shard), end());
+    let reassign_all =
+        || hub.all_sessions().iter().for_each(|session| session.reassign.notify_one());
+    // A restart of this task skips changes.
+    reassign_all();
     loop {
         applied.borrow_and_update();
         if let Ok(page) = hub.shards.declarations(shard, position, PAGE_SIZE) {
@@ -40,7 +44,7 @@ pub(crate) async fn follow(hub: Hub, shard: ShardId) {
         } else {
             // A snapshot has replaced the changes, so any resource may differ.
             position = end();
-            hub.all_sessions().iter().for_each(|session| session.reassign.notify_one());
+            reassign_all();
         }
         sleep(PAUSE).await;
         if applied.changed().await.is_err() {

@@ -79,10 +79,14 @@ impl Drop for Pending<'_> {
 
 /// Returns the cluster's time and the addresses of its nodes.
 pub(crate) fn welcome(hub: &Hub) -> FromNode {
+    FromNode::Welcome { now: hub.shards.now(), servers: servers(hub) }
+}
+
+/// Returns the API addresses of the active nodes.
+pub(crate) fn servers(hub: &Hub) -> Vec<String> {
     let nodes = hub.shards.nodes().into_iter();
     let active = nodes.filter(|(_, node)| node.standing == NodeStanding::Active);
-    let servers = active.map(|(_, node)| node.facts.api).filter(|api| !api.is_empty()).collect();
-    FromNode::Welcome { now: hub.shards.now(), servers }
+    active.map(|(_, node)| node.facts.api).filter(|api| !api.is_empty()).collect()
 }
 
 pub(crate) async fn serve(hub: &Hub, stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static) {
@@ -239,7 +243,7 @@ async fn challenge(hub: &Hub, node: NodeId, hello: &Hello) -> bool {
         return defend(hub.clone(), newcomer).await;
     }
     // Without a permit, `resolve_duplicate` repeats the challenge later.
-    let Some(_permit) = hub.paths.reserve_call(node) else { return false };
+    let Some(_permit) = hub.permits.reserve_call(node) else { return false };
     let limit = CHALLENGE_TIMEOUT + Duration::from_secs(1);
     calls::call(hub, node, CHALLENGE_CALL, &newcomer, limit).await.unwrap_or(false)
 }

@@ -22,7 +22,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     Ingester, Registry, actions, assignments,
-    calls::{self, Paths},
+    calls::{self, Permits},
     directory::{Connection, Directory, Presence},
     handshake::{self, PendingHandshakes},
     liveness::{AgentCheck, LivenessProbe},
@@ -48,7 +48,7 @@ pub struct State {
     pub(crate) metrics: Metrics,
     pub(crate) handshakes: PendingHandshakes,
     pub(crate) authentications: Semaphore,
-    pub(crate) paths: Paths,
+    pub(crate) permits: Permits,
     pub(crate) stopping: CancellationToken,
     /// The agent that each resource was last sent to.
     pub(crate) assigned: Mutex<HashMap<ResourceId, String>>,
@@ -77,7 +77,7 @@ impl Hub {
             metrics,
             handshakes: PendingHandshakes::default(),
             authentications: Semaphore::new(handshake::MAX_AUTHENTICATIONS),
-            paths: Paths::default(),
+            permits: Permits::default(),
             stopping: CancellationToken::new(),
             assigned: Mutex::default(),
             sessions: Mutex::default(),
@@ -90,9 +90,10 @@ impl Hub {
         actions::register_call(&hub);
         handshake::register_call(&hub);
         for shard in shards.shard_ids() {
-            hub.spawn(assignments::follow(hub.clone(), shard));
+            let follow = move |hub| assignments::follow(hub, shard);
+            tasks::spawn_supervised("agents-assignments", &hub.stopping, hub.clone(), follow);
         }
-        hub.spawn(hub.clone().sweep());
+        tasks::spawn_supervised("agents-sweep", &hub.stopping, hub.clone(), Self::sweep);
         hub
     }
 
@@ -178,13 +179,19 @@ impl Hub {
     async fn sweep(self) {
         let (mut followers, mut followed) = (JoinSet::new(), Vec::new());
         let mut verified = None;
+        let mut announced = Vec::new();
         loop {
             // Older nodes do not know the call, and cannot have agents.
             if self.shards.rules_version() >= AGENT_RULES {
                 for node in peers::members(&self) {
                     if !followed.contains(&node) {
                         followed.push(node);
-                        followers.spawn(peers::follow(self.clone(), node));
+                        let follow = move |hub| peers::follow(hub, node);
+                        followers.spawn(tasks::supervised(
+                            "agents-directory",
+                            self.clone(),
+                            follow,
+                        ));
                     }
                 }
             }
@@ -196,7 +203,21 @@ impl Hub {
             let version = Some(self.shards.kv_version());
             let must_verify = std::mem::replace(&mut verified, version) != version;
             self.review_sessions(must_verify);
+            self.announce_servers(&mut announced);
             raft::next_poll(SWEEP_INTERVAL).await;
+        }
+    }
+
+    /// Sends the nodes' addresses to the connected agents if they have changed, as when a single node has grown.
+    fn announce_servers(&self, announced: &mut Vec<String>) {
+        let servers = handshake::servers(self);
+        if servers == *announced {
+            return;
+        }
+        *announced = servers;
+        for session in self.all_sessions() {
+            let welcome = handshake::welcome(self);
+            self.spawn(async move { session.send(welcome).await });
         }
     }
 

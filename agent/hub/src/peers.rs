@@ -9,7 +9,6 @@ use std::{
 };
 
 use model::NodeId;
-use raft::NodeStanding;
 use serde::{Deserialize, Serialize};
 use tokio::{
     sync::watch,
@@ -96,33 +95,29 @@ fn complete_page(hub: &Hub) -> Page {
 
 /// Returns the other members of the cluster.
 pub(crate) fn members(hub: &Hub) -> Vec<NodeId> {
-    let nodes = hub.shards.nodes().into_iter();
-    let members = nodes.filter(|(_, node)| node.standing != NodeStanding::Removed);
-    members.map(|(id, _)| id).filter(|id| *id != hub.shards.node_id()).collect()
+    hub.shards.peers().into_iter().map(|(id, _)| id).collect()
 }
 
-/// Copies a node's connections to the directory, until the node is removed. A node that has lost only its link to this
-/// one retains its agents, so the polls also find the path for all other calls.
+/// Copies a node's connections to the directory, until the node is removed.
 pub(crate) async fn follow(hub: Hub, node: NodeId) {
     let mut cursor = None;
+    // The directory may still have the connections from before a restart of this task.
+    let mut is_lost = false;
     loop {
         if let Some(page) = calls::call::<Page>(&hub, node, CALL, &cursor, POLL_TIMEOUT).await {
             cursor = Some(page.cursor);
+            is_lost = false;
             apply(&hub, node, page);
-            if hub.paths.relay(node).is_some() && hub.shards.is_reachable(node).await {
-                hub.paths.use_direct_link(node);
-            }
             sleep(POLL_PAUSE).await;
             continue;
         }
-        if cursor.take().is_some() {
+        cursor = None;
+        if !std::mem::replace(&mut is_lost, true) {
             hub.directory.lock().lose_node(node, Instant::now());
         }
-        let members = members(&hub);
-        if !members.contains(&node) {
-            return hub.paths.use_direct_link(node);
+        if !members(&hub).contains(&node) {
+            return;
         }
-        hub.paths.rotate(node, &members);
         sleep(RETRY_DELAY).await;
     }
 }

@@ -50,7 +50,7 @@ pub(crate) fn holder(hub: &Hub, agent: &str) -> Option<NodeId> {
 pub(crate) fn reserve_long_poll(hub: &Hub, agent: &str) -> Option<LongPoll> {
     let permit = match holder(hub, agent)? {
         node if node == hub.shards.node_id() => None,
-        node => Some(hub.paths.reserve_long_poll(node)?),
+        node => Some(hub.permits.reserve_long_poll(node)?),
     };
     Some(LongPoll { _permit: permit })
 }
@@ -69,7 +69,7 @@ pub(crate) async fn request(
     if node == hub.shards.node_id() {
         return deliver(hub.clone(), routed, deadline).await;
     }
-    let _permit = hub.paths.reserve_call(node).ok_or(RequestError::Busy)?;
+    let _permit = hub.permits.reserve_call(node).ok_or(RequestError::Busy)?;
     let response = calls::call(hub, node, CALL, &routed, deadline - Instant::now()).await;
     response.unwrap_or(Err(RequestError::Timeout))
 }

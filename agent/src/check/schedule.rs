@@ -15,6 +15,7 @@ const FIRST_REQUEST: Duration = Duration::from_secs(10);
 const MIN_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The expected time of the next request.
+#[derive(Clone)]
 pub(super) struct Schedule {
     interval: Duration,
     grace: Duration,

@@ -3,7 +3,7 @@
 //! Invariant: it does not hold the lock during I/O.
 
 use std::{
-    path::PathBuf,
+    path::Path,
     time::{Duration, Instant},
 };
 
@@ -23,15 +23,32 @@ struct Job {
 }
 
 /// Runs until the outbox closes. A failed disk is retried at the interval `spill_after`.
-pub(super) fn run(shared: &Shared, directory: PathBuf, max_bytes: u64, spill_after: Duration) {
+pub(super) fn supervise(
+    shared: &Shared,
+    directory: &Path,
+    mut max_bytes: u64,
+    spill_after: Duration,
+) {
+    tasks::supervised_blocking("agent-spool", || {
+        run(shared, directory, &mut max_bytes, spill_after);
+    });
+}
+
+fn run(shared: &Shared, directory: &Path, max_bytes: &mut u64, spill_after: Duration) {
+    // A position from before a panic may mean something else in the reopened spool. Its records are uploaded again.
+    shared.update(|state| {
+        state.backlog = Backlog::Idle;
+        state.acknowledged = None;
+    });
     shared.state.lock().busy_since = Some(Instant::now());
-    let mut spool = Spool::open(directory, max_bytes);
+    let mut spool = Spool::open(directory.to_owned(), *max_bytes);
     publish(shared, &spool, None);
     let mut retry_at = None;
     loop {
         retry_at = spool.has_failed().then(|| retry_at.unwrap_or(Instant::now() + spill_after));
         let job = next_job(shared, &spool, spill_after, retry_at);
         retry_at = retry_at.filter(|_| !job.is_retry);
+        *max_bytes = job.max_bytes.unwrap_or(*max_bytes);
         let batch = job.run(&mut spool);
         publish(shared, &spool, batch);
         if job.is_last {

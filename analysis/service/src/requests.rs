@@ -5,8 +5,9 @@ use std::{sync::Arc, time::Duration};
 use analysis::{DAY, scorecard};
 use history::was_selected;
 use model::{ResourceId, WallTime, selector::Selector};
-use raft::Role;
+use raft::LeaderCall;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde_json::Value;
 use series::Labels;
 
 use crate::{
@@ -21,7 +22,7 @@ use crate::{
     worker::Report,
 };
 
-const CALL: &str = "analysis";
+static CALL: LeaderCall<Request, Value> = LeaderCall::json("analysis", CALL_TIMEOUT);
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Selects results.
@@ -95,33 +96,20 @@ impl Analyzer {
     }
 
     async fn request<T: DeserializeOwned>(&self, request: Request) -> Result<T, Unavailable> {
-        let shards = &self.0.shards;
-        let role = *shards.meta_role().borrow();
-        let response = match role {
-            Role::Follower { leader: Some(node) } if node != shards.node_id() => {
-                let body = serde_json::to_vec(&request).unwrap_or_default();
-                let response =
-                    shards.call_node(node, CALL, body, (CALL_TIMEOUT, CALL_TIMEOUT)).await;
-                response.map_err(|reason| format!("the leader returned no analysis: {reason}"))
-            }
-            Role::Follower { leader: None } => Err(
-                "the analysis runs on the leader of `meta`, and there is none; retry the request"
-                    .to_owned(),
-            ),
-            _ => serve(Arc::clone(&self.0), request).await,
-        };
-        serde_json::from_slice(&response.map_err(Unavailable)?)
+        let local = |request| serve(Arc::clone(&self.0), request);
+        let response = CALL.call(&self.0.shards, request, local).await;
+        let response =
+            response.map_err(|error| Unavailable(format!("no analysis is available: {error}")))?;
+        serde_json::from_value(response)
             .map_err(|error| Unavailable(format!("the leader's response cannot be read: {error}")))
     }
 }
 
 pub(crate) fn register_call(shared: &Arc<Shared>) {
-    shared.shards.register_call(CALL, Arc::clone(shared), |shared, body, _| async move {
-        serve(shared, serde_json::from_slice(&body).map_err(|error| error.to_string())?).await
-    });
+    CALL.register(&shared.shards, Arc::clone(shared), serve);
 }
 
-async fn serve(shared: Arc<Shared>, request: Request) -> Result<Vec<u8>, String> {
+async fn serve(shared: Arc<Shared>, request: Request) -> Result<Value, String> {
     if !shared.settings().is_enabled {
         return Err("the analysis is disabled; set `analysis.enabled: true`".to_owned());
     }
@@ -129,13 +117,17 @@ async fn serve(shared: Arc<Shared>, request: Request) -> Result<Vec<u8>, String>
     let response = tokio::task::spawn_blocking(move || {
         let (_permit, report) = (permit, Arc::clone(&shared.report.lock()));
         match request {
-            Request::Forecasts(filter) => serde_json::to_vec(&forecasts(&shared, &report, &filter)),
-            Request::Anomalies(filter) => serde_json::to_vec(&anomalies(&shared, &report, &filter)),
+            Request::Forecasts(filter) => {
+                serde_json::to_value(forecasts(&shared, &report, &filter))
+            }
+            Request::Anomalies(filter) => {
+                serde_json::to_value(anomalies(&shared, &report, &filter))
+            }
             Request::Scorecard(incidents) => {
-                serde_json::to_vec(&score(&shared, &report, &incidents))
+                serde_json::to_value(score(&shared, &report, &incidents))
             }
             Request::Recommendations => {
-                serde_json::to_vec(&Arc::clone(&shared.recommendations.lock()))
+                serde_json::to_value(Arc::clone(&shared.recommendations.lock()))
             }
         }
     });

@@ -2,14 +2,12 @@
 
 use std::{
     io,
-    panic::{AssertUnwindSafe, catch_unwind},
     sync::Arc,
     thread::{self, JoinHandle},
     time::{Duration, Instant},
 };
 
 use model::{Resource, WallTime};
-use tracing::error;
 
 use crate::{
     Recommendations, Shared,
@@ -27,28 +25,24 @@ const STANDBY_TIMEOUT: Duration = Duration::from_secs(900);
 /// The pause between scans, as a multiple of a scan's CPU time.
 const SCAN_PAUSE_FACTOR: u32 = 200;
 const MAX_SCAN_PAUSE: Duration = Duration::from_secs(6 * 3_600);
-const CRASH_DELAY: Duration = Duration::from_secs(300);
 const HISTORY_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(crate) fn spawn(shared: &Arc<Shared>) -> io::Result<Vec<JoinHandle<()>>> {
-    let spawn = |run: fn(&Shared)| {
+    let spawn = |name: &'static str, run: fn(&Shared)| {
         let shared = Arc::clone(shared);
         let builder = thread::Builder::new().name("analysis".to_owned());
-        builder.stack_size(promql::STACK_SIZE).spawn(move || supervise(&shared, run))
+        builder.stack_size(promql::STACK_SIZE).spawn(move || supervise(name, &shared, run))
     };
-    Ok(vec![spawn(update_models)?, spawn(scan)?])
+    Ok(vec![spawn("analysis-models", update_models)?, spawn("analysis-scan", scan)?])
 }
 
-fn supervise(shared: &Shared, run: fn(&Shared)) {
+fn supervise(name: &'static str, shared: &Shared, run: fn(&Shared)) {
     // On Linux this affects only the calling thread.
     if cfg!(target_os = "linux") {
         let _ = rustix::process::nice(NICENESS);
     }
     series::decode_on_this_thread();
-    while catch_unwind(AssertUnwindSafe(|| run(shared))).is_err() {
-        error!("the analysis crashed, and restarts in 5 minutes; checks and alerts continue");
-        shared.budget.sleep(CRASH_DELAY);
-    }
+    tasks::supervised_blocking(name, || run(shared));
 }
 
 fn update_models(shared: &Shared) {

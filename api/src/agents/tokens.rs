@@ -107,6 +107,10 @@ fn server_url(api: &ApiState) -> Option<String> {
     if let Some(external) = api.hooks().hosts.external() {
         return Some(format!("{}{}", external.origin, external.prefix));
     }
+    if api.hooks().hosts.listens_everywhere {
+        // The announced address may be internal to the cluster.
+        return None;
+    }
     let (_, own) =
         api.shards().nodes().into_iter().find(|(id, _)| *id == api.shards().node_id())?;
     Some(own.facts.api).filter(|url| !url.is_empty())

@@ -137,7 +137,7 @@ fn version(text: &str) -> Result<String, String> {
         .ok_or_else(|| "expected a receiver's `version`, or `none`".to_owned())
 }
 
-/// Sends a test message from this node through each integration of a receiver, and waits for the outcomes.
+/// Sends a test message through each integration of a receiver, and waits for the outcomes.
 #[utoipa::path(
     post, path = "/api/v1/receivers/{name}/test", tag = "alerts", operation_id = "testReceiver",
     params(("name" = String, Path, description = "A receiver, or a schedule to test the receiver on call", pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,200}$")),

@@ -17,15 +17,16 @@ const MAX_CHANGE_AGE: Millis = Millis::from_secs(60);
 
 /// Logs health transitions until `stop` is cancelled.
 pub(super) async fn transitions(shards: Shards, stop: CancellationToken) {
-    let cursor = shards.cursor();
     let followed = shards.shard_ids().map(|shard| {
-        let position = cursor.shards.get(&shard).copied().unwrap_or_default();
-        stop.run_until_cancelled(follow(&shards, shard, position))
+        let following =
+            tasks::supervised("health-log", &shards, move |shards| follow(shards, shard));
+        stop.run_until_cancelled(following)
     });
     join_all(followed).await;
 }
 
-async fn follow(shards: &Shards, shard: ShardId, mut position: model::cursor::Position) {
+async fn follow(shards: &Shards, shard: ShardId) {
+    let mut position = shards.cursor().shards.get(&shard).copied().unwrap_or_default();
     let mut applied = shards.applied(shard);
     let mut limiter = LogRateLimiter { second: Instant::now(), lines: 0, suppressed: 0 };
     loop {

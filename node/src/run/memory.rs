@@ -56,12 +56,14 @@ impl Memory {
             (Arc::new(MemoryState { limit, ..MemoryState::default() }), CancellationToken::new());
         let (watched, stopped) = (Arc::clone(&state), stop.clone());
         let spawned = thread::Builder::new().name("memory".to_owned()).spawn(move || {
-            while !stopped.is_cancelled() {
-                if let Some(resident) = resident() {
-                    watched.update(resident);
+            tasks::supervised_blocking("memory-monitor", || {
+                while !stopped.is_cancelled() {
+                    if let Some(resident) = resident() {
+                        watched.update(resident);
+                    }
+                    thread::sleep(POLL_INTERVAL);
                 }
-                thread::sleep(POLL_INTERVAL);
-            }
+            });
         });
         if let Err(error) = spawned {
             warn!(%error, "cannot start the memory monitor");

@@ -17,7 +17,8 @@ pub(super) fn hosts(config: &Config) -> Hosts {
     let configured = addresses.filter_map(|address| Some(address.rsplit_once(':')?.0.to_owned()));
     let known = configured.chain([config.node.name.clone()]).chain(own);
     let known = known.filter_map(|name| name.parse::<HostName>().ok());
-    let hosts = Hosts::new(known.chain(config.listen.hosts.iter().cloned()));
+    let mut hosts = Hosts::new(known.chain(config.listen.hosts.iter().cloned()));
+    hosts.listens_everywhere = config.listen.http.ip().is_unspecified();
     hosts.set_external_url(config.alerts.explicit_external_url.as_ref());
     hosts
 }

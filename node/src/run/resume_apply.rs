@@ -15,11 +15,15 @@ const POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Polls for an interrupted apply until `stop` is cancelled.
 pub(super) async fn finish(shards: Shards, reloader: Arc<Reloader>, stop: CancellationToken) {
+    tasks::supervised("config-resume", (), |()| poll(&shards, &reloader, &stop)).await;
+}
+
+async fn poll(shards: &Shards, reloader: &Reloader, stop: &CancellationToken) {
     let mut was_incomplete = false;
     while stop.run_until_cancelled(sleep(POLL_INTERVAL)).await.is_some() {
         let is_incomplete = shards.has_unfinished_config();
         if is_incomplete && was_incomplete {
-            match reapply(&shards, &reloader).await {
+            match reapply(shards, reloader).await {
                 Ok(version) => info!(version, "every shard has the configuration now"),
                 Err(error) => {
                     warn!("some shards do not have the configuration yet; retrying: {error}");

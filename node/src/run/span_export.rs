@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use prometheus_client::{metrics::counter::Counter, registry::Registry};
 use tokio::{
-    sync::mpsc,
+    sync::{Mutex, mpsc},
     time::{Instant, timeout},
 };
 use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
@@ -57,7 +57,7 @@ impl SpanExport {
         Tracer { sample_ratio: settings.sample_ratio, queue, dropped }.install();
         let collector = Collector::new(settings.collector.clone(), config, stop.clone());
         let exporter = Exporter { collector, metrics: metrics.clone(), warned_at: None };
-        let task = AbortOnDropHandle::new(tokio::spawn(exporter.run(spans, stop.clone())));
+        let task = AbortOnDropHandle::new(tokio::spawn(exporter.supervise(spans, stop.clone())));
         Some(Self { stop, task })
     }
 
@@ -77,13 +77,20 @@ struct Exporter {
 }
 
 impl Exporter {
-    async fn run(mut self, mut queue: mpsc::Receiver<SpanData>, stop: CancellationToken) {
+    async fn supervise(self, queue: mpsc::Receiver<SpanData>, stop: CancellationToken) {
+        let exporter = Mutex::new(self);
+        let queue = Mutex::new(queue);
+        let run = |()| async { exporter.lock().await.run(&mut *queue.lock().await, &stop).await };
+        tasks::supervised("traces-export", (), run).await;
+    }
+
+    async fn run(&mut self, queue: &mut mpsc::Receiver<SpanData>, stop: &CancellationToken) {
         while !(queue.is_closed() && queue.is_empty()) {
             let mut batch = Vec::new();
-            let filling = stop.run_until_cancelled(fill(&mut batch, &mut queue));
+            let filling = stop.run_until_cancelled(fill(&mut batch, queue));
             if timeout(BATCH_DELAY, filling).await == Ok(None) {
                 queue.close();
-                fill(&mut batch, &mut queue).await;
+                fill(&mut batch, queue).await;
             }
             if !batch.is_empty() {
                 self.export(batch).await;

@@ -7,7 +7,7 @@ use net::PeerMetrics;
 use prometheus_client::{
     collector::Collector,
     encoding::{DescriptorEncoder, EncodeMetric},
-    metrics::{counter::ConstCounter, gauge::Gauge, info::Info},
+    metrics::{MetricType, counter::ConstCounter, gauge::Gauge, info::Info},
     registry::{Registry, Unit},
 };
 use raft::Shards;
@@ -63,6 +63,7 @@ impl NodeMetrics {
         registry.register_collector(Box::new(history.clone()));
         registry.register_collector(Box::new(pager.clone()));
         registry.register_collector(Box::new(analyzer.clone()));
+        registry.register_collector(Box::new(TaskRestarts));
         registry.register_collector(Box::new(Process));
         Arc::new(registry)
     }
@@ -121,6 +122,26 @@ impl Collector for Guards {
             show("bellwether_memory_limit_bytes", help, number(limit))?;
             let help = "1 if list and watch requests are rejected because memory is low";
             show("bellwether_memory_shedding", help, i64::from(shedding))?;
+        }
+        Ok(())
+    }
+}
+
+/// The restarts of each supervised task that has started.
+#[derive(Debug)]
+struct TaskRestarts;
+
+impl Collector for TaskRestarts {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), std::fmt::Error> {
+        let help = "Restarts of a background task after a panic";
+        let mut family = encoder.encode_descriptor(
+            "bellwether_task_restarts",
+            help,
+            None,
+            MetricType::Counter,
+        )?;
+        for (task, count) in tasks::restarts() {
+            ConstCounter::new(count).encode(family.encode_family(&[("task", task)])?)?;
         }
         Ok(())
     }

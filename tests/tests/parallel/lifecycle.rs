@@ -2,6 +2,7 @@
 
 use std::{
     fs,
+    net::Ipv4Addr,
     os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
     process::{Command, Output},
@@ -12,6 +13,7 @@ use anyhow::{Context, Result, ensure};
 use bellwether_tests::{
     Config, Node, binary, eventually,
     oracle::{self, EventFile},
+    receiver::{Receiver, Reply},
     targets::{Protocol, Targets},
 };
 use rustix::process::Signal;
@@ -83,6 +85,59 @@ async fn a_reload_is_atomic() -> Result<()> {
     node.signal(Signal::HUP)?;
     declared(&node, &["service:a"]).await?;
     reload_is(&node, 1.0).await
+}
+
+/// Only a development build injects panics.
+#[cfg(debug_assertions)]
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_still_monitors_after_a_panic_in_each_task() -> Result<()> {
+    let timeout = WAIT_TIMEOUT * 4;
+    let targets = Targets::start(Protocol::Http, 1).await?;
+    let pager = Receiver::listen(Ipv4Addr::LOCALHOST.into(), |_| Reply::of(200, ""))?;
+    let alerts = json!({
+        "route": {"receiver": "ops", "group_by": ["..."], "group_wait": "500ms"},
+        "receivers": [{"name": "ops", "webhook_configs": [{"url": format!("{}/ops", pager.url)}]}],
+    });
+    let config =
+        Config::new().shards(1).timing("500ms", "400ms").extra(&format!("alerts: {alerts}"));
+    let mut node = Node::prepare(&config)?;
+    node.launcher().set("INJECT_BELLWETHER_TASK_PANICS", "1");
+    node.launch().await?;
+    let client = node.client();
+    eventually("each task has restarted", timeout, async || {
+        let metrics = client.get("/metrics").await?.text;
+        ensure!(metrics.contains("task=\"shard-changes\""), "the shard has not started");
+        for line in
+            metrics.lines().filter(|line| line.starts_with("bellwether_task_restarts_total"))
+        {
+            ensure!(!line.ends_with(" 0"), "{line}");
+        }
+        Ok(())
+    })
+    .await?;
+
+    let declaration = json!({"type": "ENDPOINT", "name": "shop", "check": targets.check(0)});
+    client.put("endpoint:shop", &declaration, "shop").await?.success()?;
+    eventually("a check's sample is stored", timeout, async || {
+        let found = client.get("/api/v1/query?query=bellwether_resource_duration_ms").await?.text;
+        ensure!(found.contains("endpoint:shop"), "{found}");
+        Ok(())
+    })
+    .await?;
+    targets.target(0).set_up(false);
+    eventually("the outage is published and paged", timeout, async || {
+        let events = EventFile::read(&node.events_file())?;
+        ensure!(events.of("endpoint:shop").iter().any(|event| event.status == "CRITICAL"));
+        ensure!(
+            pager
+                .calls("/ops")
+                .iter()
+                .any(|call| call.body["commonLabels"]["resource_id"] == "endpoint:shop")
+        );
+        Ok(())
+    })
+    .await?;
+    oracle::none("the event file", &EventFile::read(&node.events_file())?.violations())
 }
 
 async fn declared(node: &Node, wanted: &[&str]) -> Result<()> {

@@ -25,7 +25,7 @@ impl Ledger {
         let run = self.edit(id);
         match result {
             Ok(StepOutput::Text(output)) => self.took_effect(id, output, inputs),
-            Err(ActionError::Failed(error)) => {
+            Err(ActionError::Failed(error) | ActionError::NotSent(error)) => {
                 run.output.clone_from(&error);
                 self.finish(id, State::Failed, &error, inputs);
             }

@@ -23,7 +23,11 @@ impl Ledger {
         match result {
             Ok(StepOutput::Plan(plan)) => self.edit(id).plan = Some(plan),
             Ok(StepOutput::Text(error))
-            | Err(ActionError::Failed(error) | ActionError::Unknown(error)) => {
+            | Err(
+                ActionError::Failed(error)
+                | ActionError::Unknown(error)
+                | ActionError::NotSent(error),
+            ) => {
                 return self.finish(
                     id,
                     State::Failed,

@@ -146,6 +146,11 @@ impl Executor for Webhook {
             self.conclude(response).await
         })
     }
+
+    fn is_remote(&self) -> bool {
+        url::Url::parse(&self.url)
+            .is_ok_and(|url| !url.host_str().is_none_or(client::is_node_local))
+    }
 }
 
 impl Webhook {
@@ -156,7 +161,8 @@ impl Webhook {
     fn classify(&self, error: reqwest::Error) -> ActionError {
         let (request, kind, cause) = (self.summary(), ErrorKind::of(&error), describe(error));
         match kind {
-            ErrorKind::InvalidRequest | ErrorKind::Connect => {
+            ErrorKind::Connect => ActionError::NotSent(format!("{request} was not sent: {cause}")),
+            ErrorKind::InvalidRequest => {
                 ActionError::Failed(format!("{request} was not sent: {cause}"))
             }
             ErrorKind::Timeout | ErrorKind::Interrupted => {

@@ -15,8 +15,8 @@ use tokio::task::spawn_blocking;
 
 use super::Webhook;
 
-/// Shorter than an action's default timeout, so that an unreachable server is a failure and not an unknown outcome.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+const MIN_CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+const MAX_CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_FILE_BYTES: u64 = 1 << 20;
 
 impl Webhook {
@@ -30,7 +30,7 @@ impl Webhook {
         let Call { id, cluster, action, run, requested_by, target, alert, .. } = call;
         let body = json!({"cluster": cluster, "action": action, "run": run, "requested_by": requested_by, "target": target, "alert": alert});
         let (body, now) = (body.to_string(), jiff::Timestamp::now().as_second());
-        let mut request = (self.client().await?.post(&self.url))
+        let mut request = (self.client(call).await?.post(&self.url))
             .header("content-type", "application/json")
             .header("idempotency-key", id)
             .header("webhook-id", id)
@@ -57,10 +57,10 @@ impl Webhook {
     }
 
     /// A new HTTP/1 connection rules out the library's own retries, of pooled connections and refused streams.
-    async fn client(&self) -> Result<Client, String> {
+    async fn client(&self, call: &Call) -> Result<Client, String> {
         let mut builder = Builder {
             timeout: None,
-            connect_timeout: Some(CONNECT_TIMEOUT),
+            connect_timeout: Some(connect_timeout(call)),
             http1_only: true,
             ..Builder::default()
         };
@@ -76,6 +76,12 @@ impl Webhook {
             .map_err(|panic| panic.to_string())?
             .map_err(describe)
     }
+}
+
+/// Ends well before the call's timeout, so that an unreachable server is no unknown outcome, and other nodes can try.
+fn connect_timeout(call: &Call) -> Duration {
+    let share = call.timeout.map_or(MAX_CONNECT_TIMEOUT, |timeout| timeout.as_duration() / 3);
+    share.clamp(MIN_CONNECT_TIMEOUT, MAX_CONNECT_TIMEOUT)
 }
 
 async fn read(file: &str) -> Result<String, String> {

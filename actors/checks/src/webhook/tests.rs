@@ -85,8 +85,9 @@ async fn a_refused_connection_an_empty_secret_and_a_changed_url_fail() {
     let (url, call) = (format!("http://{}/k3y", closed.local_addr().unwrap()), Call::default());
     let at = |path| Webhook::deserialize(json!({"url": format!("{url}/{path}")})).unwrap();
     let plan = at("restart").prepare(&call).await.unwrap();
+    let refused = run(&json!({"url": url})).await;
+    assert!(matches!(refused, Err(ActionError::NotSent(_))), "{refused:?}");
     for (result, reason) in [
-        (run(&json!({"url": url})).await, "was not sent"),
         (run(&json!({"url": url, "secret_file": empty.path()})).await, "is empty"),
         (at("delete").execute(&call, &plan).await, "has changed"),
     ] {
@@ -95,6 +96,13 @@ async fn a_refused_connection_an_empty_secret_and_a_changed_url_fail() {
             "{result:?}"
         );
     }
+}
+
+#[test]
+fn a_webhook_on_this_machine_is_not_called_from_another() {
+    let is_remote = |url| Webhook::deserialize(json!({"url": url})).unwrap().is_remote();
+    assert!(["https://ops.example", "http://192.0.2.1"].into_iter().all(is_remote));
+    assert!(!["http://localhost:1", "http://127.0.0.2", "http://[::1]"].into_iter().any(is_remote));
 }
 
 #[tokio::test]

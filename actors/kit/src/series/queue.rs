@@ -1,7 +1,7 @@
 //! Writes a check's series in the background, so that a slow history never delays a health decision.
 
 use model::WallTime;
-use tokio::sync::watch;
+use tokio::sync::{Mutex, watch};
 
 use super::{Report, SeriesStore, SeriesWriter};
 
@@ -17,7 +17,11 @@ impl SeriesQueue {
     /// Starts the task that writes the target with these labels. Requires a Tokio runtime.
     pub fn start(store: &dyn SeriesStore, labels: &[(&str, &str)]) -> Self {
         let ((reports, queued), (failures, error)) = (watch::channel(None), watch::channel(None));
-        tokio::spawn(write_all(store.writer(labels), queued, failures));
+        let writer = Mutex::new(store.writer(labels));
+        tokio::spawn(async move {
+            let write = |queued| write_all(&writer, queued, &failures);
+            tasks::supervised("check-series", queued, write).await;
+        });
         Self { reports, error }
     }
 
@@ -33,10 +37,11 @@ impl SeriesQueue {
 }
 
 async fn write_all(
-    mut writer: Box<dyn SeriesWriter>,
+    writer: &Mutex<Box<dyn SeriesWriter>>,
     mut queued: watch::Receiver<Latest>,
-    failures: watch::Sender<Option<String>>,
+    failures: &watch::Sender<Option<String>>,
 ) {
+    let mut writer = writer.lock().await;
     while queued.changed().await.is_ok() {
         let latest = queued.borrow_and_update().clone();
         if let Some((time, report)) = latest {

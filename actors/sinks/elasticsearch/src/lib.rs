@@ -40,6 +40,11 @@ impl EventSink for ElasticsearchSink {
         format!("{}{}-*", self.settings.base_url(), self.settings.index_prefix)
     }
 
+    fn is_local(&self) -> bool {
+        let url = url::Url::parse(&self.settings.base_url());
+        url.is_ok_and(|url| url.host_str().is_some_and(client::is_node_local))
+    }
+
     fn connect(
         &self,
         shard: ShardId,

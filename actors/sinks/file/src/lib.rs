@@ -179,6 +179,10 @@ impl EventSink for FileSink {
         self.location.clone()
     }
 
+    fn is_local(&self) -> bool {
+        true
+    }
+
     fn can_be_reset(&self) -> bool {
         false
     }

@@ -142,11 +142,16 @@ impl Store {
     }
 
     fn abandon(&mut self, error: &io::Error) -> SinkError {
+        self.close_file();
+        SinkError::io(&self.settings.path, error)
+    }
+
+    /// Discards what is not durable. The next operation reopens and rescans the file.
+    pub(super) fn close_file(&mut self) {
         if let Some(journal) = self.journal.take() {
             journal.roll_back();
             self.durable = Some(journal.durable());
         }
-        SinkError::io(&self.settings.path, error)
     }
 }
 

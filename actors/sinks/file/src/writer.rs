@@ -51,9 +51,16 @@ pub(super) fn start(mut store: Store) -> io::Result<(mpsc::Sender<Request>, watc
     let (queue, mut requests) = mpsc::channel(QUEUE_CAPACITY);
     let (running, ended) = watch::channel(());
     thread::Builder::new().name("event-file".to_owned()).spawn(move || {
-        while let Some(first) = requests.blocking_recv() {
-            serve(&mut store, group(first, &mut requests));
-        }
+        let mut is_restart = false;
+        tasks::supervised_blocking("sink-file", || {
+            if std::mem::replace(&mut is_restart, true) {
+                // The panic may have interrupted a write.
+                store.close_file();
+            }
+            while let Some(first) = requests.blocking_recv() {
+                serve(&mut store, group(first, &mut requests));
+            }
+        });
         drop(store);
         drop(running);
     })?;

@@ -36,7 +36,10 @@ pub(crate) struct KafkaConnection<'a> {
 
 impl<'a> KafkaConnection<'a> {
     pub(crate) fn new(sink: &'a KafkaSink, shard: ShardId, writer: Writer) -> Self {
-        let send_metrics = |topic| tokio::spawn(metrics::run(sink.clone(), topic, shard));
+        let send_metrics = |topic: String| {
+            let run = move |sink| metrics::run(sink, topic.clone(), shard);
+            tokio::spawn(tasks::supervised("sink-kafka-metrics", sink.clone(), run))
+        };
         Self {
             sink,
             shard,

@@ -17,7 +17,7 @@ use crate::{DEFAULT_TOPIC, KafkaSink};
 #[derive(Deserialize)]
 pub(crate) struct Declared {
     #[serde(flatten)]
-    settings: Settings,
+    pub(crate) settings: Settings,
     pub(crate) topic: String,
     pub(crate) lifecycle_topic: Option<String>,
     pub(crate) metrics_topic: Option<String>,

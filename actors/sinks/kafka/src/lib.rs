@@ -84,6 +84,13 @@ impl EventSink for KafkaSink {
         self.declared.topic.clone()
     }
 
+    fn is_local(&self) -> bool {
+        let mut brokers = self.declared.settings.brokers.iter();
+        brokers.all(|broker| {
+            broker.rsplit_once(':').is_some_and(|(host, _)| client::is_node_local(host))
+        })
+    }
+
     fn connect(
         &self,
         shard: ShardId,

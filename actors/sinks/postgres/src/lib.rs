@@ -44,6 +44,12 @@ impl EventSink for PostgresSink {
         self.0.pool.location.clone()
     }
 
+    fn is_local(&self) -> bool {
+        // The location is `host:port/database/schema`.
+        let address = self.0.pool.location.split('/').next().unwrap_or_default();
+        address.rsplit_once(':').is_some_and(|(host, _)| client::is_node_local(host))
+    }
+
     fn connect(
         &self,
         shard: ShardId,

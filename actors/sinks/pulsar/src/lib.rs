@@ -181,6 +181,11 @@ impl EventSink for PulsarSink {
         Some(self)
     }
 
+    fn is_local(&self) -> bool {
+        let url = url::Url::parse(&self.settings.target.url);
+        url.is_ok_and(|url| url.host_str().is_some_and(client::is_node_local))
+    }
+
     fn connect(
         &self,
         shard: ShardId,

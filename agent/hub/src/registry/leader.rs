@@ -3,41 +3,40 @@
 //! Invariant: an outcome is reported only after a write in the term in which it was decided, so a deposed leader can
 //! neither admit nor reject an agent.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use model::{Term, agent::AGENT_RULES};
-use raft::{KvChange, Role, Shards};
-use tokio::sync::{mpsc, oneshot};
+use raft::{KvChange, LeaderCall, Role, Shards};
+use tokio::sync::{Mutex, mpsc, oneshot};
 
 use super::{
     RegistryError,
     transaction::{Operation, Transaction},
 };
 
-/// The name of the call that forwards an operation to the leader.
-const CALL: &str = "agent-registry";
+static CALL: LeaderCall<Operation, Outcome> = LeaderCall::json("agent-registry", CALL_TIMEOUT);
 const CALL_TIMEOUT: Duration = Duration::from_secs(8);
 const MAX_QUEUED: usize = 8_192;
 const MAX_BATCH: usize = 128;
 
 type Outcome = Result<(), RegistryError>;
+type Queued = (Operation, oneshot::Sender<Outcome>);
 
 /// Submits operations to the leader of `meta`, wherever it is.
 #[derive(Clone)]
 pub(super) struct Leader {
     shards: Shards,
-    queue: mpsc::Sender<(Operation, oneshot::Sender<Outcome>)>,
+    queue: mpsc::Sender<Queued>,
 }
 
 impl Leader {
     pub(super) fn start(shards: &Shards) -> Self {
         let (queue, queued) = mpsc::channel(MAX_QUEUED);
-        tokio::spawn(Writer { shards: shards.clone(), synced_term: None }.run(queued));
+        let queued = Arc::new(Mutex::new(queued));
+        let write = move |shards| Writer { shards, synced_term: None }.run(Arc::clone(&queued));
+        tokio::spawn(tasks::supervised("agents-registry", shards.clone(), write));
         let leader = Self { shards: shards.clone(), queue };
-        shards.register_call(CALL, leader.clone(), |leader, body, _| async move {
-            let operation = serde_json::from_slice(&body).map_err(|error| error.to_string())?;
-            serde_json::to_vec(&leader.enqueue(operation).await).map_err(|error| error.to_string())
-        });
+        CALL.register(shards, leader.clone(), Self::serve);
         leader
     }
 
@@ -47,14 +46,12 @@ impl Leader {
         if self.shards.rules_version() < AGENT_RULES {
             return Err(unavailable(&"agents are supported once every node runs this version"));
         }
-        let role = *self.shards.meta_role().borrow();
-        let Role::Follower { leader } = role else { return self.enqueue(operation).await };
-        let leader = leader.ok_or_else(|| unavailable(&"the cluster is electing a leader"))?;
-        let body = serde_json::to_vec(&operation).expect("an operation is plain data");
-        let response =
-            self.shards.call_node(leader, CALL, body, (CALL_TIMEOUT, CALL_TIMEOUT)).await;
-        serde_json::from_slice(&response.map_err(RegistryError::Unavailable)?)
-            .map_err(|error| unavailable(&error))?
+        let outcome = CALL.call(&self.shards, operation, |operation| self.clone().serve(operation));
+        outcome.await.map_err(|error| unavailable(&error))?
+    }
+
+    async fn serve(self, operation: Operation) -> Result<Outcome, String> {
+        Ok(self.enqueue(operation).await)
     }
 
     async fn enqueue(&self, operation: Operation) -> Outcome {
@@ -73,7 +70,8 @@ struct Writer {
 }
 
 impl Writer {
-    async fn run(mut self, mut queued: mpsc::Receiver<(Operation, oneshot::Sender<Outcome>)>) {
+    async fn run(mut self, queued: Arc<Mutex<mpsc::Receiver<Queued>>>) {
+        let mut queued = queued.lock().await;
         let mut batch = Vec::new();
         while queued.recv_many(&mut batch, MAX_BATCH).await > 0 {
             let (operations, replies): (Vec<_>, Vec<_>) = batch.drain(..).unzip();

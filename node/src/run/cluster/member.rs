@@ -7,6 +7,7 @@ use net::{
     AddressBook, Credentials, Dialer, Joined, Joining, LinkState, LocalNode, Outcome, request_join,
 };
 use raft::{NodeDescription, Shards, placement::Policy};
+use tasks::spawn_supervised;
 use tokio::{task::JoinHandle, time::sleep};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, error, warn};
@@ -32,21 +33,27 @@ impl Member {
         stop: &CancellationToken,
     ) -> Self {
         let stop = stop.child_token();
-        let describing = register_metadata(shards.clone(), facts.clone());
-        tokio::spawn(stop.clone().run_until_cancelled_owned(describing));
-        let raising = shards.clone();
-        let raising = async move { raising.raise_rules().await };
-        tokio::spawn(stop.clone().run_until_cancelled_owned(raising));
-        let reporting = shards.clone();
-        let reporting = async move { reporting.record_disk_full_periods().await };
-        tokio::spawn(stop.clone().run_until_cancelled_owned(reporting));
+        let name = facts.name.clone();
+        spawn_supervised("cluster-metadata", &stop, shards.clone(), move |shards| {
+            register_metadata(shards, facts.clone())
+        });
+        spawn_supervised("cluster-rules-version", &stop, shards.clone(), |shards| async move {
+            shards.raise_rules().await;
+        });
+        spawn_supervised("disk-full-periods", &stop, shards.clone(), |shards| async move {
+            shards.record_disk_full_periods().await;
+        });
         let reconciling = network.map(|network| {
-            connect_peers(network, shards, &facts.name, joined, &stop);
-            let registering = register_key(shards.clone(), network.credentials.clone());
-            tokio::spawn(stop.clone().run_until_cancelled_owned(registering));
+            connect_peers(network, shards, &name, joined, &stop);
+            let credentials = network.credentials.clone();
+            spawn_supervised("cluster-key", &stop, shards.clone(), move |shards| {
+                register_key(shards, credentials.clone())
+            });
             if let Some(joining) = announcement {
-                let announcing = announce(network.clone(), shards.clone(), joining);
-                tokio::spawn(stop.clone().run_until_cancelled_owned(announcing));
+                let network = network.clone();
+                spawn_supervised("cluster-announce", &stop, shards.clone(), move |shards| {
+                    announce(network.clone(), shards, joining.clone())
+                });
             }
             // A node serves reads from its own replicas, so it needs one of every shard.
             shards.reconcile(Policy { everywhere: true, ..Policy::default() })
@@ -87,8 +94,9 @@ fn connect_peers(
         local_node,
         network.seeds.clone(),
     );
-    let syncing = sync_address_book(address_book, shards.clone());
-    tokio::spawn(stop.clone().run_until_cancelled_owned(syncing));
+    spawn_supervised("cluster-addresses", stop, shards.clone(), move |shards| {
+        sync_address_book(address_book.clone(), shards)
+    });
 }
 
 /// Copies the members from `meta` into the address book. An empty list comes from a newly created replica and is

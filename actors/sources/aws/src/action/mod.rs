@@ -53,6 +53,10 @@ impl Executor for Action {
             self.evidence(&found.ok()??.0)
         })
     }
+
+    fn is_remote(&self) -> bool {
+        true
+    }
 }
 
 impl Action {

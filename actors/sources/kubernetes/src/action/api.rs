@@ -126,7 +126,7 @@ impl Api {
         let response = self.0.client.send(request).await.map_err(|error| {
             let text = self.0.classify(&error).text().to_owned();
             let is_unsent = cause::<legacy::Error>(&error).is_some_and(legacy::Error::is_connect);
-            if is_unsent { ActionError::Failed(text) } else { ActionError::Unknown(text) }
+            if is_unsent { ActionError::NotSent(text) } else { ActionError::Unknown(text) }
         })?;
         let (head, body) = response.into_parts();
         let body = Limited::new(body, MAX_RESPONSE_BYTES).collect().await.ok();

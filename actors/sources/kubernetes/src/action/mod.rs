@@ -46,6 +46,10 @@ impl Executor for Action {
     fn inspect<'a>(&'a self, call: &'a Call, plan: &'a Plan) -> BoxFuture<'a, Option<String>> {
         Box::pin(self.evidence(call, plan))
     }
+
+    fn is_remote(&self) -> bool {
+        true
+    }
 }
 
 impl Action {
