@@ -17,14 +17,13 @@ use survivor::Survivor;
 pub(crate) use survivor::register;
 use tokio::{
     task::block_in_place,
-    time::{Instant, sleep_until, timeout},
+    time::{Instant, sleep_until},
 };
 
 use crate::{Settings, Shared};
 
 const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 const ACTIVE_INTERVAL: Duration = Duration::from_secs(1);
-const QUORUM_TIMEOUT: Duration = Duration::from_secs(10);
 /// Short, because a full disk does not recover on its own and stops all checks on a single-node cluster.
 const DISK_PENDING_FOR: Millis = Millis::from_secs(10);
 /// Longer than a restart or an election takes.
@@ -80,7 +79,7 @@ fn active_records(dispatcher: &Dispatcher) -> Vec<(String, Arc<[u8]>)> {
 /// Returns an alert that says why alerts cannot be stored, unless another node is the leader and can report it.
 async fn problem(shared: &Shared, settings: &Settings, was_full: bool) -> Option<DesiredAlert> {
     let (shards, name) = (&shared.shards, shared.node_name());
-    let has_leader = matches!(timeout(QUORUM_TIMEOUT, shards.meta_barrier()).await, Ok(Ok(())));
+    let has_leader = quorum::is_reached(shards, None).await;
     let leads = shards.meta_role().borrow().is_leader();
     let alert = |alert: &str, pending_for: Millis, summary: String| {
         Some(DesiredAlert {

@@ -1,10 +1,30 @@
 //! Tracks for how long this node has not reached the quorum of a Raft group.
 
-use std::ops::Range;
+use std::{ops::Range, time::Duration};
 
-use model::ShardTime;
+use model::{ShardId, ShardTime};
+use raft::{Role, Shards};
+use tokio::time::timeout;
 
 use super::{KEEP_FIRING_FOR, PENDING_FOR};
+
+/// Time that a read barrier waits for an election.
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(2);
+/// Further time for a known leader. Always waiting this long would delay each step towards a page on a busy node.
+const LEADER_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// True if this node catches up with the leader of a shard, or else of `meta`.
+pub(super) async fn is_reached(shards: &Shards, shard: Option<ShardId>) -> bool {
+    let (mut barrier, role) = match shard {
+        Some(shard) => (shards.barrier(shard), shards.role(shard)),
+        None => (shards.meta_barrier(), shards.meta_role()),
+    };
+    if let Ok(result) = timeout(ELECTION_TIMEOUT, &mut barrier).await {
+        return result.is_ok();
+    }
+    let has_leader = !matches!(*role.borrow(), Role::Follower { leader: None });
+    has_leader && matches!(timeout(LEADER_TIMEOUT, barrier).await, Ok(Ok(())))
+}
 
 /// The period from the first to the latest failed read barrier, until the quorum is stable again.
 #[derive(Default)]

@@ -11,10 +11,13 @@ use std::{
 use alerts::{DispatchConfig, Level};
 use futures_util::future::join_all;
 use model::{NodeId, Resource, ResourceId, ShardId};
-use tokio::{sync::watch, task::block_in_place, time::timeout};
+use tokio::{sync::watch, task::block_in_place};
 use tracing::warn;
 
-use super::{QUORUM_TIMEOUT, notifier::Notifier, quorum::Quorum};
+use super::{
+    notifier::Notifier,
+    quorum::{Quorum, is_reached},
+};
 use crate::{
     Pager, Shared,
     health::unconfirmed::{CheckResult, Coverage, Findings, Situation},
@@ -95,14 +98,12 @@ impl Survivor {
 
     async fn poll(&mut self) {
         let shards = &self.shared.shards;
-        let reaches =
-            |barrier| async { matches!(timeout(QUORUM_TIMEOUT, barrier).await, Ok(Ok(()))) };
+        let now = self.notifier.now().time;
         let (has_meta, has_shards, peers) = tokio::join!(
-            reaches(shards.meta_barrier()),
-            join_all(shards.shard_ids().map(|shard| reaches(shards.barrier(shard)))),
+            is_reached(shards, None),
+            join_all(shards.shard_ids().map(|shard| is_reached(shards, Some(shard)))),
             findings_of_peers(&self.shared),
         );
-        let now = self.notifier.now().time;
         self.meta.record(has_meta, now);
         for (shard, is_reached) in shards.shard_ids().zip(has_shards) {
             self.shards.entry(shard).or_default().record(is_reached, now);

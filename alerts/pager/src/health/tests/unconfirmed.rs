@@ -44,7 +44,7 @@ impl Minority {
     }
 
     /// Runs for two minutes. Each node has one letter per resource: `.` passes, `e` responds with an error, and `u` is
-    /// unreachable. Resources without a letter are not checked.
+    /// unreachable. `m` is a missed check. Resources without a letter are not checked.
     fn run(&mut self, results: &[&str]) -> Vec<String> {
         let passes = (0..120).flat_map(|_| results.iter().enumerate());
         passes.flat_map(|(index, results)| self.step(index, results)).collect()
@@ -65,7 +65,7 @@ impl Minority {
             };
             let result =
                 CheckResult { outcome, metrics: Metrics::default(), is_unreachable: letter == 'u' };
-            unconfirmed.observe(row, Some(result), node.now);
+            unconfirmed.observe(row, (letter != 'm').then_some(result), node.now);
         }
         let unhealthy = node.rows.values().filter(|row| row.status() != HealthStatus::Healthy);
         let situation = Situation {
@@ -125,9 +125,19 @@ fn one_survivor_pages_and_only_for_targets_that_pass_on_none() {
 fn an_isolated_node_sends_one_alert_and_names_only_targets_that_respond() {
     let mut minority = Minority::new(2);
     assert_eq!(minority.run(&["uuuuuuuu.."; 2]), ["n0 +most"]);
+    assert_eq!(minority.run(&["mmmmmmuu.."; 2]), [""; 0]);
     assert_eq!(minority.run(&["uuuuuuuue."; 2]), ["n0 +8"]);
     assert_eq!(minority.run(&["u.......e."; 2]), ["n0 -most", "n0 +0"]);
     assert_eq!(Minority::new(1).run(&["eeeeeeee.."]), ["n0 +most"]);
+}
+
+#[test]
+fn checks_that_an_overloaded_node_misses_stay_part_of_the_mass_failure() {
+    let mut minority = Minority::new(1);
+    for _ in 0..3 {
+        minority.step(0, "uuuuuuuuuu");
+    }
+    assert_eq!(minority.run(&["mmmmmmmuuu"]), ["n0 +most"]);
 }
 
 #[test]

@@ -26,8 +26,10 @@ pub(super) struct LocalCheck {
     row: Arc<Resource>,
     /// Local time of the first result, from which the shard's clock is continued.
     began: ShardTime,
-    /// Level of the latest outcome; `None` if that check was missed.
+    /// Level of the latest outcome; `None` until there is one.
     latest: Option<Level>,
+    /// True if a check was missed since then, so that outcome must not overrule a peer's.
+    pub(super) is_missed: bool,
     pub(super) is_unreachable: bool,
     /// True if it was healthy at some point, which makes a later failure a new one.
     pub(super) has_recovered: bool,
@@ -49,6 +51,7 @@ impl LocalCheck {
             row,
             began: now.time,
             latest: None,
+            is_missed: false,
             is_unreachable: false,
             has_recovered: false,
             is_summarized: false,
@@ -82,9 +85,9 @@ impl Unconfirmed {
         if check.row.spec != row.spec {
             *check = LocalCheck::new(row, now);
         }
-        match result {
-            Some(result) => check.record(result, now),
-            None => check.latest = None,
+        check.is_missed = result.is_none();
+        if let Some(result) = result {
+            check.record(result, now);
         }
     }
 

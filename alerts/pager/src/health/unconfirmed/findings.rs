@@ -70,7 +70,7 @@ impl Unconfirmed {
         if check.is_some_and(|check| check.is_summarized) && !is_firing {
             return None;
         }
-        let checked = check.and_then(LocalCheck::level);
+        let checked = check.filter(|check| !check.is_missed).and_then(LocalCheck::level);
         let level = checked.or_else(|| self.outages.get(id).copied())?;
         let is_unreachable = check.is_some_and(|check| check.is_unreachable);
         Some(Finding { level, is_checked: checked.is_some(), is_unreachable, is_firing })
