@@ -15,6 +15,7 @@ use tokio::{
 /// Probes enforce their own deadline. One that overruns it by this much is cancelled, and counts as the monitor's
 /// failure.
 const DEADLINE_GRACE: Duration = Duration::from_secs(1);
+const STALLED: &str = "this node stalled";
 
 /// Limits the concurrent probes of all shards on this node.
 #[derive(Debug, Clone)]
@@ -28,6 +29,12 @@ impl Pool {
     #[must_use]
     pub fn new(size: usize, stalls: Stalls) -> Self {
         Self { permits: Arc::new(Semaphore::new(size)), stalls }
+    }
+
+    /// Returns true if a probe timed out, but does not count because this node was stalled.
+    #[must_use]
+    pub fn is_discounted_timeout(result: &ProbeResult) -> bool {
+        matches!(result, ProbeResult::Missed { detail, .. } if detail.starts_with(STALLED))
     }
 
     /// Runs a probe for at most `timeout`. A probe that gets no permit before its next slot is due is missed for
@@ -72,7 +79,7 @@ fn discount_stall(
     let ran_out = took >= timeout - timeout / 10;
     if failed && ran_out && stalled > timeout / 10 {
         let (stalled, took) = (stalled.as_millis(), took.as_millis());
-        let detail = format!("this node stalled for {stalled} of the probe's {took} ms");
+        let detail = format!("{STALLED} for {stalled} of the probe's {took} ms");
         return ProbeResult::Missed { reason: Miss::Overload, detail };
     }
     result
@@ -132,6 +139,7 @@ mod tests {
         let late = || Outcome::critical("timed out");
         let missed = judged(late(), 980, 101);
         assert!(matches!(missed, ProbeResult::Missed { reason: Miss::Overload, .. }), "{missed:?}");
+        assert!(Pool::is_discounted_timeout(&missed));
         for (outcome, took, stalled) in
             [(late(), 980, 100), (late(), 300, 200), (Outcome::passed(), 980, 500)]
         {

@@ -7,6 +7,7 @@
 
 use std::{pin::pin, sync::Arc};
 
+use actors::Pool;
 use futures_util::{
     StreamExt,
     future::{BoxFuture, Either, FutureExt, select},
@@ -92,11 +93,11 @@ impl ConfirmedProbe {
         if is_reached(&local) {
             return (State::Reached, local);
         }
-        if !is_unreachable(&local) {
-            // A miss such as overload says nothing about the network.
-            return (previous, local);
-        }
         if attempts.reached.is_none() {
+            // A busy node discounts its timeouts, and would hide an outage that drops packets.
+            if !is_unreachable(&local) && !Pool::is_discounted_timeout(&local) {
+                return (previous, local);
+            }
             if let State::Down { tried, turn } = previous
                 && outcome_of(&local).is_some()
             {
@@ -165,7 +166,7 @@ impl ConfirmedProbe {
         }
         let note = tried_from(&tried);
         if outcome_of(&local).is_none() {
-            // This node has no route or no resolver, so only the others can see the outage.
+            // This node has no route, no resolver or no CPU, so only the others can see the outage.
             return (State::Suspect, with_note(failures.pop().unwrap_or(local), &note));
         }
         let state = if have_all_failed { State::Down { tried, turn: 0 } } else { State::Suspect };

@@ -14,7 +14,7 @@ use super::{
     peers::{Peers, Place, with_note},
     reachability::outcome_of,
 };
-use Sees::{Dead, Error, NoRoute, Timeout, Up};
+use Sees::{Dead, Error, NoRoute, Stall, Timeout, Up};
 
 const TIMEOUT: Duration = Duration::from_secs(3);
 const FROM_ALL: &str = "timed out; tried from n0 (eu), n1 (us), n2 (ap)";
@@ -26,6 +26,7 @@ enum Sees {
     Error,
     Timeout,
     NoRoute,
+    Stall,
     Dead,
 }
 
@@ -63,6 +64,10 @@ impl Peers for Cluster {
                         reason: Miss::NoRoute,
                         detail: String::new(),
                     });
+                }
+                Stall => {
+                    let detail = "this node stalled for 400 of the probe's 3000 ms".to_owned();
+                    return Some(ProbeResult::Missed { reason: Miss::Overload, detail });
                 }
                 Dead => return None,
             };
@@ -108,6 +113,7 @@ async fn semantics_21_a_connection_failure_counts_only_if_no_node_reaches_the_ta
         (&[Error, Up, Up], failed("status 500")),
         (&[Timeout, Timeout, Timeout], failed(FROM_ALL)),
         (&[NoRoute, Timeout, Timeout], failed(FROM_ALL)),
+        (&[Stall, Timeout, Timeout], failed(FROM_ALL)),
         (&[Timeout, Dead, Dead], failed("timed out; tried from n0 (eu)")),
         (&[NoRoute, NoRoute, Dead], None),
         (&[Timeout], failed("timed out")),
