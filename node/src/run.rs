@@ -14,6 +14,7 @@ mod hooks;
 mod limits;
 mod memory;
 mod names;
+mod problems;
 mod reload;
 mod remote_checks;
 mod resume_apply;
@@ -25,6 +26,7 @@ mod subscriptions;
 mod telemetry;
 mod threads;
 mod wiring;
+mod without_quorum;
 
 pub(crate) use wiring::{client, probes};
 
@@ -128,7 +130,8 @@ async fn try_run(args: RunArgs) -> Result<(), RunError> {
         None => None,
     };
     let (metrics, stop) = (NodeMetrics::new(), CancellationToken::new());
-    let server_cert = load_server_cert(&config, &stop)?;
+    let loaded_cert = load_server_cert(&config, &stop)?;
+    let server_cert = loaded_cert.as_ref().map(ServerCert::certificates);
     let network = Network::open(&config, &metrics.peers, &stop).await?;
     if network.is_some() && args.accept_data_loss {
         let message = "--accept-data-loss is only for a single node: remove `tls` and `peers` from its configuration for this \
@@ -170,6 +173,12 @@ async fn try_run(args: RunArgs) -> Result<(), RunError> {
         let listeners = ((listener, [grpc, status], server_cert), signals, descriptors);
         let pager = Pager::start(shards.clone(), history.clone(), config.alerts.clone())
             .map_err(RunError::Alerting)?;
+        let credentials = network.as_ref().map(|network| network.credentials.clone());
+        problems::watch_certificates(&pager, &config, credentials, loaded_cert);
+        if let Some(links) = network.as_ref().map(|network| network.links.clone()) {
+            let shards = shards.clone();
+            pager.watch_problems(move || cluster::broken_links(&links, &shards));
+        }
         let analyzer = Analyzer::start(shards.clone(), history.clone(), config.analysis.clone())
             .map_err(RunError::Analysis)?;
         let services = (&shards, &history, &pager, &analyzer);
@@ -194,14 +203,18 @@ async fn try_run(args: RunArgs) -> Result<(), RunError> {
 fn load_server_cert(
     config: &Config,
     stop: &CancellationToken,
-) -> Result<Option<Certificates>, RunError> {
+) -> Result<Option<Arc<ServerCert>>, RunError> {
     let Some(files) = &config.listen.tls else { return Ok(None) };
     let server_cert = ServerCert::load(files).map_err(|reason| {
         RunError::Configuration(format!("listen.tls cannot be used: {reason}"))
     })?;
-    let certificates = server_cert.certificates();
-    tokio::spawn(stop.clone().run_until_cancelled_owned(server_cert.watch_files()));
-    Ok(Some(certificates))
+    tasks::spawn_supervised(
+        "node-server-certificate",
+        stop,
+        Arc::clone(&server_cert),
+        ServerCert::watch_files,
+    );
+    Ok(Some(server_cert))
 }
 
 /// An API listener. The HTTP one is used first while waiting to join, and then by the cluster member.
@@ -281,6 +294,7 @@ async fn serve(
     });
     let reloader =
         Arc::new(Reloader::new(config_inputs, known, (shards.clone(), configure), metrics.clone()));
+    problems::watch(pager, &config, history, &reloader);
     let declared = config.resources.len();
     config.release_resources();
     signals.loaded();
@@ -291,6 +305,8 @@ async fn serve(
     // The concurrency limit for probes run on behalf of other nodes, in addition to those of this node's shards.
     let remote_probe_limit = (descriptors.probes / 4).max(16);
     let running = running_probes::RunningProbes::default();
+    let watched = running.clone();
+    pager.watch_problems(move || watched.unreachable_targets());
     cost::register_call(&running, shards);
     details::register_call(&running, shards);
     history.register_calls();
@@ -316,6 +332,7 @@ async fn serve(
     shards.accept_leadership(true);
     let memory = Memory::watch(config.node.memory_limit);
     let (draining, stop) = (CancellationToken::new(), CancellationToken::new());
+    without_quorum::start(&config, &client, shards, pager, remote_probe_limit, &draining);
     metrics.reloaded(stored);
     let guards = (memory, descriptors);
     let tokens = [draining.clone(), stop.clone()];

@@ -2,6 +2,7 @@
 
 mod host;
 mod join;
+mod links;
 mod lost;
 mod member;
 mod renewal;
@@ -18,6 +19,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::RunError;
 use crate::config::Config;
+pub(super) use links::broken_links;
 pub(super) use member::Member;
 pub(super) use waiting::WaitOutcome;
 
@@ -28,7 +30,7 @@ pub(super) const BOOTSTRAP_NODE: NodeId = NodeId(1);
 #[derive(Clone)]
 pub(super) struct Network {
     pub(super) links: Links,
-    credentials: Credentials,
+    pub(super) credentials: Credentials,
     seeds: Vec<String>,
     facts: NodeDescription,
     /// True if lost members are replaced automatically (`cluster.replace_lost`).
@@ -53,7 +55,7 @@ impl Network {
         let name = config.node.name.clone();
         credentials.check_name(&name).map_err(unusable)?;
         let listener = Listener::bind(config.listen.peer).await?;
-        let facts = facts(config, listener.address());
+        let facts = member_facts(config, listener.address());
         let links = Links::new(metrics.clone(), stop.clone());
         listener.serve(&links, credentials.clone());
         let renewing = renewal::watch_certificate(links.clone(), credentials.clone(), name);
@@ -117,4 +119,15 @@ pub(super) fn standalone_facts(config: &Config) -> NodeDescription {
 /// Returns the options for opening the store of a node that has just joined.
 pub(super) fn joins(joined: &net::Joined) -> JoinAssignment {
     JoinAssignment { cluster: joined.cluster.clone(), node: joined.node }
+}
+
+/// Returns the metadata of a node with peers. An API on all addresses is announced to agents at the host that peers use.
+fn member_facts(config: &Config, listening: SocketAddr) -> NodeDescription {
+    let mut facts = facts(config, listening);
+    if facts.api.is_empty()
+        && let Some((host, _)) = facts.address.rsplit_once(':')
+    {
+        facts.api = format!("{}://{host}:{}", config.listen.scheme(), config.listen.http.port());
+    }
+    facts
 }
