@@ -35,10 +35,12 @@ impl Unconfirmed {
             is_firing && !members.is_empty() || would_page(&members, dispatcher, situation);
         self.mass_failure = is_wanted.then_some(own);
         let pages = is_wanted && (is_firing || own.prevails(situation.node, peers));
-        let summary = format!(
-            "most checks fail at once ({} of {total}); the node may be isolated, so check its network first",
-            members.len()
-        );
+        let advice = if members.iter().all(|row| self.checks[row.id()].is_unreachable) {
+            "the node may be isolated, so check its network first"
+        } else {
+            "the targets respond with errors"
+        };
+        let summary = format!("most checks fail at once ({} of {total}); {advice}", members.len());
         let desired = situation.settings.self_alert(
             "BellwetherMostChecksFailing",
             "critical",
