@@ -153,8 +153,12 @@ mod tests {
 
     #[test]
     fn a_survivor_runs_only_the_checks_that_may_run_on_it() {
-        let own =
-            LocalNode { name: "n1".to_owned(), region: Some("eu".to_owned()), secrets: [].into() };
+        let own = LocalNode {
+            is_standalone: false,
+            name: "n1".to_owned(),
+            region: Some("eu".to_owned()),
+            secrets: [].into(),
+        };
         let http = || spec("http", RunsOn::Anywhere);
         for (spec, runs) in [
             (http(), true),

@@ -11,8 +11,10 @@ use tokio::{task::JoinHandle, time::sleep};
 use tokio_util::sync::CancellationToken;
 use tracing::error;
 
-/// Keeps a task that always panics from flooding the log.
+/// The delay before a first restart.
 pub const RESTART_DELAY: Duration = Duration::from_secs(1);
+/// The delay doubles up to this, so that a task that always panics floods neither the log nor the CPU.
+const MAX_RESTART_DELAY: Duration = Duration::from_secs(30);
 /// In a development build, this environment variable makes each task panic once, a second after its start.
 const INJECT_PANICS: &str = "INJECT_BELLWETHER_TASK_PANICS";
 
@@ -55,9 +57,9 @@ pub fn supervised_blocking(name: &'static str, mut task: impl FnMut()) {
         assert!(!awaits_injected_panic(name), "injected by {INJECT_PANICS}");
         task();
     };
+    let mut delay = RESTART_DELAY;
     while let Err(panic) = std::panic::catch_unwind(AssertUnwindSafe(&mut run)) {
-        count_restart(name, &*panic);
-        std::thread::sleep(RESTART_DELAY);
+        std::thread::sleep(count_restart(name, &*panic, &mut delay));
     }
 }
 
@@ -77,9 +79,9 @@ pub fn panic_message(panic: &(dyn Any + Send)) -> &str {
 
 async fn supervise(name: &'static str, mut task: Task<'_>) {
     RESTARTS.lock().entry(name).or_default();
+    let mut delay = RESTART_DELAY;
     while let Err(panic) = AssertUnwindSafe(run_once(name, &mut task)).catch_unwind().await {
-        count_restart(name, &*panic);
-        sleep(RESTART_DELAY).await;
+        sleep(count_restart(name, &*panic, &mut delay)).await;
     }
 }
 
@@ -97,9 +99,11 @@ fn awaits_injected_panic(name: &str) -> bool {
         && RESTARTS.lock()[name] == 0
 }
 
-fn count_restart(name: &'static str, panic: &(dyn Any + Send)) {
+/// Returns the delay before the restart.
+fn count_restart(name: &'static str, panic: &(dyn Any + Send), delay: &mut Duration) -> Duration {
     error!(task = name, panic = panic_message(panic), "a task panicked; restarting it");
     *RESTARTS.lock().entry(name).or_default() += 1;
+    std::mem::replace(delay, MAX_RESTART_DELAY.min(*delay * 2))
 }
 
 #[cfg(test)]
@@ -122,7 +126,7 @@ mod tests {
     async fn a_task_that_always_panics_is_paced_and_can_be_stopped() {
         let stop = CancellationToken::new();
         let task = spawn_supervised("always", &stop, (), |()| async { panic!("always") });
-        sleep(RESTART_DELAY * 5 / 2).await;
+        sleep(RESTART_DELAY * 6).await;
         stop.cancel();
         assert_eq!((task.await.unwrap(), restarts()["always"]), (None, 3));
     }
