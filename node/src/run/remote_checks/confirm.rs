@@ -141,7 +141,7 @@ impl ConfirmedProbe {
             match result {
                 Some(result) if is_reached(&result) => attempts.reached = Some((place, result)),
                 Some(result) if outcome_of(&result).is_some() => {
-                    attempts.failed.push((place, result))
+                    attempts.failed.push((place, result));
                 }
                 _ => {}
             }

@@ -117,7 +117,7 @@ impl MovingSource {
                 return self.confirmed_failure(&others).unwrap_or(result);
             }
             Some(result) if is_disconnected(&result) && !others.is_empty() => {
-                self.on_failure(result, there)
+                self.on_failure(result, there);
             }
             Some(result) if outcome_of(&result).is_some() => return self.on_reached(result, there),
             Some(starting) => return self.confirmed_failure(&others).unwrap_or(starting),
