@@ -37,7 +37,9 @@ pub(super) fn supervise(
 fn run(shared: &Shared, directory: &Path, max_bytes: &mut u64, spill_after: Duration) {
     // A position from before a panic may mean something else in the reopened spool. Its records are uploaded again.
     shared.update(|state| {
-        state.backlog = Backlog::Idle;
+        if !matches!(state.backlog, Backlog::Wanted) {
+            state.backlog = Backlog::Idle;
+        }
         state.acknowledged = None;
     });
     shared.state.lock().busy_since = Some(Instant::now());
