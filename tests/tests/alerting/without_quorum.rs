@@ -32,7 +32,8 @@ async fn a_follower_sends_for_the_leader_and_pages_alone_until_the_quorum_return
     let leader = leader_of_meta(&cluster.nodes[0].client()).await?;
     let survivor = (leader + 1) % 3;
     let client = cluster.nodes[survivor].client();
-    let shop = json!({"type": "ENDPOINT", "name": "shop", "url": site.url, "interval": "2s", "timeout": "1s"});
+    let check = json!({"http": {"url": site.url}});
+    let shop = json!({"type": "ENDPOINT", "name": "shop", "check": check, "interval": "2s", "timeout": "1s"});
     client.put_until_acknowledged("endpoint:shop", &shop, "shop", WAIT_TIMEOUT).await?;
 
     // Only this node has the receiver's address.
