@@ -29,7 +29,6 @@ mod report;
 mod resource;
 mod scheduler;
 mod shard;
-mod sinks;
 
 pub use feeder::{feed, start as start_feeding};
 pub use node::{Actors, Settings, StartError};

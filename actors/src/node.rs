@@ -15,11 +15,10 @@ use crate::{
     pauses,
     pool::Pool,
     probe::BuildProbe,
-    publisher::{Delegate, PublishMetrics},
+    publisher::{Delegate, PublishMetrics, Sinks},
     recurring, report,
     scheduler::StartPacer,
     shard::{Common, ShardArguments, ShardMessage, ShardSupervisor},
-    sinks::Sinks,
 };
 
 const STOP_TIMEOUT: Duration = Duration::from_secs(8);

@@ -12,6 +12,7 @@ mod minute;
 mod monitor;
 mod progress;
 mod session;
+mod sinks;
 mod step;
 mod takeover;
 
@@ -36,6 +37,7 @@ use self::{
 pub(crate) use delegate::Delegate;
 pub use metrics::PublishMetrics;
 pub use monitor::SinkMonitor;
+pub(crate) use sinks::Sinks;
 
 /// How long a stopping publisher waits for receipts and for its cursor (SEMANTICS 23).
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);

@@ -16,8 +16,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{BACKOFF, DRAIN_TIMEOUT, Publisher, progress::Progress, session::Session};
-use crate::sinks::Sinks;
+use super::{BACKOFF, DRAIN_TIMEOUT, Publisher, Sinks, progress::Progress, session::Session};
 
 pub(super) const CALL: &str = "sinks.delegate";
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(8);

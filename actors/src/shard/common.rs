@@ -3,8 +3,8 @@
 use raft::Shards;
 
 use crate::{
-    metrics::Metrics, pool::Pool, probe::BuildProbe, report::Collector, scheduler::StartPacer,
-    sinks::Sinks,
+    metrics::Metrics, pool::Pool, probe::BuildProbe, publisher::Sinks, report::Collector,
+    scheduler::StartPacer,
 };
 
 /// Shared by all shards of a node.

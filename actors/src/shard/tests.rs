@@ -12,10 +12,9 @@ use super::{
 use crate::{
     metrics::Metrics,
     pool::Pool,
-    publisher::PublishMetrics,
+    publisher::{PublishMetrics, Sinks},
     report::{BRIEF_DELAY, collect},
     scheduler::StartPacer,
-    sinks::Sinks,
 };
 
 const WAIT_TIMEOUT: Duration = Duration::from_secs(20);

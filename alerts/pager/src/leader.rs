@@ -18,7 +18,8 @@ use crate::{
     heartbeat, last_delivery,
     leader_state::{LeaderState, store},
     rules, self_alerts,
-    send::{Lease, send},
+    send::send,
+    senders::Lease,
     unwind_on_panic, uptime,
 };
 

@@ -1,35 +1,15 @@
 //! Makes one notification attempt.
-//!
-//! Invariant: each node's request ends within the integration's timeout of a time at which this node was still the
-//! leader. A new leader waits that long before sending for the same group, so a resolve never overtakes its trigger.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use alerts::{Notification, Outcome, Receipt};
-use model::Term;
-use raft::KvChange;
-use tokio::time::Instant;
 use traces::{Span, SpanKind};
 use tracing::{error, info, warn};
 
 use crate::{
     Settings, Shared,
-    senders::{Message, Skipped, deliver},
+    senders::{Lease, Message, deliver},
 };
-
-/// Proof of leadership: a write that began at `confirmed` was committed in `term`.
-#[derive(Clone, Copy)]
-pub(crate) struct Lease {
-    pub(crate) term: Term,
-    pub(crate) confirmed: Instant,
-}
-
-impl Shared {
-    /// True if a majority stores an empty change in this term.
-    pub(crate) async fn confirm(&self, term: Term) -> bool {
-        self.shards.write_kv(KvChange { term: Some(term), ..KvChange::default() }).await.is_ok()
-    }
-}
 
 /// `lease` is `None` for an unstored alert, which no other node sends.
 pub(crate) async fn send(
@@ -86,19 +66,4 @@ pub(crate) async fn attempt(
     };
     deliver(shared, settings, &Message::notification(&integration.channel, notification), lease)
         .await
-}
-
-/// Returns the deadline of one node's request. If storing, rendering or other nodes took long, leadership is confirmed
-/// again, so that the receiver still gets nearly the full timeout.
-pub(crate) async fn deadline(
-    shared: &Shared,
-    lease: Option<Lease>,
-    timeout: Duration,
-) -> Result<Instant, Skipped> {
-    let now = Instant::now();
-    match lease {
-        Some(lease) if now - lease.confirmed < timeout / 10 => Ok(lease.confirmed + timeout),
-        Some(lease) if !shared.confirm(lease.term).await => Err(Skipped::Deposed),
-        Some(_) | None => Ok(now + timeout),
-    }
 }

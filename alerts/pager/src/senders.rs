@@ -2,6 +2,7 @@
 //!
 //! Invariant: within one attempt, the next node is tried only if the receiver cannot have accepted the message.
 
+mod lease;
 mod message;
 mod peer;
 #[cfg(test)]
@@ -10,16 +11,15 @@ mod tests;
 use std::{collections::BTreeMap, sync::Arc};
 
 use alerts::Outcome;
+pub(crate) use lease::Lease;
+use lease::deadline;
 pub(crate) use message::Message;
 use model::NodeId;
 use parking_lot::Mutex;
 pub(crate) use peer::{MAX_PEER_SENDS, register};
 use tracing::debug;
 
-use crate::{
-    Settings, Shared,
-    send::{Lease, deadline},
-};
+use crate::{Settings, Shared};
 
 /// Bounds the entries that removed receivers and discovered Alertmanagers leave behind.
 const MAX_DESTINATIONS: usize = 10_000;

@@ -3,10 +3,7 @@
 use model::NodeId;
 
 use super::*;
-use crate::{
-    publisher::delegate::{Operation, Request, Status},
-    sinks::Sinks,
-};
+use crate::publisher::delegate::{Operation, Request, Status};
 
 struct Fixture {
     shards: Shards,

@@ -11,11 +11,8 @@ use model::{Millis, NodeId};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-use super::{Message, Skipped};
-use crate::{
-    Shared,
-    send::{Lease, deadline},
-};
+use super::{Lease, Message, Skipped, deadline};
+use crate::Shared;
 
 const CLOCK: &str = "pager-clock";
 const SEND: &str = "pager-send";

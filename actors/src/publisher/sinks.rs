@@ -9,7 +9,7 @@ use raft::{Shards, SinkHealth};
 use tokio::time::timeout;
 use tracing::warn;
 
-use crate::publisher::{PublishMetrics, Publisher, SinkMonitor};
+use super::{PublishMetrics, Publisher, SinkMonitor};
 
 /// Time that the sinks get to flush when the node stops.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
