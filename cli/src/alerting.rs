@@ -37,6 +37,7 @@ pub enum AlertingCommand {
     Notify(notify::NotifyCommand),
     /// List, show and acknowledge incidents (alerts grouped by root cause)
     #[command(
+        visible_alias = "incident",
         after_help = "Examples:\n  bellwether incidents                   list the latest incidents\n  bellwether incidents show 12           show the timeline, impact and runbook\n  bellwether incidents ack 12 --for 2h   stop repeats and escalation"
     )]
     Incidents {
@@ -67,7 +68,7 @@ pub enum AlertingCommand {
     OnCall,
     /// Show the uptime of resources, and how much of the period was monitored
     Uptime(uptime::UptimeArgs),
-    /// Publish incidents on a public status page
+    /// Manage public status pages, and publish incidents on them
     #[command(subcommand)]
     StatusPage(status_page::StatusPageCommand),
 }
@@ -91,12 +92,15 @@ pub async fn run(
 ) -> Result<Verdict, CliError> {
     match command {
         AlertingCommand::Alerts(args) => alerts(args, client, output).await,
-        AlertingCommand::Incidents { command: Some(command), .. } => {
-            incidents::run(command, client, output).await
-        }
-        AlertingCommand::Incidents { open, limit, .. } => {
-            incidents::list(*open, *limit, client, output).await
-        }
+        AlertingCommand::Incidents { open, limit, command } => match command {
+            None => incidents::list(*open, *limit, client, output).await,
+            // The flags may stand before or after `list`.
+            Some(IncidentsCommand::List { open: also_open, limit: own_limit }) => {
+                let limit = own_limit.unwrap_or(*limit);
+                incidents::list(*open || *also_open, limit, client, output).await
+            }
+            Some(IncidentsCommand::One(command)) => incidents::run(command, client, output).await,
+        },
         AlertingCommand::Silence(command) => silence::run(command, client, output).await,
         AlertingCommand::Notify(command) => notify::run(command, client, output).await,
         AlertingCommand::WhyNot { id } => why_not(id, client, output).await,

@@ -31,6 +31,7 @@ pub mod get;
 pub mod impact;
 pub mod import;
 pub mod maintenance;
+pub mod objects;
 mod offsets;
 pub mod output;
 mod pending;

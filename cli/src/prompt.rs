@@ -1,6 +1,9 @@
-//! Confirmation prompts for irreversible actions.
+//! Prompts: confirmations of irreversible actions, and secrets.
 
-use std::io::{self, IsTerminal};
+use std::{
+    io::{self, IsTerminal},
+    process::Command,
+};
 
 use crate::{error::CliError, output::write_stderr};
 
@@ -19,4 +22,27 @@ pub(crate) fn confirm(consequence: &str) -> Result<bool, CliError> {
         .and_then(|()| io::stdin().read_line(&mut response))
         .map_err(|error| CliError::Failed(format!("cannot read the confirmation: {error}")))?;
     Ok(matches!(response.trim().to_ascii_lowercase().as_str(), "y" | "yes"))
+}
+
+/// Reads a line from the terminal on standard input, without showing what is typed.
+///
+/// # Errors
+///
+/// The echo cannot be turned off, or the terminal cannot be read.
+pub(crate) fn hidden(question: &str) -> io::Result<String> {
+    stty("-echo")?;
+    let mut line = String::new();
+    let read = write_stderr(question).and_then(|()| io::stdin().read_line(&mut line));
+    stty("echo")?;
+    write_stderr("\n")?;
+    read.map(|_| line)
+}
+
+fn stty(setting: &str) -> io::Result<()> {
+    match Command::new("stty").arg(setting).status() {
+        Ok(status) if status.success() => Ok(()),
+        _ => {
+            Err(io::Error::other(format!("`stty {setting}` failed; use a pipe or a file instead")))
+        }
+    }
 }

@@ -19,13 +19,13 @@ use cli::{
     client::Client,
     cluster, config, cost, coverage, delete, dependencies, describe,
     error::{CliError, Verdict},
-    events, get, import, maintenance,
+    events, get, import, maintenance, objects,
     output::{Output, note},
     ports, query, replay, series, short_names, sinks, status, subscriptions, token, topic, verify,
 };
 
 use crate::{kinds::KINDS, run};
-use args::{Cli, Command, EventsCommand};
+use args::{Cli, Command, EventsCommand, ResourceCommand};
 use commands::{
     analysis,
     backup::{self, BackupCommand},
@@ -94,7 +94,9 @@ async fn run_remote(
 ) -> Result<Verdict, CliError> {
     resolve_arguments(&mut command, client).await?;
     match command {
-        Command::Get(args) => get::run(&args, client, output).await,
+        Command::Get(args) | Command::Resource(ResourceCommand::List(args)) => {
+            get::run(&args, client, output).await
+        }
         Command::Add(args) => add::run(&args, client, output).await,
         Command::Delete(args) => delete::run(args, client, output).await,
         Command::Describe { id } => describe::run(&id, KINDS, client, output).await,
@@ -134,6 +136,7 @@ async fn run_remote(
         Command::Query(args) => query::run(&args, client, output).await,
         Command::Series(command) => series::run(&command, client, output).await,
         Command::Alerting(command) => alerting::run(&command, client, output).await,
+        Command::Objects(command) => objects::run(&command, client, output).await,
         Command::Route(command) => rules::test_route(&command, client, output).await,
         Command::Test(command) => rules::test(&command, output),
         Command::Actions(command) => actions::run(&command, client, output).await,

@@ -17,9 +17,27 @@ use crate::{
 
 const PATH: [&str; 3] = ["api", "v1", "incidents"];
 
-/// The subcommands that act on one incident.
+/// The subcommands of `incidents`.
 #[derive(Debug, Clone, Subcommand)]
 pub enum IncidentsCommand {
+    /// List the latest incidents
+    #[command(after_help = "Example:\n  bellwether incident list --open")]
+    List {
+        /// Only unresolved incidents
+        #[arg(long)]
+        open: bool,
+        /// Maximum number of incidents [default: 30]
+        #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1_000))]
+        limit: Option<u16>,
+    },
+    /// The subcommands that act on one incident.
+    #[command(flatten)]
+    One(IncidentCommand),
+}
+
+/// The subcommands that act on one incident.
+#[derive(Debug, Clone, Subcommand)]
+pub enum IncidentCommand {
     /// Show an incident's timeline, impact, runbook and earlier incidents with the same cause
     #[command(after_help = "Example:\n  bellwether incidents show 12")]
     Show {
@@ -96,7 +114,7 @@ pub(super) async fn list(
 }
 
 pub(super) async fn run(
-    command: &IncidentsCommand,
+    command: &IncidentCommand,
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
@@ -104,14 +122,14 @@ pub(super) async fn run(
         client.write(&[&PATH[..], &[&id.to_string()]].concat(), "acknowledgement", body).await
     };
     let response = match command {
-        IncidentsCommand::Show { id } => client.get(&PATH, &[&id.to_string()], &Vec::new()).await?,
-        IncidentsCommand::Release { id } => change(id, None).await?,
-        IncidentsCommand::Ack { id, comment, lasts, by } => {
+        IncidentCommand::Show { id } => client.get(&PATH, &[&id.to_string()], &Vec::new()).await?,
+        IncidentCommand::Release { id } => change(id, None).await?,
+        IncidentCommand::Ack { id, comment, lasts, by } => {
             let [by, comment] =
                 [by, comment].map(|text| text.as_ref().filter(|text| !text.is_empty()));
             change(id, Some(&json!({"by": by, "comment": comment, "for_seconds": lasts.map(|lasts| lasts.0.div_ceil(1_000))}))).await?
         }
-        IncidentsCommand::Report { id } => {
+        IncidentCommand::Report { id } => {
             let report = client
                 .text(&[&PATH[..], &[&id.to_string(), "report"]].concat(), &Vec::new())
                 .await?;

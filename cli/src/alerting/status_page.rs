@@ -9,8 +9,9 @@ use super::print_list;
 use crate::{
     client::Client,
     error::{CliError, Verdict},
+    objects::{self, ApplyArgs, STATUS_PAGE},
     output::{Output, note},
-    rows::{decode, names},
+    rows::{decode, format_scalar, items, names},
     table::TableView,
     text::printable,
 };
@@ -23,6 +24,15 @@ pub enum StatusPageCommand {
     /// List the status pages and their public incidents
     #[command(after_help = "Example:\n  bellwether status-page list")]
     List,
+    /// Print the settings of a page as YAML, which `apply` accepts
+    #[command(after_help = "Example:\n  bellwether status-page get shop > shop.yaml")]
+    Get {
+        /// Name of the page
+        page: String,
+    },
+    /// Create or replace a page from a YAML or JSON file
+    #[command(after_help = "Example:\n  bellwether status-page apply -f shop.yaml")]
+    Apply(ApplyArgs),
     /// Publish an incident
     #[command(
         mut_arg("title", |title| title.required(true)),
@@ -46,13 +56,15 @@ pub enum StatusPageCommand {
         #[command(flatten)]
         update: UpdateArgs,
     },
-    /// Delete a public incident with all its updates
-    #[command(after_help = "Example:\n  bellwether status-page delete shop 3f9c01ab")]
+    /// Delete a public incident with all its updates, or a page that the API owns
+    #[command(
+        after_help = "Examples:\n  bellwether status-page delete shop 3f9c01ab    one incident\n  bellwether status-page delete shop             the page"
+    )]
     Delete {
         /// Name of the page
         page: String,
-        /// ID of the incident
-        id: String,
+        /// ID of the incident; without it, the page is deleted
+        id: Option<String>,
     },
 }
 
@@ -85,7 +97,16 @@ pub(super) async fn run(
 ) -> Result<Verdict, CliError> {
     let (rest, update) = match command {
         StatusPageCommand::List => return list(client, output).await,
-        StatusPageCommand::Delete { page, id } => {
+        StatusPageCommand::Get { page } => {
+            return objects::get(&STATUS_PAGE, page, client, output).await;
+        }
+        StatusPageCommand::Apply(args) => {
+            return objects::apply(&STATUS_PAGE, args, client, output).await;
+        }
+        StatusPageCommand::Delete { page, id: None } => {
+            return objects::delete(&STATUS_PAGE, page, client, output).await;
+        }
+        StatusPageCommand::Delete { page, id: Some(id) } => {
             client.delete(&PATH, &[page, "incidents", id]).await?;
             note("Deleted the incident.");
             return Ok(Verdict::Good);
@@ -105,16 +126,17 @@ pub(super) async fn run(
 async fn list(client: &Client, output: &Output) -> Result<Verdict, CliError> {
     let all = client.get(&PATH, &[], &Vec::new()).await?.body;
     let pages: Vec<StatusPageView> = decode(&all)?;
-    let mut table = TableView::new(&["PAGE", "INCIDENT", "STATE", "IMPACT", "TITLE"]);
-    for page in &pages {
+    let mut table = TableView::new(&["PAGE", "INCIDENT", "STATE", "IMPACT", "OWNER", "TITLE"]);
+    for (page, json) in pages.iter().zip(items(&all)) {
+        let owner = format_scalar(&json["managed_by"]);
         for warning in &page.warnings {
             note(&printable(&format!("warning: {}: {warning}", page.name)));
         }
         if page.incidents.is_empty() {
-            table.row([page.name.as_str(), "-", "-", "-", "-"]);
+            table.row([page.name.as_str(), "-", "-", "-", owner.as_str(), "-"]);
         }
         for one in &page.incidents {
-            table.row([&page.name, &one.id, &one.state, &one.impact, &one.title]);
+            table.row([&page.name, &one.id, &one.state, &one.impact, &owner, &one.title]);
         }
     }
     let if_empty = "No status page is configured; see `bellwether explain status_pages`.";

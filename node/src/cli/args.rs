@@ -23,6 +23,7 @@ use cli::{
     dependencies::DependenciesArgs,
     import::ImportCommand,
     maintenance::pause::PauseArgs,
+    objects::ObjectsCommand,
     ports::PortsCommand,
     query::QueryArgs,
     replay::ReplayArgs,
@@ -84,6 +85,9 @@ pub(crate) enum Command {
     },
     /// List resources and their health
     Get(GetArgs),
+    /// List resources; `resource list` is the same as `get`
+    #[command(subcommand, alias = "resources")]
+    Resource(ResourceCommand),
     /// Show the details of a resource, with its recent events and coverage
     #[command(after_help = "Example:\n  bellwether describe endpoint:shop")]
     Describe {
@@ -143,6 +147,8 @@ pub(crate) enum Command {
     Series(SeriesCommand),
     #[command(flatten)]
     Alerting(AlertingCommand),
+    #[command(flatten)]
+    Objects(ObjectsCommand),
     /// Test alert routing before you apply it
     #[command(subcommand)]
     Route(RouteCommand),
@@ -237,7 +243,7 @@ impl RunArgs {
 pub(crate) enum CheckCommand {
     /// Validate a configuration, and print every problem with its file, line and key
     #[command(
-        after_help = "Examples:\n  bellwether check config bellwether.yaml\n  bellwether check config bellwether.yaml -o json    machine-readable output\n  bellwether check config --schema                   print the JSON Schema for editors"
+        after_help = "Examples:\n  bellwether check config bellwether.yaml\n  bellwether check config bellwether.yaml -o json    machine-readable output\n  bellwether check config shared.yaml --applied      a file for `config apply`\n  bellwether check config n1.yaml --syntax-only      in CI, without the keys and certificates\n  bellwether check config --schema                   print the JSON Schema for editors"
     )]
     Config {
         /// Configuration file; the conf.d/*.yaml next to it and the environment are also read
@@ -246,9 +252,25 @@ pub(crate) enum CheckCommand {
         /// Print the JSON Schema of the configuration
         #[arg(long, conflicts_with = "file")]
         schema: bool,
+        /// Validate the file as `config apply` would
+        #[arg(long, conflicts_with = "schema")]
+        applied: bool,
+        /// Only warn about unreadable keys and certificates, and about names that the cluster may store
+        #[arg(long, conflicts_with = "schema")]
+        syntax_only: bool,
     },
     #[command(flatten)]
     Files(CheckFiles),
+}
+
+/// `bellwether resource`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum ResourceCommand {
+    /// List resources and their health
+    #[command(
+        after_help = "Examples:\n  bellwether resource list\n  bellwether resource list endpoint -l team=shop -o json"
+    )]
+    List(GetArgs),
 }
 
 /// `bellwether events`.

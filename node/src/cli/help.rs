@@ -18,6 +18,7 @@ pub(crate) const GROUPS: &[(&str, &[&str])] = &[
         &[
             "status",
             "get",
+            "resource",
             "describe",
             "add",
             "delete",
@@ -50,11 +51,15 @@ pub(crate) const GROUPS: &[(&str, &[&str])] = &[
         "Alerting",
         &["alerts", "notify", "incidents", "silence", "why-not", "on-call", "route", "test"],
     ),
+    (OBJECTS, &["rule", "receiver", "schedule", "objective", "scrape-job", "dashboard", "secret"]),
     ("Remediation", &["actions"]),
     ("Cluster", &["cluster", "agent", "certs", "backup"]),
     ("Access", &["token", "whoami", "audit"]),
     ("Other", &["bench", "completion", "version"]),
 ];
+
+/// The heading of the commands that have the same subcommands, and therefore share a line.
+const OBJECTS: &str = "Objects";
 
 const RELOAD: &str = "run `bellwether reload`";
 
@@ -83,6 +88,11 @@ fn template() -> String {
     let mut template = "{about-with-newline}\n{usage-heading} {usage}\n".to_owned();
     for (heading, names) in GROUPS {
         template.push_str(&format!("\n{bold}{heading}:{bold:#}\n"));
+        if *heading == OBJECTS {
+            template.push_str(&format!("  {}\n", names.join(", ")));
+            template.push_str("    Each has the subcommands list, get, apply and delete\n");
+            continue;
+        }
         for name in *names {
             let mut lines = list.lines().skip_while(|line| {
                 line.strip_prefix("  ").and_then(|entry| entry.split(' ').next()) != Some(*name)
@@ -203,8 +213,9 @@ mod tests {
             for (heading, names) in GROUPS {
                 let (_, rest) = help.split_once(&format!("\n{heading}:")).expect(heading);
                 let section = rest.split("\n\n").next().unwrap();
+                let indent = if *heading == OBJECTS { " " } else { "\n  " };
                 for name in *names {
-                    assert!(section.contains(&format!("\n  {name}")), "{name}: {help}");
+                    assert!(section.contains(&format!("{indent}{name}")), "{name}: {help}");
                 }
             }
             for part in ["Usage: bellwether", "Run a node", "--server", "Exit codes"] {

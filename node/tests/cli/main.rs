@@ -5,6 +5,7 @@ mod certs;
 mod client;
 mod explain;
 mod import;
+mod objects;
 mod offline;
 mod operate;
 mod replay;

@@ -11,6 +11,7 @@ use super::PATH;
 use crate::{
     client::{Client, Query},
     error::{CliError, Verdict},
+    objects::note_problems,
     output::Output,
 };
 
@@ -65,6 +66,7 @@ pub(super) async fn run(
         "Saved the {kind} receiver {name}. To test it, run `bellwether notify test {name}`.\n"
     );
     output.show(&json, |_| vec![name.to_owned()], |_| text)?;
+    note_problems(&json);
     Ok(Verdict::Good)
 }
 

@@ -98,6 +98,42 @@ fn maintenance_window_needs_resources_and_exactly_one_end() {
 }
 
 #[test]
+fn every_kind_of_object_has_the_same_verbs_and_its_own_examples() {
+    let root = Cli::command();
+    for noun in
+        "rule receiver schedule objective scrape-job status-page dashboard secret".split(' ')
+    {
+        for verb in ["list -o json", "get a", "apply a -f - --if-version none", "delete a"] {
+            parse(&format!("bellwether {noun} {verb}")).unwrap();
+        }
+        let apply = root.find_subcommand(noun).unwrap().find_subcommand("apply").unwrap();
+        let help = apply.get_after_help().unwrap().to_string();
+        assert!(help.contains(&format!("bellwether {noun} apply -f")), "{help}");
+    }
+}
+
+#[test]
+fn secret_needs_an_origin_and_takes_no_value_as_an_argument() {
+    parse("bellwether secret set a --origin https://a https://b --origin https://c").unwrap();
+    assert!(usage_error("bellwether secret set a").contains("--origin"));
+    usage_error("bellwether secret set a hunter2 --origin https://a");
+}
+
+#[test]
+fn noun_commands_coexist_with_the_older_forms() {
+    for line in [
+        "resource list endpoint -l a=b",
+        "incident list --open --limit 5",
+        "incidents --open --limit 5",
+        "incident ack 12",
+        "status-page delete shop 3f9c01ab",
+        "check config a.yaml --applied --syntax-only",
+    ] {
+        parse(&format!("bellwether {line}")).unwrap();
+    }
+}
+
+#[test]
 fn completion_scripts_are_printed_unchanged() {
     for shell in clap_complete::Shell::value_variants() {
         let mut script = Vec::new();
