@@ -4,7 +4,11 @@
 
 use std::path::{Path, PathBuf};
 
-use client::{AddressPolicy, Client, dns::Resolver, secrets::Secret};
+use client::{
+    AddressPolicy, Client,
+    dns::Resolver,
+    secrets::{Secret, SecretValue},
+};
 use config::{Context, Document, InvalidConfig, Sections, targets};
 use model::{
     decode::{Fields, child},
@@ -101,7 +105,7 @@ fn secrets(root: &mut Fields<'_>, context: &Context<'_>) -> Vec<(String, Secret)
             let detail = "`origins` is missing; list the servers that may receive this secret";
             context.problems.report(child("/secrets", &name), detail);
         }
-        (name, Secret { file, origins })
+        (name, Secret { value: SecretValue::File(file), origins })
     };
     context.secrets(root).into_iter().map(convert).collect()
 }

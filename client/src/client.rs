@@ -16,7 +16,7 @@ pub struct Client {
     pub resolver: Resolver,
     /// Starts TLS sessions.
     pub tls: Tls,
-    /// The node's `secrets:` map.
+    /// The node's `secrets:` map and the stored secrets.
     pub secrets: Secrets,
     policy: Option<AddressPolicy>,
     /// False if the policy also applies to targets from a configuration file.
@@ -33,7 +33,7 @@ impl Client {
         policy: Option<AddressPolicy>,
         secrets: Secrets,
     ) -> Result<Self, SetupError> {
-        Ok(Self { resolver, tls: Tls::new()?, secrets, policy, trusts_config: true })
+        Ok(Self { resolver, tls: Tls::new(secrets.clone())?, secrets, policy, trusts_config: true })
     }
 
     /// Applies the address policy to every target, as an agent must: its checks are all declared elsewhere.

@@ -12,7 +12,7 @@ use model::Miss;
 use self::reads::READS;
 use crate::{budget::Budget, error::ProbeError, file_threads::CHECK_FILE_THREADS};
 
-const MAX_CERTIFICATES: u64 = 4 * 1024 * 1024;
+pub(crate) const MAX_CERTIFICATES: u64 = 4 * 1024 * 1024;
 
 /// Modification time and size, for detecting that a file has changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

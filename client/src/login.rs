@@ -14,7 +14,7 @@ use crate::{
     dial::Endpoint,
     secrets::SecretRef,
     timings::Timings,
-    tls::{ClientCertificate, ClientFiles, Identity, Peer, Session, TlsCredentials, Trust},
+    tls::{CertificateKeys, ClientFiles, Identity, Peer, Session, TlsCredentials, Trust},
 };
 
 /// The configuration keys for the address, the account and TLS.
@@ -27,19 +27,18 @@ pub struct LoginSettings {
     pub password_secret: Option<String>,
     pub tls: Option<bool>,
     pub verify: Option<bool>,
-    pub ca_file: Option<String>,
     pub server_name: Option<String>,
-    pub client_cert_file: Option<String>,
-    pub client_key_file: Option<String>,
+    #[serde(flatten)]
+    pub certificates: CertificateKeys,
 }
 
 impl LoginSettings {
     fn tls_mode(&self) -> TlsMode {
-        let tls_keys = [&self.ca_file, &self.client_cert_file, &self.server_name];
+        let certificate_key = self.certificates.ca_key().or(self.certificates.client_cert_key());
         match self.tls {
             Some(true) => TlsMode::Required,
             Some(false) => TlsMode::Disabled,
-            None if tls_keys.into_iter().any(Option::is_some) => TlsMode::Required,
+            None if certificate_key.is_some() || self.server_name.is_some() => TlsMode::Required,
             None => TlsMode::Preferred,
         }
     }
@@ -69,6 +68,7 @@ pub struct Server {
     origin: Origin,
     password: Option<SecretRef>,
     identity: Result<Identity, String>,
+    certificates: CertificateKeys,
     trust: Trust,
     client_files: Option<ClientFiles>,
 }
@@ -86,16 +86,15 @@ impl Server {
         origin: Origin,
     ) -> Result<Self, String> {
         let tls = settings.tls_mode();
-        let LoginSettings { address, user, server_name, ca_file, .. } = settings;
+        let LoginSettings { address, user, server_name, certificates, .. } = settings;
         let endpoint =
             Endpoint::parse(&address).ok_or_else(|| format!("{address:?} is not host:port"))?;
         let verify = tls == TlsMode::Required && settings.verify != Some(false);
-        let certificate =
-            ClientCertificate::of(settings.client_cert_file, settings.client_key_file);
         Ok(Self {
             identity: Identity::new(&server_name.unwrap_or_else(|| endpoint.host.to_string())),
-            trust: client.tls.trust(verify, ca_file.as_deref()),
-            client_files: certificate.as_ref().map(ClientFiles::new),
+            trust: certificates.trust(&client.tls, verify),
+            client_files: certificates.client_files(),
+            certificates,
             password: SecretRef::of(settings.password_file, settings.password_secret),
             endpoint,
             address,
@@ -128,8 +127,13 @@ impl Server {
         !matches!(self.trust, Trust::Unverified)
     }
 
-    /// Reads the certificate files for [`Self::tls_handshake`].
+    /// Reads the certificates for [`Self::tls_handshake`].
     pub async fn tls_credentials(&self, budget: Budget) -> Result<TlsCredentials, ProbeError> {
+        self.certificates.authorize(
+            &self.client.secrets,
+            self.origin,
+            &self.endpoint.destinations(),
+        )?;
         self.client.tls.credentials(&self.trust, self.client_files.as_ref(), budget).await
     }
 

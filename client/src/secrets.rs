@@ -1,12 +1,16 @@
 //! The node's secrets, and the destinations that each may be sent to.
 //!
-//! Invariant: a secret leaves its file only once every recipient is among its origins. A check from the
-//! configuration file may send a secret without origins anywhere: both have the same author.
+//! Invariant: a secret is sent only once every recipient is among its origins. A check from the configuration file may
+//! send a file without origins anywhere: both have the same author. That never holds for a stored secret.
+
+mod bound;
+#[cfg(test)]
+mod tests;
 
 use std::{
-    collections::BTreeMap,
-    fmt::Debug,
-    path::{Path, PathBuf},
+    collections::{BTreeMap, BTreeSet},
+    fmt::{self, Debug},
+    path::PathBuf,
     pin::Pin,
     sync::Arc,
 };
@@ -16,19 +20,41 @@ use model::{
     origins::{AllowedOrigin, SecretDestination},
     spec::Origin,
 };
+use parking_lot::RwLock;
 use serde::Deserialize;
 
 use crate::{budget::Budget, error::ProbeError, files};
 
+pub use self::bound::{BoundSecret, Credential, SecretWatch};
+
 const MAX_SECRET_BYTES: u64 = 64 * 1024;
 
-/// An entry of the node's `secrets:` map.
-#[derive(Debug, Clone)]
+/// An entry of the node's `secrets:` map, or a secret that the cluster stores.
+#[derive(Debug, Clone, PartialEq)]
 pub struct Secret {
-    /// The file that holds it.
-    pub file: PathBuf,
-    /// Allowed destinations. If empty, only checks from the configuration file may use it.
+    /// The value, or the file that holds it.
+    pub value: SecretValue,
+    /// Allowed destinations. If empty, only checks from the configuration file may use a file, and a stored value is
+    /// never sent.
     pub origins: Vec<AllowedOrigin>,
+}
+
+/// The place of a secret's value.
+#[derive(Clone, PartialEq, Eq)]
+pub enum SecretValue {
+    /// A file of the node, which is read for each use.
+    File(PathBuf),
+    /// A value that was stored over the API.
+    Stored(Arc<str>),
+}
+
+impl Debug for SecretValue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::File(path) => f.debug_tuple("File").field(path).finish(),
+            Self::Stored(_) => f.write_str("Stored(***)"),
+        }
+    }
 }
 
 /// Secrets that belong to the author of a check, who may therefore send them anywhere.
@@ -40,13 +66,16 @@ pub trait SecretStore: Debug + Send + Sync {
     ) -> Pin<Box<dyn Future<Output = Result<String, String>> + Send + 'a>>;
 }
 
-/// The node's `secrets:` map, or a store that replaces it.
+/// The secrets by name, or a store that replaces them. Clones share one map.
 #[derive(Debug, Clone, Default)]
-pub struct Secrets(BTreeMap<String, Secret>, Option<Arc<dyn SecretStore>>);
+pub struct Secrets {
+    entries: Arc<RwLock<BTreeMap<String, Secret>>>,
+    store: Option<Arc<dyn SecretStore>>,
+}
 
 impl FromIterator<(String, Secret)> for Secrets {
     fn from_iter<I: IntoIterator<Item = (String, Secret)>>(entries: I) -> Self {
-        Self(entries.into_iter().collect(), None)
+        Self { entries: Arc::new(RwLock::new(entries.into_iter().collect())), store: None }
     }
 }
 
@@ -54,7 +83,18 @@ impl Secrets {
     /// Looks up all names in `store`, and has none of the node's secrets.
     #[must_use]
     pub fn of_store(store: Arc<dyn SecretStore>) -> Self {
-        Self(BTreeMap::new(), Some(store))
+        Self { entries: Arc::default(), store: Some(store) }
+    }
+
+    /// Replaces all secrets, also in every clone.
+    pub fn replace(&self, all: BTreeMap<String, Secret>) {
+        *self.entries.write() = all;
+    }
+
+    /// Returns the names of the current secrets.
+    #[must_use]
+    pub fn names(&self) -> BTreeSet<String> {
+        self.entries.read().keys().cloned().collect()
     }
 
     /// Reads a password or token that will be sent to all of `to`, without its final line break.
@@ -70,23 +110,9 @@ impl Secrets {
     ) -> Result<Vec<u8>, ProbeError> {
         self.authorize_all(secret, declared, to)?;
         let (_, text) = self.read_unchecked(secret, budget).await?;
+        // The secret may have been replaced in between, by one with other origins.
+        self.authorize_all(secret, declared, to)?;
         Ok(without_line_break(&text).to_vec())
-    }
-
-    /// Returns the file of a named secret that will be sent to all of `to`, for libraries that read it themselves.
-    ///
-    /// # Errors
-    /// The secret is unknown or may not be sent there.
-    pub fn file(
-        &self,
-        name: &str,
-        declared: Origin,
-        to: &[SecretDestination],
-    ) -> Result<&Path, String> {
-        self.authorize_all(&SecretRef::Named(name.to_owned()), declared, to)
-            .and_then(|()| self.entry(name))
-            .map(|secret| secret.file.as_path())
-            .map_err(ProbeError::into_detail)
     }
 
     /// Verifies that a check declared at `declared` may send the secret to `to`.
@@ -99,28 +125,19 @@ impl Secrets {
         declared: Origin,
         to: &SecretDestination,
     ) -> Result<(), ProbeError> {
-        let name = match (secret, declared) {
-            (SecretRef::Named(_), _) if self.1.is_some() => return Ok(()),
-            (SecretRef::Named(name), _) => name,
-            (SecretRef::File(_), Origin::Config) => return Ok(()),
+        match (secret, declared) {
+            (SecretRef::Named(_), _) if self.store.is_some() => Ok(()),
+            (SecretRef::Named(name), _) => self.entry(name)?.authorize(name, declared, to),
+            (SecretRef::File(_), Origin::Config) => Ok(()),
             (SecretRef::File(_), Origin::Api) => {
                 let detail = "only the configuration file may name files of the node";
-                return Err(ProbeError::missed(Miss::Secret, detail));
+                Err(ProbeError::missed(Miss::Secret, detail))
             }
-        };
-        let origins = &self.entry(name)?.origins;
-        let is_free = origins.is_empty() && declared == Origin::Config;
-        if is_free || origins.iter().any(|origin| origin.allows(to)) {
-            return Ok(());
         }
-        let detail = format!(
-            "`secrets.{name}.origins` in the node's configuration does not let this secret go to {to}"
-        );
-        Err(ProbeError::missed(Miss::Secret, detail))
     }
 
-    /// Returns the path and contents of a secret, less a byte order mark. The caller must [`Self::authorize`] each
-    /// recipient itself; prefer [`Self::read`].
+    /// Returns the path or name of a secret and its contents, less a byte order mark. The caller must
+    /// [`Self::authorize`] each recipient itself; prefer [`Self::read`].
     ///
     /// # Errors
     /// The secret is unknown, or its file cannot be read within the budget.
@@ -129,7 +146,17 @@ impl Secrets {
         secret: &SecretRef,
         budget: Budget,
     ) -> Result<(PathBuf, Vec<u8>), ProbeError> {
-        if let (SecretRef::Named(name), Some(store)) = (secret, &self.1) {
+        self.read_up_to(secret, MAX_SECRET_BYTES, budget).await
+    }
+
+    /// Like [`Self::read_unchecked`], with another limit for the size of a file.
+    pub(crate) async fn read_up_to(
+        &self,
+        secret: &SecretRef,
+        max_bytes: u64,
+        budget: Budget,
+    ) -> Result<(PathBuf, Vec<u8>), ProbeError> {
+        if let (SecretRef::Named(name), Some(store)) = (secret, &self.store) {
             let value = tokio::time::timeout_at(budget.end(), store.read(name)).await;
             let value =
                 value.unwrap_or_else(|_| Err(format!("reading the secret {name} timed out")));
@@ -138,15 +165,19 @@ impl Secrets {
         }
         let path = match secret {
             SecretRef::File(path) => PathBuf::from(path),
-            SecretRef::Named(name) => self.entry(name)?.file.clone(),
+            SecretRef::Named(name) => match self.entry(name)?.value {
+                SecretValue::File(path) => path,
+                SecretValue::Stored(text) => {
+                    return Ok((secret.to_string().into(), without_bom(text.as_bytes()).to_vec()));
+                }
+            },
         };
-        let text = files::with_timeout(files::read(&path, MAX_SECRET_BYTES), budget).await?;
-        let text = text.strip_prefix("\u{feff}".as_bytes()).map(<[u8]>::to_vec).unwrap_or(text);
-        Ok((path, text))
+        let text = files::with_timeout(files::read(&path, max_bytes), budget).await?;
+        Ok((path, without_bom(&text).to_vec()))
     }
 
     /// An empty list is rejected, because it would skip the authorization.
-    fn authorize_all(
+    pub(crate) fn authorize_all(
         &self,
         secret: &SecretRef,
         declared: Origin,
@@ -154,19 +185,41 @@ impl Secrets {
     ) -> Result<(), ProbeError> {
         if to.is_empty() {
             let (SecretRef::Named(name) | SecretRef::File(name)) = secret;
-            return Err(ProbeError::missed(
-                Miss::Secret,
-                format!("the secret `{name}` has no destination"),
-            ));
+            return Err(no_destination(name));
         }
         to.iter().try_for_each(|destination| self.authorize(secret, declared, destination))
     }
 
-    fn entry(&self, name: &str) -> Result<&Secret, ProbeError> {
-        self.0.get(name).ok_or_else(|| {
-            ProbeError::missed(Miss::Secret, format!("the node's `secrets:` map has no `{name}`"))
-        })
+    fn entry(&self, name: &str) -> Result<Secret, ProbeError> {
+        let found = self.entries.read().get(name).cloned();
+        found
+            .ok_or_else(|| ProbeError::missed(Miss::Secret, format!("there is no secret `{name}`")))
     }
+}
+
+impl Secret {
+    fn authorize(
+        &self,
+        name: &str,
+        declared: Origin,
+        to: &SecretDestination,
+    ) -> Result<(), ProbeError> {
+        let is_file = matches!(self.value, SecretValue::File(_));
+        let is_free = is_file && self.origins.is_empty() && declared == Origin::Config;
+        if is_free || self.origins.iter().any(|origin| origin.allows(to)) {
+            return Ok(());
+        }
+        let detail = format!("the `origins` of the secret `{name}` do not include {to}");
+        Err(ProbeError::missed(Miss::Secret, detail))
+    }
+}
+
+fn no_destination(name: &str) -> ProbeError {
+    ProbeError::missed(Miss::Secret, format!("the secret `{name}` has no destination"))
+}
+
+fn without_bom(text: &[u8]) -> &[u8] {
+    text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text)
 }
 
 /// Strips the line break that editors add to a file. Spaces stay: they may be part of a password.
@@ -181,8 +234,17 @@ pub fn without_line_break(text: &[u8]) -> &[u8] {
 pub enum SecretRef {
     /// A file of the node.
     File(String),
-    /// An entry of the node's `secrets:` map.
+    /// The name of a [`Secret`].
     Named(String),
+}
+
+impl fmt::Display for SecretRef {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::File(path) => f.write_str(path),
+            Self::Named(name) => write!(f, "the secret `{name}`"),
+        }
+    }
 }
 
 impl SecretRef {

@@ -8,6 +8,7 @@ mod accept;
 mod certificate;
 mod client;
 mod config;
+mod keys;
 mod options;
 mod pem;
 mod reasons;
@@ -39,16 +40,18 @@ use crate::{
     budget::Budget,
     error::{Phase, ProbeError, cause},
     graceful_close,
+    secrets::Secrets,
     timings::Timings,
 };
 
-pub use self::client::{ClientCertificate, ClientFiles};
+pub use self::client::ClientFiles;
 pub use certificate::Expiry;
 pub use config::{TlsFiles, TlsFilesError};
+pub use keys::CertificateKeys;
 pub use options::TlsOptions;
 pub use pem::{has_certificates, strict_certificates};
 pub use reasons::NOT_TLS;
-pub use roots::{CaFile, Trust};
+pub use roots::{CaFile, CaSecret, Trust};
 
 /// Timeout for sending `close_notify`.
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(10);
@@ -71,6 +74,7 @@ pub struct Identity {
 pub struct Tls {
     base_config: ClientConfig,
     roots: Roots,
+    secrets: Secrets,
 }
 
 /// A check's trusted CAs and client certificate, loaded from their files.
@@ -112,10 +116,10 @@ impl Identity {
 }
 
 impl Tls {
-    pub(crate) fn new() -> Result<Self, SetupError> {
+    pub(crate) fn new(secrets: Secrets) -> Result<Self, SetupError> {
         let provider = Arc::new(aws_lc_rs::default_provider());
         let config = base_config(&provider)?;
-        Ok(Self { base_config: config, roots: Roots::new(provider) })
+        Ok(Self { base_config: config, roots: Roots::new(provider), secrets })
     }
 
     /// Returns the trust setting of a check. A CA file is read when the check runs.
@@ -123,16 +127,17 @@ impl Tls {
         self.roots.trust(verify, ca_file)
     }
 
-    /// Reads the files that a check needs.
+    /// Reads the files and secrets that a check needs. Call [`CertificateKeys::authorize`] first.
     pub async fn credentials(
         &self,
         trust: &Trust,
         client: Option<&ClientFiles>,
         budget: Budget,
     ) -> Result<TlsCredentials, ProbeError> {
-        let verifier = self.roots.verifier(trust, budget).await?;
+        let verifier = self.roots.verifier(trust, &self.secrets, budget).await?;
+        let provider = self.base_config.crypto_provider();
         let client = match client {
-            Some(files) => Some(files.read(self.base_config.crypto_provider(), budget).await?),
+            Some(files) => Some(files.read(provider, &self.secrets, budget).await?),
             None => None,
         };
         Ok(TlsCredentials { verifier, client })

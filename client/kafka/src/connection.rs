@@ -9,7 +9,7 @@ use client::{
     Budget, Client, Phase, ProbeError,
     dial::Endpoint,
     timings::Timings,
-    tls::{ClientCertificate, ClientFiles, Identity, Peer},
+    tls::{Identity, Peer},
 };
 use kafka_protocol::{
     messages::{ApiVersionsRequest, RequestHeader, ResponseHeader},
@@ -125,9 +125,10 @@ async fn dial(
         return Ok((Box::new(stream), Peer::plain(address)));
     };
     let identity = Identity::new(&endpoint.host.to_string()).map_err(ProbeError::failed)?;
-    let trust = client.tls.trust(true, tls.ca_file.as_deref());
-    let own = ClientCertificate::of(tls.cert_file.clone(), tls.key_file.clone());
-    let own = own.as_ref().map(ClientFiles::new);
+    let certificates = tls.certificates();
+    certificates.authorize(&client.secrets, origin, &endpoint.destinations())?;
+    let trust = certificates.trust(&client.tls, true);
+    let own = certificates.client_files();
     let credentials = client.tls.credentials(&trust, own.as_ref(), budget).await?;
     let (stream, peer) =
         client.tls.connect((stream, address), (&identity, &credentials), budget, timings).await?;

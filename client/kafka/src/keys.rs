@@ -42,6 +42,9 @@ const TLS_KEYS: &[Key] = &[
         "The node's certificate, as PEM.",
     ),
     Key::new("key_file", ValueType::File(FileContent::PrivateKey), "Its private key, as PEM."),
+    Key::new("ca_secret", ValueType::Secret, "The secret to use instead of `ca_file`."),
+    Key::new("cert_secret", ValueType::Secret, "The secret to use instead of `cert_file`."),
+    Key::new("key_secret", ValueType::Secret, "The secret to use instead of `key_file`."),
 ];
 
 const SASL_KEYS: &[Key] = &[
@@ -63,8 +66,19 @@ const SASL_KEYS: &[Key] = &[
 /// Rejects combinations of these keys that conflict.
 pub fn validate(document: &Map<String, Value>, found: &mut KeyProblems) {
     if let Some(Value::Object(tls)) = document.get("tls") {
-        if tls.contains_key("cert_file") != tls.contains_key("key_file") {
-            found.add("tls", "set both `cert_file` and `key_file`, or neither");
+        for name in ["ca", "cert", "key"] {
+            let (file, secret) = (format!("{name}_file"), format!("{name}_secret"));
+            if tls.contains_key(&file) && tls.contains_key(&secret) {
+                found.add(&format!("tls/{secret}"), format!("set this or `{file}`, not both"));
+            }
+        }
+        let has_cert = tls.contains_key("cert_file") || tls.contains_key("cert_secret");
+        let has_key = tls.contains_key("key_file") || tls.contains_key("key_secret");
+        if has_cert != has_key {
+            found.add(
+                "tls",
+                "set both `cert_file` and `key_file`, or neither; each may be a `_secret` instead",
+            );
         }
         if tls.get("enabled") == Some(&Value::Bool(false)) && tls.len() > 1 {
             found.add("tls/enabled", "the certificates have no effect without TLS; remove them");

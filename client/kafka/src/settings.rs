@@ -1,5 +1,6 @@
 //! The brokers of a Kafka cluster, and the credentials for them.
 
+use client::tls::CertificateKeys;
 use serde::Deserialize;
 
 /// The values of [`crate::keys`]. Include it in a declaration with `#[serde(flatten)]`.
@@ -24,6 +25,27 @@ pub struct Tls {
     pub cert_file: Option<String>,
     /// Its key.
     pub key_file: Option<String>,
+    /// The secret to use instead of `ca_file`.
+    pub ca_secret: Option<String>,
+    /// The secret to use instead of `cert_file`.
+    pub cert_secret: Option<String>,
+    /// The secret to use instead of `key_file`.
+    pub key_secret: Option<String>,
+}
+
+impl Tls {
+    /// Returns the same keys as a check has them.
+    #[must_use]
+    pub fn certificates(&self) -> CertificateKeys {
+        CertificateKeys {
+            ca_file: self.ca_file.clone(),
+            ca_secret: self.ca_secret.clone(),
+            client_cert_file: self.cert_file.clone(),
+            client_cert_secret: self.cert_secret.clone(),
+            client_key_file: self.key_file.clone(),
+            client_key_secret: self.key_secret.clone(),
+        }
+    }
 }
 
 /// The `sasl` section. The password is read for each connection.

@@ -18,68 +18,82 @@ use super::pem;
 use crate::{
     budget::Budget,
     error::ProbeError,
-    files::{Stamp, certificates, with_timeout},
+    files::{MAX_CERTIFICATES, Stamp, certificates, with_timeout},
+    secrets::{SecretRef, Secrets},
 };
 
-/// The files of a client certificate and its key.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ClientCertificate {
-    /// The certificate and those of its issuers, as PEM.
-    pub cert_file: String,
-    /// The key, as PEM; the same file if both are in one.
-    pub key_file: String,
+/// A client certificate and key, parsed again when either changes.
+pub struct ClientFiles {
+    certificate: SecretRef,
+    key: SecretRef,
+    read: Mutex<Option<(Versions, Arc<CertifiedKey>)>>,
 }
 
-impl ClientCertificate {
-    /// Combines the keys `client_cert_file` and `client_key_file`.
-    pub fn of(cert_file: Option<String>, key_file: Option<String>) -> Option<Self> {
-        let cert_file = cert_file?;
-        Some(Self { key_file: key_file.unwrap_or_else(|| cert_file.clone()), cert_file })
+type Versions = [Version; 2];
+
+/// The state of a certificate or key, for detecting that it has changed.
+#[derive(PartialEq)]
+enum Version {
+    File(PathBuf, Option<Stamp>),
+    Secret(Vec<u8>),
+}
+
+impl Version {
+    async fn of(source: &SecretRef, secrets: &Secrets, budget: Budget) -> Result<Self, ProbeError> {
+        if let SecretRef::File(path) = source {
+            let path = PathBuf::from(path);
+            let stamp = Stamp::of_async(&path).await;
+            return Ok(Self::File(path, stamp));
+        }
+        let (_, content) = Box::pin(secrets.read_up_to(source, MAX_CERTIFICATES, budget)).await?;
+        Ok(Self::Secret(content))
+    }
+
+    async fn content(&self) -> Result<Vec<u8>, ProbeError> {
+        match self {
+            Self::File(path, _) => certificates(path).await,
+            Self::Secret(content) => Ok(content.clone()),
+        }
     }
 }
 
-type Stamps = [Option<Stamp>; 2];
-
-/// A client certificate and key, reloaded when either file changes.
-#[derive(Debug)]
-pub struct ClientFiles {
-    certificate: PathBuf,
-    key: PathBuf,
-    read: Mutex<Option<(Stamps, Arc<CertifiedKey>)>>,
-}
-
 impl ClientFiles {
-    /// Reads nothing yet: the files may appear later.
-    pub fn new(files: &ClientCertificate) -> Self {
-        let (certificate, key) = (PathBuf::from(&files.cert_file), PathBuf::from(&files.key_file));
+    /// Reads nothing yet: the files and secrets may appear later.
+    pub(super) fn new(certificate: SecretRef, key: SecretRef) -> Self {
         Self { certificate, key, read: Mutex::default() }
     }
 
     pub(super) async fn read(
         &self,
         provider: &CryptoProvider,
+        secrets: &Secrets,
         budget: Budget,
     ) -> Result<Arc<CertifiedKey>, ProbeError> {
-        with_timeout(self.reload_if_changed(provider), budget).await
+        with_timeout(Box::pin(self.reload_if_changed(provider, secrets, budget)), budget).await
     }
 
     async fn reload_if_changed(
         &self,
         provider: &CryptoProvider,
+        secrets: &Secrets,
+        budget: Budget,
     ) -> Result<Arc<CertifiedKey>, ProbeError> {
-        let stamps = [Stamp::of_async(&self.certificate).await, Stamp::of_async(&self.key).await];
+        let versions = [
+            Version::of(&self.certificate, secrets, budget).await?,
+            Version::of(&self.key, secrets, budget).await?,
+        ];
         if let Some((then, read)) = &*self.read.lock()
-            && *then == stamps
-            && stamps.iter().all(Option::is_some)
+            && *then == versions
+            && !versions.iter().any(|version| matches!(version, Version::File(_, None)))
         {
             return Ok(Arc::clone(read));
         }
-        let unusable = |path: &PathBuf, reason: String| {
-            ProbeError::missed(Miss::Secret, format!("{} {reason}", path.display()))
+        let unusable = |source: &SecretRef, reason: String| {
+            ProbeError::missed(Miss::Secret, format!("{source} {reason}"))
         };
-        let chain = pem::certificates(&certificates(&self.certificate).await?)
+        let chain = pem::certificates(&versions[0].content().await?)
             .ok_or_else(|| unusable(&self.certificate, "contains no PEM certificate".to_owned()))?;
-        let key = pem::key(&certificates(&self.key).await?)
+        let key = pem::key(&versions[1].content().await?)
             .map_err(|reason| unusable(&self.key, reason))?;
         let key = provider.key_provider.load_private_key(key);
         let key = key.map_err(|_| {
@@ -89,11 +103,11 @@ impl ClientFiles {
         if let Err(rustls::Error::InconsistentKeys(rustls::InconsistentKeys::KeyMismatch)) =
             both.keys_match()
         {
-            let of = format!("contains a key that does not match {}", self.certificate.display());
+            let of = format!("contains a key that does not match {}", self.certificate);
             return Err(unusable(&self.key, of));
         }
         let both = Arc::new(both);
-        *self.read.lock() = Some((stamps, Arc::clone(&both)));
+        *self.read.lock() = Some((versions, Arc::clone(&both)));
         Ok(both)
     }
 }

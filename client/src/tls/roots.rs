@@ -3,6 +3,7 @@
 
 use std::{
     collections::HashMap,
+    fmt,
     path::{Path, PathBuf},
     sync::{Arc, Weak},
 };
@@ -15,7 +16,8 @@ use super::{pem, verifier::ChainVerifier};
 use crate::{
     budget::Budget,
     error::ProbeError,
-    files::{Stamp, certificates, with_timeout},
+    files::{MAX_CERTIFICATES, Stamp, certificates, with_timeout},
+    secrets::{SecretRef, Secrets},
 };
 
 /// The CAs that a check trusts.
@@ -27,6 +29,8 @@ pub enum Trust {
     System,
     /// The CAs in a file, instead of the system's.
     File(Arc<CaFile>),
+    /// The CAs in a secret, instead of the system's.
+    Secret(Arc<CaSecret>),
 }
 
 /// A CA file, loaded on demand.
@@ -34,6 +38,25 @@ pub enum Trust {
 pub struct CaFile {
     path: PathBuf,
     read: Mutex<Option<(Stamp, Arc<ChainVerifier>)>>,
+}
+
+/// A secret with CA certificates, parsed again when its value changes.
+pub struct CaSecret {
+    secret: SecretRef,
+    read: Mutex<Option<(Vec<u8>, Arc<ChainVerifier>)>>,
+}
+
+impl CaSecret {
+    pub(super) fn new(name: &str) -> Self {
+        Self { secret: SecretRef::Named(name.to_owned()), read: Mutex::default() }
+    }
+}
+
+/// Omits the value, which may also contain a private key.
+impl fmt::Debug for CaSecret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("CaSecret").field(&self.secret).finish()
+    }
 }
 
 /// A cache of the root certificates in use.
@@ -59,12 +82,14 @@ impl Roots {
     pub(super) async fn verifier(
         &self,
         trust: &Trust,
+        secrets: &Secrets,
         budget: Budget,
     ) -> Result<Option<Arc<ChainVerifier>>, ProbeError> {
         match trust {
             Trust::Unverified => Ok(None),
             Trust::System => with_timeout(self.system(), budget).await.map(Some),
             Trust::File(file) => with_timeout(self.of_file(file), budget).await.map(Some),
+            Trust::Secret(ca) => Box::pin(self.of_secret(ca, secrets, budget)).await.map(Some),
         }
     }
 
@@ -97,6 +122,31 @@ impl Roots {
         Ok(verifier)
     }
 
+    async fn of_secret(
+        &self,
+        ca: &CaSecret,
+        secrets: &Secrets,
+        budget: Budget,
+    ) -> Result<Arc<ChainVerifier>, ProbeError> {
+        let (_, content) = secrets.read_up_to(&ca.secret, MAX_CERTIFICATES, budget).await?;
+        if let Some((read, verifier)) = &*ca.read.lock()
+            && *read == content
+        {
+            return Ok(Arc::clone(verifier));
+        }
+        let verifier = self.parse(&content, &ca.secret.to_string())?;
+        *ca.read.lock() = Some((content, Arc::clone(&verifier)));
+        Ok(verifier)
+    }
+
+    fn parse(&self, content: &[u8], source: &str) -> Result<Arc<ChainVerifier>, ProbeError> {
+        let found = pem::certificates(content);
+        let verifier = found.and_then(|found| ChainVerifier::from_ca_file(found, &self.provider));
+        verifier.map(Arc::new).ok_or_else(|| {
+            ProbeError::missed(Miss::Secret, format!("{source} contains no usable PEM certificate"))
+        })
+    }
+
     async fn of_file(&self, file: &CaFile) -> Result<Arc<ChainVerifier>, ProbeError> {
         let stamp = Stamp::of_async(&file.path).await;
         if let (Some(stamp), Some((read, verifier))) = (stamp, &*file.read.lock())
@@ -104,12 +154,8 @@ impl Roots {
         {
             return Ok(Arc::clone(verifier));
         }
-        let found = pem::certificates(&certificates(&file.path).await?);
-        let verifier = found.and_then(|found| ChainVerifier::from_ca_file(found, &self.provider));
-        let verifier = verifier.map(Arc::new).ok_or_else(|| {
-            let path = file.path.display();
-            ProbeError::missed(Miss::Secret, format!("{path} contains no usable PEM certificate"))
-        })?;
+        let content = certificates(&file.path).await?;
+        let verifier = self.parse(&content, &file.path.display().to_string())?;
         *file.read.lock() = stamp.map(|stamp| (stamp, Arc::clone(&verifier)));
         Ok(verifier)
     }

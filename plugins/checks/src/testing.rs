@@ -86,7 +86,7 @@ pub(crate) fn probes() -> Probes {
     Probes::new(shared(), &KINDS)
 }
 
-/// Decodes a resource with this check, on a node that has the secret `shop`.
+/// Decodes a resource with this check, on a node that has the secret `shop` and three for certificates.
 pub(crate) fn spec(check: &Value) -> ResourceSpec {
     decode(check).unwrap_or_else(|problems| panic!("{check}: {problems}"))
 }
@@ -100,7 +100,7 @@ pub(crate) fn decode(check: &Value) -> Result<ResourceSpec, String> {
         origin: Origin::Config,
         node: "n1",
         region: None,
-        secrets: &["shop".to_owned()].into(),
+        secrets: &["shop", "site-ca", "client-cert", "client-key"].map(str::to_owned).into(),
     };
     let problems = Problems::default();
     let spec = decoder.decode(&declaration, "", None, &problems);

@@ -36,7 +36,8 @@ pub(crate) const VERIFY: Key =
     Key { about: "Verify the server's certificate if TLS is required.", ..keys::VERIFY };
 
 /// The keys that only have an effect with TLS.
-const TLS_KEYS: [&str; 3] = ["ca_file", "client_cert_file", "server_name"];
+const TLS_KEYS: [&str; 5] =
+    ["ca_file", "ca_secret", "client_cert_file", "client_cert_secret", "server_name"];
 
 /// A declared check of any kind of database.
 #[derive(Deserialize)]
@@ -75,19 +76,22 @@ impl<D: Driver> Check for Settings<D> {
         let login = &self.login;
         host_names::address(&login.address, found);
         keys::server_name(login.server_name.as_deref(), found);
-        keys::warn_unused_ca_file(login.verify != Some(false), login.ca_file.as_deref(), found);
+        keys::warn_unused_ca(login.verify != Some(false), &login.certificates, found);
     }
 
     fn secrets_used(&self) -> Vec<(String, SecretDestination)> {
         let destinations = Endpoint::parse(&self.login.address).map(|to| to.destinations());
+        let destinations = destinations.unwrap_or_default();
+        let mut used = self.login.certificates.secrets_used(&destinations);
         let pair = |to| Some((self.login.password_secret.clone()?, to));
-        destinations.into_iter().flatten().filter_map(pair).collect()
+        used.extend(destinations.into_iter().filter_map(pair));
+        used
     }
 }
 
 /// Rejects conflicting keys for the password and TLS.
 pub(crate) fn validate_login(document: &Map<String, Value>, found: &mut KeyProblems) {
-    keys::validate_client_key(document, found);
+    keys::validate_certificates(document, found);
     if document.contains_key("password_file") && document.contains_key("password_secret") {
         found.add("password_secret", "conflicts with password_file; remove one of them");
     }

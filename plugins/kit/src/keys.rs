@@ -1,5 +1,6 @@
 //! Configuration keys shared by several check kinds, and their validation.
 
+use client::tls::CertificateKeys;
 use model::kind::{Absent, FileContent, Key, KeyProblems, ValueType};
 use serde_json::{Map, Value};
 use url::Host;
@@ -39,11 +40,43 @@ pub const CLIENT_KEY_FILE: Key = Key::new(
     ValueType::File(FileContent::Anything),
     "Its private key, as PEM without a passphrase; in `client_cert_file` if absent.",
 );
+/// The `ca_secret` key.
+pub const CA_SECRET: Key =
+    Key::new("ca_secret", ValueType::Secret, "The secret to use instead of `ca_file`.");
+/// The `client_cert_secret` key.
+pub const CLIENT_CERT_SECRET: Key = Key::new(
+    "client_cert_secret",
+    ValueType::Secret,
+    "The secret to use instead of `client_cert_file`.",
+);
+/// The `client_key_secret` key.
+pub const CLIENT_KEY_SECRET: Key = Key::new(
+    "client_key_secret",
+    ValueType::Secret,
+    "The secret to use instead of `client_key_file`.",
+);
 
-/// Rejects a client key without a client certificate.
-pub fn validate_client_key(document: &Map<String, Value>, found: &mut KeyProblems) {
-    if document.contains_key("client_key_file") && !document.contains_key("client_cert_file") {
-        found.add("client_key_file", "is the key of client_cert_file; set that, too");
+/// Rejects a file together with its secret, and a client key without a client certificate.
+pub fn validate_certificates(document: &Map<String, Value>, found: &mut KeyProblems) {
+    let has = |key: &str| document.contains_key(key);
+    for (file, secret) in [
+        ("ca_file", "ca_secret"),
+        ("client_cert_file", "client_cert_secret"),
+        ("client_key_file", "client_key_secret"),
+    ] {
+        if has(file) && has(secret) {
+            found.add(secret, format!("set this or {file}, not both"));
+        }
+    }
+    if has("client_cert_file") || has("client_cert_secret") {
+        return;
+    }
+    for (key, certificate) in
+        [("client_key_file", "client_cert_file"), ("client_key_secret", "client_cert_secret")]
+    {
+        if has(key) {
+            found.add(key, format!("is the key of {certificate}; set that, too"));
+        }
     }
 }
 
@@ -54,10 +87,10 @@ pub fn normalize_client_key(document: &mut Map<String, Value>) {
     }
 }
 
-/// Warns about a `ca_file` that is unused because verification is off.
-pub fn warn_unused_ca_file(verify: bool, ca_file: Option<&str>, found: &mut KeyProblems) {
-    if !verify && ca_file.is_some() {
-        found.add("ca_file", "has no effect with `verify: false`; remove one of them");
+/// Warns about CA certificates that are unused because verification is off.
+pub fn warn_unused_ca(verify: bool, certificates: &CertificateKeys, found: &mut KeyProblems) {
+    if let Some(key) = certificates.ca_key().filter(|_| !verify) {
+        found.add(key, "has no effect with `verify: false`; remove one of them");
     }
 }
 

@@ -9,7 +9,7 @@ use client::{
     AddressPolicy, Budget, Client, Phase, ProbeError,
     dial::Endpoint,
     dns::Resolver,
-    secrets::{Secret, SecretRef},
+    secrets::{Secret, SecretRef, SecretValue},
     timings::{self, Timings},
     tls::{Identity, Trust},
 };
@@ -146,7 +146,10 @@ async fn run(host: &str, origin: Origin, allow: &[&str]) -> ProbeResult {
     let directory = tempfile::tempdir().unwrap();
     let port = server(directory.path()).await;
     let origins = ["db", "alias"].map(|name| format!("{name}.example:{port}").parse().unwrap());
-    let secret = Secret { file: directory.path().join("password"), origins: origins.to_vec() };
+    let secret = Secret {
+        value: SecretValue::File(directory.path().join("password")),
+        origins: origins.to_vec(),
+    };
     let policy = AddressPolicy::new(allow.iter().map(|net| net.parse().unwrap()).collect(), vec![]);
     let resolver = Resolver::fixed(&[], "127.0.0.1 db.example alias.example other.example", "");
     let secrets = [("db".to_owned(), secret)].into_iter().collect();

@@ -23,8 +23,7 @@ mod test_run;
 mod tests;
 mod without_quorum;
 
-use std::collections::BTreeSet;
-
+use client::secrets::Secrets;
 use hub::Hub;
 use model::{CheckSpec, Kinds};
 use pager::{NodeProblem, Pager};
@@ -66,8 +65,8 @@ pub struct LocalNode {
     pub name: String,
     /// Its region, if it has one.
     pub region: Option<String>,
-    /// The names in its `secrets:` map.
-    pub secrets: BTreeSet<String>,
+    /// Its secrets, which change while it runs.
+    pub secrets: Secrets,
     /// True if no other node can join it.
     pub is_standalone: bool,
     /// The kinds of check in its build.

@@ -183,7 +183,7 @@ impl RegionCheckRunner {
             origin: Origin::Api,
             node: &self.own.name,
             region: None,
-            secrets: &self.own.secrets,
+            secrets: &self.own.secrets.names(),
         };
         let problems = Problems::default();
         let spec = decoder.decode(&document[DECLARED], "", None, &problems);
@@ -198,7 +198,10 @@ impl RegionCheckRunner {
 
 #[cfg(test)]
 mod tests {
-    use client::Client;
+    use client::{
+        Client,
+        secrets::{Secret, SecretValue},
+    };
     use kit::{Probes, Shared};
 
     use super::*;
@@ -206,10 +209,11 @@ mod tests {
 
     fn test_runner() -> RegionCheckRunner {
         let probes = Probes::new(Shared::new(Client::unrestricted().unwrap()), CHECKS);
+        let key = Secret { value: SecretValue::File("key".into()), origins: Vec::new() };
         let local_node = LocalNode {
             name: "n1".to_owned(),
             region: Some("us-1".to_owned()),
-            secrets: ["key".to_owned()].into(),
+            secrets: [("key".to_owned(), key)].into_iter().collect(),
             is_standalone: false,
             kinds: KINDS,
         };

@@ -160,7 +160,7 @@ mod tests {
             is_standalone: false,
             name: "n1".to_owned(),
             region: Some("eu".to_owned()),
-            secrets: [].into(),
+            secrets: client::secrets::Secrets::default(),
             kinds: crate::tests::KINDS,
         };
         let http = || spec("http", RunsOn::Anywhere);

@@ -4,12 +4,14 @@ use kit::keys;
 use model::{
     decode::text,
     kind::{Check, CustomType, Key, KeyProblems, Metric, ValueType},
+    origins::SecretDestination,
 };
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use url::Host;
 
-use crate::http::http_key;
+use super::IANA_BOOTSTRAP_URL;
+use crate::http::{HttpCheck, http_key};
 
 /// See [`Check::ABOUT`].
 #[derive(Deserialize)]
@@ -85,12 +87,22 @@ resources:
         ),
         Key { about: "Verify the certificates of these servers.", ..keys::VERIFY },
         keys::CA_FILE,
+        keys::CA_SECRET,
         http_key("proxy_url"),
     ];
     const METRICS: Option<&'static [Metric]> =
         Some(&[Metric::new("domain_expiry_days", "days", "Time until the registration expires.")]);
 
+    /// Servers that are found at run time are authorized then.
+    fn secrets_used(&self) -> Vec<(String, SecretDestination)> {
+        let url = self.rdap_url.as_deref().or(self.bootstrap_url.as_deref());
+        let request =
+            HttpCheck::for_url(url.unwrap_or(IANA_BOOTSTRAP_URL), self.connection.clone());
+        request.map(|request| request.secrets_used()).unwrap_or_default()
+    }
+
     fn validate(document: &Map<String, Value>, found: &mut KeyProblems) {
+        keys::validate_certificates(document, found);
         if document.contains_key("rdap_url") && document.contains_key("bootstrap_url") {
             found.add("bootstrap_url", "set this or rdap_url, not both");
         }

@@ -11,9 +11,9 @@ use std::{collections::BTreeMap, fmt};
 use client::{
     secrets::{BasicAuth, SecretRef},
     timings,
-    tls::ClientCertificate,
+    tls::CertificateKeys,
 };
-use kit::keys::{normalize_client_key, validate_client_key};
+use kit::keys::{normalize_client_key, validate_certificates};
 use model::{
     kind::{Check, Key, KeyProblems, Metric},
     origins::{RequestRouting, SecretDestination},
@@ -44,12 +44,11 @@ pub struct HttpCheck {
     pub(super) equals: Option<String>,
     pub(super) follow_redirects: u8,
     pub(super) verify: bool,
-    pub(super) ca_file: Option<String>,
     pub(super) min_days: Option<u32>,
     pub(super) server_name: Option<String>,
     pub(super) proxy_url: Option<String>,
     pub(super) proxy_auth: Option<BasicAuth>,
-    pub(super) client_certificate: Option<ClientCertificate>,
+    pub(super) certificates: CertificateKeys,
 }
 
 /// The check as written in the configuration.
@@ -71,13 +70,12 @@ struct RawHttpCheck {
     #[serde(default)]
     follow_redirects: u8,
     verify: Option<bool>,
-    ca_file: Option<String>,
     min_days: Option<u32>,
     server_name: Option<String>,
     proxy_url: Option<String>,
     proxy_auth: Option<BasicAuth>,
-    client_cert_file: Option<String>,
-    client_key_file: Option<String>,
+    #[serde(flatten)]
+    certificates: CertificateKeys,
 }
 
 #[derive(Deserialize)]
@@ -146,19 +144,18 @@ impl From<RawHttpCheck> for HttpCheck {
             equals: raw.equals.map(|value| value.to_string()),
             follow_redirects: raw.follow_redirects,
             verify: raw.verify.unwrap_or(true),
-            ca_file: raw.ca_file,
             min_days: raw.min_days,
             server_name: raw.server_name,
             proxy_url: raw.proxy_url,
             proxy_auth: raw.proxy_auth,
-            client_certificate: ClientCertificate::of(raw.client_cert_file, raw.client_key_file),
+            certificates: raw.certificates,
         }
     }
 }
 
 impl HttpCheck {
     /// Builds the request of another kind from the keys that it shares with `http`.
-    pub(super) fn for_url(
+    pub(crate) fn for_url(
         url: &str,
         mut keys: Map<String, Value>,
     ) -> Result<Self, serde_json::Error> {
@@ -181,6 +178,12 @@ impl HttpCheck {
         let proxy = self.proxy_url.as_deref().and_then(|url| Url::parse(url).ok());
         RequestRouting::new(names, proxy, self.verify)
     }
+}
+
+/// Returns the destinations of a request's certificates. An `http` URL uses them only after a redirect to `https`.
+pub(super) fn tls_destinations(routing: &RequestRouting, url: &Url) -> Vec<SecretDestination> {
+    let mut secure = url.clone();
+    secure.set_scheme("https").map(|()| routing.destinations(&secure)).unwrap_or_default()
 }
 
 impl Check for HttpCheck {
@@ -207,7 +210,7 @@ resources:
     ]);
 
     fn validate(document: &Map<String, Value>, found: &mut KeyProblems) {
-        validate_client_key(document, found);
+        validate_certificates(document, found);
         keys::validate(document, found);
     }
 
@@ -227,7 +230,10 @@ resources:
         let own =
             named.flat_map(|name| places.iter().map(|place| (name.to_owned(), place.clone())));
         let of_proxy = self.proxy_auth.as_ref().and_then(|auth| auth.password.name());
-        own.chain(of_proxy.map(str::to_owned).zip(request_routing.proxy())).collect()
+        let servers = Url::parse(&self.url).map(|url| tls_destinations(&request_routing, &url));
+        own.chain(of_proxy.map(str::to_owned).zip(request_routing.proxy()))
+            .chain(self.certificates.secrets_used(&servers.unwrap_or_default()))
+            .collect()
     }
 
     fn has_same_destinations(&self, previous: &Self) -> bool {

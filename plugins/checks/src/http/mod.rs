@@ -150,6 +150,8 @@ impl HttpProbe {
         let hop = self.plan.first_step();
         self.plan.secret_guard.authorize(&self.shared.client.secrets, &hop)?;
         let headers = self.configured_headers(budget).await?;
+        // A secret may have been replaced in between, by one with other origins.
+        self.plan.secret_guard.authorize(&self.shared.client.secrets, &hop)?;
         Ok(Prepared { hop, headers, body: self.plan.body.clone() })
     }
 

@@ -5,10 +5,11 @@
 use client::{
     ProbeError,
     secrets::{BasicAuth, SecretRef, Secrets},
+    tls::CertificateKeys,
 };
 use model::{origins::RequestRouting, spec::Origin};
 
-use super::{HttpCheck, redirect::Hop};
+use super::{HttpCheck, declared::tls_destinations, redirect::Hop};
 
 /// The secrets of a check, and the settings that determine their destinations.
 pub(super) struct SecretGuard {
@@ -18,6 +19,7 @@ pub(super) struct SecretGuard {
     secrets: Vec<SecretRef>,
     /// The secret sent to the proxy.
     proxy_secret: Option<SecretRef>,
+    certificates: CertificateKeys,
 }
 
 impl SecretGuard {
@@ -38,12 +40,17 @@ impl SecretGuard {
                 .chain(headers)
                 .collect(),
             proxy_secret: check.proxy_auth.as_ref().map(password),
+            certificates: check.certificates.clone(),
         }
     }
 
     /// Authorizes all secrets of a request. A request that has left the configured host carries none of the server's
     /// secrets.
     pub(super) fn authorize(&self, secrets: &Secrets, hop: &Hop) -> Result<(), ProbeError> {
+        if hop.on_configured_host && self.certificates.secrets().next().is_some() {
+            let servers = tls_destinations(&self.routing, &hop.url);
+            self.certificates.authorize(secrets, self.origin, &servers)?;
+        }
         let destinations =
             if hop.on_configured_host { self.routing.destinations(&hop.url) } else { Vec::new() };
         let own =

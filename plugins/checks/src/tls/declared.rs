@@ -1,10 +1,14 @@
 //! Configuration keys and metrics of `tls` checks.
 
-use client::{timings, tls::ClientCertificate};
+use client::{dial::Endpoint, timings, tls::CertificateKeys};
 use kit::{host_names, keys};
-use model::kind::{Absent, Check, Key, KeyProblems, Metric, ValueType};
+use model::{
+    kind::{Absent, Check, Key, KeyProblems, Metric, ValueType},
+    origins::{RequestRouting, SecretDestination},
+};
 use serde::Deserialize;
 use serde_json::{Map, Value};
+use url::Url;
 
 use super::starttls::StartTls;
 
@@ -18,10 +22,9 @@ pub struct TlsCheck {
     #[serde(default = "verified")]
     pub(super) verify: bool,
     pub(super) min_days: u32,
-    pub(super) ca_file: Option<String>,
     pub(super) starttls: Option<StartTls>,
-    client_cert_file: Option<String>,
-    client_key_file: Option<String>,
+    #[serde(flatten)]
+    pub(super) certificates: CertificateKeys,
 }
 
 const fn verified() -> bool {
@@ -29,9 +32,15 @@ const fn verified() -> bool {
 }
 
 impl TlsCheck {
-    /// Returns the client certificate to present if the server requests one.
-    pub(super) fn client_certificate(&self) -> Option<ClientCertificate> {
-        ClientCertificate::of(self.client_cert_file.clone(), self.client_key_file.clone())
+    /// Returns the server, under each name that the check gives it.
+    pub(super) fn destinations(&self) -> Vec<SecretDestination> {
+        // The endpoint has no destination if a URL would name another host than the one that is dialed.
+        let is_plain =
+            Endpoint::parse(&self.address).is_some_and(|to| !to.destinations().is_empty());
+        let url = Url::parse(&format!("https://{}", self.address)).ok().filter(|_| is_plain);
+        let names = self.server_name.iter().cloned().collect();
+        let routing = RequestRouting::new(names, None, self.verify);
+        url.map(|url| routing.destinations(&url)).unwrap_or_default()
     }
 }
 
@@ -58,13 +67,16 @@ resources:
         Key::new("min_days", ValueType::Integer(0, keys::MAX_DAYS), keys::MIN_DAYS)
             .or(Absent::Filled("14")),
         keys::CA_FILE,
+        keys::CA_SECRET,
         Key::new(
             "starttls",
             ValueType::OneOf("protocol", PROTOCOLS),
             "The protocol to upgrade to TLS (STARTTLS). If absent, the connection starts with TLS.",
         ),
         keys::CLIENT_CERT_FILE,
+        keys::CLIENT_CERT_SECRET,
         keys::CLIENT_KEY_FILE,
+        keys::CLIENT_KEY_SECRET,
     ];
     const METRICS: Option<&'static [Metric]> = Some(&[
         timings::DURATION,
@@ -75,7 +87,7 @@ resources:
     ]);
 
     fn validate(document: &Map<String, Value>, found: &mut KeyProblems) {
-        keys::validate_client_key(document, found);
+        keys::validate_certificates(document, found);
     }
 
     fn normalize(document: &mut Map<String, Value>) {
@@ -84,7 +96,11 @@ resources:
 
     fn warnings(&self, found: &mut KeyProblems) {
         host_names::address(&self.address, found);
-        keys::warn_unused_ca_file(self.verify, self.ca_file.as_deref(), found);
+        keys::warn_unused_ca(self.verify, &self.certificates, found);
         keys::server_name(self.server_name.as_deref(), found);
+    }
+
+    fn secrets_used(&self) -> Vec<(String, SecretDestination)> {
+        self.certificates.secrets_used(&self.destinations())
     }
 }

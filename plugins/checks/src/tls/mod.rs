@@ -13,11 +13,11 @@ use client::{
     error::cause,
     graceful_close,
     timings::{Timings, millis, put},
-    tls::{ClientFiles, Identity, NOT_TLS, Session, Trust},
+    tls::{CertificateKeys, ClientFiles, Identity, NOT_TLS, Session, Trust},
 };
 use futures_util::future::BoxFuture;
 use kit::{CheckContext, CheckKind, Probe, ProbeResult, Prober, Shared, conclude};
-use model::{Metrics, Outcome, spec::Origin};
+use model::{Metrics, Outcome, origins::SecretDestination, spec::Origin};
 use tokio::time::{Instant, timeout_at};
 
 use self::starttls::StartTls;
@@ -55,6 +55,8 @@ struct TlsProbe {
     origin: Origin,
     endpoint: Endpoint,
     identity: Identity,
+    certificates: CertificateKeys,
+    destinations: Vec<SecretDestination>,
     trust: Trust,
     client: Option<ClientFiles>,
     starttls: Option<StartTls>,
@@ -68,14 +70,16 @@ impl TlsProbe {
             .ok_or_else(|| format!("{:?} is not host:port", check.address))?;
         let name = check.server_name.clone().unwrap_or_else(|| endpoint.host.to_string());
         let identity = Identity::new(&name)?;
-        let trust = shared.client.tls.trust(check.verify, check.ca_file.as_deref());
-        let client = check.client_certificate().as_ref().map(ClientFiles::new);
+        let trust = check.certificates.trust(&shared.client.tls, check.verify);
+        let client = check.certificates.client_files();
         let (starttls, min_days) = (check.starttls, check.min_days);
         Ok(Self {
             shared,
             origin: check_context,
             endpoint,
             identity,
+            certificates: check.certificates.clone(),
+            destinations: check.destinations(),
             trust,
             client,
             starttls,
@@ -90,6 +94,11 @@ impl TlsProbe {
         metrics: &mut Metrics,
     ) -> Result<Outcome, ProbeError> {
         let tls = &self.shared.client.tls;
+        self.certificates.authorize(
+            &self.shared.client.secrets,
+            self.origin,
+            &self.destinations,
+        )?;
         // Load credentials first, so that an unreadable file causes no connection to the target.
         let credentials = tls.credentials(&self.trust, self.client.as_ref(), budget).await?;
         let dialer = self.shared.client.dialer(self.origin);

@@ -81,9 +81,12 @@ resources:
         },
         settings::VERIFY,
         keys::CA_FILE,
+        keys::CA_SECRET,
         settings::SERVER_NAME,
         keys::CLIENT_CERT_FILE,
+        keys::CLIENT_CERT_SECRET,
         keys::CLIENT_KEY_FILE,
+        keys::CLIENT_KEY_SECRET,
         crate::replicas::KEY,
         rules::RULES_KEY,
     ];

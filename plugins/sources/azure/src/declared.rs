@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use cloud::{
+    Credential,
     declared::{self, Common, MAX_ACCOUNTS, string_schema, url_safe_name},
     json::text,
 };
@@ -32,23 +33,17 @@ pub(crate) struct Declaration {
 }
 
 impl Declaration {
-    /// Builds the source's identity. Fails if the secret may not be sent to Microsoft.
-    pub(crate) fn identity(
-        &self,
-        shared: &Shared,
-        check_context: CheckContext<'_>,
-    ) -> Result<Identity, String> {
-        let entry = self.client_secret.as_deref().map(|name| {
-            shared.client.secrets.file(name, check_context.origin, &secret_destinations())
+    /// Builds the source's identity.
+    pub(crate) fn identity(&self, shared: &Shared, check_context: CheckContext<'_>) -> Identity {
+        let secret = self.client_secret.as_deref().map(|name| {
+            shared.client.secrets.bind(name, check_context.origin, secret_destinations())
         });
-        let secret_file =
-            entry.transpose()?.map(PathBuf::from).or_else(|| self.client_secret_file.clone());
-        Ok(Identity {
+        Identity {
             method: self.identity.clone(),
             tenant: self.tenant_id.clone(),
             client: self.client_id.clone(),
-            secret_file,
-        })
+            secret: Credential::of(self.client_secret_file.clone(), secret),
+        }
     }
 }
 

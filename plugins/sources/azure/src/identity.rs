@@ -1,6 +1,6 @@
 //! Authentication with Azure. The SDK has no credential chain for production use, so this module chooses one method.
 
-use std::{path::PathBuf, sync::Arc};
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use azure_core::{
@@ -17,7 +17,7 @@ use azure_identity::{
     ManagedIdentityCredentialOptions, UserAssignedId, WorkloadIdentityCredential,
     WorkloadIdentityCredentialOptions,
 };
-use cloud::{CallError, ErrorClass, Http, json::with_endpoint};
+use cloud::{CallError, Credential, ErrorClass, Http, json::with_endpoint};
 use reqwest::Url;
 
 /// The configured identity; environment variables supply missing values.
@@ -26,7 +26,7 @@ pub(crate) struct Identity {
     pub(crate) method: Option<String>,
     pub(crate) tenant: Option<String>,
     pub(crate) client: Option<String>,
-    pub(crate) secret_file: Option<PathBuf>,
+    pub(crate) secret: Option<Credential>,
 }
 
 /// Makes the SDK use the source's HTTP client.
@@ -98,24 +98,23 @@ impl Identity {
     fn method(&self) -> &str {
         match &self.method {
             Some(method) => method,
-            None if self.secret_file.is_some() || env_var("AZURE_CLIENT_SECRET").is_some() => {
-                "secret"
-            }
+            None if self.secret.is_some() || env_var("AZURE_CLIENT_SECRET").is_some() => "secret",
             None if env_var("AZURE_FEDERATED_TOKEN_FILE").is_some() => "workload",
             None => "managed",
         }
     }
 
     fn secret(&self) -> Result<String, CallError> {
-        let Some(file) = &self.secret_file else {
+        let Some(secret) = &self.secret else {
             return env_var("AZURE_CLIENT_SECRET").ok_or_else(|| {
                 no_credentials("set `client_secret`, `client_secret_file` or AZURE_CLIENT_SECRET")
             });
         };
-        let read = std::fs::read_to_string(file).map_err(|error| {
-            no_credentials(&format!("{} cannot be read: {error}", file.display()))
-        })?;
-        Ok(read.trim_start_matches('\u{feff}').trim().to_owned())
+        let read = secret.value().and_then(|value| value.read_blocking());
+        let read = read.map_err(|reason| no_credentials(&reason))?;
+        let text = std::str::from_utf8(&read)
+            .map_err(|_| no_credentials(&format!("{secret} is not valid UTF-8")))?;
+        Ok(text.trim().to_owned())
     }
 }
 

@@ -40,7 +40,7 @@ impl Prober for Sources {
         check: Declaration,
         check_context: CheckContext<'_>,
     ) -> Result<Arc<dyn Probe>, String> {
-        let identity = check.identity(&self.0, check_context)?;
+        let identity = check.identity(&self.0, check_context);
         let settings = check.common.settings("azure", &check_context.spec.name)?;
         let http = Http::new(settings.request_timeout())?;
         let clock = http.clock.clone();

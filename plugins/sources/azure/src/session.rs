@@ -5,7 +5,7 @@
 use std::time::{Duration, SystemTime};
 
 use cloud::{
-    CallError, Caller, ErrorClass, Http, Reply, Service, TokenCache,
+    CallError, Caller, Credential, ErrorClass, Http, Reply, SecretWatch, Service, TokenCache,
     json::{self, text, with_endpoint},
 };
 use reqwest::{Method, Url};
@@ -27,6 +27,7 @@ const MAX_POLLS: usize = 15;
 pub(crate) struct Session {
     pub(crate) transport: SdkTransport,
     identity: Identity,
+    secret_watch: SecretWatch,
     tokens: [TokenCache<String>; 3],
 }
 
@@ -40,7 +41,13 @@ pub(crate) enum Audience {
 
 impl Session {
     pub(crate) fn new(http: Http, endpoint: Option<Url>, identity: Identity) -> Self {
-        Self { transport: SdkTransport { http, endpoint }, identity, tokens: Default::default() }
+        let secret_watch = identity.secret.as_ref().map(Credential::watch).unwrap_or_default();
+        Self {
+            transport: SdkTransport { http, endpoint },
+            identity,
+            secret_watch,
+            tokens: Default::default(),
+        }
     }
 
     /// Makes a call (POST if there is a body), and polls an asynchronous operation until it completes.
@@ -107,6 +114,9 @@ impl Session {
     pub(crate) async fn token(&self, audience: Audience) -> Result<String, CallError> {
         let origin = [MANAGEMENT, "https://metrics.monitor.azure.com", "https://storage.azure.com"]
             [audience as usize];
+        if self.secret_watch.take_change() {
+            self.tokens.iter().for_each(TokenCache::invalidate);
+        }
         let fetch = async {
             let credential = self.identity.credential(&self.transport)?;
             let result = timeout(

@@ -1,7 +1,7 @@
 //! A mock Azure API and a source that uses it.
 
 use cloud::{
-    CallError, Listing, Provider, Scope,
+    CallError, Credential, Listing, Provider, Scope,
     testing::{MockResponse, Request, Server, caller, http, settings},
 };
 use serde_json::{Value, json};
@@ -34,7 +34,7 @@ impl MockAzure {
             method: None,
             tenant: Some("tenant".to_owned()),
             client: Some("client".to_owned()),
-            secret_file: Some(secret.path().to_owned()),
+            secret: Some(Credential::File(secret.path().to_owned())),
         };
         let session = Session::new(http(), Some(server.url.clone()), identity);
         Self {

@@ -26,6 +26,8 @@ mod tests;
 mod token_cache;
 mod watch;
 
+pub use client::secrets::{Credential, SecretValue, SecretWatch};
+
 pub use self::{
     call_error::{CallError, ErrorClass},
     calls::{Caller, Paginator, Service},

@@ -2,8 +2,17 @@
 
 use std::path::PathBuf;
 
-use cloud::declared::{self, Common, MAX_ACCOUNTS, string_schema, url_safe_name};
-use model::kind::{Check, CustomType, FileContent, Key, KeyProblems, Metric, ValueType};
+use cloud::{
+    Credential,
+    declared::{self, Common, MAX_ACCOUNTS, string_schema, url_safe_name},
+};
+use kit::Shared;
+use model::{
+    kind::{Check, CustomType, FileContent, Key, KeyProblems, Metric, ValueType},
+    origins::{RequestRouting, SecretDestination},
+    spec::Origin,
+};
+use reqwest::Url;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
@@ -13,9 +22,27 @@ pub(crate) struct Declaration {
     pub(crate) projects: Vec<String>,
     #[serde(default)]
     pub(crate) zones: Vec<String>,
-    pub(crate) credentials_file: Option<PathBuf>,
+    credentials_file: Option<PathBuf>,
+    credentials_secret: Option<String>,
     #[serde(flatten)]
     pub(crate) common: Common,
+}
+
+impl Declaration {
+    /// Returns the configured credentials, if there are any.
+    pub(crate) fn credentials(&self, shared: &Shared, origin: Origin) -> Option<Credential> {
+        let name = self.credentials_secret.as_deref();
+        let secret = name.map(|name| shared.client.secrets.bind(name, origin, destinations()));
+        Credential::of(self.credentials_file.clone(), secret)
+    }
+}
+
+/// The APIs that receive tokens.
+fn destinations() -> Vec<SecretDestination> {
+    let routing = RequestRouting::new(Vec::new(), None, true);
+    let apis = ["bigquery", "compute", "monitoring", "sqladmin"];
+    let urls = apis.map(|api| Url::parse(&format!("https://{api}.googleapis.com")));
+    urls.iter().flatten().flat_map(|url| routing.destinations(url)).collect()
 }
 
 impl Check for Declaration {
@@ -42,6 +69,12 @@ sources:
             "credentials_file",
             ValueType::File(FileContent::Anything),
             "Service account key or Workload Identity Federation file. Default: Application Default Credentials.",
+        ),
+        Key::new(
+            "credentials_secret",
+            ValueType::Secret,
+            "The secret to use instead of `credentials_file`, with the origin `https://*.googleapis.com`. A stored \
+             secret must be a service account key.",
         ),
         declared::REGIONS,
         declared::RESOURCE_KINDS,
@@ -75,6 +108,15 @@ sources:
 
     fn validate(document: &Map<String, Value>, found: &mut KeyProblems) {
         declared::validate(document, found);
+        if document.contains_key("credentials_file") && document.contains_key("credentials_secret")
+        {
+            found.add("credentials_secret", "set this or `credentials_file`, not both");
+        }
+    }
+
+    fn secrets_used(&self) -> Vec<(String, SecretDestination)> {
+        let pair = |to| Some((self.credentials_secret.clone()?, to));
+        destinations().into_iter().filter_map(pair).collect()
     }
 }
 

@@ -27,13 +27,13 @@ use self::{declared::Declaration, provider::Google, session::Session};
 pub const KIND: CheckKind = CheckKind::of::<Sources>();
 
 /// Factory for Google Cloud sources.
-struct Sources;
+struct Sources(Arc<Shared>);
 
 impl Prober for Sources {
     type Check = Declaration;
 
-    fn new(_: Arc<Shared>) -> Self {
-        Self
+    fn new(shared: Arc<Shared>) -> Self {
+        Self(shared)
     }
 
     fn probe(
@@ -44,7 +44,8 @@ impl Prober for Sources {
         let settings = check.common.settings("google", &check_context.spec.name)?;
         let http = Http::new(settings.request_timeout())?;
         let clock = http.clock.clone();
-        let session = Session::new(http, endpoint("GOOGLE_ENDPOINT_URL")?, check.credentials_file);
+        let credentials = check.credentials(&self.0, check_context.origin);
+        let session = Session::new(http, endpoint("GOOGLE_ENDPOINT_URL")?, credentials);
         let google = Google {
             session,
             projects: check.projects,

@@ -1,12 +1,10 @@
 //! Google Cloud credentials and authenticated API calls.
 
-use std::{
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::time::Duration;
 
 use cloud::{
-    CallError, Caller, ErrorClass, Http, Paginator, Service, TokenCache,
+    CallError, Caller, Credential, ErrorClass, Http, Paginator, SecretValue, SecretWatch, Service,
+    TokenCache,
     json::{self, items, text, with_endpoint},
 };
 use google_cloud_auth::credentials::{
@@ -35,7 +33,8 @@ pub(crate) struct Session {
     /// Id and start of a BigQuery job that may exist, and whose result has not been read.
     pub(crate) pending_job: tokio::sync::Mutex<Option<(String, Instant)>>,
     endpoint: Option<Url>,
-    file: Option<PathBuf>,
+    source: Option<Credential>,
+    secret_watch: SecretWatch,
     credentials: TokenCache<Credentials>,
 }
 
@@ -52,8 +51,16 @@ impl Api {
 }
 
 impl Session {
-    pub(crate) fn new(http: Http, endpoint: Option<Url>, file: Option<PathBuf>) -> Self {
-        Self { http, pending_job: None.into(), endpoint, file, credentials: TokenCache::default() }
+    pub(crate) fn new(http: Http, endpoint: Option<Url>, source: Option<Credential>) -> Self {
+        let secret_watch = source.as_ref().map(Credential::watch).unwrap_or_default();
+        Self {
+            http,
+            pending_job: None.into(),
+            endpoint,
+            source,
+            secret_watch,
+            credentials: TokenCache::default(),
+        }
     }
 
     /// Makes a call (POST if there is a body). The response's `kind` must start with `kind`, which may be empty.
@@ -113,9 +120,12 @@ impl Session {
     }
 
     async fn headers(&self) -> Result<HeaderMap, CallError> {
+        if self.secret_watch.take_change() {
+            self.credentials.invalidate();
+        }
         let credentials = self
             .credentials
-            .get(async { Ok((load(self.file.as_deref())?, CREDENTIALS_TTL)) })
+            .get(async { Ok((load(self.source.as_ref())?, CREDENTIALS_TTL)) })
             .await?;
         let result = tokio::time::timeout(
             TOKEN_TIMEOUT,
@@ -147,22 +157,31 @@ pub(crate) fn take_array(page: &mut Value, key: &str) -> Vec<Value> {
     page.get_mut(key).and_then(Value::as_array_mut).map(std::mem::take).unwrap_or_default()
 }
 
-fn load(file: Option<&Path>) -> Result<Credentials, CallError> {
-    let Some(file) = file else {
+fn load(source: Option<&Credential>) -> Result<Credentials, CallError> {
+    let Some(source) = source else {
         return credentials::Builder::default()
             .build()
             .map_err(|error| CallError::from_error(ErrorClass::NoCredentials, NO_TOKEN, &error));
     };
-    let unusable = |reason: &str| {
-        CallError::new(ErrorClass::NoCredentials, format!("{} {reason}", file.display()))
-    };
-    let bytes =
-        std::fs::read(file).map_err(|error| unusable(&format!("cannot be read: {error}")))?;
+    parse(&source.value().map_err(unavailable)?, &source.to_string())
+}
+
+fn unavailable(reason: String) -> CallError {
+    CallError::new(ErrorClass::NoCredentials, reason)
+}
+
+fn parse(value: &SecretValue, source: &str) -> Result<Credentials, CallError> {
+    let unusable = |reason: &str| unavailable(format!("{source} {reason}"));
+    let bytes = value.read_blocking().map_err(unavailable)?;
     // The parse error is not quoted, because the file contains a key.
-    let key: Value = serde_json::from_slice(bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&bytes))
-        .map_err(|_| unusable("is not valid UTF-8 JSON"))?;
+    let key: Value =
+        serde_json::from_slice(&bytes).map_err(|_| unusable("is not valid UTF-8 JSON"))?;
     let built = match text(&key["type"]) {
         "service_account" => service_account::Builder::new(key).build(),
+        // The other types can run programs, read files of the node, and name further servers.
+        _ if matches!(value, SecretValue::Stored(_)) => {
+            return Err(unusable("is stored, so it must be a service account key"));
+        }
         "external_account" => external_account::Builder::new(key).build(),
         "impersonated_service_account" => impersonated::Builder::new(key).build(),
         "authorized_user" => user_account::Builder::new(key).build(),
@@ -193,7 +212,16 @@ mod tests {
     use cloud::testing::MockResponse;
     use serde_json::json;
 
+    use super::{SecretValue, parse};
     use crate::testing::{MockGoogle, error};
+
+    #[test]
+    fn stored_credentials_of_another_type_than_a_key_are_rejected() {
+        let key = json!({"type": "external_account", "credential_source": {"file": "token"}});
+        let value = SecretValue::Stored(key.to_string().into());
+        let error = parse(&value, "the secret").expect_err("it is rejected").to_string();
+        assert!(error.contains("must be a service account key"), "{error}");
+    }
 
     #[tokio::test]
     async fn incomplete_response_is_an_error_not_an_empty_list() {

@@ -1,7 +1,7 @@
 //! A mock Google Cloud API and a source that uses it.
 
 use cloud::{
-    CallError, Listing, Provider, Scope,
+    CallError, Credential, Listing, Provider, Scope,
     testing::{MockResponse, Request, Server, caller, http, settings},
 };
 use serde_json::{Value, json};
@@ -34,7 +34,11 @@ impl MockGoogle {
         let file = NamedTempFile::new().unwrap();
         let key = json!({"type": "authorized_user", "client_id": "c", "client_secret": "s", "refresh_token": "r", "token_uri": format!("{}token", server.url)});
         std::fs::write(&file, key.to_string()).unwrap();
-        let session = Session::new(http(), Some(server.url.clone()), Some(file.path().to_owned()));
+        let session = Session::new(
+            http(),
+            Some(server.url.clone()),
+            Some(Credential::File(file.path().to_owned())),
+        );
         let google = Google {
             session,
             projects: vec!["shop".to_owned()],

@@ -2,7 +2,7 @@
 
 use client::dial::Endpoint;
 use config::message_templates;
-use kafka::{Settings, keys};
+use kafka::{Settings, Tls, keys};
 use model::{
     kind::{Check, Key, KeyProblems, Metric, ValueType},
     origins::SecretDestination,
@@ -62,7 +62,10 @@ sources:
     fn secrets_used(&self) -> Vec<(String, SecretDestination)> {
         let secret = self.settings.sasl.as_ref().and_then(|sasl| sasl.password_secret.as_ref());
         let brokers = self.settings.brokers.iter().filter_map(|broker| Endpoint::parse(broker));
-        let destinations = brokers.flat_map(|broker| broker.destinations());
-        destinations.filter_map(|to| Some((secret?.clone(), to))).collect()
+        let destinations: Vec<_> = brokers.flat_map(|broker| broker.destinations()).collect();
+        let certificates = self.settings.tls.as_ref().map(Tls::certificates).unwrap_or_default();
+        let mut used = certificates.secrets_used(&destinations);
+        used.extend(destinations.into_iter().filter_map(|to| Some((secret?.clone(), to))));
+        used
     }
 }

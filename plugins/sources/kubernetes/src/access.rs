@@ -3,6 +3,7 @@
 mod connector;
 mod credentials;
 mod kubeconfig;
+mod secret;
 #[cfg(test)]
 mod tests;
 mod transport;
@@ -15,7 +16,10 @@ use std::{
     time::Duration,
 };
 
-use client::tls::TlsOptions;
+use client::{
+    secrets::{BoundSecret, SecretWatch},
+    tls::TlsOptions,
+};
 use hyper::{
     HeaderMap, Uri,
     header::{HeaderName, HeaderValue},
@@ -57,11 +61,13 @@ pub(crate) enum Access {
     Inferred,
     /// A kubeconfig file and one of its contexts.
     File { path: Option<PathBuf>, context: Option<String> },
+    /// A kubeconfig in a secret, and one of its contexts, whose API server must be `url`.
+    Secret { url: String, secret: BoundSecret, context: Option<String> },
     /// An API server URL.
     Server {
         url: String,
-        /// Path of the bearer token file.
-        token: Option<PathBuf>,
+        /// The bearer token.
+        token: Option<BoundSecret>,
         /// CA certificates (PEM).
         authority: Option<String>,
     },
@@ -70,6 +76,7 @@ pub(crate) enum Access {
 /// Loads credentials, one attempt at a time, because files and exec plugins can hang.
 pub(crate) struct CredentialsLoader {
     access: Access,
+    secret_watch: SecretWatch,
     /// Shared by all sessions, so that new credentials do not end a delay.
     throttled: Throttled,
     running: Option<JoinHandle<Result<Session, String>>>,
@@ -77,7 +84,18 @@ pub(crate) struct CredentialsLoader {
 
 impl CredentialsLoader {
     pub(crate) fn new(access: Access) -> Self {
-        Self { access, throttled: Throttled::default(), running: None }
+        let secret_watch = match &access {
+            Access::Secret { secret, .. } | Access::Server { token: Some(secret), .. } => {
+                secret.watch()
+            }
+            _ => SecretWatch::default(),
+        };
+        Self { access, secret_watch, throttled: Throttled::default(), running: None }
+    }
+
+    /// Returns true once after the secret was added, replaced or removed.
+    pub(crate) fn take_secret_change(&self) -> bool {
+        self.secret_watch.take_change()
     }
 
     /// Builds a client without contacting the API server.
@@ -114,8 +132,11 @@ impl Access {
                 let paths = path.map_or_else(default_paths, |path| vec![path]);
                 Settings::of(&Kubeconfig::read(&paths)?.context(context.as_deref())?)
             }
+            Self::Secret { url, secret: kubeconfig, context } => {
+                secret::settings(&kubeconfig, &url, context.as_deref())
+            }
             Self::Server { url, token, authority } => {
-                let credentials = token.as_deref().map(Credentials::from_token_file).transpose()?;
+                let credentials = token.as_ref().map(Credentials::from_secret).transpose()?;
                 let mut settings = Settings::new(&url, "the token in `token_secret`")?;
                 settings.credentials = credentials.unwrap_or_default();
                 settings.tls.ca = authority.map(String::into_bytes);

@@ -98,6 +98,9 @@ impl ApiClient {
 
     async fn session(&self) -> Result<Arc<Session>, String> {
         let mut state = self.0.lock().await;
+        if state.loader.take_secret_change() {
+            state.loaded = None;
+        }
         let is_valid = |session: &Arc<Session>| {
             session.expires_at.is_none_or(|end| end.minus(REFRESH_MARGIN) > clock::now())
         };

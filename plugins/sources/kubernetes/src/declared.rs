@@ -31,6 +31,7 @@ const MAX_PEM_BYTES: usize = 64 * 1024;
 #[derive(Debug, Clone, Deserialize)]
 pub(crate) struct Declaration {
     kubeconfig_file: Option<PathBuf>,
+    kubeconfig_secret: Option<String>,
     context: Option<String>,
     #[serde(default)]
     namespaces: Vec<String>,
@@ -62,18 +63,20 @@ impl Declaration {
         Some(Exporter::new(store, interval))
     }
 
-    /// Returns how to access the cluster. Fails if the secret may not be sent there.
+    /// Returns how to access the cluster.
     pub(crate) fn access(
         &self,
         shared: &Shared,
         check_context: CheckContext<'_>,
     ) -> Result<Access, String> {
         if let Some(url) = self.server.clone() {
-            let token = self.token_secret.as_deref();
-            let file = token.map(|name| {
-                shared.client.secrets.file(name, check_context.origin, &self.secret_destinations())
-            });
-            let token = file.transpose()?.map(PathBuf::from);
+            let bind = |name: &str| {
+                shared.client.secrets.bind(name, check_context.origin, self.secret_destinations())
+            };
+            if let Some(secret) = self.kubeconfig_secret.as_deref().map(bind) {
+                return Ok(Access::Secret { url, secret, context: self.context.clone() });
+            }
+            let token = self.token_secret.as_deref().map(bind);
             return Ok(Access::Server {
                 url,
                 token,
@@ -93,7 +96,7 @@ impl Declaration {
         }
     }
 
-    /// The destinations that the token is sent to.
+    /// The destinations that the secret is sent to.
     fn secret_destinations(&self) -> Vec<SecretDestination> {
         let url = self.server.as_deref().and_then(|url| Url::parse(url).ok());
         url.map(|url| RequestRouting::new(Vec::new(), None, true).destinations(&url))
@@ -115,6 +118,11 @@ sources:
             ValueType::File(FileContent::Anything),
             "Path of a kubeconfig. Default: the service account inside a pod, otherwise the kubeconfig that \
              kubectl uses.",
+        ),
+        Key::new(
+            "kubeconfig_secret",
+            ValueType::Secret,
+            "The secret with a kubeconfig for `server`. A stored one cannot run programs or name files.",
         ),
         Key::new(
             "context",
@@ -159,7 +167,7 @@ sources:
             "Read ServiceMonitor, PodMonitor, Probe and PrometheusRule objects.",
         )
         .or(Absent::Implied("false")),
-        Key::new("server", ValueType::Url, "URL of the API server, instead of a kubeconfig."),
+        Key::new("server", ValueType::Url, "URL of the API server, instead of `kubeconfig_file`."),
         Key::new(
             "token_secret",
             ValueType::Secret,
@@ -184,9 +192,17 @@ sources:
     fn validate(document: &Map<String, Value>, found: &mut KeyProblems) {
         document.get("limits").into_iter().for_each(|limits| limits::validate(limits, found));
         let has = |key: &str| document.contains_key(key);
-        for key in ["kubeconfig_file", "context"] {
-            if has("server") && has(key) {
-                found.add(key, "set this or `server`, not both");
+        if has("kubeconfig_secret") {
+            for key in ["kubeconfig_file", "token_secret", "certificate_authority"] {
+                if has(key) {
+                    found.add(key, "set this or `kubeconfig_secret`, not both");
+                }
+            }
+        } else {
+            for key in ["kubeconfig_file", "context"] {
+                if has("server") && has(key) {
+                    found.add(key, "set this or `server`, not both");
+                }
             }
         }
         if has("metrics_interval") && document.get("metrics") != Some(&Value::Bool(true)) {
@@ -196,7 +212,7 @@ sources:
         if is_on("write_status") && !is_on("custom_resources") {
             found.add("write_status", "requires `custom_resources: true`");
         }
-        for key in ["token_secret", "certificate_authority"] {
+        for key in ["kubeconfig_secret", "token_secret", "certificate_authority"] {
             if !has("server") && has(key) {
                 found.add(key, "requires `server`");
             }
@@ -205,7 +221,8 @@ sources:
 
     fn secrets_used(&self) -> Vec<(String, SecretDestination)> {
         let places = self.secret_destinations().into_iter();
-        places.filter_map(|place| Some((self.token_secret.clone()?, place))).collect()
+        let secret = self.token_secret.as_ref().or(self.kubeconfig_secret.as_ref());
+        places.filter_map(|place| Some((secret?.clone(), place))).collect()
     }
 
     fn has_same_destinations(&self, previous: &Self) -> bool {

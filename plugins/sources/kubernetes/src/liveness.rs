@@ -72,6 +72,10 @@ impl<'a> LivenessMonitor<'a> {
     }
 
     async fn ping(&mut self) -> Result<Ping, ApiError> {
+        if self.reader.take_secret_change() {
+            self.session = None;
+            self.read = None;
+        }
         if self.wants_credentials() {
             self.read_credentials().await;
         }

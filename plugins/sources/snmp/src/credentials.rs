@@ -11,7 +11,7 @@ pub(crate) use async_snmp::{AuthProtocol, PrivProtocol};
 use client::{
     Budget, Client, ProbeError,
     dial::{Dialer, Endpoint},
-    secrets::SecretRef,
+    secrets::{SecretRef, SecretWatch},
 };
 use model::spec::Origin;
 use tokio::{sync::Mutex, time::Instant};
@@ -96,12 +96,14 @@ pub(crate) struct Access {
     client: Arc<Client>,
     origin: Origin,
     pub(crate) credentials: Credentials,
+    secret_watch: SecretWatch,
     cached: Mutex<Option<(Instant, Arc<Keys>)>>,
 }
 
 impl Access {
     pub(crate) fn new(client: Arc<Client>, origin: Origin, credentials: Credentials) -> Arc<Self> {
-        Arc::new(Self { client, origin, credentials, cached: Mutex::new(None) })
+        let secret_watch = client.secrets.watch(credentials.secrets().filter_map(SecretRef::name));
+        Arc::new(Self { client, origin, credentials, secret_watch, cached: Mutex::new(None) })
     }
 
     pub(crate) fn dialer(&self) -> Dialer<'_> {
@@ -117,6 +119,10 @@ impl Access {
     /// Returns the keys for verifying what devices send: the same `Arc` for as long as the secrets stay the same.
     pub(crate) async fn keys(&self) -> Result<Arc<Keys>, String> {
         let mut cached = self.cached.lock().await;
+        // A replaced value must not be sent to the origins of its successor.
+        if self.secret_watch.take_change() {
+            *cached = None;
+        }
         let previous = match &*cached {
             Some((read_at, keys)) if read_at.elapsed() < SECRET_TTL => return Ok(Arc::clone(keys)),
             expired => expired.as_ref().map(|(_, keys)| Arc::clone(keys)),

@@ -53,6 +53,7 @@ pub(super) const KEYS: &[Key] = &[
     .or(Absent::Implied("0")),
     keys::VERIFY,
     keys::CA_FILE,
+    keys::CA_SECRET,
     Key::new("min_days", ValueType::Integer(0, keys::MAX_DAYS), keys::MIN_DAYS),
     Key::new(
         "server_name",
@@ -66,7 +67,9 @@ pub(super) const KEYS: &[Key] = &[
     ),
     Key::new("proxy_auth", PASSWORD, "Credentials for the proxy."),
     keys::CLIENT_CERT_FILE,
+    keys::CLIENT_CERT_SECRET,
     keys::CLIENT_KEY_FILE,
+    keys::CLIENT_KEY_SECRET,
 ];
 
 /// Returns a key of `http` checks, for a kind that shares it. An unknown name is a compile error in a constant.

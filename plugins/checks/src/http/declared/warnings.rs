@@ -1,6 +1,6 @@
 //! Warnings about `http` checks that are accepted but can never pass or have unused keys.
 
-use kit::keys::{server_name, warn_unused_ca_file};
+use kit::keys::{server_name, warn_unused_ca};
 use model::kind::KeyProblems;
 use url::Url;
 
@@ -26,7 +26,7 @@ pub(in crate::http) fn request(check: &HttpCheck, why_plain: &str, found: &mut K
         Ok(url) => unused_tls_keys(check, &url, why_plain, found),
         Err(error) => found.add("url", format!("is not a valid URL: {error}")),
     }
-    warn_unused_ca_file(check.verify, check.ca_file.as_deref(), found);
+    warn_unused_ca(check.verify, &check.certificates, found);
     headers(check, found);
     server_name(check.server_name.as_deref(), found);
 }
@@ -37,12 +37,12 @@ fn unused_tls_keys(check: &HttpCheck, url: &Url, why_plain: &str, found: &mut Ke
         return;
     }
     let used = [
-        ("min_days", check.min_days.is_some()),
-        ("ca_file", check.ca_file.is_some()),
-        ("server_name", check.server_name.is_some()),
-        ("client_cert_file", check.client_certificate.is_some()),
+        check.min_days.is_some().then_some("min_days"),
+        check.certificates.ca_key(),
+        check.server_name.is_some().then_some("server_name"),
+        check.certificates.client_cert_key(),
     ];
-    for (key, _) in used.into_iter().filter(|(_, used)| *used) {
+    for key in used.into_iter().flatten() {
         found.add(key, format!("has no effect: {why_plain}"));
     }
 }

@@ -64,10 +64,13 @@ resources:
         http_key("basic_auth"),
         http_key("verify"),
         http_key("ca_file"),
+        http_key("ca_secret"),
         http_key("min_days"),
         http_key("server_name"),
         http_key("client_cert_file"),
+        http_key("client_cert_secret"),
         http_key("client_key_file"),
+        http_key("client_key_secret"),
     ];
     const METRICS: Option<&'static [Metric]> = Some(&[
         timings::DURATION,

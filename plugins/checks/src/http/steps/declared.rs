@@ -47,10 +47,13 @@ const STEP: &[Key] = &[
     http_key("basic_auth"),
     http_key("verify"),
     http_key("ca_file"),
+    http_key("ca_secret"),
     http_key("min_days"),
     http_key("server_name"),
     http_key("client_cert_file"),
+    http_key("client_cert_secret"),
     http_key("client_key_file"),
+    http_key("client_key_secret"),
     http_key("proxy_url"),
     http_key("proxy_auth"),
 ];
@@ -81,6 +84,7 @@ impl StepsCheck {
             secrets.extend(body_secrets.values().cloned());
             let guarded = HttpCheck { other_secrets: secrets.clone(), ..request.clone() };
             secrets.extend(request.server_secrets().map(str::to_owned));
+            secrets.extend(request.certificates.client_secrets().map(str::to_owned));
             guarded
         })
     }

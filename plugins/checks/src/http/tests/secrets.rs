@@ -2,7 +2,10 @@
 
 use std::net::SocketAddr;
 
-use client::{dns::Resolver, secrets::Secret};
+use client::{
+    dns::Resolver,
+    secrets::{Secret, SecretValue},
+};
 use kit::{ProbeResult, Probes};
 use model::{Miss, spec::Origin};
 use serde_json::{Value, json};
@@ -21,7 +24,7 @@ use crate::testing::{
 pub(super) fn node(file: &tempfile::NamedTempFile, origins: &[String]) -> Probes {
     std::fs::write(file.path(), "s3cret\n").expect("it can be written");
     let origins = origins.iter().map(|origin| origin.parse().expect("an origin")).collect();
-    let secret = Secret { file: file.path().to_owned(), origins };
+    let secret = Secret { value: SecretValue::File(file.path().to_owned()), origins };
     let secrets = [("shop".to_owned(), secret)].into_iter().collect();
     Probes::new(shared_with(Resolver::system(), None, secrets), &KINDS)
 }
@@ -67,7 +70,7 @@ async fn semantics_28_api_check_cannot_send_a_secret_to_an_unlisted_server() {
             let node = node(&file, &origins);
             let (reason, detail) = miss(found(&node, Origin::Api, definition.clone()).await);
             assert_eq!(reason, Miss::Secret);
-            assert!(detail.contains("`secrets.shop.origins`"), "{detail}");
+            assert!(detail.contains("`origins` of the secret `shop`"), "{detail}");
         }
         assert!(hears.try_recv().is_err(), "nothing is sent");
         let allowed = node(&file, &[format!("http://{address}")]);
@@ -108,7 +111,7 @@ async fn secret_is_not_sent_if_an_unlisted_party_could_read_it() {
     ] {
         let (reason, detail) = miss(found(&node, Origin::Api, json!({"http": http})).await);
         assert_eq!(reason, Miss::Secret, "{http}: {detail}");
-        assert!(detail.contains("`secrets.shop.origins`"), "{detail}");
+        assert!(detail.contains("`origins` of the secret `shop`"), "{detail}");
     }
     assert!(hears.try_recv().is_err(), "nothing is sent");
 }

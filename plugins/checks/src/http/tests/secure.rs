@@ -1,16 +1,20 @@
 //! Tests of HTTPS with valid and invalid certificates.
 
-use std::net::SocketAddr;
+use std::{fs, net::SocketAddr};
 
-use kit::ProbeResult;
-use model::{Outcome, Severity};
+use client::{
+    dns::Resolver,
+    secrets::{Secret, SecretValue, Secrets},
+};
+use kit::{ProbeResult, Probes};
+use model::{Outcome, Severity, spec::Origin};
 use serde_json::{Value, json};
-use tokio::io::AsyncWriteExt;
+use tokio::{io::AsyncWriteExt, time::Instant};
 
 use crate::testing::{
-    assert_passed,
+    KINDS, TEST_TIMEOUT, assert_passed,
     certificates::{Issued, TestCa, acceptor, serve_tls, serve_tls_as},
-    metric, read_head, reason, run_check,
+    decode, metric, miss, read_head, reason, run_check, shared_with, spec,
 };
 
 const GOOD: [(i32, u8, u8); 2] = [(2020, 1, 1), (2100, 1, 1)];
@@ -155,6 +159,58 @@ async fn reason_mentions_a_required_client_certificate() {
     let own = test_ca.issue("a monitor", GOOD).file();
     let with = json!({"client_cert_file": own.path()});
     assert_passed(&run_check(check(address, file.path(), with)).await);
+}
+
+#[tokio::test]
+async fn mutual_tls_follows_its_stored_secrets_without_a_new_probe() {
+    let (test_ca, other_ca) = (TestCa::new(), TestCa::new());
+    let rules = acceptor(test_ca.issue("localhost", GOOD), Some(&test_ca), &[]);
+    let address = serve_tls_as(rules, |mut session| async move {
+        read_head(&mut session).await;
+        session.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok").await.ok();
+        session.shutdown().await.ok();
+    })
+    .await;
+    let url = format!("https://localhost:{}", address.port());
+    let secrets = Secrets::default();
+    let store = |trusted: &TestCa, issuer: &TestCa, key_origin: &str| {
+        let ca = fs::read_to_string(trusted.file().path()).unwrap();
+        let own = fs::read_to_string(issuer.issue("a monitor", GOOD).file().path()).unwrap();
+        let (certificate, key) = own.split_at(own.find("-----BEGIN PRIVATE").unwrap());
+        let all = [
+            ("site-ca", ca.as_str(), url.as_str()),
+            ("client-cert", certificate, url.as_str()),
+            ("client-key", key, key_origin),
+        ];
+        let all = all.map(|(name, text, origin)| {
+            let origins = vec![origin.parse().unwrap()];
+            (name.to_owned(), Secret { value: SecretValue::Stored(text.into()), origins })
+        });
+        secrets.replace(all.into());
+    };
+    let declared = spec(&json!({"http": {"url": url, "ca_secret": "site-ca",
+        "client_cert_secret": "client-cert", "client_key_secret": "client-key"}}));
+    assert_eq!(declared.readable_since(), 8);
+    let probes = Probes::new(shared_with(Resolver::system(), None, secrets.clone()), &KINDS);
+    let probe = probes.build(&declared, Origin::Config);
+    let deadline = || Instant::now() + TEST_TIMEOUT;
+
+    assert!(miss(probe.run(deadline()).await).1.contains("there is no secret"));
+    for (trusted, issuer) in [(&other_ca, &test_ca), (&test_ca, &other_ca)] {
+        store(trusted, issuer, &url);
+        assert!(!reason(probe.run(deadline()).await).is_empty());
+    }
+    store(&test_ca, &test_ca, &url);
+    assert_passed(&probe.run(deadline()).await);
+    store(&test_ca, &test_ca, "https://shop.example");
+    assert!(miss(probe.run(deadline()).await).1.contains("`origins` of the secret `client-key`"));
+}
+
+#[test]
+fn certificate_file_and_its_secret_exclude_each_other() {
+    let http = json!({"url": "https://a/", "ca_file": "ca.pem", "ca_secret": "site-ca"});
+    let problems = decode(&json!({"http": http})).unwrap_err();
+    assert!(problems.contains("ca_secret: set this or ca_file, not both"), "{problems}");
 }
 
 #[tokio::test]

@@ -9,6 +9,7 @@ use std::{
 };
 
 use base64::{Engine, engine::general_purpose::STANDARD};
+use client::secrets::{BoundSecret, SecretValue};
 use model::{Millis, WallTime};
 use serde_json::{Value, json};
 use url::form_urlencoded::byte_serialize;
@@ -61,6 +62,13 @@ impl Credentials {
             return Err(format!("the token file {name} is empty"));
         }
         Ok(Self::rotating(&token))
+    }
+
+    pub(super) fn from_secret(secret: &BoundSecret) -> Result<Self, String> {
+        match secret.value()? {
+            SecretValue::File(path) => Self::from_token_file(&path),
+            SecretValue::Stored(token) => Ok(Self::bearer(&token)),
+        }
     }
 
     pub(super) fn basic(user: &str, password: &str) -> Self {

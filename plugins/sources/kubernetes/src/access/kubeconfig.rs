@@ -90,6 +90,13 @@ impl Kubeconfig {
         Ok(Self(documents))
     }
 
+    /// Parses a kubeconfig that is not in a file, and so has no directory for its paths.
+    pub(super) fn parse(text: &str) -> Result<Self, String> {
+        let parsed = yaml::documents(text.as_bytes())
+            .map_err(|line| format!("the kubeconfig is malformed in line {line}"))?;
+        Ok(Self(parsed.into_iter().map(|document| (document, PathBuf::new())).collect()))
+    }
+
     /// Selects a context, by default the current one. A user that is not defined has no credentials.
     pub(super) fn context<'a>(&'a self, name: Option<&'a str>) -> Result<Context<'a>, String> {
         let current = || self.documents().find_map(|document| document.text("current-context"));
