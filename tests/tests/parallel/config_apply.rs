@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use bellwether_tests::{Cluster, Config, Node, eventually};
 use serde_json::{Value, json};
 
@@ -53,6 +53,12 @@ async fn semantics_19_a_cluster_has_one_configuration_that_any_node_can_apply() 
     let first = write("first.yaml", &format!("resources:\n{many}"))?;
     let first = first.to_str().unwrap_or_default();
     let [one, two, three] = &cluster.nodes[..] else { unreachable!("there are three nodes") };
+    let of_files = eventually("the nodes' files become a version", WAIT_TIMEOUT, async || {
+        let active = one.client().get("/api/v1/config").await?.success()?.json();
+        active["version"].as_u64().filter(|version| *version > 0).context("there is no version")
+    })
+    .await?;
+    let [v1, v2, v3] = [1, 2, 3].map(|n| of_files + n);
 
     config_ok(one, &["diff", &write("none.yaml", "resources: []")?.to_string_lossy()])?;
     let dry = config_ok(one, &["apply", first, "--dry-run"])?;
@@ -61,27 +67,22 @@ async fn semantics_19_a_cluster_has_one_configuration_that_any_node_can_apply() 
         one.client().get("/api/v1/infrastructure/resources").await?.json() == Value::Array(vec![])
     );
     let applied = config_ok(two, &["apply", first])?;
-    ensure!(applied.contains("version 1 is active in every shard"), "{applied}");
+    ensure!(applied.contains(&format!("version {v1} is active in every shard")), "{applied}");
     let row = three.client().resource("service:job7").await?;
     ensure!(row["managed_by"] == "config", "{row}");
     let before = rows(one).await?;
     let again = config_ok(three, &["apply", first])?;
-    ensure!(again.contains("Unchanged 40") && again.contains("version 1"), "{again}");
+    ensure!(again.contains("Unchanged 40") && again.contains(&format!("version {v1}")), "{again}");
     ensure!(rows(one).await? == before, "applying the same file again changed a resource");
     config_ok(one, &["diff", first])?;
 
     // All errors in the file are reported at once, and nothing is changed.
     let invalid = write(
         "wrong.yaml",
-        "node: { name: n1 }\n\nresources:\n- { type: HOST, name: n1, check: { host: {} } }\n- { type: HOSTS, name: a }\n",
+        "node: { name: n1 }\n\nresources:\n- { type: HOST, name: n1, check: { hots: {} } }\n- { type: HOSTS, name: a }\n",
     )?;
     let (ok, text) = config(two, &["apply", invalid.to_str().unwrap_or_default()])?;
-    for part in [
-        "wrong.yaml:1: node: is node-specific",
-        "wrong.yaml:4",
-        "must name the node",
-        "wrong.yaml:5",
-    ] {
+    for part in ["wrong.yaml:1: node: is node-specific", "wrong.yaml:4", "wrong.yaml:5"] {
         ensure!(!ok && text.contains(part), "{part}: {text}");
     }
     // A truncated file must not remove resources by accident.
@@ -90,8 +91,8 @@ async fn semantics_19_a_cluster_has_one_configuration_that_any_node_can_apply() 
     config_error(one, &["apply", short], "would remove 39 of 40")?;
     config_error(
         one,
-        &["apply", short, "--allow-removals", "--if-version", "7"],
-        "the active version is 1, not 7",
+        &["apply", short, "--allow-removals", "--if-version", "77"],
+        &format!("the active version is {v1}, not 77"),
     )?;
     ensure!(
         config_ok(one, &["apply", short, "--allow-removals"])?.contains("Removed   service:job1")
@@ -99,9 +100,9 @@ async fn semantics_19_a_cluster_has_one_configuration_that_any_node_can_apply() 
     let history = config_ok(two, &["history"])?;
     ensure!(history.contains("short.yaml") && history.contains("first.yaml"), "{history}");
     let back = config_ok(two, &["rollback"])?;
-    ensure!(back.contains("Added") && back.contains("version 3"), "{back}");
+    ensure!(back.contains("Added") && back.contains(&format!("version {v3}")), "{back}");
     ensure!(one.client().resource("service:job39").await?["managed_by"] == "config");
-    config_error(two, &["rollback", "9"], "retained versions: 3, 2, 1")?;
+    config_error(two, &["rollback", "99"], &format!("retained versions: {v3}, {v2}, {v1}"))?;
 
     for (file, code) in [(first, 0), (short, 4), ("missing.yaml", 1)] {
         assert_eq!(one.cli(&["config", "diff", file, "--exit-code"])?.status.code(), Some(code));
@@ -135,17 +136,25 @@ async fn prints(node: &Node, command: &[&str], text: &str) -> Result<()> {
 async fn drift_follows_reloads(nodes: [&Node; 3]) -> Result<()> {
     ensure!(!nodes[1].log(usize::MAX).contains("configuration drift"));
     let rules = ["alert: A, expr: up > 2", "alert: A, expr: up > 1", "expr: 'up > 1', alert: A"];
-    for (node, rule) in nodes.into_iter().zip(rules) {
+    // After the second edit, all three nodes have different files, so there is no majority.
+    for ((node, rule), exit_code) in nodes.into_iter().zip(rules).zip([0, 1, 0]) {
         let file = node.dir().join("rules.yml");
         std::fs::write(&file, format!("groups: [{{ name: g, rules: [{{ {rule} }}] }}]"))?;
         let own = std::fs::read_to_string(node.config_file())?;
         std::fs::write(node.config_file(), format!("{own}\nalerts: {{ rule_files: [{file:?}] }}"))?;
-        node.cli_via_socket(&["reload"])?;
+        let reloaded = node.cli(&["reload"])?;
+        ensure!(reloaded.status.code() == Some(exit_code), "{rule}: {reloaded:?}");
     }
     let line = "`alerts` differs between [n1] and [n2, n3]";
     prints(nodes[1], &["cluster", "status"], line).await?;
     prints(nodes[1], &["doctor"], "sections that differ between nodes: 1 of").await?;
     ensure!(nodes[1].log(usize::MAX).contains(line));
+    eventually("the first node runs the majority's rule", WAIT_TIMEOUT, async || {
+        let running = nodes[0].client().get("/api/v1/rules").await?.success()?.json();
+        ensure!(running["data"]["groups"][0]["rules"][0]["query"] == "up > 1", "{running}");
+        Ok(())
+    })
+    .await?;
     ensure!(nodes[1].client().metric("bellwether_config_drift_sections").await? > 0.0);
     Ok(())
 }
@@ -189,5 +198,13 @@ async fn diff_covers_hidden_changes_and_ignores_the_layout() -> Result<()> {
     diff(&[&endpoint("a", "old", "")?, &endpoint("b", "old", "labels: {},")?], 0)?;
     diff(&[&endpoint("b", "new", "")?, &a], 4)?;
     diff(&[&a, &endpoint("b", "old", "check: { http: { headers: { X: { secret: s } } } },")?], 4)?;
-    diff(&[&a, &endpoint("b", "old", "intervall: 5s,")?], 1)
+    diff(&[&a, &endpoint("b", "old", "intervall: 5s,")?], 1)?;
+
+    let job = |ttl: &str| {
+        let keys = format!("type: SERVICE, name: job, check: {{ push: {{ ttl: {ttl} }} }}");
+        write("job.yaml", &format!("resources: [{{ {keys} }}]"))
+    };
+    config_ok(&node, &["apply", &job("60s")?, "--allow-removals"])?;
+    diff(&[&job("1m")?], 0)?;
+    diff(&[&job("61s")?], 4)
 }

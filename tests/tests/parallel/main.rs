@@ -5,6 +5,7 @@ mod bad_input;
 mod clients;
 mod cluster;
 mod config_apply;
+mod configuration;
 mod crate_graph;
 mod grpcurl;
 mod guards;
