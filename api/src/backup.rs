@@ -23,6 +23,7 @@ use crate::{
     headers::Stamp,
     query::{Query, number},
     routes::{Class::Stream, Routes},
+    state::ApiState,
 };
 
 // A partial backup could not restore a cluster, and a full one contains every secret.
@@ -134,6 +135,13 @@ pub(crate) async fn get_backup(
 async fn record_backup(shards: &Shards) {
     let change = LAST_BACKUP.put("", &shards.now());
     let _ = timeout(RECORD_TIMEOUT, store::write(shards, vec![change])).await;
+}
+
+impl ApiState {
+    /// Records that a scheduled backup has succeeded, for `bellwether doctor`.
+    pub async fn record_backup(&self) {
+        record_backup(self.shards()).await;
+    }
 }
 
 /// Returns the time at which the last part of a backup was last exported.

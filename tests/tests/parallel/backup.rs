@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use bellwether_tests::{
-    Client, Cluster, Config, Node,
+    Client, Cluster, Config, Method, Node,
     cluster::status,
     component::{self, Missing},
     control::skip,
@@ -232,6 +232,75 @@ async fn an_incomplete_or_damaged_backup_is_rejected_with_a_remedy() -> Result<(
     let reason = cli_error(&node, &restore)?;
     ensure!(reason.contains("only unfinished ones"), "{reason}");
     Ok(())
+}
+
+/// A public test key of the `age` project.
+const AGE_IDENTITY: &str =
+    "AGE-SECRET-KEY-1GQ9778VQXMMJVE8SK7J6VT8UJ4HDQAJUVSFCWCM02D8GEWQ72PVQ2Y5J33";
+const AGE_RECIPIENT: &str = "age1t7rxyev2z3rw82stdlrrepyc39nvn86l5078zqkf5uasdy86jp6svpy7pa";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_scheduled_backup_alerts_when_it_fails_and_is_restored_with_its_key() -> Result<()> {
+    let directory = tempfile::tempdir()?;
+    let location = format!("{}/backups", directory.path().display());
+    let key = format!("{}/key.txt", directory.path().display());
+    fs::write(&key, AGE_IDENTITY)?;
+    let config = |destination: &str| {
+        let backup = json!({"schedule": "@yearly", "destination": destination, "age_recipient": AGE_RECIPIENT});
+        Config::new().shards(2).extra(&format!("auth: {{}}\nbackup: {backup}"))
+    };
+    // The first backup is due at once, and no directory can be created below a file.
+    let mut node = Node::start(&config(&format!("{key}/backups"))).await?;
+    let client = node.client().with_token(&node.token(&["--role", "admin", "test"])?)?;
+    let headers = [("content-type", "text/plain")];
+    eventually("a sample is stored", WAIT_TIMEOUT, async || {
+        let body = Some("files 3\n".to_owned());
+        client.send(Method::PUT, "/metrics/job/copy", &headers, body).await?.success()?;
+        let found = client.get("/api/v1/query?query=files").await?.json();
+        ensure!(found["data"]["result"][0]["value"][1] == "3", "{found}");
+        Ok(())
+    })
+    .await?;
+    // The alert is still pending: it would fire after a minute.
+    eventually("the alert has the reason", WAIT_TIMEOUT, async || {
+        let alerts = client.get("/api/v1/alerts").await?.text;
+        ensure!(
+            alerts.contains("BellwetherBackupFailing") && alerts.contains("cannot write"),
+            "{alerts}"
+        );
+        Ok(())
+    })
+    .await?;
+
+    node.configure(&config(&location))?;
+    node.cli_via_socket(&["reload"])?;
+    eventually("the backup is listed without the key", WAIT_TIMEOUT, async || {
+        let listed = cli_ok(&node, &["backup", "list", &location])?;
+        ensure!(listed.contains("complete, encrypted"), "{listed}");
+        Ok(())
+    })
+    .await?;
+    node.kill()?;
+    fs::remove_dir_all(node.data_dir())?;
+    let backup = cli_ok(&node, &["backup", "verify", &location, "--identity", &key, "-o", "name"])?;
+    let mut has_samples = false;
+    for file in fs::read_dir(backup.trim())? {
+        let file = file?;
+        let name = file.file_name().to_string_lossy().into_owned();
+        let is_encrypted = fs::read(file.path())?.starts_with(b"age-encryption.org/v1\n");
+        ensure!(is_encrypted || name == "manifest.json", "{name} is not encrypted");
+        has_samples |= name.starts_with("samples-");
+    }
+    ensure!(has_samples, "the backup has no samples");
+
+    let config_file = node.config_file().display().to_string();
+    let restore = ["backup", "restore", location.as_str(), "--config", config_file.as_str()];
+    let reason = cli_error(&node, &restore)?;
+    ensure!(reason.contains("pass --identity"), "{reason}");
+    cli_ok(&node, &[&restore[..], &["--identity", key.as_str()]].concat())?;
+    node.launch().await?;
+    // The token was created before the backup.
+    client.get("/api/v1/tokens").await?.success().map(drop)
 }
 
 /// Starts an S3-compatible server on loopback with the bucket `backups`. Returns the process and its URL.

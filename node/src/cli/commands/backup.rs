@@ -6,12 +6,16 @@
 mod bucket;
 mod create;
 mod directory;
+mod encryption;
 mod list;
 mod manifest;
 mod pick;
 mod restore;
 mod samples;
+pub(crate) mod scheduled;
+mod source;
 mod store;
+mod target;
 mod verify;
 
 use std::path::PathBuf;
@@ -42,6 +46,9 @@ pub(crate) enum BackupCommand {
         /// Leave out the samples of the metric history
         #[arg(long)]
         no_samples: bool,
+        /// Encrypt the backup to this age public key (age1...); may be repeated
+        #[arg(long, value_name = "KEY")]
+        age_recipient: Vec<String>,
     },
     /// Check that a backup is complete and can be restored; exits 1 if not
     #[command(after_help = "Example:\n  bellwether backup verify /var/backups/bellwether")]
@@ -49,6 +56,9 @@ pub(crate) enum BackupCommand {
         /// A backup, or a directory or s3://BUCKET/PREFIX of backups (the newest is used)
         #[arg(value_name = "DIR-OR-URL")]
         place: String,
+        /// Decrypt the backup with the private key in FILE, as `age-keygen` writes it
+        #[arg(long, value_name = "FILE")]
+        identity: Option<PathBuf>,
     },
     /// List backups
     #[command(after_help = "Example:\n  bellwether backup list s3://backups/bellwether")]
@@ -73,6 +83,9 @@ pub(crate) enum BackupCommand {
         /// Leave out the samples of the metric history
         #[arg(long)]
         no_samples: bool,
+        /// Decrypt the backup with the private key in FILE, as `age-keygen` writes it
+        #[arg(long, value_name = "FILE")]
+        identity: Option<PathBuf>,
     },
 }
 
@@ -83,9 +96,17 @@ pub(crate) async fn run(
     output: &Output,
 ) -> Result<Verdict, CliError> {
     match command {
-        BackupCommand::Create { place, stale, no_samples } => {
-            let source = create::Source { client, stale: *stale, with_samples: !no_samples };
-            create::run(place, &source, output).await
+        BackupCommand::Create { place, stale, no_samples, age_recipient } => {
+            let recipients = encryption::normalize_recipients(age_recipient)
+                .map_err(|reason| CliError::Usage(format!("--age-recipient: {reason}")))?;
+            let store = store::open(place)?;
+            let target = target::Target {
+                store: store.as_ref(),
+                recipients: &recipients,
+                with_samples: !no_samples,
+                control: None,
+            };
+            create::run(&source::RemoteNode { client, stale: *stale }, &target, output).await
         }
         _ => unreachable!("handled by `offline`"),
     }
@@ -95,9 +116,11 @@ pub(crate) async fn run(
 pub(crate) async fn offline(command: &BackupCommand, output: &Output) -> Result<Verdict, CliError> {
     match command {
         BackupCommand::Create { .. } => unreachable!("handled by `run`"),
-        BackupCommand::Verify { place } => verify::run(place, output).await,
+        BackupCommand::Verify { place, identity } => {
+            verify::run(place, identity.as_deref(), output).await
+        }
         BackupCommand::List { place } => list::run(place, output).await,
-        BackupCommand::Restore { place, config, data_dir, no_samples } => {
+        BackupCommand::Restore { place, config, data_dir, no_samples, identity } => {
             let args = RunArgs {
                 config: Some(config.clone()),
                 insecure: false,
@@ -105,7 +128,8 @@ pub(crate) async fn offline(command: &BackupCommand, output: &Output) -> Result<
                 data_dir: data_dir.clone(),
                 accept_data_loss: false,
             };
-            restore::run(place, &args.config_inputs(), !no_samples, output).await
+            restore::run(place, &args.config_inputs(), identity.as_deref(), !no_samples, output)
+                .await
         }
     }
 }

@@ -52,11 +52,14 @@ pub(super) async fn run(location: &str, output: &Output) -> Result<Verdict, CliE
 fn described(state: &State) -> Value {
     match state {
         State::Complete(manifest) => {
-            let state = if manifest.stale { "complete, from one node" } else { "complete" };
+            let stale = if manifest.stale { ", from one node" } else { "" };
+            let encrypted = if manifest.age_recipients.is_empty() { "" } else { ", encrypted" };
+            let state = format!("complete{stale}{encrypted}");
             json!({
                 "state": state, "cluster": manifest.cluster, "version": manifest.version,
                 "made_at": manifest.made_at, "resources": manifest.resources(),
                 "events": manifest.events(), "size": manifest.size(),
+                "scheduled": manifest.scheduled, "age_recipients": manifest.age_recipients,
                 "samples_size": manifest.samples.as_ref().map(|_| manifest.sample_bytes()),
             })
         }

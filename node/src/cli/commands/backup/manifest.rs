@@ -12,8 +12,10 @@ use super::store::{ReadError, Store, path};
 
 /// The file name.
 pub(super) const NAME: &str = "manifest.json";
-/// The format that this version writes, and the newest that it reads.
-const FORMAT: u32 = 1;
+/// The newest format that this version reads. It writes it for encrypted backups, which 0.3.0 must reject.
+const FORMAT: u32 = 2;
+/// The format of a backup that is not encrypted.
+const PLAIN_FORMAT: u32 = 1;
 /// The maximum size of a manifest. One for 256 shards takes about 200 KiB.
 const MAX_MANIFEST_BYTES: u64 = 16 << 20;
 /// The placeholder for the manifest's own digest while that digest is computed.
@@ -37,6 +39,12 @@ pub(super) struct Manifest {
     pub(super) made_at: WallTime,
     /// True if the backup was read from one node without a quorum.
     pub(super) stale: bool,
+    /// True if the `backup` section caused the backup.
+    #[serde(default)]
+    pub(super) scheduled: bool,
+    /// The public keys to which all other files are encrypted. Sizes and digests are those of the encrypted files.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) age_recipients: Vec<String>,
     /// A file for each shard, and one for `meta`.
     pub(super) files: Vec<Part>,
     /// Absent if the samples were left out.
@@ -87,7 +95,7 @@ struct Format {
 impl Manifest {
     /// Creates the manifest for a new backup.
     pub(super) fn new(version: String, cluster: ClusterIdentity, shards: u32) -> Self {
-        let (format, sha256) = (FORMAT, DIGEST_PLACEHOLDER.to_owned());
+        let (format, sha256) = (PLAIN_FORMAT, DIGEST_PLACEHOLDER.to_owned());
         let (rules, made_at, stale, files) = (0, cli::text::now(), false, Vec::new());
         Self {
             format,
@@ -98,13 +106,24 @@ impl Manifest {
             rules,
             made_at,
             stale,
+            scheduled: false,
+            age_recipients: Vec::new(),
             files,
             samples: None,
         }
     }
 
+    /// Marks the backup as encrypted, unless there are no recipients.
+    pub(super) fn encrypt_to(&mut self, recipients: &[String]) {
+        self.format = if recipients.is_empty() { PLAIN_FORMAT } else { FORMAT };
+        self.age_recipients = recipients.to_vec();
+    }
+
     /// Returns the name of the backup's directory: the cluster name and the time.
     pub(super) fn directory_name(&self) -> String {
+        if self.scheduled {
+            return format!("{}{}", scheduled_prefix(&self.cluster), stamp(self.made_at));
+        }
         format!("{}-{}", self.cluster.name, stamp(self.made_at))
     }
 
@@ -165,6 +184,13 @@ impl Manifest {
         let named = |reason: String| format!("{} {reason}", store.display_path(&path));
         Ok(bytes.map(|bytes| Self::decode(&bytes).map_err(named)))
     }
+}
+
+/// Returns the start of the names of a cluster's scheduled backups. It identifies even an unfinished one, and differs
+/// between clusters that share a name, a destination and a schedule.
+pub(super) fn scheduled_prefix(cluster: &ClusterIdentity) -> String {
+    let tag = digest(&format!("{}/{}", cluster.id, cluster.incarnation));
+    format!("{}-scheduled-{tag:.8}-", cluster.name)
 }
 
 fn digest(text: &str) -> String {

@@ -8,6 +8,7 @@ use raft::GroupBackup;
 use sha2::{Digest as _, Sha256};
 
 use super::{
+    encryption::Identities,
     manifest::{Manifest, Part, is_backup_name},
     store::{Store, path},
 };
@@ -119,11 +120,12 @@ pub(super) async fn newest(store: &dyn Store) -> Result<(String, Manifest), CliE
     }
 }
 
-/// Reads a file of a backup, and verifies its size and digest.
+/// Reads a file of a backup, verifies its size and digest, and decrypts it.
 pub(super) async fn part(
     store: &dyn Store,
     directory: &str,
     part: &Part,
+    identities: &Identities,
 ) -> Result<GroupBackup, CliError> {
     let path = path(directory, &part.name);
     let displayed = store.display_path(&path);
@@ -136,5 +138,6 @@ pub(super) async fn part(
     if hexadecimal(&Sha256::digest(&bytes)) != part.sha256 {
         return Err(invalid("is damaged: its SHA-256 does not match the manifest"));
     }
+    let bytes = identities.decrypt_all(displayed, bytes)?;
     Ok(GroupBackup { contents: part.contents.clone(), bytes })
 }

@@ -17,6 +17,7 @@ use rustix::process::geteuid;
 use serde_json::json;
 
 use super::{
+    encryption::Identities,
     list::summary,
     manifest::Manifest,
     pick, samples,
@@ -31,6 +32,7 @@ const RETENTION_SLACK: Millis = Millis(2 * 86_400_000);
 pub(super) async fn run(
     location: &str,
     config_inputs: &ConfigInputs,
+    identity: Option<&Path>,
     with_samples: bool,
     output: &Output,
 ) -> Result<Verdict, CliError> {
@@ -41,8 +43,9 @@ pub(super) async fn run(
     manifest.samples.take_if(|_| !with_samples);
     let backup = store.display_path(&dir);
     check_compatible(&manifest, &config).map_err(|reason| failed(format!("{backup} {reason}")))?;
+    let identities = Identities::load(identity, &backup, &manifest.age_recipients)?;
     let directory = &config.node.data_dir;
-    let restored = restore(store.as_ref(), (&dir, &manifest), &config).await?;
+    let restored = restore(store.as_ref(), (&dir, &manifest), &identities, &config).await?;
     chown_to_owner(directory).map_err(|error| {
         failed(format!("{} is restored, but is still owned by root: {error}", directory.display()))
     })?;
@@ -61,6 +64,7 @@ pub(super) async fn run(
 async fn restore(
     store: &dyn Store,
     (dir, manifest): (&str, &Manifest),
+    identities: &Identities,
     config: &Config,
 ) -> Result<ClusterIdentity, CliError> {
     let failed = |error: RestoreError| CliError::Failed(error.to_string());
@@ -69,14 +73,14 @@ async fn restore(
         BackupRestorer::begin(directory, cluster, &config.node.name, now()).map_err(failed)?;
     note(&format!("restoring {} into {}", store.display_path(dir), directory.display()));
     for part in &manifest.files {
-        let packed = pick::part(store, dir, part).await?;
+        let packed = pick::part(store, dir, part, identities).await?;
         let named = |error: RestoreError| {
             let file = store.display_path(&path(dir, &part.name));
             CliError::Failed(format!("{file}: {error}; nothing was restored"))
         };
         backup_restorer.add_group(&packed).map_err(named)?;
     }
-    let oldest = samples::restore(store, (dir, manifest), directory).await?;
+    let oldest = samples::restore(store, (dir, manifest), identities, directory).await?;
     let restored = backup_restorer.finish().map_err(failed)?;
     if let Some(oldest) = oldest {
         note_expiry(oldest, config.history.retention);

@@ -5,6 +5,7 @@ use std::{ops::Range, path::PathBuf};
 use cli::error::CliError;
 use futures_util::future::BoxFuture;
 use hyper::body::Bytes;
+use reqwest::Url;
 
 use super::directory::DirectoryStore;
 
@@ -85,6 +86,24 @@ pub(super) fn open(location: &str) -> Result<Box<dyn Store>, CliError> {
         )));
     }
     Ok(Box::new(DirectoryStore::new(PathBuf::from(location))))
+}
+
+/// Validates a location without using it or the environment.
+///
+/// # Errors
+///
+/// It is a URL that this build cannot use. The message does not quote it, because it may contain a password.
+pub(crate) fn check_location(location: &str) -> Result<(), String> {
+    if !location.contains("://") {
+        return Ok(());
+    }
+    let names_bucket = |url: Url| {
+        url.host_str().is_some() && url.username().is_empty() && url.password().is_none()
+    };
+    if !location.starts_with(BUCKET) || !Url::parse(location).is_ok_and(names_bucket) {
+        return Err(format!("expected a directory, or {BUCKET}BUCKET/PREFIX without credentials"));
+    }
+    if cfg!(feature = "s3") { Ok(()) } else { Err(crate::kinds::missing_feature("s3")) }
 }
 
 #[cfg(feature = "s3")]

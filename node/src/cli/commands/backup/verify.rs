@@ -1,20 +1,28 @@
 //! `bellwether backup verify`.
 
+use std::path::Path;
+
 use cli::{
     error::{CliError, Verdict},
     output::{Output, note},
 };
 use serde_json::json;
 
-use super::{list::summary, pick, samples, store};
+use super::{encryption::Identities, list::summary, pick, samples, store};
 
 /// Reads every record, as a node would when it starts from the backup.
-pub(super) async fn run(location: &str, output: &Output) -> Result<Verdict, CliError> {
+pub(super) async fn run(
+    location: &str,
+    identity: Option<&Path>,
+    output: &Output,
+) -> Result<Verdict, CliError> {
     let store = store::open(location)?;
     let (directory, manifest) = pick::newest(store.as_ref()).await?;
+    let backup = store.display_path(&directory);
+    let identities = Identities::load(identity, &backup, &manifest.age_recipients)?;
     let mut faults = Vec::new();
     for part in &manifest.files {
-        let verified = match pick::part(store.as_ref(), &directory, part).await {
+        let verified = match pick::part(store.as_ref(), &directory, part, &identities).await {
             Ok(packed) => packed.verify().map_err(|reason| {
                 let file = store.display_path(&store::path(&directory, &part.name));
                 format!("{file} cannot be restored: {reason}")
@@ -25,14 +33,14 @@ pub(super) async fn run(location: &str, output: &Output) -> Result<Verdict, CliE
         faults.extend(verified.err());
     }
     for file in manifest.blocks() {
-        match samples::read(store.as_ref(), &directory, file, &mut |_| Ok(())).await {
+        match samples::read(store.as_ref(), &directory, file, &identities, &mut |_| Ok(())).await {
             Err(CliError::Failed(reason)) => faults.push(reason),
             read => read?,
         }
     }
     let missing = super::restore::missing(&manifest);
     faults.extend(missing.map(|name| format!("the manifest has no {name}; use another backup")));
-    let (backup, is_valid) = (store.display_path(&directory), faults.is_empty());
+    let is_valid = faults.is_empty();
     faults.iter().for_each(|error| note(error));
     let value = json!({"backup": backup, "sound": is_valid, "faults": faults});
     let verdict = if is_valid { "can be restored" } else { "cannot be restored" };
