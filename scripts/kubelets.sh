@@ -91,9 +91,10 @@ END
     start "containerd-$n" containerd --config "$node_dir/containerd.toml"
     wait_until 30 "containerd to start" ctr version
     ctr images import "$base_dir/pause.tar" >/dev/null
-    ctr images import "$DEMO_IMAGE" >/dev/null
+    ctr images import "$DEMO_IMAGES/old.tar" >/dev/null
+    ctr images import "$DEMO_IMAGES/current.tar" >/dev/null
     # A second tag for the same image simulates an upgrade.
-    ctr images tag "docker.io/library/bellwether:$(locked_version bellwether-node)" docker.io/library/bellwether:next >/dev/null
+    ctr images tag docker.io/library/bellwether:current docker.io/library/bellwether:next >/dev/null
 }
 
 start_kubelet() {

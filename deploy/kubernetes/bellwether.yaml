@@ -17,7 +17,51 @@ spec:
       app.kubernetes.io/name: bellwether
       app.kubernetes.io/instance: bellwether
 ---
-# Shared by all nodes. Per-node settings are in environment variables.
+# The nodes watch these files. They share one ConfigMap, so that a pod never sees half of a change. Per-node settings
+# are in environment variables.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: bellwether-files
+  namespace: bellwether
+  labels:
+    app.kubernetes.io/name: bellwether
+    app.kubernetes.io/instance: bellwether
+    app.kubernetes.io/version: "0.3.0"
+  annotations:
+    # Client-side apply copies the object into an annotation, which is limited to 256 KiB.
+    argocd.argoproj.io/sync-options: ServerSideApply=true
+data:
+  bellwether.yaml: |
+    auth: {}
+    cluster:
+      founder: bellwether-0
+      name: bellwether
+      replace_lost: true
+    listen:
+      grpc: '[::]:7421'
+      http: '[::]:7420'
+      peer: '[::]:7422'
+      tls:
+        cert_file: /etc/bellwether-certs/bellwether.bellwether.svc.pem
+        key_file: /etc/bellwether-certs/bellwether.bellwether.svc.key
+    node:
+      data_dir: /var/lib/bellwether
+    peers:
+    - bellwether-0.bellwether-peers.bellwether.svc:7422
+    - bellwether-1.bellwether-peers.bellwether.svc:7422
+    - bellwether-2.bellwether-peers.bellwether.svc:7422
+    reload:
+      allow_removals: false
+      replace_applied: true
+      watch: true
+    sources:
+    - kubernetes:
+        name: here
+    tls:
+      ca_file: /etc/bellwether-certs/ca.pem
+---
+# Only pods from the chart of 0.3.0 mount this one. They may restart during the upgrade, and reject the file above.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -27,6 +71,9 @@ metadata:
     app.kubernetes.io/name: bellwether
     app.kubernetes.io/instance: bellwether
     app.kubernetes.io/version: "0.3.0"
+  annotations:
+    # Client-side apply copies the object into an annotation, which is limited to 256 KiB.
+    argocd.argoproj.io/sync-options: ServerSideApply=true
 data:
   bellwether.yaml: |
     auth: {}
@@ -50,20 +97,27 @@ data:
     tls:
       ca_file: /etc/bellwether-certs/ca.pem
 ---
+# Protects installations that render the chart without `lookup`. The API server rejects a change to this object, and
+# Argo CD then applies no later wave. Later charts must render the same `data`.
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: bellwether-declarations
+  name: bellwether-fixed-at-installation
   namespace: bellwether
   labels:
     app.kubernetes.io/name: bellwether
     app.kubernetes.io/instance: bellwether
     app.kubernetes.io/version: "0.3.0"
+  annotations:
+    argocd.argoproj.io/sync-wave: "-2"
+    kubernetes.io/description: >-
+      Changing these settings would start an empty cluster. Undo the change, and add new regions at the end of the list.
+immutable: true
 data:
-  declarations.yaml: |
-    sources:
-    - kubernetes:
-        name: here
+  firstStatefulSet: bellwether
+  config.cluster.name: "bellwether"
+  config.cluster.shards: "16"
+  config.node.data_dir: "/var/lib/bellwether"
 ---
 # For API clients. Routes only to ready pods.
 apiVersion: v1
@@ -133,7 +187,7 @@ spec:
         app.kubernetes.io/name: bellwether
         app.kubernetes.io/instance: bellwether
       annotations:
-        # Restarts the pods when the configuration changes, because nodes do not watch the file.
+        # Restarts the pods for the settings that a reload cannot change.
         checksum/config: bcebc14c7315ba720444a8dd4587395cdc1d6597e5c03aa2732c612b66c79a28
     spec:
       automountServiceAccountToken: true
@@ -251,7 +305,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: bellwether
+          name: bellwether-files
         name: config
       - name: certs
         secret:
@@ -266,79 +320,3 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         resources: { requests: { storage: 10Gi } }
----
-# Applies the declarations to the cluster. Jobs are immutable, so the name includes a hash of the content.
-apiVersion: batch/v1
-kind: Job
-metadata:
-  name: bellwether-declare-84a1815b
-  namespace: bellwether
-  labels:
-    app.kubernetes.io/name: bellwether
-    app.kubernetes.io/instance: bellwether
-    app.kubernetes.io/version: "0.3.0"
-spec:
-  # Retry for a long time, because the nodes may be waiting for their certificates.
-  backoffLimit: 100000
-  # A finished pod would block deletion of the first pod's claim.
-  ttlSecondsAfterFinished: 30
-  template:
-    metadata:
-      labels:
-        app.kubernetes.io/instance: bellwether
-        app.kubernetes.io/name: bellwether-declarations
-    spec:
-      affinity:
-        podAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-          - labelSelector:
-              matchLabels:
-                statefulset.kubernetes.io/pod-name: bellwether-0
-            topologyKey: kubernetes.io/hostname
-      automountServiceAccountToken: false
-      containers:
-      - args:
-        - --server
-        - unix:/var/lib/bellwether
-        - config
-        - apply
-        - /etc/bellwether/declarations.yaml
-        image: bellwether:0.3.0
-        imagePullPolicy: IfNotPresent
-        name: declare
-        resources:
-          limits:
-            memory: 256Mi
-          requests:
-            cpu: 10m
-            memory: 32Mi
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
-        volumeMounts:
-        - mountPath: /var/lib/bellwether
-          name: data
-        - mountPath: /etc/bellwether
-          name: declarations
-          readOnly: true
-      enableServiceLinks: false
-      restartPolicy: OnFailure
-      securityContext:
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        runAsGroup: 0
-        runAsNonRoot: true
-        runAsUser: 65532
-        seccompProfile:
-          type: RuntimeDefault
-      serviceAccountName: bellwether
-      volumes:
-      - name: data
-        persistentVolumeClaim:
-          claimName: data-bellwether-0
-      - configMap:
-          name: bellwether-declarations
-        name: declarations

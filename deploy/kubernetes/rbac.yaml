@@ -21,7 +21,8 @@ metadata:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: bellwether
+  name: bellwether.bellwether
+  annotations: { argocd.argoproj.io/sync-wave: "-1" }
 rules:
   - apiGroups: [""]
     resources: [nodes, namespaces, pods, services, persistentvolumeclaims, resourcequotas, events]
@@ -57,11 +58,12 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  name: bellwether
+  name: bellwether.bellwether
+  annotations: { argocd.argoproj.io/sync-wave: "-1" }
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
-  name: bellwether
+  name: bellwether.bellwether
 subjects:
   - kind: ServiceAccount
     name: bellwether
@@ -71,7 +73,8 @@ subjects:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: bellwether
+  name: bellwether.bellwether
+  annotations: { argocd.argoproj.io/sync-wave: "-1" }
   namespace: kube-system
 rules:
   - apiGroups: [coordination.k8s.io]
@@ -82,12 +85,13 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  name: bellwether
+  name: bellwether.bellwether
+  annotations: { argocd.argoproj.io/sync-wave: "-1" }
   namespace: kube-system
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
-  name: bellwether
+  name: bellwether.bellwether
 subjects:
   - kind: ServiceAccount
     name: bellwether

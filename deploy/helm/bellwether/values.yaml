@@ -14,7 +14,8 @@ replicas: 3
 
 # Creates one StatefulSet per region, on the Kubernetes nodes whose topology.kubernetes.io/region label matches:
 #   - { name: eu-1, replicas: 2 }     `replicas` defaults to the value above
-# If empty, there is one StatefulSet, which runs on any nodes.
+# If empty, there is one StatefulSet, which runs on any nodes. Choose before installing: later you can append regions,
+# but not start or stop using them. It takes three regions to tolerate the loss of one.
 regions: []
 
 # Number of pods per region that bootstrap the cluster. Never change it after installation, even when scaling.
@@ -54,14 +55,20 @@ kubernetes:
 # Anyone who can create such an object there can then obtain those Secrets.
 secretNamespaces: []
 
-# Additional `resources`, `sources`, `templates` and `defaults`, as in a configuration file. A Job applies them to the
-# cluster on installation and on each upgrade. Entries that are no longer listed here are removed.
+# `resources`, `sources`, `templates`, `defaults` and `alerts`, as in a configuration file. The nodes load changes without
+# a restart. Entries that are no longer listed here are removed. They are trusted like `config`, so they may name files
+# and SQL queries.
 declarations: {}
-# Allow the Job to remove more than 10% of the resources. Otherwise it fails and logs the reason.
+# Allow a change to remove more than 10% of the resources. Otherwise the nodes reject it, and log the reason.
 allowRemovals: false
 
-# Other configuration sections, such as `sinks`, `secrets`, `targets` or `auth`. These override the chart's values.
+# Other configuration sections, such as `sinks`, `secrets`, `backup` or `auth`. These override the chart's values. Pods
+# restart only if a section changes that a reload cannot apply.
 config: {}
+
+# Files beside the configuration, by name, such as those of `alerts.rule_files`. Changes restart no pod. They are stored
+# in a ConfigMap, so put no keys here.
+files: {}
 
 # Resources per pod. The memory limit must cover running checks and the entire state.
 resources:
@@ -127,10 +134,10 @@ service:
 # Annotations for cloud workload identity, such as `eks.amazonaws.com/role-arn`.
 serviceAccountAnnotations: {}
 
-# Extra annotations and labels for all pods, including that of the Job.
+# Extra annotations and labels for the nodes' pods.
 podAnnotations: {}
 podLabels: {}
-# Annotations for the Job's pod only, such as one that disables a sidecar. These override `podAnnotations`.
+# Ignored. The chart of 0.3.0 had a Job.
 jobAnnotations: {}
 
 # Extra environment variables, volumes and mounts for the nodes.
@@ -138,6 +145,5 @@ env: []
 volumes: []
 volumeMounts: []
 
-# Extra fields for the pod `spec`, such as `tolerations`, `securityContext` or `priorityClassName`. The Job gets them
-# too, except for containers, volumes and affinity: it always runs beside the first pod.
+# Extra fields for the pod `spec`, such as `tolerations`, `securityContext` or `priorityClassName`.
 pod: {}

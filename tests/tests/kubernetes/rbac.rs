@@ -16,6 +16,8 @@ use crate::support::{WAIT_TIMEOUT, plane};
 const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/kubernetes/rbac.yaml");
 /// The name and namespace of the manifest's service account.
 const ACCOUNT: &str = "bellwether";
+/// The name of its `ClusterRole`, and of its `Role` in kube-system.
+const ROLE: &str = "bellwether.bellwether";
 const RBAC: &str = "rbac.authorization.k8s.io";
 
 /// One resource type that the manifest grants read access to.
@@ -84,18 +86,18 @@ async fn add_account(plane: &ControlPlane, name: &str, roles: &[(&str, &str)]) -
 /// For each permission in the manifest, creates a service account that has all the others.
 async fn add_accounts(plane: &ControlPlane) -> Result<Vec<Permission>> {
     let root = format!("/apis/{RBAC}/v1");
-    let role = plane.api().get(&format!("{root}/clusterroles/{ACCOUNT}")).await?;
+    let role = plane.api().get(&format!("{root}/clusterroles/{ROLE}")).await?;
     let mut permissions = Permission::all(&role["rules"])?;
     for permission in &permissions {
         let (name, rules) = (permission.name(), permission.removed_from(&role["rules"]));
         let role = json!({"apiVersion": format!("{RBAC}/v1"), "kind": "ClusterRole",
             "metadata": {"name": name}, "rules": rules});
         plane.api().apply(&role).await?;
-        add_account(plane, &name, &[("ClusterRole", &name), ("Role", ACCOUNT)]).await?;
+        add_account(plane, &name, &[("ClusterRole", &name), ("Role", ROLE)]).await?;
     }
-    let path = format!("{root}/namespaces/kube-system/roles/{ACCOUNT}");
+    let path = format!("{root}/namespaces/kube-system/roles/{ROLE}");
     for permission in Permission::all(&plane.api().get(&path).await?["rules"])? {
-        add_account(plane, &permission.name(), &[("ClusterRole", ACCOUNT)]).await?;
+        add_account(plane, &permission.name(), &[("ClusterRole", ROLE)]).await?;
         permissions.push(permission);
     }
     Ok(permissions)

@@ -74,7 +74,7 @@ containers:
       - { name: certs, mountPath: /etc/bellwether-certs, readOnly: true }
       {{- with .root.Values.volumeMounts }}{{ toYaml . | nindent 6 }}{{ end }}
 volumes:
-  - { name: config, configMap: { name: {{ $name }} } }
+  - { name: config, configMap: { name: {{ $name }}-files } }
   {{- include "bellwether.certsVolume" .root | nindent 2 }}
   {{- with .root.Values.volumes }}{{ toYaml . | nindent 2 }}{{ end }}
 {{- end }}

@@ -32,7 +32,17 @@
 {{- end }}
 {{- range tuple "resources" "sources" "templates" "defaults" }}
 {{- if hasKey $.Values.config . }}
-{{- fail (printf "config.%s: this section applies to the whole cluster, not to each node's file; move it to declarations.%s" . .) }}
+{{- fail (printf "config.%s: the chart takes this section from declarations; move it to declarations.%s" . .) }}
+{{- end }}
+{{- end }}
+{{- $declared := .Values.declarations | default dict }}
+{{- $local := merge (include "bellwether.needsRestart" $declared | fromYaml) (pick $declared "secrets" "encryption" "backup" "reload") }}
+{{- range $section, $_ := $local }}
+{{- fail (printf "declarations.%s: is unknown, or has settings of the nodes themselves; move those to config.%s" $section $section) }}
+{{- end }}
+{{- range tuple "bellwether.yaml" "conf.d" }}
+{{- if hasKey ($.Values.files | default dict) . }}
+{{- fail (printf "files: the name %s is reserved for the configuration; rename the file" .) }}
 {{- end }}
 {{- end }}
 {{- if hasKey .Values.config "peers" }}

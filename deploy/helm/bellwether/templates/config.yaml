@@ -1,32 +1,29 @@
-{{- define "bellwether.config" -}}
-{{- $name := include "bellwether.name" . }}
-{{- $host := include "bellwether.host" . }}
-{{- $sets := include "bellwether.sets" . | fromYamlArray }}
-{{- $peers := list }}
-{{- range $set := $sets }}
-{{- /* List further peers: a bootstrap node with no peer to query would create a second cluster after losing its volume. */}}
-{{- $peerCount := $.Values.founders }}
-{{- if eq (len $sets) 1 }}{{ $peerCount = max $peerCount (min 3 $set.replicas) }}{{ end }}
-{{- range until (int $peerCount) }}
-{{- $peers = append $peers (printf "%s-%d.%s-peers.%s.svc:7422" $set.name . $name $.Release.Namespace) }}
-{{- end }}
-{{- end }}
-{{- $defaults := dict
-  "cluster" (dict "name" $name "founder" (printf "%s-0" (first $sets).name) "replace_lost" true)
-  "node" (dict "data_dir" "/var/lib/bellwether")
-  "listen" (dict "http" "[::]:7420" "grpc" "[::]:7421" "peer" "[::]:7422" "tls" (dict
-    "cert_file" (printf "/etc/bellwether-certs/%s.pem" $host) "key_file" (printf "/etc/bellwether-certs/%s.key" $host)))
-  "peers" $peers
-  "tls" (dict "ca_file" "/etc/bellwether-certs/ca.pem")
-  "auth" dict }}
-{{- mergeOverwrite $defaults (deepCopy .Values.config) | toYaml }}
-{{- end }}
-# Shared by all nodes. Per-node settings are in environment variables.
+{{- define "bellwether.configMap" -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ include "bellwether.name" . }}
-  {{- include "bellwether.metadata" . | nindent 2 }}
+  name: {{ .name }}
+  {{- include "bellwether.metadata" .root | nindent 2 }}
+  annotations:
+    # Client-side apply copies the object into an annotation, which is limited to 256 KiB.
+    argocd.argoproj.io/sync-options: ServerSideApply=true
 data:
   bellwether.yaml: |
-    {{- include "bellwether.config" . | nindent 4 }}
+    {{- .text | nindent 4 }}
+  {{- with .root.Values.files }}{{ toYaml . | nindent 2 }}{{ end }}
+{{- end }}
+
+{{- $name := include "bellwether.name" . }}
+{{- $file := include "bellwether.file" . }}
+{{- $bytes := len $file }}
+{{- range .Values.files }}{{ $bytes = add $bytes (len .) }}{{ end }}
+{{- if ge (int $bytes) 1048576 }}
+{{- fail (printf "config, declarations and files have %d bytes, but a ConfigMap holds 1 MiB; move some to a ConfigMap of your own, and mount it with volumes and volumeMounts at /etc/bellwether/conf.d" $bytes) }}
+{{- end }}
+# The nodes watch these files. They share one ConfigMap, so that a pod never sees half of a change. Per-node settings
+# are in environment variables.
+{{ include "bellwether.configMap" (dict "root" . "name" (printf "%s-files" $name) "text" $file) }}
+---
+{{- $old := omit (include "bellwether.config" . | fromYaml) "reload" "backup" "encryption" "dashboards" }}
+# Only pods from the chart of 0.3.0 mount this one. They may restart during the upgrade, and reject the file above.
+{{ include "bellwether.configMap" (dict "root" . "name" $name "text" (toYaml $old)) }}

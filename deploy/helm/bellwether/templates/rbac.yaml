@@ -8,13 +8,19 @@ metadata:
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
 {{- if .Values.kubernetes.name }}
+{{- /* These objects are outside the release's namespace, so their names include it. A namespace has no dots. */}}
+{{- $role := printf "%s.%s" $name .Release.Namespace }}
+{{- $secretsRole := printf "%s-secrets.%s" $name .Release.Namespace }}
+{{- /* Within one wave, Argo CD would prune the roles of 0.3.0, which have other names, before it creates these. */}}
+{{- $wave := `{ argocd.argoproj.io/sync-wave: "-1" }` }}
 ---
 # Read-only access, without Secrets, ConfigMaps or logs. If a permission is missing, `bellwether sources` reports it and
 # the remaining resources are still monitored.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: {{ $name }}
+  name: {{ $role }}
+  annotations: {{ $wave }}
 rules:
   - apiGroups: [""]
     resources: [nodes, namespaces, pods, services, persistentvolumeclaims, resourcequotas, events]
@@ -87,7 +93,8 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: {{ $name }}-secrets
+  name: {{ $secretsRole }}
+  annotations: {{ $wave }}
   namespace: {{ quote . }}
 rules:
   - apiGroups: [""]
@@ -97,12 +104,13 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  name: {{ $name }}-secrets
+  name: {{ $secretsRole }}
+  annotations: {{ $wave }}
   namespace: {{ quote . }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
-  name: {{ $name }}-secrets
+  name: {{ $secretsRole }}
 subjects:
   - kind: ServiceAccount
     name: {{ $name }}
@@ -112,11 +120,12 @@ subjects:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  name: {{ $name }}
+  name: {{ $role }}
+  annotations: {{ $wave }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
-  name: {{ $name }}
+  name: {{ $role }}
 subjects:
   - kind: ServiceAccount
     name: {{ $name }}
@@ -126,7 +135,8 @@ subjects:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: {{ $name }}
+  name: {{ $role }}
+  annotations: {{ $wave }}
   namespace: kube-system
 rules:
   - apiGroups: [coordination.k8s.io]
@@ -137,12 +147,13 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  name: {{ $name }}
+  name: {{ $role }}
+  annotations: {{ $wave }}
   namespace: kube-system
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
-  name: {{ $name }}
+  name: {{ $role }}
 subjects:
   - kind: ServiceAccount
     name: {{ $name }}

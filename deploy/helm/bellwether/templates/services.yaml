@@ -19,7 +19,7 @@ spec:
     - { name: grpc, port: 7421, targetPort: grpc }
 ---
 {{- $statusPort := dig "listen" "status" "" .Values.config | toString | splitList ":" | last }}
-{{- if or $statusPort .Values.config.status_pages }}
+{{- if or $statusPort .Values.config.status_pages (.Values.declarations).status_pages }}
 # For status pages, which a pod also serves while it has no quorum and so is not ready.
 apiVersion: v1
 kind: Service

@@ -30,8 +30,8 @@ spec:
         bellwether.dev/region: {{ . | quote }}
         {{- end }}
       annotations:
-        # Restarts the pods when the configuration changes, because nodes do not watch the file.
-        checksum/config: {{ include "bellwether.config" $ | sha256sum }}
+        # Restarts the pods for the settings that a reload cannot change.
+        checksum/config: {{ include "bellwether.needsRestart" (include "bellwether.config" $ | fromYaml) | sha256sum }}
         {{- with $.Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       {{- mergeOverwrite (include "bellwether.pod" (dict "root" $ "region" .region) | fromYaml) (deepCopy ($.Values.pod | default dict)) | toYaml | nindent 6 }}

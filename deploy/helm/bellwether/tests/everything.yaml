@@ -14,7 +14,13 @@ secretNamespaces: [web]
 declarations:
   resources: [{ type: ENDPOINT, name: shop, url: "https://shop.example/" }]
   sources: [{ kubernetes: { name: other, server: "https://other.example:6443", token_secret: other } }]
+  alerts: { receivers: [{ name: ops, webhook_configs: [{ url: "https://chat.example/" }] }] }
+files:
+  shop.rules.yaml: |
+    groups: [{ name: shop, rules: [{ alert: Down, expr: up == 0, annotations: { summary: "{{ $labels.job }}" } }] }]
 config:
+  alerts: { rule_files: ["*.rules.yaml"] }
+  backup: { schedule: "0 3 * * *", destination: "s3://backups/bellwether", keep: 14 }
   cluster: { shards: 4 }
   listen: { hosts: [monitor.example.org] }
   secrets: { other: { file: /secrets/other/token, origins: ["https://other.example:6443"] } }
