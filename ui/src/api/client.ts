@@ -30,7 +30,8 @@ export const errorMessage = (error: unknown): string => (error instanceof Error 
 /** Parses any of the node's three error formats: its own, Prometheus's and Alertmanager's. */
 async function failure(response: Response): Promise<ApiError> {
   const body = await response.json().catch(() => null);
-  const fieldErrors = body?.errors?.map((one: Record<string, string>) => `${one.pointer}: ${one.detail}`).join("; ");
+  const located = ({ pointer, detail }: Record<string, string>) => (pointer ? `${pointer}: ${detail}` : detail);
+  const fieldErrors = body?.errors?.map(located).join("; ");
   const message = typeof body === "string" ? body : fieldErrors || body?.detail || body?.error;
   const fields = Object.fromEntries(
     body?.errors?.map((one: Record<string, string>) => [one.pointer, one.detail]) ?? [],

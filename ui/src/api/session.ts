@@ -13,5 +13,6 @@ export function usePermissions() {
   const caller = useContext(CallerContext);
   const canReadAll = caller?.selector === "";
   const canWrite = caller?.role === "operator" || caller?.role === "admin";
-  return { caller, canReadAll, canWrite, canWriteAll: canWrite && canReadAll };
+  const canConfigure = caller?.role === "admin" && canReadAll;
+  return { caller, canReadAll, canWrite, canWriteAll: canWrite && canReadAll, canConfigure };
 }

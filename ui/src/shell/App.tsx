@@ -35,6 +35,7 @@ const Dashboard = lazy(() => import("../pages/dashboards/Dashboard"));
 const Kubernetes = lazy(() => import("../pages/kubernetes/Kubernetes"));
 const Cost = lazy(() => import("../pages/cost/Cost"));
 const Cluster = lazy(() => import("../pages/cluster/Cluster"));
+const Configuration = lazy(() => import("../pages/configuration/Configuration"));
 
 connect();
 
@@ -98,6 +99,7 @@ function Pages() {
             <Route path="/kubernetes/:id?">{({ id }) => <Kubernetes cluster={id && decodeReserved(id)} />}</Route>
             <Route path="/cost" component={Cost} />
             <Route path="/cluster" component={Cluster} />
+            <Route path="/cluster/configuration" component={Configuration} />
             <Route>
               <Heading title="Page not found" />
               <Hint>

@@ -12,6 +12,7 @@ const SUBPAGES = [
   { path: "/receivers", name: "Receivers" },
   { path: "/analysis/changes", name: "What changed?" },
   { path: "/analysis/doctor", name: "Doctor" },
+  { path: "/cluster/configuration", name: "Configuration" },
 ];
 
 /** Command palette for jumping to a page or a resource. */

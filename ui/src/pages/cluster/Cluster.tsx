@@ -1,3 +1,4 @@
+import { Link } from "wouter";
 import { INFRASTRUCTURE } from "../../api/client";
 import type { ClusterGroup as Group, Cluster as Members, ClusterNode as Node, Sink, Source } from "../../api/schemas";
 import { usePermissions } from "../../api/session";
@@ -77,7 +78,7 @@ function Nodes({ members: { nodes, node_id: own, meta, shards, moves } }: { memb
 }
 
 export default function Cluster() {
-  const { caller } = usePermissions();
+  const { caller, canConfigure } = usePermissions();
   const members = useQuery<Members>("/api/v1/cluster", 3);
   const sinks = useQuery<Sink[]>("/api/v1/sinks", 10);
   const sources = useQuery<Source[]>(`${INFRASTRUCTURE}/sources?consistency=stale`, 15);
@@ -91,7 +92,9 @@ export default function Cluster() {
   };
   return (
     <>
-      <Heading title={`Cluster ${members.data?.name ?? ""}`.trim()} />
+      <Heading title={`Cluster ${members.data?.name ?? ""}`.trim()}>
+        {canConfigure && <Link href="/cluster/configuration">Configuration</Link>}
+      </Heading>
       <QueryView query={members}>{(all) => <Nodes members={all} />}</QueryView>
       <CheckCoverage />
       <Card title="Discovery sources">

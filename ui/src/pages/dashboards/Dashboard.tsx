@@ -3,8 +3,9 @@ import { useLocation } from "wouter";
 import { ApiError, send, withTimeout, write } from "../../api/client";
 import { usePermissions } from "../../api/session";
 import { useQuery } from "../../api/useQuery";
+import { download } from "../../base/download";
 import { persistedStore, useStore } from "../../base/store";
-import { Heading, QueryView, Warning } from "../../components/layout";
+import { Heading, Hint, QueryView, Warning } from "../../components/layout";
 import { TimeRangePicker } from "../../components/timeRange";
 import { runAction } from "../../components/toasts";
 import { type DashboardModel, type Panel, pathOf, save, UNSAVED_ETAG } from "./model";
@@ -17,6 +18,8 @@ import { scopeOf } from "./variables";
 interface Version {
   board: DashboardModel;
   tag: string;
+  /** The file that owns the dashboard, which makes it read-only. */
+  declaredIn?: string | null;
 }
 
 /** Unsaved edits by path, as JSON. They survive navigation and the redirect that renews an SSO session. */
@@ -28,7 +31,9 @@ const etagOf = (response: Response) => response.headers.get("etag")?.replace("W/
 async function read(name: string, signal: AbortSignal): Promise<Version> {
   try {
     const response = await send(pathOf(name), { signal: withTimeout(signal) });
-    return { board: await response.json(), tag: etagOf(response) };
+    // The response also has the name and version, which must not reach a save or an exported file.
+    const { title, panels, variables, declared_in } = await response.json();
+    return { board: { title, panels, variables }, tag: etagOf(response), declaredIn: declared_in };
   } catch (error) {
     const template = Object.hasOwn(TEMPLATES, name) ? TEMPLATES[name] : undefined;
     if (!template || !(error instanceof ApiError) || error.status !== 404) throw error;
@@ -36,10 +41,8 @@ async function read(name: string, signal: AbortSignal): Promise<Version> {
   }
 }
 
-function download(name: string, board: DashboardModel): void {
-  const href = URL.createObjectURL(new Blob([JSON.stringify(board, null, 2)], { type: "application/json" }));
-  Object.assign(document.createElement("a"), { href, download: `${name}.json` }).click();
-  URL.revokeObjectURL(href);
+function exportBoard(name: string, board: DashboardModel): void {
+  download(`${name}.json`, JSON.stringify(board, null, 2), "application/json");
 }
 
 function DashboardEditor({ board, change }: { board: DashboardModel; change: (board: DashboardModel) => void }) {
@@ -102,7 +105,8 @@ export default function Dashboard({ name }: { name: string }) {
   const draft: Version | undefined = useMemo(() => JSON.parse(draftsJson)[pathOf(name)], [draftsJson, name]);
   const setDraft = (version?: Version) =>
     drafts.set(JSON.stringify({ ...JSON.parse(drafts.get()), [pathOf(name)]: version }));
-  const hasConflict = draft && saved && draft.tag !== saved.tag;
+  const declaredIn = saved?.declaredIn;
+  const hasConflict = draft && saved && !declaredIn && draft.tag !== saved.tag;
   const isTemplate = Object.hasOwn(TEMPLATES, name);
   const saveDraft = async ({ board, tag }: Version) => {
     const response = await save(name, board, tag);
@@ -122,15 +126,15 @@ export default function Dashboard({ name }: { name: string }) {
     };
   };
   const buttons: [string, unknown, () => void][] = [
-    ["Export", saved, () => saved && download(name, (draft ?? saved).board)],
-    ["Edit", !draft && saved && canWriteAll, () => setDraft(saved)],
+    ["Export", saved, () => saved && exportBoard(name, (draft ?? saved).board)],
+    ["Edit", !draft && saved && canWriteAll && !declaredIn, () => setDraft(saved)],
     [
       isTemplate ? "Reset to template" : "Delete",
-      draft && saved?.tag !== UNSAVED_ETAG,
+      draft && !declaredIn && saved?.tag !== UNSAVED_ETAG,
       () => saved && runAction(() => remove(saved)),
     ],
     ["Discard", draft, () => setDraft(undefined)],
-    ["Save", draft && !hasConflict, () => draft && runAction(() => saveDraft(draft))],
+    ["Save", draft && !hasConflict && !declaredIn, () => draft && runAction(() => saveDraft(draft))],
     ["Overwrite", hasConflict, () => hasConflict && runAction(() => saveDraft({ ...draft, tag: saved.tag }))],
   ];
   return (
@@ -145,6 +149,12 @@ export default function Dashboard({ name }: { name: string }) {
             </button>
           ))}
       </Heading>
+      {declaredIn && (
+        <Hint>
+          This dashboard is read-only here. Change it where it is declared: <code>{declaredIn}</code>
+        </Hint>
+      )}
+      {declaredIn && draft && <Warning>Your changes cannot be saved. Export or discard them.</Warning>}
       {hasConflict && (
         <Warning>
           Someone else saved this dashboard while you were editing it. Overwrite their changes or discard yours.

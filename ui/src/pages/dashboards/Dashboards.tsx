@@ -1,6 +1,7 @@
 import { useState } from "react";
 import { Link, useLocation } from "wouter";
 import { errorMessage } from "../../api/client";
+import type { Ownership } from "../../api/objects";
 import type { ListedDashboard } from "../../api/schemas";
 import { usePermissions } from "../../api/session";
 import { useQuery } from "../../api/useQuery";
@@ -52,8 +53,10 @@ function Tile({ name, title, about }: { name: string; title: string; about?: str
   );
 }
 
+const readOnlyNote = ({ declared_in }: Ownership) => (declared_in ? "Read-only: the configuration owns it" : undefined);
+
 export default function Dashboards() {
-  const query = useQuery<ListedDashboard[]>("/api/v1/dashboards", 30);
+  const query = useQuery<(ListedDashboard & Ownership)[]>("/api/v1/dashboards", 30);
   const [{ canWriteAll }, [, navigate], [open, setOpen]] = [
     usePermissions(),
     useLocation(),
@@ -82,7 +85,12 @@ export default function Dashboards() {
         {Object.entries(TEMPLATES).map(([name, { title, about }]) => {
           const saved = query.data?.find((one) => one.name === name);
           return (
-            <Tile key={name} name={name} title={saved?.title ?? title} about={saved ? "Modified template" : about} />
+            <Tile
+              key={name}
+              name={name}
+              title={saved?.title ?? title}
+              about={saved ? (readOnlyNote(saved) ?? "Modified template") : about}
+            />
           );
         })}
       </div>
@@ -94,7 +102,7 @@ export default function Dashboards() {
           return (
             <div className="card-grid">
               {own.map((one) => (
-                <Tile key={one.name} {...one} />
+                <Tile key={one.name} {...one} about={readOnlyNote(one)} />
               ))}
             </div>
           );

@@ -176,8 +176,8 @@ export function CheckEditor({ forms, initial, saved, isNew = false }: Props) {
       </div>
       {guess?.password_removed && (
         <Warning>
-          The password in this address is not used or stored. List it under <code>secrets</code> in the node's
-          configuration, and enter the name of that entry as the password secret.
+          The password in this address is not used or stored. Add it as a secret under Cluster › Configuration, or under{" "}
+          <code>secrets</code> in the node's file, and enter its name as the password secret.
         </Warning>
       )}
       {hasFields && (

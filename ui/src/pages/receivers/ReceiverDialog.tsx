@@ -1,5 +1,6 @@
 import { type ReactNode, useId, useState } from "react";
 import { errorMessage, write } from "../../api/client";
+import { savedToast } from "../../api/objects";
 import type { Receiver, ReceiverField, ReceiverKind } from "../../api/schemas";
 import { Dialog, Hint } from "../../components/layout";
 import { Form, showToast } from "../../components/toasts";
@@ -65,11 +66,14 @@ export function ReceiverDialog({ kinds, previous, close }: Props) {
       .map((field) => <Field key={`${chosen} ${field.key}`} field={field} />);
   const submit = async (value: (name: string) => string) => {
     const name = previous?.name ?? (value("receiver").replace(/\s+/g, "-") || chosen);
-    const body = { [`${chosen}_configs`]: [integration(kind, value)], matchers: [value("matchers")].filter(Boolean) };
-    await write("PUT", `${receiverPath(name)}?if_version=${previous?.version ?? "none"}`, body).catch((error) => {
+    // An empty list would send it all alerts, even once a route or schedule names it.
+    const matchers = value("matchers") ? [value("matchers")] : undefined;
+    const body = { [`${chosen}_configs`]: [integration(kind, value)], matchers };
+    const path = `${receiverPath(name)}?if_version=${previous?.version ?? "none"}`;
+    const response = await write("PUT", path, body).catch((error) => {
       throw new Error(withLabels(errorMessage(error)));
     });
-    showToast({ text: `Saved the receiver ${name}.` });
+    showToast(savedToast(`receiver ${name}`, await response.json()));
     close();
   };
   return (

@@ -1,5 +1,6 @@
 import { useState } from "react";
 import { send, write, writeCount } from "../../api/client";
+import { type Ownership, ownerName } from "../../api/objects";
 import type { Receiver, ReceiverKind, Receivers as ReceiverList, ReceiverTest } from "../../api/schemas";
 import { usePermissions } from "../../api/session";
 import { useQuery } from "../../api/useQuery";
@@ -60,7 +61,7 @@ function LastDelivery({ receiver: { last_error: error, last_success: at } }: { r
 
 function scope({ routed, version, matchers }: Receiver): string {
   if (!routed) return "None: no route leads here";
-  return version ? matchers.join(", ") || "All" : "Set in the configuration";
+  return version ? matchers.join(", ") || "All, or as routed" : "Set in the configuration";
 }
 
 function DeleteDialog({ receiver: { name, version }, close }: { receiver: Receiver; close: () => void }) {
@@ -76,7 +77,7 @@ function DeleteDialog({ receiver: { name, version }, close }: { receiver: Receiv
 export default function Receivers() {
   const { caller, canWriteAll } = usePermissions();
   const isAdmin = caller?.role === "admin";
-  const query = useQuery<ReceiverList>(RECEIVERS, 10);
+  const query = useQuery<Omit<ReceiverList, "items"> & { items: (Receiver & Ownership)[] }>(RECEIVERS, 10);
   const kinds = useQuery<ReceiverKind[]>(isAdmin ? "/api/v1/receiver-kinds" : null, Infinity).data;
   const [editing, setEditing] = useState<{ previous?: Receiver }>();
   const [deleting, setDeleting] = useState<Receiver>();
@@ -116,6 +117,7 @@ export default function Receivers() {
                 { name: "Name", cell: ({ name }) => <b>{name}</b> },
                 { name: "Kind", cell: (one) => one.kinds.map(kindName).join(", ") || "–" },
                 { name: "Alerts", cell: scope },
+                { name: "Owner", cell: (one) => one.declared_in ?? ownerName(one) },
                 { name: "Last message", kind: "wide", cell: (one) => <LastDelivery receiver={one} /> },
                 ...(canWriteAll ? [{ name: "Actions", cell: actions }] : []),
               ]}

@@ -4,6 +4,7 @@ import type { StatusIncident, StatusPage } from "../../api/schemas";
 import { usePermissions } from "../../api/session";
 import { useQuery } from "../../api/useQuery";
 import { capitalize, formatTimestamp } from "../../base/format";
+import { ConfigurationLink } from "../../components/ConfigurationLink";
 import { Card, Dialog, Heading, Hint, QueryView, Warning } from "../../components/layout";
 import { Form } from "../../components/toasts";
 import { STATUS_PAGES, UpdateDialog } from "./UpdateDialog";
@@ -106,8 +107,9 @@ export default function StatusPages() {
           ) : (
             <Card title="No status page is configured">
               <Hint>
-                A status page shows chosen resources to anyone, without sign-in. Add this to the configuration, label
-                some resources with public=yes, and reload the node.
+                A status page shows chosen resources to anyone, without sign-in. Label some resources with public=yes.
+                An administrator can then add a page under <ConfigurationLink />, or add this to a configuration file
+                and reload.
               </Hint>
               <pre>{EXAMPLE}</pre>
             </Card>

@@ -4,6 +4,7 @@ import type { ResourceHealth, Summary } from "../../api/types";
 import { useQuery } from "../../api/useQuery";
 import { capitalize, count, formatDuration, formatTimestamp, number, percent, typeName } from "../../base/format";
 import { buildUrl, useQueryParams } from "../../base/url";
+import { ConfigurationLink } from "../../components/ConfigurationLink";
 import { HealthBar, HealthIcon, ResourceLink } from "../../components/health";
 import { Card, Heading, QueryView, Select, StatList, Table } from "../../components/layout";
 import { DayRows } from "./DayRows";
@@ -70,7 +71,12 @@ function Details({
         <Table
           rows={summary.objectives}
           id={({ name }) => name}
-          emptyText="No objectives are defined. Add them under alerts.objectives in the configuration."
+          emptyText={
+            <>
+              No objectives are defined. An administrator can add them under <ConfigurationLink />, or as
+              alerts.objectives in a file.
+            </>
+          }
           columns={[
             {
               name: "Objective",

@@ -1,0 +1,13 @@
+import { Link } from "wouter";
+import { usePermissions } from "../api/session";
+
+/** Names the configuration page in a sentence, as a link for those who may open it. */
+export function ConfigurationLink() {
+  const name = "Cluster › Configuration";
+  if (!usePermissions().canConfigure) return name;
+  return (
+    <Link href="/cluster/configuration" className="text-link">
+      {name}
+    </Link>
+  );
+}

@@ -1,0 +1,121 @@
+import { useState } from "react";
+import type { NodeState } from "../../api/objects";
+import type { ClusterConfiguration } from "../../api/schemas";
+import { usePermissions } from "../../api/session";
+import { useQuery } from "../../api/useQuery";
+import { download } from "../../base/download";
+import { formatTimestamp } from "../../base/format";
+import { HealthIcon } from "../../components/health";
+import { Card, Dialog, Heading, Hint, QueryView, Table, Warning } from "../../components/layout";
+import { withCode } from "../../components/withCode";
+import { KINDS } from "./kinds";
+import { Objects } from "./Objects";
+
+type Active = ClusterConfiguration & { nodes: NodeState[]; warnings: string[]; conflicts: string[] };
+
+const STATES = {
+  ok: { health: "HEALTHY", text: "Runs this version" },
+  stale: { health: "WARNING", text: "Runs this version, but its own files differ or are invalid" },
+  failed: { health: "CRITICAL", text: "Cannot run all of this version" },
+  unreachable: { health: "UNKNOWN", text: "Unreachable, or runs an older release" },
+} as const;
+
+function ActiveVersion({ active }: { active: Active }) {
+  const { version, loaded_at, file, applied_by, warnings, conflicts } = active;
+  const nodes: NodeState[] = active.nodes;
+  const origin = applied_by === null ? "loaded" : `applied${applied_by && ` by ${applied_by}`}`;
+  return (
+    <>
+      <p>
+        {loaded_at
+          ? `Version ${version}, ${origin}${file && ` from ${file}`} on ${formatTimestamp(loaded_at)}.`
+          : "No version is stored yet."}
+      </p>
+      {warnings.map((warning) => (
+        <Warning key={warning}>Warning: {withCode(warning)}</Warning>
+      ))}
+      {conflicts.map((conflict) => (
+        <Warning key={conflict}>Conflict: {withCode(conflict)}</Warning>
+      ))}
+      <Table
+        rows={nodes}
+        id={({ name }) => name}
+        emptyText="No nodes."
+        columns={[
+          {
+            name: "Node",
+            cell: ({ name, state }) => (
+              <span className="with-icon">
+                <HealthIcon health={STATES[state].health} />
+                {name}
+              </span>
+            ),
+          },
+          {
+            name: "State",
+            kind: "wide",
+            cell: ({ state, problems }) => [STATES[state].text, problems.join("; ")].filter(Boolean).join(": "),
+          },
+        ]}
+      />
+    </>
+  );
+}
+
+function ExportDialog({ close }: { close: () => void }) {
+  const query = useQuery<{ yaml: string; omitted: string[] }>("/api/v1/config/export", Infinity);
+  return (
+    <Dialog title="Export as a file" close={close}>
+      <QueryView query={query}>
+        {({ yaml, omitted }) => (
+          <div className="form">
+            <Hint>
+              The resources and objects that the API owns, with the names of secrets in place of credentials. Put the
+              file into <code>conf.d/</code> on every node and reload; the configuration then owns them.
+            </Hint>
+            <textarea aria-label="YAML" readOnly rows={16} value={yaml} />
+            {omitted.map((reason) => (
+              <Warning key={reason}>Omitted: {withCode(reason)}</Warning>
+            ))}
+            <button
+              type="button"
+              className="primary"
+              onClick={() => download("exported.yaml", yaml, "application/yaml")}
+            >
+              Download
+            </button>
+          </div>
+        )}
+      </QueryView>
+    </Dialog>
+  );
+}
+
+export default function Configuration() {
+  const { caller, canConfigure } = usePermissions();
+  const active = useQuery<Active>(canConfigure ? "/api/v1/config" : null, 15);
+  const [isExporting, setExporting] = useState(false);
+  if (!canConfigure)
+    return (
+      <>
+        <Heading title="Configuration" />
+        {caller && <Hint>This page needs the admin role for all resources.</Hint>}
+      </>
+    );
+  return (
+    <>
+      <Heading title="Configuration">
+        <button type="button" onClick={() => setExporting(true)}>
+          Export as a file…
+        </button>
+      </Heading>
+      <Card title="Active version">
+        <QueryView query={active}>{(data) => <ActiveVersion active={data} />}</QueryView>
+      </Card>
+      {KINDS.map((kind) => (
+        <Objects key={kind.plural} kind={kind} />
+      ))}
+      {isExporting && <ExportDialog close={() => setExporting(false)} />}
+    </>
+  );
+}
