@@ -66,7 +66,7 @@ impl Now {
 }
 
 impl DispatchConfig {
-    /// Routes all alerts to each receiver and schedule that no schedule, escalation or fallback leads to.
+    /// Routes all alerts to each receiver and schedule that no route, schedule, escalation or fallback leads to.
     pub fn add_default_routes(&mut self) {
         let all = || self.escalation.schedules.keys().chain(self.receivers.keys());
         let indirect: BTreeSet<_> = all()
@@ -74,7 +74,10 @@ impl DispatchConfig {
                 self.escalation.successors(one).filter(move |next| *next != one.as_str())
             })
             .collect();
-        for target in all().filter(|one| !indirect.contains(one.as_str())) {
+        let direct: BTreeSet<_> =
+            self.routing.routes.iter().map(|route| route.receiver.clone()).collect();
+        for target in all().filter(|one| !indirect.contains(one.as_str()) && !direct.contains(*one))
+        {
             self.routing.add_default(target, Matchers::default());
         }
         // Receivers that are each other's fallback would otherwise get nothing.

@@ -90,9 +90,13 @@ pub fn with_stack<T: Send>(work: impl FnOnce() -> T + Send) -> T {
 
 /// Reads the groups of a file: a rule file, a `PrometheusRule` object, or a `List` of them.
 pub fn decode(root: &mut Fields<'_>, file: &str) -> Vec<Group> {
-    let mut reader =
-        Reader { file, library: Library::default(), templates: BTreeMap::new(), inherited: 0 };
-    kubernetes::decode(root, &mut |fields| reader.groups(fields))
+    let mut reader = Reader::new(file);
+    kubernetes::decode(root, &mut |fields| reader.groups(fields, "groups"))
+}
+
+/// Reads the groups in the list `key`, which also takes the place of their file's name.
+pub fn decode_list(section: &mut Fields<'_>, key: &'static str) -> Vec<Group> {
+    Reader::new(key).groups(section, key)
 }
 
 /// The state of reading one file.
@@ -104,10 +108,14 @@ struct Reader<'a> {
     inherited: usize,
 }
 
-impl Reader<'_> {
-    fn groups(&mut self, root: &mut Fields<'_>) -> Vec<Group> {
+impl<'a> Reader<'a> {
+    fn new(file: &'a str) -> Self {
+        Self { file, library: Library::default(), templates: BTreeMap::new(), inherited: 0 }
+    }
+
+    fn groups(&mut self, root: &mut Fields<'_>, key: &'static str) -> Vec<Group> {
         let mut names = BTreeSet::new();
-        root.each("groups", MAX_ENTRIES, |fields| {
+        root.each(key, MAX_ENTRIES, |fields| {
             let group = self.group(fields);
             if !group.name.is_empty() && !names.insert(group.name.clone()) {
                 fields.problem("name", "another group of this file has this name");

@@ -56,8 +56,8 @@ pub(crate) fn routes(routes: &mut Routes) {
     routes.add(Standard, LIST_ALERTS, routes!(list_on_call));
     routes.add(Standard, LIST_ALERTS, routes!(receivers::list_receivers));
     routes.add(Standard, LIST_ALERTS, routes!(receivers::list_receiver_kinds));
-    routes.add(Standard, PUT_RECEIVER, routes!(receivers::put_receiver));
-    routes.add(Standard, DELETE_RECEIVER, routes!(receivers::delete_receiver));
+    routes.add(SelfLimited, PUT_RECEIVER, routes!(receivers::put_receiver));
+    routes.add(SelfLimited, DELETE_RECEIVER, routes!(receivers::delete_receiver));
     routes.add(Standard, ACKNOWLEDGE_INCIDENT, routes!(acknowledge_incident));
     routes.add(Standard, RELEASE_INCIDENT, routes!(release_incident));
     routes.add(LargeRead, LIST_ALERTS, routes!(list_incidents));

@@ -1,37 +1,31 @@
 //! `GET /api/v1/config`: the active configuration and the version that each shard has adopted (SEMANTICS 19).
 
 pub(crate) mod apply;
-mod changes;
-mod facts;
+mod export;
 pub(crate) mod history;
 
-use api_types::config::{ConfigShardView, ConfigView};
+use api_types::config::ConfigView;
 use axum::{
     Json,
     response::{IntoResponse, Response},
 };
-use model::{Kinds, access::AccessRight::Manage, redact::redact_configuration};
-use raft::ConfigStatus;
-use serde_json::Value;
+use configuration::{Configuration, Error};
+use model::{access::AccessRight::Manage, decode::Problem};
 use utoipa_axum::routes;
 
-pub use analyzer::doctor::ConfigDrift;
-pub use apply::AppliedConfig;
 pub(crate) use apply::*;
-pub use changes::ConfigSnapshot;
-pub use facts::ConfigFacts;
-
 pub(crate) use history::*;
 
 use crate::{
     access::{Call, RequestContext},
-    error::ApiError,
+    error::{ApiError, Kind},
     headers::Stamp,
     query::NoQuery,
     routes::{
         Class::{LargeRead, SelfLimited},
         Routes,
     },
+    state::ApiState,
 };
 
 const GET_CONFIGURATION: Call = Call::unscoped("GetConfiguration", Manage);
@@ -40,38 +34,47 @@ const APPLY_CONFIGURATION: Call = Call::unscoped("ApplyConfiguration", Manage);
 pub(crate) fn routes(routes: &mut Routes) {
     routes.add(LargeRead, GET_CONFIGURATION, routes!(get_config));
     routes.add(LargeRead, GET_CONFIGURATION, routes!(list_configs));
+    routes.add(LargeRead, GET_CONFIGURATION, routes!(export::export_config));
     // Changes have their own, longer timeout.
     routes.add(SelfLimited, APPLY_CONFIGURATION, routes!(put_config));
     routes.add(SelfLimited, APPLY_CONFIGURATION, routes!(roll_back));
 }
 
-fn config_view(status: ConfigStatus, facts: ConfigFacts, kinds: Kinds) -> ConfigView {
-    let shard = |(shard, version)| ConfigShardView { shard, version };
-    // Version 0 means that no configuration is stored, so its document and load time are meaningless.
-    let loaded = status.version > 0;
-    let text = if loaded { status.document } else { String::new() };
-    ConfigView {
-        version: status.version,
-        digest: status.digest,
-        loaded_at: loaded.then_some(status.loaded_at),
-        file: status.origin,
-        applied_by: status.applied_by,
-        document: match serde_json::from_str(&text) {
-            Ok(mut document) => {
-                redact_configuration(&mut document, kinds);
-                document
+pub(crate) fn service(api: &ApiState) -> Result<&Configuration, ApiError> {
+    let missing = || ApiError::new(Kind::Unprocessable, "this node has no configuration");
+    api.hooks().configuration.as_ref().ok_or_else(missing)
+}
+
+/// Returns the result of the last comparison of the nodes' configurations.
+pub(crate) fn drift(api: &ApiState) -> analyzer::doctor::ConfigDrift {
+    api.hooks().configuration.as_ref().map(Configuration::drift).unwrap_or_default()
+}
+
+impl From<Error> for ApiError {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::Invalid(problems) => Self::invalid(problems),
+            Error::Unplaceable(ref problems) => {
+                Self::new(Kind::Unprocessable, error.to_string()).with_errors(problems.clone())
             }
-            Err(_) if text.is_empty() => Value::Null,
-            Err(_) => Value::String(text),
-        },
-        shards: status.shards.into_iter().map(shard).collect(),
-        overridden: facts.overridden,
-        last_change: facts.changes,
-        last_refusal: facts.rejection,
+            Error::Rejected(detail, problems) => {
+                let problem = |detail| Problem { pointer: String::new(), detail };
+                Self::new(Kind::Unprocessable, format!("{detail}; `errors` lists the problems"))
+                    .with_errors(problems.into_iter().map(problem).collect())
+            }
+            Error::NotFound(detail) => Self::new(Kind::NotFound, detail),
+            Error::Conflict(detail) | Error::Modified(detail) => Self::new(Kind::Conflict, detail),
+            Error::Unavailable(detail) => Self::new(Kind::Unavailable, detail),
+            Error::OutcomeUnknown(detail) => Self::new(Kind::OutcomeUnknown, detail),
+            Error::Read(error) => error.into(),
+            Error::Propose(error) => error.into(),
+            Error::Audit(error) => error.into(),
+            Error::Task(error) => Self::new(Kind::Internal, error.to_string()),
+        }
     }
 }
 
-/// Returns the active configuration.
+/// Returns the active configuration, and its state on each node.
 #[utoipa::path(
     get, path = "/api/v1/config", tag = "cluster", operation_id = "getConfiguration",
     responses((status = 200, description = "The configuration", body = ConfigView))
@@ -81,6 +84,10 @@ pub(crate) async fn get_config(
     _: NoQuery,
 ) -> Result<Response, ApiError> {
     let read = api.shards().config().await?;
-    let facts = (api.hooks().config)();
-    Ok((Stamp::of(&read), Json(config_view(read.value, facts, api.kinds()))).into_response())
+    let stamp = Stamp::of(&read);
+    let view = match &api.hooks().configuration {
+        Some(configuration) => Box::pin(configuration.describe(read.value)).await?,
+        None => configuration::describe(&read.value, api.kinds()),
+    };
+    Ok((stamp, Json(view)).into_response())
 }

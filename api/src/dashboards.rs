@@ -1,30 +1,35 @@
 //! `/api/v1/dashboards`: user-defined dashboards.
 
-pub(crate) mod document;
 mod stored;
-mod variable;
+
+use std::collections::BTreeMap;
 
 use api_types::{
-    dashboards::{Dashboard, Listed},
+    config::Ownership,
+    dashboards::{Dashboard, Listed, Saved},
     problem::ProblemView,
 };
 use axum::{
     Json,
-    http::{HeaderMap, StatusCode},
+    http::StatusCode,
     response::{IntoResponse, Response},
 };
+use configuration::{ADDED_KEYS, Object, Owner, dashboard, kind};
 use model::access::AccessRight::{Read, Write};
+use serde_json::{Value, json};
 use utoipa_axum::routes;
 
 use crate::{
     access::{Call, RequestContext},
-    body::JsonBody,
+    body::{JsonBody, decode_object},
     error::ApiError,
+    objects::{ownership, precondition::Expected},
     path::WindowPath as Name,
     query::NoQuery,
     routes::{Class::Standard, Routes},
+    state::ApiState,
+    stored::etag,
 };
-use document::read_dashboard;
 use stored::{DASHBOARDS, StoredDashboard};
 
 const GET_DASHBOARDS: Call = Call::unscoped("GetDashboards", Read);
@@ -38,6 +43,42 @@ pub(crate) fn routes(routes: &mut Routes) {
     routes.add(Standard, DELETE_DASHBOARD, routes!(delete_dashboard));
 }
 
+/// Returns the dashboards that the configuration declares.
+fn declared(api: &ApiState) -> Vec<Object> {
+    let active = api.hooks().configuration.as_ref().map(configuration::Configuration::latest);
+    active.map(|active| active.objects(kind::DASHBOARDS).cloned().collect()).unwrap_or_default()
+}
+
+fn require_undeclared(api: &ApiState, name: &str) -> Result<(), ApiError> {
+    let found = declared(api).into_iter().find(|object| object.name == name);
+    found.map_or(Ok(()), |object| Err(object.not_writable().into()))
+}
+
+fn read(body: &Value) -> Result<StoredDashboard, ApiError> {
+    let decoded = decode_object(body, |fields, _| {
+        for key in ADDED_KEYS.into_iter().chain(["name"]) {
+            fields.raw(key);
+        }
+        dashboard::read(fields)
+    });
+    decoded.map(StoredDashboard::from)
+}
+
+fn respond(name: String, dashboard: &StoredDashboard, owner: &Owner) -> Response {
+    let mut document = json!(dashboard);
+    let Ownership { managed_by, declared_in, version } = ownership(owner);
+    let saved = Saved {
+        title: dashboard.title.clone(),
+        panels: document["panels"].take(),
+        variables: document["variables"].take(),
+        name,
+        managed_by,
+        declared_in,
+        version,
+    };
+    (owner.version().map(etag), Json(saved)).into_response()
+}
+
 /// Lists the saved dashboards, sorted by name.
 #[utoipa::path(
     get, path = "/api/v1/dashboards", tag = "dashboards", operation_id = "listDashboards",
@@ -47,11 +88,20 @@ pub(crate) async fn list_dashboards(
     RequestContext(api): RequestContext,
     _: NoQuery,
 ) -> Json<Vec<Listed>> {
-    let records = DASHBOARDS.collection.records(api.shards(), "");
-    let listed = records.iter().map(|record| Listed {
-        name: record.name().to_owned(),
+    let mut all = BTreeMap::new();
+    for record in DASHBOARDS.collection.records(api.shards(), "") {
         // An undecodable dashboard is listed without a title, so that it can be replaced or deleted.
-        title: record.decode().map(|dashboard| dashboard.title).unwrap_or_default(),
+        let title = record.decode().map(|dashboard| dashboard.title).unwrap_or_default();
+        all.insert(record.name().to_owned(), (title, Owner::Api(record.version())));
+    }
+    for object in declared(&api) {
+        let title =
+            object.settings().get("title").and_then(Value::as_str).unwrap_or_default().to_owned();
+        all.insert(object.name, (title, object.owner));
+    }
+    let listed = all.into_iter().map(|(name, (title, owner))| {
+        let Ownership { managed_by, declared_in, version } = ownership(&owner);
+        Listed { name, title, managed_by, declared_in, version }
     });
     Json(listed.collect())
 }
@@ -60,7 +110,7 @@ pub(crate) async fn list_dashboards(
 #[utoipa::path(
     get, path = "/api/v1/dashboards/{name}", tag = "dashboards", operation_id = "getDashboard",
     params(("name" = String, Path, description = "Dashboard name", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$")),
-    responses((status = 200, description = "The dashboard", body = Dashboard,
+    responses((status = 200, description = "The dashboard", body = Saved,
         headers(("ETag" = String, description = "For `If-Match`"))))
 )]
 pub(crate) async fn get_dashboard(
@@ -68,8 +118,11 @@ pub(crate) async fn get_dashboard(
     Name(name): Name,
     _: NoQuery,
 ) -> Result<Response, ApiError> {
-    let (etag, dashboard) = DASHBOARDS.get(&api, &name)?;
-    Ok((etag, Json(dashboard)).into_response())
+    if let Some(object) = declared(&api).into_iter().find(|object| object.name == name) {
+        return Ok(respond(name, &read(&object.settings().into())?, &object.owner));
+    }
+    let (version, dashboard) = DASHBOARDS.get(&api, &name)?;
+    Ok(respond(name, &dashboard, &Owner::Api(version)))
 }
 
 /// Saves a dashboard.
@@ -77,12 +130,12 @@ pub(crate) async fn get_dashboard(
     put, path = "/api/v1/dashboards/{name}", tag = "dashboards", operation_id = "putDashboard",
     params(
         ("name" = String, Path, description = "Dashboard name", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
-        ("If-Match" = Option<String>, Header, description = "The ETag from the last read, or `\"none\"` if the dashboard did not exist. Without it, the save \
-         overwrites any version"),
+        Expected,
     ),
     request_body = Dashboard,
     responses(
-        (status = 200, description = "The dashboard", body = Dashboard),
+        (status = 200, description = "The dashboard", body = Saved),
+        (status = 409, description = "The version does not match, or the configuration declares the dashboard", body = ProblemView, content_type = "application/problem+json"),
         (status = 412, description = "The dashboard was modified since it was read", body = ProblemView, content_type = "application/problem+json"),
         (status = 422, description = "The dashboard is too large, or there are too many dashboards", body = ProblemView, content_type = "application/problem+json"),
     )
@@ -90,26 +143,31 @@ pub(crate) async fn get_dashboard(
 pub(crate) async fn put_dashboard(
     RequestContext(api): RequestContext,
     Name(name): Name,
-    headers: HeaderMap,
-    _: NoQuery,
+    expected: Expected,
     JsonBody(body): JsonBody,
 ) -> Result<Response, ApiError> {
-    let dashboard = StoredDashboard::from(read_dashboard(&body)?);
-    let etag = DASHBOARDS.put(&api, &name, &headers, &dashboard).await?;
-    Ok((etag, Json(dashboard)).into_response())
+    let dashboard = read(&body)?;
+    require_undeclared(&api, &name)?;
+    let version = DASHBOARDS.put(&api, &name, (&expected, &body), &dashboard).await?;
+    Ok(respond(name, &dashboard, &Owner::Api(version)))
 }
 
 /// Deletes a dashboard.
 #[utoipa::path(
     delete, path = "/api/v1/dashboards/{name}", tag = "dashboards", operation_id = "deleteDashboard",
-    params(("name" = String, Path, description = "Dashboard name", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$")),
-    responses((status = 204, description = "The dashboard is deleted"))
+    params(("name" = String, Path, description = "Dashboard name", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$"), Expected),
+    responses(
+        (status = 204, description = "The dashboard is deleted"),
+        (status = 409, description = "The version does not match, or the configuration declares the dashboard", body = ProblemView, content_type = "application/problem+json"),
+        (status = 412, description = "The dashboard was modified since it was read", body = ProblemView, content_type = "application/problem+json"),
+    )
 )]
 pub(crate) async fn delete_dashboard(
     RequestContext(api): RequestContext,
     Name(name): Name,
-    _: NoQuery,
+    expected: Expected,
 ) -> Result<StatusCode, ApiError> {
-    DASHBOARDS.delete(&api, &name).await?;
+    require_undeclared(&api, &name)?;
+    DASHBOARDS.delete(&api, &name, &expected).await?;
     Ok(StatusCode::NO_CONTENT)
 }

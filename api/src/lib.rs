@@ -33,6 +33,7 @@ mod limits;
 mod links;
 mod maintenance;
 mod metrics;
+mod objects;
 mod pages;
 mod path;
 mod ping;
@@ -55,7 +56,6 @@ mod waiting;
 mod watch;
 
 pub use access::{Group, OidcAuth};
-pub use config::{AppliedConfig, ConfigDrift, ConfigFacts, ConfigSnapshot};
 pub use cost::CostHook;
 pub use grpc::serve_grpc;
 pub use hosts::{HostName, Hosts};
@@ -70,8 +70,8 @@ pub use sinks::{
     SubscriptionStatus,
 };
 pub use state::{
-    Access, ApiState, ConfigHook, DeclarationContext, Declarations, Hooks, MemoryPressureHook,
-    ReadConfig, Readiness, ReadinessCheck, Reload,
+    Access, ApiState, DeclarationContext, Declarations, Hooks, MemoryPressureHook, Readiness,
+    ReadinessCheck,
 };
 pub use status::{StatusPage, StatusPages, serve_status};
 pub use waiting::{BootstrapHook, WaitingHooks, serve_waiting, serve_waiting_locally};

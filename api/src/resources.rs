@@ -22,7 +22,6 @@ mod series;
 mod short_name;
 mod write;
 
-pub(crate) use declaration::check_regions;
 pub(crate) use declare::*;
 pub(crate) use declare_many::*;
 pub(crate) use details::*;

@@ -30,6 +30,7 @@ const FEATURES: &[fn(&mut Routes)] = &[
     crate::links::routes,
     crate::maintenance::routes,
     crate::metrics::routes,
+    crate::objects::routes,
     crate::pages::routes,
     crate::ping::routes,
     crate::prometheus::routes,

@@ -2,21 +2,17 @@
 
 use std::{collections::BTreeSet, fmt, sync::Arc};
 
-use futures_util::future::BoxFuture;
 use model::{
     Kinds, Revision,
-    decode::Problem,
     spec::{Defaults, Origin, SpecDecoder},
 };
 use prometheus_client::registry::Registry;
 use raft::{Opaque, Shards};
-use serde_json::Value;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
     access::{Caller, OidcAuth, RateLimits},
-    config::{self, AppliedConfig, ConfigFacts},
     cost::CostHook,
     hosts::Hosts,
     layer::LargeReads,
@@ -63,12 +59,6 @@ struct Inner {
 /// Returns the context for decoding declarations from the API. Called for each one, so that a reload takes effect
 /// immediately.
 pub type Declarations = Arc<dyn Fn() -> Arc<DeclarationContext> + Send + Sync>;
-/// Reloads the configuration. The error lists the problems.
-pub type Reload = Arc<dyn Fn() -> BoxFuture<'static, Result<(), Vec<String>>> + Send + Sync>;
-/// Returns the configuration details that only this node knows.
-pub type ConfigHook = Arc<dyn Fn() -> ConfigFacts + Send + Sync>;
-/// Parses a cluster-wide configuration. The error lists the problems.
-pub type ReadConfig = Arc<dyn Fn(&Value) -> Result<AppliedConfig, Vec<Problem>> + Send + Sync>;
 /// Returns additional readiness checks.
 pub type Readiness = Arc<dyn Fn() -> Vec<ReadinessCheck> + Send + Sync>;
 
@@ -83,12 +73,8 @@ pub struct Hooks {
     pub registry: Arc<Registry>,
     /// Context for decoding declarations.
     pub declarations: Declarations,
-    /// Handler for `POST /-/reload`.
-    pub reload: Reload,
-    /// Configuration details that only this node knows.
-    pub config: ConfigHook,
-    /// Parser for a configuration that is applied to the cluster.
-    pub read_config: ReadConfig,
+    /// The configuration service. Without it, changes of the configuration and of its objects are rejected.
+    pub configuration: Option<configuration::Configuration>,
     /// Manages the subscriptions of sinks.
     pub subscriptions: SubscriptionHook,
     /// Queries a source for cost data.
@@ -147,7 +133,7 @@ pub struct DeclarationContext {
     pub node: String,
     /// The region of this node.
     pub region: Option<String>,
-    /// The names in the node's `secrets:` map.
+    /// The names of the node's secrets and of the stored ones.
     pub secrets: BTreeSet<String>,
 }
 
@@ -180,17 +166,12 @@ impl DeclarationContext {
 }
 
 impl Default for Hooks {
-    /// Defaults for everything; reloading reports that there is nothing to reload.
     fn default() -> Self {
         let context = Arc::new(DeclarationContext::default());
         Self {
             registry: Arc::new(Registry::default()),
             declarations: Arc::new(move || Arc::clone(&context)),
-            reload: Arc::new(|| {
-                Box::pin(async { Err(vec!["this node has no configuration to reload".to_owned()]) })
-            }),
-            config: Arc::new(ConfigFacts::default),
-            read_config: Arc::new(config::reject_config),
+            configuration: None,
             subscriptions: Arc::new(|call| {
                 let detail = format!("this node runs no sink {:?}", call.sink);
                 Box::pin(async { Err(SubscriptionHookError::NotFound(detail)) })

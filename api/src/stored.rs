@@ -3,17 +3,16 @@
 //! A feature declares one [`StoredObjects`], and its handlers convert between the stored type and their API types.
 //! `dashboards.rs` is an example.
 
-use axum::http::{
-    HeaderMap, HeaderName,
-    header::{ETAG, IF_MATCH},
-};
+use axum::http::{HeaderName, header::ETAG};
+use configuration::{Error, Precondition};
 use raft::AuditRecord;
 use serde_json::Value;
-use store::{Collection, EditError, LimitError, Record};
+use store::{Collection, Edit, EditError, LimitError, Record};
 
 use crate::{
     access::Object,
     error::{ApiError, Kind},
+    objects::precondition::Expected,
     state::ApiState,
 };
 
@@ -30,41 +29,43 @@ pub(crate) struct StoredObjects<T: 'static> {
 pub(crate) type ETag = [(HeaderName, String); 1];
 
 impl<T> StoredObjects<T> {
-    /// Reads this node's replica, so that it also works without a quorum.
-    pub(crate) fn get(&'static self, api: &ApiState, name: &str) -> Result<(ETag, T), ApiError> {
+    /// Returns an object with its version. It reads this node's replica, so that it also works without a quorum.
+    pub(crate) fn get(&'static self, api: &ApiState, name: &str) -> Result<(String, T), ApiError> {
         let record = self.collection.record(api.shards(), name);
         let record = record.ok_or_else(|| self.not_found(name))?;
-        Ok(([(ETAG, etag(Some(&record)))], record.decode()?))
+        Ok((record.version(), record.decode()?))
     }
 
-    /// Creates or replaces an object. With `If-Match`, only the version that it names is replaced.
+    /// Creates or replaces an object, and returns its version. `body` is the request's, which may name a version.
     pub(crate) async fn put(
         &'static self,
         api: &ApiState,
         name: &str,
-        headers: &HeaderMap,
+        (expected, body): (&Expected, &Value),
         value: &T,
-    ) -> Result<ETag, ApiError> {
+    ) -> Result<String, ApiError> {
         let after = self.collection.encode(name, value);
         // The size of the object itself needs no quorum to be rejected.
         after.check_limits([]).map_err(|limit| self.limit_error(limit))?;
         let edit = self.collection.edit(api.shards(), name).await?;
         let audit = self.audit_record(api, name, edit.before(), Some(value));
-        let stored = match headers.get(IF_MATCH) {
-            None => edit.overwrite(Some(&after), audit).await,
-            Some(wanted) if *wanted == etag(edit.before()) => edit.swap(Some(&after), audit).await,
-            Some(_) => Err(EditError::Modified),
-        };
-        stored.map_err(|error| self.edit_error(name, error))?;
-        Ok([(ETAG, etag(Some(&after)))])
+        let stored = store(edit, &expected.precondition(Some(body)), Some(&after), audit).await;
+        stored.map_err(|error| self.edit_error(name, expected, error))?;
+        Ok(after.version())
     }
 
     /// Deletes an object, even one that this node cannot decode.
-    pub(crate) async fn delete(&'static self, api: &ApiState, name: &str) -> Result<(), ApiError> {
+    pub(crate) async fn delete(
+        &'static self,
+        api: &ApiState,
+        name: &str,
+        expected: &Expected,
+    ) -> Result<(), ApiError> {
         let edit = self.collection.edit(api.shards(), name).await?;
         let before = edit.before().ok_or_else(|| self.not_found(name))?;
         let audit = self.audit_record(api, name, Some(before), None);
-        edit.overwrite(None, audit).await.map_err(|error| self.edit_error(name, error))
+        let deleted = store(edit, &expected.precondition(None), None, audit).await;
+        deleted.map_err(|error| self.edit_error(name, expected, error))
     }
 
     fn audit_record(
@@ -86,12 +87,12 @@ impl<T> StoredObjects<T> {
         ApiError::new(Kind::NotFound, format!("there is no {} {name}", self.noun))
     }
 
-    fn edit_error(&self, name: &str, error: EditError) -> ApiError {
+    fn edit_error(&self, name: &str, expected: &Expected, error: EditError) -> ApiError {
         match error {
-            EditError::Modified => ApiError::new(
-                Kind::Precondition,
-                format!("the {} {name} was modified since it was read; reload it", self.noun),
-            ),
+            EditError::Modified => expected.error(Error::Modified(format!(
+                "the {} {name} was modified since it was read; reload it",
+                self.noun
+            ))),
             EditError::Limit(limit) => self.limit_error(limit),
             EditError::Audit(error) => error.into(),
             EditError::Propose(error) => error.into(),
@@ -115,9 +116,23 @@ impl<T> StoredObjects<T> {
     }
 }
 
-fn etag<T>(record: Option<&Record<T>>) -> String {
-    match record {
-        Some(record) => format!("\"{}\"", record.version()),
-        None => "\"none\"".to_owned(),
+async fn store<T>(
+    edit: Edit<T>,
+    precondition: &Precondition,
+    after: Option<&Record<T>>,
+    audit: Option<AuditRecord>,
+) -> Result<(), EditError> {
+    let version = edit.before().map(Record::version);
+    match precondition {
+        Precondition::None => edit.overwrite(after, audit).await,
+        Precondition::Absent if version.is_none() => edit.swap(after, audit).await,
+        Precondition::Version(wanted) if version.as_ref() == Some(wanted) => {
+            edit.swap(after, audit).await
+        }
+        Precondition::Absent | Precondition::Version(_) => Err(EditError::Modified),
     }
+}
+
+pub(crate) fn etag(version: &str) -> ETag {
+    [(ETAG, format!("\"{version}\""))]
 }

@@ -15,7 +15,7 @@ use crate::{
     error::CliError,
     rows::{decode, items},
 };
-pub use apply::{ApplyArgs, ApplyOptions, apply, history, roll_back, standard_input};
+pub use apply::{ApplyArgs, ApplyOptions, apply, export, history, roll_back, standard_input};
 pub use reload::reload;
 pub use status::status;
 
@@ -30,19 +30,22 @@ pub fn has_no_stored_config(config: &ConfigView) -> bool {
 /// Returns the files of the node's file sink, including rotated ones.
 pub(crate) async fn event_files(client: &Client) -> Result<Vec<PathBuf>, CliError> {
     let config: ConfigView = decode(&client.get(&PATH, &[], &Query::new()).await?.body)?;
-    if has_no_stored_config(&config) {
+    if has_no_stored_config(&config) || config.nodes.len() > 1 {
         return Err(CliError::Failed(
             "each node of a multi-node cluster writes its own file; specify the files: bellwether events verify \
              n1/events*.jsonl n2/events*.jsonl"
                 .to_owned(),
         ));
     }
-    let sinks = items(&config.document["sinks"]);
+    let layers = config.layers.as_ref();
+    let document =
+        layers.and_then(|layers| layers.files_document.as_ref()).unwrap_or(&config.document);
+    let sinks = items(&document["sinks"]);
     let written = sinks.iter().find_map(|sink| sink["file"]["path"].as_str()).ok_or_else(|| {
         CliError::Failed("the node has no file sink; specify the files to verify".to_owned())
     })?;
     // Paths in a configuration file are relative to its directory.
-    let base = Path::new(&config.file).parent();
+    let base = Path::new(layers.map_or(&config.file, |layers| &layers.node_file)).parent();
     let path = base.unwrap_or(Path::new("")).join(expand_home(written));
     let files = with_rotated(&path);
     if files.is_empty() {

@@ -2,6 +2,8 @@
 //!
 //! Invariant: it means the same on every node, so it refers to no local file and has no node-specific section.
 
+mod rule_files;
+
 use std::{
     collections::BTreeSet,
     path::{Path, PathBuf},
@@ -16,7 +18,6 @@ use serde_json::Value;
 
 use super::{
     MAX_VALUES, Omitted,
-    document::digest,
     files::Reader,
     location::{Location, LocationTree, Source, Sources, Tree},
     merge::merge,
@@ -30,15 +31,22 @@ const MAX_DOCUMENT_MIB: usize = 64;
 /// A valid cluster configuration.
 #[derive(Debug)]
 pub struct Applied {
-    /// The digest of `document`.
-    pub digest: String,
-    /// The document as JSON, with templates expanded.
-    pub document: String,
+    /// The document, with templates expanded.
+    pub document: Value,
     /// Its resources and sources.
     pub resources: Vec<ResourceSpec>,
 }
 
-/// Decodes a document. `secrets` are the secret names that checks may use; `local` lists the node-specific sections.
+/// The sections that this crate does not decode.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct OtherSections<'a> {
+    /// Those that only a node's file can have.
+    pub local: &'a [&'static str],
+    /// Those that the caller validates.
+    pub shared: &'a [&'static str],
+}
+
+/// Decodes a document. `secrets` are the secret names that checks may use.
 ///
 /// # Errors
 ///
@@ -47,24 +55,23 @@ pub fn read(
     document: &Value,
     kinds: Kinds,
     omitted: Omitted<'_>,
-    local: &[&'static str],
+    others: OtherSections<'_>,
     secrets: &BTreeSet<String>,
 ) -> Result<Applied, Vec<Problem>> {
     let (problems, (document, errors)) = (Problems::default(), expand_templates(document, kinds));
     errors.into_iter().for_each(|error| problems.report(error.pointer, error.detail));
     let resources =
-        decode(&document, kinds, omitted, local, secrets, &problems).unwrap_or_default();
+        decode(&document, kinds, omitted, others, secrets, &problems).unwrap_or_default();
     if !problems.is_empty() {
         return Err(problems.into_vec());
     }
-    let text = document.to_string();
-    if text.len() > MAX_DOCUMENT_MIB << 20 {
+    if document.to_string().len() > MAX_DOCUMENT_MIB << 20 {
         let detail = format!(
             "is larger than {MAX_DOCUMENT_MIB} MiB after templates are expanded; declare fewer resources"
         );
         return Err(vec![Problem { pointer: String::new(), detail }]);
     }
-    Ok(Applied { digest: digest(&document), document: text, resources })
+    Ok(Applied { document, resources })
 }
 
 /// Returns the document with templates expanded, and any expansion errors.
@@ -80,7 +87,7 @@ fn expand_templates(document: &Value, kinds: Kinds) -> (Value, Vec<Problem>) {
 }
 
 /// Removes short keys such as `url`, which are already expanded and are only valid in files.
-fn remove_short_keys(document: &mut Value, kinds: Kinds) {
+pub fn remove_short_keys(document: &mut Value, kinds: Kinds) {
     let shorts: Vec<&str> = kinds.targets().into_iter().map(|(target, _)| target).collect();
     let resources = document.get_mut("resources").and_then(Value::as_array_mut);
     let expanded = resources.into_iter().flatten().filter(|one| !templates::has_rejected_url(one));
@@ -93,18 +100,19 @@ fn decode(
     document: &Value,
     kinds: Kinds,
     omitted: Omitted<'_>,
-    local: &[&'static str],
+    others: OtherSections<'_>,
     secrets: &BTreeSet<String>,
     problems: &Problems,
 ) -> Option<Vec<ResourceSpec>> {
     let mut root = Fields::new(document, "", problems)?;
-    for own in local.iter().copied().chain(kinds.sections().map(|section| section.name)) {
+    for own in others.local.iter().copied().chain(kinds.sections().map(|section| section.name)) {
         if root.raw(own).is_some() {
             root.problem(own, "is node-specific; move it to each node's configuration file");
         }
     }
-    // The caller validates this section, because this crate does not depend on alerting.
-    root.raw("alerts");
+    for shared in others.shared {
+        root.raw(shared);
+    }
     let defaults = root.object("defaults");
     let defaults =
         defaults.map_or_else(Defaults::default, |fields| Defaults::decode(fields, problems));
@@ -159,6 +167,9 @@ impl Draft {
             } else {
                 trees.extend(reader.read_file(file));
             }
+            if let Some(tree) = trees.last_mut() {
+                rule_files::inline(tree, file.parent().unwrap_or(Path::new("")), &mut reader);
+            }
         }
         let mut merged: Option<Tree> = None;
         // A file that holds only comments adds nothing.
@@ -184,11 +195,9 @@ impl Draft {
         &self.tree.value
     }
 
-    /// Returns the document in its stored form (templates expanded), and its digest.
-    pub fn expanded(&self, kinds: Kinds) -> (Value, String) {
-        let (document, _) = expand_templates(&self.tree.value, kinds);
-        let digest = digest(&document);
-        (document, digest)
+    /// Returns the document in its stored form (templates expanded).
+    pub fn expanded(&self, kinds: Kinds) -> Value {
+        expand_templates(&self.tree.value, kinds).0
     }
 
     /// Maps the problems that a node reported to files and lines.
@@ -205,8 +214,14 @@ mod tests {
     use crate::tests::KINDS;
 
     fn problems(document: &Value) -> Vec<String> {
-        let found = read(document, KINDS, &[], &["listen"], &BTreeSet::from(["key".to_owned()]))
-            .unwrap_err();
+        let found = read(
+            document,
+            KINDS,
+            &[],
+            OtherSections { local: &["listen"], shared: &[] },
+            &BTreeSet::from(["key".to_owned()]),
+        )
+        .unwrap_err();
         found.into_iter().map(|p| format!("{}: {}", p.pointer, p.detail)).collect()
     }
 
@@ -220,15 +235,15 @@ mod tests {
                 {"type": "HOST", "name": "n1", "check": {"host": {"node": "n1"}}},
             ],
         });
-        let read = read(&document, KINDS, &[], &[], &BTreeSet::new()).unwrap();
+        let read = read(&document, KINDS, &[], OtherSections::default(), &BTreeSet::new()).unwrap();
         let ids: Vec<&str> = read.resources.iter().map(|spec| spec.id.as_str()).collect();
         assert_eq!(ids, ["endpoint:shop", "host:n1"]);
         assert_eq!(read.resources[0].interval.0, 30_000);
         assert_eq!(read.resources[0].labels.len(), 1);
         // A rollback decodes the stored document again.
-        let stored = serde_json::from_str(&read.document).unwrap();
-        let again = super::read(&stored, KINDS, &[], &[], &BTreeSet::new()).unwrap();
-        assert_eq!((again.resources, again.digest), (read.resources, read.digest));
+        let others = OtherSections::default();
+        let again = super::read(&read.document, KINDS, &[], others, &BTreeSet::new()).unwrap();
+        assert_eq!((again.resources, again.document), (read.resources, read.document));
     }
 
     #[test]

@@ -74,6 +74,24 @@ impl Context<'_> {
         }
     }
 
+    /// Returns the directory of the main file.
+    #[must_use]
+    pub fn base(&self) -> &Path {
+        self.base
+    }
+
+    /// Decodes `resources` and `sources` of a stored version. Each node checks their files and commands itself.
+    pub fn stored_resources(
+        &self,
+        root: &mut Fields<'_>,
+        decoder: &SpecDecoder<'_>,
+        omitted: Omitted<'_>,
+    ) -> Vec<ResourceSpec> {
+        let path = |pointer: &str, written: &str| self.path(pointer, written);
+        let specs = resources::decode(root, decoder, omitted, &path, &str::to_owned, self.problems);
+        specs.into_iter().map(|(_, spec)| spec).collect()
+    }
+
     /// Decodes `defaults`.
     pub fn defaults(&self, root: &mut Fields<'_>) -> Defaults {
         let fields = root.object("defaults");

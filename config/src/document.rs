@@ -7,7 +7,7 @@ use std::{
 
 use model::{
     Kinds,
-    decode::{Fields, Problems},
+    decode::{Fields, Problem, Problems},
 };
 use serde_json::Value;
 use sha2::{Digest, Sha256};
@@ -15,7 +15,7 @@ use sha2::{Digest, Sha256};
 use crate::{
     ConfigProblem, Context, InvalidConfig, MAX_VALUES,
     files::Reader,
-    location::{Sources, Tree},
+    location::{Location, LocationTree, Source, Sources, Tree},
     overrides::{self, Overridable},
     sinks, templates,
 };
@@ -161,11 +161,39 @@ impl Document {
     }
 }
 
-/// Part of the digest. Increment it when a default that is stored in declarations changes, so that upgraded nodes
-/// decode an unchanged document again.
-const DECODER_VERSION: u32 = 2;
+/// The result of [`decode_expanded`].
+#[derive(Debug)]
+pub struct Decoded<T> {
+    /// The result of the decoder, in which invalid values count as absent.
+    pub value: T,
+    /// The errors, each with its JSON pointer.
+    pub errors: Vec<Problem>,
+    /// The warnings, each with its JSON pointer.
+    pub warnings: Vec<Problem>,
+}
 
-pub(crate) fn digest(document: &Value) -> String {
-    let digest = Sha256::digest(format!("{DECODER_VERSION} {document}"));
+/// Decodes a document that has no file, such as a stored one. Relative paths start at `base`.
+pub fn decode_expanded<T>(
+    base: &Path,
+    kinds: Kinds,
+    decode: impl FnOnce(&Context<'_>) -> T,
+) -> Decoded<T> {
+    let [errors, ignored] = <[Problems; 2]>::default();
+    let mut sources = Sources::default();
+    let location = Location { source: sources.add(Source::File(String::new())), line: 1 };
+    let value = decode(&Context {
+        problems: &errors,
+        notes: &ignored,
+        ineffective: &ignored,
+        kinds,
+        locations: &LocationTree::leaf(location),
+        sources: &sources,
+        base,
+    });
+    Decoded { value, warnings: errors.take_warnings(), errors: errors.into_vec() }
+}
+
+fn digest(document: &Value) -> String {
+    let digest = Sha256::digest(document.to_string());
     format!("sha256:{}", model::hexadecimal(&digest))
 }

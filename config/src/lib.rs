@@ -6,6 +6,7 @@
 
 mod actions;
 pub mod applied;
+pub mod canonical;
 mod context;
 mod cycles;
 mod database_url;
@@ -42,7 +43,7 @@ mod thresholds;
 pub mod yaml;
 
 pub use context::{Context, NAME, Resources, Scope, Sections, name};
-pub use document::{Document, Loaded};
+pub use document::{Decoded, Document, Loaded, decode_expanded};
 pub use home::expand_home;
 pub use omitted::Omitted;
 pub use problem::{ConfigProblem, InvalidConfig};

@@ -1,12 +1,12 @@
 //! Merges the files of `conf.d/` into the main file.
 //!
-//! Lists are concatenated, and `secrets` and `templates` are merged by key. Every other section may appear in only one
-//! file.
+//! Lists are concatenated, `secrets` and `templates` are merged by key, and the keys of `alerts` and `history` are merged
+//! like sections. Every other section may appear in only one file.
 
 use serde_json::{Map, Value};
 
 use super::{
-    location::{Children, LocationTree, Sources, Tree},
+    location::{Children, Location, LocationTree, Sources, Tree},
     location_map::LocationMap,
     problem::ConfigProblem,
 };
@@ -14,33 +14,39 @@ use super::{
 /// The sections that are mappings with user-defined keys.
 const MAPS: [&str; 2] = ["secrets", "templates"];
 
+/// The sections that contain lists of objects.
+const NESTED: [&str; 2] = ["alerts", "history"];
+
 /// Merges `extra` into `base`. A key that is set twice is reported with both locations.
 pub(crate) fn merge(base: &mut Tree, extra: Tree, sources: &Sources) -> Vec<ConfigProblem> {
     let location = extra.locations.location;
-    let (Value::Object(values), Children::Map(mut children)) =
-        (extra.value, extra.locations.children)
+    let (Value::Object(values), Children::Map(children)) = (extra.value, extra.locations.children)
     else {
         return vec![ConfigProblem::at(sources, location, "", "expected a mapping")];
     };
-    let Some((base_values, base_children)) = as_map(base) else { return Vec::new() };
     let mut problems = Vec::new();
+    if let Some(base) = as_map(base) {
+        join_keys(base, (values, children), location, sources, &mut problems);
+    }
+    problems
+}
+
+fn join_keys(
+    (base_values, base_children): (&mut Map<String, Value>, &mut LocationMap),
+    (values, mut children): (Map<String, Value>, LocationMap),
+    location: Location,
+    sources: &Sources,
+    problems: &mut Vec<ConfigProblem>,
+) {
     for (name, value) in values {
         let locations = children.take(&name).unwrap_or(LocationTree::leaf(location));
         if base_values.contains_key(&name) {
-            join(
-                base_values,
-                base_children,
-                &name,
-                Tree { value, locations },
-                sources,
-                &mut problems,
-            );
+            join(base_values, base_children, &name, Tree { value, locations }, sources, problems);
         } else {
             base_children.insert(&name, locations);
             base_values.insert(name, value);
         }
     }
-    problems
 }
 
 fn as_map(tree: &mut Tree) -> Option<(&mut Map<String, Value>, &mut LocationMap)> {
@@ -94,6 +100,15 @@ fn join(
                 }
             }
         }
+        (
+            Value::Object(all),
+            Children::Map(child_locations),
+            Value::Object(more),
+            Children::Map(more_locations),
+        ) if NESTED.contains(&name) => {
+            let location = extra.locations.location;
+            join_keys((all, child_locations), (more, more_locations), location, sources, problems);
+        }
         (value @ Value::Null, inner, extra_value, extra_inner) => {
             (*value, *inner, locations.location) =
                 (extra_value, extra_inner, extra.locations.location);
@@ -139,6 +154,18 @@ mod tests {
                 "sinks": ["s"], "node": {"name": "n1"}})
         );
         assert_eq!(tree.locations.find("/resources/2").key, "resources[1]");
+    }
+
+    #[test]
+    fn objects_within_alerts_can_be_spread_over_files() {
+        let (tree, problems) = merged(&[
+            "alerts: {receivers: [a], health_for: 1m}",
+            "alerts: {receivers: [b], schedules: [c]}",
+            "alerts: {health_for: 2m}",
+        ]);
+        assert_eq!(problems, ["2.yaml:1: health_for: is set twice, first in 0.yaml:1"]);
+        let alerts = json!({"receivers": ["a", "b"], "schedules": ["c"], "health_for": "1m"});
+        assert_eq!(tree.value["alerts"], alerts);
     }
 
     #[test]

@@ -9,13 +9,16 @@ use std::{
 
 use model::{
     Kinds, ResourceSpec,
-    decode::{Fields, Problems, child, word},
+    decode::{Fields, Problems, word},
     kind::{FileContent, Key, Table, ValueType},
     origins::AllowedOrigin,
 };
 
 /// The maximum size of a secret or certificate file, in bytes.
 const MAX_FILE_BYTES: u64 = 1 << 20;
+
+/// The start of the error for a file that is missing or inaccessible.
+pub const UNREADABLE: &str = "cannot read ";
 
 /// The PEM header of a certificate.
 pub const PEM_CERTIFICATE: &str = "-----BEGIN CERTIFICATE-----";
@@ -36,7 +39,7 @@ pub struct Secret {
 pub const KEY: Key = Key::new(
     "secrets",
     ValueType::Map(1_000, &ValueType::Object(SECRET)),
-    "Secrets that checks refer to by name.",
+    "Secrets in files of this machine, which keys such as `password_secret` refer to by name.",
 );
 
 const SECRET: &[Key] = &[
@@ -93,16 +96,6 @@ pub(crate) fn report_disallowed_origins(
     }
 }
 
-/// Reports secrets without `origins`. No check can send them in a multi-node cluster, where all checks are declared
-/// over the API.
-pub fn report_unsendable(secrets: &BTreeMap<String, Secret>, found: &Problems) {
-    for (name, _) in secrets.iter().filter(|(_, secret)| secret.origins.is_empty()) {
-        let detail = "is never sent: in a multi-node cluster, checks are declared over the API and may only send a secret to \
-         its `origins`; set `origins`";
-        found.report(child("/secrets", name), detail);
-    }
-}
-
 /// Resolves the paths of the files that checks refer to, and caches the result of validating each file.
 pub(crate) struct FileValidator {
     kinds: Kinds,
@@ -149,7 +142,7 @@ impl FileValidator {
                 FileContent::PrivateKey => check_readable(&path, Some(PEM_KEY)).err(),
                 FileContent::Anything => check_readable(&path, None).err(),
                 FileContent::Directory => std::fs::read_dir(&path).err().map(|reason| {
-                    format!("cannot read the directory {}: {reason}", path.display())
+                    format!("{UNREADABLE}the directory {}: {reason}", path.display())
                 }),
                 FileContent::Output | FileContent::Runtime => None,
             });
@@ -183,7 +176,7 @@ fn check_ca_file(path: &Path) -> Result<(), String> {
 }
 
 fn content(path: &Path) -> Result<Vec<u8>, String> {
-    let failed = |e: std::io::Error| format!("cannot read {}: {e}", path.display());
+    let failed = |e: std::io::Error| format!("{UNREADABLE}{}: {e}", path.display());
     if !std::fs::metadata(path).map_err(failed)?.is_file() {
         return Err(format!("{} is not a file", path.display()));
     }

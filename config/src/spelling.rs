@@ -36,6 +36,13 @@ pub(crate) fn restore(mut tree: Tree) -> Tree {
                 children(value, locations, &mut |_, value, locations| resource(value, locations));
             }
             "history" | "alerts" | "tracing" => settings(value, locations, false),
+            // The file of one object, such as a scrape job.
+            "groups" | "rules" | "basic_auth" | "authorization" => {
+                settings(value, locations, false);
+            }
+            key if key.ends_with("_configs") || TEXT_KEYS.contains(&key) => {
+                settings(value, locations, TEXT_KEYS.contains(&key));
+            }
             _ => {}
         },
     );

@@ -4,6 +4,7 @@
 
 use std::{fmt, str::FromStr};
 
+use serde::{Deserialize, Serialize};
 use url::Url;
 
 /// An origin to which the configuration allows sending a secret: `https://api.example.org`,
@@ -19,7 +20,7 @@ pub struct AllowedOrigin {
 }
 
 /// The protocol of a connection, which determines if the peer is authenticated.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 enum Protocol {
     Http,
     /// TLS with a verified certificate.
@@ -29,7 +30,7 @@ enum Protocol {
 }
 
 /// A server or proxy that can read a request.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct SecretDestination {
     protocol: Protocol,
     host: String,
@@ -87,6 +88,15 @@ impl FromStr for AllowedOrigin {
         }
         let port = url.port_or_known_default().filter(|_| has_scheme || has_port);
         Ok(Self { protocol, host: host.to_owned(), is_wildcard, port: port.ok_or(EXPECTED)? })
+    }
+}
+
+impl fmt::Display for AllowedOrigin {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { protocol, host, is_wildcard, port } = self;
+        let host = if *is_wildcard { format!("*.{host}") } else { host.clone() };
+        let protocol = protocol.unwrap_or(Protocol::Unverified);
+        SecretDestination { protocol, host, port: *port }.fmt(f)
     }
 }
 

@@ -155,6 +155,22 @@ impl fmt::Display for Owner {
     }
 }
 
+impl Resource {
+    /// Returns true if a configuration that declares `spec` gets this resource. It takes one over from the API only if
+    /// it declares the same kind of check, so that a clash of names cannot end another check, such as an agent's.
+    #[must_use]
+    pub fn yields_to(&self, spec: &ResourceSpec) -> bool {
+        match self.identity.owner {
+            Owner::Config | Owner::Applied => true,
+            Owner::Api => {
+                self.spec.check.kind() == spec.check.kind()
+                    && self.spec.probe_agent == spec.probe_agent
+            }
+            Owner::Source(_) => false,
+        }
+    }
+}
+
 /// The complete state of one resource in a shard.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Resource {

@@ -7,6 +7,8 @@ mod commands;
 pub(crate) mod explain;
 pub(crate) mod help;
 
+pub(crate) use commands::backup::scheduled as scheduled_backup;
+
 use std::{io, process::ExitCode, slice, time::Duration};
 
 use clap::CommandFactory;
@@ -119,6 +121,7 @@ async fn run_remote(
         Command::Resume(args) => maintenance::pause::end(&args, client).await,
         Command::Maintenance(command) => maintenance::run(&command, client, output).await,
         Command::Config(ConfigCommand::Apply(args)) => config::apply(&args, client, output).await,
+        Command::Config(ConfigCommand::Export) => config::export(client, output).await,
         Command::Config(ConfigCommand::History) => config::history(client, output).await,
         Command::Config(ConfigCommand::Rollback { version, how }) => {
             config::roll_back(version, how, client, output).await

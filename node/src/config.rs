@@ -2,13 +2,9 @@
 //!
 //! Invariant: a [`Config`] is always valid; it is not validated again later.
 
-mod alerts;
 mod auth;
-pub(crate) mod cluster_wide;
-mod digests;
 mod peers;
 pub(crate) mod quickstart;
-mod samples;
 pub(crate) mod schema;
 mod sections;
 #[cfg(test)]
@@ -17,11 +13,11 @@ mod traces;
 mod variables;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     ffi::OsString,
     net::SocketAddr,
     path::PathBuf,
-    sync::{Arc, LazyLock},
+    sync::LazyLock,
 };
 
 pub(crate) use config::{
@@ -33,48 +29,55 @@ pub(crate) use config::{
     targets::Targets,
 };
 use config::{Context, Document, Loaded, Resources, Scope, Sections, overrides, secrets, targets};
+use configuration::{Build, FileInputs, FileSettings, Files, Keyring, ReloadPolicy, Stored};
 use model::{
     ResourceSpec,
     decode::Fields,
     kind::{Key, Table, ValueType},
-    spec::Defaults,
 };
 use serde_json::Value;
 
 use crate::kinds::{ACTIONS, KINDS, SINKS, omitted};
 pub(crate) use auth::Auth;
-use digests::IncludedFiles;
-pub(crate) use digests::{Digests, IncludedDigest, is_unset};
 pub(crate) use peers::Peers;
 pub(crate) use sections::{Cluster, Grpc, Listen, ListenTls, Node};
 
-/// The node's own sections. The `config` crate has the others.
-pub(crate) static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
-    let about = "Alerting: receivers, routing, rules, on-call schedules and objectives.";
-    let alerts = Key::new("alerts", ValueType::Object(&pager::KEYS), about);
-    [CONSTANT_KEYS, &[alerts, actions::section(&ACTION), traces::key()]].concat()
+/// The node's sections. The `config` crate has those that it shares with agents.
+pub(crate) static KEYS: LazyLock<Vec<Key>> =
+    LazyLock::new(|| [&LOCAL_KEYS[..], &SHARED_KEYS].concat());
+
+/// The kinds and sections of this build.
+pub(crate) static BUILD: LazyLock<Build> = LazyLock::new(|| Build {
+    kinds: KINDS,
+    actions: ACTIONS,
+    omitted: omitted(),
+    keys: &SHARED_KEYS,
+    #[cfg(feature = "aws")]
+    ec2: source_aws::ec2_targets,
+    #[cfg(not(feature = "aws"))]
+    ec2: |_| Err(crate::kinds::missing_feature("aws")),
 });
 
+static SHARED_KEYS: LazyLock<Vec<Key>> =
+    LazyLock::new(|| configuration::keys(actions::section(&ACTION)));
 static ACTION_KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| actions::keys(ACTIONS));
 static ACTION: LazyLock<ValueType> = LazyLock::new(|| ValueType::Object(&ACTION_KEYS));
 
-const CONSTANT_KEYS: &[Key] = &[
-    sections::CLUSTER,
-    sections::NODE,
-    sections::LISTEN,
-    auth::KEY,
-    peers::PEERS,
-    peers::TLS,
-    targets::KEY,
-    Key::new(
-        "history",
-        ValueType::Object(history::KEYS),
-        "Storage, scraping and remote write of samples. Must be the same on all nodes.",
-    ),
-    analyzer::KEY,
-    api::StatusPage::KEY,
-    config::links::KEY,
-];
+static LOCAL_KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
+    vec![
+        sections::CLUSTER,
+        sections::NODE,
+        sections::LISTEN,
+        auth::KEY,
+        peers::PEERS,
+        peers::TLS,
+        targets::KEY,
+        Keyring::KEY,
+        crate::backup::KEY,
+        ReloadPolicy::KEY,
+        traces::key(),
+    ]
+});
 
 /// A validated node configuration.
 #[derive(Debug, Clone)]
@@ -91,28 +94,21 @@ pub(crate) struct Config {
     pub(crate) peers: Peers,
     /// The destinations of events.
     pub(crate) sinks: Vec<Sink>,
-    /// Storage, scraping and remote write of samples.
-    pub(crate) history: history::Settings,
-    /// Alerting rules and routing.
-    pub(crate) alerts: pager::Settings,
-    /// The operations that people, alerts and schedules can trigger.
-    pub(crate) actions: Arc<[actions::Action]>,
-    /// Forecasts, anomalies and recommendations.
-    pub(crate) analysis: analyzer::Settings,
-    /// The public status pages.
-    pub(crate) status_pages: Vec<api::StatusPage>,
+    /// The shared sections other than resources, as these files alone have them.
+    pub(crate) shared: FileSettings,
+    /// Scheduled backups.
+    pub(crate) backup: Option<crate::backup::Settings>,
+    keyring: Keyring,
+    /// The handling of changed files.
+    pub(crate) reload: ReloadPolicy,
     /// The export of traces. If `None`, no spans are recorded.
     pub(crate) tracing: Option<traces::Tracing>,
-    /// The links to logs and traces.
-    pub(crate) links: Vec<config::links::Link>,
     /// Secrets by name.
     pub(crate) secrets: BTreeMap<String, Secret>,
     /// The address policy for checks that are declared over the API.
     pub(crate) targets: Targets,
     /// The sections that belong to kinds of check, by name.
     pub(crate) sections: Sections,
-    /// Defaults for keys that a resource does not set.
-    pub(crate) defaults: Defaults,
     /// The monitored resources, in document order.
     pub(crate) resources: Vec<ResourceSpec>,
     /// Settings that have no effect but are accepted because the first release accepted them.
@@ -124,12 +120,6 @@ pub(crate) struct Config {
     pub(crate) overridden: Vec<String>,
     /// The merged document (files, environment and flags), including the default sink.
     pub(crate) document: Value,
-    /// `sha256:` and the hexadecimal SHA-256 of the document's JSON and of `included`.
-    pub(crate) digest: String,
-    /// The digest of the route, rule, template and Prometheus files.
-    pub(crate) included: IncludedDigest,
-    /// The digests of the sections that must be the same on all nodes.
-    pub(crate) section_digests: Digests,
     /// The absolute path of the main file; `None` for the embedded quick start.
     pub(crate) file: Option<PathBuf>,
 }
@@ -145,13 +135,45 @@ pub(crate) struct ConfigInputs {
     pub(crate) listen_http: Option<String>,
     /// `--data-dir`.
     pub(crate) data_dir: Option<String>,
+    /// The secrets and receivers of the cluster that the files may refer to.
+    pub(crate) stored: Stored,
 }
 
 impl Config {
-    /// Frees the document and its resources once the shards store them. A second copy would double their memory use.
-    pub(crate) fn release_resources(&mut self) {
+    /// Moves the document out, and frees the resources. A second copy of them would double their memory use.
+    pub(crate) fn take_files(&mut self) -> Files {
         self.resources = Vec::new();
-        self.document = Value::Null;
+        let inputs = FileInputs {
+            document: self.document.take(),
+            settings: &self.shared,
+            path: self.file.clone(),
+            node: self.node.name.clone(),
+            region: self.node.region.clone(),
+            default_url: default_url(&self.listen),
+            secrets: &self.secrets,
+            keyring: self.keyring.clone(),
+            policy: self.reload,
+            overridden: self.overridden.clone(),
+        };
+        Files::new(&BUILD, inputs)
+    }
+
+    /// Like [`Self::load`], for a caller that cannot query the cluster. Also returns the references to secrets and
+    /// receivers that the files do not declare.
+    ///
+    /// # Errors
+    ///
+    /// Every problem, each with its file, line and key.
+    pub(crate) fn load_offline(
+        config_inputs: &ConfigInputs,
+    ) -> Result<(Self, Vec<ConfigProblem>), InvalidConfig> {
+        match Self::load(config_inputs) {
+            Ok(config) => Ok((config, Vec::new())),
+            Err(strict) => match Self::load(&config_inputs.accepting_any()) {
+                Ok(config) => Ok((config, strict.problems)),
+                Err(_) => Err(strict),
+            },
+        }
     }
 
     /// Reads, merges, decodes and validates the configuration.
@@ -178,20 +200,55 @@ impl Config {
         config_inputs: &ConfigInputs,
         lint: bool,
     ) -> Result<(Self, Vec<ConfigProblem>), InvalidConfig> {
-        let document = read(config_inputs)?;
+        let mut document = read(config_inputs)?;
         let overridden = document.overridden(variables::KNOWN);
-        let files = IncludedFiles::default();
-        let Loaded { value: mut config, document, digest, ineffective, warnings, notes } =
-            document.decode(KINDS, |root, context| decode(root, context, &files, lint))?;
-        config.section_digests = digests::of(&document, &files);
-        config.included = files.into_redacted(&document);
-        let digest = config.included.extend(digest);
+        let mut unknown_secrets = BTreeSet::new();
+        if config_inputs.stored.accepts_any {
+            configuration::secret_names(document.value_mut(), &mut unknown_secrets);
+        }
+        let references = References { stored: &config_inputs.stored, unknown_secrets };
+        let Loaded { value: mut config, document, ineffective, warnings, notes, .. } =
+            document.decode(KINDS, |root, context| decode(root, context, references, lint))?;
         config.warnings.extend(warnings);
         // Absolute, because the path is reported to clients with another working directory.
         let file =
             config_inputs.file.clone().map(|file| std::path::absolute(&file).unwrap_or(file));
-        Ok((Self { document, digest, file, ineffective, overridden, ..config }, notes))
+        Ok((Self { document, file, ineffective, overridden, ..config }, notes))
     }
+}
+
+impl ConfigInputs {
+    /// Returns the same inputs, for which every secret and receiver exists.
+    pub(crate) fn accepting_any(&self) -> Self {
+        Self { stored: Stored { accepts_any: true, ..Stored::default() }, ..self.clone() }
+    }
+}
+
+/// The objects outside the files that those may name.
+struct References<'a> {
+    stored: &'a Stored,
+    /// The names that count as secrets although they are not known to be.
+    unknown_secrets: BTreeSet<String>,
+}
+
+impl References<'_> {
+    /// Returns all secrets that checks may name. Validating a check needs only their origins.
+    fn with_local(self, local: &BTreeMap<String, Secret>) -> BTreeMap<String, Secret> {
+        let unknown = self.unknown_secrets.into_iter().map(|name| (name, Vec::new()));
+        let stored =
+            self.stored.secrets.iter().map(|(name, secret)| (name.clone(), secret.origins.clone()));
+        let others = unknown
+            .chain(stored)
+            .map(|(name, origins)| (name, Secret { file: PathBuf::new(), origins }));
+        others.chain(local.clone()).collect()
+    }
+}
+
+fn default_url(listen: &Listen) -> String {
+    if listen.http.ip().is_unspecified() {
+        return format!("{}://localhost:{}", listen.scheme(), listen.http.port());
+    }
+    format!("{}://{}", listen.scheme(), listen.http)
 }
 
 fn read(config_inputs: &ConfigInputs) -> Result<Document, InvalidConfig> {
@@ -216,41 +273,38 @@ fn read(config_inputs: &ConfigInputs) -> Result<Document, InvalidConfig> {
 fn decode(
     root: &mut Fields<'_>,
     context: &Context<'_>,
-    files: &IncludedFiles,
+    references: References<'_>,
     lint: bool,
 ) -> Config {
     let resolve_path = |pointer: &str, written: &str| context.path(pointer, written);
-    let problems = context.problems;
-    let table = Table::of(root, &KEYS);
-    let cluster = sections::cluster(&table.section("cluster"));
+    let table = Table::of(root, &LOCAL_KEYS);
     let node = sections::node(&table.section("node"), &resolve_path);
+    let cluster = sections::cluster(&table.section("cluster"), &node.data_dir);
     let listen = sections::listen(&table.section("listen"), &resolve_path);
     let auth = auth::decode(root, &table, &resolve_path);
-    let defaults = context.defaults(root);
     let peers = peers::decode(&table, &resolve_path);
     let secrets = context.secrets(root);
     let targets = targets::decode(&table);
-    let omitted = &omitted();
+    let omitted = &BUILD.omitted;
     let sinks = context.sinks(root, SINKS, omitted);
-    reject_omitted_ec2(&table, problems);
-    let (history, mut warnings) = samples::decode(&table.section("history"), &resolve_path, files);
-    let (alerts, of_alerts) = alerts::decode(
-        &table.section("alerts"),
-        &listen,
-        &history.alerting,
-        &resolve_path,
-        problems,
-        files,
+    reject_omitted_ec2(root, context.problems);
+    let shared = configuration::read_settings(
+        root,
+        context,
+        &BUILD,
+        (&secrets, references.stored),
+        &default_url(&listen),
     );
-    warnings.extend(of_alerts);
-    let region = node.region.as_deref();
-    let scope =
-        Scope { node: &node.name, region, defaults: &defaults, secrets: &secrets, omitted, lint };
+    let scope = Scope {
+        node: &node.name,
+        region: node.region.as_deref(),
+        defaults: &shared.settings.defaults,
+        secrets: &references.with_local(&secrets),
+        omitted,
+        lint,
+    };
     let Resources { specs: resources, sections } = context.resources(root, &scope);
-    if lint && !peers.addresses.is_empty() {
-        secrets::report_unsendable(&secrets, context.notes);
-    }
-    validate_across_sections(root, &peers, &listen, &resources);
+    validate_across_sections(root, &peers, &listen);
     Config {
         cluster,
         node,
@@ -258,31 +312,25 @@ fn decode(
         auth,
         peers,
         sinks,
-        history,
-        alerts,
         secrets,
         targets,
-        actions: actions::decode(&table, context, ACTIONS).into(),
-        analysis: analyzer::Settings::decode(&table),
-        status_pages: api::StatusPage::decode_all(&table),
-        links: config::links::decode(&table),
+        warnings: shared.warnings.clone(),
+        shared,
+        backup: crate::backup::decode(&table, &resolve_path),
+        keyring: Keyring::decode(&table, &resolve_path),
+        reload: ReloadPolicy::decode(&table),
         tracing: traces::decode(&table, &resolve_path),
         sections,
-        defaults,
         resources,
         ineffective: Vec::new(),
-        warnings,
         overridden: Vec::new(),
         document: Value::Null,
-        digest: String::new(),
-        included: IncludedDigest::default(),
-        section_digests: Digests::new(),
         file: None,
     }
 }
 
 /// Explains how to get the `ec2` action, which is otherwise only an unknown key.
-fn reject_omitted_ec2(root: &Table<'_>, problems: &model::decode::Problems) {
+fn reject_omitted_ec2(root: &mut Fields<'_>, problems: &model::decode::Problems) {
     let actions = root.raw("actions").and_then(Value::as_array).into_iter().flatten();
     for (n, action) in actions.enumerate() {
         if !cfg!(feature = "aws") && action.get("ec2").is_some() {
@@ -292,22 +340,7 @@ fn reject_omitted_ec2(root: &Table<'_>, problems: &model::decode::Problems) {
 }
 
 /// Validates constraints that span sections.
-fn validate_across_sections(
-    root: &Fields<'_>,
-    peers: &Peers,
-    listen: &Listen,
-    resources: &[ResourceSpec],
-) {
-    let is_source = |spec: &ResourceSpec| KINDS.of(&spec.check).is_some_and(|kind| kind.is_source);
-    for (key, sources) in [("resources", false), ("sources", true)] {
-        if !peers.addresses.is_empty() && resources.iter().any(|spec| is_source(spec) == sources) {
-            root.problem(
-                key,
-                "a multi-node cluster has one shared configuration; move this to a separate file and apply it \
-                 with `bellwether config apply FILE`",
-            );
-        }
-    }
+fn validate_across_sections(root: &Fields<'_>, peers: &Peers, listen: &Listen) {
     if peers.tls.is_some() && listen.peer.ip().is_unspecified() && listen.advertise.is_none() {
         let detail = format!(
             "listen.peer is {}, which other nodes cannot connect to; set listen.advertise to the \

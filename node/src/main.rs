@@ -1,5 +1,6 @@
 //! The node and the CLI, in one binary.
 
+mod backup;
 mod cli;
 mod config;
 mod kinds;

@@ -13,7 +13,6 @@ mod memory;
 mod names;
 mod problems;
 mod reload;
-mod resume_apply;
 mod server_cert;
 mod signals;
 mod span_export;
@@ -30,6 +29,7 @@ use actions::Actions;
 use actors::{Actors, Settings};
 use analyzer::Analyzer;
 use api::{Access, ApiState, Certificates, Hooks};
+use configuration::Active;
 use history::History;
 use hub::Hub;
 use kit::action::ActionContext;
@@ -47,7 +47,7 @@ use crate::{
 use cluster::{Member, Network, WaitOutcome};
 use limits::Descriptors;
 use memory::Memory;
-use reload::Reloader;
+use reload::{FirstLoad, Started};
 pub(crate) use server_cert::ServerCert;
 use telemetry::NodeMetrics;
 pub(crate) use threads::runtime;
@@ -110,9 +110,7 @@ pub(crate) async fn run(args: RunArgs) -> ExitCode {
 }
 
 async fn try_run(args: RunArgs) -> Result<(), RunError> {
-    let config_inputs = args.config_inputs();
-    let config = Config::load(&config_inputs)
-        .map_err(|invalid| RunError::Configuration(invalid.to_string()))?;
+    let (mut config, first_load) = FirstLoad::read(args.config_inputs())?;
     let exposed = config.listen.check_exposure(config.auth.is_some(), args.insecure);
     exposed.map_err(|message| RunError::Configuration(message.to_string()))?;
     let mut signals = signals::Signals::install().map_err(RunError::Signals)?;
@@ -164,20 +162,30 @@ async fn try_run(args: RunArgs) -> Result<(), RunError> {
     let member = Member::start(others, (facts, joined.as_ref(), announcement), &stop);
     let span_export = span_export::SpanExport::start(&config, &metrics.spans);
     let served = async {
-        let history = wiring::history(&config, &shards).map_err(RunError::History)?;
+        let client = wiring::client(&config, config.auth.is_some())?;
+        let started = first_load.start(&mut config, &shards, &client, &metrics).await?;
+        let configuration = started.configuration.clone();
+        let active = configuration.current();
+        let history = wiring::history(&config, active.settings.history.clone(), &shards)
+            .map_err(RunError::History)?;
         let listeners = ((listener, [grpc, status], server_cert), signals, descriptors);
-        let pager = Pager::start(shards.clone(), history.clone(), config.alerts.clone())
-            .map_err(RunError::Alerting)?;
+        let source = configuration.clone();
+        let source = Box::new(move || Arc::clone(&source.current().settings.alerts));
+        let pager =
+            Pager::start(shards.clone(), history.clone(), source).map_err(RunError::Alerting)?;
         let credentials = network.as_ref().map(|network| network.credentials.clone());
         problems::watch_certificates(&pager, &config, credentials, loaded_cert);
         if let Some(links) = network.as_ref().map(|network| network.links.clone()) {
             let shards = shards.clone();
             pager.watch_problems(move || cluster::broken_links(&links, &shards));
         }
-        let analyzer = Analyzer::start(shards.clone(), history.clone(), config.analysis.clone())
-            .map_err(RunError::Analysis)?;
+        let analyzer =
+            Analyzer::start(shards.clone(), history.clone(), active.settings.analysis.clone())
+                .map_err(RunError::Analysis)?;
+        drop(active);
         let services = (&shards, &history, &pager, &analyzer);
-        let served = serve(config, config_inputs, services, listeners, metrics).await;
+        let served = serve(config, (started, client), services, listeners, metrics).await;
+        configuration.stop();
         analyzer.stop().await;
         pager.stop().await;
         history.stop().await;
@@ -254,10 +262,10 @@ impl ApiListener {
 /// The HTTP listener, the optional ones for gRPC and status pages, and their certificates.
 type Listeners = (ApiListener, [Option<ApiListener>; 2], Option<Certificates>);
 
-/// Loads the configuration, serves until a stop signal, and stops the components that it started.
+/// Serves until a stop signal, and stops the components that it started.
 async fn serve(
-    mut config: Config,
-    config_inputs: crate::config::ConfigInputs,
+    config: Config,
+    (Started { configuration, backup, declared }, client): (Started, Arc<client::Client>),
     (shards, history, pager, analyzer): (&Shards, &History, &Pager, &Analyzer),
     ((listener, [grpc, status], tls), mut signals, descriptors): (
         Listeners,
@@ -266,34 +274,26 @@ async fn serve(
     ),
     metrics: NodeMetrics,
 ) -> Result<(), RunError> {
-    let (stored, changes) = reload::store_at_start(shards, &config).await?;
-    let (known, paging) = ((&config, changes), pager.clone());
-    let hosts = names::hosts(&config);
-    let reloaded_hosts = hosts.clone();
-    let (collecting, analysing) = (history.clone(), analyzer.clone());
-    let status_pages = api::StatusPages::default();
-    status_pages.configure(&config.status_pages);
-    let reloaded_pages = status_pages.clone();
-    let links = api::Links::default();
-    links.configure(&config.links);
-    let reloaded_links = links.clone();
-    let (reloaded_actions, configured_actions) = watch::channel(Arc::clone(&config.actions));
-    let configure = Box::new(move |config: &Config| {
-        reloaded_actions.send_replace(Arc::clone(&config.actions));
-        reloaded_links.configure(&config.links);
-        reloaded_pages.configure(&config.status_pages);
-        reloaded_hosts.set_external_url(config.alerts.explicit_external_url.as_ref());
-        paging.configure(config.alerts.clone());
-        collecting.configure(config.history.clone());
-        analysing.configure(config.analysis.clone());
-    });
-    let reloader =
-        Arc::new(Reloader::new(config_inputs, known, (shards.clone(), configure), metrics.clone()));
-    problems::watch(pager, &config, history, &reloader);
-    let declared = config.resources.len();
-    config.release_resources();
+    let (draining, stop) = (CancellationToken::new(), CancellationToken::new());
+    let (hosts, status_pages, links) =
+        (names::hosts(&config), api::StatusPages::default(), api::Links::default());
+    let (reloaded_actions, configured_actions) = watch::channel(Arc::default());
+    let subscriber = {
+        let (hosts, status_pages, links) = (hosts.clone(), status_pages.clone(), links.clone());
+        let (pager, history, analyzer) = (pager.clone(), history.clone(), analyzer.clone());
+        move |Active { settings, .. }: &Active| {
+            reloaded_actions.send_replace(Arc::clone(&settings.actions));
+            links.configure(&settings.links);
+            status_pages.configure(&settings.status_pages);
+            hosts.set_external_url(settings.alerts.explicit_external_url.as_ref());
+            pager.refresh();
+            history.configure(settings.history.clone());
+            analyzer.configure(settings.analysis.clone());
+        }
+    };
+    configuration.start(Box::new(subscriber), &draining);
+    problems::watch(pager, &config, history, &configuration);
     signals.loaded();
-    let client = wiring::client(&config, config.auth.is_some())?;
     let series = history.clone();
     let diagnoses = Arc::new(diagnosis_store::LocalDiagnoses::new(shards));
     let probes = wiring::probes(&config, Arc::clone(&client), Some((Arc::new(series), diagnoses)));
@@ -301,11 +301,11 @@ async fn serve(
     let remote_probe_limit = (descriptors.probes / 4).max(16);
     history.register_calls();
     let hub = Hub::start(shards, history, crate::kinds::KINDS, metrics.agents.clone());
-    let configured = Arc::clone(&reloader);
-    hub.follow_defaults(move || configured.declarations().defaults.clone());
+    let configured = configuration.clone();
+    hub.follow_defaults(move || configured.latest().settings.defaults.clone());
     let context = ActionContext { client: Arc::clone(&client) };
     let actions = Actions::start(shards, pager, &hub, context, configured_actions);
-    let probing = Probing::start(wiring::local_node(&config), shards, &hub, pager);
+    let probing = Probing::start(wiring::local_node(&config, &client), shards, &hub, pager);
     let (extend_probe, _operator) = custom_resources::start(&config, &client, shards, history);
     let settings = Settings {
         shards: shards.clone(),
@@ -318,14 +318,13 @@ async fn serve(
     let actors = Arc::new(Actors::start(settings).await?);
     shards.accept_leadership(true);
     let memory = Memory::watch(config.node.memory_limit);
-    let (draining, stop) = (CancellationToken::new(), CancellationToken::new());
     let probes_without_stores = || wiring::probes(&config, Arc::clone(&client), None);
     probing.check_without_quorum(probes_without_stores(), pager, remote_probe_limit, &draining);
-    metrics.reloaded(stored);
     let guards = (memory, descriptors);
     let tokens = [draining.clone(), stop.clone()];
     let services = (shards, history, pager, analyzer);
-    let hooks = hooks::hooks(&actors, &reloader, services, &metrics, guards, tokens);
+    let hooks =
+        hooks::hooks(&actors, (&configuration, &config.node), services, &metrics, guards, tokens);
     let access = config.auth.as_ref().map(|auth| Access { oidc: auth.oidc.clone() });
     let mut hooks = Hooks { hosts, tls, access, agents: Some(hub.clone()), ..hooks };
     hooks.actions = Some(actions.clone());
@@ -338,6 +337,7 @@ async fn serve(
         hooks.limits.connections -= hooks.limits.connections / 5;
     }
     let state = ApiState::new(shards.clone(), Hooks { status_pages, links, ..hooks });
+    crate::backup::start(backup, shards, history, pager, state.clone(), &draining);
     let clients = threads::ApiRuntime::new().map_err(RunError::Api)?;
     let (listener, grpc) = {
         let _there = clients.handle().enter();
@@ -366,11 +366,9 @@ async fn serve(
         tokio::try_join!(rest, grpc, status).map(drop)
     });
     let announcing = tokio::spawn(health_log::transitions(shards.clone(), stop.clone()));
-    let finishing = resume_apply::finish(shards.clone(), Arc::clone(&reloader), stop.clone());
-    let finishing = tokio::spawn(finishing);
     banner::ready(&config, declared, shards);
     let early = tokio::select! {
-        () = signals.wait(&reloader) => None,
+        () = signals.wait(&configuration) => None,
         ended = &mut api => Some(ended),
     };
     info!("the node is stopping: running probes finish, then everything is stored");
@@ -388,7 +386,6 @@ async fn serve(
     shards.transfer_all_leadership(FINAL_LEADER_TRANSFER_TIMEOUT).await;
     stop.cancel();
     let _ = announcing.await;
-    let _ = finishing.await;
     if let Some(local_node) = local_node {
         let _ = local_node.await;
     }

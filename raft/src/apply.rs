@@ -4,7 +4,7 @@
 //! and the only I/O is reading records that are due to expire, that late results change, or that a removal archives.
 
 mod action;
-mod adopt_config;
+pub(crate) mod adopt_config;
 mod audit;
 mod backfill;
 mod bootstrap;

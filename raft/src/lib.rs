@@ -79,14 +79,14 @@ pub use groups::{
 };
 pub use shards::{AuditedWriter, LeaderCall, LeaderCallError, Shards};
 pub use state::{
-    AuditLine, ChangeKind, Filter, FilterFields, Gap, JournalEntry, NodeRecord, OutboxRecord,
-    ResourceSample, ResourceUpdate, RestartClaim, RestartLock, SinkCursor,
+    AuditLine, CONFIG_RULES, ChangeKind, Filter, FilterFields, Gap, JournalEntry, NodeRecord,
+    OutboxRecord, ResourceSample, ResourceUpdate, RestartClaim, RestartLock, SinkCursor,
     peer_identity::{NotAMember, PeerMembership},
 };
 pub use store::snapshot::KEYFRAME_LIFETIME;
 pub use store::{
     disk::{Batch, Disk, Fatal, MemoryDisk, RocksDisk, Space, View, Visit, Write},
     disk_space::{DataDirSpace, DiskGauge, FsSpace},
-    identity::is_fresh,
+    identity::{is_fresh, stored_cluster_name},
     permissions::{HISTORY, make_private, replace_atomically},
 };

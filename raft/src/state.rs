@@ -204,6 +204,9 @@ impl Record for Revision {
     const VERSION: u8 = 1;
 }
 
+/// First rules version in which all nodes share one configuration, which can take resources over from the API.
+pub const CONFIG_RULES: u32 = 8;
+
 /// A configuration document and when it was adopted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StoredConfig {

@@ -1,6 +1,6 @@
 //! `/api/v1/receivers`: lists, saves, deletes and tests receivers.
 //!
-//! Invariant: a receiver's settings are write-only. They appear in no response and no audit record.
+//! Invariant: a receiver's credentials appear in no response and no audit record.
 
 mod view;
 
@@ -9,16 +9,17 @@ use api_types::{
     receivers::{ReceiverKindView, ReceiverStatusView, ReceiverTestView, ReceiversView},
 };
 use axum::{Json, http::StatusCode};
+use configuration::kind::RECEIVERS;
 use pager::ReceiverError;
-use serde_json::{Value, json};
 
 use super::pager;
 use crate::{
     access::{Object, RequestContext},
     body::JsonBody,
     error::{ApiError, Kind},
+    objects::{owners, precondition::Expected, write},
     path::{NamePath, WindowPath as Name},
-    query::{NoQuery, Query},
+    query::NoQuery,
     state::ApiState,
 };
 use view::{receiver_kinds, receiver_status_view};
@@ -26,10 +27,8 @@ use view::{receiver_kinds, receiver_status_view};
 impl From<ReceiverError> for ApiError {
     fn from(error: ReceiverError) -> Self {
         match error {
-            ReceiverError::Invalid(problems) => Self::invalid(problems),
             ReceiverError::NotFound(detail) => Self::new(Kind::NotFound, detail),
             ReceiverError::Conflict(detail) => Self::new(Kind::Conflict, detail),
-            ReceiverError::Audit(error) => error.into(),
             ReceiverError::Alerting(error) => error.into(),
         }
     }
@@ -44,11 +43,20 @@ pub(crate) async fn list_receivers(
     RequestContext(api): RequestContext,
     _: NoQuery,
 ) -> Result<Json<ReceiversView>, ApiError> {
-    let settings = pager(&api)?.latest_settings().await?;
-    Ok(Json(ReceiversView {
-        items: pager(&api)?.receivers(&settings).into_iter().map(receiver_status_view).collect(),
+    list(&api).await.map(Json)
+}
+
+async fn list(api: &ApiState) -> Result<ReceiversView, ApiError> {
+    let mut owners = owners(api, RECEIVERS).await?;
+    let settings = pager(api)?.latest_settings().await?;
+    let view = |status: pager::ReceiverStatus| {
+        let owner = owners.remove(&status.name).unwrap_or_default();
+        receiver_status_view(status, owner)
+    };
+    Ok(ReceiversView {
+        items: pager(api)?.receivers(&settings).into_iter().map(view).collect(),
         warning: settings.why_no_one_is_notified().map(str::to_owned),
-    }))
+    })
 }
 
 /// Lists the kinds of integration and their keys.
@@ -61,12 +69,12 @@ pub(crate) async fn list_receiver_kinds(_: NoQuery) -> Json<Vec<ReceiverKindView
 }
 
 /// Adds or replaces a receiver. The body is an item of `alerts.receivers` that names no files. The receiver gets every
-/// incident, or those that satisfy the optional list `matchers`.
+/// incident, unless it has `matchers`, or a route or schedule names it.
 #[utoipa::path(
     put, path = "/api/v1/receivers/{name}", tag = "alerts", operation_id = "putReceiver",
     params(
         ("name" = String, Path, description = "Receiver name", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
-        ("if_version" = Option<String>, Query, description = "Proceed only if the receiver has this `version`; `none` if it must not exist", pattern = "^[a-z0-9]{1,32}$"),
+        Expected,
     ),
     request_body = Object,
     responses(
@@ -78,19 +86,18 @@ pub(crate) async fn list_receiver_kinds(_: NoQuery) -> Json<Vec<ReceiverKindView
 pub(crate) async fn put_receiver(
     RequestContext(api): RequestContext,
     Name(name): Name,
-    query: Query,
+    expected: Expected,
     JsonBody(body): JsonBody,
 ) -> Result<Json<ReceiverStatusView>, ApiError> {
-    write(&api, &name, query, Some(body)).await?;
-    let settings = pager(&api)?.latest_settings().await?;
-    let saved = pager(&api)?.receivers(&settings).into_iter().find(|one| one.name == name);
+    let nodes = write(&api, RECEIVERS, &name, expected, Some(body)).await?;
+    let saved = list(&api).await?.items.into_iter().find(|one| one.name == name);
     let gone = || {
         ApiError::new(
             Kind::OutcomeUnknown,
             "the receiver was saved, but this node does not list it",
         )
     };
-    Ok(Json(receiver_status_view(saved.ok_or_else(gone)?)))
+    Ok(Json(ReceiverStatusView { nodes, ..saved.ok_or_else(gone)? }))
 }
 
 /// Deletes a receiver that was added through the API.
@@ -98,43 +105,21 @@ pub(crate) async fn put_receiver(
     delete, path = "/api/v1/receivers/{name}", tag = "alerts", operation_id = "deleteReceiver",
     params(
         ("name" = String, Path, description = "Receiver name", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
-        ("if_version" = Option<String>, Query, description = "Proceed only if the receiver has this `version`; `none` if it must not exist", pattern = "^[a-z0-9]{1,32}$"),
+        Expected,
     ),
     responses(
         (status = 204, description = "The receiver is deleted"),
-        (status = 409, description = "The version does not match, or the configuration declares the receiver",
+        (status = 409, description = "The version does not match, the configuration declares the receiver, or another object names it",
             body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn delete_receiver(
     RequestContext(api): RequestContext,
     Name(name): Name,
-    query: Query,
+    expected: Expected,
 ) -> Result<StatusCode, ApiError> {
-    write(&api, &name, query, None).await?;
+    write(&api, RECEIVERS, &name, expected, None).await?;
     Ok(StatusCode::NO_CONTENT)
-}
-
-async fn write(
-    api: &ApiState,
-    name: &str,
-    mut query: Query,
-    document: Option<Value>,
-) -> Result<(), ApiError> {
-    let if_version = query.take("if_version", version);
-    query.finish()?;
-    let change = pager(api)?.prepare_receiver(name, document, if_version.as_deref()).await?;
-    let [before, after] = change.versions.each_ref().map(|version| json!(version));
-    let audit = api.audit_record(Object { name, before, after });
-    Ok(pager(api)?.commit_receiver(change, audit).await?)
-}
-
-fn version(text: &str) -> Result<String, String> {
-    let is_allowed = |one: u8| one.is_ascii_lowercase() || one.is_ascii_digit();
-    let is_valid = (1..=32).contains(&text.len()) && text.bytes().all(is_allowed);
-    is_valid
-        .then(|| text.to_owned())
-        .ok_or_else(|| "expected a receiver's `version`, or `none`".to_owned())
 }
 
 /// Sends a test message through each integration of a receiver, and waits for the outcomes.

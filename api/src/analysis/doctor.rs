@@ -23,7 +23,7 @@ pub(crate) async fn get_doctor_report(
         kinds: api.kinds(),
         node: (hooks.declarations)().node.clone(),
         last_backup: last_backup(api.shards()),
-        drift: (hooks.config)().drift,
+        drift: crate::config::drift(&api),
         time_limit: api.limits().request_timeout / 6,
         describe_error: |error| ApiError::from(error).detail().to_owned(),
     };

@@ -31,7 +31,7 @@ pub(crate) async fn get_cluster(
 /// Gathers the state of the cluster from all nodes.
 pub(crate) async fn gather_state(api: &ApiState) -> ClusterView {
     let survey = api.shards().survey().await;
-    cluster_view(api.shards(), &survey, (api.hooks().config)().drift.lines())
+    cluster_view(api.shards(), &survey, crate::config::drift(api).lines())
 }
 
 fn cluster_view(shards: &Shards, survey: &Survey, config_drift: Vec<String>) -> ClusterView {

@@ -8,20 +8,17 @@ use axum::{
     Json,
     response::{IntoResponse, Response},
 };
-use raft::ConfigVersion;
 
-use super::apply::{apply, parse_options};
+use super::{
+    apply::{commit, parse_options},
+    service,
+};
 use crate::{
     access::RequestContext,
-    error::{ApiError, Kind},
+    error::ApiError,
     headers::Stamp,
     query::{NoQuery, Query, number},
 };
-
-fn version_view(retained: ConfigVersion) -> VersionView {
-    let ConfigVersion { version, digest, document: _, file, loaded_at, applied_by } = retained;
-    VersionView { version, digest, loaded_at, file, applied_by }
-}
 
 /// Lists the retained configuration versions, newest first. The first one is active.
 #[utoipa::path(
@@ -33,11 +30,12 @@ pub(crate) async fn list_configs(
     _: NoQuery,
 ) -> Result<Response, ApiError> {
     let retained = api.shards().config_history().await?;
-    let retained: Vec<_> = retained.into_iter().map(version_view).collect();
+    let retained: Vec<_> = retained.into_iter().map(configuration::describe_version).collect();
     Ok((Stamp::local(api.local_revision()), Json(retained)).into_response())
 }
 
-/// Applies a previous configuration again, as a new version.
+/// Applies a previous configuration again, as a new version. Actions, and the keys and paths in the nodes' files, stay as
+/// they are.
 #[utoipa::path(
     post, path = "/api/v1/config/rollback", tag = "cluster", operation_id = "rollBackConfiguration",
     params(
@@ -59,39 +57,9 @@ pub(crate) async fn roll_back(
     RequestContext(api): RequestContext,
     mut query: Query,
 ) -> Result<Response, ApiError> {
-    let mut options = parse_options(&mut query);
+    let options = parse_options(&api, &mut query);
     let wanted = query.take("version", number(1, u64::MAX));
     query.finish()?;
-    let retained = api.shards().config_history().await?;
-    let found = match (wanted, retained.first()) {
-        (Some(wanted), _) => retained.iter().find(|retained| retained.version == wanted),
-        (None, Some(active)) => {
-            let differs = |previous: &&ConfigVersion| previous.digest != active.digest;
-            retained.iter().filter(differs).find(|previous| previous.applied_by.is_some())
-        }
-        (None, None) => None,
-    };
-    let gone = || {
-        let versions: Vec<String> =
-            retained.iter().map(|retained| retained.version.to_string()).collect();
-        let retained = if versions.is_empty() { "none".to_owned() } else { versions.join(", ") };
-        let wanted =
-            wanted.map_or_else(|| "previous version".to_owned(), |n| format!("version {n}"));
-        let detail = format!("the history has no applied {wanted}; retained versions: {retained}");
-        ApiError::new(Kind::NotFound, detail)
-    };
-    let version = found.ok_or_else(gone)?.version;
-    let previous = api.shards().config_version(version).await?.ok_or_else(gone)?;
-    if previous.applied_by.is_none() {
-        let detail = format!(
-            "version {version} was loaded from a node's file, {}: to return to it, apply `resources: []`, then \
-             reload that node",
-            previous.file
-        );
-        return Err(ApiError::new(Kind::Conflict, detail));
-    }
-    let document = serde_json::from_str(&previous.document)
-        .map_err(|error| ApiError::new(Kind::Internal, error.to_string()))?;
-    options.file = previous.file;
-    apply(&api, options, document).await
+    let change = Box::pin(service(&api)?.prepare_rollback(wanted, options)).await?;
+    commit(&api, change).await
 }

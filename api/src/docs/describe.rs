@@ -17,7 +17,7 @@ use utoipa::{
 use super::Document;
 use crate::view::check_schemas;
 
-const TAGS: [(&str, &str); 13] = [
+const TAGS: [(&str, &str); 14] = [
     ("resources", "Monitored resources and their health"),
     ("events", "Live and historical events"),
     ("maintenance", "Planned maintenance windows"),
@@ -26,6 +26,7 @@ const TAGS: [(&str, &str); 13] = [
     ("analysis", "Forecasts, anomalies, likely causes, impact and recommendations"),
     ("uptime", "Uptime reports and status pages"),
     ("dashboards", "Overview of current problems, and saved dashboards"),
+    ("configuration", "Rule groups, schedules, scrape jobs, secrets and other named objects"),
     ("cluster", "Bellwether's own nodes, shards and configuration"),
     ("actions", "Actions, their runs and approvals"),
     ("agents", "Agents, and the tokens with which they enrol"),

@@ -7,11 +7,11 @@ use axum::{
     Json,
     response::{IntoResponse, Response},
 };
-use model::decode::Problem;
 use tokio::time::timeout;
 
 use crate::{
     access::{Object, RequestContext},
+    config::service,
     error::{ApiError, Kind},
     headers::Stamp,
     query::NoQuery,
@@ -20,12 +20,12 @@ use crate::{
 /// Long enough to stage a 64 MiB document in every shard before it is adopted.
 const RELOAD_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Reloads the configuration. If it is invalid, nothing changes.
+/// Makes every reachable node read its files. They take effect if they are valid, and a majority of the nodes has them.
 #[utoipa::path(
     post, path = "/-/reload", tag = "operations", operation_id = "reload",
     responses(
         (status = 200, description = "The configuration is active", body = Reloaded),
-        (status = 422, description = "The configuration was not reloaded; `errors` lists the problems",
+        (status = 422, description = "The files did not take effect, or a reachable node cannot run them; `errors` lists the problems",
             body = ProblemView, content_type = "application/problem+json"),
     )
 )]
@@ -34,22 +34,12 @@ pub(crate) async fn reload(
     _: NoQuery,
 ) -> Result<Response, ApiError> {
     api.write_audit_record(Object::default()).await?;
-    let outcome = timeout(RELOAD_TIMEOUT, (api.hooks().reload)()).await;
+    let outcome = timeout(RELOAD_TIMEOUT, service(&api)?.reload()).await;
     let outcome = outcome.map_err(|_| {
         ApiError::new(
             Kind::Unavailable,
             "the reload is still in progress; /api/v1/config shows its state",
         )
     })?;
-    outcome.map_err(reload_error)?;
-    let last_change = (api.hooks().config)().changes;
-    let reloaded = Reloaded { reloaded: true, last_change };
-    Ok((Stamp::local(api.local_revision()), Json(reloaded)).into_response())
-}
-
-fn reload_error(problems: Vec<String>) -> ApiError {
-    let detail = "the configuration was not reloaded; `errors` lists the problems";
-    let problem = |detail| Problem { pointer: String::new(), detail };
-    ApiError::new(Kind::Unprocessable, detail)
-        .with_errors(problems.into_iter().map(problem).collect())
+    Ok((Stamp::local(api.local_revision()), Json(outcome?)).into_response())
 }

@@ -5,6 +5,10 @@ use api_types::{
     status::{IMPACTS, STATES, StatusIncidentView, StatusPageView, StatusUpdateRequest},
 };
 use axum::{Json, http::StatusCode};
+use configuration::{
+    dashboard::{one_of, text},
+    kind::STATUS_PAGES,
+};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use status::{Edit, IncidentError, MAX_COMPONENTS};
@@ -12,7 +16,6 @@ use status::{Edit, IncidentError, MAX_COMPONENTS};
 use crate::{
     access::{Object, RequestContext},
     body::{JsonBody, decode_object},
-    dashboards::document::{one_of, text},
     error::{ApiError, Kind},
     path::{NamePath, TwoNames},
     query::NoQuery,
@@ -38,7 +41,7 @@ fn read_update(body: &Value) -> Result<StatusUpdateRequest, ApiError> {
     })
 }
 
-/// Lists the status pages of this node, with their public incidents.
+/// Lists the status pages, with their public incidents.
 #[utoipa::path(
     get, path = "/api/v1/status-pages", tag = "uptime", operation_id = "listStatusPages",
     responses((status = 200, description = "The pages", body = Vec<StatusPageView>))
@@ -46,8 +49,17 @@ fn read_update(body: &Value) -> Result<StatusUpdateRequest, ApiError> {
 pub(crate) async fn list_status_pages(
     RequestContext(api): RequestContext,
     _: NoQuery,
-) -> Json<Vec<StatusPageView>> {
-    Json(api.hooks().status_pages.list(api.shards()).await)
+) -> Result<Json<Vec<StatusPageView>>, ApiError> {
+    let mut owners = crate::objects::owners(&api, STATUS_PAGES).await?;
+    let mut pages = api.hooks().status_pages.list(api.shards()).await;
+    for page in &mut pages {
+        if let Some(owner) = owners.remove(&page.name) {
+            page.managed_by = owner.managed_by;
+            page.declared_in = owner.declared_in;
+            page.version = owner.version;
+        }
+    }
+    Ok(Json(pages))
 }
 
 /// Publishes an incident on a status page.

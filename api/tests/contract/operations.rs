@@ -64,29 +64,6 @@ async fn a_node_that_stops_is_alive_and_not_ready() {
 }
 
 #[tokio::test]
-async fn invalid_reload_is_rejected_with_its_problems() {
-    let good = Arc::new(AtomicBool::new(true));
-    let seen = Arc::clone(&good);
-    let reload = move || -> futures_util::future::BoxFuture<'static, _> {
-        let good = seen.load(Ordering::Relaxed);
-        Box::pin(async move {
-            if good {
-                Ok(())
-            } else {
-                Err(vec!["a.yaml:3: bad".to_owned(), "b.yaml:9: worse".to_owned()])
-            }
-        })
-    };
-    let app = App::with(Hooks { reload: Arc::new(reload), ..Hooks::default() }).await;
-    let done = app.call("POST", "/-/reload").await;
-    assert_eq!((done.status.as_u16(), done.json()), (200, json!({"reloaded": true})));
-    good.store(false, Ordering::Relaxed);
-    let rejected = app.call("POST", "/-/reload").await;
-    assert!(rejected.problem(422).contains("was not reloaded"));
-    assert_eq!(rejected.json()["errors"][1]["detail"], "b.yaml:9: worse");
-}
-
-#[tokio::test]
 async fn the_cluster_is_shown_as_the_node_sees_it() {
     let app = App::start().await;
     app.declare("svc:a", json!({})).await;

@@ -1,17 +1,19 @@
 //! The active configuration, its versions and the changes made by loading it.
 
+use std::collections::BTreeMap;
+
 use model::{ResourceId, ShardId, WallTime};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::ToSchema;
 
 /// The active configuration.
-#[derive(Serialize, Deserialize, ToSchema)]
+#[derive(Default, Serialize, Deserialize, ToSchema)]
 #[schema(as = ClusterConfiguration)]
 pub struct ConfigView {
     /// Version number; 0 if no configuration has been loaded.
     pub version: u64,
-    /// SHA-256 of the document and of the files that it includes, in hexadecimal.
+    /// SHA-256 of the shared sections and of the files that they include, in hexadecimal.
     pub digest: String,
     /// Time at which the configuration was loaded; null if there is none.
     #[schema(required, value_type = Option<String>, format = DateTime)]
@@ -34,6 +36,128 @@ pub struct ConfigView {
     /// The reason why this node's last load was rejected; null if it succeeded.
     #[schema(required)]
     pub last_refusal: Option<ConfigRefusal>,
+    /// The layers that the configuration consists of.
+    pub layers: Option<ConfigLayers>,
+    /// The progress of encryption; null without `encryption`.
+    pub encryption: Option<EncryptionView>,
+    /// The state of the configuration on each node.
+    #[serde(default)]
+    pub nodes: Vec<NodeView>,
+    /// The ways in which the active configuration is not what this node's files say.
+    #[serde(default)]
+    pub warnings: Vec<String>,
+    /// The declared resources that are not monitored, because their ids have another owner.
+    #[serde(default)]
+    pub conflicts: Vec<String>,
+}
+
+/// The layers of the active configuration. Their digests also cover the values that a document hides.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = ConfigurationLayers)]
+pub struct ConfigLayers {
+    /// The main file of this node; empty for the quick start.
+    pub node_file: String,
+    /// The digest of the shared sections from the nodes' files.
+    pub files_digest: String,
+    /// The digest of this node's local sections.
+    pub local_digest: String,
+    /// The digest of the applied document; null if there is none.
+    pub applied_digest: Option<String>,
+    /// True if the resources come from the nodes' files.
+    pub has_file_resources: bool,
+    /// The document of the nodes' files; null if that is `document`.
+    #[schema(value_type = Option<Object>)]
+    pub files_document: Option<Value>,
+}
+
+/// The encryption of stored secrets, receivers, scrape jobs and applied settings.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = ConfigurationEncryption)]
+pub struct EncryptionView {
+    /// The id of the first key of `encryption.key_file`.
+    pub key_id: String,
+    /// The number of records that are not encrypted with it yet.
+    pub pending: usize,
+}
+
+/// The state of the configuration on one node.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[schema(as = ConfigurationNode)]
+pub struct NodeView {
+    /// Node name.
+    pub name: String,
+    /// Its state.
+    pub state: NodeState,
+    /// The reasons for the states `failed` and `stale`.
+    pub problems: Vec<String>,
+}
+
+/// The state of the configuration on a node.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = ConfigurationNodeState)]
+pub enum NodeState {
+    /// It runs the active configuration.
+    Ok,
+    /// It cannot run all of it.
+    Failed,
+    /// It runs the active configuration, but its own files differ or are invalid.
+    Stale,
+    /// It did not respond, or runs an older version.
+    #[default]
+    #[serde(other)]
+    Unreachable,
+}
+
+/// The objects that the API owns, as a configuration file.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = ConfigurationExport)]
+pub struct ExportView {
+    /// The file's content. Credentials are replaced by the names of secrets.
+    #[schema(value_type = Object)]
+    pub document: Value,
+    /// The same as YAML.
+    pub yaml: String,
+    /// Each object that is left out, with the reason.
+    pub omitted: Vec<String>,
+}
+
+/// The owner of an object.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct Ownership {
+    /// `api`, `config`, or the id of the source of a custom resource.
+    pub managed_by: String,
+    /// A file, `config apply`, or a custom resource; null for `api`.
+    pub declared_in: Option<String>,
+    /// Changes with each save; null unless the API owns the object.
+    pub version: Option<String>,
+}
+
+/// A named object. Its other keys are those that it has in a configuration file, with `***` in place of credentials.
+#[derive(Serialize, ToSchema)]
+#[schema(as = ConfigurationObject)]
+pub struct ObjectView {
+    /// Its name.
+    pub name: String,
+    /// Its owner.
+    #[serde(flatten)]
+    pub owner: Ownership,
+    /// After a save, the state of the configuration on each node.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub nodes: Vec<NodeView>,
+    /// Its keys.
+    #[serde(flatten)]
+    pub settings: BTreeMap<String, Value>,
+}
+
+/// The objects of one kind.
+#[derive(Serialize, ToSchema)]
+#[schema(as = ConfigurationObjects)]
+pub struct ObjectsView {
+    /// The objects, sorted by name.
+    pub items: Vec<ObjectView>,
 }
 
 /// The version that a shard has adopted.
@@ -65,6 +189,18 @@ pub struct AppliedView {
     pub unchanged: usize,
     /// Resources that were left unchanged because they have another owner.
     pub skipped: ResourceIds,
+    /// The other objects that were added, changed or removed, such as `added rule group shop`.
+    #[serde(default)]
+    pub objects: Vec<String>,
+    /// The resources and objects that the configuration took over from the API.
+    #[serde(default)]
+    pub adopted: Vec<String>,
+    /// The state of the configuration on each node.
+    #[serde(default)]
+    pub nodes: Vec<NodeView>,
+    /// Consequences that may be unintended.
+    #[serde(default)]
+    pub warnings: Vec<String>,
 }
 
 /// Maximum number of ids per list. `count` has the total.
@@ -165,7 +301,7 @@ pub struct VersionView {
 }
 
 /// Result of a successful reload.
-#[derive(Serialize, ToSchema)]
+#[derive(Default, Serialize, ToSchema)]
 pub struct Reloaded {
     /// Always true.
     pub reloaded: bool,
@@ -173,4 +309,10 @@ pub struct Reloaded {
     /// changed anything since the node started.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_change: Option<ConfigChanges>,
+    /// The resources and objects that the files took over from the API.
+    pub adopted: Vec<String>,
+    /// The state of the configuration on each node.
+    pub nodes: Vec<NodeView>,
+    /// The ways in which the active configuration is not what this node's files say.
+    pub warnings: Vec<String>,
 }

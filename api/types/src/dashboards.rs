@@ -3,6 +3,7 @@
 pub mod variable;
 
 use serde::Serialize;
+use serde_json::Value;
 use utoipa::ToSchema;
 
 use crate::{dashboards::variable::Variable, schema::one_of};
@@ -15,6 +16,35 @@ pub struct Listed {
     pub name: String,
     /// Display title.
     pub title: String,
+    /// `api` or `config`.
+    pub managed_by: String,
+    /// A file, or `config apply`; null for `api`.
+    pub declared_in: Option<String>,
+    /// Changes with each save; null unless the API owns the dashboard.
+    pub version: Option<String>,
+}
+
+/// A dashboard with its owner.
+#[derive(Serialize, ToSchema)]
+#[schema(as = SavedDashboard)]
+pub struct Saved {
+    /// Display title.
+    pub title: String,
+    /// The panels, from left to right, then top to bottom.
+    #[schema(value_type = Vec<Panel>)]
+    pub panels: Value,
+    /// Variables for queries, titles and texts.
+    #[schema(value_type = Vec<Variable>, required = false)]
+    #[serde(skip_serializing_if = "Value::is_null")]
+    pub variables: Value,
+    /// Name used in the dashboard's URL.
+    pub name: String,
+    /// `api` or `config`.
+    pub managed_by: String,
+    /// A file, or `config apply`; null for `api`.
+    pub declared_in: Option<String>,
+    /// Changes with each save; null unless the API owns the dashboard.
+    pub version: Option<String>,
 }
 
 /// The kinds of panel.

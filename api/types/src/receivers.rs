@@ -4,6 +4,8 @@ use model::WallTime;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::config::NodeView;
+
 /// All receivers.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Receivers)]
@@ -26,7 +28,12 @@ pub struct ReceiverStatusView {
     /// Changes with each save. Null if the configuration declares the receiver.
     #[schema(required)]
     pub version: Option<String>,
-    /// Label matchers that limit the alerts of a receiver that was added through the API.
+    /// `api` or `config`.
+    #[serde(default)]
+    pub managed_by: String,
+    /// A file, or `config apply`; null for `api`.
+    pub declared_in: Option<String>,
+    /// The label matchers of its own route.
     pub matchers: Vec<String>,
     /// True if a route leads to it, directly or through a schedule, an escalation or a fallback.
     pub routed: bool,
@@ -36,6 +43,9 @@ pub struct ReceiverStatusView {
     /// The error of an integration whose latest attempt failed.
     #[schema(required)]
     pub last_error: Option<String>,
+    /// After a save, the state of the configuration on each node.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub nodes: Vec<NodeView>,
 }
 
 /// The outcome of a test message.

@@ -26,6 +26,13 @@ pub struct StatusPageView {
     pub incidents: Vec<StatusIncidentView>,
     /// Likely mistakes in the configuration. They are not public.
     pub warnings: Vec<String>,
+    /// `api` or `config`.
+    #[serde(default)]
+    pub managed_by: String,
+    /// A file, or `config apply`; null for `api`.
+    pub declared_in: Option<String>,
+    /// Changes with each save; null unless the API owns the page.
+    pub version: Option<String>,
 }
 
 /// A public update. Omitted fields keep their previous values.

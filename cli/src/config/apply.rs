@@ -2,23 +2,25 @@
 
 use std::{io::Read, path::PathBuf};
 
-use api_types::config::{AppliedView, VersionView};
+use api_types::config::{AppliedView, ExportView, NodeState, VersionView};
 use clap::Args;
 use config::applied::Draft;
-use reqwest::Method;
+use reqwest::{Method, StatusCode};
 use serde_json::Value;
 
 use super::{
     PATH,
+    reload::list_problems,
     status::{changes, first_ids},
 };
 use crate::{
     client::{Client, Query},
     error::{CliError, Verdict},
+    objects::note_problems,
     output::{Output, note},
     rows::{dash, decode},
     table::TableView,
-    text::{age, grouped, now},
+    text::{age, grouped, now, printable},
 };
 
 /// The maximum size of standard input, in bytes. It equals the size limit of a configuration.
@@ -43,7 +45,7 @@ pub struct ApplyOptions {
     /// Allow removing more than a tenth of the declared resources, all of them, or all receivers
     #[arg(long)]
     allow_removals: bool,
-    /// Manage resources by `config apply` from now on; those in the node's file are ignored
+    /// Replace the resources, and the objects of the same names, that the nodes' files declare
     #[arg(long)]
     replace_file: bool,
     /// Apply only if this version is currently active
@@ -68,6 +70,12 @@ pub async fn apply(
         .apply(Method::PUT, (&PATH, &[]), &query, draft.document())
         .await
         .map_err(|error| match error {
+            CliError::Api(rejection)
+                if rejection.status == StatusCode::UNPROCESSABLE_ENTITY
+                    && rejection.field_errors.iter().all(|fault| fault.pointer.is_empty()) =>
+            {
+                list_problems(CliError::Api(rejection))
+            }
             // The node reports JSON pointers; map them to files and lines.
             CliError::Api(rejection)
                 if rejection.field_errors.iter().any(|fault| !fault.pointer.starts_with('?')) =>
@@ -97,9 +105,23 @@ fn as_query(how: ApplyOptions) -> Query {
 
 /// Prints the changes that were applied, or that a dry run would apply.
 fn print_changes(json: &Value, output: &Output) -> Result<Verdict, CliError> {
-    let AppliedView { version, dry_run, added, changed, removed, unchanged, skipped } =
-        decode(json)?;
+    let AppliedView {
+        version,
+        dry_run,
+        added,
+        changed,
+        removed,
+        unchanged,
+        skipped,
+        objects,
+        adopted,
+        nodes,
+        ..
+    } = decode(json)?;
     let mut page = changes(&added, &changed, &removed);
+    for (title, names) in [("Objects", objects), ("Adopted", adopted)] {
+        page.push_str(&super::status::names_line(title, &names));
+    }
     if unchanged > 0 {
         page.push_str(&format!("{:10}{}\n", "Unchanged", grouped(unchanged as u64)));
     }
@@ -110,10 +132,23 @@ fn print_changes(json: &Value, output: &Output) -> Result<Verdict, CliError> {
             "{count} skipped, because they are declared outside this configuration: {ids}"
         ));
     }
+    note_problems(json);
     if dry_run {
         note(&format!("nothing was changed; version {version} is active"));
     } else {
         note(&format!("version {version} is active in every shard"));
+    }
+    let has_failed = !dry_run && nodes.iter().any(|node| node.state == NodeState::Failed);
+    Ok(if has_failed || skipped.count() > 0 { Verdict::Bad } else { Verdict::Good })
+}
+
+/// Prints what the API owns, as a configuration file.
+pub async fn export(client: &Client, output: &Output) -> Result<Verdict, CliError> {
+    let ExportView { document, yaml, omitted } =
+        decode(&client.get(&PATH, &["export"], &Query::new()).await?.body)?;
+    output.show(&document, |_| Vec::new(), |_| yaml)?;
+    for line in omitted {
+        note(&printable(&format!("left out, and still owned by the API: {line}")));
     }
     Ok(Verdict::Good)
 }
@@ -145,5 +180,6 @@ pub async fn roll_back(
     let mut query = as_query(how);
     query.extend(version.map(|version| ("version", version.to_string())));
     let path = (&PATH[..], &["rollback"][..]);
-    print_changes(&client.apply(Method::POST, path, &query, &Value::Null).await?.body, output)
+    let response = client.apply(Method::POST, path, &query, &Value::Null).await;
+    print_changes(&response.map_err(list_problems)?.body, output)
 }

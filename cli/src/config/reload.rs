@@ -4,16 +4,20 @@ use api_types::config::{ConfigChanges, ResourceIds};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 
-use super::{PATH, status::changes};
+use super::{
+    PATH,
+    status::{changes, names_line},
+};
 use crate::{
     client::{Client, Query},
     error::{CliError, Verdict},
+    objects::note_problems,
     output::Output,
     rows::decode,
     text::printable_lines,
 };
 
-/// Reloads the node's files, and prints what this reload changed.
+/// Reloads the nodes' files, and prints what this reload changed.
 pub async fn reload(client: &Client, output: &Output) -> Result<Verdict, CliError> {
     let query = Query::new();
     // Reading the configuration may need a quorum, so a failure must not prevent the reload.
@@ -30,6 +34,7 @@ pub async fn reload(client: &Client, output: &Output) -> Result<Verdict, CliErro
         fields.remove("last_change");
     }
     let change: Option<ConfigChanges> = decode(&json["last_change"])?;
+    let adopted: Vec<String> = decode(&json["adopted"])?;
     let ids = change.iter().flat_map(|change| [&change.added, &change.changed, &change.removed]);
     output.show(
         &json,
@@ -37,20 +42,30 @@ pub async fn reload(client: &Client, output: &Output) -> Result<Verdict, CliErro
         |_| match &change {
             None => "Reloaded the configuration.\n".to_owned(),
             Some(ConfigChanges { version, added, changed, removed, .. }) => format!(
-                "Reloaded the configuration; version {version} is active.\n{}",
-                changes(added, changed, removed)
+                "Reloaded the configuration; version {version} is active.\n{}{}",
+                changes(added, changed, removed),
+                names_line("Adopted", &adopted)
             ),
         },
     )?;
+    note_problems(&json);
     Ok(Verdict::Good)
 }
 
-fn list_problems(error: CliError) -> CliError {
+/// Prints one line for each problem of a rejected change.
+pub(super) fn list_problems(error: CliError) -> CliError {
     match error {
         CliError::Api(response) if response.status == StatusCode::UNPROCESSABLE_ENTITY => {
             let lines: Vec<_> = response.field_errors.iter().map(|one| &*one.detail).collect();
+            let title = match response.detail.split(';').next().unwrap_or_default() {
+                "the configuration was not reloaded" => {
+                    "the reload was rejected, and the previous configuration remains active"
+                }
+                other => other,
+            };
             CliError::Failed(format!(
-                "the reload was rejected, and the previous configuration remains active:\n  {}",
+                "{}:\n  {}",
+                printable_lines(title),
                 printable_lines(&lines.join("\n  "))
             ))
         }

@@ -1,6 +1,6 @@
 //! `bellwether config status`, and the summary of a change.
 
-use api_types::config::{ConfigRefusal, ConfigView, ResourceIds};
+use api_types::config::{ConfigRefusal, ConfigView, NodeState, ResourceIds};
 use serde_json::Value;
 
 use super::{PATH, has_no_stored_config};
@@ -16,15 +16,17 @@ use crate::{
 /// The maximum number of ids shown for each kind of change.
 const MAX_SHOWN: usize = 20;
 
-const NONE_STORED: &str =
-    "no cluster configuration has been applied yet; apply one with `bellwether config apply FILE`";
+const NONE_STORED: &str = "no cluster configuration has been applied yet; declare it in the files of all nodes, or apply one with `bellwether config apply FILE`";
 
-/// Shows the active version, overall and per shard. Exits 1 if a shard lags or a newer file was rejected.
+/// Shows the active version, overall and per node. Exits 1 if a part of it does not run, or a newer file was rejected.
 pub async fn status(client: &Client, output: &Output) -> Result<Verdict, CliError> {
     let mut json = client.get(&PATH, &[], &Query::new()).await?.body;
     if let Value::Object(map) = &mut json {
         // The document is large and not part of the status; `config diff` compares it.
         map.remove("document");
+        map.get_mut("layers")
+            .and_then(Value::as_object_mut)
+            .map(|layers| layers.remove("files_document"));
     }
     let config: ConfigView = decode(&json)?;
     let lagging = config.shards.iter().filter(|shard| shard.version != config.version).count();
@@ -33,7 +35,13 @@ pub async fn status(client: &Client, output: &Output) -> Result<Verdict, CliErro
         |_| vec![config.version.to_string()],
         |output| status_page(output, &config, lagging),
     )?;
-    Ok(if lagging == 0 && config.last_refusal.is_none() { Verdict::Good } else { Verdict::Bad })
+    let is_running = config.conflicts.is_empty()
+        && config.nodes.iter().all(|node| node.state != NodeState::Failed);
+    Ok(if lagging == 0 && is_running && config.last_refusal.is_none() {
+        Verdict::Good
+    } else {
+        Verdict::Bad
+    })
 }
 
 fn status_page(output: &Output, config: &ConfigView, lagging: usize) -> String {
@@ -62,6 +70,7 @@ fn status_page(output: &Output, config: &ConfigView, lagging: usize) -> String {
     if let Some(last) = &config.last_change {
         page.push_str(&changes(&last.added, &last.changed, &last.removed));
     }
+    page.push_str(&node_lines(config));
     page.push_str(&rejection);
     if lagging > 0 {
         let mut table = TableView::new(&["SHARD", "VERSION"]);
@@ -71,6 +80,49 @@ fn status_page(output: &Output, config: &ConfigView, lagging: usize) -> String {
         page.push_str(&output.table(&table));
     }
     page
+}
+
+fn node_lines(config: &ConfigView) -> String {
+    let mut lines = Vec::new();
+    let is_running = |state| matches!(state, NodeState::Ok | NodeState::Stale);
+    if config.nodes.len() > 1 {
+        let running = config.nodes.iter().filter(|node| is_running(node.state)).count();
+        lines.push(("Nodes", format!("{running} of {} run it", config.nodes.len())));
+    }
+    for node in &config.nodes {
+        let name = &node.name;
+        match node.state {
+            NodeState::Unreachable => lines.push(("Node", format!("{name} is unreachable"))),
+            // A single node's rejected file has lines of its own.
+            NodeState::Stale if config.nodes.len() == 1 => {}
+            _ => lines
+                .extend(node.problems.iter().map(|problem| ("Node", format!("{name}: {problem}")))),
+        }
+    }
+    lines.extend(config.encryption.iter().map(|encryption| match encryption.pending {
+        0 => ("Encrypted", format!("everything, with the key {}", encryption.key_id)),
+        pending => {
+            ("Encrypted", format!("{pending} records still wait for the key {}", encryption.key_id))
+        }
+    }));
+    lines.extend(
+        config
+            .conflicts
+            .iter()
+            .map(|conflict| ("Conflict", format!("the configuration {conflict}"))),
+    );
+    lines.extend(config.warnings.iter().map(|warning| ("Warning", warning.clone())));
+    lines.iter().map(|(name, value)| format!("{name:10}{}\n", dash(value))).collect()
+}
+
+/// Formats a list of names in one line, or nothing if it is empty.
+pub(super) fn names_line(title: &str, names: &[String]) -> String {
+    let shown = dash(&names[..names.len().min(MAX_SHOWN)].join(", "));
+    match names.len() {
+        0 => String::new(),
+        1..=MAX_SHOWN => format!("{title:10}{shown}\n"),
+        count => format!("{title:10}{shown} and {} more\n", grouped((count - MAX_SHOWN) as u64)),
+    }
 }
 
 /// Formats the errors of the last rejected reload, one per line.

@@ -234,6 +234,7 @@ impl RunArgs {
             environment: std::env::vars_os().collect(),
             listen_http: self.listen_http.clone(),
             data_dir: self.data_dir.clone(),
+            ..ConfigInputs::default()
         }
     }
 }

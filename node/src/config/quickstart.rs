@@ -10,6 +10,9 @@ use super::sections::local_address;
 /// The document, embedded in the binary.
 pub(crate) const TEXT: &str = include_str!("../quickstart.yaml");
 
+/// The name of the cluster in [`TEXT`].
+pub(super) const CLUSTER: &str = "home";
+
 /// The name of the document in messages.
 const NAME: &str = "quickstart.yaml (embedded)";
 

@@ -233,9 +233,12 @@ pub(super) fn local_address(listener: SocketAddr) -> SocketAddr {
     SocketAddr::new(ip, listener.port())
 }
 
-pub(super) fn cluster(table: &Table<'_>) -> Cluster {
+pub(super) fn cluster(table: &Table<'_>, data_dir: &Path) -> Cluster {
+    // A first file continues the cluster that the quick start has created in its directory.
+    let of_quick_start =
+        || raft::stored_cluster_name(data_dir).filter(|name| name == super::quickstart::CLUSTER);
     Cluster {
-        name: table.value("name"),
+        name: table.written("name").or_else(of_quick_start).unwrap_or_else(|| table.value("name")),
         shards: table.value("shards"),
         founder: table.get("founder"),
         replace_lost: table.value("replace_lost"),

@@ -6,7 +6,7 @@ use history::Endpoint;
 use model::kind::{CustomType, Key, Table, ValueType};
 use serde_json::json;
 
-use super::samples;
+use super::BUILD;
 
 /// The path at which OTLP/HTTP receives traces.
 const TRACES_PATH: &str = "/v1/traces";
@@ -57,7 +57,7 @@ pub(super) fn decode(
     resolve_path: &dyn Fn(&str, &str) -> PathBuf,
 ) -> Option<Tracing> {
     let table = root.table("tracing")?;
-    let context = samples::context(resolve_path, &|_, _| Vec::new());
+    let context = configuration::history_context(&BUILD, resolve_path);
     let mut collector = Endpoint::decode(&table, "otlp_url", &context)?;
     let base = collector.url.path().trim_end_matches('/').trim_end_matches(TRACES_PATH);
     let path = format!("{base}{TRACES_PATH}");

@@ -24,7 +24,7 @@ pub(super) use member::Member;
 pub(super) use waiting::WaitOutcome;
 
 /// The id of the node that bootstrapped the cluster, and therefore never joined it.
-pub(super) const BOOTSTRAP_NODE: NodeId = NodeId(1);
+const BOOTSTRAP_NODE: NodeId = NodeId(1);
 
 /// The peer network, used both before and after joining a cluster.
 #[derive(Clone)]

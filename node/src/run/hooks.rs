@@ -4,27 +4,25 @@ use std::sync::Arc;
 
 use actors::Actors;
 use analyzer::Analyzer;
-use api::{Hooks, Limits, ReadinessCheck};
+use api::{DeclarationContext, Hooks, Limits, ReadinessCheck};
+use configuration::Configuration;
 use history::History;
 use kit::Probes;
 use probing::Probing;
 use raft::{DataDirSpace, Shards};
 use tokio_util::sync::CancellationToken;
 
-use super::{
-    limits::Descriptors, memory::Memory, reload::Reloader, subscriptions, telemetry::NodeMetrics,
-};
-use crate::{config::cluster_wide, kinds::KINDS};
+use super::{limits::Descriptors, memory::Memory, subscriptions, telemetry::NodeMetrics};
+use crate::{config::Node, kinds::KINDS};
 
 pub(super) fn hooks(
     actors: &Arc<Actors>,
-    reloader: &Arc<Reloader>,
+    (configuration, node): (&Configuration, &Node),
     (shards, history, pager, analyzer): (&Shards, &History, &pager::Pager, &Analyzer),
     metrics: &NodeMetrics,
     (memory, descriptors): (Memory, Descriptors),
     [draining, shutdown]: [CancellationToken; 2],
 ) -> Hooks {
-    let [declaring, reloading, knowing, reading] = [(); 4].map(|()| Arc::clone(reloader));
     let (disk_shards, watched) = (shards.clone(), memory.clone());
     pager.watch_memory(move || watched.shortage(0));
     Hooks {
@@ -33,15 +31,8 @@ pub(super) fn hooks(
         pager: Some(pager.clone()),
         pages: ui::FILES,
         history: Some(history.clone()),
-        declarations: Arc::new(move || declaring.declarations()),
-        reload: Arc::new(move || {
-            let reloaded = reloading.reload();
-            Box::pin(async move { reloaded.await.unwrap_or_else(|e| Err(vec![e.to_string()])) })
-        }),
-        config: Arc::new(move || knowing.facts()),
-        read_config: Arc::new(move |document| {
-            cluster_wide::read(document, &reading.declarations().secrets)
-        }),
+        declarations: declarations(configuration, node),
+        configuration: Some(configuration.clone()),
         subscriptions: subscriptions::hook(actors),
         readiness: Arc::new(move || {
             let disk = disk_shards.disk_usage().map(|space| disk(&space));
@@ -53,6 +44,19 @@ pub(super) fn hooks(
         limits: Limits { connections: descriptors.connections, ..Limits::default() },
         ..Hooks::default()
     }
+}
+
+fn declarations(configuration: &Configuration, node: &Node) -> api::Declarations {
+    let (configuration, node) = (configuration.clone(), node.clone());
+    Arc::new(move || {
+        let active = configuration.latest();
+        Arc::new(DeclarationContext {
+            defaults: active.settings.defaults.clone(),
+            node: node.name.clone(),
+            region: node.region.clone(),
+            secrets: active.secrets.keys().cloned().collect(),
+        })
+    })
 }
 
 /// Lets the API query and test checks, wherever they run. `test_probes` must have no stores.

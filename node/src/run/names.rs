@@ -19,7 +19,7 @@ pub(super) fn hosts(config: &Config) -> Hosts {
     let known = known.filter_map(|name| name.parse::<HostName>().ok());
     let mut hosts = Hosts::new(known.chain(config.listen.hosts.iter().cloned()));
     hosts.listens_everywhere = config.listen.http.ip().is_unspecified();
-    hosts.set_external_url(config.alerts.explicit_external_url.as_ref());
+    hosts.set_external_url(config.shared.settings.alerts.explicit_external_url.as_ref());
     hosts
 }
 

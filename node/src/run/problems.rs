@@ -5,12 +5,13 @@ use std::{
     time::{SystemTime, UNIX_EPOCH},
 };
 
+use configuration::Configuration;
 use history::{History, Problem};
 use model::{Millis, WallTime};
 use net::Credentials;
 use pager::{NodeProblem, Pager};
 
-use super::{ServerCert, reload::Reloader};
+use super::ServerCert;
 use crate::config::Config;
 
 /// Time before the expiry of a certificate from which it is reported.
@@ -36,14 +37,14 @@ pub(super) fn watch_certificates(
 }
 
 /// Reports configuration drift and the problems of the history.
-pub(super) fn watch(pager: &Pager, config: &Config, history: &History, reloader: &Arc<Reloader>) {
-    // The reloader holds the pager.
-    let reloader = Arc::downgrade(reloader);
-    pager.watch_problems(move || {
-        Vec::from_iter(
-            reloader.upgrade().and_then(|reloader| drift(reloader.facts().drift.lines())),
-        )
-    });
+pub(super) fn watch(
+    pager: &Pager,
+    config: &Config,
+    history: &History,
+    configuration: &Configuration,
+) {
+    let configuration = configuration.clone();
+    pager.watch_problems(move || Vec::from_iter(drift(configuration.drift().lines())));
     let history = history.clone();
     let node = config.node.name.clone();
     let region = config.node.region.clone();
@@ -86,7 +87,7 @@ impl Certificate {
 fn drift(differences: Vec<String>) -> Option<NodeProblem> {
     (!differences.is_empty()).then(|| NodeProblem {
         alert: "BellwetherConfigDrift".to_owned(),
-        summary: "the nodes have different configurations; give them the same settings".to_owned(),
+        summary: "the nodes have different configuration files, or cannot run the configuration; see `bellwether config status`".to_owned(),
         subjects: differences,
         ..NodeProblem::default()
     })

@@ -2,17 +2,15 @@
 
 use std::{
     io,
-    sync::Arc,
     time::{Duration, Instant},
 };
 
+use configuration::Configuration;
 use tokio::{
     signal::unix::{Signal, SignalKind, signal},
     task::JoinHandle,
 };
 use tracing::{error, info};
-
-use super::reload::Reloader;
 
 /// Stop signals within this time of the first one count as duplicates.
 const DUPLICATE_SIGNAL_WINDOW: Duration = Duration::from_secs(2);
@@ -64,7 +62,7 @@ impl Signals {
     }
 
     /// Waits for a stop signal, and reloads the configuration on SIGHUP.
-    pub(super) async fn wait(&mut self, reloader: &Arc<Reloader>) {
+    pub(super) async fn wait(&mut self, configuration: &Configuration) {
         loop {
             tokio::select! {
                 _ = self.terminate.recv() => return,
@@ -72,7 +70,7 @@ impl Signals {
                 _ = self.hang_up.recv() => {
                     // Do not await the reload, so that stop signals are still handled. Its outcome is logged and
                     // counted.
-                    reloader.reload();
+                    configuration.reload_in_background();
                 }
             }
         }

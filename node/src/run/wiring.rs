@@ -2,7 +2,12 @@
 
 use std::sync::Arc;
 
-use client::{AddressPolicy, Client, dns::Resolver, secrets::Secret, tls::SetupError};
+use client::{
+    AddressPolicy, Client,
+    dns::Resolver,
+    secrets::{Secret, SecretValue},
+    tls::SetupError,
+};
 use history::History;
 use kit::{
     Probes, Shared,
@@ -22,8 +27,8 @@ use crate::{
 /// over the API.
 pub(crate) fn client(config: &Config, guarded: bool) -> Result<Arc<Client>, SetupError> {
     let secrets = config.secrets.iter().map(|(name, secret)| {
-        let (file, config_inputs) = (secret.file.clone(), secret.origins.clone());
-        (name.clone(), Secret { file, origins: config_inputs })
+        let value = SecretValue::File(secret.file.clone());
+        (name.clone(), Secret { value, origins: secret.origins.clone() })
     });
     let policy = guarded.then(|| address_policy(config));
     Client::new(Resolver::system(), policy, secrets.collect()).map(Arc::new)
@@ -47,11 +52,11 @@ pub(super) fn shared(
     Shared { client, node, sections, kinds: KINDS, series, diagnoses }
 }
 
-pub(super) fn local_node(config: &Config) -> probing::LocalNode {
+pub(super) fn local_node(config: &Config, client: &Client) -> probing::LocalNode {
     probing::LocalNode {
         name: config.node.name.clone(),
         region: config.node.region.clone(),
-        secrets: config.secrets.keys().cloned().collect(),
+        secrets: client.secrets.clone(),
         is_standalone: config.peers.tls.is_none(),
         kinds: KINDS,
     }
@@ -66,14 +71,13 @@ fn address_policy(config: &Config) -> AddressPolicy {
 /// The memory assumed if no limit is known.
 const DEFAULT_MEMORY_BYTES: u64 = 8 << 30;
 
-pub(super) fn history(config: &Config, shards: &Shards) -> std::io::Result<History> {
+pub(super) fn history(
+    config: &Config,
+    settings: history::Settings,
+    shards: &Shards,
+) -> std::io::Result<History> {
     let memory = super::memory::limit(config.node.memory_limit).unwrap_or(DEFAULT_MEMORY_BYTES);
-    History::start(
-        shards.clone(),
-        config.history.clone(),
-        config.node.data_dir.join(raft::HISTORY),
-        memory,
-    )
+    History::start(shards.clone(), settings, config.node.data_dir.join(raft::HISTORY), memory)
 }
 
 /// Opens all sinks sequentially.

@@ -50,12 +50,35 @@ pub(crate) const fn file(name: &'static str) -> Key {
     )
 }
 
+/// Declares `NAME_secret`. The configuration replaces it with `NAME` or `NAME_file` before a receiver is decoded.
+#[must_use]
+pub const fn secret(name: &'static str) -> Key {
+    Key::new(name, SCALAR, "Like the preceding key, with the name of a secret.")
+}
+
+/// Adds a `NAME_secret` after each `NAME_file`.
+fn with_secrets(keys: impl IntoIterator<Item = Key>) -> Vec<Key> {
+    let mut all = Vec::new();
+    for key in keys {
+        all.push(key);
+        let value = key.name.strip_suffix("_file");
+        all.extend(value.map(|value| secret(format!("{value}_secret").leak())));
+    }
+    all
+}
+
 pub(crate) const TLS_CONFIG: Key = Key::new(
     "tls_config",
     ValueType::Object(&[
-        Key::new("ca_file", PATH, "CA certificates (PEM) used to verify the server."),
-        Key::new("cert_file", PATH, "Client certificate (PEM). Requires `key_file`."),
-        Key::new("key_file", PATH, "Private key (PEM) of the client certificate."),
+        Key::new("ca", SCALAR, "CA certificates (PEM) used to verify the server."),
+        file("ca_file"),
+        secret("ca_secret"),
+        Key::new("cert", SCALAR, "Client certificate (PEM). Requires a key."),
+        file("cert_file"),
+        secret("cert_secret"),
+        Key::new("key", SCALAR, "Private key (PEM) of the client certificate."),
+        file("key_file"),
+        secret("key_secret"),
         Key::new("insecure_skip_verify", BOOLEAN, "Accept any server certificate.")
             .defaults_to("false"),
     ]),
@@ -73,6 +96,7 @@ const HTTP: &[Key] = &[
             Key::new("username", SCALAR, "User name.").required(),
             Key::new("password", SCALAR, "Password."),
             file("password_file"),
+            secret("password_secret"),
         ]),
         "HTTP basic authentication.",
     ),
@@ -82,11 +106,13 @@ const HTTP: &[Key] = &[
             Key::new("type", SCALAR, "Authentication scheme.").defaults_to("Bearer"),
             Key::new("credentials", SCALAR, "Credentials, such as a token."),
             file("credentials_file"),
+            secret("credentials_secret"),
         ]),
         "The Authorization header.",
     ),
     Key::new("bearer_token", SCALAR, "Short for `authorization.credentials`."),
     file("bearer_token_file"),
+    secret("bearer_token_secret"),
     Key::new(
         "http_headers",
         ValueType::Map(usize::MAX, &ValueType::Any),
@@ -145,11 +171,17 @@ pub static RECEIVER: LazyLock<Vec<Key>> = LazyLock::new(|| {
                 .defaults_to("10s"),
             HTTP_CONFIG,
         ];
-        let item = ValueType::Object([kind.keys, &shared].concat().leak());
+        let item = ValueType::Object(with_secrets([kind.keys, &shared].concat()).leak());
         Key::new(kind.key, ValueType::List(100, Box::leak(Box::new(item))), kind.about)
     };
     let own = [
         Key::new("name", SCALAR, "Name that routes refer to.").required(),
+        Key::new(
+            "matchers",
+            ValueType::List(usize::MAX, &SCALAR),
+            "Gives the receiver its own route, for the alerts that satisfy all of these. With `[]`, it gets all alerts, \
+             unless a route, schedule, escalation or fallback leads to it.",
+        ),
         Key::new("labels", LABELS, "Accepted for compatibility with Alertmanager, and ignored."),
     ];
     let unsupported = UNSUPPORTED.map(|name| {
@@ -173,7 +205,7 @@ pub static GLOBAL: LazyLock<Vec<Key>> = LazyLock::new(|| {
     let ignored = IGNORED.map(|name| {
         Key::new(name, ValueType::Any, "Accepted for compatibility with Alertmanager, and ignored.")
     });
-    own.into_iter().chain(shared).chain(ignored).collect()
+    own.into_iter().chain(with_secrets(shared)).chain(ignored).collect()
 });
 
 /// The counterpart of an integration's key in `global`.

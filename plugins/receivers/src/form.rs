@@ -16,7 +16,7 @@ pub struct Form {
     pub about: &'static str,
     /// At least one key of each list must be set.
     pub required: &'static [&'static [&'static str]],
-    /// All keys except those that name a file.
+    /// All keys except those that name a file or a secret.
     pub fields: Vec<Field>,
 }
 
@@ -54,7 +54,8 @@ fn fields(keys: &[Key], prefix: &str) -> Vec<Field> {
             _ => vec![Field { path, key: *key, input: input(key) }],
         }
     };
-    keys.iter().filter(|key| !key.name.ends_with("_file")).flat_map(of_key).collect()
+    let is_reference = |key: &Key| key.name.ends_with("_file") || key.name.ends_with("_secret");
+    keys.iter().filter(|key| !is_reference(key)).flat_map(of_key).collect()
 }
 
 fn input(key: &Key) -> &'static str {

@@ -37,7 +37,7 @@ const STATUS_PREFIX: &str = "HTTP ";
 /// URL components of at least this many bytes are treated as secrets.
 const MIN_SECRET_LEN: usize = 8;
 
-/// Contents of the files of [`Tls`].
+/// The certificates and the key of [`Tls`], as text.
 type Pems = [Option<String>; 3];
 
 /// HTTP client settings: credentials, TLS and proxy.
@@ -61,7 +61,7 @@ pub struct Http {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Tls {
     /// CA certificates, client certificate and private key.
-    files: [Option<PathBuf>; 3],
+    pems: [Option<Secret>; 3],
     pub(crate) insecure_skip_verify: bool,
 }
 
@@ -102,13 +102,25 @@ impl std::fmt::Debug for Secret {
 }
 
 impl Secret {
-    fn decode(table: &Table<'_>, [written, file]: [&'static str; 2], base: &Path) -> Option<Self> {
+    fn decode(table: &Table<'_>, keys: [&'static str; 2], base: &Path) -> Option<Self> {
+        Self::decode_checked(table, keys, base, one_line)
+    }
+
+    fn decode_checked(
+        table: &Table<'_>,
+        [written, file]: [&'static str; 2],
+        base: &Path,
+        check: impl Fn(&str) -> Result<(), String>,
+    ) -> Option<Self> {
         let (text, named) = (table.get::<String>(written), path(table, file, base));
         if text.is_some() && named.is_some() {
             table.problem(written, format!("write `{written}` or `{file}`, not both"));
         }
         if let Some(named) = &named {
-            check_file(table, file, named, one_line);
+            check_file(table, file, named, &check);
+        }
+        if let Some(Err(reason)) = text.as_deref().map(|text| check(text.trim())) {
+            table.warn(written, reason);
         }
         text.map(Self::Inline).or(named.map(Self::File))
     }
@@ -123,26 +135,27 @@ impl Secret {
 
 impl Tls {
     pub(crate) fn decode(table: &Table<'_>, base: &Path) -> Self {
-        let keys =
-            [("ca_file", "CERTIFICATE"), ("cert_file", "CERTIFICATE"), ("key_file", "PRIVATE KEY")];
-        let files = keys.map(|(key, label)| {
-            let file = path(table, key, base)?;
+        let keys = [
+            (["ca", "ca_file"], "CERTIFICATE"),
+            (["cert", "cert_file"], "CERTIFICATE"),
+            (["key", "key_file"], "PRIVATE KEY"),
+        ];
+        let pems = keys.map(|(keys, label)| {
             let is_pem = |text: &str| {
                 expect(text.contains(&format!("{label}-----")), &format!("a {label} in PEM format"))
             };
-            check_file(table, key, &file, is_pem);
-            Some(file)
+            Secret::decode_checked(table, keys, base, is_pem)
         });
-        if files[1].is_some() != files[2].is_some() {
+        if pems[1].is_some() != pems[2].is_some() {
             table.problem("cert_file", "`cert_file` and `key_file` must be set together");
         }
-        Self { files, insecure_skip_verify: table.value("insecure_skip_verify") }
+        Self { pems, insecure_skip_verify: table.value("insecure_skip_verify") }
     }
 
     /// Reads the certificate and key files.
     pub(crate) fn read_pems(&self) -> Result<Pems, String> {
         let [ca_pem, certificate, key] =
-            self.files.each_ref().map(|file| file.as_deref().map(read).transpose());
+            self.pems.each_ref().map(|pem| pem.as_ref().map(Secret::text).transpose());
         Ok([ca_pem?, certificate?, key?])
     }
 }

@@ -25,7 +25,7 @@ use std::{
 
 use alerts::{Channel, template::Library};
 pub use check::{check_file, check_url};
-pub use declared::{GLOBAL, HTTP_CONFIG, RECEIVER, URL};
+pub use declared::{GLOBAL, HTTP_CONFIG, RECEIVER, URL, secret};
 pub use form::{Field, Form, forms};
 pub use http::{Http, HttpResponse, call, may_depend_on_sender, url};
 use kinds::{KINDS, Kind};

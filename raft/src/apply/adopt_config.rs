@@ -1,16 +1,16 @@
 //! `StageConfig` and `AdoptConfig`: a shard switches to a new configuration atomically.
 //!
 //! The parts are first staged in the shard's own log. The adopting entry then reconciles all resources owned by the
-//! configuration and leaves those of other owners untouched (SEMANTICS 19).
+//! configuration, and takes over those of the API that it declares (SEMANTICS 19).
 
 use std::{collections::BTreeMap, ops::Range};
 
-use model::{Owner, ResourceId, ResourceSpec};
+use model::{Owner, Resource, ResourceId, ResourceSpec};
 
 use super::{Context, register, remove};
 use crate::{
     command::{Rejection, Reply},
-    state::IMPOSSIBLE_VERSION,
+    state::{CONFIG_RULES, IMPOSSIBLE_VERSION},
     store::keys::Kind,
 };
 
@@ -59,14 +59,19 @@ pub(super) fn adopt(
     context.state.head.config_version = version;
     remove_absent(context, &wanted);
     for (_, spec) in wanted {
-        let present = context.resource(&spec.id);
-        // Ids that have another owner are skipped; the node reports them.
-        if present.is_none_or(|resource| resource.identity.owner.is_configuration()) {
+        // Ids that keep another owner are skipped; the node reports them.
+        if context.resource(&spec.id).is_none_or(|present| yields(present, &spec, context.rules()))
+        {
             register::declare(context, spec, owner.clone());
         }
     }
     delete_staged(context, version);
     Reply::Version(version)
+}
+
+/// Returns true if the configuration gets a resource, under a rules version.
+pub(crate) fn yields(present: &Resource, spec: &ResourceSpec, rules: u32) -> bool {
+    present.identity.owner.is_configuration() || rules >= CONFIG_RULES && present.yields_to(spec)
 }
 
 fn remove_absent(context: &mut Context<'_>, wanted: &BTreeMap<ResourceId, ResourceSpec>) {

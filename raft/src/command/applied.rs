@@ -1,7 +1,7 @@
 //! The commands of `config apply`, which can be sent to any node.
 //!
-//! They are separate from those for the bootstrap node's configuration file, because only that file may refer to local
-//! files on the nodes.
+//! They are separate from those for the nodes' configuration files, because only those may refer to local files on
+//! the nodes.
 
 use model::ResourceSpec;
 use serde::{Deserialize, Serialize};

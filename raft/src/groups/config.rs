@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::{Millis, Owner, ResourceId, ResourceSpec, ShardId};
+use model::{Millis, ResourceId, ResourceSpec, ShardId};
 
 use super::{
     Groups,
@@ -10,6 +10,7 @@ use super::{
     query::{ConfigStatus, Consistency, Read, ReadFreshness},
 };
 use crate::{
+    apply::adopt_config::yields,
     base::error::{ProposeError, ReadError},
     command::{ApplyConfigStep, Command, ConfigDocument, Rejection, Reply},
     group::Group,
@@ -30,11 +31,11 @@ pub struct ConfigOutcome {
     pub skipped: Vec<ResourceId>,
 }
 
-/// The caller and the precondition of a `config apply`.
+/// The owner and the precondition of a new version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ConfigApplyParams<'a> {
-    /// The caller's display name.
-    pub by: &'a str,
+    /// The caller's display name if the resources come from `config apply`, or `None` if they come from files.
+    pub by: Option<&'a str>,
     /// The version to replace. Nothing changes if the current version differs.
     pub replaces: u64,
 }
@@ -54,17 +55,17 @@ pub struct NewConfig<'a> {
 
 impl Groups {
     /// Commits a configuration to `meta` by compare-and-set, then has every shard adopt it atomically. Loading the
-    /// current document again changes nothing, but completes an interrupted load. With `applied`, a concurrent version
-    /// wins and is returned as the inner error; a file always replaces the current version.
+    /// current document again changes nothing, but completes an interrupted load. A concurrent version wins, and is
+    /// returned as the inner error.
     pub(crate) async fn load_config(
         &self,
         new: NewConfig<'_>,
-        applied: Option<ConfigApplyParams<'_>>,
+        params: ConfigApplyParams<'_>,
     ) -> Result<Result<ConfigOutcome, u64>, ProposeError> {
-        if applied.is_some() {
+        if params.by.is_some() {
             self.all.iter().try_for_each(require_audit_rules)?;
         }
-        let (version, changed) = match self.commit_config(new, applied).await? {
+        let (version, changed) = match self.commit_config(new, params).await? {
             Ok(committed) => committed,
             Err(present) => return Ok(Err(present)),
         };
@@ -80,7 +81,7 @@ impl Groups {
         }
         let all = behind.into_iter().map(|group| {
             let specs = by_shard.remove(&group.shard).unwrap_or_default();
-            adopt(group, version, specs, applied.is_some())
+            adopt(group, version, specs, params.by.is_some())
         });
         for adopted in futures_util::future::join_all(all.collect::<Vec<_>>()).await {
             adopted?;
@@ -128,64 +129,42 @@ impl Groups {
     async fn commit_config(
         &self,
         new: NewConfig<'_>,
-        applied: Option<ConfigApplyParams<'_>>,
+        params: ConfigApplyParams<'_>,
     ) -> Result<Result<(u64, bool), u64>, ProposeError> {
-        loop {
-            let (present, is_it) = {
-                let state = self.meta().replica.state.read();
-                let stored = state.config.as_ref();
-                let is_it = stored.is_some_and(|stored| is_same(stored, new, applied));
-                (stored.map_or(0, |stored| stored.version), is_it)
-            };
-            if is_it {
-                return Ok(Ok((present, false)));
+        let stored_version = || {
+            let state = self.meta().replica.state.read();
+            let stored = state.config.as_ref().filter(|stored| is_same(stored, new, params));
+            stored.map(|stored| (stored.version, false))
+        };
+        if let Some(stored) = stored_version() {
+            return Ok(Ok(stored));
+        }
+        let response = self.meta().propose_or_forward(document_command(new, params).into()).await?;
+        match response.reply {
+            Reply::Version(version) => Ok(Ok((version, true))),
+            Reply::Rejected(Rejection::Version(present)) => {
+                // The conflict may be this same document, if the reply to an earlier attempt was lost.
+                self.meta().barrier().await.map_err(|_| ProposeError::Unknown(response.shard))?;
+                Ok(stored_version().ok_or(present))
             }
-            let replaces = applied.map_or(present, |applied| applied.replaces);
-            let command = document_command(new, replaces, applied);
-            let response = self.meta().propose_or_forward(command.into()).await?;
-            match response.reply {
-                Reply::Version(version) => return Ok(Ok((version, true))),
-                Reply::Rejected(Rejection::Version(present)) if applied.is_some() => {
-                    // The conflict may be this same document, if the reply to an earlier attempt was lost.
-                    self.meta()
-                        .barrier()
-                        .await
-                        .map_err(|_| ProposeError::Unknown(response.shard))?;
-                    let state = self.meta().replica.state.read();
-                    let own = state.config.as_ref().filter(|stored| is_same(stored, new, applied));
-                    return Ok(own.map(|stored| (stored.version, false)).ok_or(present));
-                }
-                // Another writer was faster: retry.
-                Reply::Rejected(Rejection::Version(_)) => {}
-                _ => return Err(ProposeError::Unknown(response.shard)),
-            }
+            _ => Err(ProposeError::Unknown(response.shard)),
         }
     }
 
+    pub(crate) fn config_number(&self) -> u64 {
+        self.meta().replica.state.read().config.as_ref().map_or(0, |config| config.version)
+    }
+
     pub(crate) fn has_unfinished_config(&self) -> bool {
-        self.meta().role_now().is_leader() && self.is_partly_applied()
-    }
-
-    fn is_partly_applied(&self) -> bool {
-        let state = self.meta().replica.state.read();
-        let applied = state.config.as_ref().filter(|config| config.applied_by.is_some());
-        let Some(version) = applied.map(|config| config.version) else { return false };
-        drop(state);
+        let version = self.config_number();
         self.shard_groups().iter().any(|group| !has_adopted(group, version))
-    }
-
-    pub(crate) fn uses_applied_config(&self) -> bool {
-        let is_applied = |group: &Group| {
-            let state = group.replica.state.read();
-            state.resources.values().any(|row| row.identity.owner == Owner::Applied)
-        };
-        self.is_partly_applied() || self.shard_groups().iter().any(is_applied)
     }
 
     pub(crate) fn owned_by_others(&self, resources: &[ResourceSpec]) -> Vec<ResourceId> {
         let owned_by_others = |spec: &&ResourceSpec| {
             let state = self.group(self.shard_of(&spec.id)).replica.state.read();
-            state.resources.get(&spec.id).is_some_and(|r| !r.identity.owner.is_configuration())
+            let present = state.resources.get(&spec.id);
+            present.is_some_and(|present| !yields(present, spec, state.head.rules_version))
         };
         resources.iter().filter(owned_by_others).map(|spec| spec.id.clone()).collect()
     }
@@ -197,32 +176,24 @@ fn has_adopted(group: &Group, version: u64) -> bool {
 
 /// Returns true if the document is already current. The same text from a file and from `config apply` differs, because
 /// only a file may refer to local files.
-fn is_same(
-    stored: &StoredConfig,
-    new: NewConfig<'_>,
-    applied: Option<ConfigApplyParams<'_>>,
-) -> bool {
-    stored.document.digest == new.digest && stored.applied_by.is_some() == applied.is_some()
+fn is_same(stored: &StoredConfig, new: NewConfig<'_>, params: ConfigApplyParams<'_>) -> bool {
+    stored.document.digest == new.digest
+        && stored.document.document == new.document
+        && stored.applied_by.is_some() == params.by.is_some()
 }
 
-fn document_command(
-    new: NewConfig<'_>,
-    replaces: u64,
-    applied: Option<ConfigApplyParams<'_>>,
-) -> Command {
+fn document_command(new: NewConfig<'_>, params: ConfigApplyParams<'_>) -> Command {
     let document = ConfigDocument {
-        replaces,
+        replaces: params.replaces,
         digest: new.digest.to_owned(),
         document: new.document.to_owned(),
         origin: new.file.to_owned(),
     };
-    match applied {
+    match params.by {
         None => Command::SetConfig(Box::new(document)),
-        Some(ConfigApplyParams { by, .. }) => {
-            Command::ApplyConfig(Box::new(ApplyConfigStep::Document {
-                document,
-                by: by.to_owned(),
-            }))
+        Some(by) => {
+            let step = ApplyConfigStep::Document { document, by: by.to_owned() };
+            Command::ApplyConfig(Box::new(step))
         }
     }
 }

@@ -15,8 +15,7 @@ use crate::{
 };
 
 impl Shards {
-    /// Commits a configuration file to `meta` by compare-and-set, then has every shard adopt it atomically. Loading the
-    /// current document again changes nothing, but completes an interrupted load.
+    /// Like [`Shards::apply_config`] for a file that replaces whichever version is current.
     ///
     /// # Errors
     /// A group is unavailable. A retry is safe.
@@ -29,12 +28,17 @@ impl Shards {
     ) -> BoxFuture<'a, Result<ConfigOutcome, ProposeError>> {
         Box::pin(async move {
             let new = NewConfig { digest, document, file, resources };
-            let loaded = self.distribute_config(new, None).await?;
-            Ok(loaded.expect("a file always replaces the current version"))
+            loop {
+                let params = ConfigApplyParams { by: None, replaces: self.config_number() };
+                if let Ok(outcome) = self.apply_config(new, params).await? {
+                    return Ok(outcome);
+                }
+            }
         })
     }
 
-    /// Like [`Shards::load_config`], for `config apply` on any node.
+    /// Commits a configuration to `meta` by compare-and-set, then has every shard adopt it atomically. Applying the
+    /// current document again changes nothing, but completes an interrupted change.
     ///
     /// # Errors
     /// A group is unavailable; a retry is safe. `Ok(Err(version))` if that version was committed concurrently, and
@@ -42,18 +46,12 @@ impl Shards {
     pub fn apply_config<'a>(
         &'a self,
         new: NewConfig<'a>,
-        applied: ConfigApplyParams<'a>,
+        params: ConfigApplyParams<'a>,
     ) -> BoxFuture<'a, Result<Result<ConfigOutcome, u64>, ProposeError>> {
-        Box::pin(self.distribute_config(new, Some(applied)))
-    }
-
-    async fn distribute_config(
-        &self,
-        new: NewConfig<'_>,
-        applied: Option<ConfigApplyParams<'_>>,
-    ) -> Result<Result<ConfigOutcome, u64>, ProposeError> {
-        self.manager.ensure_supported(new.resources).await?;
-        self.groups().load_config(new, applied).await
+        Box::pin(async move {
+            self.manager.ensure_supported(new.resources).await?;
+            self.groups().load_config(new, params).await
+        })
     }
 
     /// Waits until this node has applied every acknowledged write of all shards.
@@ -72,26 +70,22 @@ impl Shards {
         self.groups().owned_by_others(resources)
     }
 
-    /// Returns true if this node must complete an interrupted `config apply`: it leads `meta`, and a shard has not
-    /// adopted the current version.
+    /// Returns true if the local replica of a shard has not adopted the current version.
     #[must_use]
     pub fn has_unfinished_config(&self) -> bool {
         self.groups().has_unfinished_config()
     }
 
-    /// Returns true if the resources come from `config apply` instead of a configuration file.
+    /// Returns the version of the local replica's configuration, or 0 if it has none.
     #[must_use]
-    pub fn uses_applied_config(&self) -> bool {
-        self.groups().uses_applied_config()
+    pub fn config_number(&self) -> u64 {
+        self.groups().config_number()
     }
 
-    /// Returns the version of the local replica's configuration, unless it is `known`. The document is included if it
-    /// comes from `config apply`.
+    /// Returns the local replica's configuration, which needs no quorum.
     #[must_use]
-    pub fn applied_document(&self, known: u64) -> Option<(u64, Option<String>)> {
-        let state = self.groups().meta().replica.state.read();
-        let config = state.config.as_ref().filter(|config| config.version != known)?;
-        Some((config.version, config.applied_by.as_ref().map(|_| config.document.document.clone())))
+    pub fn local_config(&self) -> Option<ConfigVersion> {
+        self.groups().meta().replica.state.read().config.clone().map(ConfigVersion::from)
     }
 
     /// Returns the retained versions, newest first.

@@ -57,6 +57,12 @@ pub fn is_fresh(directory: &Path) -> bool {
     !directory.join(NAME).exists() && !directory.join(permissions::STORE).exists()
 }
 
+/// Returns the name of the cluster that a data directory belongs to. Opening it reports any error.
+#[must_use]
+pub fn stored_cluster_name(directory: &Path) -> Option<String> {
+    Some(Identity::read(directory).ok()??.cluster_name)
+}
+
 impl Identity {
     pub(crate) fn bootstrap(cluster_name: &str, shards: u32, cluster_id: Uuid) -> Self {
         Self {

@@ -55,7 +55,7 @@ pub(crate) async fn lead(shared: Arc<Shared>, leadership: Leadership, ended: Can
         return;
     };
     let began = (time, Instant::now());
-    tokio::task::block_in_place(|| shared.refresh(None));
+    tokio::task::block_in_place(|| shared.refresh());
     let mut settings = shared.settings.subscribe();
     let current = Arc::clone(&settings.borrow_and_update());
     let (mut dispatcher, undecodable) = Dispatcher::load_for_cluster(

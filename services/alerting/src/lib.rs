@@ -33,16 +33,18 @@ use std::{collections::BTreeSet, io, panic::resume_unwind, sync::Arc, time::Dura
 use alerts::Dispatcher;
 pub use health::unconfirmed::CheckResult;
 use history::History;
-pub use layers::has_applied_receivers;
+pub use layers::SettingsSource;
 use model::{Revision, ShardId, WallTime};
 pub use node_problems::NodeProblem;
 use parking_lot::Mutex;
 pub use query::AlertingError;
 use raft::Shards;
-pub use receivers::forms;
-pub use registry::{ReceiverChange, ReceiverError, ReceiverStatus};
+pub use receivers::{GLOBAL, RECEIVER, forms, read as read_template};
+pub use registry::{ReceiverError, ReceiverStatus};
 pub use rules::Evaluations;
-pub use settings::{ALERTMANAGER_KEYS, Alertmanager, KEYS, Settings, SettingsContext};
+pub use settings::{
+    ALERTMANAGER_KEYS, Alertmanager, KEYS, OtherReceivers, Settings, SettingsContext,
+};
 pub use stored_rules::decode_rule_object;
 use tokio::{
     runtime::{Builder, Handle, Runtime},
@@ -105,7 +107,8 @@ impl Pager {
     /// # Errors
     ///
     /// Fails if its threads cannot be spawned.
-    pub fn start(shards: Shards, history: History, settings: Settings) -> io::Result<Self> {
+    pub fn start(shards: Shards, history: History, source: SettingsSource) -> io::Result<Self> {
+        let settings = source();
         let mut builder = Builder::new_multi_thread();
         builder
             .enable_all()
@@ -118,9 +121,9 @@ impl Pager {
             started: shards.now(),
             shards,
             history,
-            layers: Mutex::new(layers::Layers::new(settings.clone())),
+            layers: Mutex::new(layers::Layers::new(source, Arc::clone(&settings))),
             tests: Arc::new(Semaphore::new(MAX_CONCURRENT_TESTS)),
-            settings: watch::Sender::new(Arc::new(settings)),
+            settings: watch::Sender::new(settings),
             handle: runtime.handle().clone(),
             running: Mutex::default(),
             stop: CancellationToken::new(),
@@ -144,9 +147,9 @@ impl Pager {
         Ok(Self(shared))
     }
 
-    /// Applies new settings without losing any alert or timer.
-    pub fn configure(&self, settings: Settings) {
-        self.0.refresh(Some(settings));
+    /// Applies the settings of its source, without losing any alert or timer. Blocks.
+    pub fn refresh(&self) {
+        self.0.refresh();
     }
 
     /// Returns the current settings.

@@ -2,10 +2,11 @@
 
 mod alertmanager;
 mod declared;
-pub(crate) mod remote;
+#[cfg(test)]
+mod testing;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -13,7 +14,7 @@ use std::{
 pub use alertmanager::Alertmanager;
 use alerts::{DesiredAlert, DispatchConfig, Labels, NAME, Objective, labels, rules};
 pub use declared::{ALERTMANAGER_KEYS, KEYS};
-use history::{Alerting, Alertmanagers, files};
+use history::{Alerting, Alertmanagers, FileFinder};
 use model::{
     Millis,
     decode::{Fields, Problems, word},
@@ -28,7 +29,7 @@ const MAX_RETIRED: usize = 1_000;
 pub struct Settings {
     /// Routes, receivers and escalation policies.
     pub dispatch: DispatchConfig,
-    /// The groups of all rule files.
+    /// The groups of `rule_groups` and of all rule files.
     pub rules: Vec<rules::Group>,
     /// Evaluation interval of groups that set none.
     pub evaluation_interval: Millis,
@@ -43,8 +44,8 @@ pub struct Settings {
     /// Configuration shown by the Alertmanager API. Receivers are reduced to their names.
     pub redacted_config: String,
     pub(crate) integrations: BTreeMap<String, Arc<Integration>>,
-    /// The active receivers that were added through the API.
-    pub(crate) stored: BTreeMap<String, remote::StoredReceiver>,
+    /// The `matchers` of each receiver that has the key or comes from the API.
+    pub(crate) matchers: BTreeMap<String, Vec<String>>,
     pub(crate) external_labels: Labels,
     pub(crate) monitoring_labels: Labels,
     pub(crate) health_for: Millis,
@@ -75,10 +76,27 @@ pub struct SettingsContext<'a> {
     pub resolve_path: &'a dyn Fn(&str, &str) -> PathBuf,
     /// Reads a YAML file.
     pub document: DocumentReader<'a>,
+    /// Expands a pattern, like [`history::files`].
+    pub find_files: FileFinder<'a>,
+    /// Reads a file of notification templates.
+    pub read_template: &'a dyn Fn(&Path) -> Result<String, String>,
+    /// The receivers that no configuration declares.
+    pub receivers: &'a OtherReceivers,
     /// Default for `external_url`.
     pub default_url: String,
     /// The rules and Alertmanagers of `history.prometheus_config_file`.
     pub prometheus: &'a Alerting,
+}
+
+/// Receivers that routes and schedules may name although the configuration does not declare them.
+#[derive(Debug, Clone, Default)]
+pub struct OtherReceivers {
+    /// The items of `receivers` that come from the API. They inherit no credentials from `global`.
+    pub from_api: BTreeSet<String>,
+    /// Further receivers and schedules, while a file is validated without them.
+    pub absent: Vec<String>,
+    /// True if every name is valid, because the cluster cannot be queried.
+    pub accepts_any: bool,
 }
 
 fn no_match(pattern: &Path, what: &str) -> String {
@@ -201,7 +219,7 @@ impl Settings {
 
     /// Retains the removed integrations of `previous` that open incidents, so that those incidents can still be closed.
     pub(crate) fn retain_removed_channels(&mut self, previous: &Self) {
-        let mut known: std::collections::BTreeSet<_> =
+        let mut known: BTreeSet<_> =
             self.integrations.values().map(|one| one.channel.destination.clone()).collect();
         let latest_first =
             previous.dispatch.receivers.values().flatten().chain(&previous.dispatch.retired);
@@ -219,7 +237,7 @@ impl Settings {
 }
 
 fn rule_files(table: &Table<'_>, context: &SettingsContext<'_>) -> Vec<rules::Group> {
-    let mut seen = std::collections::BTreeSet::new();
+    let mut seen = BTreeSet::new();
     let mut read = |file: &Path, at: &str| {
         let mut groups = Vec::new();
         if seen.insert(file.canonicalize().unwrap_or_else(|_| file.to_owned())) {
@@ -234,7 +252,7 @@ fn rule_files(table: &Table<'_>, context: &SettingsContext<'_>) -> Vec<rules::Gr
     let mut groups = Vec::new();
     table.list("rule_files", |at, pattern| {
         let pattern = (context.resolve_path)(at, &word(pattern)?);
-        let found = files(&pattern)?;
+        let found = (context.find_files)(&pattern)?;
         if found.is_empty() {
             context.problems.warn(at, no_match(&pattern, "rules"));
         }
@@ -248,8 +266,17 @@ fn rule_files(table: &Table<'_>, context: &SettingsContext<'_>) -> Vec<rules::Gr
             groups.push(group);
         }
     }
+    groups.extend(rule_groups(table, context.problems));
     rules::deduplicate_origins(&mut groups);
     groups
+}
+
+fn rule_groups(table: &Table<'_>, problems: &Problems) -> Vec<rules::Group> {
+    const KEY: &str = "rule_groups";
+    let section = serde_json::json!({ KEY: table.raw(KEY) });
+    let at = table.at(KEY);
+    let fields = Fields::new(&section, at.trim_end_matches(&format!("/{KEY}")), problems);
+    fields.map(|mut fields| rules::decode_list(&mut fields, KEY)).unwrap_or_default()
 }
 
 fn alertmanagers(table: &Table<'_>, context: &SettingsContext<'_>) -> Vec<ExternalServer> {

@@ -34,7 +34,7 @@ const DISK_FULL: &str = "BellwetherDiskFull";
 
 pub(crate) async fn run(shared: Arc<Shared>) {
     // Alerts from before a restart may have been sent to receivers that only the replica knows.
-    block_in_place(|| shared.refresh(None));
+    block_in_place(|| shared.refresh());
     let mut notifier = Notifier::open(&shared, "node-alerts.json", Clone::clone);
     let mut survivor = Survivor::new(&shared);
     let mut last_pass = Instant::now();

@@ -66,7 +66,8 @@ pub use scrape::{
     discovery::{ListTargets, kubernetes::KubernetesApi},
 };
 pub use settings::{
-    Alerting, FileReader, KEYS, MonitorFile, MonitorJob, Settings, SettingsContext, files,
+    Alerting, FileFinder, FileReader, KEYS, MonitorFile, MonitorJob, Settings, SettingsContext,
+    existing_files, files,
 };
 use threads::Threads;
 

@@ -6,6 +6,7 @@ mod discovery;
 mod monitors;
 mod otlp;
 mod prometheus;
+mod restrict;
 mod scrape;
 #[cfg(test)]
 pub(crate) mod testing;
@@ -28,7 +29,7 @@ use crate::{
     scrape::{Job, discovery::ListTargets, relabel::Relabel},
 };
 pub use monitors::{MonitorFile, MonitorJob};
-pub use prometheus::{Alerting, files};
+pub use prometheus::{Alerting, existing_files, files};
 
 pub(crate) const MIN_MEMORY: u64 = 16 << 20;
 const MAX_SIZE: u64 = 1 << 50;
@@ -206,6 +207,9 @@ pub(crate) struct RemoteWriteTarget {
 /// Reads a YAML file and passes its content to a decoder. Returns the errors, each with file and line.
 pub type FileReader<'a> = &'a dyn Fn(&Path, &mut dyn FnMut(&mut Value, &Problems)) -> Vec<String>;
 
+/// Returns the files that match a pattern.
+pub type FileFinder<'a> = &'a dyn Fn(&Path) -> Result<Vec<PathBuf>, String>;
+
 /// Helpers that the configuration loader provides for decoding this section.
 pub struct SettingsContext<'a> {
     /// Resolves a path, given its location in the document and its text.
@@ -214,6 +218,8 @@ pub struct SettingsContext<'a> {
     pub parse_yaml: fn(&[u8]) -> Result<Value, String>,
     /// Reads a `prometheus.yml`, or a file that it includes.
     pub read_file: FileReader<'a>,
+    /// Expands a pattern in a `prometheus.yml`, like [`existing_files`].
+    pub find_files: FileFinder<'a>,
     /// Prepares the discovery for an entry of `ec2_sd_configs`, or returns why it cannot.
     pub ec2: fn(&Value) -> Result<ListTargets, String>,
     /// True within a `prometheus.yml`. The API never shows that file, so it may contain secrets.

@@ -56,6 +56,9 @@ impl StatusPages {
                 components: components.into_iter().map(|one| one.name).collect(),
                 incidents: records::incidents(shards, &page.settings.name),
                 warnings,
+                managed_by: "config".to_owned(),
+                declared_in: None,
+                version: None,
             });
             yield_now().await;
         }

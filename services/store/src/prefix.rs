@@ -42,6 +42,8 @@ prefixes! {
     BacklogDay = "backlog-day/",
     /// The time of the last backup.
     LastBackup = "backup/last",
+    /// The last attempt and the last success of scheduled backups.
+    ScheduledBackup = "backup/scheduled",
     /// Checkpoints of sources, by id.
     Checkpoint = "checkpoint/",
     /// Kubernetes custom resources, by `KIND/SOURCE/NAMESPACE/NAME`.
@@ -60,6 +62,10 @@ prefixes! {
     Incident = "incident/",
     /// Requests that wait for the alerting leader.
     AlertingRequest = "note/",
+    /// Rule groups, schedules, objectives, scrape jobs, status pages and secrets from the API, by `KIND/NAME`.
+    Object = "object/",
+    /// The parts of the configuration that the files of several nodes have had.
+    SharedConfiguration = "shared-configuration",
     /// The secrets from which ping URLs are derived.
     PingSecret = "ping-secret/",
     /// Accepted and revoked ports, by `RESOURCE/TARGET/PORT`.

@@ -59,6 +59,7 @@ impl Monitor {
                 resolve_path: &place,
                 parse_yaml: |_| Ok(Value::Null),
                 read_file: &|_, _| Vec::new(),
+                find_files: &history::existing_files,
                 ec2: |_| Err(String::new()),
                 is_prometheus_file: false,
             },
@@ -74,17 +75,16 @@ impl Monitor {
             problems: &problems,
             resolve_path: &place,
             document: &|_, _| Vec::new(),
+            find_files: &history::files,
+            read_template: &|_| Ok(String::new()),
+            receivers: &pager::OtherReceivers::default(),
             default_url: String::new(),
             prometheus: &history::Alerting::default(),
         };
-        let pager = pager::Pager::start(
-            shards.clone(),
-            history.clone(),
-            pager::Settings::decode(
-                &Table::new(&pager::KEYS, &section, "", &problems).unwrap(),
-                &reading,
-            ),
-        )?;
+        let section = Table::new(&pager::KEYS, &section, "", &problems).unwrap();
+        let settings = Arc::new(pager::Settings::decode(&section, &reading));
+        let source = Box::new(move || Arc::clone(&settings));
+        let pager = pager::Pager::start(shards.clone(), history.clone(), source)?;
         let (listener, stop) =
             (tokio::net::TcpListener::bind("127.0.0.1:0").await?, CancellationToken::new());
         let client = Client::new(&format!("http://{}", listener.local_addr()?));

@@ -1,16 +1,21 @@
 //! API representations of receivers and their kinds.
 
-use api_types::receivers::{ReceiverFieldView, ReceiverKindView, ReceiverStatusView};
+use api_types::{
+    config::Ownership,
+    receivers::{ReceiverFieldView, ReceiverKindView, ReceiverStatusView},
+};
 use model::decode::word;
 use pager::ReceiverStatus;
 
-pub(super) fn receiver_status_view(status: ReceiverStatus) -> ReceiverStatusView {
-    let ReceiverStatus { name, kinds, version, matchers, is_routed, last_success, last_error } =
-        status;
+pub(super) fn receiver_status_view(status: ReceiverStatus, owner: Ownership) -> ReceiverStatusView {
+    let ReceiverStatus { name, kinds, matchers, is_routed, last_success, last_error } = status;
     ReceiverStatusView {
         name,
         kinds,
-        version,
+        version: owner.version,
+        managed_by: owner.managed_by,
+        declared_in: owner.declared_in,
+        nodes: Vec::new(),
         matchers,
         routed: is_routed,
         last_success,

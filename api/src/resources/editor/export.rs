@@ -63,6 +63,20 @@ pub(crate) async fn validate_check(
 }
 
 fn export(api: &ApiState, spec: &ResourceSpec) -> ExportedDeclaration {
+    let yaml = yaml(&for_file(api, spec));
+    ExportedDeclaration { id: spec.id.to_string(), yaml, declaration: declaration(api, spec) }
+}
+
+/// Returns a declaration as an item of `resources`.
+pub(crate) fn for_file(api: &ApiState, spec: &ResourceSpec) -> Map<String, Value> {
+    let mut keys = declaration(api, spec);
+    if spec.policy.flapping == (api.hooks().declarations)().defaults.flapping {
+        keys.remove("flapping");
+    }
+    keys
+}
+
+fn declaration(api: &ApiState, spec: &ResourceSpec) -> Map<String, Value> {
     let mut declaration = without_defaults(api, spec);
     let (kind, mut check) = (api.kinds().of(&spec.check), api.kinds().redacted(&spec.check));
     if let Some((kind, keys)) = kind.zip(check[spec.check.kind()].as_object_mut()) {
@@ -70,11 +84,7 @@ fn export(api: &ApiState, spec: &ResourceSpec) -> ExportedDeclaration {
         keys.retain(|name, value| default(name).as_ref() != Some(&*value));
     }
     declaration.insert("check".to_owned(), check);
-    let mut in_file = declaration.clone();
-    if spec.policy.flapping == (api.hooks().declarations)().defaults.flapping {
-        in_file.remove("flapping");
-    }
-    ExportedDeclaration { id: spec.id.to_string(), yaml: yaml(&in_file), declaration }
+    declaration
 }
 
 fn without_defaults(api: &ApiState, spec: &ResourceSpec) -> Map<String, Value> {

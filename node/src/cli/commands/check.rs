@@ -8,11 +8,13 @@ use cli::{
     output::{Output, note},
     text::counted,
 };
+use config::secrets::UNREADABLE;
+use configuration::validate_applied;
 use serde_json::{Value, json};
 
 use crate::{
     cli::args::CheckCommand,
-    config::{Config, ConfigInputs, ConfigProblem, InvalidConfig, schema},
+    config::{BUILD, Config, ConfigInputs, ConfigProblem, Draft, InvalidConfig, schema},
     run::ServerCert,
 };
 
@@ -21,12 +23,15 @@ const MAX_SHOWN_REMARKS: usize = 20;
 
 /// Validates a file, or prints the schema.
 pub(crate) fn run(command: &CheckCommand, output: &Output) -> Result<Verdict, CliError> {
-    let (file, schema) = match command {
-        CheckCommand::Config { file, schema } => (file, schema),
+    let (file, schema, applied, syntax_only) = match command {
+        CheckCommand::Config { file, schema, applied, syntax_only } => {
+            (file, *schema, *applied, *syntax_only)
+        }
         CheckCommand::Files(files) => return files.run(output),
     };
     match file {
-        Some(file) if !schema => check(file, output),
+        Some(file) if applied && !schema => check_applied(file, syntax_only, output),
+        Some(file) if !schema => check(file, syntax_only, output),
         _ => {
             let schema = schema::schema();
             let text = format!("{schema:#}\n");
@@ -36,13 +41,64 @@ pub(crate) fn run(command: &CheckCommand, output: &Output) -> Result<Verdict, Cl
     }
 }
 
-fn check(file: &Path, output: &Output) -> Result<Verdict, CliError> {
+/// Returns true if the cluster may well store what a reference names. That is rare for a receiver, and for a name that
+/// is close to a local one.
+fn may_be_stored(problem: &ConfigProblem) -> bool {
+    problem.key.ends_with("secret") && !problem.detail.contains("did you mean")
+}
+
+fn as_warning(mut problem: ConfigProblem) -> ConfigProblem {
+    problem.detail.push_str("; this is valid only if the cluster stores it");
+    problem
+}
+
+fn check_applied(file: &Path, syntax_only: bool, output: &Output) -> Result<Verdict, CliError> {
+    let validated =
+        Draft::read(&[file.to_owned()], cli::config::standard_input).and_then(|draft| {
+            let (resources, unresolved) =
+                validate_applied(&BUILD, draft.document()).map_err(|found| draft.locate(found))?;
+            let unresolved = draft.locate(unresolved);
+            if !syntax_only && !unresolved.problems.iter().all(may_be_stored) {
+                return Err(unresolved);
+            }
+            Ok((resources, unresolved.problems.into_iter().map(as_warning).collect::<Vec<_>>()))
+        });
+    let (resources, warnings) = match validated {
+        Ok(validated) => validated,
+        Err(invalid) => return report_invalid(file, &invalid, output),
+    };
+    let value = json!({"valid": true, "resources": resources, "warnings": warnings});
+    let line = format!(
+        "{}: valid for `config apply`; {}\n",
+        file.display(),
+        counted(resources, "resource")
+    );
+    output.show(&value, |_| Vec::new(), |_| line)?;
+    warn(&warnings, output);
+    Ok(Verdict::Good)
+}
+
+/// Loads a node's files. The references that only the cluster can resolve become warnings.
+fn load(
+    inputs: &ConfigInputs,
+    syntax_only: bool,
+) -> Result<(Config, Vec<ConfigProblem>), InvalidConfig> {
+    let strict = match Config::load_with_notes(inputs) {
+        Err(strict) if syntax_only || strict.problems.iter().all(may_be_stored) => strict,
+        outcome => return outcome,
+    };
+    let (mut config, notes) = Config::load_with_notes(&inputs.accepting_any())?;
+    config.warnings.extend(strict.problems.into_iter().map(as_warning));
+    Ok((config, notes))
+}
+
+fn check(file: &Path, syntax_only: bool, output: &Output) -> Result<Verdict, CliError> {
     let config_inputs = ConfigInputs {
         file: Some(file.to_owned()),
         environment: std::env::vars_os().collect(),
         ..ConfigInputs::default()
     };
-    match Config::load_with_notes(&config_inputs) {
+    match load(&config_inputs, syntax_only) {
         Ok((config, _)) if !config.ineffective.is_empty() => {
             warn(&config.warnings, output);
             report_invalid(file, &InvalidConfig::new(config.ineffective), output)
@@ -56,6 +112,7 @@ fn check(file: &Path, output: &Output) -> Result<Verdict, CliError> {
                 config.warnings.push(ConfigProblem::of_file(file.display().to_string(), detail));
             }
             let mut value = summary(&config);
+            value["digest"] = config.clone().take_files().digest().into();
             value["remarks"] = json!(notes);
             value["warnings"] = json!(config.warnings);
             output.show(&value, |_| ids(&config), |_| summary_line(file, &config))?;
@@ -63,6 +120,22 @@ fn check(file: &Path, output: &Output) -> Result<Verdict, CliError> {
             if matches!(output.format, Format::Table | Format::Wide | Format::Name) {
                 print_notes(&notes);
             }
+            Ok(Verdict::Good)
+        }
+        Err(invalid)
+            if syntax_only
+                && invalid.problems.iter().all(|one| one.detail.starts_with(UNREADABLE)) =>
+        {
+            let line = format!(
+                "{}: valid, except for files that this machine does not have\n",
+                file.display()
+            );
+            output.show(
+                &json!({"valid": true, "warnings": invalid.problems}),
+                |_| Vec::new(),
+                |_| line,
+            )?;
+            warn(&invalid.problems, output);
             Ok(Verdict::Good)
         }
         Err(invalid_config) => report_invalid(file, &invalid_config, output),
@@ -131,7 +204,6 @@ fn summary(config: &Config) -> Value {
         "cluster": config.cluster.name,
         "shards": config.cluster.shards,
         "node": config.node.name,
-        "digest": config.digest,
         "resources": config.resources.len(),
         "resource_types": types(config),
         "sinks": config.sinks.iter().map(|sink| &sink.name).collect::<Vec<_>>(),

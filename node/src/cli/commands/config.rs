@@ -25,15 +25,20 @@ pub(crate) enum ConfigCommand {
     #[cfg(feature = "kubernetes")]
     #[command(after_help = "Example:\n  bellwether config crds | kubectl apply -f -")]
     Crds,
-    /// Show the active version, overall and per shard; exits 1 if a shard lags or a newer file was rejected
+    /// Show the active version and its state on each node; exits 1 if a part of it does not run, or a newer file was rejected
     #[command(after_help = "Example:\n  bellwether config status")]
     Status,
     /// Apply files as the configuration of the whole cluster, through any node; resources that they no longer declare
     /// are removed
     #[command(
-        after_help = "Examples:\n  bellwether config apply resources.yaml --dry-run     show what would change\n  bellwether config apply resources.yaml\n  bellwether config apply shop.yaml web.yaml           merge and apply both files\n\nThe files may contain `resources`, `sources`, `templates`, `defaults`, and the receivers and routes of `alerts`, in the same format as a node's file."
+        after_help = "Examples:\n  bellwether config apply resources.yaml --dry-run     show what would change\n  bellwether config apply resources.yaml\n  bellwether config apply shop.yaml web.yaml           merge and apply both files\n\nThe files may contain every shared section of a node's file except `actions`. They name secrets instead of files. Rule files are read by this command."
     )]
     Apply(ApplyArgs),
+    /// Print everything that was made in the browser or over the API as a file, without the values of secrets
+    #[command(
+        after_help = "Example:\n  bellwether config export > conf.d/exported.yaml && bellwether reload\n\nA file that declares these resources and objects takes them over, with their history."
+    )]
+    Export,
     /// List the retained configuration versions, newest first
     #[command(after_help = "Example:\n  bellwether config history")]
     History,

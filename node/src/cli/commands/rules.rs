@@ -78,10 +78,10 @@ fn routes(file: &Path) -> Result<(Alertmanager, Vec<ConfigProblem>), InvalidConf
     });
     if is_main_file {
         let inputs = ConfigInputs { file: Some(file.to_owned()), ..ConfigInputs::default() };
-        let Config { alerts, warnings, .. } = Config::load(&inputs)?;
-        read.routing = alerts.dispatch.routing;
-        read.receivers =
-            alerts.dispatch.receivers.into_keys().map(|name| (name, Vec::new())).collect();
+        let Config { shared, warnings, .. } = Config::load(&inputs)?;
+        let dispatch = shared.settings.alerts.dispatch.clone();
+        read.routing = dispatch.routing;
+        read.receivers = dispatch.receivers.into_keys().map(|name| (name, Vec::new())).collect();
         return Ok((read, warnings));
     }
     ok_if_valid((read, warnings), problems)

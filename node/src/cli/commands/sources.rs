@@ -72,7 +72,7 @@ pub(crate) async fn run_dry(args: &SourcesArgs, output: &Output) -> Result<Verdi
         environment: std::env::vars_os().collect(),
         ..ConfigInputs::default()
     };
-    let config = Config::load(&config_inputs)
+    let (config, _) = Config::load_offline(&config_inputs)
         .map_err(|invalid| CliError::Failed(invalid.to_string().trim_end().to_owned()))?;
     let client =
         run::client(&config, false).map_err(|error| CliError::Failed(error.to_string()))?;

@@ -34,7 +34,7 @@ fn all_sections_accept_the_same_durations_and_sizes() {
         (config.node.memory_limit, config.node.disk_reserve),
         (Some(2 << 30), Some(1 << 30))
     );
-    assert_eq!(config.history.retention.to_string(), "365d");
+    assert_eq!(config.shared.settings.history.retention.to_string(), "365d");
     assert_eq!(config.sinks[0].document["rotate_bytes"], 16 << 20);
     assert_eq!(config.resources[0].check.to_json()["push"]["ttl"], "14d");
 }

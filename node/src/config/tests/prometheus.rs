@@ -38,7 +38,7 @@ scrape_configs:
     for text in [text, "", "# nothing\n"] {
         let config = with(text).load();
         assert_eq!(config.warnings, []);
-        assert!(config.history.alerting.alertmanagers.is_empty());
+        assert!(config.shared.settings.history.alerting.alertmanagers.is_empty());
     }
 }
 

@@ -41,10 +41,10 @@ impl Prober for Sources {
         check: Declaration,
         check_context: CheckContext<'_>,
     ) -> Result<Arc<dyn Probe>, String> {
+        let credentials = check.credentials(&self.0, check_context.origin);
         let settings = check.common.settings("google", &check_context.spec.name)?;
         let http = Http::new(settings.request_timeout())?;
         let clock = http.clock.clone();
-        let credentials = check.credentials(&self.0, check_context.origin);
         let session = Session::new(http, endpoint("GOOGLE_ENDPOINT_URL")?, credentials);
         let google = Google {
             session,

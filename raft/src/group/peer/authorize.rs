@@ -5,7 +5,7 @@
 
 use model::{NodeId, Owner};
 
-use crate::command::{BOOTSTRAP_NODE, Command, NodeDescription};
+use crate::command::{Command, NodeDescription};
 
 /// Maximum length of each field of a node's description, in bytes.
 const MAX_FIELD_BYTES: usize = 300;
@@ -15,14 +15,6 @@ pub(super) fn check(from: NodeId, command: &Command) -> Result<(), String> {
     match command {
         Command::Register(registration) => check_owner(&registration.owner),
         Command::Remove(removal) => check_owner(&removal.owner),
-        // A configuration file may refer to local files on the nodes, so only the bootstrap node's file counts.
-        Command::SetConfig(_) | Command::StageConfig { .. } | Command::AdoptConfig { .. }
-            if from != BOOTSTRAP_NODE =>
-        {
-            Err(format!(
-                "only node {BOOTSTRAP_NODE} may load a configuration file, not node {from}"
-            ))
-        }
         Command::DescribeNode { node, .. } | Command::RegisterNodeKey { node, .. }
             if *node != from =>
         {
@@ -63,7 +55,10 @@ fn check_description(facts: &NodeDescription) -> Result<(), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{command::Registration, fixture};
+    use crate::{
+        command::{BOOTSTRAP_NODE, Registration},
+        fixture,
+    };
 
     const OTHER: NodeId = NodeId(2);
 
@@ -76,9 +71,6 @@ mod tests {
     fn semantics_28_a_node_declares_as_a_client_and_never_as_the_configuration() {
         assert_eq!(check(OTHER, &declares(Owner::Api)), Ok(()));
         assert!(check(OTHER, &declares(Owner::Config)).is_err());
-        let staged = Command::StageConfig { version: 9, part: 0, specs: Vec::new() };
-        assert!(check(OTHER, &staged).is_err(), "only the bootstrap node may stage a file");
-        assert_eq!(check(BOOTSTRAP_NODE, &staged), Ok(()));
     }
 
     #[test]

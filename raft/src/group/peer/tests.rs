@@ -179,7 +179,6 @@ fn unknown_versions_and_leader_only_commands_are_rejected() {
             (Command::RaiseRules(u32::MAX), "only the leader"),
             (Command::TermStarted, "only the leader"),
         ] {
-            // Sent as the bootstrap node, the only one that may load a configuration file.
             let request = Request::Propose(command.into());
             let response = send_from(&cluster, (LEADER, FOLLOWER), &request).await;
             assert!(

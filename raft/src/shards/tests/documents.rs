@@ -176,16 +176,19 @@ async fn semantics_19_a_partly_applied_configuration_is_detected_and_completed()
     // The node that got the request commits to `meta` and then stops.
     let meta = shards.groups().meta();
     meta.propose(Command::ApplyConfig(Box::new(step)).into()).await.unwrap();
-    assert!(shards.has_unfinished_config() && shards.uses_applied_config());
-    let finished = shards.apply_config(new, ConfigApplyParams { by: "ann", replaces: 1 }).await;
+    assert!(shards.has_unfinished_config());
+    let finished =
+        shards.apply_config(new, ConfigApplyParams { by: Some("ann"), replaces: 1 }).await;
     let finished = finished.unwrap().unwrap();
     assert_eq!((finished.version, finished.changed), (1, false));
-    assert!(!shards.has_unfinished_config() && shards.uses_applied_config());
+    assert!(!shards.has_unfinished_config());
     assert_eq!(declared(&shards), ["a", "b", "c", "d"]);
     // A request based on an outdated version changes nothing.
     let late = NewConfig { digest: "d2", resources: &specs[..1], ..new };
-    let late =
-        shards.apply_config(late, ConfigApplyParams { by: "bob", replaces: 0 }).await.unwrap();
+    let late = shards
+        .apply_config(late, ConfigApplyParams { by: Some("bob"), replaces: 0 })
+        .await
+        .unwrap();
     assert_eq!((late, declared(&shards).len()), (Err(1), 4));
     let retained = shards.config_history().await.unwrap();
     assert_eq!((retained.len(), retained[0].applied_by.as_deref()), (1, Some("ann")));

@@ -65,7 +65,7 @@ fn a_peer_sends_only_to_a_destination_in_its_own_settings() {
     let settings = |name: &str, path: &str| {
         let webhooks = json!([{"url": format!("http://127.0.0.1/{path}")}]);
         let section = json!({"receivers": [{"name": name, "webhook_configs": webhooks}]});
-        Arc::new(Settings::decode_applied(&section).unwrap())
+        Arc::new(Settings::of_section(&section))
     };
     let own = settings("ops", "s3cret");
     let channel = &own.dispatch.receivers["ops"][0];

@@ -1,20 +1,27 @@
 //! Routes and receivers in Alertmanager's format, in their own file or in the section `alerts`.
 
-use std::{collections::BTreeMap, path::Path, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+    sync::Arc,
+};
 
-use alerts::{EscalationConfig, Routing, template::Library};
-use history::files;
+use alerts::{EscalationConfig, Matchers, Routing, template::Library};
+use history::FileFinder;
 use model::{
     Millis,
-    decode::{Fields, word},
+    decode::{Fields, texts, word},
     kind::Table,
 };
-use receivers::Integration;
+use receivers::{Integration, ReceiverDecoder};
 use serde_json::{Value, json};
 
-use super::{ALERTMANAGER_KEYS, Settings, SettingsContext, declared::INLINE_KEYS, no_match};
+use super::{
+    ALERTMANAGER_KEYS, OtherReceivers, Settings, SettingsContext, declared::INLINE_KEYS, no_match,
+};
 
 const FILE: &str = "alertmanager_config_file";
+const MAX_REGULAR_EXPRESSIONS: usize = 32;
 
 /// Contents of a configuration file in Alertmanager's format.
 #[derive(Debug, Default)]
@@ -23,102 +30,183 @@ pub struct Alertmanager {
     pub routing: Routing,
     /// The integrations of each receiver.
     pub receivers: BTreeMap<String, Vec<Arc<Integration>>>,
+    /// The receivers that have their own route, each with its matchers as written and parsed.
+    matchers: BTreeMap<String, (Vec<String>, Matchers)>,
+    /// The receivers that routes and schedules may name although they are not declared.
+    absent: BTreeSet<String>,
     resolve_timeout: Option<Millis>,
     redacted_config: Option<String>,
+}
+
+struct Reader<'a> {
+    find_files: FileFinder<'a>,
+    read_template: &'a dyn Fn(&Path) -> Result<String, String>,
+    others: &'a OtherReceivers,
+    /// The section `alerts` and the directory of its file, unless a file is read by itself.
+    section: Option<(&'a Table<'a>, &'a Path)>,
 }
 
 impl Alertmanager {
     /// Decodes a file. Relative paths are resolved against its directory.
     pub fn decode(root: &mut Fields<'_>, file: &Path) -> Self {
-        Self::of_file(root, file, &[])
+        let reader = Reader {
+            find_files: &history::files,
+            read_template: &receivers::read,
+            others: &OtherReceivers::default(),
+            section: None,
+        };
+        reader.file(root, file)
     }
 
-    fn of_file(root: &mut Fields<'_>, file: &Path, schedules: &[String]) -> Self {
-        let base = file.parent().unwrap_or(Path::new(""));
-        let root = Table::of(root, &ALERTMANAGER_KEYS);
-        // As in Alertmanager: a truncated file must not silently change who is notified.
-        root.require("route");
-        Self::of_table(&root, base, &templates(&root, base), schedules)
-    }
-
-    /// Decodes the keys in the section `alerts`, or the file that it names.
+    /// Decodes the keys in the section `alerts`, and the file that it names.
     pub(super) fn of_section(table: &Table<'_>, context: &SettingsContext<'_>) -> Self {
-        let schedules = schedule_names(table);
+        let base = (context.resolve_path)(&table.at("receivers"), "");
+        let reader = Reader {
+            find_files: context.find_files,
+            read_template: context.read_template,
+            others: context.receivers,
+            section: Some((table, &base)),
+        };
         let Some(written) = table.get::<String>(FILE) else {
-            let base = (context.resolve_path)(&table.at("receivers"), "");
-            return Self::of_table(table, &base, &templates(table, &base), &schedules);
+            return reader.table(table, &base, None);
         };
         let inline = INLINE_KEYS.iter().map(|key| key.name).chain(["templates"]);
-        for key in inline.filter(|key| table.raw(key).is_some()) {
+        for key in inline.filter(|key| *key != "receivers" && table.raw(key).is_some()) {
             table.problem(key, format!("cannot be combined with `{FILE}`; move it into that file"));
         }
-        let (file, mut found) =
-            ((context.resolve_path)(&table.at(FILE), &written), Self::default());
-        for problem in
-            (context.document)(&file, &mut |root| found = Self::of_file(root, &file, &schedules))
-        {
+        let file = (context.resolve_path)(&table.at(FILE), &written);
+        let mut found = Self::default();
+        for problem in (context.document)(&file, &mut |root| found = reader.file(root, &file)) {
             table.problem(FILE, problem);
         }
         found
     }
 
-    pub(super) fn of_table(
+    fn add_receivers(
+        &mut self,
         root: &Table<'_>,
-        base: &Path,
-        library: &Library,
-        schedules: &[String],
-    ) -> Self {
-        let mut context = receivers::ReceiverDecoder::new(base, library);
-        let global = root.section("global");
-        context.globals(&global);
-        let mut receivers = BTreeMap::new();
+        decoder: &ReceiverDecoder<'_>,
+        from_api: &BTreeSet<String>,
+    ) {
+        let library = Library::default();
+        let isolated = ReceiverDecoder::new(Path::new(""), &library);
         root.each("receivers", |table| {
             let name: String = table.value("name");
-            let integrations = context.integrations(table, &name);
-            receivers
+            let is_from_api = from_api.contains(&name);
+            let own_route =
+                table.parse("matchers", matchers).or(is_from_api.then(Default::default));
+            self.matchers.extend(own_route.map(|matchers| (name.clone(), matchers)));
+            let decoder = if is_from_api { &isolated } else { decoder };
+            let integrations = decoder.integrations(table, &name);
+            self.receivers
                 .insert(name, integrations)
                 .map(|_| table.problem("name", "another receiver has this name"))
         });
-        let targets: Vec<_> = receivers.keys().chain(schedules).map(String::as_str).collect();
-        let routing = Routing::decode(root, &targets);
+    }
+}
+
+impl Reader<'_> {
+    fn file(&self, root: &mut Fields<'_>, file: &Path) -> Alertmanager {
+        let root = Table::of(root, &ALERTMANAGER_KEYS);
+        // As in Alertmanager: a truncated file must not silently change who is notified.
+        root.require("route");
+        self.table(&root, file.parent().unwrap_or(Path::new("")), self.section)
+    }
+
+    /// `more` is a table with further receivers, and the directory of its file.
+    fn table(
+        &self,
+        root: &Table<'_>,
+        base: &Path,
+        more: Option<(&Table<'_>, &Path)>,
+    ) -> Alertmanager {
+        let library = self.templates(root, base);
+        let mut decoder = ReceiverDecoder::new(base, &library);
+        let global = root.section("global");
+        decoder.globals(&global);
+        let mut found = Alertmanager::default();
+        found.add_receivers(root, &decoder, &self.others.from_api);
+        if let Some((section, base)) = more {
+            found.add_receivers(
+                section,
+                &ReceiverDecoder::new(base, &library),
+                &self.others.from_api,
+            );
+        }
+        // Routes need these names before the schedules, which refer to receivers, can be decoded.
+        let schedules = self.schedule_names();
+        found.absent = self.absent_names(root);
+        found
+            .absent
+            .retain(|name| !schedules.contains(name) && !found.receivers.contains_key(name));
+        let targets = found.receivers.keys().chain(&schedules).chain(&found.absent);
+        let targets: Vec<_> = targets.map(String::as_str).collect();
         let mut displayed = json!({"global": {}, "receivers": targets.iter().map(|name| json!({"name": name})).collect::<Value>()});
         for key in ["route", "inhibit_rules", "mute_time_intervals", "time_intervals"] {
             displayed[key] = root.raw(key).cloned().unwrap_or_default();
         }
-        Self {
-            routing,
-            receivers,
+        Alertmanager {
+            routing: Routing::decode(root, &targets),
             resolve_timeout: global.get("resolve_timeout"),
             redacted_config: root.raw("route").map(|_| format!("{displayed:#}")),
+            ..found
         }
     }
-}
 
-/// Routes need these names before the schedules, which refer to receivers, can be decoded.
-pub(super) fn schedule_names(section: &Table<'_>) -> Vec<String> {
-    let all = section.raw("schedules").and_then(Value::as_array).into_iter().flatten();
-    all.filter_map(|schedule| word(&schedule["name"]).ok()).collect()
-}
+    fn schedule_names(&self) -> Vec<String> {
+        let all = self.section.and_then(|(section, _)| section.raw("schedules")?.as_array());
+        all.into_iter().flatten().filter_map(|schedule| word(&schedule["name"]).ok()).collect()
+    }
 
-fn templates(root: &Table<'_>, base: &Path) -> Library {
-    let mut library = Library::default();
-    for pattern in root.value::<Vec<String>>("templates") {
-        let pattern = base.join(pattern);
-        let added = files(&pattern).and_then(|found| {
-            if found.is_empty() {
-                root.warn("templates", no_match(&pattern, "templates"));
+    fn absent_names(&self, root: &Table<'_>) -> BTreeSet<String> {
+        let mut names: BTreeSet<String> = self.others.absent.iter().cloned().collect();
+        if let Some((section, _)) = self.section.filter(|_| self.others.accepts_any) {
+            let lists = ["schedules", "escalations", "fallbacks"].map(|key| section.raw(key));
+            for value in lists.into_iter().chain([root.raw("route")]).flatten() {
+                collect_words(value, &mut names);
             }
-            found.iter().try_for_each(|file| {
-                library
-                    .add(&receivers::read(file)?)
-                    .map_err(|reason| format!("{}: {reason}", file.display()))
-            })
-        });
-        if let Err(reason) = added {
-            root.problem("templates", reason);
         }
+        names
     }
-    library
+
+    fn templates(&self, root: &Table<'_>, base: &Path) -> Library {
+        let mut library = Library::default();
+        for pattern in root.value::<Vec<String>>("templates") {
+            let pattern = base.join(pattern);
+            let added = (self.find_files)(&pattern).and_then(|found| {
+                if found.is_empty() {
+                    root.warn("templates", no_match(&pattern, "templates"));
+                }
+                found.iter().try_for_each(|file| {
+                    library
+                        .add(&(self.read_template)(file)?)
+                        .map_err(|reason| format!("{}: {reason}", file.display()))
+                })
+            });
+            if let Err(reason) = added {
+                root.problem("templates", reason);
+            }
+        }
+        library
+    }
+}
+
+fn collect_words(value: &Value, found: &mut BTreeSet<String>) {
+    match value {
+        Value::Array(items) => items.iter().for_each(|item| collect_words(item, found)),
+        Value::Object(map) => map.values().for_each(|item| collect_words(item, found)),
+        scalar => found.extend(word(scalar)),
+    }
+}
+
+fn matchers(list: &Value) -> Result<(Vec<String>, Matchers), String> {
+    let written = texts(list)?;
+    // Counted before parsing, because regular expressions are expensive to compile.
+    if written.concat().matches('~').count() > MAX_REGULAR_EXPRESSIONS {
+        return Err(format!("expected at most {MAX_REGULAR_EXPRESSIONS} regular expressions"));
+    }
+    let all: Vec<Matchers> = written.iter().map(|one| one.parse()).collect::<Result<_, _>>()?;
+    Ok((written, Matchers(all.into_iter().flat_map(|one| one.0).collect())))
 }
 
 impl Settings {
@@ -132,20 +220,36 @@ impl Settings {
             }),
             ..Self::default()
         };
-        let names: Vec<_> = found.receivers.keys().map(String::as_str).collect();
+        let names: Vec<_> =
+            found.receivers.keys().chain(&found.absent).map(String::as_str).collect();
         settings.dispatch.escalation = EscalationConfig::decode(section, &names);
         settings.dispatch.routing = found.routing;
         for (name, integrations) in found.receivers {
             settings.add_receiver(name, integrations);
         }
-        if !settings.dispatch.routing.has_tree() {
-            settings.dispatch.add_default_routes();
-        }
+        settings.add_own_routes(found.matchers);
         settings
     }
 
-    pub(super) fn add_receiver(&mut self, name: String, all: Vec<Arc<Integration>>) {
+    fn add_receiver(&mut self, name: String, all: Vec<Arc<Integration>>) {
         self.dispatch.receivers.insert(name, all.iter().map(|one| one.channel.clone()).collect());
         self.integrations.extend(all.into_iter().map(|one| (one.channel.name.clone(), one)));
+    }
+
+    fn add_own_routes(&mut self, all: BTreeMap<String, (Vec<String>, Matchers)>) {
+        for (name, (written, matchers)) in all {
+            if !written.is_empty() {
+                self.dispatch.routing.add_default(&name, matchers);
+            }
+            self.matchers.insert(name, written);
+        }
+        if !self.dispatch.routing.has_tree() {
+            self.dispatch.add_default_routes();
+        }
+        let routed = self.dispatch.routed();
+        let unrouted = self.matchers.keys().filter(|name| !routed.contains(name.as_str()));
+        for name in unrouted.collect::<Vec<_>>() {
+            self.dispatch.routing.add_default(name, Matchers::default());
+        }
     }
 }

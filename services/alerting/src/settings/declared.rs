@@ -7,32 +7,33 @@ use model::{
     Millis,
     kind::{Key, PATH, SCALAR, SCALARS, ValueType},
 };
-use receivers::{GLOBAL, HTTP_CONFIG, RECEIVER, URL};
+use receivers::{GLOBAL, HTTP_CONFIG, RECEIVER, URL, secret};
 
 const HOUR: Millis = Millis::from_secs(3_600);
 
 /// The keys of the section `alerts`.
-pub static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| [&APPLIED_KEYS[..], NODE_KEYS].concat());
-
-/// The keys that `config apply` accepts.
-pub(crate) static APPLIED_KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
-    let own =
+pub static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
+    let escalation =
         [EscalationConfig::FALLBACKS, EscalationConfig::ESCALATIONS, EscalationConfig::SCHEDULES];
-    [&INLINE_KEYS[..], &own].concat()
+    [&INLINE_KEYS[..], &escalation, OWN_KEYS].concat()
 });
 
-/// The keys that only a node's own file can have.
-pub(crate) const NODE_KEYS: &[Key] = &[
+const OWN_KEYS: &[Key] = &[
     TEMPLATES,
     Key::new(
         "alertmanager_config_file",
         PATH,
-        "File with routes and receivers in Alertmanager's format, instead of `route` and `receivers`; see `bellwether explain alertmanager`.",
+        "File with routes and receivers in Alertmanager's format, instead of `route`; see `bellwether explain alertmanager`.",
     ),
     Key::new(
         "rule_files",
         ValueType::List(1_000, &SCALAR),
         "Prometheus rule files. Wildcards are allowed.",
+    ),
+    Key::new(
+        "rule_groups",
+        ValueType::Any,
+        "A list of rule groups, as under `groups` in a Prometheus rule file.",
     ),
     Key::new(
         "evaluation_interval",
@@ -42,7 +43,10 @@ pub(crate) const NODE_KEYS: &[Key] = &[
     .defaults_to("1m"),
     Key::new(
         "alertmanagers",
-        ValueType::List(20, &ValueType::Shorthand(&[PEER_URL, PEER_URL_FILE, HTTP_CONFIG])),
+        ValueType::List(
+            20,
+            &ValueType::Shorthand(&[PEER_URL, PEER_URL_FILE, PEER_URL_SECRET, HTTP_CONFIG]),
+        ),
         "External Alertmanagers that receive all alerts.",
     ),
     Key::new(
@@ -79,10 +83,12 @@ pub(crate) const NODE_KEYS: &[Key] = &[
 
 const PEER_URL: Key = Key::new("url", URL, "URL of the server. This or `url_file` is required.");
 const PEER_URL_FILE: Key = Key::new("url_file", PATH, "File that contains the URL.");
+const PEER_URL_SECRET: Key = secret("url_secret");
 
 const HEARTBEAT: &[Key] = &[
     PEER_URL,
     PEER_URL_FILE,
+    PEER_URL_SECRET,
     Key::new("interval", ValueType::Duration(Millis(1_000), HOUR), "Time between heartbeats.")
         .defaults_to("1m"),
     HTTP_CONFIG,
@@ -91,7 +97,7 @@ const HEARTBEAT: &[Key] = &[
 const TEMPLATES: Key =
     Key::new("templates", SCALARS, "Files with notification templates. Wildcards are allowed.");
 
-/// Alertmanager's keys that mean the same in its file, in the section `alerts` and in `config apply`.
+/// Alertmanager's keys that mean the same in its file and in the section `alerts`.
 pub(crate) static INLINE_KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
     static ITEM: LazyLock<ValueType> = LazyLock::new(|| ValueType::Object(&RECEIVER));
     let own = [

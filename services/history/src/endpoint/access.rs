@@ -5,7 +5,7 @@
 //! - credentials and configured headers do not follow a redirect to another origin.
 
 use std::{
-    collections::HashMap,
+    collections::{BTreeMap, HashMap},
     fmt,
     path::{Path, PathBuf},
     sync::Arc,
@@ -18,7 +18,11 @@ use client::{
     timings::Timings,
     tls::TlsOptions,
 };
-use model::{redact::REDACTED, spec::Origin};
+use model::{
+    origins::{AllowedOrigin, RequestRouting},
+    redact::REDACTED,
+    spec::Origin,
+};
 use parking_lot::Mutex;
 use reqwest::{
     Client, Method, RequestBuilder, Response, StatusCode,
@@ -67,6 +71,8 @@ pub(crate) struct HttpAccess {
     pub(crate) http1_only: bool,
     /// The client whose address policy applies, as it does to checks from the API.
     pub(crate) policy: Option<Arc<client::Client>>,
+    /// The origins of each secret in these settings. A request must go to one of each.
+    pub(crate) secrets: BTreeMap<String, Vec<AllowedOrigin>>,
     pub(crate) clients: Arc<Mutex<Option<Clients>>>,
 }
 
@@ -144,6 +150,32 @@ impl HttpAccess {
         Ok(Some(peer.ip().to_string()))
     }
 
+    fn check_origins(&self, url: &Url) -> Result<(), String> {
+        if self.secrets.is_empty() {
+            return Ok(());
+        }
+        let hosts = self.headers.iter().filter_map(|(name, value)| match value {
+            Secret::Inline(host) if name == HOST => Some(host.clone()),
+            _ => None,
+        });
+        let names = hosts.chain(self.tls.server_name.clone()).collect();
+        let proxy = match &self.proxy {
+            Some(Proxy::Url { url, .. }) => Some(url.clone()),
+            _ => None,
+        };
+        let routing = RequestRouting::new(names, proxy, !self.tls.insecure_skip_verify);
+        for to in routing.destinations(url) {
+            for (name, origins) in &self.secrets {
+                if !origins.iter().any(|origin| origin.allows(&to)) {
+                    return Err(format!(
+                        "the `origins` of the secret `{name}` do not include {to}"
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+
     /// Uses the token and the CA in a pod's service account directory, unless others are configured.
     pub(crate) fn default_to_service_account(&mut self, directory: &Path) {
         let file = |name: &str| Secret::File(directory.join(name));
@@ -206,6 +238,7 @@ impl HttpAccess {
         method: Method,
         url: Url,
     ) -> Result<RequestBuilder, String> {
+        self.check_origins(&url)?;
         let address =
             Box::pin(self.permitted_address(&url)).await.map_err(ProbeError::into_detail)?;
         // reqwest takes the name for SNI from the URL, so the real host moves to the resolver and the `Host` header.

@@ -26,6 +26,7 @@ macro_rules! with_http_keys {
             http_keys::AUTHORIZATION,
             http_keys::BEARER_TOKEN,
             http_keys::BEARER_TOKEN_FILE,
+            http_keys::BEARER_TOKEN_SECRET,
             http_keys::OAUTH2,
             http_keys::TLS_CONFIG,
             http_keys::HEADERS,
@@ -49,14 +50,21 @@ pub(super) const HTTP_URL: ValueType = ValueType::Custom(&CustomType {
 const TLS_VERSION: ValueType =
     ValueType::OneOf("TLS version", &["TLS10", "TLS11", "TLS12", "TLS13"]);
 
+/// Declares `NAME_secret`. The configuration replaces it with `NAME` or `NAME_file` before this crate decodes it.
+const fn named(name: &'static str) -> Key {
+    Key::new(name, SCALAR, "Like the preceding key, with the name of a secret.")
+}
+
 pub(super) const URL: Key = Key::new("url", HTTP_URL, "URL of the server.").required();
 pub(super) const BASIC_AUTH: Key = Key::new(
     "basic_auth",
     ValueType::Object(&[
         Key::new("username", SCALAR, "User name."),
         Key::new("username_file", PATH, "File that contains the user name."),
+        named("username_secret"),
         Key::new("password", SCALAR, "Password."),
         Key::new("password_file", PATH, "File that contains the password."),
+        named("password_secret"),
     ]),
     "HTTP basic authentication.",
 );
@@ -70,6 +78,7 @@ pub(super) const AUTHORIZATION: Key = Key::new(
             PATH,
             "File that contains the token. It is read for each request.",
         ),
+        named("credentials_secret"),
     ]),
     "Token authentication.",
 );
@@ -77,12 +86,14 @@ pub(super) const BEARER_TOKEN: Key =
     Key::new("bearer_token", SCALAR, "Short for `authorization.credentials`.");
 pub(super) const BEARER_TOKEN_FILE: Key =
     Key::new("bearer_token_file", PATH, "Short for `authorization.credentials_file`.");
+pub(super) const BEARER_TOKEN_SECRET: Key = named("bearer_token_secret");
 pub(super) const OAUTH2: Key = Key::new(
     "oauth2",
     ValueType::Object(&[
         Key::new("client_id", SCALAR, "Client id.").required(),
         Key::new("client_secret", SCALAR, "Client secret."),
         Key::new("client_secret_file", PATH, "File that contains the client secret."),
+        named("client_secret_secret"),
         Key::new("token_url", HTTP_URL, "URL of the token endpoint.").required(),
         Key::new("scopes", SCALARS, "Scopes to request."),
         Key::new("endpoint_params", LABELS, "Additional parameters of the token request."),
@@ -102,10 +113,13 @@ pub(super) const TLS_CONFIG: Key = Key::new(
             PATH,
             "CA certificates (PEM) used to verify the server instead of the system's.",
         ),
+        named("ca_secret"),
         Key::new("ca", SCALAR, "Like `ca_file`, as text."),
         Key::new("cert_file", PATH, "Client certificate (PEM)."),
+        named("cert_secret"),
         Key::new("cert", SCALAR, "Like `cert_file`, as text."),
         Key::new("key_file", PATH, "Private key (PEM) of the client certificate."),
+        named("key_secret"),
         Key::new("key", SCALAR, "Like `key_file`, as text."),
         Key::new("server_name", SCALAR, "Name in the server's certificate. Defaults to the host."),
         Key::new("insecure_skip_verify", ValueType::Bool, "Accept any server certificate.")
@@ -176,6 +190,10 @@ fn secret(table: &Table<'_>, key: &str, context: &SettingsContext<'_>) -> Option
     let (inline, file) = (text(table, key), file(table, &format!("{key}_file"), context));
     if inline.is_some() && file.is_some() {
         table.problem(key, format!("set either `{key}` or `{key}_file`"));
+    }
+    let named = format!("{key}_secret");
+    if table.raw(&named).is_some() {
+        table.problem(&named, format!("secrets cannot be named here; use `{key}_file`"));
     }
     file.map(Secret::File).or(inline.map(Secret::Inline))
 }

@@ -72,6 +72,7 @@ impl MonitorJob {
             resolve_path: &|_, written| written.into(),
             parse_yaml: |_| Err("a monitor cannot read targets from files".to_owned()),
             read_file: &|_, _| Vec::new(),
+            find_files: &|_| Ok(Vec::new()),
             ec2: |_| Err("a monitor cannot discover EC2 instances".to_owned()),
             is_prometheus_file: true,
         };

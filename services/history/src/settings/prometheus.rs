@@ -123,6 +123,17 @@ pub fn files(pattern: &Path) -> Result<Vec<PathBuf>, String> {
     found.map(|file| file.map_err(|reason| reason.to_string())).collect()
 }
 
+/// Like [`files`], without directories and missing files. An inaccessible file stays, so that reading it fails.
+///
+/// # Errors
+///
+/// As for [`files`].
+pub fn existing_files(pattern: &Path) -> Result<Vec<PathBuf>, String> {
+    let mut found = files(pattern)?;
+    found.retain(|file| file.try_exists().unwrap_or(true) && !file.is_dir());
+    Ok(found)
+}
+
 struct Loader<'a> {
     /// The `history` section, at whose key all errors are reported.
     history: &'a Table<'a>,
@@ -261,9 +272,7 @@ fn matches(
 ) -> Vec<PathBuf> {
     let found = root.list(key, |at, written| {
         let pattern = (context.resolve_path)(at, &word(written)?);
-        let mut found = files(&pattern)?;
-        // A file that exists but is inaccessible stays, so that reading it fails.
-        found.retain(|file| file.try_exists().unwrap_or(true) && !file.is_dir());
+        let found = (context.find_files)(&pattern)?;
         if found.is_empty() {
             problems.warn(at, format!("{} matches no file; fix or remove it", pattern.display()));
         }

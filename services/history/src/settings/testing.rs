@@ -30,6 +30,7 @@ fn context() -> SettingsContext<'static> {
         resolve_path: &|_, written| written.into(),
         parse_yaml: |bytes| serde_json::from_slice(bytes).map_err(|error| error.to_string()),
         read_file: &|_, _| Vec::new(),
+        find_files: &super::existing_files,
         ec2: |_| Err("EC2 is not available".to_owned()),
         is_prometheus_file: true,
     }

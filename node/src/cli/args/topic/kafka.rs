@@ -57,7 +57,7 @@ fn tls(args: &TopicArgs) -> Option<Tls> {
     // `--ca-file` is also a common option, whose variable is meant for the node.
     let has_own_ca = ca_file.is_some() && ca_file != env::var("BELLWETHER_CA_FILE").ok();
     let is_used = args.kafka.tls || has_own_ca || cert_file.is_some();
-    is_used.then_some(Tls { enabled: None, ca_file, cert_file, key_file })
+    is_used.then_some(Tls { ca_file, cert_file, key_file, ..Tls::default() })
 }
 
 fn sasl(args: &KafkaArgs) -> Option<Sasl> {

@@ -47,6 +47,10 @@ pub(crate) fn normalize_recipients(written: &[String]) -> Result<Vec<String>, St
 fn encryptor(recipients: &[String]) -> Result<Encryptor, String> {
     let mut parsed: Vec<Box<dyn Recipient>> = Vec::new();
     for text in recipients {
+        #[expect(
+            deprecated,
+            reason = "`age-keygen` makes these keys by default, so users have them"
+        )]
         if let Ok(classic) = text.parse::<x25519::Recipient>() {
             parsed.push(Box::new(classic));
         } else if let Ok(post_quantum) = text.parse::<pq::Recipient>() {

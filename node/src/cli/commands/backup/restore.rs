@@ -37,7 +37,8 @@ pub(super) async fn run(
     output: &Output,
 ) -> Result<Verdict, CliError> {
     let failed = CliError::Failed;
-    let config = Config::load(config_inputs).map_err(|invalid| failed(invalid.to_string()))?;
+    let (config, _) =
+        Config::load_offline(config_inputs).map_err(|invalid| failed(invalid.to_string()))?;
     let store = store::open(location)?;
     let (dir, mut manifest) = pick::newest(store.as_ref()).await?;
     manifest.samples.take_if(|_| !with_samples);
@@ -83,7 +84,7 @@ async fn restore(
     let oldest = samples::restore(store, (dir, manifest), identities, directory).await?;
     let restored = backup_restorer.finish().map_err(failed)?;
     if let Some(oldest) = oldest {
-        note_expiry(oldest, config.history.retention);
+        note_expiry(oldest, config.shared.settings.history.retention);
     }
     Ok(restored)
 }

@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anstyle::{AnsiColor, Style};
 use cli::{output::Output, text::printable};
+use config::canonical::is_unset;
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::config::{declared_id, declared_source_id, is_unset};
+use crate::config::{declared_id, declared_source_id};
 
 /// One key or resource that differs.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -40,40 +41,6 @@ pub(super) fn compare(node: &Value, file: &Value) -> Vec<Difference> {
         }
     }
     found
-}
-
-/// Returns `file` with what [`compare`] ignores taken from `node`: the order of resources, and unset keys.
-pub(super) fn align(file: &Value, node: &Value) -> Value {
-    let mut file = file.clone();
-    for list in ["resources", "sources"] {
-        let id = if list == "sources" { declared_source_id } else { declared_id };
-        let order: BTreeMap<_, usize> =
-            node[list].as_array().into_iter().flatten().map(id).zip(0..).collect();
-        if let Some(Value::Array(items)) = file.get_mut(list) {
-            items.sort_by_cached_key(|item| order.get(&id(item)));
-        }
-    }
-    align_unset(&mut file, node);
-    file
-}
-
-fn align_unset(file: &mut Value, node: &Value) {
-    match (file, node) {
-        (Value::Array(ours), Value::Array(theirs)) => {
-            ours.iter_mut().zip(theirs).for_each(|(file, node)| align_unset(file, node));
-        }
-        (Value::Object(ours), Value::Object(theirs)) => {
-            ours.retain(|key, value| !is_unset(key, value));
-            for (key, node) in theirs {
-                if let Some(file) = ours.get_mut(key) {
-                    align_unset(file, node);
-                } else if is_unset(key, node) {
-                    ours.insert(key.clone(), node.clone());
-                }
-            }
-        }
-        _ => {}
-    }
 }
 
 impl Difference {
@@ -121,7 +88,29 @@ fn values(
         }
         return;
     }
+    if let Some((before, after)) = node.and_then(by_name).zip(file.and_then(by_name)) {
+        let count = found.len();
+        for name in before.keys().chain(after.keys()).collect::<BTreeSet<_>>() {
+            let [node, file] = [&before, &after].map(|items| items.get(name).copied());
+            values(&format!("{path}[{name}]"), node, file, ".", found);
+        }
+        // Otherwise only their order differs.
+        if found.len() > count {
+            return;
+        }
+    }
     found.push(Difference { path: path.to_owned(), node: node.cloned(), file: file.cloned() });
+}
+
+/// Returns the items of a list by their names, if each has its own.
+fn by_name(list: &Value) -> Option<BTreeMap<&str, &Value>> {
+    let items = list.as_array()?;
+    let named = items.iter().filter_map(|item| {
+        let name =
+            ["name", "job_name", "alert", "record"].iter().find_map(|key| item[key].as_str())?;
+        Some((name, item))
+    });
+    Some(named.collect::<BTreeMap<_, _>>()).filter(|named| named.len() == items.len())
 }
 
 fn without_resources(document: &Value) -> Value {

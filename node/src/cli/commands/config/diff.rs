@@ -1,6 +1,6 @@
 //! `bellwether config diff`: compares files with the active configuration.
 
-use std::{collections::BTreeSet, path::PathBuf};
+use std::path::PathBuf;
 
 use api_types::config::ConfigView;
 use cli::{
@@ -9,17 +9,26 @@ use cli::{
     error::{CliError, Verdict},
     output::{Output, note},
     rows::decode,
+    text::printable,
 };
-use model::redact::{REDACTED, redact_configuration};
+use config::canonical::canonicalize;
+use configuration::{LOCAL_SECTIONS, applied_for_display, validate_applied};
+use model::redact::REDACTED;
 use serde_json::{Value, json};
 
-use super::compare::{align, compare};
+use super::compare::compare;
 use crate::{
-    config::{
-        Config, ConfigInputs, Draft, IncludedDigest, InvalidConfig, as_environment, cluster_wide,
-    },
+    config::{BUILD, Config, ConfigInputs, Draft, InvalidConfig, as_environment},
     kinds::KINDS,
 };
+
+/// One side of the comparison.
+struct Side {
+    /// The document as the API shows it.
+    document: Value,
+    /// Digests that also cover the hidden values; none from a node of version 0.3.0.
+    digests: Vec<String>,
+}
 
 /// Exits 1 if they differ, or 4 with `exit_code`.
 pub(crate) async fn run(
@@ -28,39 +37,41 @@ pub(crate) async fn run(
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    let mut active: ConfigView = decode(&client.get(&PATH, &[], &Query::new()).await?.body)?;
-    let is_applied = has_no_stored_config(&active) || active.applied_by.is_some();
-    if files.is_empty() && !is_applied && !active.file.is_empty() {
-        files.push(PathBuf::from(&active.file));
+    let active: ConfigView = decode(&client.get(&PATH, &[], &Query::new()).await?.body)?;
+    let node_file = active.layers.as_ref().map_or(&active.file, |layers| &layers.node_file);
+    if files.is_empty() && !is_applied(&active) && !node_file.is_empty() {
+        files.push(PathBuf::from(node_file));
     }
     let name = files.iter().map(|file| file.display().to_string()).collect::<Vec<_>>().join(", ");
     let fail = |reason: &str| CliError::Failed(reason.trim_end().to_owned());
-    let local = match &files[..] {
+    let sides = match &files[..] {
         [] => return Err(fail("specify a file to compare with the active configuration")),
-        _ if is_applied => Local::draft(&files),
-        [file] => Local::load(file.clone(), &active),
-        _ => return Err(fail("the node reads its own configuration file; specify only that one")),
+        [file] if is_node_file(file, &active) => node_files(file.clone(), &active),
+        _ => applied_files(&files, &active),
     };
-    let local = local.map_err(|reason| fail(&format!("{name} is not valid:\n{reason}")))?;
-    let mut redacted = local.document.clone();
-    redact_configuration(&mut redacted, KINDS);
-    redact_configuration(&mut active.document, KINDS);
-    let differences = compare(&active.document, &redacted);
-    // The node shows neither redacted values nor included files, but its digest covers them.
-    let hidden = [
-        (redacted != local.document)
-            .then(|| format!("redacted values: `secrets` and `{REDACTED}`")),
-        (!local.included.is_empty()).then(|| "the files that it names, such as rules".to_owned()),
-    ];
-    let hidden: Vec<_> = hidden.into_iter().flatten().collect();
-    let matches = differences.is_empty() && (hidden.is_empty() || local.has_digest_of(&active));
+    let [mut local, mut node] =
+        sides.map_err(|reason| fail(&format!("{name} is not valid:\n{reason}")))?;
+    canonicalize(&mut local.document);
+    canonicalize(&mut node.document);
+    let differences = compare(&node.document, &local.document);
+    let has_hidden_values =
+        !node.digests.is_empty() || local.document.to_string().contains(REDACTED);
+    let is_equal = differences.is_empty() && (local.digests == node.digests || !has_hidden_values);
+    let matches = is_equal && active.conflicts.is_empty();
     if matches {
         note(&format!("{name} matches the active configuration"));
-    } else if differences.is_empty() {
-        let hidden = hidden.join(", or in ");
-        note(&format!("{name} may differ from the active configuration in {hidden}"));
+    } else if differences.is_empty() && !is_equal {
+        note(&format!(
+            "{name} may differ from the active configuration in redacted values: `secrets` and `{REDACTED}`"
+        ));
     }
-    let value = json!({"file": name, "version": active.version, "matches": matches, "differences": differences});
+    for conflict in &active.conflicts {
+        note(&printable(&format!("the configuration {conflict}")));
+    }
+    let value = json!({
+        "file": name, "version": active.version, "matches": matches, "differences": differences,
+        "conflicts": active.conflicts,
+    });
     let names = |_: &Value| differences.iter().map(|difference| difference.path.clone()).collect();
     output.show(&value, names, |output| {
         differences.iter().map(|difference| difference.line(output)).collect()
@@ -69,49 +80,71 @@ pub(crate) async fn run(
     Ok(if matches { Verdict::Good } else { different })
 }
 
-/// Local files, in the form in which a node would store them.
-struct Local {
-    document: Value,
-    digest: String,
-    included: IncludedDigest,
-}
-
-impl Local {
-    /// Loads and validates files as `config apply` would.
-    fn draft(files: &[PathBuf]) -> Result<Self, InvalidConfig> {
-        let draft = Draft::read(files, standard_input)?;
-        let (document, digest) = draft.expanded(KINDS);
-        // Only the nodes know the names of their secrets, so accept any.
-        let mut secrets = BTreeSet::new();
-        collect_scalars(&document, &mut secrets);
-        cluster_wide::read(draft.document(), &secrets).map_err(|found| draft.locate(found))?;
-        Ok(Self { document, digest, included: IncludedDigest::default() })
-    }
-
-    /// Loads a file with the node's environment and flag overrides, ignoring this shell's environment.
-    fn load(file: PathBuf, active: &ConfigView) -> Result<Self, InvalidConfig> {
-        let environment = as_environment(&active.overridden, &active.document);
-        let inputs = ConfigInputs { file: Some(file), environment, ..ConfigInputs::default() };
-        let Config { document, digest, included, .. } = Config::load(&inputs)?;
-        Ok(Self { document, digest, included })
-    }
-
-    /// Compares the digests. They depend on the order of resources and on empty values, so those follow the node's.
-    fn has_digest_of(&self, active: &ConfigView) -> bool {
-        let text = || Ok(align(&self.document, &active.document).to_string());
-        self.digest == active.digest
-            || Draft::read(&["-".into()], text).is_ok_and(|draft| {
-                let (_, digest) = draft.expanded(KINDS);
-                // The digest of a 0.2.0 node covers no included files.
-                digest == active.digest || self.included.extend(digest) == active.digest
-            })
+fn is_applied(active: &ConfigView) -> bool {
+    match &active.layers {
+        Some(layers) => layers.applied_digest.is_some() && !layers.has_file_resources,
+        None => has_no_stored_config(active) || active.applied_by.is_some(),
     }
 }
 
-fn collect_scalars(value: &Value, found: &mut BTreeSet<String>) {
-    match value {
-        Value::Array(items) => items.iter().for_each(|item| collect_scalars(item, found)),
-        Value::Object(map) => map.values().for_each(|item| collect_scalars(item, found)),
-        scalar => found.extend(model::decode::word(scalar)),
+/// A file without local sections can also be meant for `config apply`.
+fn is_node_file(file: &PathBuf, active: &ConfigView) -> bool {
+    let Some(layers) = &active.layers else { return !is_applied(active) };
+    let is_same =
+        std::path::absolute(file).is_ok_and(|path| path.as_os_str() == &*layers.node_file);
+    let draft = Draft::read(std::slice::from_ref(file), || Ok(String::new()));
+    let has_local_section = draft
+        .is_ok_and(|draft| LOCAL_SECTIONS.iter().any(|name| draft.document().get(name).is_some()));
+    let is_only_layer =
+        layers.applied_digest.is_none() && layers.has_file_resources && file.as_os_str() != "-";
+    is_same || has_local_section || is_only_layer
+}
+
+/// Loads a file with the node's environment and flag overrides, ignoring this shell's environment.
+fn node_files(file: PathBuf, active: &ConfigView) -> Result<[Side; 2], InvalidConfig> {
+    let layers = active.layers.as_ref();
+    let document = layers
+        .and_then(|layers| layers.files_document.as_ref())
+        .unwrap_or(&active.document)
+        .clone();
+    let environment = as_environment(&active.overridden, &document);
+    let inputs = ConfigInputs { file: Some(file), environment, ..ConfigInputs::default() };
+    let files = Config::load_offline(&inputs)?.0.take_files();
+    let digests =
+        layers.map(|layers| vec![layers.files_digest.clone(), layers.local_digest.clone()]);
+    let mut sides = [
+        Side {
+            document: files.for_display(KINDS),
+            digests: vec![files.digest(), files.local_digest()],
+        },
+        Side { document, digests: digests.unwrap_or_default() },
+    ];
+    if layers.is_none() {
+        sides.iter_mut().for_each(Side::reduce_to_first_format);
+    }
+    Ok(sides)
+}
+
+/// Loads and validates files as `config apply` would.
+fn applied_files(files: &[PathBuf], active: &ConfigView) -> Result<[Side; 2], InvalidConfig> {
+    let draft = Draft::read(files, standard_input)?;
+    validate_applied(&BUILD, draft.document()).map_err(|found| draft.locate(found))?;
+    let (document, digest) = applied_for_display(&draft.expanded(KINDS), KINDS);
+    let mut local = Side { document, digests: vec![digest] };
+    let mut node = Side { document: active.document.clone(), digests: Vec::new() };
+    match active.layers.as_ref().map(|layers| layers.applied_digest.clone()) {
+        Some(Some(digest)) => node.digests.push(digest),
+        Some(None) => node.document = json!({}),
+        None => [&mut local, &mut node].into_iter().for_each(Side::reduce_to_first_format),
+    }
+    Ok([local, node])
+}
+
+impl Side {
+    /// A node of version 0.3.0 hides more, and shows no included files.
+    fn reduce_to_first_format(&mut self) {
+        model::redact::redact_configuration(&mut self.document, KINDS);
+        config::applied::remove_short_keys(&mut self.document, KINDS);
+        self.document.as_object_mut().map(|sections| sections.remove("included"));
     }
 }

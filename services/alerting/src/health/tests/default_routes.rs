@@ -5,7 +5,7 @@ use model::HealthStatus::{Critical, Healthy};
 use super::*;
 
 fn applied(section: &Value) -> Simulation {
-    let settings = Settings::decode_applied(section).unwrap();
+    let settings = Settings::of_section(section);
     Simulation { settings, ..Simulation::new(json!({"receivers": [chat("unused")]})) }
 }
 

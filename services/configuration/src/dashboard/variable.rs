@@ -6,7 +6,7 @@ use api_types::dashboards::variable::{KINDS, Variable};
 use model::decode::{Fields, boolean, integer};
 use serde_json::Value;
 
-use super::document::{one_of, text};
+use super::{one_of, text};
 
 const MAX_VARIABLES: usize = 50;
 const MAX_SELECTED: usize = 100;

@@ -1,14 +1,27 @@
 //! The schema of a dashboard.
 
+mod variable;
+
+use std::collections::BTreeSet;
+
 use api_types::dashboards::{Dashboard, KINDS, Panel, PanelQuery};
-use model::decode::{Fields, boolean, integer};
+use model::{
+    ResourceId,
+    decode::{Fields, boolean, integer, word},
+    kind::{Key, ValueType},
+};
 use serde_json::Value;
 
-use super::variable::read_variables;
-use crate::{body::decode_object, error::ApiError};
+use variable::read_variables;
+
+pub(crate) const KEY: Key = Key::new(
+    "dashboards",
+    ValueType::Any,
+    "A list of dashboards, each with a `name` and the keys of `PUT /api/v1/dashboards/NAME`.",
+);
 
 /// Returns a decoder for any string with a length limit in characters.
-pub(crate) fn text(max: usize) -> impl Fn(&Value) -> Result<String, String> {
+pub fn text(max: usize) -> impl Fn(&Value) -> Result<String, String> {
     move |value| {
         let found = value.as_str().filter(|found| found.chars().count() <= max);
         found.map(str::to_owned).ok_or_else(|| format!("expected at most {max} characters"))
@@ -16,19 +29,38 @@ pub(crate) fn text(max: usize) -> impl Fn(&Value) -> Result<String, String> {
 }
 
 /// Returns a decoder for one of these words.
-pub(crate) fn one_of(words: &'static [&'static str]) -> impl Fn(&Value) -> Result<String, String> {
+pub fn one_of(words: &'static [&'static str]) -> impl Fn(&Value) -> Result<String, String> {
     move |value| {
         let known = value.as_str().filter(|word| words.contains(word));
         known.map(str::to_owned).ok_or_else(|| format!("expected one of {}", words.join(", ")))
     }
 }
 
-pub(super) fn read_dashboard(body: &Value) -> Result<Dashboard, ApiError> {
-    decode_object(body, |fields, _| Dashboard {
+/// Decodes a dashboard, without its name.
+pub fn read(fields: &mut Fields<'_>) -> Dashboard {
+    Dashboard {
         title: fields.required("title", text(200)).unwrap_or_default(),
         panels: fields.each("panels", 500, |fields| Some(read_panel(fields))),
         variables: read_variables(fields),
-    })
+    }
+}
+
+/// Validates the section `dashboards`.
+pub(crate) fn validate_all(root: &mut Fields<'_>) {
+    // The name is part of the dashboard's URL, like the id of a resource.
+    let name = |value: &Value| {
+        let name = word(value)?;
+        ResourceId::new(&name)
+            .map(|_| name)
+            .map_err(|_| "expected 1 to 200 of A-Z a-z 0-9 . _ : @ -".to_owned())
+    };
+    let mut names = BTreeSet::new();
+    root.each(KEY.name, 1_000, |fields| {
+        if fields.required("name", name).is_some_and(|name| !names.insert(name)) {
+            fields.problem("name", "another dashboard has this name");
+        }
+        Some(read(fields))
+    });
 }
 
 fn read_panel(fields: &mut Fields<'_>) -> Panel {

@@ -1,0 +1,62 @@
+//! `GET /api/v1/config/export`: everything that the API owns, as a configuration file.
+
+use api_types::config::ExportView;
+use axum::Json;
+use model::{Owner, ResourceSpec};
+use serde_json::Value;
+use tokio::task::spawn_blocking;
+
+use super::service;
+use crate::{
+    access::RequestContext,
+    error::{ApiError, Kind},
+    query::NoQuery,
+    resources::editor::export::for_file,
+    state::ApiState,
+};
+
+/// Returns the resources and objects that were made over the API, as a file. A node's file or `config apply` that
+/// declares them takes them over, with their history. Credentials are replaced by the names of secrets.
+#[utoipa::path(
+    get, path = "/api/v1/config/export", tag = "cluster", operation_id = "exportConfiguration",
+    responses((status = 200, description = "The file", body = ExportView))
+)]
+pub(crate) async fn export_config(
+    RequestContext(api): RequestContext,
+    _: NoQuery,
+) -> Result<Json<ExportView>, ApiError> {
+    let (mut document, mut omitted) = service(&api)?.export().await?;
+    api.shards().caught_up().await?;
+    let view = spawn_blocking(move || {
+        let resources = resources(&api, &mut omitted);
+        if !resources.is_empty() {
+            document["resources"] = resources.into();
+        }
+        ExportView { yaml: ::config::yaml::to_yaml(&document), document, omitted }
+    });
+    view.await.map(Json).map_err(|error| ApiError::new(Kind::Internal, error.to_string()))
+}
+
+fn resources(api: &ApiState, omitted: &mut Vec<String>) -> Vec<Value> {
+    let rows = api.shards().shard_ids().flat_map(|shard| api.shards().resources(shard));
+    let mut rows: Vec<_> =
+        rows.filter(|row| row.identity.owner == Owner::Api && !is_enrolled(&row.spec)).collect();
+    rows.sort_by(|a, b| a.id().cmp(b.id()));
+    let mut exported = Vec::new();
+    for row in rows {
+        if api.kinds().redacted(&row.spec.check) == row.spec.check.to_json() {
+            exported.push(for_file(api, &row.spec).into());
+        } else {
+            omitted.push(format!(
+                "{}: its check contains a key; store that with `bellwether secret set`",
+                row.id()
+            ));
+        }
+    }
+    exported
+}
+
+/// Returns true for the resources that an agent's enrolment declares, which follow the agent.
+fn is_enrolled(spec: &ResourceSpec) -> bool {
+    spec.check.kind() == "agent" || spec.check.kind() == "host" && spec.probe_agent.is_some()
+}

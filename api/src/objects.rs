@@ -1,0 +1,228 @@
+//! `/api/v1/KIND`: the routes that all kinds of object in the configuration share.
+//!
+//! Receivers, status pages and dashboards have lists of their own, which show more than their settings.
+
+pub(crate) mod precondition;
+
+use std::collections::BTreeMap;
+
+use api_types::{
+    config::{NodeView, ObjectView, ObjectsView, Ownership},
+    problem::ProblemView,
+};
+use axum::{
+    Json,
+    http::StatusCode,
+    response::{IntoResponse, Response},
+};
+use configuration::{
+    Owner,
+    kind::{self, Kind},
+};
+use model::access::AccessRight::{Manage, Read};
+use serde_json::Value;
+use utoipa_axum::routes;
+
+use crate::{
+    access::{Call, Object, RequestContext},
+    body::JsonBody,
+    config::service,
+    error::ApiError,
+    path::NamePath,
+    query::NoQuery,
+    routes::{
+        Class::{SelfLimited, Standard},
+        Routes,
+    },
+    state::ApiState,
+};
+use precondition::Expected;
+
+// Readers see these objects at work anyway, in rules, on-call shifts and reports.
+const GET_OBJECTS: Call = Call::unscoped("GetObjects", Read);
+const GET_SENSITIVE_OBJECTS: Call = Call::unscoped("GetSensitiveObjects", Manage);
+
+macro_rules! list {
+    ($handler:ident, $kind:expr, $path:literal, $id:literal) => {
+        /// Lists the objects of this kind, with their owners.
+        #[utoipa::path(get, path = $path, tag = "configuration", operation_id = $id,
+                    responses((status = 200, description = "The objects", body = ObjectsView)))]
+        async fn $handler(
+            RequestContext(api): RequestContext,
+            _: NoQuery,
+        ) -> Result<Json<ObjectsView>, ApiError> {
+            let all = service(&api)?.list($kind).await?;
+            Ok(Json(ObjectsView { items: all.iter().map(view).collect() }))
+        }
+    };
+}
+
+macro_rules! get {
+    ($handler:ident, $kind:expr, $path:literal, $id:literal) => {
+        /// Returns an object as a configuration file has it, with its owner. Credentials are hidden.
+        #[utoipa::path(get, path = $path, tag = "configuration", operation_id = $id,
+            params(("name" = String, Path, description = "Name of the object", pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,200}$")),
+            responses((status = 200, description = "The object", body = ObjectView,
+                headers(("ETag" = String, description = "For `If-Match`, if the API owns the object")))))]
+        async fn $handler(RequestContext(api): RequestContext, NamePath(name): NamePath, _: NoQuery) -> Result<Response, ApiError> {
+            read(&api, $kind, &name, Vec::new()).await
+        }
+    };
+}
+
+macro_rules! put {
+    ($handler:ident, $kind:expr, $path:literal, $id:literal) => {
+        /// Creates or replaces an object. The body is the object as a configuration file has it, and names no files. A
+        /// secret is `{"value": …, "origins": […]}`. Returns once every reachable node runs it.
+        #[utoipa::path(put, path = $path, tag = "configuration", operation_id = $id,
+            params(("name" = String, Path, description = "Name of the object", pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,200}$"), Expected),
+            request_body = Object,
+            responses(
+                (status = 200, description = "The object", body = ObjectView),
+                (status = 409, description = "The version does not match, the configuration owns the name, the change would break another object, or there are too many",
+                    body = ProblemView, content_type = "application/problem+json"),
+                (status = 412, description = "`If-Match` does not match", body = ProblemView, content_type = "application/problem+json"),
+                (status = 422, description = "A reachable node cannot run the object", body = ProblemView, content_type = "application/problem+json"),
+            ))]
+        async fn $handler(
+            RequestContext(api): RequestContext,
+            NamePath(name): NamePath,
+            expected: Expected,
+            JsonBody(body): JsonBody,
+        ) -> Result<Response, ApiError> {
+            let nodes = write(&api, $kind, &name, expected, Some(body)).await?;
+            read(&api, $kind, &name, nodes).await
+        }
+    };
+}
+
+macro_rules! delete {
+    ($handler:ident, $kind:expr, $path:literal, $id:literal) => {
+        /// Deletes an object that the API owns.
+        #[utoipa::path(delete, path = $path, tag = "configuration", operation_id = $id,
+            params(("name" = String, Path, description = "Name of the object", pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,200}$"), Expected),
+            responses(
+                (status = 204, description = "The object is deleted"),
+                (status = 409, description = "The version does not match, the configuration owns the object, or another object refers to it",
+                    body = ProblemView, content_type = "application/problem+json"),
+                (status = 412, description = "`If-Match` does not match", body = ProblemView, content_type = "application/problem+json"),
+            ))]
+        async fn $handler(RequestContext(api): RequestContext, NamePath(name): NamePath, expected: Expected) -> Result<StatusCode, ApiError> {
+            write(&api, $kind, &name, expected, None).await.map(|_| StatusCode::NO_CONTENT)
+        }
+    };
+}
+
+list!(list_rule_groups, kind::RULE_GROUPS, "/api/v1/rule-groups", "listRuleGroups");
+get!(get_rule_group, kind::RULE_GROUPS, "/api/v1/rule-groups/{name}", "getRuleGroup");
+put!(put_rule_group, kind::RULE_GROUPS, "/api/v1/rule-groups/{name}", "putRuleGroup");
+delete!(delete_rule_group, kind::RULE_GROUPS, "/api/v1/rule-groups/{name}", "deleteRuleGroup");
+
+list!(list_schedules, kind::SCHEDULES, "/api/v1/schedules", "listSchedules");
+get!(get_schedule, kind::SCHEDULES, "/api/v1/schedules/{name}", "getSchedule");
+put!(put_schedule, kind::SCHEDULES, "/api/v1/schedules/{name}", "putSchedule");
+delete!(delete_schedule, kind::SCHEDULES, "/api/v1/schedules/{name}", "deleteSchedule");
+
+list!(list_objectives, kind::OBJECTIVES, "/api/v1/objectives", "listObjectives");
+get!(get_objective, kind::OBJECTIVES, "/api/v1/objectives/{name}", "getObjective");
+put!(put_objective, kind::OBJECTIVES, "/api/v1/objectives/{name}", "putObjective");
+delete!(delete_objective, kind::OBJECTIVES, "/api/v1/objectives/{name}", "deleteObjective");
+
+list!(list_scrape_jobs, kind::SCRAPE_JOBS, "/api/v1/scrape-jobs", "listScrapeJobs");
+get!(get_scrape_job, kind::SCRAPE_JOBS, "/api/v1/scrape-jobs/{name}", "getScrapeJob");
+put!(put_scrape_job, kind::SCRAPE_JOBS, "/api/v1/scrape-jobs/{name}", "putScrapeJob");
+delete!(delete_scrape_job, kind::SCRAPE_JOBS, "/api/v1/scrape-jobs/{name}", "deleteScrapeJob");
+
+get!(get_status_page, kind::STATUS_PAGES, "/api/v1/status-pages/{name}", "getStatusPage");
+put!(put_status_page, kind::STATUS_PAGES, "/api/v1/status-pages/{name}", "putStatusPage");
+delete!(delete_status_page, kind::STATUS_PAGES, "/api/v1/status-pages/{name}", "deleteStatusPage");
+
+list!(list_secrets, kind::SECRETS, "/api/v1/secrets", "listSecrets");
+get!(get_secret, kind::SECRETS, "/api/v1/secrets/{name}", "getSecret");
+put!(put_secret, kind::SECRETS, "/api/v1/secrets/{name}", "putSecret");
+delete!(delete_secret, kind::SECRETS, "/api/v1/secrets/{name}", "deleteSecret");
+
+get!(get_receiver, kind::RECEIVERS, "/api/v1/receivers/{name}", "getReceiver");
+
+pub(crate) fn routes(routes: &mut Routes) {
+    routes.add(Standard, GET_OBJECTS, routes!(list_rule_groups));
+    routes.add(Standard, GET_OBJECTS, routes!(get_rule_group));
+    routes.add(Standard, GET_OBJECTS, routes!(list_schedules));
+    routes.add(Standard, GET_OBJECTS, routes!(get_schedule));
+    routes.add(Standard, GET_OBJECTS, routes!(list_objectives));
+    routes.add(Standard, GET_OBJECTS, routes!(get_objective));
+    routes.add(Standard, GET_SENSITIVE_OBJECTS, routes!(list_scrape_jobs));
+    routes.add(Standard, GET_SENSITIVE_OBJECTS, routes!(get_scrape_job));
+    routes.add(Standard, GET_OBJECTS, routes!(get_status_page));
+    routes.add(Standard, GET_SENSITIVE_OBJECTS, routes!(list_secrets));
+    routes.add(Standard, GET_SENSITIVE_OBJECTS, routes!(get_secret));
+    routes.add(Standard, GET_SENSITIVE_OBJECTS, routes!(get_receiver));
+
+    // A write waits for every node, with timeouts of its own.
+    let mut add = |call, handler| routes.add(SelfLimited, Call::unscoped(call, Manage), handler);
+    add("PutRuleGroup", routes!(put_rule_group));
+    add("DeleteRuleGroup", routes!(delete_rule_group));
+    add("PutSchedule", routes!(put_schedule));
+    add("DeleteSchedule", routes!(delete_schedule));
+    add("PutObjective", routes!(put_objective));
+    add("DeleteObjective", routes!(delete_objective));
+    add("PutScrapeJob", routes!(put_scrape_job));
+    add("DeleteScrapeJob", routes!(delete_scrape_job));
+    add("PutStatusPage", routes!(put_status_page));
+    add("DeleteStatusPage", routes!(delete_status_page));
+    add("PutSecret", routes!(put_secret));
+    add("DeleteSecret", routes!(delete_secret));
+}
+
+pub(crate) fn ownership(owner: &Owner) -> Ownership {
+    Ownership {
+        managed_by: owner.managed_by().to_owned(),
+        declared_in: owner.declared_in().map(str::to_owned),
+        version: owner.version().map(str::to_owned),
+    }
+}
+
+/// Returns the owner of each object of a kind, by name.
+pub(crate) async fn owners(
+    api: &ApiState,
+    kind: &'static Kind,
+) -> Result<BTreeMap<String, Ownership>, ApiError> {
+    let Some(configuration) = &api.hooks().configuration else { return Ok(BTreeMap::new()) };
+    let all = configuration.list(kind).await?.into_iter();
+    Ok(all.map(|object| (object.name, ownership(&object.owner))).collect())
+}
+
+pub(crate) fn view(object: &configuration::Object) -> ObjectView {
+    let settings = object.settings().into_iter().collect();
+    ObjectView {
+        name: object.name.clone(),
+        owner: ownership(&object.owner),
+        nodes: Vec::new(),
+        settings,
+    }
+}
+
+async fn read(
+    api: &ApiState,
+    kind: &'static Kind,
+    name: &str,
+    nodes: Vec<NodeView>,
+) -> Result<Response, ApiError> {
+    let object = service(api)?.get(kind, name).await?;
+    let etag = object.owner.version().map(crate::stored::etag);
+    Ok((etag, Json(ObjectView { nodes, ..view(&object) })).into_response())
+}
+
+/// Saves an object, or deletes it for `None`. Returns the state of each node.
+pub(crate) async fn write(
+    api: &ApiState,
+    kind: &'static Kind,
+    name: &str,
+    expected: Expected,
+    body: Option<Value>,
+) -> Result<Vec<NodeView>, ApiError> {
+    let audit = |[before, after]: [Value; 2]| api.audit_record(Object { name, before, after });
+    let precondition = expected.precondition(body.as_ref());
+    let written = Box::pin(service(api)?.write((kind, name), body, precondition, audit)).await;
+    written.map_err(|error| expected.error(error))
+}

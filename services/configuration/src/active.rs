@@ -1,0 +1,312 @@
+//! The configuration that this node runs, computed from its replica of `meta` and its files.
+//!
+//! Invariant: an object that cannot be decoded is reported, and all others keep working.
+
+use std::{collections::BTreeMap, path::Path, sync::Arc, time::Duration};
+
+use client::secrets::Secret;
+use model::Revision;
+use pager::OtherReceivers;
+use serde_json::{Value, json};
+use tokio::time::sleep;
+use tracing::debug;
+
+use crate::{
+    Build, Configuration, Files, Object, Owner, Settings, Stored,
+    compose::{Composed, Finding, Layer},
+    export,
+    files::{FullSettings, overlay},
+    hidden::fill,
+    included::{Included, Reader},
+    kind::{self, Kind},
+    secrets::Resolver,
+    settings::Decoder,
+    stored::{self, ApiObject},
+    version::{APPLIED, Version},
+};
+
+/// Minimum time between two refreshes. Most entries of `meta` are samples.
+const REFRESH_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The combined and decoded configuration.
+#[derive(Debug)]
+pub struct Active {
+    /// The settings of the services.
+    pub settings: Settings,
+    /// The secrets that checks may name.
+    pub secrets: BTreeMap<String, Secret>,
+    pub(crate) composed: Composed,
+    /// The secrets within the API's objects, which an exported file refers to.
+    pub(crate) exported_secrets: BTreeMap<String, Secret>,
+    pub(crate) errors: Vec<Finding>,
+    pub(crate) warnings: Vec<Finding>,
+    pub(crate) number: u64,
+    pub(crate) layers: Layers,
+}
+
+/// Everything that the active configuration is computed from. A change is validated on a modified copy.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Layers {
+    /// The version, without the documents of its resources.
+    pub(crate) version: Arc<Version>,
+    /// The settings of the nodes' files, with their keys.
+    pub(crate) files: Value,
+    /// The places in `files` whose keys this node does not have.
+    pub(crate) missing_keys: Vec<String>,
+    /// The applied settings, if they replace those of `version`.
+    pub(crate) applied: Option<Value>,
+    pub(crate) objects: Vec<ApiObject>,
+}
+
+#[derive(Default)]
+pub(crate) struct Inputs {
+    /// The version and the revisions of the objects that were read last; `None` if the files have changed since.
+    seen: Option<(u64, [Revision; 2])>,
+    /// The settings that the nodes agreed on, in case this node's own files differ.
+    agreed: Arc<FullSettings>,
+}
+
+impl Active {
+    pub(crate) fn empty(build: &'static Build) -> Self {
+        Self::new(build, None, Layers { files: json!({}), ..Layers::default() })
+    }
+
+    /// Decodes the layers for a node with these files, or offline without any.
+    pub(crate) fn new(build: &'static Build, own: Option<&Files>, layers: Layers) -> Self {
+        Self::with_stored(build, own, layers, false)
+    }
+
+    pub(crate) fn with_stored(
+        build: &'static Build,
+        own: Option<&Files>,
+        layers: Layers,
+        accepts_any: bool,
+    ) -> Self {
+        let mut errors = Vec::new();
+        let applied = layers.applied_settings(own).unwrap_or_else(|reason| {
+            errors.push(Finding::new(Layer::Applied, "", reason));
+            json!({})
+        });
+        let mut files = json!({"history": own.map(|own| own.local("history"))});
+        overlay(&mut files, layers.files.clone());
+        let path = own.map(Files::name).unwrap_or_default();
+        let mut composed = Composed::new(files, &path, &applied, &layers.objects);
+
+        let mut secrets = stored::secrets(&layers.objects);
+        secrets.extend(own.into_iter().flat_map(|own| own.secrets.clone()));
+        let exported_secrets = export::secrets(build, &layers.objects);
+        let mut all_secrets = exported_secrets.clone();
+        all_secrets.extend(secrets.clone());
+
+        let base = own.map_or(Path::new(""), |own| &own.base);
+        let document = composed.document.take();
+        let from_api = composed.objects.iter().filter(|object| object.is_from_api(kind::RECEIVERS));
+        let from_api = from_api.map(|object| object.name.clone()).collect();
+        let decoder = Decoder {
+            build,
+            included: &Reader::replaying(base, Included::of(&document)),
+            secrets: Resolver {
+                secrets: &all_secrets,
+                accepts_any,
+                is_of_file: &|at| composed.is_of_file(at),
+            },
+            receivers: &OtherReceivers { from_api, accepts_any, absent: Vec::new() },
+            default_url: own.map_or("", |own| &own.default_url),
+        };
+        let decoded =
+            config::decode_expanded(base, build.kinds, |context| decoder.decode(document, context));
+
+        errors.append(&mut composed.findings);
+        errors.extend(layers.unavailable());
+        errors.extend(decoded.errors.into_iter().map(|problem| composed.attribute(problem)));
+        let warnings =
+            decoded.warnings.into_iter().map(|problem| composed.attribute(problem)).collect();
+        Self {
+            settings: decoded.value,
+            secrets,
+            composed,
+            exported_secrets,
+            errors,
+            warnings,
+            number: 0,
+            layers,
+        }
+    }
+
+    /// Returns the objects of a kind, except for secrets, custom resources, and the dashboards that the API owns.
+    pub fn objects(&self, kind: &'static Kind) -> impl Iterator<Item = &Object> {
+        self.composed.objects.iter().filter(move |object| object.kind == kind)
+    }
+
+    /// Returns the errors that `self` has and `before` does not.
+    pub(crate) fn new_errors(&self, before: &Self) -> Vec<Finding> {
+        self.errors.iter().filter(|error| !before.errors.contains(error)).cloned().collect()
+    }
+
+    /// Returns the names and secrets that a node's files may refer to.
+    pub(crate) fn stored(&self) -> Stored {
+        let targets = self.objects(kind::RECEIVERS).chain(self.objects(kind::SCHEDULES));
+        let targets = targets.filter(|object| !matches!(object.owner, Owner::File(_)));
+        let mut secrets = self.exported_secrets.clone();
+        secrets.extend(stored::secrets(&self.layers.objects));
+        Stored {
+            secrets,
+            receivers: targets.map(|object| object.name.clone()).collect(),
+            accepts_any: false,
+        }
+    }
+}
+
+impl Object {
+    pub(crate) fn is_from_api(&self, kind: &Kind) -> bool {
+        self.kind == kind && matches!(self.owner, Owner::Api(_))
+    }
+}
+
+impl Layers {
+    pub(crate) fn applied_settings(&self, own: Option<&Files>) -> Result<Value, String> {
+        match (&self.applied, &self.version.applied, own) {
+            (Some(applied), _, _) => Ok(applied.clone()),
+            (None, Some(layer), Some(own)) => own.keyring.open(APPLIED, &layer.settings),
+            _ => Ok(json!({})),
+        }
+    }
+
+    /// Returns an error for each key and secret that this node cannot read.
+    fn unavailable(&self) -> impl Iterator<Item = Finding> {
+        let detail = "this node's files do not have this value, and no reachable node has sent it; update the files";
+        let keys = self.missing_keys.iter().map(move |at| Finding::new(Layer::Files, at, detail));
+        let secrets = self.objects.iter().filter(|object| object.kind == kind::SECRETS).filter_map(
+            |object| {
+                Some(Finding::new(
+                    Layer::Api(object.kind, object.name.clone()),
+                    "",
+                    object.document.as_ref().err()?,
+                ))
+            },
+        );
+        keys.chain(secrets)
+    }
+}
+
+impl Configuration {
+    /// Returns the configuration that was computed last. It follows the local replica within a moment.
+    #[must_use]
+    pub fn latest(&self) -> Arc<Active> {
+        Arc::clone(&self.0.latest.lock())
+    }
+
+    /// Returns the configuration of the local replica. Blocks if that has changed.
+    pub fn current(&self) -> Arc<Active> {
+        let mut inputs = self.0.inputs.lock();
+        let (shards, previous) = (self.shards(), self.latest());
+        let seen = (shards.config_number(), stored::revisions(shards));
+        if inputs.seen == Some(seen) {
+            return previous;
+        }
+        let (number, version) = match (seen.0 != previous.number)
+            .then(|| shards.local_config())
+            .flatten()
+        {
+            Some(stored) => (stored.version, Arc::new(Version::parse(&stored).without_resources())),
+            None => (previous.number, Arc::clone(&previous.layers.version)),
+        };
+        let own = self.files();
+        let (files, missing_keys) = self.file_settings(&version, &own, &mut inputs);
+        let objects = stored::load(shards, &own.keyring);
+        let layers = Layers { version, files, missing_keys, applied: None, objects };
+        let mut active = Active { number, ..Active::new(self.0.build, Some(&own), layers) };
+        self.restrict(&mut active, &own);
+        debug!(
+            version = number,
+            errors = active.errors.len(),
+            "the active configuration has changed"
+        );
+        self.0.client.secrets.replace(active.secrets.clone());
+        inputs.seen = Some(seen);
+        let active = Arc::new(active);
+        *self.0.latest.lock() = Arc::clone(&active);
+        active
+    }
+
+    /// Returns the version's settings with their keys, and the places of those that are missing.
+    fn file_settings(
+        &self,
+        version: &Version,
+        own: &Files,
+        inputs: &mut Inputs,
+    ) -> (Value, Vec<String>) {
+        let Some(part) = &version.files.settings else {
+            return (own.settings.document.clone(), Vec::new());
+        };
+        if own.settings.digest == part.agreed {
+            inputs.agreed = Arc::clone(&own.settings);
+        }
+        let source =
+            if inputs.agreed.digest == part.agreed { &inputs.agreed } else { &own.settings };
+        if source.digest == part.digest {
+            return (source.document.clone(), Vec::new());
+        }
+        let mut document = part.document();
+        let missing = fill(&mut document, &source.document, self.0.build.kinds);
+        (document, missing)
+    }
+
+    /// Applies the address policy to the scrape jobs and endpoints that a token has declared.
+    fn restrict(&self, active: &mut Active, own: &Files) {
+        let (history, client) = (&mut active.settings.history, &self.0.client);
+        let jobs = active.composed.objects.iter().filter(|object| object.kind == kind::SCRAPE_JOBS);
+        for job in jobs.filter(|job| !matches!(job.owner, Owner::File(_))) {
+            history.restrict_job(&job.name, client);
+        }
+        let applied = active.layers.applied_settings(Some(own)).unwrap_or_default();
+        history.restrict_remote_write(
+            applied["history"]["remote_write"].as_array().map_or(0, Vec::len),
+            client,
+        );
+    }
+
+    /// Returns the settings with this digest, if this node has them.
+    pub(crate) fn settings_with_digest(&self, digest: &str) -> Option<Arc<FullSettings>> {
+        let candidates =
+            [Arc::clone(&self.files().settings), Arc::clone(&self.0.inputs.lock().agreed)];
+        candidates.into_iter().find(|settings| settings.digest == digest)
+    }
+
+    pub(crate) fn set_agreed_settings(&self, settings: FullSettings) {
+        *self.0.inputs.lock() = Inputs { seen: None, agreed: Arc::new(settings) };
+    }
+
+    pub(crate) fn set_files(&self, files: Files) {
+        let mut inputs = self.0.inputs.lock();
+        *self.0.files.lock() = Arc::new(files);
+        inputs.seen = None;
+    }
+
+    /// Passes the configuration of the local replica to the services, and returns it. Blocks.
+    pub(crate) fn publish(&self) -> Arc<Active> {
+        let mut subscriber = self.0.subscriber.lock();
+        let active = self.current();
+        if let Some((notify, last)) =
+            subscriber.as_mut().filter(|(_, last)| !Arc::ptr_eq(last, &active))
+        {
+            notify(&active);
+            *last = Arc::clone(&active);
+        }
+        active
+    }
+
+    pub(crate) async fn follow(self) {
+        let mut applied = self.shards().meta_applied();
+        let mut seen = None;
+        applied.mark_changed();
+        while applied.changed().await.is_ok() {
+            let now = Some((self.shards().config_number(), stored::revisions(self.shards())));
+            if std::mem::replace(&mut seen, now) != now {
+                let _ = self.blocking(Self::publish).await;
+                self.0.wake.notify_one();
+            }
+            sleep(REFRESH_INTERVAL).await;
+        }
+    }
+}

@@ -1,0 +1,470 @@
+//! `config apply`: validates a document on every reachable node, and makes it the applied layer.
+//!
+//! Invariant: nothing is changed unless the whole configuration is valid.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use api_types::config::{AppliedView, NodeState, NodeView};
+use config::applied::{self, Applied, OtherSections};
+use model::{decode::Problem, spec::Origin};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::{
+    Active, Build, Configuration, Error, LOCAL_SECTIONS,
+    active::Layers,
+    compose::{Finding, Layer, NOTIFICATIONS},
+    files::take_resources,
+    kind,
+    needs::Needs,
+    peers::{Request, Survey},
+    rollout::{Rollout, secret_names, version_conflict},
+    schema::each_mapping,
+    stored::ApiObject,
+    untrusted,
+    version::{APPLIED, AppliedLayer, Author, Version},
+};
+
+/// The keys of `alerts` that version 0.3.0 accepted.
+const FIRST_ALERTS_KEYS: [&str; 9] = [
+    "escalations",
+    "fallbacks",
+    "global",
+    "inhibit_rules",
+    "mute_time_intervals",
+    "receivers",
+    "route",
+    "schedules",
+    "time_intervals",
+];
+
+/// The options of `config apply` and `config rollback`.
+#[derive(Debug, Clone, Default)]
+pub struct ApplyOptions {
+    /// Report the changes without applying them.
+    pub dry_run: bool,
+    /// Allow removing many resources, or all receivers.
+    pub allow_removals: bool,
+    /// Allow replacing resources and objects that the nodes' files declare.
+    pub replace_file: bool,
+    /// The version that the caller expects to replace.
+    pub if_version: Option<u64>,
+    /// The name of the source file, for display.
+    pub file: String,
+    /// The caller's display name.
+    pub by: String,
+}
+
+/// A validated change, which the caller audits and then passes to [`Configuration::commit_change`].
+pub struct Change {
+    digests: [String; 2],
+    options: ApplyOptions,
+    /// `None` if the version would be the same.
+    rollout: Option<Rollout>,
+    survey: Survey,
+    view: AppliedView,
+}
+
+impl Change {
+    /// Returns the digests of the configuration before and after the change, unless it leaves everything as it is.
+    #[must_use]
+    pub fn digests(&self) -> Option<&[String; 2]> {
+        (self.rollout.is_some() && !self.options.dry_run).then_some(&self.digests)
+    }
+
+    pub(crate) fn warn(&mut self, warning: &str) {
+        self.view.warnings.push(warning.to_owned());
+    }
+}
+
+/// A change as other nodes try it.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Trial {
+    /// The settings of the files, after a rollback.
+    pub(crate) files: Option<Value>,
+    pub(crate) applied: Option<Value>,
+    /// The kind and the name of an object, and its document unless it is deleted.
+    pub(crate) object: Option<(String, String, Option<Value>)>,
+    /// The needs of the new resources.
+    pub(crate) needs: Option<Needs>,
+}
+
+/// Decodes the resources of an applied document, and checks that it has only what a token may declare.
+pub(crate) fn read_applied(build: &Build, document: &Value) -> Result<Applied, Vec<Problem>> {
+    let mut secrets = BTreeSet::new();
+    secret_names(document, &mut secrets);
+    let shared: Vec<_> = build.keys.iter().map(|key| key.name).collect();
+    let others = OtherSections { local: &LOCAL_SECTIONS, shared: &shared };
+    let settings: Value = shared.iter().map(|name| (*name, document[name].clone())).collect();
+    let mut problems = untrusted::rejected_keys(build.keys, &settings);
+    if !settings["alerts"]["global"].is_null() && settings["alerts"]["receivers"].is_null() {
+        let detail =
+            "`receivers` is missing; `global` must not change those of the nodes' files".to_owned();
+        problems.push(Problem { pointer: "/alerts".to_owned(), detail });
+    }
+    match applied::read(document, build.kinds, &build.omitted, others, &secrets) {
+        Ok(applied) if problems.is_empty() => Ok(applied),
+        outcome => Err(outcome.err().into_iter().flatten().chain(problems).collect()),
+    }
+}
+
+fn settings_of(document: &Value) -> Value {
+    let sections = document.as_object().into_iter().flatten();
+    let mut settings: Value =
+        sections.map(|(name, section)| (name.as_str(), section.clone())).collect();
+    take_resources(&mut settings);
+    settings
+}
+
+/// Validates a document without a cluster, as `config apply` does. Returns the number of its resources, and the
+/// references to secrets and receivers that only a cluster can resolve.
+///
+/// # Errors
+/// Every problem, each with its pointer.
+pub fn validate_applied(
+    build: &'static Build,
+    document: &Value,
+) -> Result<(usize, Vec<Problem>), Vec<Problem>> {
+    let applied = read_applied(build, document)?;
+    let layers = Layers {
+        files: json!({}),
+        applied: Some(settings_of(&applied.document)),
+        ..Layers::default()
+    };
+    let lenient = Active::with_stored(build, None, layers.clone(), true);
+    let problems = |findings: Vec<Finding>| {
+        findings.into_iter().map(|finding| finding.problem).collect::<Vec<_>>()
+    };
+    if !lenient.errors.is_empty() {
+        return Err(problems(lenient.errors));
+    }
+    Ok((applied.resources.len(), problems(Active::new(build, None, layers).errors)))
+}
+
+/// Returns true if a document of settings uses something that version 0.3.0 would not understand.
+pub(crate) fn needs_upgrade(build: &Build, settings: &Value) -> bool {
+    let keys = |value: &Value| {
+        value.as_object().into_iter().flatten().map(|(key, _)| key.clone()).collect::<Vec<_>>()
+    };
+    let mut has_new_key = false;
+    each_mapping(build.keys, &mut settings.clone(), |mapping| {
+        let credentials = mapping.credentials().into_iter().map(|key| format!("{key}_secret"));
+        let mut new = credentials.chain(["ca", "cert", "key"].map(str::to_owned));
+        has_new_key |= new.any(|key| mapping.values.contains_key(&key));
+    });
+    has_new_key
+        || keys(settings).iter().any(|key| !["alerts", "defaults"].contains(&key.as_str()))
+        || keys(&settings["alerts"]).iter().any(|key| !FIRST_ALERTS_KEYS.contains(&key.as_str()))
+}
+
+impl Configuration {
+    /// Validates a document as the new applied layer.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn prepare_apply(
+        &self,
+        document: Value,
+        options: ApplyOptions,
+    ) -> Result<Change, Error> {
+        let build = self.0.build;
+        let applied = self
+            .blocking(move |_| read_applied(build, &document))
+            .await?
+            .map_err(Error::Invalid)?;
+        let settings = settings_of(&applied.document);
+        let has_own_routes =
+            kind::RECEIVERS.items(&settings).iter().any(|one| !one["matchers"].is_null());
+        let lacks_receivers =
+            !settings["alerts"].is_null() && settings["alerts"]["receivers"].is_null();
+        if !self.is_upgraded()
+            && (needs_upgrade(build, &settings) || has_own_routes || lacks_receivers)
+        {
+            return Err(Error::older_nodes("these sections"));
+        }
+        self.require_known_regions(&applied)?;
+        let (survey, number, present) = self.begin_change(&options).await?;
+        let takes_resources =
+            !applied.resources.is_empty() && present.applied_resources().is_none();
+        if takes_resources
+            && present.files_have_resources()
+            && !options.replace_file
+            && !options.dry_run
+        {
+            let file =
+                if present.files.path.is_empty() { "the quick start" } else { &present.files.path };
+            return Err(Error::Conflict(format!(
+                "the active configuration was loaded by a node from {file}: edit and reload it there, or retry with \
+                 `replace_file=true` (`--replace-file`), after which the resources in that file are ignored"
+            )));
+        }
+        let key = self.encryption_key(&survey)?;
+        let (keyring, file) = (self.files().keyring.clone(), options.file.clone());
+        let next = self.blocking(move |_| {
+            let layer = AppliedLayer::new(applied.document, file, |settings| {
+                keyring.seal(key.as_deref(), APPLIED, settings)
+            });
+            (layer, Some(applied.resources).filter(|specs| !specs.is_empty()))
+        });
+        let (layer, specs) = next.await?;
+        let next = Version { applied: Some(layer), ..present.clone() };
+        let plan = self.blocking(move |this| {
+            Ok::<_, Error>((this.plan((number, &present), next, specs)?, present))
+        });
+        let (rollout, present) = plan.await??;
+        let trial = Trial { applied: Some(settings), ..Trial::default() };
+        self.check_change(&present, rollout, trial, survey, options).await
+    }
+
+    fn require_known_regions(&self, applied: &Applied) -> Result<(), Error> {
+        let unknown = applied.resources.iter().enumerate().filter_map(|(index, spec)| {
+            let detail = self.shards().region(spec.probe_region.as_ref()?).err()?;
+            Some(Problem { pointer: format!("/resources/{index}/probe_region"), detail })
+        });
+        let unknown: Vec<_> = unknown.collect();
+        if unknown.is_empty() { Ok(()) } else { Err(Error::Unplaceable(unknown)) }
+    }
+
+    /// Returns the reachable nodes and the present version, once this node has every acknowledged write.
+    pub(crate) async fn begin_change(
+        &self,
+        options: &ApplyOptions,
+    ) -> Result<(Survey, u64, Version), Error> {
+        let survey = self.survey().await;
+        self.shards().meta_barrier().await?;
+        // A lagging node would undercount the removals.
+        self.shards().caught_up().await?;
+        let (number, present) = self.blocking(Self::stored_version).await?;
+        match options.if_version.filter(|expected| *expected != number) {
+            Some(expected) => Err(version_conflict(expected, number)),
+            None => Ok((survey, number, present)),
+        }
+    }
+
+    /// Checks a planned version against the guards, this node's settings, and those of the others.
+    pub(crate) async fn check_change(
+        &self,
+        present: &Version,
+        mut rollout: Rollout,
+        mut trial: Trial,
+        survey: Survey,
+        options: ApplyOptions,
+    ) -> Result<Change, Error> {
+        let origin = if rollout.version.applied_resources().is_some() {
+            Origin::Api
+        } else {
+            Origin::Config
+        };
+        let has_new_resources =
+            rollout.version.resources_identity() != present.resources_identity();
+        let tried = self.blocking(move |this| {
+            let specs = rollout.specs.iter().map(|spec| (spec, origin));
+            trial.needs = has_new_resources.then(|| Needs::of(specs, this.0.build.kinds));
+            let before = this.current();
+            let after = this.tried(&before, &trial);
+            (rollout, trial, before, after)
+        });
+        let (before, after);
+        (rollout, trial, before, after) = tried.await?;
+        reject_new_errors(&after, &before, &Layer::Applied)?;
+        if !options.dry_run {
+            check_guards(&rollout, &before, &after, &options)?;
+        }
+        let nodes = self.try_everywhere(&survey, trial).await?;
+
+        let mut warnings = self.warnings(&after, &rollout.version);
+        warnings.extend(
+            after
+                .warnings
+                .iter()
+                .filter(|one| one.layer == Layer::Applied)
+                .map(ToString::to_string),
+        );
+        let difference = rollout.difference.clone();
+        let view = AppliedView {
+            version: rollout.replaces,
+            dry_run: options.dry_run,
+            added: difference.added,
+            changed: difference.changed,
+            removed: difference.removed,
+            unchanged: difference.unchanged,
+            skipped: rollout.version.conflicts.iter().cloned().collect(),
+            objects: after.changed_objects(&before),
+            adopted: [rollout.adopted.clone(), after.taken_from(&before)].concat(),
+            nodes,
+            warnings,
+        };
+        let digests = [present.digest(), rollout.version.digest()];
+        let is_same = digests[0] == digests[1] && rollout.version.conflicts == present.conflicts;
+        let rollout = (!is_same || self.shards().has_unfinished_config()).then_some(rollout);
+        Ok(Change { digests, options, rollout, survey, view })
+    }
+
+    /// Commits a change unless it is a dry run, and waits until every reachable node runs it.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn commit_change(&self, change: Change) -> Result<AppliedView, Error> {
+        let Change { options, rollout, survey, mut view, .. } = change;
+        if options.dry_run {
+            return Ok(view);
+        }
+        if let Some(rollout) = rollout {
+            view.version =
+                self.roll_out(rollout, Author { file: options.file, by: Some(options.by) }).await?;
+        }
+        view.nodes = self.activate_all(&survey).await;
+        // The version is active, and the leader of `meta` completes this if it fails.
+        let _ = self.adopt_objects().await;
+        Ok(view)
+    }
+
+    /// Returns the configuration that this node would run after a change. Blocks.
+    pub(crate) fn tried(&self, before: &Active, trial: &Trial) -> Active {
+        let mut layers = before.layers.clone();
+        layers.applied.clone_from(&trial.applied);
+        if let Some(files) = &trial.files {
+            layers.files.clone_from(files);
+            layers.missing_keys.clear();
+        }
+        let mut kinds = kind::LISTED.into_iter().chain([kind::SECRETS]);
+        if let Some((plural, name, document)) = &trial.object
+            && let Some(kind) = kinds.find(|kind| kind.plural == plural)
+        {
+            layers.objects.retain(|object| !(object.kind == kind && object.name == *name));
+            let object = |document| ApiObject {
+                kind,
+                name: name.clone(),
+                version: String::new(),
+                document: Ok(document),
+                key_id: None,
+            };
+            layers.objects.extend(document.clone().map(object));
+        }
+        Active::new(self.0.build, Some(&self.files()), layers)
+    }
+
+    /// Describes the problems that a change would cause on this node. Blocks.
+    pub(crate) fn problems_of(&self, trial: &Trial) -> Vec<String> {
+        let (own, before) = (self.files(), self.current());
+        let after = self.tried(&before, trial);
+        let mut problems: Vec<_> =
+            after.new_errors(&before).iter().map(ToString::to_string).collect();
+        let (needs_before, needs_after) = match &trial.needs {
+            Some(needs) => (self.active_needs(), needs.clone().into()),
+            None if after.secrets == before.secrets => return problems,
+            None => {
+                let all =
+                    Arc::new(self.needs_of(|owner| !matches!(owner, model::Owner::Source(_))));
+                (Arc::clone(&all), all)
+            }
+        };
+        let known: BTreeSet<_> = needs_before.unmet(&own, &before.secrets).into_iter().collect();
+        problems.extend(
+            needs_after.unmet(&own, &after.secrets).into_iter().filter(|one| !known.contains(one)),
+        );
+        problems
+    }
+
+    /// Fails unless every reachable node can run a change. Returns the state of each node.
+    pub(crate) async fn try_everywhere(
+        &self,
+        survey: &Survey,
+        trial: Trial,
+    ) -> Result<Vec<NodeView>, Error> {
+        let (mut nodes, mut problems) = (Vec::new(), Vec::new());
+        for (member, response) in self.broadcast(survey, &Request::Try(Box::new(trial))).await {
+            let state = if response.is_some() { NodeState::Ok } else { NodeState::Unreachable };
+            let found = response.into_iter().flat_map(|response| response.problems);
+            problems.extend(found.map(|problem| format!("{}: {problem}", member.name)));
+            nodes.push(NodeView { name: member.name, state, problems: Vec::new() });
+        }
+        if problems.is_empty() {
+            return Ok(nodes);
+        }
+        Err(Error::Rejected(
+            "nothing was changed, because the result cannot run on these nodes".to_owned(),
+            problems,
+        ))
+    }
+}
+
+fn check_guards(
+    rollout: &Rollout,
+    before: &Active,
+    after: &Active,
+    options: &ApplyOptions,
+) -> Result<(), Error> {
+    let is_new =
+        |what: &&String| !before.composed.replaced.contains(what) && *what != NOTIFICATIONS;
+    if let Some(what) =
+        after.composed.replaced.iter().find(is_new).filter(|_| !options.replace_file)
+    {
+        return Err(Error::Conflict(format!(
+            "the nodes' files declare {what}: change it there, or retry with `replace_file=true` (`--replace-file`)"
+        )));
+    }
+    if options.allow_removals {
+        return Ok(());
+    }
+    rollout.difference.check_removals("retry with `allow_removals=true` (`--allow-removals`)")?;
+    let has_receivers = |active: &Active| {
+        active.objects(kind::RECEIVERS).any(|one| one.owner == crate::Owner::Applied)
+    };
+    if has_receivers(before) && !has_receivers(after) {
+        let detail = "this would remove all applied receivers, so nothing was changed; include the file with `alerts`, \
+                or retry with `allow_removals=true` (`--allow-removals`)";
+        return Err(Error::Conflict(detail.to_owned()));
+    }
+    Ok(())
+}
+
+/// Fails if a change of one layer makes it invalid, or breaks another layer that refers to it.
+pub(crate) fn reject_new_errors(
+    after: &Active,
+    before: &Active,
+    changed: &Layer,
+) -> Result<(), Error> {
+    let own: Vec<_> = after.errors.iter().filter(|error| error.layer == *changed).collect();
+    if !own.is_empty() {
+        return Err(Error::Invalid(own.into_iter().map(|error| error.problem.clone()).collect()));
+    }
+    let others: Vec<_> = after.new_errors(before).iter().take(5).map(ToString::to_string).collect();
+    if others.is_empty() {
+        return Ok(());
+    }
+    Err(Error::Conflict(format!(
+        "nothing was changed, because this would break {}",
+        others.join("; ")
+    )))
+}
+
+impl Active {
+    /// Describes each object that was added, changed or removed since `before`.
+    fn changed_objects(&self, before: &Self) -> Vec<String> {
+        let digests = |active: &Self| {
+            let all = active.composed.objects.iter();
+            all.map(|one| {
+                (
+                    format!("{} {}", one.kind.noun, one.name),
+                    config::canonical::digest(one.document.clone()),
+                )
+            })
+            .collect::<BTreeMap<_, _>>()
+        };
+        let (mut removed, mut lines) = (digests(before), Vec::new());
+        for (name, digest) in digests(self) {
+            match removed.remove(&name) {
+                None => lines.push(format!("added {name}")),
+                Some(previous) if previous != digest => lines.push(format!("changed {name}")),
+                Some(_) => {}
+            }
+        }
+        lines.extend(removed.into_keys().map(|name| format!("removed {name}")));
+        lines
+    }
+}

@@ -1,0 +1,347 @@
+//! Combines the settings of the files, the applied settings and the objects from the API into one document, and
+//! remembers the owner of each piece.
+
+use std::{collections::BTreeSet, fmt};
+
+use model::decode::{Problem, child};
+use serde_json::{Value, json};
+
+use crate::{
+    error::located,
+    included::Included,
+    kind::{self, Kind},
+    stored::ApiObject,
+};
+
+/// The keys of `alerts` that applied receivers replace together, so that they inherit no credentials from the files.
+const NOTIFICATION_KEYS: [&str; 11] = [
+    "alertmanager_config_file",
+    "escalations",
+    "fallbacks",
+    "global",
+    "inhibit_rules",
+    "mute_time_intervals",
+    "receivers",
+    "route",
+    "schedules",
+    "templates",
+    "time_intervals",
+];
+
+/// Their name in messages.
+pub(crate) const NOTIFICATIONS: &str = "the receivers and routes";
+
+/// The owner of an object, which alone may change it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Owner {
+    /// The nodes' files, with the path of the main file or of the included one.
+    File(String),
+    /// `config apply`.
+    Applied,
+    /// The API, with the object's version.
+    Api(String),
+    /// A custom resource, with the id of its source and its own name.
+    Source(String, String),
+}
+
+/// A named object of the configuration.
+#[derive(Debug, Clone)]
+pub struct Object {
+    /// Its kind.
+    pub kind: &'static Kind,
+    /// Its name.
+    pub name: String,
+    /// Its owner.
+    pub owner: Owner,
+    /// The object as a file has it, with its keys.
+    pub(crate) document: Value,
+}
+
+/// The layer that a value comes from.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Layer {
+    Files,
+    Applied,
+    Api(&'static Kind, String),
+}
+
+/// A problem, with its pointer in the document of its layer.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Finding {
+    pub(crate) layer: Layer,
+    pub(crate) problem: Problem,
+}
+
+/// A piece of the combined document that is not from the files.
+#[derive(Debug)]
+struct Piece {
+    at: String,
+    layer: Layer,
+    original: String,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Composed {
+    pub(crate) document: Value,
+    pub(crate) objects: Vec<Object>,
+    pieces: Vec<Piece>,
+    /// The objects of the API that the configuration declares, too, and therefore takes over.
+    pub(crate) adopted: Vec<(&'static Kind, String)>,
+    /// Descriptions of the things in the files that applied ones replace.
+    pub(crate) replaced: Vec<String>,
+    /// The objects that had to be left out.
+    pub(crate) findings: Vec<Finding>,
+}
+
+impl fmt::Display for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let text = located(&self.problem.pointer, &self.problem.detail);
+        match &self.layer {
+            Layer::Files => write!(f, "the nodes' files: {text}"),
+            Layer::Applied => write!(f, "the applied configuration: {text}"),
+            Layer::Api(kind, name) => write!(f, "the {} {name}: {text}", kind.noun),
+        }
+    }
+}
+
+impl Finding {
+    pub(crate) fn new(layer: Layer, pointer: &str, detail: impl Into<String>) -> Self {
+        Self { layer, problem: Problem { pointer: pointer.to_owned(), detail: detail.into() } }
+    }
+}
+
+impl Composed {
+    /// `files` and `applied` are mappings. `path` is that of the main file.
+    pub(crate) fn new(mut files: Value, path: &str, applied: &Value, stored: &[ApiObject]) -> Self {
+        let mut composed = Self::default();
+        if applied["alerts"]["receivers"].is_array() {
+            composed.drop_notifications(&mut files);
+        }
+        composed.document = files;
+        composed.drop_replaced_objects(applied);
+        composed.list_files(path);
+        composed.add_applied(applied);
+        stored
+            .iter()
+            .filter(|object| object.kind != kind::SECRETS)
+            .for_each(|object| composed.add_stored(object));
+        composed
+    }
+
+    fn drop_notifications(&mut self, files: &mut Value) {
+        let Some(Value::Object(alerts)) = files.get_mut("alerts") else { return };
+        if alerts.contains_key("receivers") || alerts.contains_key("alertmanager_config_file") {
+            self.replaced.push(NOTIFICATIONS.to_owned());
+        }
+        alerts.retain(|key, _| !NOTIFICATION_KEYS.contains(&key.as_str()));
+    }
+
+    fn drop_replaced_objects(&mut self, applied: &Value) {
+        for kind in kind::LISTED {
+            let names: BTreeSet<_> =
+                kind.items(applied).iter().filter_map(|item| kind.name_of(item)).collect();
+            if names.is_empty() {
+                continue;
+            }
+            kind.items_mut(&mut self.document).retain(|item| {
+                let replaced = kind.name_of(item).filter(|name| names.contains(name));
+                self.replaced
+                    .extend(replaced.iter().map(|name| format!("the {} {name}", kind.noun)));
+                replaced.is_none()
+            });
+        }
+    }
+
+    fn list(&mut self, kind: &'static Kind, items: &[Value], owner: &Owner) {
+        let object = |item: &Value| {
+            Some(Object {
+                kind,
+                name: kind.name_of(item)?,
+                owner: owner.clone(),
+                document: item.clone(),
+            })
+        };
+        self.objects.extend(items.iter().filter_map(object));
+    }
+
+    fn list_files(&mut self, path: &str) {
+        let document = self.document.take();
+        for kind in kind::LISTED {
+            self.list(kind, kind.items(&document), &Owner::File(path.to_owned()));
+        }
+        let included = Included::of(&document);
+        let has_alertmanager_file = document["alerts"]["alertmanager_config_file"].is_string();
+        for (path, file) in included.alerts.iter().chain(&included.history) {
+            let owner = Owner::File(path.clone());
+            let wrapped = items(&file["items"]).iter().chain([file]).map(|object| &object["spec"]);
+            for rules in wrapped.chain([file]) {
+                self.list(kind::RULE_GROUPS, items(&rules["groups"]), &owner);
+            }
+            self.list(kind::SCRAPE_JOBS, items(&file["scrape_configs"]), &owner);
+            if has_alertmanager_file {
+                self.list(kind::RECEIVERS, items(&file["receivers"]), &owner);
+            }
+        }
+        self.document = document;
+    }
+
+    fn add_applied(&mut self, applied: &Value) {
+        for (name, section) in
+            applied.as_object().into_iter().flatten().filter(|(_, section)| !section.is_null())
+        {
+            let at = child("", name);
+            match section {
+                Value::Object(keys) if name == "alerts" || name == "history" => {
+                    if !self.document[name].is_object() {
+                        self.document[name] = json!({});
+                    }
+                    for (key, value) in keys.iter().filter(|(_, value)| !value.is_null()) {
+                        self.add_applied_value(&at, key, value);
+                    }
+                }
+                _ => self.add_applied_value("", name, section),
+            }
+        }
+    }
+
+    fn add_applied_value(&mut self, parent: &str, key: &str, value: &Value) {
+        let original = child(parent, key);
+        let kind = kind::LISTED.into_iter().find(|kind| kind.list == original);
+        let Some((kind, all)) = kind.zip(value.as_array()) else {
+            self.document.pointer_mut(parent).expect("the caller has made it a mapping")[key] =
+                value.clone();
+            return self.pieces.push(Piece {
+                at: original.clone(),
+                layer: Layer::Applied,
+                original,
+            });
+        };
+        for (index, item) in all.iter().enumerate() {
+            self.append(kind, item.clone(), Layer::Applied, format!("{original}/{index}"));
+        }
+        self.list(kind, all, &Owner::Applied);
+    }
+
+    fn add_stored(&mut self, object: &ApiObject) {
+        let ApiObject { kind, name, .. } = object;
+        if self.find(kind, name).is_some() {
+            return self.adopted.push((*kind, name.clone()));
+        }
+        let layer = Layer::Api(kind, name.clone());
+        let mut document =
+            object.document.clone().ok().filter(Value::is_object).unwrap_or_else(|| json!({}));
+        document[kind.name_key] = name.as_str().into();
+        // Routes name receivers and schedules alike.
+        let has_namesake = *kind == kind::RECEIVERS && self.find(kind::SCHEDULES, name).is_some();
+        match &object.document {
+            Err(reason) => self.findings.push(Finding::new(layer, "", reason)),
+            Ok(_) if has_namesake => {
+                self.findings.push(Finding::new(layer, "/name", "a schedule has this name"));
+            }
+            Ok(_) => self.append(kind, document.clone(), layer, String::new()),
+        }
+        self.objects.push(Object {
+            kind,
+            name: name.clone(),
+            owner: Owner::Api(object.version.clone()),
+            document,
+        });
+    }
+
+    fn append(&mut self, kind: &Kind, item: Value, layer: Layer, original: String) {
+        let items = kind.items_mut(&mut self.document);
+        self.pieces.push(Piece { at: format!("{}/{}", kind.list, items.len()), layer, original });
+        items.push(item);
+    }
+
+    pub(crate) fn find(&self, kind: &Kind, name: &str) -> Option<&Object> {
+        self.objects.iter().find(|object| object.name == name && object.kind == kind)
+    }
+
+    fn piece<'a>(&self, pointer: &'a str) -> Option<(&Piece, &'a str)> {
+        self.pieces.iter().find_map(|piece| {
+            let rest = pointer
+                .strip_prefix(&piece.at)
+                .filter(|rest| rest.is_empty() || rest.starts_with('/'))?;
+            Some((piece, rest))
+        })
+    }
+
+    pub(crate) fn is_of_file(&self, pointer: &str) -> bool {
+        self.piece(pointer).is_none()
+    }
+
+    /// Attributes a problem of the combined document to its layer.
+    pub(crate) fn attribute(&self, problem: Problem) -> Finding {
+        match self.piece(&problem.pointer) {
+            Some((piece, rest)) => Finding::new(
+                piece.layer.clone(),
+                &format!("{}{rest}", piece.original),
+                &*problem.detail,
+            ),
+            None => Finding { layer: Layer::Files, problem },
+        }
+    }
+}
+
+fn items(list: &Value) -> &[Value] {
+    list.as_array().map_or(&[], Vec::as_slice)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn from_api(kind: &'static Kind, name: &str) -> ApiObject {
+        ApiObject {
+            kind,
+            name: name.to_owned(),
+            version: "7".to_owned(),
+            document: Ok(json!({})),
+            key_id: None,
+        }
+    }
+
+    #[test]
+    fn each_object_has_one_owner_and_a_problem_is_traced_to_it() {
+        let files = json!({
+            "alerts": {"objectives": [{"name": "a"}, {"name": "b"}], "health_for": "1m"},
+            "included": {"alerts": {"/rules.yml": {"groups": [{"name": "g"}]}}}});
+        let applied = json!({"alerts": {"objectives": [{"name": "b", "period": "7d"}]}});
+        let stored = [from_api(kind::RULE_GROUPS, "g"), from_api(kind::OBJECTIVES, "c")];
+        let composed = Composed::new(files, "/main.yaml", &applied, &stored);
+
+        let owners: Vec<_> =
+            composed.objects.iter().map(|object| (&*object.name, object.owner.clone())).collect();
+        assert_eq!(
+            owners,
+            [
+                ("a", Owner::File("/main.yaml".to_owned())),
+                ("g", Owner::File("/rules.yml".to_owned())),
+                ("b", Owner::Applied),
+                ("c", Owner::Api("7".to_owned())),
+            ]
+        );
+        assert_eq!(composed.replaced, ["the objective b"]);
+        assert_eq!(composed.adopted, [(kind::RULE_GROUPS, "g".to_owned())]);
+        assert_eq!(composed.document["alerts"]["health_for"], "1m");
+        let traced = |index: usize| {
+            let problem = Problem {
+                pointer: format!("/alerts/objectives/{index}/period"),
+                detail: "bad".to_owned(),
+            };
+            composed.attribute(problem).to_string()
+        };
+        assert_eq!(traced(0), "the nodes' files: alerts.objectives[0].period: bad");
+        assert_eq!(traced(1), "the applied configuration: alerts.objectives[0].period: bad");
+        assert_eq!(traced(2), "the objective c: period: bad");
+    }
+
+    #[test]
+    fn applied_receivers_inherit_nothing_from_the_files() {
+        let files =
+            json!({"alerts": {"global": {"slack_api_url": "k3y"}, "receivers": [{"name": "a"}]}});
+        let applied = json!({"alerts": {"receivers": [{"name": "b"}]}});
+        assert_eq!(Composed::new(files, "", &applied, &[]).document, applied);
+    }
+}

@@ -1,0 +1,398 @@
+//! A node's own files, split into the local sections and the two parts that it proposes to the cluster.
+
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use client::secrets::{Secret, SecretValue};
+use config::canonical::{digest, is_free_form, is_unset};
+use model::{
+    Kinds,
+    kind::{Key, Table, ValueType},
+    redact::redact_configuration,
+};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+
+use crate::{
+    Build, FileSettings, Keyring,
+    hidden::{INCLUDING_KEYS, hide, is_path},
+    included::{self, Included},
+    version::DeclaringNode,
+};
+
+/// The sections that say what a machine is and allows, in addition to those of kinds and most keys of `history`.
+pub const LOCAL_SECTIONS: [&str; 13] = [
+    "auth",
+    "backup",
+    "cluster",
+    "encryption",
+    "listen",
+    "node",
+    "peers",
+    "reload",
+    "secrets",
+    "sinks",
+    "targets",
+    "tls",
+    "tracing",
+];
+
+/// The sections that are compared between nodes, in addition to those of kinds.
+const COMPARED_SECTIONS: [&str; 13] = [
+    "actions",
+    "alerts",
+    "analysis",
+    "auth",
+    "backup",
+    "dashboards",
+    "defaults",
+    "history",
+    "links",
+    "secrets",
+    "sinks",
+    "status_pages",
+    "targets",
+];
+
+pub(crate) const RESOURCE_LISTS: [&str; 2] = ["resources", "sources"];
+
+/// The section `reload`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ReloadPolicy {
+    /// True if the node reloads its files when they change.
+    pub watch: bool,
+    pub(crate) replace_applied: bool,
+    pub(crate) allow_removals: bool,
+}
+
+impl ReloadPolicy {
+    /// The declaration of the section.
+    pub const KEY: Key = Key::new(
+        "reload",
+        ValueType::Object(&[
+            Key::new("watch", ValueType::Bool, "Reload when the configuration files change.")
+                .defaults_to("false"),
+            Key::new(
+                "replace_applied",
+                ValueType::Bool,
+                "Let a change of the files replace everything that `config apply` has stored.",
+            )
+            .defaults_to("false"),
+            Key::new(
+                "allow_removals",
+                ValueType::Bool,
+                "Accept files that remove more than a tenth of the resources, or all of them.",
+            )
+            .defaults_to("true"),
+        ]),
+        "How changes of this node's files take effect.",
+    );
+
+    /// Decodes the section from the table that contains [`Self::KEY`].
+    #[must_use]
+    pub fn decode(root: &Table<'_>) -> Self {
+        let table = root.section(Self::KEY.name);
+        Self {
+            watch: table.value("watch"),
+            replace_applied: table.value("replace_applied"),
+            allow_removals: table.value("allow_removals"),
+        }
+    }
+}
+
+/// The valid files of a node, as it has decoded them.
+pub struct FileInputs<'a> {
+    /// The merged document, with templates expanded.
+    pub document: Value,
+    /// The result of [`crate::read_settings`].
+    pub settings: &'a FileSettings,
+    /// The absolute path of the main file; `None` for the quick start.
+    pub path: Option<PathBuf>,
+    /// `node.name`.
+    pub node: String,
+    /// `node.region`.
+    pub region: Option<String>,
+    /// The node's own URL.
+    pub default_url: String,
+    /// The section `secrets`.
+    pub secrets: &'a BTreeMap<String, config::Secret>,
+    /// The keys of `encryption`.
+    pub keyring: Keyring,
+    /// The section `reload`.
+    pub policy: ReloadPolicy,
+    /// The keys that the environment or a flag has set.
+    pub overridden: Vec<String>,
+}
+
+/// The content of one part of a node's files.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Ballot {
+    pub(crate) digest: String,
+    /// False if the files have none of the part's sections.
+    pub(crate) is_declared: bool,
+}
+
+/// Settings with their keys, and their digest.
+#[derive(Debug, Default)]
+pub(crate) struct FullSettings {
+    pub(crate) document: Value,
+    pub(crate) digest: String,
+}
+
+/// A node's files.
+#[derive(Debug)]
+pub struct Files {
+    pub(crate) path: Option<PathBuf>,
+    pub(crate) base: PathBuf,
+    pub(crate) node: DeclaringNode,
+    /// `resources`, `sources` and `defaults` as JSON, which takes a fraction of the memory of a parsed document.
+    resources: String,
+    pub(crate) resources_ballot: Ballot,
+    pub(crate) resource_count: usize,
+    pub(crate) settings: Arc<FullSettings>,
+    pub(crate) local: Value,
+    pub(crate) section_digests: BTreeMap<String, String>,
+    pub(crate) default_url: String,
+    pub(crate) secrets: BTreeMap<String, Secret>,
+    pub(crate) keyring: Keyring,
+    pub(crate) policy: ReloadPolicy,
+    pub(crate) overridden: Vec<String>,
+}
+
+impl Files {
+    /// Splits a node's files.
+    #[must_use]
+    pub fn new(build: &Build, inputs: FileInputs<'_>) -> Self {
+        let mut local = inputs.document;
+        config::applied::remove_short_keys(&mut local, build.kinds);
+        let resources = take_resources(&mut local);
+        let mut settings = take_settings(&mut local, build);
+        if !inputs.settings.included.is_empty() {
+            settings[included::KEY] = json!(inputs.settings.included);
+        }
+        Self {
+            base: inputs
+                .path
+                .as_deref()
+                .and_then(Path::parent)
+                .map(Path::to_owned)
+                .unwrap_or_default(),
+            path: inputs.path,
+            node: DeclaringNode { name: inputs.node, region: inputs.region },
+            resource_count: count_resources(&resources),
+            resources: resources.to_string(),
+            resources_ballot: Ballot {
+                is_declared: resources != json!({}),
+                digest: digest(resources),
+            },
+            section_digests: section_digests(&settings, &local, build.kinds),
+            settings: Arc::new(FullSettings {
+                digest: settings_digest(&settings),
+                document: settings,
+            }),
+            local,
+            default_url: inputs.default_url,
+            secrets: local_secrets(inputs.secrets).collect(),
+            keyring: inputs.keyring,
+            policy: inputs.policy,
+            overridden: inputs.overridden,
+        }
+    }
+
+    /// Returns the digest of everything that the nodes share. Spelling, order and the paths of settings do not count.
+    #[must_use]
+    pub fn digest(&self) -> String {
+        combined_digest(&[&self.resources_ballot.digest, &self.settings.digest])
+    }
+
+    /// Returns the digest of the local sections.
+    #[must_use]
+    pub fn local_digest(&self) -> String {
+        digest(self.local.clone())
+    }
+
+    /// Returns a local section.
+    #[must_use]
+    pub fn local(&self, name: &str) -> &Value {
+        &self.local[name]
+    }
+
+    /// Returns the whole document as the API shows it.
+    #[must_use]
+    pub fn for_display(&self, kinds: Kinds) -> Value {
+        self.display_with(
+            hide(&self.resources(), kinds),
+            hide(&self.settings.document, kinds),
+            kinds,
+        )
+    }
+
+    /// Combines hidden parts with this node's local sections.
+    pub(crate) fn display_with(
+        &self,
+        resources: Value,
+        mut settings: Value,
+        kinds: Kinds,
+    ) -> Value {
+        let included = Included::of(&settings);
+        if let Some(files) = settings.get_mut(included::KEY) {
+            let texts = included.templates.into_iter().map(|(path, text)| (path, text.into()));
+            let all = included.alerts.into_iter().chain(included.history).chain(texts);
+            let relative = |path: &str| {
+                Path::new(path)
+                    .strip_prefix(&included.base)
+                    .map_or(path.to_owned(), |path| path.display().to_string())
+            };
+            *files = all.map(|(path, content)| (relative(&path), content)).collect();
+        }
+        let mut document = self.local.clone();
+        redact_configuration(&mut document, kinds);
+        overlay(&mut document, resources);
+        overlay(&mut document, settings);
+        document
+    }
+
+    pub(crate) fn resources(&self) -> Value {
+        serde_json::from_str(&self.resources).expect("it was written as JSON")
+    }
+
+    pub(crate) fn settings_ballot(&self) -> Ballot {
+        Ballot {
+            digest: self.settings.digest.clone(),
+            is_declared: self.settings.document != json!({}),
+        }
+    }
+
+    pub(crate) fn has_peers(&self) -> bool {
+        self.local["peers"].as_array().is_some_and(|peers| !peers.is_empty())
+    }
+
+    pub(crate) fn name(&self) -> String {
+        self.path.as_ref().map(|path| path.display().to_string()).unwrap_or_default()
+    }
+}
+
+/// Returns an applied document as the API shows it, and its digest.
+#[must_use]
+pub fn applied_for_display(document: &Value, kinds: Kinds) -> (Value, String) {
+    (hide(document, kinds), digest(document.clone()))
+}
+
+pub(crate) fn local_secrets(
+    all: &BTreeMap<String, config::Secret>,
+) -> impl Iterator<Item = (String, Secret)> {
+    all.iter().map(|(name, secret)| {
+        let file = std::path::absolute(&secret.file).unwrap_or_else(|_| secret.file.clone());
+        (name.clone(), Secret { value: SecretValue::File(file), origins: secret.origins.clone() })
+    })
+}
+
+pub(crate) fn combined_digest(parts: &[&str]) -> String {
+    digest(json!(parts))
+}
+
+/// Removes the lists of resources from a document, and returns them with a copy of its `defaults`.
+pub(crate) fn take_resources(document: &mut Value) -> Value {
+    let Some(sections) = document.as_object_mut() else { return json!({}) };
+    let lists = RESOURCE_LISTS.iter().filter_map(|list| sections.remove_entry(*list));
+    let mut part: Map<_, _> = lists.filter(|(_, list)| !list.is_null()).collect();
+    if let Some(defaults) = sections.get("defaults").filter(|_| !part.is_empty()) {
+        part.insert("defaults".to_owned(), defaults.clone());
+    }
+    part.into()
+}
+
+pub(crate) fn count_resources(part: &Value) -> usize {
+    RESOURCE_LISTS.iter().filter_map(|list| part[list].as_array()).map(Vec::len).sum()
+}
+
+fn take_settings(document: &mut Value, build: &Build) -> Value {
+    let mut settings = Map::new();
+    let Some(sections) = document.as_object_mut() else { return settings.into() };
+    let names = build.keys.iter().map(|key| key.name).chain(["defaults"]);
+    settings.extend(
+        names.filter(|name| *name != "history").filter_map(|name| sections.remove_entry(name)),
+    );
+    if let Some(Value::Object(local)) = sections.get_mut("history") {
+        let shared = history::RELOADABLE_KEYS.iter().filter_map(|key| local.remove_entry(*key));
+        settings.insert("history".to_owned(), shared.collect::<Map<_, _>>().into());
+    }
+    settings.retain(|name, value| !is_unset(name, value));
+    settings.into()
+}
+
+/// Sets the sections of `upper` in `document`, and within `alerts` and `history` only its keys.
+pub(crate) fn overlay(document: &mut Value, upper: Value) {
+    let Value::Object(sections) = upper else { return };
+    for (name, section) in sections.into_iter().filter(|(_, section)| !section.is_null()) {
+        match (&mut document[&name], section) {
+            (Value::Object(keys), Value::Object(more)) if name == "alerts" || name == "history" => {
+                keys.extend(more);
+            }
+            (value, section) => *value = section,
+        }
+    }
+}
+
+pub(crate) fn settings_digest(settings: &Value) -> String {
+    digest(without_paths(settings))
+}
+
+/// Nodes may keep their files in different places, so only the content of included files counts.
+fn without_paths(settings: &Value) -> Value {
+    fn clear_paths(value: &mut Value) {
+        match value {
+            Value::Array(items) => items.iter_mut().for_each(clear_paths),
+            Value::Object(map) => {
+                for (key, value) in map
+                    .iter_mut()
+                    .filter(|(key, value)| !is_free_form(key) && !is_unset(key, value))
+                {
+                    if is_path(key) || INCLUDING_KEYS.contains(&key.as_str()) {
+                        *value = true.into();
+                    } else {
+                        clear_paths(value);
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+    let (mut document, included) = (settings.clone(), Included::of(settings));
+    if !included.is_empty() {
+        let alerts =
+            included.alerts.into_values().chain(included.templates.into_values().map(Value::from));
+        let history: Vec<_> = included.history.into_values().collect();
+        document[included::KEY] = json!({"alerts": alerts.collect::<Vec<_>>(), "history": history});
+    }
+    clear_paths(&mut document);
+    document
+}
+
+/// Sections contain passwords, so only other nodes may see these digests.
+fn section_digests(settings: &Value, local: &Value, kinds: Kinds) -> BTreeMap<String, String> {
+    let mut document = local.clone();
+    overlay(&mut document, settings.clone());
+    let mut document = without_paths(&document);
+    let sinks = document.get_mut("sinks").and_then(Value::as_array_mut).into_iter().flatten();
+    sinks.filter_map(|sink| sink.pointer_mut("/file/path")).for_each(|path| drop(path.take()));
+    let secrets = document.get_mut("secrets").and_then(Value::as_object_mut).into_iter().flatten();
+    secrets.filter_map(|(_, secret)| secret.get_mut("file")).for_each(|path| drop(path.take()));
+    for own in ["/auth/oidc/redirect_url", "/backup/destination"] {
+        document.pointer_mut(own).map(Value::take);
+    }
+    let of_section = |name: &'static str| {
+        // `auth: {}` turns authentication on. Any other empty section equals an absent one.
+        let is_set = |value: &&Value| name == "auth" || ![json!({}), json!([])].contains(value);
+        let parts = [&document[name], &document[included::KEY][name]];
+        (name.to_owned(), digest(json!(parts.map(|part| Some(part).filter(is_set)))))
+    };
+    COMPARED_SECTIONS
+        .into_iter()
+        .chain(kinds.sections().map(|section| section.name))
+        .map(of_section)
+        .collect()
+}

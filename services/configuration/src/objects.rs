@@ -1,0 +1,373 @@
+//! Lists, reads, saves and deletes objects.
+//!
+//! Invariant: no method returns a credential or the value of a secret.
+
+use api_types::config::NodeView;
+use model::decode::Problem;
+use raft::AuditRecord;
+use serde_json::{Map, Value, json};
+use store::EditError;
+
+use crate::{
+    Active, Configuration, Error, Object, Owner,
+    apply::{Trial, needs_upgrade, reject_new_errors},
+    compose::Layer,
+    hidden::hide,
+    kind::{self, Kind},
+    stored::{self, StoredObject},
+    untrusted,
+};
+
+/// The keys that a read adds, and that a write therefore tolerates.
+pub const ADDED_KEYS: [&str; 4] = ["managed_by", "declared_in", "version", "nodes"];
+const MAX_INTEGRATIONS: usize = 10;
+/// Checks cannot name a longer one.
+const MAX_SECRET_NAME_BYTES: usize = 100;
+
+/// The version that a write expects.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Precondition {
+    /// The write replaces any version.
+    None,
+    /// The object must not exist.
+    Absent,
+    /// The object must have this version.
+    Version(String),
+}
+
+impl Owner {
+    /// Returns `config`, `api`, or the id of a source, as for resources.
+    #[must_use]
+    pub fn managed_by(&self) -> &str {
+        match self {
+            Self::File(_) | Self::Applied => "config",
+            Self::Api(_) => "api",
+            Self::Source(id, _) => id,
+        }
+    }
+
+    /// Returns the place to change the object, unless that is the API.
+    #[must_use]
+    pub fn declared_in(&self) -> Option<&str> {
+        match self {
+            Self::File(place) | Self::Source(_, place) => Some(place),
+            Self::Applied => Some("config apply"),
+            Self::Api(_) => None,
+        }
+    }
+
+    /// Returns the version of an object that the API owns.
+    #[must_use]
+    pub fn version(&self) -> Option<&str> {
+        match self {
+            Self::Api(version) => Some(version),
+            Self::File(_) | Self::Applied | Self::Source(..) => None,
+        }
+    }
+}
+
+impl Object {
+    /// Returns the object as a file has it, without its name and with its credentials hidden.
+    #[must_use]
+    pub fn settings(&self) -> Map<String, Value> {
+        let mut document = json!({});
+        self.kind.items_mut(&mut document).push(self.document.clone());
+        if self.kind != kind::SECRETS {
+            document = hide(&document, model::Kinds::default());
+        }
+        let mut settings = self.kind.items(&document)[0].as_object().cloned().unwrap_or_default();
+        settings.remove(self.kind.name_key);
+        settings
+    }
+
+    /// Returns the error for a write to an object that the API does not own.
+    #[must_use]
+    pub fn not_writable(&self) -> Error {
+        let place = self.owner.declared_in().unwrap_or_default();
+        Error::Conflict(format!(
+            "{} is declared in the configuration ({place}); change it there",
+            self.name
+        ))
+    }
+}
+
+impl Configuration {
+    /// Returns the configuration with every acknowledged change, or without a quorum that of the local replica.
+    ///
+    /// # Errors
+    /// The node is stopping.
+    pub async fn read(&self) -> Result<std::sync::Arc<Active>, Error> {
+        let _ =
+            tokio::time::timeout(std::time::Duration::from_secs(1), self.shards().meta_barrier())
+                .await;
+        self.blocking(Self::publish).await
+    }
+
+    /// Returns the objects of a kind, sorted by name.
+    ///
+    /// # Errors
+    /// The node is stopping.
+    pub async fn list(&self, kind: &'static Kind) -> Result<Vec<Object>, Error> {
+        let active = self.read().await?;
+        self.blocking(move |this| this.objects_of(&active, kind)).await
+    }
+
+    /// Returns one object.
+    ///
+    /// # Errors
+    /// There is no such object.
+    pub async fn get(&self, kind: &'static Kind, name: &str) -> Result<Object, Error> {
+        let found = self.list(kind).await?.into_iter().find(|object| object.name == name);
+        found.ok_or_else(|| not_found(kind, name))
+    }
+
+    fn objects_of(&self, active: &Active, kind: &'static Kind) -> Vec<Object> {
+        let mut all: Vec<_> = active.objects(kind).cloned().collect();
+        if kind == kind::SECRETS {
+            all = self.secrets_as_objects(active);
+        } else if kind == kind::RULE_GROUPS {
+            all.extend(self.custom_rule_groups());
+        }
+        all.sort_by(|a, b| a.name.cmp(&b.name));
+        all
+    }
+
+    fn secrets_as_objects(&self, active: &Active) -> Vec<Object> {
+        let own = self.files();
+        let stored = active.layers.objects.iter().filter(|object| object.kind == kind::SECRETS);
+        let stored = stored.filter(|object| !own.secrets.contains_key(&object.name));
+        let stored = stored.map(|object| (&object.name, Owner::Api(object.version.clone())));
+        let local = own.secrets.keys().map(|name| (name, Owner::File(own.name())));
+        let object = |(name, owner): (&String, Owner)| {
+            let origins = active.secrets.get(name).into_iter().flat_map(|secret| &secret.origins);
+            let document = json!({"origins": origins.map(ToString::to_string).collect::<Vec<_>>()});
+            Object { kind: kind::SECRETS, name: name.clone(), owner, document }
+        };
+        local.chain(stored).map(object).collect()
+    }
+
+    fn custom_rule_groups(&self) -> Vec<Object> {
+        const PREFIX: &str = "PrometheusRule/";
+        let mut all = Vec::new();
+        for record in stored::CUSTOM_RESOURCES.records(self.shards(), PREFIX) {
+            let (source, object) =
+                record.name()[PREFIX.len()..].split_once('/').unwrap_or_default();
+            let owner = Owner::Source(source.to_owned(), format!("{PREFIX}{object}"));
+            let document = record.decode().unwrap_or_default();
+            for group in document["spec"]["groups"].as_array().into_iter().flatten() {
+                let name = kind::RULE_GROUPS.name_of(group).unwrap_or_default();
+                all.push(Object {
+                    kind: kind::RULE_GROUPS,
+                    name,
+                    owner: owner.clone(),
+                    document: group.clone(),
+                });
+            }
+        }
+        all
+    }
+
+    /// Saves an object, or deletes it for `None`, once every reachable node can run the result. `audit` gets the object
+    /// before and after, without credentials. Returns the state of each node.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn write(
+        &self,
+        (kind, name): (&'static Kind, &str),
+        body: Option<Value>,
+        precondition: Precondition,
+        audit: impl FnOnce([Value; 2]) -> Option<AuditRecord>,
+    ) -> Result<Vec<NodeView>, Error> {
+        let document = body.map(|body| self.screen(kind, name, body)).transpose()?;
+        let survey = self.survey().await;
+        let (collection, record_name) = stored::location(kind, name);
+        let edit = collection.edit(self.shards(), &record_name).await?;
+        let before = self.blocking(Self::current).await?;
+        let version = edit.before().map(|record| record.decode().unwrap_or_default().version);
+        self.check_ownership(&before, (kind, name), version.as_deref(), document.is_some())?;
+        check_precondition((kind, name), version.as_deref(), &precondition)?;
+
+        let object = Some((kind.plural.to_owned(), name.to_owned(), document.clone()));
+        let trial = Trial { object, ..Trial::default() };
+        let (tried, unchanged) = (trial.clone(), std::sync::Arc::clone(&before));
+        let after = self.blocking(move |this| this.tried(&unchanged, &tried)).await?;
+        check_object(&before, &after, kind, name)?;
+        self.try_everywhere(&survey, trial).await.map_err(|error| match error {
+            Error::Rejected(_, problems) if document.is_none() => Error::Conflict(format!(
+                "the {} {name} is in use: {}",
+                kind.noun,
+                problems.join("; ")
+            )),
+            other => other,
+        })?;
+
+        let key = if kind.is_sensitive && document.is_some() {
+            self.encryption_key(&survey)?
+        } else {
+            None
+        };
+        let stored = document.map(|document| StoredObject {
+            version: stored::new_version(),
+            content: self.files().keyring.seal(
+                key.as_deref(),
+                &stored::full_name(kind, name),
+                document,
+            ),
+        });
+        let audited =
+            |active: &Active, version: Option<&String>| match active.composed.find(kind, name) {
+                Some(object) if !kind.is_sensitive => object.settings().into(),
+                _ => json!(version),
+            };
+        let audit = audit([
+            audited(&before, version.as_ref()),
+            audited(&after, stored.as_ref().map(|one| &one.version)),
+        ]);
+        let record = stored.map(|stored| collection.encode(&record_name, &stored));
+        edit.swap(record.as_ref(), audit).await.map_err(|error| match error {
+            EditError::Modified => modified(kind, name),
+            EditError::Limit(limit) => {
+                Error::Conflict(format!("{limit} for all objects from the API; delete one"))
+            }
+            EditError::Audit(error) => error.into(),
+            EditError::Propose(error) => error.into(),
+        })?;
+        Ok(self.activate_all(&survey).await)
+    }
+
+    /// Returns the object to store, if a token may declare it.
+    fn screen(&self, kind: &'static Kind, name: &str, body: Value) -> Result<Value, Error> {
+        let invalid = |pointer: &str, detail: String| {
+            Error::Invalid(vec![Problem { pointer: pointer.to_owned(), detail }])
+        };
+        let Value::Object(mut keys) = body else {
+            return Err(invalid("", "expected a mapping".to_owned()));
+        };
+        keys.retain(|key, _| !ADDED_KEYS.contains(&key.as_str()));
+        for key in ["name", kind.name_key] {
+            if keys
+                .remove(key)
+                .is_some_and(|other| model::decode::word(&other).as_deref() != Ok(name))
+            {
+                return Err(invalid(&format!("/{key}"), "must be the name in the path".to_owned()));
+            }
+        }
+        keys.insert(kind.name_key.to_owned(), name.into());
+        let document = Value::Object(keys);
+        if document.to_string().len() > kind.max_bytes {
+            return Err(invalid(
+                "",
+                format!("a {} may have at most {} bytes", kind.noun, kind.max_bytes),
+            ));
+        }
+        let mut wrapped = json!({});
+        kind.items_mut(&mut wrapped).push(document.clone());
+        let is_too_old = self.shards().rules_version() < model::agent::AGENT_RULES;
+        if !self.is_upgraded()
+            && (kind != kind::RECEIVERS || is_too_old || needs_upgrade(self.0.build, &wrapped))
+        {
+            return Err(Error::older_nodes(&format!("this {} from the API", kind.noun)));
+        }
+        if kind == kind::SECRETS {
+            if name.len() > MAX_SECRET_NAME_BYTES {
+                return Err(invalid(
+                    "/name",
+                    format!("may have at most {MAX_SECRET_NAME_BYTES} bytes"),
+                ));
+            }
+            return stored::secret(&document).map(|_| document).map_err(Error::Invalid);
+        }
+        let mut problems = untrusted::rejected_keys(self.0.build.keys, &wrapped);
+        for problem in &mut problems {
+            problem.pointer =
+                problem.pointer.trim_start_matches(&format!("{}/0", kind.list)).to_owned();
+        }
+        if problems.is_empty() { Ok(document) } else { Err(Error::Invalid(problems)) }
+    }
+
+    fn check_ownership(
+        &self,
+        active: &Active,
+        (kind, name): (&'static Kind, &str),
+        version: Option<&str>,
+        is_save: bool,
+    ) -> Result<(), Error> {
+        let all = self.objects_of(active, kind);
+        let declared = all.iter().find(|object| object.name == name && !object.is_from_api(kind));
+        // A record that the configuration shadows can still be deleted.
+        if let Some(declared) = declared.filter(|_| is_save || version.is_none()) {
+            return Err(declared.not_writable());
+        }
+        if version.is_some() {
+            return Ok(());
+        }
+        if !is_save {
+            return Err(not_found(kind, name));
+        }
+        if kind == kind::RECEIVERS
+            && let Some(schedule) = active.composed.find(kind::SCHEDULES, name)
+        {
+            return Err(Error::Conflict(format!(
+                "the schedule {} has this name; choose another",
+                schedule.name
+            )));
+        }
+        if all.iter().filter(|object| object.is_from_api(kind)).count() >= kind.max_count {
+            let (count, noun) = (kind.max_count, kind.noun);
+            return Err(Error::Conflict(format!(
+                "the limit of {count} {noun}s from the API is reached; delete one"
+            )));
+        }
+        Ok(())
+    }
+}
+
+fn check_object(
+    before: &Active,
+    after: &Active,
+    kind: &'static Kind,
+    name: &str,
+) -> Result<(), Error> {
+    let layer = Layer::Api(kind, name.to_owned());
+    reject_new_errors(after, before, &layer)?;
+    // A file loads despite warnings, to keep its other objects working. Here the user can fix them right away.
+    let warnings = after.warnings.iter().filter(|warning| warning.layer == layer);
+    let mut problems: Vec<_> = warnings.map(|warning| warning.problem.clone()).collect();
+    if after.composed.find(kind, name).is_some_and(|object| object.is_from_api(kind::RECEIVERS)) {
+        let count = after.settings.alerts.dispatch.receivers.get(name).map_or(0, Vec::len);
+        if !(1..=MAX_INTEGRATIONS).contains(&count) {
+            let detail = format!(
+                "expected 1 to {MAX_INTEGRATIONS} integrations, in lists such as `webhook_configs`"
+            );
+            problems.push(Problem { pointer: String::new(), detail });
+        }
+    }
+    if problems.is_empty() { Ok(()) } else { Err(Error::Invalid(problems)) }
+}
+
+fn check_precondition(
+    (kind, name): (&Kind, &str),
+    version: Option<&str>,
+    precondition: &Precondition,
+) -> Result<(), Error> {
+    match precondition {
+        Precondition::Absent if version.is_some() => Err(Error::Modified(format!(
+            "the {} {name} already exists; choose another name, or replace it",
+            kind.noun
+        ))),
+        Precondition::Version(wanted) if version != Some(wanted) => Err(modified(kind, name)),
+        _ => Ok(()),
+    }
+}
+
+fn modified(kind: &Kind, name: &str) -> Error {
+    Error::Modified(format!(
+        "someone else has changed the {} {name}; review it, then retry",
+        kind.noun
+    ))
+}
+
+fn not_found(kind: &Kind, name: &str) -> Error {
+    Error::NotFound(format!("there is no {} {name:?}", kind.noun))
+}

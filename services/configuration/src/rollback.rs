@@ -1,0 +1,188 @@
+//! `config rollback`: makes the content of an earlier version a new one.
+//!
+//! Invariant: a rollback introduces no action, SQL, path, key or source that the nodes' files do not have now.
+
+use std::collections::BTreeMap;
+
+use config::canonical::digest;
+use model::{ResourceSpec, spec::Origin};
+use serde_json::{Value, json};
+
+use crate::{
+    ApplyOptions, Change, Configuration, Error,
+    apply::Trial,
+    error::located,
+    files::settings_digest,
+    hidden::fill,
+    rollout::Rollout,
+    version::{APPLIED, AppliedLayer, Author, Part, Version},
+};
+
+const KEYS_STAY: &str = "keys that are written in the nodes' files keep their present values, because no version stores them";
+
+/// The parts of a version that a rollback restores.
+struct Restored {
+    rollout: Rollout,
+    trial: Trial,
+    has_other_keys: bool,
+}
+
+impl Configuration {
+    /// Validates a return to a version, by default the newest one that differs from the active one.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn prepare_rollback(
+        &self,
+        wanted: Option<u64>,
+        mut options: ApplyOptions,
+    ) -> Result<Change, Error> {
+        let (survey, number, present) = self.begin_change(&options).await?;
+        let retained = self.shards().config_history().await?;
+        let found = match (wanted, retained.first()) {
+            (Some(wanted), _) => retained.iter().find(|one| one.version == wanted),
+            (None, active) => {
+                retained.iter().find(|one| active.is_some_and(|active| one.digest != active.digest))
+            }
+        };
+        let gone = || {
+            let versions: Vec<String> =
+                retained.iter().map(|one| one.version.to_string()).collect();
+            let retained =
+                if versions.is_empty() { "none".to_owned() } else { versions.join(", ") };
+            let wanted =
+                wanted.map_or_else(|| "previous version".to_owned(), |n| format!("version {n}"));
+            Error::NotFound(format!("the history has no {wanted}; retained versions: {retained}"))
+        };
+        let stored = self
+            .shards()
+            .config_version(found.ok_or_else(gone)?.version)
+            .await?
+            .ok_or_else(gone)?;
+        options.file = Author::of(&stored.file, stored.applied_by.as_ref()).file;
+        // Naming the version is consent to its choice of layers.
+        options.replace_file = true;
+        let key = self.encryption_key(&survey)?;
+        let restore = move |this: &Self| {
+            let restored =
+                this.restore((number, &present), Version::parse(&stored), key.as_deref())?;
+            Ok::<_, Error>((restored, present))
+        };
+        let (restored, present) = self.blocking(restore).await??;
+        let mut change =
+            self.check_change(&present, restored.rollout, restored.trial, survey, options).await?;
+        if restored.has_other_keys {
+            change.warn(KEYS_STAY);
+        }
+        Ok(change)
+    }
+
+    fn restore(
+        &self,
+        (number, present): (u64, &Version),
+        earlier: Version,
+        key: Option<&str>,
+    ) -> Result<Restored, Error> {
+        let own = self.files();
+        let mut next = present.clone();
+        let mut trial = Trial { applied: Some(json!({})), ..Trial::default() };
+        next.applied = None;
+        if let Some(layer) = &earlier.applied {
+            let settings = own.keyring.open(APPLIED, &layer.settings);
+            let settings = settings.map_err(|reason| {
+                Error::Conflict(format!("that version cannot be read: {reason}"))
+            })?;
+            let seal = |settings| own.keyring.seal(key, APPLIED, settings);
+            next.applied =
+                Some(AppliedLayer::new(layer.document(settings.clone()), layer.file.clone(), seal));
+            trial.applied = Some(settings);
+        }
+        let mut has_other_keys = false;
+        let mut restored = |document: &Value, digest: String, earlier: &Part, present: &Part| {
+            let mut part = Part::new(document, digest, self.0.build.kinds);
+            has_other_keys |= !earlier.keys.is_empty() && part.keys != earlier.keys;
+            part.agreed.clone_from(&present.agreed);
+            Some(part)
+        };
+        let differ = |earlier: Option<Part>, present: &'_ Option<Part>| {
+            earlier.zip(present.clone()).filter(|(a, b)| a.digest != b.digest)
+        };
+        if let Some((earlier, present)) = differ(earlier.files.settings, &present.files.settings) {
+            let document = self.restore_settings(&earlier, &present)?;
+            next.files.settings =
+                restored(&document, settings_digest(&document), &earlier, &present);
+            trial.files = Some(document);
+        }
+        let mut specs = None;
+        if let Some((earlier, present)) = differ(earlier.files.resources, &present.files.resources)
+        {
+            let (document, decoded) = self.restore_resources(&earlier, &present, &next)?;
+            next.files.resources =
+                restored(&document, digest(document.clone()), &earlier, &present);
+            specs = next.applied_resources().is_none().then_some(decoded);
+        }
+        Ok(Restored { rollout: self.plan((number, present), next, specs)?, trial, has_other_keys })
+    }
+
+    fn restore_settings(&self, earlier: &Part, present: &Part) -> Result<Value, Error> {
+        let files = self.settings_with_digest(&present.agreed).ok_or_else(|| self.stale_files())?;
+        let mut document = earlier.document();
+        document.as_object_mut().map(|sections| sections.remove("actions"));
+        require_none(
+            fill(&mut document, &files.document, self.0.build.kinds)
+                .iter()
+                .map(|at| located(at, "a key or a path")),
+        )?;
+        if let Some(actions) = files.document.get("actions") {
+            document["actions"] = actions.clone();
+        }
+        Ok(document)
+    }
+
+    fn restore_resources(
+        &self,
+        earlier: &Part,
+        present: &Part,
+        next: &Version,
+    ) -> Result<(Value, Vec<ResourceSpec>), Error> {
+        let (own, kinds) = (self.files(), self.0.build.kinds);
+        if own.resources_ballot.digest != present.agreed {
+            return Err(self.stale_files());
+        }
+        let (files, mut document) = (own.resources(), earlier.document());
+        config::applied::remove_short_keys(&mut document, kinds);
+        require_none(fill(&mut document, &files, kinds).iter().map(|at| located(at, "a key")))?;
+        let decode = |document| self.decode_file_resources(document, next, Origin::Config);
+        let specs = decode(&document)
+            .map_err(|problems| cannot_restore(Error::Invalid(problems).into_lines()))?;
+        let current = decode(&files).map_err(Error::Invalid)?;
+        let current: BTreeMap<_, _> = current.iter().map(|spec| (&spec.id, &spec.check)).collect();
+        let is_privileged = |spec: &&ResourceSpec| {
+            kinds.of(&spec.check).is_some_and(|kind| {
+                kind.is_source || kind.section.is_some() || kind.names_file(&spec.check)
+            })
+        };
+        let introduced = specs
+            .iter()
+            .filter(is_privileged)
+            .filter(|spec| current.get(&spec.id) != Some(&&spec.check));
+        require_none(
+            introduced.map(|spec| format!("{}: a source, a command, a file or a query", spec.id)),
+        )?;
+        Ok((document, specs))
+    }
+}
+
+fn require_none(missing: impl Iterator<Item = String>) -> Result<(), Error> {
+    let missing: Vec<_> = missing.collect();
+    if missing.is_empty() { Ok(()) } else { Err(cannot_restore(missing)) }
+}
+
+fn cannot_restore(mut missing: Vec<String>) -> Error {
+    missing.truncate(10);
+    Error::Conflict(format!(
+        "that version needs things that only the nodes' files can have, and that they no longer do ({}); restore them in \
+         the files, and reload",
+        missing.join("; ")
+    ))
+}

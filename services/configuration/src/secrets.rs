@@ -1,0 +1,331 @@
+//! Replaces each `X_secret` of the settings with `X_file` or `X`, so that decoders know only those.
+//!
+//! Invariant: a secret with `origins` is resolved only if all its destinations are among them. A scrape job discovers
+//! its targets later, so it gets the origins to check for each request.
+
+use std::collections::BTreeMap;
+
+use client::secrets::{Secret, SecretValue};
+use model::{
+    decode::{Problems, child, nearest, word},
+    kind::Key,
+    origins::{AllowedOrigin, SecretDestination},
+};
+use serde_json::{Map, Value};
+
+use crate::{
+    destinations,
+    schema::{Mapping, walk},
+};
+
+/// The origins of each secret that a job sends to its targets, by job.
+pub(crate) type JobBindings = BTreeMap<String, BTreeMap<String, Vec<AllowedOrigin>>>;
+
+pub(crate) struct Resolver<'a> {
+    pub(crate) secrets: &'a BTreeMap<String, Secret>,
+    /// True if an unknown name is valid, because the cluster cannot be queried.
+    pub(crate) accepts_any: bool,
+    /// Returns true if the value at a pointer comes from a node's file.
+    pub(crate) is_of_file: &'a dyn Fn(&str) -> bool,
+}
+
+/// The parties that get the credentials within a mapping.
+#[derive(Clone, Default)]
+struct Recipients {
+    servers: Vec<SecretDestination>,
+    job: Option<String>,
+    /// The `global` that receivers inherit from, as it is written.
+    global: Map<String, Value>,
+    /// The receivers that inherit from it.
+    receivers: Vec<Value>,
+}
+
+impl Resolver<'_> {
+    /// Resolves all secrets in a document with these keys.
+    pub(crate) fn resolve(
+        &self,
+        keys: &'static [Key],
+        document: &mut Value,
+        problems: &Problems,
+    ) -> JobBindings {
+        let mut bindings = JobBindings::new();
+        walk(keys, document, "", &Recipients::default(), &mut |mut mapping, outer| {
+            let recipients = self.recipients(&mapping, outer);
+            for key in mapping.credentials() {
+                self.resolve_key(&mut mapping, key, &recipients, &mut bindings, problems);
+            }
+            recipients
+        });
+        bindings
+    }
+
+    fn recipients(&self, mapping: &Mapping<'_>, outer: &Recipients) -> Recipients {
+        let values = &*mapping.values;
+        let mut inner = Recipients {
+            servers: outer.servers.clone(),
+            job: outer.job.clone(),
+            global: outer.global.clone(),
+            receivers: Vec::new(),
+        };
+        if mapping.declares("global") {
+            inner.global =
+                values.get("global").and_then(Value::as_object).cloned().unwrap_or_default();
+            if !inner.global.is_empty() {
+                inner.receivers =
+                    values.get("receivers").and_then(Value::as_array).cloned().unwrap_or_default();
+            }
+        } else if mapping.declares("resolve_timeout") {
+            inner.receivers.clone_from(&outer.receivers);
+            inner.servers = self.inheriting(&inner, &|_| true);
+        } else if mapping.at.ends_with("/smtp_tls_config") {
+            inner.servers = self.inheriting(outer, &|key| key.global == Some("smtp_tls_config"));
+        } else if mapping.declares("job_name") {
+            inner.job = values.get("job_name").and_then(|name| word(name).ok());
+        } else if destinations::has_address(mapping.keys) {
+            // Only integrations inherit, and only they have this key.
+            let none = Map::new();
+            let global = if mapping.declares("send_resolved") { &outer.global } else { &none };
+            let own = destinations::of(mapping.keys, values, global, &|values, key| {
+                self.text(values, key)
+            });
+            // The token from an OAuth server goes on to the outer server.
+            if !mapping.declares("token_url") || own.is_empty() {
+                inner.servers.clear();
+                inner.job = None;
+            }
+            inner.servers.extend(own);
+        }
+        inner
+    }
+
+    /// Returns the servers of the integrations whose kind has a key that `inherits` selects.
+    fn inheriting(
+        &self,
+        global: &Recipients,
+        inherits: &dyn Fn(&Key) -> bool,
+    ) -> Vec<SecretDestination> {
+        let kinds =
+            pager::RECEIVER.iter().filter(|kind| kind.value_type.keys().iter().any(inherits));
+        let mut servers = Vec::new();
+        for kind in kinds {
+            let all = global
+                .receivers
+                .iter()
+                .filter_map(|receiver| receiver[kind.name].as_array())
+                .flatten();
+            for values in all.filter_map(Value::as_object) {
+                let lookup = |values: &Map<String, Value>, key: &str| self.text(values, key);
+                servers.extend(destinations::of(
+                    kind.value_type.keys(),
+                    values,
+                    &global.global,
+                    &lookup,
+                ));
+            }
+        }
+        servers
+    }
+
+    /// Returns the present value of `X` or `X_secret`. The value of `X_file` is unknown here.
+    fn text(&self, values: &Map<String, Value>, key: &str) -> Option<String> {
+        let Some(name) = values.get(&format!("{key}_secret")) else {
+            let has_file = values.get(&format!("{key}_file")).is_some_and(|file| !file.is_null());
+            return if has_file { Some(String::new()) } else { word(values.get(key)?).ok() };
+        };
+        let text = self.secrets.get(&word(name).ok()?).and_then(|secret| match &secret.value {
+            SecretValue::Stored(text) => Some(text.to_string()),
+            SecretValue::File(file) => pager::read_template(file).ok(),
+        });
+        Some(text.unwrap_or_default())
+    }
+
+    fn resolve_key(
+        &self,
+        mapping: &mut Mapping<'_>,
+        key: &'static str,
+        recipients: &Recipients,
+        bindings: &mut JobBindings,
+        problems: &Problems,
+    ) {
+        let (secret_key, file_key) = (format!("{key}_secret"), format!("{key}_file"));
+        let Some(written) = mapping.values.remove(&secret_key).filter(|name| !name.is_null())
+        else {
+            return;
+        };
+        let at = child(mapping.at, &secret_key);
+        let Ok(name) = word(&written) else {
+            return problems.report(at, "expected the name of a secret");
+        };
+        let is_set = |key: &str| mapping.values.get(key).is_some_and(|value| !value.is_null());
+        if is_set(key) || is_set(&file_key) {
+            return problems
+                .report(at, format!("set only one of `{key}`, `{file_key}` and `{secret_key}`"));
+        }
+        let narrowed = mapping.declares("resolve_timeout").then(|| Recipients {
+            servers: self.inheriting(recipients, &|own| own.global == Some(key)),
+            ..recipients.clone()
+        });
+        let recipients = narrowed.as_ref().unwrap_or(recipients);
+        let (key, value) = match self.authorize(&name, &at, recipients) {
+            Ok(secret) => {
+                if let Some(job) = recipients.job.clone().filter(|_| !secret.origins.is_empty()) {
+                    bindings.entry(job).or_default().insert(name, secret.origins.clone());
+                }
+                match &secret.value {
+                    SecretValue::Stored(text) => (key.to_owned(), text.trim().into()),
+                    SecretValue::File(file) => (file_key, file.to_string_lossy().into()),
+                }
+            }
+            Err(detail) => {
+                if !self.accepts_any {
+                    problems.report(at, detail);
+                }
+                // Each use then fails with this path in its error.
+                (file_key, format!("{UNAVAILABLE}{name}").into())
+            }
+        };
+        mapping.values.insert(key, value);
+    }
+
+    fn authorize(&self, name: &str, at: &str, recipients: &Recipients) -> Result<&Secret, String> {
+        let is_of_file = (self.is_of_file)(at);
+        let secret = self.secrets.get(name).ok_or_else(|| {
+            let known: Vec<&str> = self.secrets.keys().map(String::as_str).collect();
+            let hint = nearest(name, &known);
+            let hint = if hint.contains("did you mean") { hint.as_str() } else { "" };
+            format!("there is no secret `{name}`{hint}")
+        })?;
+        if secret.origins.is_empty() {
+            let is_free = is_of_file && matches!(secret.value, SecretValue::File(_));
+            return is_free.then_some(secret).ok_or_else(|| {
+                format!("the secret `{name}` has no `origins`, so only the nodes' files can use it")
+            });
+        }
+        // A value in `global` that no receiver inherits is never sent.
+        if recipients.servers.is_empty() && recipients.job.is_none() && !at.contains("/global/") {
+            return Err(format!(
+                "the secret `{name}` has `origins`, so its destination must be a valid address that is written here or \
+                 is a secret"
+            ));
+        }
+        let is_allowed =
+            |to: &&SecretDestination| secret.origins.iter().any(|origin| origin.allows(to));
+        match recipients.servers.iter().find(|to| !is_allowed(to)) {
+            Some(to) => Err(format!("the `origins` of the secret `{name}` do not include {to}")),
+            None => Ok(secret),
+        }
+    }
+}
+
+/// The start of the path that replaces a secret that cannot be used. No file can exist below it.
+pub(crate) const UNAVAILABLE: &str = "/dev/null/unavailable secret ";
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::testing::BUILD;
+
+    fn resolved(mut document: Value, is_of_file: bool) -> (Value, Vec<String>, JobBindings) {
+        let stored = |text: &str, origin: &str| Secret {
+            value: SecretValue::Stored(text.into()),
+            origins: vec![origin.parse().unwrap()],
+        };
+        let secrets = BTreeMap::from([
+            ("hook".to_owned(), stored("https://chat.example/k3y", "https://chat.example")),
+            ("token".to_owned(), stored("k3y", "https://chat.example")),
+            ("mail".to_owned(), stored("k3y", "mail.example:587")),
+            (
+                "free".to_owned(),
+                Secret { value: SecretValue::File("/run/free".into()), origins: Vec::new() },
+            ),
+        ]);
+        let problems = Problems::default();
+        let resolver =
+            Resolver { secrets: &secrets, accepts_any: false, is_of_file: &|_| is_of_file };
+        let bindings = resolver.resolve(BUILD.keys, &mut document, &problems);
+        (
+            document,
+            problems.into_vec().into_iter().map(|problem| problem.detail).collect(),
+            bindings,
+        )
+    }
+
+    fn alerts(global: &Value, kind: &str, integration: &Value) -> Value {
+        json!({"alerts": {"global": global, "receivers": [{"name": "a", kind: [integration]}]}})
+    }
+
+    #[test]
+    fn a_secret_is_resolved_for_its_origins() {
+        let (none, bearer) = (Value::Null, json!({"bearer_token_secret": "token"}));
+        for document in [
+            alerts(&none, "webhook_configs", &json!({"url_secret": "hook", "http_config": bearer})),
+            alerts(&json!({"slack_api_url_secret": "hook"}), "slack_configs", &json!({})),
+            alerts(
+                &json!({"smtp_auth_password_secret": "mail"}),
+                "email_configs",
+                &json!({"smarthost": "mail.example:587"}),
+            ),
+            json!({"history": {"remote_write": [{"url": "https://chat.example/write", "bearer_token_secret": "token"}]}}),
+        ] {
+            let (document, problems, _) = resolved(document, false);
+            assert_eq!(problems, [""; 0], "{document}");
+            assert!(
+                document.to_string().contains("k3y") && !document.to_string().contains("_secret")
+            );
+        }
+    }
+
+    #[test]
+    fn a_secret_never_reaches_another_server() {
+        let (none, url) = (Value::Null, "https://chat.example/");
+        let webhook = |url: &str, mut http: Value| {
+            http["bearer_token_secret"] = "token".into();
+            alerts(&none, "webhook_configs", &json!({"url": url, "http_config": http}))
+        };
+        let proxy = "http://other.example:3128";
+        let unverified = json!({"proxy_url": proxy, "tls_config": {"insecure_skip_verify": true}});
+        let oauth2 = json!({"token_url": url, "client_secret_secret": "token"});
+        for document in [
+            webhook("https://other.example/", json!({})),
+            webhook("http://chat.example/", json!({})),
+            webhook("https://{{ .Status }}/", json!({})),
+            webhook(url, unverified.clone()),
+            webhook(url, json!({"proxy_url": proxy, "tls_config": {"ca": "mine"}})),
+            webhook(url, json!({"http_headers": {"Host": {"values": ["other.example"]}}})),
+            alerts(
+                &json!({"http_config": unverified}),
+                "webhook_configs",
+                &json!({"url_secret": "hook"}),
+            ),
+            alerts(&none, "telegram_configs", &json!({"bot_token_secret": "token"})),
+            alerts(
+                &json!({"smtp_auth_password_secret": "mail"}),
+                "email_configs",
+                &json!({"smarthost": "other.example:587"}),
+            ),
+            json!({"history": {"remote_write": [{"url": "https://other.example/", "oauth2": oauth2}]}}),
+        ] {
+            let (document, problems, _) = resolved(document, true);
+            assert!(
+                problems.len() == 1 && problems[0].contains("`origins`"),
+                "{document}: {problems:?}"
+            );
+            assert!(!document.to_string().contains("k3y"), "{document}");
+        }
+    }
+
+    #[test]
+    fn only_files_use_a_secret_without_origins_and_jobs_are_bound_to_the_others() {
+        let job = |name: &str| json!({"history": {"scrape_configs": [{"job_name": "j", "bearer_token_secret": name}]}});
+        let (document, problems, bindings) = resolved(job("free"), true);
+        assert_eq!(document["history"]["scrape_configs"][0]["bearer_token_file"], "/run/free");
+        assert!(problems.is_empty() && bindings.is_empty());
+        assert_eq!(resolved(job("free"), false).1.len(), 1);
+        assert_eq!(
+            resolved(job("token"), false).2["j"]["token"][0].to_string(),
+            "https://chat.example"
+        );
+    }
+}

@@ -1,0 +1,218 @@
+//! Decodes the shared sections other than resources. This is the only validator of them.
+
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use client::secrets::Secret;
+use config::{ConfigProblem, Context};
+use model::{
+    decode::{Fields, Problems},
+    kind::{Key, Table, ValueType},
+    spec::Defaults,
+};
+use pager::OtherReceivers;
+use serde_json::{Value, json};
+
+use crate::{
+    Build, dashboard,
+    included::{Included, Reader, Section},
+    secrets::{JobBindings, Resolver, UNAVAILABLE},
+};
+
+/// The settings of the node's services.
+#[derive(Debug, Clone)]
+pub struct Settings {
+    /// Storage, scraping and remote write of samples.
+    pub history: history::Settings,
+    /// Alerting rules and routing.
+    pub alerts: Arc<pager::Settings>,
+    /// The operations that people, alerts and schedules can trigger.
+    pub actions: Arc<[actions::Action]>,
+    /// Forecasts, anomalies and recommendations.
+    pub analysis: analyzer::Settings,
+    /// The public status pages.
+    pub status_pages: Vec<status::StatusPage>,
+    /// The links to logs and traces.
+    pub links: Vec<config::links::Link>,
+    /// Defaults for keys that a resource does not set.
+    pub defaults: Defaults,
+}
+
+/// The objects outside a node's files that those may refer to.
+#[derive(Debug, Clone, Default)]
+pub struct Stored {
+    /// The stored secrets.
+    pub secrets: BTreeMap<String, Secret>,
+    /// The names of receivers and schedules.
+    pub receivers: Vec<String>,
+    /// True if every name is valid, because the cluster cannot be queried.
+    pub accepts_any: bool,
+}
+
+/// The result of [`read_settings`].
+#[derive(Debug, Clone)]
+pub struct FileSettings {
+    /// The settings of the files alone.
+    pub settings: Settings,
+    /// Warnings about the included files.
+    pub warnings: Vec<ConfigProblem>,
+    pub(crate) included: Included,
+}
+
+pub(crate) struct Decoder<'a> {
+    pub(crate) build: &'static Build,
+    pub(crate) included: &'a Reader,
+    pub(crate) secrets: Resolver<'a>,
+    pub(crate) receivers: &'a OtherReceivers,
+    pub(crate) default_url: &'a str,
+}
+
+/// Returns the declarations of the sections of [`Settings`], given that of `actions`.
+#[must_use]
+pub fn keys(actions: Key) -> Vec<Key> {
+    let history = "Storage, scraping and remote write of samples. Must be the same on all nodes.";
+    let alerts = "Alerting: receivers, routing, rules, on-call schedules and objectives.";
+    vec![
+        Key::new("history", ValueType::Object(history::KEYS), history),
+        analyzer::KEY,
+        status::StatusPage::KEY,
+        dashboard::KEY,
+        config::links::KEY,
+        Key::new("alerts", ValueType::Object(&pager::KEYS), alerts),
+        actions,
+    ]
+}
+
+/// Decodes the shared sections of a node's files. `local` are the secrets in them, and `default_url` is the node's own
+/// address.
+pub fn read_settings(
+    root: &mut Fields<'_>,
+    context: &Context<'_>,
+    build: &'static Build,
+    (local, stored): (&BTreeMap<String, config::Secret>, &Stored),
+    default_url: &str,
+) -> FileSettings {
+    let names = build.keys.iter().map(|key| key.name).chain(["defaults"]);
+    let sections: serde_json::Map<_, _> =
+        names.filter_map(|name| Some((name.to_owned(), root.raw(name)?.clone()))).collect();
+    let mut secrets = stored.secrets.clone();
+    secrets.extend(crate::files::local_secrets(local));
+    let accepts_any = stored.accepts_any;
+    let included = Reader::recording(context.base());
+    let decoder = Decoder {
+        build,
+        included: &included,
+        secrets: Resolver { secrets: &secrets, accepts_any, is_of_file: &|_| true },
+        receivers: &OtherReceivers {
+            absent: stored.receivers.clone(),
+            accepts_any,
+            ..OtherReceivers::default()
+        },
+        default_url,
+    };
+    let settings = decoder.decode(sections.into(), context);
+    let (included, warnings) = included.finish();
+    FileSettings { settings, warnings, included }
+}
+
+/// Returns the context for decoding `history`, or an endpoint with its keys, without included files.
+#[must_use]
+pub fn history_context<'a>(
+    build: &Build,
+    resolve_path: &'a dyn Fn(&str, &str) -> PathBuf,
+) -> history::SettingsContext<'a> {
+    history::SettingsContext {
+        resolve_path,
+        parse_yaml: config::prometheus::parse_yaml,
+        read_file: &|_, _| Vec::new(),
+        find_files: &|_| Ok(Vec::new()),
+        ec2: build.ec2,
+        is_prometheus_file: false,
+    }
+}
+
+impl Decoder<'_> {
+    /// Reports every problem to the context. An invalid value counts as absent.
+    pub(crate) fn decode(&self, mut document: Value, context: &Context<'_>) -> Settings {
+        let problems = context.problems;
+        let bindings = self.secrets.resolve(self.build.keys, &mut document, problems);
+        let mut root = Fields::new(&document, "", problems).expect("settings are a mapping");
+        let table = Table::of(&mut root, self.build.keys);
+        let history = self.history(&table, context, bindings);
+        dashboard::validate_all(&mut root);
+        let settings = Settings {
+            alerts: Arc::new(self.alerts(&table, context, &history.alerting)),
+            actions: actions::decode(&table, context, self.build.actions).into(),
+            analysis: analyzer::Settings::decode(&table),
+            status_pages: status::StatusPage::decode_all(&table),
+            links: config::links::decode(&table),
+            defaults: context.defaults(&mut root),
+            history,
+        };
+        drop_follow_up_warnings(problems);
+        settings
+    }
+
+    fn history(
+        &self,
+        root: &Table<'_>,
+        context: &Context<'_>,
+        bindings: JobBindings,
+    ) -> history::Settings {
+        let resolve_path = |pointer: &str, written: &str| context.path(pointer, written);
+        let context = history::SettingsContext {
+            read_file: &|file, decode| self.included.document(Section::History, file, decode),
+            find_files: &|pattern| self.included.find(pattern, history::existing_files),
+            ..history_context(self.build, &resolve_path)
+        };
+        let mut settings = history::Settings::decode(&root.section("history"), &context);
+        for (job, secrets) in bindings {
+            settings.bind_job(&job, secrets);
+        }
+        settings
+    }
+
+    fn alerts(
+        &self,
+        root: &Table<'_>,
+        context: &Context<'_>,
+        prometheus: &history::Alerting,
+    ) -> pager::Settings {
+        let document = |file: &Path, decode: &mut dyn FnMut(&mut Fields<'_>)| {
+            self.included.document(Section::Alerts, file, &mut |value, problems| {
+                if value.is_null() {
+                    *value = json!({});
+                }
+                let resolver = Resolver { is_of_file: &|_| true, ..self.secrets };
+                resolver.resolve(&pager::ALERTMANAGER_KEYS, value, problems);
+                if let Some(fields) = Fields::new(value, "", problems) {
+                    fields.decode_all(&mut *decode);
+                }
+                drop_follow_up_warnings(problems);
+            })
+        };
+        let context = pager::SettingsContext {
+            problems: context.problems,
+            resolve_path: &|pointer, written| context.path(pointer, written),
+            document: &document,
+            find_files: &|pattern| self.included.find(pattern, history::files),
+            read_template: &|file| self.included.template(file),
+            receivers: self.receivers,
+            default_url: self.default_url.to_owned(),
+            prometheus,
+        };
+        pager::Settings::decode(&root.section("alerts"), &context)
+    }
+}
+
+/// An unavailable secret has its own error, so the warning about its substitute adds nothing.
+fn drop_follow_up_warnings(problems: &Problems) {
+    for warning in problems.take_warnings() {
+        if !warning.detail.contains(UNAVAILABLE) {
+            problems.warn(warning.pointer, warning.detail);
+        }
+    }
+}

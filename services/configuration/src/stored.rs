@@ -1,0 +1,140 @@
+//! The records of the objects that the API owns.
+
+use std::collections::BTreeMap;
+
+use client::secrets::{Secret, SecretValue};
+use model::{
+    Revision,
+    decode::{Fields, Problem, Problems, texts},
+};
+use raft::Shards;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use store::{Collection, Limits, Prefix};
+
+use crate::{
+    Keyring,
+    encryption::Content,
+    kind::{self, Kind},
+};
+
+/// Each kind has its own, lower limits.
+const LIMITS: Limits = Limits { total_bytes: 32 << 20, ..Limits::NONE };
+/// The maximum size of a secret's value, as for a file.
+const MAX_SECRET_BYTES: usize = 64 << 10;
+const MAX_ORIGINS: usize = 100;
+
+static OBJECTS: Collection<StoredObject> = Collection::json(Prefix::Object, LIMITS);
+/// Version 0.3.0 reads these, too.
+static RECEIVERS: Collection<StoredObject> = Collection::json(Prefix::Receiver, LIMITS);
+/// The API writes these.
+pub(crate) static DASHBOARDS: Collection<Value> = Collection::json(Prefix::Dashboard, Limits::NONE);
+/// The operator writes these.
+pub(crate) static CUSTOM_RESOURCES: Collection<Value> =
+    Collection::json(Prefix::CustomResource, Limits::NONE);
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct StoredObject {
+    /// Random, because a digest would let readers verify a guess of a secret.
+    pub(crate) version: String,
+    #[serde(flatten)]
+    pub(crate) content: Content,
+}
+
+/// An object from the API.
+#[derive(Debug, Clone)]
+pub(crate) struct ApiObject {
+    pub(crate) kind: &'static Kind,
+    pub(crate) name: String,
+    pub(crate) version: String,
+    /// The object as a file has it, or the reason why this node cannot read it.
+    pub(crate) document: Result<Value, String>,
+    pub(crate) key_id: Option<String>,
+}
+
+/// Returns the collection of an object, and the name of its record there.
+pub(crate) fn location(kind: &Kind, name: &str) -> (&'static Collection<StoredObject>, String) {
+    if kind == kind::RECEIVERS {
+        (&RECEIVERS, name.to_owned())
+    } else {
+        (&OBJECTS, full_name(kind, name))
+    }
+}
+
+pub(crate) fn full_name(kind: &Kind, name: &str) -> String {
+    format!("{}/{name}", kind.plural)
+}
+
+pub(crate) fn new_version() -> String {
+    uuid::Uuid::new_v4().simple().to_string()
+}
+
+/// Returns a value that changes whenever an object may have changed.
+pub(crate) fn revisions(shards: &Shards) -> [Revision; 2] {
+    [OBJECTS.version(shards), RECEIVERS.version(shards)]
+}
+
+/// Reads all objects except dashboards from the local replica.
+pub(crate) fn load(shards: &Shards, keyring: &Keyring) -> Vec<ApiObject> {
+    let mut all = Vec::new();
+    for kind in kind::LISTED.into_iter().chain([kind::SECRETS]) {
+        let (collection, prefix) = location(kind, "");
+        for record in collection.records(shards, &prefix) {
+            let name = record.name()[prefix.len()..].to_owned();
+            let stored = record.decode().ok();
+            let document = match &stored {
+                Some(stored) => keyring.open(&full_name(kind, &name), &stored.content),
+                None => Err("this version cannot decode it; upgrade the node".to_owned()),
+            };
+            let StoredObject { version, content } = stored.unwrap_or_default();
+            all.push(ApiObject {
+                kind,
+                name,
+                version,
+                document,
+                key_id: content.key_id().map(str::to_owned),
+            });
+        }
+    }
+    all
+}
+
+/// Returns the secrets among the objects that this node can read.
+pub(crate) fn secrets(objects: &[ApiObject]) -> BTreeMap<String, Secret> {
+    let stored = objects.iter().filter(|object| object.kind == kind::SECRETS);
+    let decode = |object: &ApiObject| {
+        Some((object.name.clone(), secret(object.document.as_ref().ok()?).ok()?))
+    };
+    stored.filter_map(decode).collect()
+}
+
+/// Decodes a secret. No error quotes its value.
+pub(crate) fn secret(document: &Value) -> Result<Secret, Vec<Problem>> {
+    let value = |value: &Value| {
+        let text =
+            value.as_str().filter(|text| !text.trim().is_empty() && text.len() <= MAX_SECRET_BYTES);
+        text.map(|text| SecretValue::Stored(text.into()))
+            .ok_or_else(|| format!("expected a string of 1 to {MAX_SECRET_BYTES} bytes"))
+    };
+    let origins = |list: &Value| {
+        let all = texts(list)?;
+        if !(1..=MAX_ORIGINS).contains(&all.len()) {
+            return Err(format!(
+                "expected 1 to {MAX_ORIGINS} origins that the secret may be sent to"
+            ));
+        }
+        all.iter()
+            .map(|origin| origin.parse().map_err(str::to_owned))
+            .collect::<Result<Vec<_>, _>>()
+    };
+    let problems = Problems::default();
+    let decode = |fields: &mut Fields<'_>| {
+        fields.raw("name");
+        let (value, origins) =
+            (fields.required("value", value), fields.required("origins", origins));
+        Some(Secret { value: value?, origins: origins? })
+    };
+    let secret = Fields::new(document, "", &problems).and_then(|fields| fields.decode_all(decode));
+    secret.filter(|_| problems.is_empty()).ok_or_else(|| problems.into_vec())
+}

@@ -1,0 +1,194 @@
+//! Keeps the API's records in step with the configuration: deletes those that it has adopted, and encrypts the others
+//! with the newest key.
+//!
+//! Invariant: every write is a compare-and-swap, so a user's concurrent edit wins.
+
+use client::secrets::SecretValue;
+use serde_json::{Value, json};
+use tracing::info;
+
+use crate::{
+    Active, Configuration, Error,
+    kind::{self, Kind},
+    peers::Survey,
+    rollout::secret_names,
+    stored::{self, StoredObject},
+    version::{APPLIED, Author},
+};
+
+impl Configuration {
+    /// Returns the id of the key for new records: this node's first one that every reachable node has.
+    pub(crate) fn encryption_key(&self, survey: &Survey) -> Result<Option<String>, Error> {
+        let own = self.files();
+        if own.keyring.ids().next().is_none() {
+            return Ok(None);
+        }
+        if !self.is_upgraded() {
+            return Err(Error::older_nodes("`encryption`"));
+        }
+        // A node that is down now will probably return with the oldest key only.
+        let is_complete = survey.reachable().count() == survey.0.len();
+        let active = self.latest();
+        let is_in_use = |id: &&str| active.key_ids().flatten().any(|used| used == *id);
+        let is_known = |id: &&str| {
+            survey.reachable().all(|(_, status)| status.keys.iter().any(|key| key == id))
+        };
+        let mut known = own.keyring.ids().filter(is_known).peekable();
+        let first = known.peek().copied();
+        let chosen = if is_complete { first } else { known.find(is_in_use).or(first) };
+        let detail = "the nodes have no key of `encryption.key_file` in common; give them the same file, and reload";
+        chosen.map(|id| Some(id.to_owned())).ok_or_else(|| Error::Conflict(detail.to_owned()))
+    }
+
+    /// Runs on the leader of `meta`.
+    pub(crate) async fn tidy_up(&self, survey: &Survey) -> Result<(), Error> {
+        self.adopt_objects().await?;
+        let own = self.files();
+        let Some(key) = own.keyring.ids().next() else { return Ok(()) };
+        let is_first_everywhere = survey.0.iter().all(|member| {
+            member
+                .status
+                .as_ref()
+                .is_some_and(|status| status.keys.first().is_some_and(|first| first == key))
+        });
+        if !is_first_everywhere || !self.is_upgraded() {
+            return Ok(());
+        }
+        let active = self.latest();
+        let outdated = active
+            .layers
+            .objects
+            .iter()
+            .filter(|one| one.kind.is_sensitive && one.key_id.as_deref() != Some(key));
+        for object in outdated {
+            let Ok(document) = object.document.clone() else { continue };
+            let content = own.keyring.seal(
+                Some(key),
+                &stored::full_name(object.kind, &object.name),
+                document,
+            );
+            let after = StoredObject { version: object.version.clone(), content };
+            self.replace_record((object.kind, &object.name), Some(&object.version), Some(&after))
+                .await?;
+        }
+        if active
+            .layers
+            .version
+            .applied
+            .as_ref()
+            .is_some_and(|layer| layer.settings.key_id() != Some(key))
+        {
+            self.encrypt_applied(key.to_owned()).await?;
+        }
+        Ok(())
+    }
+
+    async fn encrypt_applied(&self, key: String) -> Result<(), Error> {
+        self.shards().caught_up().await?;
+        let plan = move |this: &Self| {
+            let ((number, present), own) = (this.stored_version(), this.files());
+            let mut next = present.clone();
+            let layer = next
+                .applied
+                .as_mut()
+                .ok_or_else(|| Error::Modified("nothing is applied any more".to_owned()))?;
+            let settings = own.keyring.open(APPLIED, &layer.settings).map_err(Error::Conflict)?;
+            layer.settings = own.keyring.seal(Some(&key), APPLIED, settings);
+            let author = Author { file: layer.file.clone(), by: Some("key rotation".to_owned()) };
+            Ok::<_, Error>((this.plan((number, &present), next, None)?, author))
+        };
+        let (rollout, author) = self.blocking(plan).await??;
+        self.roll_out(rollout, author).await.map(drop)
+    }
+
+    /// Deletes the API's records of the objects that the configuration declares, after storing the secrets that it
+    /// refers to. Otherwise they would return when the configuration drops them.
+    pub(crate) async fn adopt_objects(&self) -> Result<(), Error> {
+        let active = self.latest();
+        // Until then, another node's own file may not declare them.
+        if active.layers.version.files.settings.is_none() && active.layers.version.applied.is_none()
+            || !self.is_upgraded()
+        {
+            return Ok(());
+        }
+        for dashboard in active.objects(kind::DASHBOARDS) {
+            if let Some(record) = stored::DASHBOARDS.record(self.shards(), &dashboard.name) {
+                stored::DASHBOARDS
+                    .swap(self.shards(), &dashboard.name, Some(&record), None)
+                    .await?;
+            }
+        }
+        if active.composed.adopted.is_empty() {
+            return Ok(());
+        }
+        self.store_exported_secrets(&active).await?;
+        for object in &active.layers.objects {
+            // The secrets within a record that this node cannot read may still be needed.
+            if object.document.is_ok()
+                && active.composed.adopted.contains(&(object.kind, object.name.clone()))
+            {
+                self.replace_record((object.kind, &object.name), Some(&object.version), None)
+                    .await?;
+                info!(
+                    kind = object.kind.noun,
+                    name = object.name,
+                    "the configuration has taken this over from the API"
+                );
+            }
+        }
+        self.shards().meta_barrier().await?;
+        self.blocking(Self::publish).await.map(drop)
+    }
+
+    async fn store_exported_secrets(&self, active: &Active) -> Result<(), Error> {
+        let mut named = std::collections::BTreeSet::new();
+        secret_names(&active.layers.files, &mut named);
+        secret_names(
+            &active.layers.applied_settings(Some(&self.files())).unwrap_or_default(),
+            &mut named,
+        );
+        let key = self.encryption_key(&self.survey().await)?;
+        let wanted = active.exported_secrets.iter().filter(|(name, _)| named.contains(*name));
+        for (name, secret) in wanted.filter(|(name, _)| !active.secrets.contains_key(*name)) {
+            let SecretValue::Stored(value) = &secret.value else { continue };
+            let origins: std::collections::BTreeSet<_> =
+                secret.origins.iter().map(ToString::to_string).collect();
+            let document: Value = json!({"value": &**value, "origins": origins});
+            let content = self.files().keyring.seal(
+                key.as_deref(),
+                &stored::full_name(kind::SECRETS, name),
+                document,
+            );
+            let after = StoredObject { version: stored::new_version(), content };
+            self.replace_record((kind::SECRETS, name), None, Some(&after)).await?;
+        }
+        Ok(())
+    }
+
+    /// Does nothing unless the record still has this version.
+    async fn replace_record(
+        &self,
+        (kind, name): (&Kind, &str),
+        version: Option<&str>,
+        after: Option<&StoredObject>,
+    ) -> Result<(), Error> {
+        let (collection, name) = stored::location(kind, name);
+        let before = collection.record(self.shards(), &name);
+        if before.as_ref().map(|record| record.decode().unwrap_or_default().version).as_deref()
+            == version
+        {
+            let after = after.map(|after| collection.encode(&name, after));
+            collection.swap(self.shards(), &name, before.as_ref(), after.as_ref()).await?;
+        }
+        Ok(())
+    }
+}
+
+impl Active {
+    /// Returns the id of the key of each record that can contain credentials; `None` for plain text.
+    pub(crate) fn key_ids(&self) -> impl Iterator<Item = Option<&str>> {
+        let objects = self.layers.objects.iter().filter(|object| object.kind.is_sensitive);
+        let applied = self.layers.version.applied.iter().map(|layer| layer.settings.key_id());
+        objects.map(|object| object.key_id.as_deref()).chain(applied)
+    }
+}
