@@ -14,7 +14,7 @@ use api_types::{
     },
     schema::name_of,
 };
-use model::{Kinds, Policy};
+use model::{Kinds, Owner, Policy, Resource};
 use raft::{DeclareOutcome, Row};
 
 pub(crate) use check::schemas as check_schemas;
@@ -54,6 +54,7 @@ pub(crate) fn resource_view(row: &Row, kinds: Kinds) -> ResourceView<'_> {
         shard: row.shard,
         term: row.term,
         managed_by: identity.owner.to_string(),
+        declared_in: declared_in(&row.resource).map(Cow::from),
         check: check::displayed(kinds, &spec.check),
         interval: spec.interval,
         timeout: spec.timeout,
@@ -75,6 +76,18 @@ pub(crate) fn resource_view(row: &Row, kinds: Kinds) -> ResourceView<'_> {
         stale_since: row.stale_since,
         change: None,
         ping_url: None,
+    }
+}
+
+pub(crate) fn declared_in(resource: &Resource) -> Option<&'static str> {
+    let spec = &resource.spec;
+    let is_enrolled =
+        spec.check.kind() == "agent" || spec.check.kind() == "host" && spec.probe_agent.is_some();
+    match resource.identity.owner {
+        Owner::Config => Some("file"),
+        Owner::Applied => Some("config apply"),
+        Owner::Api => is_enrolled.then_some("agent"),
+        Owner::Source(_) => None,
     }
 }
 

@@ -71,6 +71,9 @@ pub async fn run(args: &AddArgs, client: &Client, output: &Output) -> Result<Ver
     })?;
     let line = printable(&format!("added {id}: {}", summary(&saved.body["check"])));
     output.show(&saved.body, |_| vec![id.to_owned()], |_| line + "\n")?;
+    for problem in crate::rows::items(&saved.body["problems"]) {
+        note(&printable(&format!("warning: {}", text(problem, "detail"))));
+    }
     if let Err(error) = test(client, &declaration).await {
         note(&format!("the check is saved, but could not be tested: {error}"));
     }
@@ -106,8 +109,8 @@ fn complete(args: &AddArgs, guess: Value) -> Result<Value, CliError> {
         .map_err(|error| CliError::Failed(format!("cannot read the node's response: {error}")))?;
     if password_removed && args.password_secret.is_none() {
         return Err(CliError::Failed(
-            "a password in a URL is not stored, so nothing was added; put it in a file, list that under `secrets` \
-             in the node's configuration, and pass --password-secret NAME"
+            "a password in a URL is not stored, so nothing was added; store it with `bellwether secret set \
+             NAME --origin ORIGIN`, and pass --password-secret NAME"
                 .to_owned(),
         ));
     }

@@ -176,7 +176,13 @@ fn head(output: &Output, all: &Description) -> String {
         ("Namespace", or_dash(resource.namespace.as_ref())),
         ("Cluster", or_dash(resource.cluster_id.as_ref())),
         ("Region", or_dash(resource.region.as_ref())),
-        ("Managed by", dash(&resource.managed_by)),
+        (
+            "Managed by",
+            match &resource.declared_in {
+                Some(place) => dash(&format!("{} ({place})", resource.managed_by)),
+                None => dash(&resource.managed_by),
+            },
+        ),
         ("Place", format_position(resource)),
     ]);
     lines.into_iter().map(|(name, value)| format!("{name:14}{value}\n")).collect()

@@ -265,6 +265,7 @@ impl Scheduler {
 }
 
 #[cfg(test)]
+#[expect(deprecated, reason = "`age-keygen` makes these keys by default")]
 mod tests {
     use model::decode::Problems;
 

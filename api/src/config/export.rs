@@ -2,7 +2,7 @@
 
 use api_types::config::ExportView;
 use axum::Json;
-use model::{Owner, ResourceSpec};
+use model::Owner;
 use serde_json::Value;
 use tokio::task::spawn_blocking;
 
@@ -13,6 +13,7 @@ use crate::{
     query::NoQuery,
     resources::editor::export::for_file,
     state::ApiState,
+    view::declared_in,
 };
 
 /// Returns the resources and objects that were made over the API, as a file. A node's file or `config apply` that
@@ -39,8 +40,9 @@ pub(crate) async fn export_config(
 
 fn resources(api: &ApiState, omitted: &mut Vec<String>) -> Vec<Value> {
     let rows = api.shards().shard_ids().flat_map(|shard| api.shards().resources(shard));
+    // The resources of an enrolment follow their agent.
     let mut rows: Vec<_> =
-        rows.filter(|row| row.identity.owner == Owner::Api && !is_enrolled(&row.spec)).collect();
+        rows.filter(|row| row.identity.owner == Owner::Api && declared_in(row).is_none()).collect();
     rows.sort_by(|a, b| a.id().cmp(b.id()));
     let mut exported = Vec::new();
     for row in rows {
@@ -54,9 +56,4 @@ fn resources(api: &ApiState, omitted: &mut Vec<String>) -> Vec<Value> {
         }
     }
     exported
-}
-
-/// Returns true for the resources that an agent's enrolment declares, which follow the agent.
-fn is_enrolled(spec: &ResourceSpec) -> bool {
-    spec.check.kind() == "agent" || spec.check.kind() == "host" && spec.probe_agent.is_some()
 }

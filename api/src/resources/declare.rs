@@ -1,6 +1,9 @@
 //! `PUT …/resources/{id}`: declares a resource.
 
-use api_types::resources::{ResourceView, declaration::Declaration};
+use api_types::{
+    problem::FieldView,
+    resources::{ResourceView, declaration::Declaration},
+};
 use axum::{
     Json,
     http::{
@@ -69,7 +72,13 @@ pub(crate) async fn put_resource(
     };
     let ping_url = base.visible_ping_url(&api, &row.resource).await;
     let view = with_change(resource_view(&row, api.kinds()), outcome);
-    let view = ResourceView { ping_url, ..view };
+    let mut view = ResourceView { ping_url, ..view };
+    if let Some(configuration) = &api.hooks().configuration {
+        let unmet = Box::pin(configuration.unmet_needs(&row.resource.spec)).await;
+        view.problems.extend(
+            unmet.into_iter().map(|detail| FieldView { pointer: "/check".to_owned(), detail }),
+        );
+    }
     Ok((status, headers, Json(view)).into_response())
 }
 

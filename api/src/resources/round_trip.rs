@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 /// Keys whose names differ between a resource and its declaration.
 const RENAMED: [(&str, &str); 2] = [("resource_id", "id"), ("resource_type", "type")];
 /// Read-only keys, set by the node.
-const READ_ONLY_KEYS: [&str; 19] = [
+const READ_ONLY_KEYS: [&str; 20] = [
     "health_status",
     "reason",
     "metrics",
@@ -19,6 +19,7 @@ const READ_ONLY_KEYS: [&str; 19] = [
     "shard",
     "term",
     "managed_by",
+    "declared_in",
     "suppressed_by",
     "pending",
     "not_monitored",

@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::resource_view;
 
 /// Fields that change only with a declaration or a transition.
-const STABLE_FIELDS: [&str; 26] = [
+const STABLE_FIELDS: [&str; 27] = [
     "resource_id",
     "resource_type",
     "name",
@@ -25,6 +25,7 @@ const STABLE_FIELDS: [&str; 26] = [
     "incarnation",
     "shard",
     "managed_by",
+    "declared_in",
     "check",
     "interval",
     "timeout",

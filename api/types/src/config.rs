@@ -65,6 +65,8 @@ pub struct ConfigLayers {
     pub applied_digest: Option<String>,
     /// True if the resources come from the nodes' files.
     pub has_file_resources: bool,
+    /// True if the applied document replaces resources or objects that this node's files declare.
+    pub is_file_overridden: bool,
     /// The document of the nodes' files; null if that is `document`.
     #[schema(value_type = Option<Object>)]
     pub files_document: Option<Value>,

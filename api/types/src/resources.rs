@@ -89,6 +89,11 @@ pub struct ResourceView<'a> {
     pub term: Term,
     /// Owner of the declaration: `config`, `api` or the id of a source.
     pub managed_by: String,
+    /// The origin of the declaration, where `managed_by` leaves it open: `file`, `config apply`, or `agent` for the
+    /// resources of an agent's enrolment.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = String, required = false)]
+    pub declared_in: Option<Cow<'a, str>>,
     /// The check, as declared.
     #[schema(value_type = Check)]
     pub check: Value,

@@ -107,7 +107,7 @@ fn redis_user_without_a_password_gets_a_note() {
 fn applied_configuration_accepts_urls_but_no_passwords() {
     let apply = |url: &str| {
         let document = json!({"resources": [{"type": "DATABASE", "name": "a", "url": url}]});
-        applied::read(&document, KINDS, &[], &[], &Default::default())
+        applied::read(&document, KINDS, &[], Default::default(), &Default::default())
     };
     assert_eq!(apply("rediss://cache").unwrap().resources[0].check.kind(), "redis");
     let problems = apply("redis://:hunter2@cache").unwrap_err();

@@ -58,13 +58,3 @@ fn plain_text_secret_gets_a_remark() {
     assert!(found.len() == 1 && found[0].contains("X-Api-Key: looks like a secret"), "{found:?}");
     assert!(!found[0].contains("k3y"), "{found:?}");
 }
-
-#[test]
-fn secret_without_origins_is_unsendable_in_a_cluster() {
-    let text = format!("{SECRETS}  \n").replace("secrets: {", "secrets: {u: {file: token}, ");
-    let config = Files::new(&[("b.yaml", &text), ("token", "abc\n")]).load();
-    let problems = Problems::default();
-    crate::secrets::report_unsendable(&config.value.secrets, &problems);
-    let found: Vec<String> = problems.into_vec().into_iter().map(|found| found.pointer).collect();
-    assert_eq!(found, ["/secrets/u"]);
-}

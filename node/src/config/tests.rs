@@ -257,7 +257,9 @@ fn listen_hosts_are_normalised() {
 fn any_text_loads_or_is_rejected_with_its_location() {
     mutate::short("config", 5_000, |bytes| {
         config::fuzzing::document(bytes, KINDS, |root, context| {
-            decode(root, context, &IncludedFiles::default(), false)
+            let references =
+                References { stored: &Stored::default(), unknown_secrets: BTreeSet::new() };
+            decode(root, context, references, false)
         });
     });
 }

@@ -184,6 +184,10 @@ impl Reader {
         }
         warn_of_ineffective(&config);
         let backup = self.backup.clone();
-        Ok(Loaded { files, activate: Box::new(move || drop(backup.send_replace(config.backup))) })
+        Ok(Loaded {
+            files,
+            needs_restart: changed,
+            activate: Box::new(move || drop(backup.send_replace(config.backup))),
+        })
     }
 }

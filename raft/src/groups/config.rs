@@ -80,7 +80,9 @@ impl Groups {
             }
         }
         let all = behind.into_iter().map(|group| {
-            let specs = by_shard.remove(&group.shard).unwrap_or_default();
+            let mut specs = by_shard.remove(&group.shard).unwrap_or_default();
+            // Several nodes may stage one version at the same time, so each part must be the same on all of them.
+            specs.sort_by(|a, b| a.id.cmp(&b.id));
             adopt(group, version, specs, params.by.is_some())
         });
         for adopted in futures_util::future::join_all(all.collect::<Vec<_>>()).await {

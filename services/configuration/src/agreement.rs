@@ -52,6 +52,10 @@ impl<'a> Election<'a> {
         }
         let mut tally = BTreeMap::<&str, usize>::new();
         votes.for_each(|vote| *tally.entry(&vote.ballot.digest).or_default() += 1);
+        // Until a first version, each node uses its own files, as in version 0.3.0. A majority must not drop another's.
+        if self.agreed.is_none() && tally.len() > 1 {
+            return None;
+        }
         tally
             .into_iter()
             .find(|(_, count)| count * 2 > self.members.len())
@@ -107,6 +111,12 @@ mod tests {
         assert_eq!(elect(Some("a"), true, &[""]), (None, false));
         assert_eq!(elect(Some("a"), false, &["", "", ""]), (None, false));
         assert_eq!(elect(None, false, &["", "", ""]), (None, false));
+    }
+
+    #[test]
+    fn the_first_version_needs_all_declared_files_to_match() {
+        assert_eq!(elect(None, false, &["a", "b", "b"]).0, None);
+        assert_eq!(elect(None, false, &["", "b", "b"]).0.as_deref(), Some("b"));
     }
 
     #[test]

@@ -299,7 +299,9 @@ impl Configuration {
             warnings,
         };
         let digests = [present.digest(), rollout.version.digest()];
-        let is_same = digests[0] == digests[1] && rollout.version.conflicts == present.conflicts;
+        let is_same = digests[0] == digests[1]
+            && rollout.version.conflicts == present.conflicts
+            && rollout.difference.added.count() == 0;
         let rollout = (!is_same || self.shards().has_unfinished_config()).then_some(rollout);
         Ok(Change { digests, options, rollout, survey, view })
     }

@@ -1,7 +1,10 @@
 //! Combines the settings of the files, the applied settings and the objects from the API into one document, and
 //! remembers the owner of each piece.
 
-use std::{collections::BTreeSet, fmt};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
 
 use model::decode::{Problem, child};
 use serde_json::{Value, json};
@@ -75,7 +78,6 @@ pub(crate) struct Finding {
 /// A piece of the combined document that is not from the files.
 #[derive(Debug)]
 struct Piece {
-    at: String,
     layer: Layer,
     original: String,
 }
@@ -84,7 +86,8 @@ struct Piece {
 pub(crate) struct Composed {
     pub(crate) document: Value,
     pub(crate) objects: Vec<Object>,
-    pieces: Vec<Piece>,
+    /// By their pointers.
+    pieces: BTreeMap<String, Piece>,
     /// The objects of the API that the configuration declares, too, and therefore takes over.
     pub(crate) adopted: Vec<(&'static Kind, String)>,
     /// Descriptions of the things in the files that applied ones replace.
@@ -199,6 +202,9 @@ impl Composed {
                         self.add_applied_value(&at, key, value);
                     }
                 }
+                _ if name == "alerts" || name == "history" => {
+                    self.findings.push(Finding::new(Layer::Applied, &at, "expected a mapping"));
+                }
                 _ => self.add_applied_value("", name, section),
             }
         }
@@ -207,14 +213,14 @@ impl Composed {
     fn add_applied_value(&mut self, parent: &str, key: &str, value: &Value) {
         let original = child(parent, key);
         let kind = kind::LISTED.into_iter().find(|kind| kind.list == original);
-        let Some((kind, all)) = kind.zip(value.as_array()) else {
+        let Some(kind) = kind else {
             self.document.pointer_mut(parent).expect("the caller has made it a mapping")[key] =
                 value.clone();
-            return self.pieces.push(Piece {
-                at: original.clone(),
-                layer: Layer::Applied,
-                original,
-            });
+            self.pieces.insert(original.clone(), Piece { layer: Layer::Applied, original });
+            return;
+        };
+        let Some(all) = value.as_array() else {
+            return self.findings.push(Finding::new(Layer::Applied, &original, "expected a list"));
         };
         for (index, item) in all.iter().enumerate() {
             self.append(kind, item.clone(), Layer::Applied, format!("{original}/{index}"));
@@ -250,7 +256,7 @@ impl Composed {
 
     fn append(&mut self, kind: &Kind, item: Value, layer: Layer, original: String) {
         let items = kind.items_mut(&mut self.document);
-        self.pieces.push(Piece { at: format!("{}/{}", kind.list, items.len()), layer, original });
+        self.pieces.insert(format!("{}/{}", kind.list, items.len()), Piece { layer, original });
         items.push(item);
     }
 
@@ -259,12 +265,9 @@ impl Composed {
     }
 
     fn piece<'a>(&self, pointer: &'a str) -> Option<(&Piece, &'a str)> {
-        self.pieces.iter().find_map(|piece| {
-            let rest = pointer
-                .strip_prefix(&piece.at)
-                .filter(|rest| rest.is_empty() || rest.starts_with('/'))?;
-            Some((piece, rest))
-        })
+        let ends = pointer.match_indices('/').map(|(index, _)| index).chain([pointer.len()]);
+        ends.map(|end| pointer.split_at(end))
+            .find_map(|(at, rest)| Some((self.pieces.get(at)?, rest)))
     }
 
     pub(crate) fn is_of_file(&self, pointer: &str) -> bool {
@@ -335,6 +338,15 @@ mod tests {
         assert_eq!(traced(0), "the nodes' files: alerts.objectives[0].period: bad");
         assert_eq!(traced(1), "the applied configuration: alerts.objectives[0].period: bad");
         assert_eq!(traced(2), "the objective c: period: bad");
+    }
+
+    #[test]
+    fn an_applied_section_of_the_wrong_type_is_reported_and_replaces_nothing() {
+        let files = json!({"alerts": {"rule_groups": [{"name": "a"}]}});
+        for alerts in [json!([1]), json!({"rule_groups": {"name": "b"}})] {
+            let composed = Composed::new(files.clone(), "", &json!({"alerts": alerts}), &[]);
+            assert_eq!((&composed.document, composed.findings.len()), (&files, 1));
+        }
     }
 
     #[test]

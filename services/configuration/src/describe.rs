@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::{
     Configuration, Error,
     hidden::hide,
-    version::{APPLIED, Author, Part, Version},
+    version::{APPLIED, Author, Part},
 };
 
 /// Returns an entry of the history.
@@ -70,15 +70,14 @@ impl Configuration {
 
     fn describe_layers(&self, status: &ConfigStatus) -> ConfigView {
         let (own, active, kinds) = (self.files(), self.current(), self.0.build.kinds);
-        let (_, version): (u64, Version) = self.stored_version();
+        let (_, version) = self.stored_version();
         let mut resources =
             version.files.resources.as_ref().map_or_else(|| json!({}), Part::document);
         config::applied::remove_short_keys(&mut resources, kinds);
-        let settings = version
-            .files
-            .settings
-            .as_ref()
-            .map_or_else(|| hide(&own.settings.document, kinds), Part::document);
+        // Files with the same content may have other paths, and this node uses its own.
+        let stored =
+            version.files.settings.as_ref().filter(|part| part.digest != own.settings.digest);
+        let settings = stored.map_or_else(|| hide(&own.settings.document, kinds), Part::document);
         let files = own.display_with(resources, settings, kinds);
         let applied = version.applied.as_ref().map(|layer| {
             let settings = own.keyring.open(APPLIED, &layer.settings).unwrap_or_else(|_| json!({}));
@@ -96,6 +95,8 @@ impl Configuration {
             applied_digest: version.applied.as_ref().map(|layer| layer.digest.clone()),
             has_file_resources: version.files_have_resources()
                 && version.applied_resources().is_none(),
+            is_file_overridden: !active.composed.replaced.is_empty()
+                || version.applied_resources().is_some() && own.resource_count > 0,
             files_document,
         };
         let encryption = own.keyring.ids().next().map(|key| EncryptionView {
@@ -112,7 +113,7 @@ impl Configuration {
             document,
             overridden: own.overridden.clone(),
             last_change: report.changes.clone(),
-            last_refusal: report.rejection.clone(),
+            last_refusal: report.last_refusal(),
             layers: Some(layers),
             encryption,
             warnings,

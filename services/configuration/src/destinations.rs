@@ -37,6 +37,13 @@ pub(crate) fn of(
         found =
             addresses().filter_map(|key| Some((key.name, word(&key.default()?).ok()?))).collect();
     }
+    // With a token, Slack's API takes the place of the webhook.
+    let has_app_token =
+        lookup(values, "app_token").or_else(|| lookup(global, "slack_app_token")).is_some();
+    if has_app_token && !found.iter().any(|(key, _)| *key == "app_url") {
+        let app_url = addresses().filter(|key| key.name == "app_url");
+        found.extend(app_url.filter_map(|key| Some((key.name, word(&key.default()?).ok()?))));
+    }
     let routing = routing(values, global);
     let destinations = |(key, address): (&str, String)| {
         if key == "smarthost" {

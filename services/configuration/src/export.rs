@@ -29,15 +29,19 @@ struct Extracted {
 
 /// Returns the secrets that an export of these objects refers to.
 pub(crate) fn secrets(build: &Build, objects: &[ApiObject]) -> BTreeMap<String, Secret> {
+    let stored = stored::secrets(objects);
     let sensitive =
         objects.iter().filter(|object| object.kind.is_sensitive && object.kind != kind::SECRETS);
-    sensitive
-        .filter_map(|object| extract(build, object).ok())
-        .flat_map(|extracted| extracted.secrets)
-        .collect()
+    let extracted = sensitive.filter_map(|object| extract(build, object, &stored).ok());
+    extracted.flat_map(|extracted| extracted.secrets).collect()
 }
 
-fn extract(build: &Build, object: &ApiObject) -> Result<Extracted, String> {
+/// `stored` are the secrets whose names are taken.
+fn extract(
+    build: &Build,
+    object: &ApiObject,
+    stored: &BTreeMap<String, Secret>,
+) -> Result<Extracted, String> {
     let ApiObject { kind, name, .. } = object;
     let mut item = object.document.clone()?;
     item[kind.name_key] = name.as_str().into();
@@ -57,15 +61,19 @@ fn extract(build: &Build, object: &ApiObject) -> Result<Extracted, String> {
             let Some(value) = mapping.values.get(key).and_then(|value| word(value).ok()) else {
                 continue;
             };
-            let secret_name = format!("{}.{name}{place}.{key}", kind.plural);
+            let value = SecretValue::Stored(value.into());
+            let mut secret_name = format!("{}.{name}{place}.{key}", kind.plural);
+            // An earlier object of this name may have been adopted.
+            if stored.get(&secret_name).is_some_and(|earlier| earlier.value != value) {
+                secret_name = format!("{secret_name}.{:.6}", object.version);
+            }
             let origins: Result<Vec<_>, _> =
                 recipients.iter().map(|to| to.to_string().parse()).collect();
             let origins = origins.unwrap_or_default();
             has_other_keys |= origins.is_empty();
             mapping.values.remove(key);
             mapping.values.insert(format!("{key}_secret"), secret_name.as_str().into());
-            secrets
-                .insert(secret_name, Secret { value: SecretValue::Stored(value.into()), origins });
+            secrets.insert(secret_name, Secret { value, origins });
         }
         has_other_keys |= *kind == kind::RECEIVERS && may_hold_key(&mapping);
         recipients
@@ -85,8 +93,8 @@ fn recipients(mapping: &Mapping<'_>, outer: &[SecretDestination]) -> Vec<SecretD
     }
     let lookup = |values: &Map<String, Value>, key: &str| match values.get(&format!("{key}_secret"))
     {
-        Some(_) => Some(String::new()),
-        None => word(values.get(key)?).ok(),
+        Some(name) if !name.is_null() => Some(String::new()),
+        _ => word(values.get(key)?).ok(),
     };
     let own = destinations::of(mapping.keys, mapping.values, &Map::new(), &lookup);
     if mapping.declares("token_url") && !outer.is_empty() { [outer, &own].concat() } else { own }
@@ -138,6 +146,7 @@ impl Configuration {
         self.shards().meta_barrier().await?;
         self.blocking(|this| {
             let active = this.current();
+            let secrets = stored::secrets(&active.layers.objects);
             let (mut document, mut omitted) = (json!({}), Vec::new());
             let is_owned = |kind: &Kind, name: &str| {
                 active.composed.find(kind, name).is_none_or(|one| one.is_from_api(kind))
@@ -145,7 +154,7 @@ impl Configuration {
             let objects =
                 active.layers.objects.iter().filter(|object| object.kind != kind::SECRETS);
             for object in objects.filter(|object| is_owned(object.kind, &object.name)) {
-                match extract(this.0.build, object) {
+                match extract(this.0.build, object, &secrets) {
                     Ok(Extracted { document: mut item, .. }) => {
                         // Without this key, a file's `route` would decide alone what the receiver gets.
                         if object.kind == kind::RECEIVERS && item["matchers"].is_null() {
@@ -194,7 +203,7 @@ mod tests {
             document: Ok(document.clone()),
             key_id: None,
         };
-        extract(&BUILD, &object)
+        extract(&BUILD, &object, &BTreeMap::new())
     }
 
     #[test]

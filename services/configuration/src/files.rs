@@ -160,6 +160,10 @@ pub struct Files {
     pub(crate) keyring: Keyring,
     pub(crate) policy: ReloadPolicy,
     pub(crate) overridden: Vec<String>,
+    /// The paths and patterns of all files, for watching them.
+    pub(crate) patterns: Vec<PathBuf>,
+    /// The changes in them that wait for a restart.
+    pub(crate) needs_restart: Vec<String>,
 }
 
 impl Files {
@@ -173,13 +177,17 @@ impl Files {
         if !inputs.settings.included.is_empty() {
             settings[included::KEY] = json!(inputs.settings.included);
         }
+        let base =
+            inputs.path.as_deref().and_then(Path::parent).map(Path::to_owned).unwrap_or_default();
+        let Included { patterns, alerts, history, .. } = &inputs.settings.included;
+        let included =
+            patterns.keys().chain(alerts.keys()).chain(history.keys()).map(PathBuf::from);
+        let key_file = local["encryption"]["key_file"].as_str().map(|file| base.join(file));
+        let own = [inputs.path.clone(), Some(base.join("conf.d/*.yaml")), key_file];
         Self {
-            base: inputs
-                .path
-                .as_deref()
-                .and_then(Path::parent)
-                .map(Path::to_owned)
-                .unwrap_or_default(),
+            patterns: own.into_iter().flatten().chain(included).collect(),
+            needs_restart: Vec::new(),
+            base,
             path: inputs.path,
             node: DeclaringNode { name: inputs.node, region: inputs.region },
             resource_count: count_resources(&resources),
@@ -212,6 +220,16 @@ impl Files {
     #[must_use]
     pub fn local_digest(&self) -> String {
         digest(self.local.clone())
+    }
+
+    /// Keeps the local sections that the node still runs with, until the restart that `changes` describe.
+    pub(crate) fn await_restart(&mut self, running: &Self, changes: Vec<String>) {
+        let mut local = running.local.clone();
+        for name in ["backup", "encryption", "reload", "secrets"] {
+            local[name] = self.local[name].take();
+        }
+        self.local = local;
+        self.needs_restart = changes;
     }
 
     /// Returns a local section.

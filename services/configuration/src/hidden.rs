@@ -3,6 +3,8 @@
 //! Invariant: a hidden value and a path are filled only from the same place: the same key of the object with the same
 //! name.
 
+use std::collections::HashMap;
+
 use config::{
     canonical::{digest, is_free_form},
     declared_id, declared_source_id,
@@ -13,7 +15,7 @@ use model::{
     kind::{Key, ValueType},
     redact::{REDACTED, is_secret, origin, redact_configuration},
 };
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use crate::{
     included,
@@ -177,7 +179,7 @@ fn fill_value(stored: &mut Value, source: Source<'_>, place: Place<'_>, missing:
         Value::String(text) if is_placeholder(text) => missing.push(place.at.to_owned()),
         Value::Array(items) => {
             let all = source.full.as_array().into_iter().flatten().enumerate();
-            let named: std::collections::HashMap<_, _> =
+            let named: HashMap<_, _> =
                 all.filter_map(|(index, item)| Some((identity(place.at, item)?, index))).collect();
             for (index, item) in items.iter_mut().enumerate() {
                 let there =
@@ -193,6 +195,8 @@ fn fill_value(stored: &mut Value, source: Source<'_>, place: Place<'_>, missing:
             }
         }
         Value::Object(map) => {
+            let nothing = Source { full: &Value::Null, hidden: &Value::Null };
+            let source = if has_other_server(map, source.hidden) { nothing } else { source };
             for (key, value) in map {
                 if place.has_paths && PUBLIC_KEYS.contains(&key.as_str()) {
                     continue;
@@ -217,6 +221,22 @@ fn fill_value(stored: &mut Value, source: Source<'_>, place: Place<'_>, missing:
         }
         _ => {}
     }
+}
+
+/// The key of one server must not go to another that has taken its place.
+fn has_other_server(stored: &Map<String, Value>, files: &Value) -> bool {
+    let server = |address: &Value| {
+        let address = address.as_str()?;
+        let server = if address.contains("://") { origin(address) } else { address.to_owned() };
+        Some(server.trim_end_matches(['*', '/']).to_owned())
+    };
+    ["address", "api_server", "api_url", "smarthost", "token_url", "url"].into_iter().any(|key| {
+        stored
+            .get(key)
+            .and_then(server)
+            .zip(server(&files[key]))
+            .is_some_and(|(own, other)| own != other)
+    })
 }
 
 fn identity(list: &str, item: &Value) -> Option<String> {
@@ -261,6 +281,21 @@ mod tests {
         let reordered = files(&[receiver("b", "k3y-b"), receiver("a", "k3y-a")]);
         assert_eq!(fill(&mut stored, &reordered, Kinds::default()), [""; 0]);
         assert_eq!(stored, original);
+    }
+
+    #[test]
+    fn a_key_is_not_filled_in_for_another_server() {
+        let files =
+            |url: &str| json!({"history": {"remote_write": [{"url": url, "bearer_token": "k3y"}]}});
+        let missing = |url| {
+            fill(
+                &mut hide(&files("https://a.example/v1"), Kinds::default()),
+                &files(url),
+                Kinds::default(),
+            )
+        };
+        assert_eq!(missing("https://a.example/v2"), [""; 0]);
+        assert_eq!(missing("https://b.example/v1"), ["/history/remote_write/0/bearer_token"]);
     }
 
     #[test]

@@ -122,11 +122,20 @@ struct Shared {
 #[derive(Default)]
 struct Report {
     changes: Option<ConfigChanges>,
+    /// The problems of the files that were read last.
     rejection: Option<ConfigRefusal>,
+    /// The reason why the accepted files could not be committed.
+    failed_proposal: Option<ConfigRefusal>,
     /// The reasons why this node cannot run the active configuration.
     problems: Vec<String>,
     survey: peers::Survey,
     drift: ConfigDrift,
+}
+
+impl Report {
+    fn last_refusal(&self) -> Option<ConfigRefusal> {
+        self.rejection.clone().or_else(|| self.failed_proposal.clone())
+    }
 }
 
 impl Configuration {

@@ -8,7 +8,7 @@ use model::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{Configuration, Files};
+use crate::{Configuration, Error, Files, apply::Trial};
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 enum Need {
@@ -117,6 +117,17 @@ fn exists(path: &Path) -> Result<(), String> {
 }
 
 impl Configuration {
+    /// Names each reachable node that lacks something that a check from the API needs, such as a secret.
+    pub async fn unmet_needs(&self, spec: &ResourceSpec) -> Vec<String> {
+        let needs = Needs::of([(spec, Origin::Api)], self.0.build.kinds);
+        if needs.0.is_empty() {
+            return Vec::new();
+        }
+        let trial = Trial { needs: Some(needs), ..Trial::default() };
+        let outcome = self.try_everywhere(&self.survey().await, trial).await;
+        outcome.err().map(Error::into_lines).unwrap_or_default()
+    }
+
     /// Returns the needs of the configuration's resources. Blocks.
     pub(crate) fn active_needs(&self) -> Arc<Needs> {
         let shards = self.shards();

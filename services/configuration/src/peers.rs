@@ -143,7 +143,9 @@ impl Configuration {
             version,
             keys: own.keyring.ids().map(str::to_owned).collect(),
             rejection: limited(
-                report.rejection.clone().map(|rejection| rejection.problems).unwrap_or_default(),
+                report
+                    .last_refusal()
+                    .map_or_else(|| own.needs_restart.clone(), |refusal| refusal.problems),
             ),
             problems: report.problems.clone(),
         }

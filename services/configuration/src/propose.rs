@@ -1,6 +1,6 @@
 //! Makes the files that a majority has into a version. A node commits only parts that it has itself.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use api_types::config::ConfigRefusal;
 use serde::{Deserialize, Serialize};
@@ -11,16 +11,15 @@ use tracing::{debug, error, info, warn};
 use crate::{
     Configuration, Error, Files,
     agreement::{Election, Vote},
-    changes::summarize,
+    changes::{Snapshot, summarize},
     files::Ballot,
-    peers::{Status, Survey},
+    peers::{Member, Status, Survey},
     rollout::Rollout,
     version::{Author, DeclaringNode, Part, Version},
 };
 
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
-/// The interval while the nodes may be about to agree on this node's files.
-const PENDING_POLL_INTERVAL: Duration = Duration::from_secs(1);
+
 /// The time after which a failed step is tried again. An ordinary rollout finishes within it.
 const RETRY_INTERVAL: Duration = Duration::from_secs(15);
 
@@ -45,8 +44,6 @@ struct Outcome {
     is_shared: bool,
     /// True if the winner is this node's content.
     has_won: bool,
-    /// True if it is also the first of the nodes with that content, which commits it in the background.
-    is_first: bool,
 }
 
 fn parts(version: &Version) -> [Option<&Part>; 2] {
@@ -102,10 +99,9 @@ impl Configuration {
             self.resume_if_stuck(&mut attempts).await;
             let is_due = attempts.retry_at.is_none_or(|at| at <= Instant::now());
             // Most rounds find nothing to do, and need no quorum to know that.
-            if is_due
-                && self.may_have_work(&survey)
-                && let Err(error) = self.propose(&mut attempts, false).await
-            {
+            if !self.may_have_work(&survey) {
+                self.0.report.lock().failed_proposal = None;
+            } else if is_due && let Err(error) = self.propose(&mut attempts, false).await {
                 debug!(%error, "the files were not committed");
             }
             drop(attempts);
@@ -114,8 +110,7 @@ impl Configuration {
             {
                 debug!(%error, "the stored objects were not updated; retrying");
             }
-            let interval = if self.is_pending() { PENDING_POLL_INTERVAL } else { POLL_INTERVAL };
-            let _ = timeout(interval, self.0.wake.notified()).await;
+            let _ = timeout(POLL_INTERVAL, self.0.wake.notified()).await;
         }
     }
 
@@ -164,15 +159,10 @@ impl Configuration {
                 votes: &votes,
             };
             let winner = election.winner();
-            let winners = survey
-                .reachable()
-                .filter(|(_, status)| Some(&*ballots(status)[index].digest) == winner);
-            let winners: Vec<_> = winners.map(|(member, _)| member.id).collect();
-            Outcome {
-                is_shared: election.is_shared(),
-                has_won: winners.contains(&own),
-                is_first: winners.first() == Some(&own),
-            }
+            let is_winner = |(member, status): (&Member, &Status)| {
+                member.id == own && Some(&*ballots(status)[index].digest) == winner
+            };
+            Outcome { is_shared: election.is_shared(), has_won: survey.reachable().any(is_winner) }
         })
     }
 
@@ -187,8 +177,15 @@ impl Configuration {
             != outcomes.map(|one| one.is_shared);
         self.is_upgraded()
             && (is_newly_shared
-                || (0..2).any(|index| outcomes[index].is_first && is_new(index))
+                || (0..2).any(|index| outcomes[index].has_won && is_new(index))
                 || self.has_freed_id(version))
+    }
+
+    /// Returns true if the shards have fewer resources than the version declares.
+    fn lacks_resources(&self, version: &Version) -> bool {
+        let of_files = version.files.resources.as_ref().map_or(0, |part| part.resource_count);
+        Snapshot::of(self.shards()).specs().count()
+            < version.applied_resources().map_or(of_files, |layer| layer.resource_count)
     }
 
     /// Returns true if a declared id that had another owner can be created now.
@@ -200,12 +197,14 @@ impl Configuration {
         let outcome = Box::pin(self.try_propose(is_explicit)).await;
         attempts.retry_at = None;
         match &outcome {
+            Ok(()) => self.0.report.lock().failed_proposal = None,
             // Another node was faster, or a group has no leader at the moment.
-            Ok(()) | Err(Error::Modified(_) | Error::Read(_) | Error::OutcomeUnknown(_)) => {}
+            Err(Error::Modified(_) | Error::Read(_) | Error::OutcomeUnknown(_)) => {}
             Err(error) => {
+                (self.0.loader.on_outcome)(false);
                 attempts.retry_at = Some(Instant::now() + RETRY_INTERVAL);
                 let rejection = ConfigRefusal::new(self.shards().now(), &[error.to_string()]);
-                let previous = self.0.report.lock().rejection.replace(rejection.clone());
+                let previous = self.0.report.lock().failed_proposal.replace(rejection.clone());
                 if previous.is_none_or(|previous| previous.problems != rejection.problems) {
                     error!("{error}; the previous configuration remains active");
                 }
@@ -227,7 +226,7 @@ impl Configuration {
         if shared != SHARED.get(self.shards(), "").unwrap_or_default() {
             store::write(self.shards(), vec![SHARED.put("", &shared)]).await?;
         }
-        if !std::sync::Arc::ptr_eq(&own, &self.files()) {
+        if !Arc::ptr_eq(&own, &self.files()) {
             return Err(Error::Modified("the files have changed meanwhile".to_owned()));
         }
         self.shards().caught_up().await?;
@@ -284,14 +283,17 @@ impl Configuration {
             next.files.node = Some(self.declaring_node(present, own, first));
             next.files.path = own.name();
         }
-        if is_intended
-            && own.policy.replace_applied
-            && (has_won[0] || next.applied_resources().is_none())
-        {
+        let is_declared = [own.resources_ballot.is_declared, own.settings_ballot().is_declared];
+        let is_current =
+            |index: usize| has_won[index] || !is_declared[index] && parts(present)[index].is_none();
+        let may_replace = is_current(0)
+            && is_current(1)
+            && (has_won[0] || has_won[1] && next.applied_resources().is_none());
+        if is_intended && own.policy.replace_applied && may_replace {
             next.applied = None;
         }
-        let retries_conflicts =
-            self.has_freed_id(present) || is_explicit && !present.conflicts.is_empty();
+        let retries_conflicts = self.has_freed_id(present)
+            || is_explicit && has_won[0] && self.lacks_resources(present);
         let is_same = (0..2).all(|index| !is_new(index) && !ends_rollback(index))
             && next.applied.is_some() == present.applied.is_some()
             && next.files.node == present.files.node;
@@ -303,7 +305,10 @@ impl Configuration {
         if !own.policy.allow_removals {
             rollout.difference.check_removals("set `reload.allow_removals` to true")?;
         }
-        Ok((!is_same || rollout.version.conflicts != present.conflicts).then_some(rollout))
+        Ok((!is_same
+            || rollout.version.conflicts != present.conflicts
+            || rollout.difference.added.count() > 0)
+            .then_some(rollout))
     }
 
     /// Growing or failing over must not move a `host` check to another machine, or change the region of a resource.
@@ -318,6 +323,6 @@ impl Configuration {
     }
 }
 
-fn vote_of<'a>(member: &'a crate::peers::Member, status: &'a Status, index: usize) -> Vote<'a> {
+fn vote_of<'a>(member: &'a Member, status: &'a Status, index: usize) -> Vote<'a> {
     Vote { node: &member.name, ballot: ballots(status)[index], has_peers: status.has_peers }
 }

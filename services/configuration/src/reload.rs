@@ -1,6 +1,7 @@
 //! Reads the nodes' files again: on request, on a signal, or when they change. Invalid files change nothing.
 
 use std::{
+    collections::BTreeSet,
     path::{Path, PathBuf},
     time::{Duration, SystemTime},
 };
@@ -14,7 +15,6 @@ use crate::{
     Active, Configuration, Error, Files, Stored,
     active::Layers,
     changes::Snapshot,
-    included::Included,
     peers::{Request, Survey},
     stored,
     version::Version,
@@ -46,6 +46,8 @@ type ReadFiles = dyn Fn(Stored) -> Result<Loaded, Vec<String>> + Send + Sync;
 pub struct Loaded {
     /// The files.
     pub files: Files,
+    /// A line for each change in them that only a restart applies.
+    pub needs_restart: Vec<String>,
     /// Applies their local sections, once they are accepted.
     pub activate: Box<dyn FnOnce() + Send>,
 }
@@ -101,10 +103,22 @@ impl Configuration {
             let changes =
                 snapshot.difference(now.specs()).into_changes(after.number, self.shards());
             self.0.report.lock().changes = Some(changes);
-        } else if self.is_pending()
-            && (self.is_upgraded()
-                || self.files().resources_ballot.is_declared && self.has_new_resources())
-        {
+        }
+        // A load balancer may have sent the request to the one node whose files are stale.
+        let own = self.status();
+        let agreed = |active: &Active| {
+            [&active.layers.version.files.resources, &active.layers.version.files.settings]
+                .map(|part| part.as_ref().map(|part| part.agreed.clone()))
+        };
+        let mut parts = agreed(&before)
+            .into_iter()
+            .zip(agreed(&after))
+            .zip([own.resources.digest, own.settings.digest]);
+        let is_of_others =
+            parts.any(|((before, after), own)| before != after && after != Some(own));
+        let is_pending =
+            if self.is_upgraded() { self.is_pending() } else { self.has_new_resources() };
+        if is_pending && !is_of_others {
             return Err(rejected(self.why_pending()));
         }
         let mut adopted: Vec<_> = now
@@ -138,7 +152,7 @@ impl Configuration {
         })
     }
 
-    fn api_resources(&self) -> std::collections::BTreeSet<model::ResourceId> {
+    fn api_resources(&self) -> BTreeSet<model::ResourceId> {
         let all = self.shards().shard_ids().flat_map(|shard| self.shards().resources(shard));
         all.filter(|row| row.identity.owner == model::Owner::Api)
             .map(|row| row.id().clone())
@@ -148,6 +162,9 @@ impl Configuration {
     /// During an upgrade, the stored digest is of another form, so only the documents can be compared.
     fn has_new_resources(&self) -> bool {
         let (kinds, (_, version)) = (self.0.build.kinds, self.stored_version());
+        if !self.files().resources_ballot.is_declared || version.applied_resources().is_some() {
+            return false;
+        }
         let mut stored =
             version.files.resources.map(|part| part.document()).unwrap_or_else(|| json!({}));
         config::applied::remove_short_keys(&mut stored, kinds);
@@ -237,7 +254,10 @@ impl Configuration {
 
     fn read_files(&self) -> Result<(), Vec<String>> {
         let before = self.current();
-        let Loaded { files, activate } = (self.0.loader.read)(before.stored())?;
+        let Loaded { mut files, needs_restart, activate } = (self.0.loader.read)(before.stored())?;
+        if !needs_restart.is_empty() {
+            files.await_restart(&self.files(), needs_restart);
+        }
         let replaces_applied = files.policy.replace_applied;
         if files.resource_count > 0
             && before.layers.version.applied_resources().is_some()
@@ -335,14 +355,8 @@ impl Active {
 }
 
 fn stamps(files: &Files) -> Stamps {
-    let included = Included::of(&files.settings.document);
-    let patterns =
-        included.patterns.into_keys().map(PathBuf::from).chain([files.base.join("conf.d/*.yaml")]);
-    let matches = patterns.flat_map(|pattern| history::files(&pattern).unwrap_or_default());
-    let named = included.alerts.into_keys().chain(included.history.into_keys()).map(PathBuf::from);
-    let key_file = files.local("encryption")["key_file"].as_str().map(|file| files.base.join(file));
+    let all = files.patterns.iter().flat_map(|pattern| history::files(pattern).unwrap_or_default());
     let stamp =
         |file: &Path| file.metadata().and_then(|found| Ok((found.len(), found.modified()?))).ok();
-    let all = files.path.clone().into_iter().chain(key_file).chain(named).chain(matches);
     all.map(|file| (file.clone(), stamp(&file))).collect()
 }

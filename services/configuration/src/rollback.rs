@@ -104,8 +104,11 @@ impl Configuration {
             part.agreed.clone_from(&present.agreed);
             Some(part)
         };
-        let differ = |earlier: Option<Part>, present: &'_ Option<Part>| {
-            earlier.zip(present.clone()).filter(|(a, b)| a.digest != b.digest)
+        // A part that the earlier version does not have was empty, unless that release did not store it.
+        let empty = || Part::new(&json!({}), digest(json!({})), self.0.build.kinds);
+        let differ = |part: Option<Part>, present: &Option<Part>| {
+            let part = part.or_else(|| (!earlier.is_first_format).then(empty));
+            part.zip(present.clone()).filter(|(earlier, present)| earlier.digest != present.digest)
         };
         if let Some((earlier, present)) = differ(earlier.files.settings, &present.files.settings) {
             let document = self.restore_settings(&earlier, &present)?;

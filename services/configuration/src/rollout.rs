@@ -76,9 +76,10 @@ impl Configuration {
         specs: Option<Vec<ResourceSpec>>,
     ) -> Result<Rollout, Error> {
         let shards = self.shards();
-        let snapshot = Snapshot::of(shards);
+        // Before the snapshot, which otherwise could miss the end of a rollout.
         let is_unchanged = present.resources_identity() == next.resources_identity()
             && !shards.has_unfinished_config();
+        let snapshot = Snapshot::of(shards);
         let specs = match specs {
             None if is_unchanged => snapshot.specs().cloned().collect(),
             specs => {
@@ -87,13 +88,12 @@ impl Configuration {
                 specs
             }
         };
-        let conflicts: BTreeSet<_> = next.conflicts.iter().collect();
-        let own = || specs.iter().filter(|spec| !conflicts.contains(&spec.id));
+        let specs = without_conflicts(specs, &next);
         let is_from_api = |spec: &&ResourceSpec| {
             shards.local_resource(&spec.id).is_some_and(|row| row.identity.owner == Owner::Api)
         };
-        let adopted = own().filter(is_from_api).map(|spec| spec.id.to_string()).collect();
-        let difference = snapshot.difference(own());
+        let adopted = specs.iter().filter(is_from_api).map(|spec| spec.id.to_string()).collect();
+        let difference = snapshot.difference(&specs);
         Ok(Rollout { replaces, version: next, specs, difference, adopted })
     }
 
@@ -165,7 +165,8 @@ impl Configuration {
                 .shards()
                 .local_config()
                 .ok_or_else(|| Error::NotFound("there is no version".to_owned()))?;
-            let specs = this.decode_resources(&Version::parse(&stored))?;
+            let version = Version::parse(&stored);
+            let specs = without_conflicts(this.decode_resources(&version)?, &version);
             let raft::ConfigVersion { version, digest, document, file, applied_by, .. } = stored;
             Ok::<_, Error>(Encoded {
                 digest,
@@ -228,7 +229,13 @@ impl Configuration {
             Error::OutcomeUnknown(detail.to_owned())
         };
         match timeout(TIMEOUT, task).await.map_err(|_| late())?.map_err(|_| late())? {
-            Ok(Ok(outcome)) => Ok(outcome.version),
+            Ok(Ok(outcome)) => match outcome.skipped.first() {
+                None => Ok(outcome.version),
+                Some(id) => Err(Error::Conflict(format!(
+                    "version {} is active without {id}, which another owner has just created; delete that, and retry",
+                    outcome.version
+                ))),
+            },
             Ok(Err(present)) => Err(version_conflict(replaces, present)),
             Err(error @ (ProposeError::OlderNodes(_) | ProposeError::DiskFull { .. })) => {
                 Err(error.into())
@@ -236,6 +243,13 @@ impl Configuration {
             Err(_) => Err(late()),
         }
     }
+}
+
+/// Every node that rolls out a version must stage the same resources.
+fn without_conflicts(mut specs: Vec<ResourceSpec>, version: &Version) -> Vec<ResourceSpec> {
+    let conflicts: BTreeSet<_> = version.conflicts.iter().collect();
+    specs.retain(|spec| !conflicts.contains(&spec.id));
+    specs
 }
 
 pub(crate) fn version_conflict(expected: u64, active: u64) -> Error {

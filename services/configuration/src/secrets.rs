@@ -33,6 +33,8 @@ pub(crate) struct Resolver<'a> {
 #[derive(Clone, Default)]
 struct Recipients {
     servers: Vec<SecretDestination>,
+    /// True if there is a further server, whose address is invalid or in a file.
+    has_unknown_server: bool,
     job: Option<String>,
     /// The `global` that receivers inherit from, as it is written.
     global: Map<String, Value>,
@@ -63,6 +65,7 @@ impl Resolver<'_> {
         let values = &*mapping.values;
         let mut inner = Recipients {
             servers: outer.servers.clone(),
+            has_unknown_server: outer.has_unknown_server,
             job: outer.job.clone(),
             global: outer.global.clone(),
             receivers: Vec::new(),
@@ -76,11 +79,12 @@ impl Resolver<'_> {
             }
         } else if mapping.declares("resolve_timeout") {
             inner.receivers.clone_from(&outer.receivers);
-            inner.servers = self.inheriting(&inner, &|_| true);
+            inner = self.inheriting(&inner, &|_| true);
         } else if mapping.at.ends_with("/smtp_tls_config") {
-            inner.servers = self.inheriting(outer, &|key| key.global == Some("smtp_tls_config"));
+            inner = self.inheriting(outer, &|key| key.global == Some("smtp_tls_config"));
         } else if mapping.declares("job_name") {
             inner.job = values.get("job_name").and_then(|name| word(name).ok());
+            inner.has_unknown_server = inner.job.is_none();
         } else if destinations::has_address(mapping.keys) {
             // Only integrations inherit, and only they have this key.
             let none = Map::new();
@@ -89,46 +93,38 @@ impl Resolver<'_> {
                 self.text(values, key)
             });
             // The token from an OAuth server goes on to the outer server.
-            if !mapping.declares("token_url") || own.is_empty() {
-                inner.servers.clear();
-                inner.job = None;
+            if !mapping.declares("token_url") {
+                inner = Recipients { global: inner.global, ..Recipients::default() };
             }
+            inner.has_unknown_server |= own.is_empty();
             inner.servers.extend(own);
         }
         inner
     }
 
-    /// Returns the servers of the integrations whose kind has a key that `inherits` selects.
-    fn inheriting(
-        &self,
-        global: &Recipients,
-        inherits: &dyn Fn(&Key) -> bool,
-    ) -> Vec<SecretDestination> {
+    /// Returns the recipients of a key of `global`: the servers of the integrations whose kind has a key that `inherits`
+    /// selects.
+    fn inheriting(&self, global: &Recipients, inherits: &dyn Fn(&Key) -> bool) -> Recipients {
         let kinds =
             pager::RECEIVER.iter().filter(|kind| kind.value_type.keys().iter().any(inherits));
-        let mut servers = Vec::new();
+        let mut found =
+            Recipients { servers: Vec::new(), has_unknown_server: false, ..global.clone() };
         for kind in kinds {
-            let all = global
-                .receivers
-                .iter()
-                .filter_map(|receiver| receiver[kind.name].as_array())
-                .flatten();
-            for values in all.filter_map(Value::as_object) {
+            let all = global.receivers.iter().filter_map(|receiver| receiver[kind.name].as_array());
+            for values in all.flatten().filter_map(Value::as_object) {
                 let lookup = |values: &Map<String, Value>, key: &str| self.text(values, key);
-                servers.extend(destinations::of(
-                    kind.value_type.keys(),
-                    values,
-                    &global.global,
-                    &lookup,
-                ));
+                let servers =
+                    destinations::of(kind.value_type.keys(), values, &global.global, &lookup);
+                found.has_unknown_server |= servers.is_empty();
+                found.servers.extend(servers);
             }
         }
-        servers
+        found
     }
 
     /// Returns the present value of `X` or `X_secret`. The value of `X_file` is unknown here.
     fn text(&self, values: &Map<String, Value>, key: &str) -> Option<String> {
-        let Some(name) = values.get(&format!("{key}_secret")) else {
+        let Some(name) = values.get(&format!("{key}_secret")).filter(|name| !name.is_null()) else {
             let has_file = values.get(&format!("{key}_file")).is_some_and(|file| !file.is_null());
             return if has_file { Some(String::new()) } else { word(values.get(key)?).ok() };
         };
@@ -161,10 +157,9 @@ impl Resolver<'_> {
             return problems
                 .report(at, format!("set only one of `{key}`, `{file_key}` and `{secret_key}`"));
         }
-        let narrowed = mapping.declares("resolve_timeout").then(|| Recipients {
-            servers: self.inheriting(recipients, &|own| own.global == Some(key)),
-            ..recipients.clone()
-        });
+        let narrowed = mapping
+            .declares("resolve_timeout")
+            .then(|| self.inheriting(recipients, &|own| own.global == Some(key)));
         let recipients = narrowed.as_ref().unwrap_or(recipients);
         let (key, value) = match self.authorize(&name, &at, recipients) {
             Ok(secret) => {
@@ -201,8 +196,7 @@ impl Resolver<'_> {
                 format!("the secret `{name}` has no `origins`, so only the nodes' files can use it")
             });
         }
-        // A value in `global` that no receiver inherits is never sent.
-        if recipients.servers.is_empty() && recipients.job.is_none() && !at.contains("/global/") {
+        if recipients.has_unknown_server {
             return Err(format!(
                 "the secret `{name}` has `origins`, so its destination must be a valid address that is written here or \
                  is a secret"
@@ -292,6 +286,18 @@ mod tests {
             webhook("http://chat.example/", json!({})),
             webhook("https://{{ .Status }}/", json!({})),
             webhook(url, unverified.clone()),
+            alerts(
+                &json!({"http_config": {"bearer_token_secret": "token"}}),
+                "webhook_configs",
+                &json!({"url": "https://other.example/", "url_secret": null}),
+            ),
+            alerts(
+                &json!({"http_config": {"bearer_token_secret": "token"}}),
+                "webhook_configs",
+                &json!({"url_file": "hook.url"}),
+            ),
+            alerts(&none, "slack_configs", &json!({"api_url": url, "app_token_secret": "token"})),
+            json!({"history": {"scrape_configs": [{"bearer_token_secret": "token"}]}}),
             webhook(url, json!({"proxy_url": proxy, "tls_config": {"ca": "mine"}})),
             webhook(url, json!({"http_headers": {"Host": {"values": ["other.example"]}}})),
             alerts(

@@ -3,12 +3,14 @@
 //!
 //! Invariant: every write is a compare-and-swap, so a user's concurrent edit wins.
 
+use std::collections::BTreeSet;
+
 use client::secrets::SecretValue;
 use serde_json::{Value, json};
 use tracing::info;
 
 use crate::{
-    Active, Configuration, Error,
+    Active, Configuration, Error, Object, Owner,
     kind::{self, Kind},
     peers::Survey,
     rollout::secret_names,
@@ -20,7 +22,7 @@ impl Configuration {
     /// Returns the id of the key for new records: this node's first one that every reachable node has.
     pub(crate) fn encryption_key(&self, survey: &Survey) -> Result<Option<String>, Error> {
         let own = self.files();
-        if own.keyring.ids().next().is_none() {
+        if survey.reachable().all(|(_, status)| status.keys.is_empty()) {
             return Ok(None);
         }
         if !self.is_upgraded() {
@@ -105,28 +107,31 @@ impl Configuration {
     /// refers to. Otherwise they would return when the configuration drops them.
     pub(crate) async fn adopt_objects(&self) -> Result<(), Error> {
         let active = self.latest();
-        // Until then, another node's own file may not declare them.
-        if active.layers.version.files.settings.is_none() && active.layers.version.applied.is_none()
-            || !self.is_upgraded()
-        {
+        if !self.is_upgraded() {
             return Ok(());
         }
-        for dashboard in active.objects(kind::DASHBOARDS) {
+        // Without a version of the settings, only this node's own file may declare an object.
+        let is_shared = |object: &Object| {
+            object.owner == Owner::Applied || active.layers.version.files.settings.is_some()
+        };
+        let is_adopted = |(kind, name): &&(&Kind, String)| {
+            active.composed.find(kind, name).is_some_and(is_shared)
+        };
+        let adopted: Vec<_> = active.composed.adopted.iter().filter(is_adopted).collect();
+        for dashboard in active.objects(kind::DASHBOARDS).filter(|object| is_shared(object)) {
             if let Some(record) = stored::DASHBOARDS.record(self.shards(), &dashboard.name) {
                 stored::DASHBOARDS
                     .swap(self.shards(), &dashboard.name, Some(&record), None)
                     .await?;
             }
         }
-        if active.composed.adopted.is_empty() {
+        if adopted.is_empty() {
             return Ok(());
         }
         self.store_exported_secrets(&active).await?;
         for object in &active.layers.objects {
             // The secrets within a record that this node cannot read may still be needed.
-            if object.document.is_ok()
-                && active.composed.adopted.contains(&(object.kind, object.name.clone()))
-            {
+            if object.document.is_ok() && adopted.contains(&&(object.kind, object.name.clone())) {
                 self.replace_record((object.kind, &object.name), Some(&object.version), None)
                     .await?;
                 info!(
@@ -141,7 +146,7 @@ impl Configuration {
     }
 
     async fn store_exported_secrets(&self, active: &Active) -> Result<(), Error> {
-        let mut named = std::collections::BTreeSet::new();
+        let mut named = BTreeSet::new();
         secret_names(&active.layers.files, &mut named);
         secret_names(
             &active.layers.applied_settings(Some(&self.files())).unwrap_or_default(),
@@ -151,8 +156,7 @@ impl Configuration {
         let wanted = active.exported_secrets.iter().filter(|(name, _)| named.contains(*name));
         for (name, secret) in wanted.filter(|(name, _)| !active.secrets.contains_key(*name)) {
             let SecretValue::Stored(value) = &secret.value else { continue };
-            let origins: std::collections::BTreeSet<_> =
-                secret.origins.iter().map(ToString::to_string).collect();
+            let origins: BTreeSet<_> = secret.origins.iter().map(ToString::to_string).collect();
             let document: Value = json!({"value": &**value, "origins": origins});
             let content = self.files().keyring.seal(
                 key.as_deref(),

@@ -23,6 +23,9 @@ pub(crate) const APPLIED: &str = "applied";
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Version {
     pub(crate) format: u32,
+    /// True if version 0.3.0 has stored it, without the settings of the nodes' files.
+    #[serde(skip)]
+    pub(crate) is_first_format: bool,
     pub(crate) files: FileLayer,
     pub(crate) applied: Option<AppliedLayer>,
     /// The declared ids that another owner had when the version was made.
@@ -143,7 +146,13 @@ impl AppliedLayer {
 
 impl Default for Version {
     fn default() -> Self {
-        Self { format: FORMAT, files: FileLayer::default(), applied: None, conflicts: Vec::new() }
+        Self {
+            format: FORMAT,
+            is_first_format: false,
+            files: FileLayer::default(),
+            applied: None,
+            conflicts: Vec::new(),
+        }
     }
 }
 
@@ -157,14 +166,15 @@ impl Version {
         let mut document = document.unwrap_or_else(|| json!({}));
         if stored.applied_by.is_some() {
             let applied = AppliedLayer::new(document, stored.file.clone(), Content::plain);
-            return Self { applied: Some(applied), ..Self::default() };
+            return Self { applied: Some(applied), is_first_format: true, ..Self::default() };
         }
         let text = |key: &str| document["node"][key].as_str().map(str::to_owned);
         let node = DeclaringNode {
             name: text("name").unwrap_or_else(|| "n1".to_owned()),
             region: text("region"),
         };
-        let resources = take_resources(&mut document);
+        // That version stored the keys of checks, and hid them on each read.
+        let resources = hide(&take_resources(&mut document), Kinds::default());
         let part = Part {
             resource_count: count_resources(&resources),
             document: raw(&resources),
@@ -178,7 +188,7 @@ impl Version {
             resources: Some(part),
             settings: None,
         };
-        Self { files, ..Self::default() }
+        Self { files, is_first_format: true, ..Self::default() }
     }
 
     /// Drops the documents of the resources, which can be large and which the shards already hold.

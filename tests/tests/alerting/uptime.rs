@@ -40,6 +40,8 @@ impl Clock for ManualClock {
 
 struct Monitor {
     client: Client,
+    /// The source of the pager's settings.
+    settings: Arc<std::sync::Mutex<Arc<pager::Settings>>>,
     parts: (CancellationToken, pager::Pager, history::History, Shards),
 }
 
@@ -83,7 +85,9 @@ impl Monitor {
         };
         let section = Table::new(&pager::KEYS, &section, "", &problems).unwrap();
         let settings = Arc::new(pager::Settings::decode(&section, &reading));
-        let source = Box::new(move || Arc::clone(&settings));
+        let settings = Arc::new(std::sync::Mutex::new(settings));
+        let source = Arc::clone(&settings);
+        let source = Box::new(move || Arc::clone(&source.lock().unwrap()));
         let pager = pager::Pager::start(shards.clone(), history.clone(), source)?;
         let (listener, stop) =
             (tokio::net::TcpListener::bind("127.0.0.1:0").await?, CancellationToken::new());
@@ -97,7 +101,7 @@ impl Monitor {
             api::Hooks { pager: Some(pager.clone()), kinds: KINDS, ..hooks },
         );
         tokio::spawn(api::serve(listener, state, stop.clone()));
-        Ok(Self { client, parts: (stop, pager, history, shards) })
+        Ok(Self { client, settings, parts: (stop, pager, history, shards) })
     }
 
     async fn stop(self) {
@@ -236,7 +240,8 @@ async fn the_uptime_of_a_scripted_month_matches_the_expected_sums() -> Result<()
         assert_eq!(status["components"][0]["days"][index], day);
     }
     // A ten-minute outage burns the error budget. Reapplying the settings triggers an immediate evaluation.
-    monitor.parts.1.configure((*monitor.parts.1.settings()).clone());
+    *monitor.settings.lock().unwrap() = monitor.parts.1.settings();
+    monitor.parts.1.refresh();
     eventually("the error budget alert fires", WAIT_TIMEOUT, async || {
         ensure!(
             client

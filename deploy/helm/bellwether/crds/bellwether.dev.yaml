@@ -117,6 +117,11 @@ spec:
                           maxLength: 1000
                           minLength: 1
                           type: string
+                        ca_secret:
+                          description: "The secret to use instead of `ca_file`."
+                          maxLength: 100
+                          minLength: 1
+                          type: string
                         min_days:
                           description: WARNING if the registration expires in fewer days.
                           maximum: 3650
@@ -190,14 +195,29 @@ spec:
                           maxLength: 1000
                           minLength: 1
                           type: string
+                        ca_secret:
+                          description: "The secret to use instead of `ca_file`."
+                          maxLength: 100
+                          minLength: 1
+                          type: string
                         client_cert_file:
                           description: The client certificate, as PEM, for servers that request one.
                           maxLength: 1000
                           minLength: 1
                           type: string
+                        client_cert_secret:
+                          description: "The secret to use instead of `client_cert_file`."
+                          maxLength: 100
+                          minLength: 1
+                          type: string
                         client_key_file:
                           description: "Its private key, as PEM without a passphrase; in `client_cert_file` if absent."
                           maxLength: 1000
+                          minLength: 1
+                          type: string
+                        client_key_secret:
+                          description: "The secret to use instead of `client_key_file`."
+                          maxLength: 100
                           minLength: 1
                           type: string
                         headers:
@@ -283,14 +303,29 @@ spec:
                           maxLength: 1000
                           minLength: 1
                           type: string
+                        ca_secret:
+                          description: "The secret to use instead of `ca_file`."
+                          maxLength: 100
+                          minLength: 1
+                          type: string
                         client_cert_file:
                           description: The client certificate, as PEM, for servers that request one.
                           maxLength: 1000
                           minLength: 1
                           type: string
+                        client_cert_secret:
+                          description: "The secret to use instead of `client_cert_file`."
+                          maxLength: 100
+                          minLength: 1
+                          type: string
                         client_key_file:
                           description: "Its private key, as PEM without a passphrase; in `client_cert_file` if absent."
                           maxLength: 1000
+                          minLength: 1
+                          type: string
+                        client_key_secret:
+                          description: "The secret to use instead of `client_key_file`."
+                          maxLength: 100
                           minLength: 1
                           type: string
                         equals:
@@ -433,6 +468,11 @@ spec:
                                 maxLength: 1000
                                 minLength: 1
                                 type: string
+                              ca_secret:
+                                description: "The secret to use instead of `ca_file`."
+                                maxLength: 100
+                                minLength: 1
+                                type: string
                               capture:
                                 additionalProperties:
                                   properties:
@@ -460,9 +500,19 @@ spec:
                                 maxLength: 1000
                                 minLength: 1
                                 type: string
+                              client_cert_secret:
+                                description: "The secret to use instead of `client_cert_file`."
+                                maxLength: 100
+                                minLength: 1
+                                type: string
                               client_key_file:
                                 description: "Its private key, as PEM without a passphrase; in `client_cert_file` if absent."
                                 maxLength: 1000
+                                minLength: 1
+                                type: string
+                              client_key_secret:
+                                description: "The secret to use instead of `client_key_file`."
+                                maxLength: 100
                                 minLength: 1
                                 type: string
                               equals:
@@ -591,14 +641,29 @@ spec:
                           maxLength: 1000
                           minLength: 1
                           type: string
+                        ca_secret:
+                          description: "The secret to use instead of `ca_file`."
+                          maxLength: 100
+                          minLength: 1
+                          type: string
                         client_cert_file:
                           description: The client certificate, as PEM, for servers that request one.
                           maxLength: 1000
                           minLength: 1
                           type: string
+                        client_cert_secret:
+                          description: "The secret to use instead of `client_cert_file`."
+                          maxLength: 100
+                          minLength: 1
+                          type: string
                         client_key_file:
                           description: "Its private key, as PEM without a passphrase; in `client_cert_file` if absent."
                           maxLength: 1000
+                          minLength: 1
+                          type: string
+                        client_key_secret:
+                          description: "The secret to use instead of `client_key_file`."
+                          maxLength: 100
                           minLength: 1
                           type: string
                         database:
@@ -822,14 +887,29 @@ spec:
                           maxLength: 1000
                           minLength: 1
                           type: string
+                        ca_secret:
+                          description: "The secret to use instead of `ca_file`."
+                          maxLength: 100
+                          minLength: 1
+                          type: string
                         client_cert_file:
                           description: The client certificate, as PEM, for servers that request one.
                           maxLength: 1000
                           minLength: 1
                           type: string
+                        client_cert_secret:
+                          description: "The secret to use instead of `client_cert_file`."
+                          maxLength: 100
+                          minLength: 1
+                          type: string
                         client_key_file:
                           description: "Its private key, as PEM without a passphrase; in `client_cert_file` if absent."
                           maxLength: 1000
+                          minLength: 1
+                          type: string
+                        client_key_secret:
+                          description: "The secret to use instead of `client_key_file`."
+                          maxLength: 100
                           minLength: 1
                           type: string
                         database:
@@ -989,14 +1069,29 @@ spec:
                           maxLength: 1000
                           minLength: 1
                           type: string
+                        ca_secret:
+                          description: "The secret to use instead of `ca_file`."
+                          maxLength: 100
+                          minLength: 1
+                          type: string
                         client_cert_file:
                           description: The client certificate, as PEM, for servers that request one.
                           maxLength: 1000
                           minLength: 1
                           type: string
+                        client_cert_secret:
+                          description: "The secret to use instead of `client_cert_file`."
+                          maxLength: 100
+                          minLength: 1
+                          type: string
                         client_key_file:
                           description: "Its private key, as PEM without a passphrase; in `client_cert_file` if absent."
                           maxLength: 1000
+                          minLength: 1
+                          type: string
+                        client_key_secret:
+                          description: "The secret to use instead of `client_key_file`."
+                          maxLength: 100
                           minLength: 1
                           type: string
                         password_file:
@@ -1126,14 +1221,29 @@ spec:
                           maxLength: 1000
                           minLength: 1
                           type: string
+                        ca_secret:
+                          description: "The secret to use instead of `ca_file`."
+                          maxLength: 100
+                          minLength: 1
+                          type: string
                         client_cert_file:
                           description: The client certificate, as PEM, for servers that request one.
                           maxLength: 1000
                           minLength: 1
                           type: string
+                        client_cert_secret:
+                          description: "The secret to use instead of `client_cert_file`."
+                          maxLength: 100
+                          minLength: 1
+                          type: string
                         client_key_file:
                           description: "Its private key, as PEM without a passphrase; in `client_cert_file` if absent."
                           maxLength: 1000
+                          minLength: 1
+                          type: string
+                        client_key_secret:
+                          description: "The secret to use instead of `client_key_file`."
+                          maxLength: 100
                           minLength: 1
                           type: string
                         min_days:
@@ -1201,14 +1311,29 @@ spec:
                           maxLength: 1000
                           minLength: 1
                           type: string
+                        ca_secret:
+                          description: "The secret to use instead of `ca_file`."
+                          maxLength: 100
+                          minLength: 1
+                          type: string
                         client_cert_file:
                           description: The client certificate, as PEM, for servers that request one.
                           maxLength: 1000
                           minLength: 1
                           type: string
+                        client_cert_secret:
+                          description: "The secret to use instead of `client_cert_file`."
+                          maxLength: 100
+                          minLength: 1
+                          type: string
                         client_key_file:
                           description: "Its private key, as PEM without a passphrase; in `client_cert_file` if absent."
                           maxLength: 1000
+                          minLength: 1
+                          type: string
+                        client_key_secret:
+                          description: "The secret to use instead of `client_key_file`."
+                          maxLength: 100
                           minLength: 1
                           type: string
                         expect:

@@ -96,7 +96,7 @@ fn rule_files_are_relative_to_the_file_and_only_they_inherit_its_defaults() {
         ("etc/r/a.yml", &(object("a", "") + &object("b", "interval: 9s, query_offset: 0s"))),
         ("etc/r/directory/x.yml", "not: rules"),
     ]);
-    let groups = files.load().alerts.rules;
+    let groups = files.load().shared.settings.alerts.rules.clone();
     let found: Vec<_> =
         groups.iter().map(|one| (&*one.name, one.interval, one.query_offset)).collect();
     let seconds = |count| Some(Millis::from_secs(count));
@@ -109,7 +109,7 @@ fn rule_files_are_relative_to_the_file_and_only_they_inherit_its_defaults() {
 #[test]
 fn storage_can_raise_the_retention_but_never_lower_it() {
     let files = |time: &str| with(&format!("storage: {{tsdb: {{retention: {{time: {time}}}}}}}\n"));
-    assert_eq!(files("90d").load().history.retention.to_string(), "90d");
-    assert_eq!(files("1d").load().history.retention.to_string(), "30d");
+    assert_eq!(files("90d").load().shared.settings.history.retention.to_string(), "90d");
+    assert_eq!(files("1d").load().shared.settings.history.retention.to_string(), "30d");
     assert_eq!(warnings(&files("1d")), ["1 storage.tsdb.retention.time"]);
 }

@@ -25,7 +25,13 @@ fn source(templates: &Value, own: Option<Value>) -> Result<ResourceSpec, String>
         "defaults": {"interval": "45s"}, "templates": templates,
         "sources": [{"kafka": kafka, "labels": {"team": "ops"}}],
     });
-    let read = config::applied::read(&document, KINDS, &[], &[], &BTreeSet::from(["api".into()]));
+    let read = config::applied::read(
+        &document,
+        KINDS,
+        &[],
+        Default::default(),
+        &BTreeSet::from(["api".into()]),
+    );
     read.map(|mut applied| applied.resources.remove(0)).map_err(|all| show(&all))
 }
 

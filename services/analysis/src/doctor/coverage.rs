@@ -40,7 +40,7 @@ pub(super) const SERVICES: Check = Check {
 pub(super) fn backup(last_backup: Option<WallTime>, now: WallTime) -> DoctorCheckView {
     let age = last_backup.map(|time| now.since(time));
     let summary = age.map(|age| format!("the last backup was taken {} ago", human_duration(age)));
-    let text = "Back up the cluster at least once a week, for example or set `backup.schedule`.";
+    let text = "Back up the cluster at least once a week, for example with `backup.schedule`.";
     BACKUP.view(Outcome::single(
         age.is_some_and(|age| age <= MAX_BACKUP_AGE),
         summary.unwrap_or_else(|| "no backup is recorded".to_owned()),

@@ -239,6 +239,7 @@ impl Decryption<'_> {
 }
 
 #[cfg(test)]
+#[expect(deprecated, reason = "`age-keygen` makes these keys by default")]
 mod tests {
     use age::secrecy::ExposeSecret as _;
 

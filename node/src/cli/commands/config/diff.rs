@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use api_types::config::ConfigView;
+use api_types::config::{ConfigView, NodeState};
 use cli::{
     client::{Client, Query},
     config::{PATH, has_no_stored_config, standard_input},
@@ -44,9 +44,10 @@ pub(crate) async fn run(
     }
     let name = files.iter().map(|file| file.display().to_string()).collect::<Vec<_>>().join(", ");
     let fail = |reason: &str| CliError::Failed(reason.trim_end().to_owned());
+    let is_of_node = matches!(&files[..], [file] if is_node_file(file, &active));
     let sides = match &files[..] {
         [] => return Err(fail("specify a file to compare with the active configuration")),
-        [file] if is_node_file(file, &active) => node_files(file.clone(), &active),
+        [file] if is_of_node => node_files(file.clone(), &active),
         _ => applied_files(&files, &active),
     };
     let [mut local, mut node] =
@@ -57,7 +58,8 @@ pub(crate) async fn run(
     let has_hidden_values =
         !node.digests.is_empty() || local.document.to_string().contains(REDACTED);
     let is_equal = differences.is_empty() && (local.digests == node.digests || !has_hidden_values);
-    let matches = is_equal && active.conflicts.is_empty();
+    let inactive = inactive_parts(&active, is_of_node);
+    let matches = is_equal && inactive.is_empty();
     if matches {
         note(&format!("{name} matches the active configuration"));
     } else if differences.is_empty() && !is_equal {
@@ -65,12 +67,12 @@ pub(crate) async fn run(
             "{name} may differ from the active configuration in redacted values: `secrets` and `{REDACTED}`"
         ));
     }
-    for conflict in &active.conflicts {
-        note(&printable(&format!("the configuration {conflict}")));
+    for line in &inactive {
+        note(&printable(line));
     }
     let value = json!({
         "file": name, "version": active.version, "matches": matches, "differences": differences,
-        "conflicts": active.conflicts,
+        "inactive": inactive,
     });
     let names = |_: &Value| differences.iter().map(|difference| difference.path.clone()).collect();
     output.show(&value, names, |output| {
@@ -78,6 +80,26 @@ pub(crate) async fn run(
     })?;
     let different = if exit_code { Verdict::Drift } else { Verdict::Bad };
     Ok(if matches { Verdict::Good } else { different })
+}
+
+/// Describes what is stored as declared, but does not run.
+fn inactive_parts(active: &ConfigView, is_of_node: bool) -> Vec<String> {
+    let mut lines: Vec<_> =
+        active.conflicts.iter().map(|conflict| format!("the configuration {conflict}")).collect();
+    for node in active.nodes.iter().filter(|node| node.state == NodeState::Failed) {
+        lines.push(format!(
+            "{} cannot run the configuration: {}",
+            node.name,
+            node.problems.join("; ")
+        ));
+    }
+    if active.shards.iter().any(|shard| shard.version != active.version) {
+        lines.push(format!("not every shard has version {} yet", active.version));
+    }
+    if is_of_node && active.layers.as_ref().is_some_and(|layers| layers.is_file_overridden) {
+        lines.extend(active.warnings.iter().cloned());
+    }
+    lines
 }
 
 fn is_applied(active: &ConfigView) -> bool {
