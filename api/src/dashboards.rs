@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use api_types::{
     config::Ownership,
-    dashboards::{Dashboard, Listed, Saved},
+    dashboards::{Dashboard, Listed},
     problem::ProblemView,
 };
 use axum::{
@@ -67,16 +67,11 @@ fn read(body: &Value) -> Result<StoredDashboard, ApiError> {
 fn respond(name: String, dashboard: &StoredDashboard, owner: &Owner) -> Response {
     let mut document = json!(dashboard);
     let Ownership { managed_by, declared_in, version } = ownership(owner);
-    let saved = Saved {
-        title: dashboard.title.clone(),
-        panels: document["panels"].take(),
-        variables: document["variables"].take(),
-        name,
-        managed_by,
-        declared_in,
-        version,
-    };
-    (owner.version().map(etag), Json(saved)).into_response()
+    document["name"] = name.into();
+    document["managed_by"] = managed_by.into();
+    document["declared_in"] = declared_in.into();
+    document["version"] = version.into();
+    (owner.version().map(etag), Json(document)).into_response()
 }
 
 /// Lists the saved dashboards, sorted by name.
@@ -110,7 +105,7 @@ pub(crate) async fn list_dashboards(
 #[utoipa::path(
     get, path = "/api/v1/dashboards/{name}", tag = "dashboards", operation_id = "getDashboard",
     params(("name" = String, Path, description = "Dashboard name", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$")),
-    responses((status = 200, description = "The dashboard", body = Saved,
+    responses((status = 200, description = "The dashboard", body = Dashboard,
         headers(("ETag" = String, description = "For `If-Match`"))))
 )]
 pub(crate) async fn get_dashboard(
@@ -134,7 +129,7 @@ pub(crate) async fn get_dashboard(
     ),
     request_body = Dashboard,
     responses(
-        (status = 200, description = "The dashboard", body = Saved),
+        (status = 200, description = "The dashboard", body = Dashboard),
         (status = 409, description = "The version does not match, or the configuration declares the dashboard", body = ProblemView, content_type = "application/problem+json"),
         (status = 412, description = "The dashboard was modified since it was read", body = ProblemView, content_type = "application/problem+json"),
         (status = 422, description = "The dashboard is too large, or there are too many dashboards", body = ProblemView, content_type = "application/problem+json"),

@@ -90,7 +90,8 @@ impl ErrorResponse {
         for error in &problem.errors {
             // A single field error is usually already part of the detail.
             if problem.errors.len() > 1 || !detail.ends_with(&error.detail) {
-                detail.push_str(&format!("\n  {}: {}", error.pointer, error.detail));
+                let separator = if error.pointer.is_empty() { "" } else { ": " };
+                detail.push_str(&format!("\n  {}{separator}{}", error.pointer, error.detail));
             }
         }
         if status == StatusCode::UNAUTHORIZED {

@@ -205,10 +205,13 @@ async fn everything_acknowledged_survives_a_restart() {
 async fn a_configuration_is_adopted_atomically_and_skips_other_owners() {
     let shards = Shards::open(Options::in_memory("home", 4)).await.unwrap();
     declare(&shards, "mine").await;
-    let first = [spec("a"), spec("b"), spec("mine")];
+    declare(&shards, "adopted").await;
+    let check = CheckSpec::new("http", &json!({"url": "http://127.0.0.1:1"}), RunsOn::Anywhere);
+    let first = [spec("a"), spec("b"), spec("adopted"), ResourceSpec { check, ..spec("mine") }];
     let outcome = shards.load_config("d1", "{}", "test", &first).await.unwrap();
     assert_eq!((outcome.version, outcome.changed), (1, true));
-    assert_eq!(outcome.skipped, ["mine".parse().unwrap()]);
+    assert_eq!(outcome.skipped, ["mine".parse().unwrap()], "it has another kind of check");
+    assert_eq!(get(&shards, "adopted").await.unwrap().identity.owner, Owner::Config);
     assert!(!shards.load_config("d1", "{}", "test", &first).await.unwrap().changed);
     let outcome = shards.load_config("d2", "{}", "test", &[spec("b"), spec("c")]).await.unwrap();
     assert_eq!(outcome.version, 2);

@@ -112,6 +112,7 @@ async fn resource_schema_matches_the_response() {
         "confirm",
         "ping_url",
         "depends_on_any",
+        "declared_in",
     ] {
         assert!(
             fields.remove(&sometimes.to_owned()),

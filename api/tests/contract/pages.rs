@@ -75,9 +75,10 @@ async fn dashboard_save_honors_if_match() {
     assert_eq!(app.json("PUT", path, &read, &board("Two")).await.status, 200);
     app.json("PUT", path, &read, &board("Three")).await.problem(412);
     app.get("/api/v1/dashboards/sho").await.problem(404);
+    let version = app.get(path).await.json()["version"].take();
     assert_eq!(
         app.get("/api/v1/dashboards").await.json(),
-        json!([{"name": "shop", "title": "Two"}])
+        json!([{"name": "shop", "title": "Two", "managed_by": "api", "declared_in": null, "version": version}])
     );
 
     let odd = app

@@ -26,7 +26,9 @@ async fn an_undecodable_object_is_listed_and_reported_until_it_is_deleted() {
     let newer = br#"{"title":{"en":"Shop"}}"#;
     store::write(&app.shards, vec![(KEY.to_owned(), Some(newer[..].into()))]).await.unwrap();
 
-    assert_eq!(app.get("/api/v1/dashboards").await.json(), json!([{"name": "shop", "title": ""}]));
+    let listed = app.get("/api/v1/dashboards").await.json();
+    assert_eq!(listed.as_array().unwrap().len(), 1, "{listed}");
+    assert_eq!([&listed[0]["name"], &listed[0]["title"]], ["shop", ""]);
     let read = app.get(PATH).await;
     assert_eq!(read.status, 500);
     assert!(read.text().contains("cannot decode the stored record dashboard/shop"), "{read:?}");

@@ -245,6 +245,9 @@ pub struct ConfigChanges {
     pub changed: ResourceIds,
     /// Resources that were removed.
     pub removed: ResourceIds,
+    /// A line for each other object that was added, changed or removed.
+    #[serde(default)]
+    pub objects: Vec<String>,
 }
 
 /// A possibly truncated list of resource ids.

@@ -3,7 +3,7 @@
 pub mod variable;
 
 use serde::Serialize;
-use serde_json::Value;
+
 use utoipa::ToSchema;
 
 use crate::{dashboards::variable::Variable, schema::one_of};
@@ -24,34 +24,11 @@ pub struct Listed {
     pub version: Option<String>,
 }
 
-/// A dashboard with its owner.
-#[derive(Serialize, ToSchema)]
-#[schema(as = SavedDashboard)]
-pub struct Saved {
-    /// Display title.
-    pub title: String,
-    /// The panels, from left to right, then top to bottom.
-    #[schema(value_type = Vec<Panel>)]
-    pub panels: Value,
-    /// Variables for queries, titles and texts.
-    #[schema(value_type = Vec<Variable>, required = false)]
-    #[serde(skip_serializing_if = "Value::is_null")]
-    pub variables: Value,
-    /// Name used in the dashboard's URL.
-    pub name: String,
-    /// `api` or `config`.
-    pub managed_by: String,
-    /// A file, or `config apply`; null for `api`.
-    pub declared_in: Option<String>,
-    /// Changes with each save; null unless the API owns the dashboard.
-    pub version: Option<String>,
-}
-
 /// The kinds of panel.
 pub const KINDS: [&str; 5] = ["line", "stat", "table", "text", "row"];
 
 /// Panels on a grid of twelve columns.
-#[derive(Serialize, ToSchema)]
+#[derive(Default, Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Dashboard {
     /// Display title.
@@ -64,6 +41,17 @@ pub struct Dashboard {
     #[schema(max_items = 50, required = false, nullable)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub variables: Vec<Variable>,
+    /// Name used in the dashboard's URL.
+    #[schema(required = false, read_only)]
+    pub name: String,
+    /// `api` or `config`.
+    #[schema(required = false, read_only)]
+    pub managed_by: String,
+    /// A file, or `config apply`; null for `api`.
+    #[schema(read_only)]
+    pub declared_in: Option<String>,
+    /// Changes with each save; null unless the API owns the dashboard.
+    pub version: Option<String>,
 }
 
 /// A chart, a number, a table, a text, or a row that groups the panels up to the next row.

@@ -41,9 +41,10 @@ pub async fn reload(client: &Client, output: &Output) -> Result<Verdict, CliErro
         |_| ids.flat_map(ResourceIds::first).map(ToString::to_string).collect(),
         |_| match &change {
             None => "Reloaded the configuration.\n".to_owned(),
-            Some(ConfigChanges { version, added, changed, removed, .. }) => format!(
-                "Reloaded the configuration; version {version} is active.\n{}{}",
+            Some(ConfigChanges { version, added, changed, removed, objects, .. }) => format!(
+                "Reloaded the configuration; version {version} is active.\n{}{}{}",
                 changes(added, changed, removed),
+                names_line("Objects", objects),
                 names_line("Adopted", &adopted)
             ),
         },
@@ -57,11 +58,11 @@ pub(super) fn list_problems(error: CliError) -> CliError {
     match error {
         CliError::Api(response) if response.status == StatusCode::UNPROCESSABLE_ENTITY => {
             let lines: Vec<_> = response.field_errors.iter().map(|one| &*one.detail).collect();
-            let title = match response.detail.split(';').next().unwrap_or_default() {
-                "the configuration was not reloaded" => {
+            let title = match response.detail.split_once("; `errors`").map(|(title, _)| title) {
+                None | Some("the configuration was not reloaded") => {
                     "the reload was rejected, and the previous configuration remains active"
                 }
-                other => other,
+                Some(title) => title,
             };
             CliError::Failed(format!(
                 "{}:\n  {}",

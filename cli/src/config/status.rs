@@ -15,6 +15,8 @@ use crate::{
 
 /// The maximum number of ids shown for each kind of change.
 const MAX_SHOWN: usize = 20;
+/// The maximum number of problems shown for each node.
+const MAX_NODE_PROBLEMS: usize = 5;
 
 const NONE_STORED: &str = "no cluster configuration has been applied yet; declare it in the files of all nodes, or apply one with `bellwether config apply FILE`";
 
@@ -67,8 +69,9 @@ fn status_page(output: &Output, config: &ConfigView, lagging: usize) -> String {
     ];
     let mut page: String =
         lines.iter().map(|(name, value)| format!("{name:10}{value}\n")).collect();
-    if let Some(last) = &config.last_change {
+    if let Some(last) = config.last_change.as_ref().filter(|last| last.version == config.version) {
         page.push_str(&changes(&last.added, &last.changed, &last.removed));
+        page.push_str(&names_line("Objects", &last.objects));
     }
     page.push_str(&node_lines(config));
     page.push_str(&rejection);
@@ -95,8 +98,13 @@ fn node_lines(config: &ConfigView) -> String {
             NodeState::Unreachable => lines.push(("Node", format!("{name} is unreachable"))),
             // A single node's rejected file has lines of its own.
             NodeState::Stale if config.nodes.len() == 1 => {}
-            _ => lines
-                .extend(node.problems.iter().map(|problem| ("Node", format!("{name}: {problem}")))),
+            _ => {
+                let shown = node.problems.iter().take(MAX_NODE_PROBLEMS);
+                lines.extend(shown.map(|problem| ("Node", format!("{name}: {problem}"))));
+                if node.problems.len() > MAX_NODE_PROBLEMS {
+                    lines.push(("Node", format!("{name} has more problems; `-o json` lists them")));
+                }
+            }
         }
     }
     lines.extend(config.encryption.iter().map(|encryption| match encryption.pending {

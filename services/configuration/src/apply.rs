@@ -2,10 +2,7 @@
 //!
 //! Invariant: nothing is changed unless the whole configuration is valid.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use api_types::config::{AppliedView, NodeState, NodeView};
 use config::applied::{self, Applied, OtherSections};
@@ -203,9 +200,10 @@ impl Configuration {
             )));
         }
         let key = self.encryption_key(&survey)?;
-        let (keyring, file) = (self.files().keyring.clone(), options.file.clone());
+        let keyring = self.files().keyring.clone();
+        let author = Author { file: options.file.clone(), by: Some(options.by.clone()) };
         let next = self.blocking(move |_| {
-            let layer = AppliedLayer::new(applied.document, file, |settings| {
+            let layer = AppliedLayer::new(applied.document, author, |settings| {
                 keyring.seal(key.as_deref(), APPLIED, settings)
             });
             (layer, Some(applied.resources).filter(|specs| !specs.is_empty()))
@@ -285,6 +283,7 @@ impl Configuration {
                 .map(ToString::to_string),
         );
         let difference = rollout.difference.clone();
+        let dashboards = self.blocking(Self::api_dashboards).await?;
         let view = AppliedView {
             version: rollout.replaces,
             dry_run: options.dry_run,
@@ -294,7 +293,7 @@ impl Configuration {
             unchanged: difference.unchanged,
             skipped: rollout.version.conflicts.iter().cloned().collect(),
             objects: after.changed_objects(&before),
-            adopted: [rollout.adopted.clone(), after.taken_from(&before)].concat(),
+            adopted: [rollout.adopted.clone(), after.taken_from(&before, &dashboards)].concat(),
             nodes,
             warnings,
         };
@@ -443,30 +442,4 @@ pub(crate) fn reject_new_errors(
         "nothing was changed, because this would break {}",
         others.join("; ")
     )))
-}
-
-impl Active {
-    /// Describes each object that was added, changed or removed since `before`.
-    fn changed_objects(&self, before: &Self) -> Vec<String> {
-        let digests = |active: &Self| {
-            let all = active.composed.objects.iter();
-            all.map(|one| {
-                (
-                    format!("{} {}", one.kind.noun, one.name),
-                    config::canonical::digest(one.document.clone()),
-                )
-            })
-            .collect::<BTreeMap<_, _>>()
-        };
-        let (mut removed, mut lines) = (digests(before), Vec::new());
-        for (name, digest) in digests(self) {
-            match removed.remove(&name) {
-                None => lines.push(format!("added {name}")),
-                Some(previous) if previous != digest => lines.push(format!("changed {name}")),
-                Some(_) => {}
-            }
-        }
-        lines.extend(removed.into_keys().map(|name| format!("removed {name}")));
-        lines
-    }
 }

@@ -3,10 +3,14 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use api_types::config::{ConfigChanges, ResourceIds};
-use model::{Resource, ResourceId, ResourceSpec};
+use config::canonical::digest;
+use model::{Resource, ResourceId, ResourceSpec, WallTime};
 use raft::Shards;
 
-use crate::Error;
+use crate::{
+    Active, Error,
+    kind::{self, Kind},
+};
 
 /// Removing this many resources needs no confirmation, unless none would remain. In a small configuration, even one
 /// exceeds 10%.
@@ -77,9 +81,53 @@ impl Difference {
         )))
     }
 
-    pub(crate) fn into_changes(self, version: u64, shards: &Shards) -> ConfigChanges {
+    /// Adds the changes of the other objects.
+    pub(crate) fn into_changes(
+        self,
+        before: &Active,
+        after: &Active,
+        at: WallTime,
+    ) -> ConfigChanges {
         let Self { added, changed, removed, .. } = self;
-        ConfigChanges { version, at: shards.now(), added, changed, removed }
+        let objects = after.changed_objects(before);
+        ConfigChanges { version: after.number, at, added, changed, removed, objects }
+    }
+}
+
+impl Active {
+    /// Describes each object that was added, changed or removed since `before`.
+    pub(crate) fn changed_objects(&self, before: &Self) -> Vec<String> {
+        let digests = |active: &Self| {
+            let all = active.composed.objects.iter();
+            all.map(|one| (format!("{} {}", one.kind.noun, one.name), digest(one.document.clone())))
+                .collect::<BTreeMap<_, _>>()
+        };
+        let (mut removed, mut lines) = (digests(before), Vec::new());
+        for (name, digest) in digests(self) {
+            match removed.remove(&name) {
+                None => lines.push(format!("added {name}")),
+                Some(previous) if previous != digest => lines.push(format!("changed {name}")),
+                Some(_) => {}
+            }
+        }
+        lines.extend(removed.into_keys().map(|name| format!("removed {name}")));
+        lines
+    }
+
+    /// Rejects the loss of all rule groups or all receivers, which a truncated file would cause.
+    pub(crate) fn check_removals(&self, before: &Self, remedy: &str) -> Result<(), Error> {
+        let is_lost = |kind: &&'static Kind| {
+            let is_declared =
+                |active: &Self| active.objects(kind).any(|one| !one.is_from_api(kind));
+            is_declared(before) && !is_declared(self)
+        };
+        match [kind::RULE_GROUPS, kind::RECEIVERS].into_iter().find(is_lost) {
+            None => Ok(()),
+            Some(kind) => Err(Error::Conflict(format!(
+                "this would remove every {} of the configuration, so nothing was changed; if it is intended, {remedy}",
+                kind.noun
+            ))),
+        }
     }
 }
 
@@ -94,8 +142,13 @@ pub(crate) fn summarize(changes: &ConfigChanges) -> String {
             format!("{count} {what} ({displayed}{more})")
         }
     };
-    let ConfigChanges { added, changed, removed, .. } = changes;
-    [part(added, "added"), part(changed, "changed"), part(removed, "removed")].join(", ")
+    let ConfigChanges { added, changed, removed, objects, .. } = changes;
+    let resources =
+        [part(added, "added"), part(changed, "changed"), part(removed, "removed")].join(", ");
+    let mut parts = vec![resources];
+    parts.extend(objects.iter().take(MAX_LOGGED_IDS).cloned());
+    parts.extend((objects.len() > MAX_LOGGED_IDS).then(|| "…".to_owned()));
+    parts.join("; ")
 }
 
 #[cfg(test)]

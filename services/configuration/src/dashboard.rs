@@ -42,6 +42,7 @@ pub fn read(fields: &mut Fields<'_>) -> Dashboard {
         title: fields.required("title", text(200)).unwrap_or_default(),
         panels: fields.each("panels", 500, |fields| Some(read_panel(fields))),
         variables: read_variables(fields),
+        ..Dashboard::default()
     }
 }
 

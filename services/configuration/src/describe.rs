@@ -106,7 +106,10 @@ impl Configuration {
         let (warnings, conflicts) = (self.warnings(&active, &version), self.conflicts());
         let mut view = header(status);
         if view.applied_by.is_none() && status.version > 0 {
-            view.file = own.name();
+            // These describe `document`, which is the applied one even if the files made the last version.
+            let author = version.applied.as_ref().map(|layer| layer.author.clone());
+            (view.file, view.applied_by) =
+                author.map_or_else(|| (own.name(), None), |one| (one.file, one.by));
         }
         let report = self.0.report.lock();
         ConfigView {

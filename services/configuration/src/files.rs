@@ -84,7 +84,7 @@ impl ReloadPolicy {
             Key::new(
                 "allow_removals",
                 ValueType::Bool,
-                "Accept files that remove more than a tenth of the resources, or all of them.",
+                "Accept files that remove more than a tenth of the resources, or all resources, rule groups or receivers.",
             )
             .defaults_to("true"),
         ]),

@@ -195,7 +195,7 @@ impl Configuration {
         check_object(&before, &after, kind, name)?;
         self.try_everywhere(&survey, trial).await.map_err(|error| match error {
             Error::Rejected(_, problems) if document.is_none() => Error::Conflict(format!(
-                "the {} {name} is in use: {}",
+                "the {} {name} is in use; without it, {}",
                 kind.noun,
                 problems.join("; ")
             )),

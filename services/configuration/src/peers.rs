@@ -94,7 +94,7 @@ pub(crate) fn register(configuration: &Configuration) {
     });
 }
 
-fn limited(mut problems: Vec<String>) -> Vec<String> {
+pub(crate) fn limited(mut problems: Vec<String>) -> Vec<String> {
     if problems.len() > MAX_PROBLEMS {
         let more = problems.split_off(MAX_PROBLEMS).len();
         problems.push(format!("and {more} more"));

@@ -4,6 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use api_types::config::ConfigRefusal;
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 use store::{Collection, Limits, Prefix};
 use tokio::time::{Instant, timeout};
 use tracing::{debug, error, info, warn};
@@ -11,6 +12,7 @@ use tracing::{debug, error, info, warn};
 use crate::{
     Configuration, Error, Files,
     agreement::{Election, Vote},
+    apply::Trial,
     changes::{Snapshot, summarize},
     files::Ballot,
     peers::{Member, Status, Survey},
@@ -239,15 +241,16 @@ impl Configuration {
         let Some(mut rollout) = self.blocking(plan).await?? else { return Ok(()) };
         let (difference, adopted) =
             (rollout.difference.clone(), std::mem::take(&mut rollout.adopted));
+        let before = self.blocking(Self::current).await?;
         let version = self.roll_out(rollout, Author { file: path, by: None }).await?;
-        let changes = difference.into_changes(version, self.shards());
+        self.shards().meta_barrier().await?;
+        let after = self.blocking(Self::publish).await?;
+        let changes = difference.into_changes(&before, &after, self.shards().now());
         info!(version, "the configuration is new: {}", summarize(&changes));
         if !adopted.is_empty() {
             info!(resources = adopted.join(", "), "the files have taken these over from the API");
         }
         self.0.report.lock().changes = Some(changes);
-        self.shards().meta_barrier().await?;
-        self.blocking(Self::publish).await?;
         Ok(())
     }
 
@@ -303,7 +306,15 @@ impl Configuration {
         let specs = retries_conflicts.then(|| self.decode_resources(&next)).transpose()?;
         let rollout = self.plan((number, present), next, specs)?;
         if !own.policy.allow_removals {
-            rollout.difference.check_removals("set `reload.allow_removals` to true")?;
+            let remedy = "set `reload.allow_removals` to true";
+            rollout.difference.check_removals(remedy)?;
+            let trial = Trial {
+                files: has_won[1].then(|| own.settings.document.clone()),
+                applied: rollout.version.applied.is_none().then(|| json!({})),
+                ..Trial::default()
+            };
+            let before = self.current();
+            self.tried(&before, &trial).check_removals(&before, remedy)?;
         }
         Ok((!is_same
             || rollout.version.conflicts != present.conflicts

@@ -1,9 +1,7 @@
 //! Reads the nodes' files again: on request, on a signal, or when they change. Invalid files change nothing.
 
 use std::{
-    collections::BTreeSet,
-    path::{Path, PathBuf},
-    time::{Duration, SystemTime},
+    collections::BTreeSet, fs::Metadata, os::unix::fs::MetadataExt, path::PathBuf, time::Duration,
 };
 
 use api_types::config::{ConfigRefusal, NodeState, Reloaded};
@@ -15,7 +13,8 @@ use crate::{
     Active, Configuration, Error, Files, Stored,
     active::Layers,
     changes::Snapshot,
-    peers::{Request, Survey},
+    kind,
+    peers::{Request, Survey, limited},
     stored,
     version::Version,
 };
@@ -52,8 +51,8 @@ pub struct Loaded {
     pub activate: Box<dyn FnOnce() + Send>,
 }
 
-/// The size and modification time of each file.
-type Stamps = Vec<(PathBuf, Option<(u64, SystemTime)>)>;
+/// The inode, size and change time of each file. Deployment tools may keep or fix its modification time.
+type Stamps = Vec<(PathBuf, Option<(u64, u64, i64, i64)>)>;
 
 impl Configuration {
     /// Returns the objects that the files may refer to.
@@ -88,7 +87,8 @@ impl Configuration {
         self.catch_up().await;
         let (before, snapshot) =
             self.blocking(|this| (this.current(), Snapshot::of(this.shards()))).await?;
-        let from_api = self.blocking(Self::api_resources).await?;
+        let (from_api, dashboards) =
+            self.blocking(|this| (this.api_resources(), this.api_dashboards())).await?;
         // The others do not even read their files if this node's are invalid.
         self.load().await.map_err(rejected)?;
         let survey = self.survey().await;
@@ -101,7 +101,7 @@ impl Configuration {
             self.blocking(|this| (this.current(), Snapshot::of(this.shards()))).await?;
         if after.number > before.number {
             let changes =
-                snapshot.difference(now.specs()).into_changes(after.number, self.shards());
+                snapshot.difference(now.specs()).into_changes(&before, &after, self.shards().now());
             self.0.report.lock().changes = Some(changes);
         }
         // A load balancer may have sent the request to the one node whose files are stale.
@@ -119,14 +119,19 @@ impl Configuration {
         let is_pending =
             if self.is_upgraded() { self.is_pending() } else { self.has_new_resources() };
         if is_pending && !is_of_others {
-            return Err(rejected(self.why_pending()));
+            if after.number == before.number {
+                return Err(rejected(self.why_pending()));
+            }
+            let title =
+                format!("version {} is active, but not all of this node's files are", after.number);
+            return Err(Error::Rejected(title, self.why_pending()));
         }
         let mut adopted: Vec<_> = now
             .specs()
             .filter(|spec| from_api.contains(&spec.id))
             .map(|spec| spec.id.to_string())
             .collect();
-        adopted.extend(after.taken_from(&before));
+        adopted.extend(after.taken_from(&before, &dashboards));
         self.adopt_objects().await?;
 
         let failed = nodes.iter().filter(|node| node.state == NodeState::Failed);
@@ -143,13 +148,9 @@ impl Configuration {
             ));
         }
         let last_change = self.0.report.lock().changes.clone();
-        Ok(Reloaded {
-            reloaded: true,
-            last_change,
-            nodes,
-            warnings: self.warnings(&after, &after.layers.version),
-            adopted,
-        })
+        let mut warnings = self.warnings(&after, &after.layers.version);
+        warnings.extend(limited(after.warnings.iter().map(ToString::to_string).collect()));
+        Ok(Reloaded { reloaded: true, last_change, nodes, warnings, adopted })
     }
 
     fn api_resources(&self) -> BTreeSet<model::ResourceId> {
@@ -157,6 +158,11 @@ impl Configuration {
         all.filter(|row| row.identity.owner == model::Owner::Api)
             .map(|row| row.id().clone())
             .collect()
+    }
+
+    pub(crate) fn api_dashboards(&self) -> Vec<String> {
+        let all = stored::DASHBOARDS.records(self.shards(), "").into_iter();
+        all.map(|record| record.name().to_owned()).collect()
     }
 
     /// During an upgrade, the stored digest is of another form, so only the documents can be compared.
@@ -341,22 +347,21 @@ impl Configuration {
 }
 
 impl Active {
-    /// Names the objects that the API owned in `before`, and that the configuration declares now.
-    pub(crate) fn taken_from(&self, before: &Self) -> Vec<String> {
+    /// Names the objects that the API owned, in `before` or as `dashboards`, and that the configuration declares now.
+    pub(crate) fn taken_from(&self, before: &Self, dashboards: &[String]) -> Vec<String> {
         let from_api =
             before.composed.objects.iter().filter(|object| object.is_from_api(object.kind));
-        let taken = from_api.filter(|object| {
-            self.composed
-                .find(object.kind, &object.name)
-                .is_some_and(|now| !now.is_from_api(object.kind))
+        let from_api = from_api.map(|object| (object.kind, &object.name));
+        let all = from_api.chain(dashboards.iter().map(|name| (kind::DASHBOARDS, name)));
+        let taken = all.filter(|(kind, name)| {
+            self.composed.find(kind, name).is_some_and(|now| !now.is_from_api(kind))
         });
-        taken.map(|object| format!("{} {}", object.kind.noun, object.name)).collect()
+        taken.map(|(kind, name)| format!("{} {name}", kind.noun)).collect()
     }
 }
 
 fn stamps(files: &Files) -> Stamps {
     let all = files.patterns.iter().flat_map(|pattern| history::files(pattern).unwrap_or_default());
-    let stamp =
-        |file: &Path| file.metadata().and_then(|found| Ok((found.len(), found.modified()?))).ok();
-    all.map(|file| (file.clone(), stamp(&file))).collect()
+    let stamp = |found: Metadata| (found.ino(), found.len(), found.ctime(), found.ctime_nsec());
+    all.map(|file| (file.clone(), file.metadata().ok().map(stamp))).collect()
 }

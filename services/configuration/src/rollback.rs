@@ -93,8 +93,11 @@ impl Configuration {
                 Error::Conflict(format!("that version cannot be read: {reason}"))
             })?;
             let seal = |settings| own.keyring.seal(key, APPLIED, settings);
-            next.applied =
-                Some(AppliedLayer::new(layer.document(settings.clone()), layer.file.clone(), seal));
+            next.applied = Some(AppliedLayer::new(
+                layer.document(settings.clone()),
+                layer.author.clone(),
+                seal,
+            ));
             trial.applied = Some(settings);
         }
         let mut has_other_keys = false;

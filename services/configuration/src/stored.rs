@@ -6,6 +6,7 @@ use client::secrets::{Secret, SecretValue};
 use model::{
     Revision,
     decode::{Fields, Problem, Problems, texts},
+    redact::REDACTED,
 };
 use raft::Shards;
 use serde::{Deserialize, Serialize};
@@ -112,6 +113,11 @@ pub(crate) fn secrets(objects: &[ApiObject]) -> BTreeMap<String, Secret> {
 /// Decodes a secret. No error quotes its value.
 pub(crate) fn secret(document: &Value) -> Result<Secret, Vec<Problem>> {
     let value = |value: &Value| {
+        if value == REDACTED {
+            return Err(
+                "this is the placeholder of a hidden value; send the value itself".to_owned()
+            );
+        }
         let text =
             value.as_str().filter(|text| !text.trim().is_empty() && text.len() <= MAX_SECRET_BYTES);
         text.map(|text| SecretValue::Stored(text.into()))

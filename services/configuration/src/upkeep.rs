@@ -96,7 +96,8 @@ impl Configuration {
                 .ok_or_else(|| Error::Modified("nothing is applied any more".to_owned()))?;
             let settings = own.keyring.open(APPLIED, &layer.settings).map_err(Error::Conflict)?;
             layer.settings = own.keyring.seal(Some(&key), APPLIED, settings);
-            let author = Author { file: layer.file.clone(), by: Some("key rotation".to_owned()) };
+            let author =
+                Author { file: layer.author.file.clone(), by: Some("key rotation".to_owned()) };
             Ok::<_, Error>((this.plan((number, &present), next, None)?, author))
         };
         let (rollout, author) = self.blocking(plan).await??;

@@ -64,7 +64,7 @@ pub(crate) struct Part {
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct AppliedLayer {
-    pub(crate) file: String,
+    pub(crate) author: Author,
     pub(crate) digest: String,
     resources: Box<RawValue>,
     pub(crate) resource_count: usize,
@@ -119,13 +119,13 @@ impl AppliedLayer {
     /// Splits an applied document. `seal` gets its settings.
     pub(crate) fn new(
         mut document: Value,
-        file: String,
+        author: Author,
         seal: impl FnOnce(Value) -> Content,
     ) -> Self {
         let digest = config::canonical::digest(document.clone());
         let resources = take_resources(&mut document);
         Self {
-            file,
+            author,
             digest,
             resource_count: count_resources(&resources),
             resources: raw(&resources),
@@ -165,7 +165,8 @@ impl Version {
         let document = serde_json::from_str(&stored.document).ok().filter(Value::is_object);
         let mut document = document.unwrap_or_else(|| json!({}));
         if stored.applied_by.is_some() {
-            let applied = AppliedLayer::new(document, stored.file.clone(), Content::plain);
+            let author = Author { file: stored.file.clone(), by: stored.applied_by.clone() };
+            let applied = AppliedLayer::new(document, author, Content::plain);
             return Self { applied: Some(applied), is_first_format: true, ..Self::default() };
         }
         let text = |key: &str| document["node"][key].as_str().map(str::to_owned);

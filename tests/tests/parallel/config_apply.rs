@@ -136,8 +136,8 @@ async fn prints(node: &Node, command: &[&str], text: &str) -> Result<()> {
 async fn drift_follows_reloads(nodes: [&Node; 3]) -> Result<()> {
     ensure!(!nodes[1].log(usize::MAX).contains("configuration drift"));
     let rules = ["alert: A, expr: up > 2", "alert: A, expr: up > 1", "expr: 'up > 1', alert: A"];
-    // After the second edit, all three nodes have different files, so there is no majority.
-    for ((node, rule), exit_code) in nodes.into_iter().zip(rules).zip([0, 1, 0]) {
+    // Only the last edit gives new files a majority.
+    for ((node, rule), exit_code) in nodes.into_iter().zip(rules).zip([1, 1, 0]) {
         let file = node.dir().join("rules.yml");
         std::fs::write(&file, format!("groups: [{{ name: g, rules: [{{ {rule} }}] }}]"))?;
         let own = std::fs::read_to_string(node.config_file())?;

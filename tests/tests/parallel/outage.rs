@@ -32,7 +32,9 @@ async fn an_outage_is_reported_alike_by_the_cli_a_watch_and_the_event_file() -> 
 
     server.stop().await;
     let down = transition(&mut watch, "CRITICAL").await?;
-    ensure!(down.reason().is_some_and(|r| r.contains("refused")), "no precise reason: {down:?}");
+    // A probe may be under way when the server stops.
+    let is_precise = |reason: &str| reason.contains("refused") || reason.contains("reset by");
+    ensure!(down.reason().is_some_and(is_precise), "no precise reason: {down:?}");
     server.listen().await?;
     let up = transition(&mut watch, "HEALTHY").await?;
     ensure!(up.sequence() == down.sequence().map(|n| n + 1), "{up:?} after {down:?}");

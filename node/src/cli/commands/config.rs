@@ -36,7 +36,7 @@ pub(crate) enum ConfigCommand {
     Apply(ApplyArgs),
     /// Print everything that was made in the browser or over the API as a file, without the values of secrets
     #[command(
-        after_help = "Example:\n  bellwether config export > conf.d/exported.yaml && bellwether reload\n\nA file that declares these resources and objects takes them over, with their history."
+        after_help = "Example:\n  bellwether config export > conf.d/shop.yaml && bellwether reload\n\nA file that declares these resources and objects takes them over, with their history. Write each export to a new file, because it omits what files already declare."
     )]
     Export,
     /// List the retained configuration versions, newest first

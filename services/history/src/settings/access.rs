@@ -178,7 +178,19 @@ pub(super) fn url(value: &Value) -> Result<Url, String> {
 }
 
 fn file(table: &Table<'_>, key: &str, context: &SettingsContext<'_>) -> Option<PathBuf> {
-    table.get::<String>(key).map(|written| (context.resolve_path)(&table.at(key), &written))
+    table.get::<String>(key).map(|written| resolve(table, key, &written, context))
+}
+
+/// A missing file is only a warning, because each request reads it again.
+fn resolve(table: &Table<'_>, key: &str, written: &str, context: &SettingsContext<'_>) -> PathBuf {
+    let path = (context.resolve_path)(&table.at(key), written);
+    if let Err(error) = path.metadata() {
+        table.warn(
+            key,
+            format!("cannot read {}: {error}; requests fail until it exists", path.display()),
+        );
+    }
+    path
 }
 
 fn text(table: &Table<'_>, key: &str) -> Option<String> {
@@ -222,7 +234,7 @@ fn headers(table: &Table<'_>, context: &SettingsContext<'_>) -> Vec<(HeaderName,
         let values = ["values", "secrets"].map(|key| one.value::<Vec<String>>(key)).concat();
         all.extend(values.iter().filter_map(|value| inline("http_headers", name, value)));
         for written in one.value::<Vec<String>>("files") {
-            let file = Secret::File((context.resolve_path)(&one.at("files"), &written));
+            let file = Secret::File(resolve(&one, "files", &written, context));
             all.extend(header(table, "http_headers", name, "").map(|(name, _)| (name, file)));
         }
     }

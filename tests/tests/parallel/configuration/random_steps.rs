@@ -229,7 +229,8 @@ impl Run {
         let mut nodes = [0, 1, 2];
         nodes.shuffle(&mut self.random);
         self.write_files(&nodes[..count])?;
-        let response = reload(&self.any_client()).await?;
+        let asked = self.any_running();
+        let response = reload(&self.cluster.nodes[asked].client()).await?;
         let model = &mut self.model;
         if model.majority().is_none() {
             // The node that is down may complete the majority of the files that are already agreed.
@@ -239,10 +240,20 @@ impl Run {
                 return Ok(());
             }
         }
-        let report = response.success()?.json();
+        let before = model.agreed.clone();
         model.decide();
-        // A reload ends a rollback.
-        model.activate(Version { files: model.agreed.clone(), ..model.active.clone() });
+        if model.majority().is_some() {
+            // A reload ends a rollback, and replaces what was applied.
+            model.activate(Version { files: model.agreed.clone(), applied: None });
+        }
+        if model.agreed == before && model.files[asked] != before {
+            return expect_status(
+                &response,
+                422,
+                "the files of the node that was asked are not active",
+            );
+        }
+        let report = response.success()?.json();
         for (n, files) in model.files.iter().enumerate() {
             let state = match (model.down == Some(n), *files == model.agreed) {
                 (true, _) => "unreachable",

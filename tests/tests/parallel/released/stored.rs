@@ -137,7 +137,9 @@ impl Fixture {
         if old["applied_by"].is_null() {
             return same(&old["document"]["resources"], &now["document"]["resources"], &[]);
         }
-        same(old, &now, &[])
+        // The settings in the node's file become a new version, with the same applied document.
+        let keys = ["document", "file", "applied_by"];
+        keys.into_iter().try_for_each(|key| same(&old[key], &now[key], &[]).context(key))
     }
 
     pub(super) async fn check_tokens(&self) -> Result<()> {
