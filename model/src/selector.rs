@@ -61,11 +61,16 @@ impl Selector {
         self
     }
 
-    /// Returns true if this selector contains every requirement of `other`, and so matches a subset of it. The
-    /// comparison is syntactic: differently written equivalents are not detected.
+    /// Returns true if each requirement of `other` follows from one of this selector's, so that it matches a subset.
     #[must_use]
     pub fn implies(&self, other: &Self) -> bool {
-        other.0.iter().all(|requirement| self.0.contains(requirement))
+        other.0.iter().all(|wanted| self.0.iter().any(|own| own.implies(wanted)))
+    }
+
+    /// Returns the requirements.
+    #[must_use]
+    pub fn requirements(&self) -> &[Requirement] {
+        &self.0
     }
 
     /// Returns true if the selector matches everything.
@@ -96,6 +101,16 @@ impl Selector {
 }
 
 impl Requirement {
+    fn implies(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::In(a, own), Self::In(b, wanted)) => a == b && own.is_subset(wanted),
+            (Self::In(a, own), Self::NotIn(b, excluded)) => a == b && own.is_disjoint(excluded),
+            (Self::NotIn(a, own), Self::NotIn(b, excluded)) => a == b && own.is_superset(excluded),
+            (Self::In(a, _), Self::Exists(b)) | (Self::Absent(a), Self::NotIn(b, _)) => a == b,
+            _ => self == other,
+        }
+    }
+
     fn matches(&self, labels: &Labels) -> bool {
         match self {
             Self::In(key, values) => labels.get(key).is_some_and(|value| values.contains(&**value)),

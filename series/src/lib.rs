@@ -19,7 +19,9 @@ mod index;
 mod keyframe;
 mod labels;
 mod matcher;
+mod quota;
 mod sample;
+mod scope;
 mod store;
 
 pub use admission::{Admission, AdmissionController, BATCH_SPLIT_BYTES, Limits};
@@ -30,7 +32,9 @@ pub use histogram::{Buckets, CUSTOM_SCHEMA, Histogram, ResetHint};
 pub use keyframe::Keyframe;
 pub use labels::{Labels, LabelsRef, NAME, Packer};
 pub use matcher::{Matcher, Operator, pattern};
+pub use quota::Quotas;
 pub use sample::{DAY, STALE, Samples, is_stale};
+pub use scope::{RESOURCE_LABELS, Scope, label_name};
 pub use store::{
     Cardinality, Deletion, Policy, Rollup, Selection, SelectionTooLarge, Store, Usage, Version,
     decode_on_this_thread,

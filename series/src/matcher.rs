@@ -49,6 +49,19 @@ impl Matcher {
         Self { name: name.to_owned(), operator: Operator::Equal, value: value.to_owned(), test }
     }
 
+    /// Creates a matcher for these sorted values, or for all others.
+    pub(crate) fn one_of(name: &str, values: Vec<String>, is_positive: bool) -> Self {
+        let (operators, value) = match values.as_slice() {
+            [value] => ([Operator::NotEqual, Operator::Equal], value.clone()),
+            _ => {
+                let escaped: Vec<_> = values.iter().map(|value| regex::escape(value)).collect();
+                ([Operator::MatchesNot, Operator::Matches], escaped.join("|"))
+            }
+        };
+        let operator = operators[usize::from(is_positive)];
+        Self { name: name.to_owned(), operator, value, test: Test::OneOf(values) }
+    }
+
     /// Creates a matcher with any operator.
     ///
     /// # Errors

@@ -31,6 +31,11 @@ impl AccessScope {
         &self.0
     }
 
+    /// Returns the scope for series, alerts and objects.
+    pub(crate) fn team(&self) -> series::Scope {
+        series::Scope::new(&self.0)
+    }
+
     pub(crate) fn includes(&self, labels: &Labels) -> bool {
         self.0.matches(labels)
     }

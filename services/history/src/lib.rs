@@ -60,7 +60,7 @@ pub use query::{QUERY_TIMEOUT, QueryContext};
 pub use reload::RELOADABLE_KEYS;
 pub use remote_read::RemoteResponse;
 pub use reports::{AGENT_LABEL, AgentReport, AgentWriter};
-pub use resources::{ITEM, PREFIX, label_name, series_name, was_selected};
+pub use resources::{ITEM, PREFIX, series_name, was_selected};
 pub use scrape::{
     NoTargets, TargetState,
     discovery::{ListTargets, kubernetes::KubernetesApi},

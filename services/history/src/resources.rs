@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use model::{Millis, selector::Selector};
 use raft::{JournalEntry, ResourceSample, ResourceUpdate};
-use series::{Batch, Labels, NAME, STALE};
+use series::{Batch, Labels, NAME, RESOURCE_LABELS, STALE, label_name};
 
 /// Name prefix of these series.
 pub const PREFIX: &str = "bellwether_resource_";
@@ -12,8 +12,6 @@ pub const PREFIX: &str = "bellwether_resource_";
 pub const ITEM: &str = "item";
 
 const STATUS: &str = "health_status";
-const RESERVED_LABELS: [&str; 7] =
-    ["resource_id", "resource_type", "name", "namespace", "cluster_id", STATUS, ITEM];
 
 /// Converts a journal entry to samples. Metrics measured more than `late` before the entry affect health, but are not
 /// stored, unless they are from an agent's backlog.
@@ -48,15 +46,6 @@ pub(crate) fn samples(entry: &JournalEntry, late: Millis) -> Batch {
 
 fn sanitize(name: &str) -> String {
     name.replace(|found: char| !found.is_ascii_alphanumeric(), "_")
-}
-
-/// Returns the name that a resource's label has in series and alerts.
-#[must_use]
-pub fn label_name(key: &str) -> String {
-    let name = sanitize(key);
-    let is_free = name.starts_with(|first: char| first.is_ascii_alphabetic())
-        && !RESERVED_LABELS.contains(&&*name);
-    if is_free { name } else { format!("label_{name}") }
 }
 
 /// Checks a selector against the labels that the resource had when a series was recorded. Series outlive their
@@ -99,7 +88,7 @@ fn series(resource_sample: &ResourceSample) -> Vec<(Labels, f64)> {
     let shared = Labels::of(
         own.iter()
             .map(|(name, value)| (&**name, *value))
-            .chain(RESERVED_LABELS.into_iter().zip(ours)),
+            .chain(RESOURCE_LABELS.into_iter().zip(ours)),
     );
     let named = |metric: &str, label: (&str, &str)| {
         Labels::of(shared.iter().chain([(NAME, &*format!("{PREFIX}{metric}")), label]))

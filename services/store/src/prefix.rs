@@ -38,6 +38,8 @@ prefixes! {
     AgentToken = "agents/token/",
     /// Alerts, by fingerprint.
     Alert = "alert/",
+    /// Changes that wait for a second admin, by id.
+    Approval = "approval/",
     /// Days that have received old samples from agents.
     BacklogDay = "backlog-day/",
     /// The time of the last backup.
@@ -64,6 +66,8 @@ prefixes! {
     AlertingRequest = "note/",
     /// Rule groups, schedules, objectives, scrape jobs, status pages and secrets from the API, by `KIND/NAME`.
     Object = "object/",
+    /// Overrides of on-call shifts, by `SCHEDULE/ID`.
+    Override = "override/",
     /// The parts of the configuration that the files of several nodes have had.
     SharedConfiguration = "shared-configuration",
     /// The secrets from which ping URLs are derived.
@@ -80,4 +84,6 @@ prefixes! {
     Silence = "silence/",
     /// Updates of public incidents, by `PAGE/INCIDENT/NUMBER-RANDOM`.
     StatusUpdate = "status/",
+    /// Local users, by name.
+    User = "user/",
 }

@@ -1,7 +1,7 @@
 //! Keeps the labels of a declaration, and of all that a source declares, within the caller's selector.
 
-use history::label_name;
 use model::{ResourceSpec, decode::display_key};
+use series::label_name;
 
 use crate::access::AccessScope;
 

@@ -26,7 +26,7 @@ pub(super) fn labels_of(
         ("region", field_or_label(spec.region.as_deref(), row, "region")),
     ]);
     all.extend(labels(
-        spec.labels.iter().map(|(key, value)| (history::label_name(key), value.to_string())),
+        spec.labels.iter().map(|(key, value)| (series::label_name(key), value.to_string())),
     ));
     all.extend(labels([
         (NAME, HEALTH_ALERT_NAME),
@@ -41,7 +41,7 @@ pub(super) fn labels_of(
     all
 }
 
-/// Falls back to the label because [`history::label_name`] renames a label that has a field's name, so routes would not
+/// Falls back to the label because [`series::label_name`] renames a label that has a field's name, so routes would not
 /// match it.
 fn field_or_label<'a>(field: Option<&'a str>, row: &'a Resource, name: &str) -> &'a str {
     field.or_else(|| Some(row.spec.labels.get(name)?)).unwrap_or_default()
