@@ -67,6 +67,12 @@ pub(crate) fn combinations(table: &Table<'_>, integration: &Integration) {
             table.warn(key, format!("`{key}` does not work without `{partner}`; set it"));
         }
     }
+    if kind.key == "twilio_configs"
+        && table.value::<String>("mode") == "call"
+        && !table.value::<String>("from").starts_with('+')
+    {
+        table.warn("mode", "a call needs a phone number in `from`; set it, or sending will fail");
+    }
 }
 
 /// Validates an HTTP or HTTPS URL.

@@ -133,10 +133,9 @@ const HTTP: &[Key] = &[
 ];
 
 /// Alertmanager's integrations that are not built in.
-const UNSUPPORTED: [&str; 8] = [
+const UNSUPPORTED: [&str; 7] = [
     "msteams_configs",
     "incidentio_configs",
-    "jira_configs",
     "rocketchat_configs",
     "sns_configs",
     "victorops_configs",
@@ -152,8 +151,7 @@ const REJECTED: ValueType = ValueType::Custom(&CustomType {
 });
 
 /// Their settings in `global`, which an existing file may contain although no receiver uses them.
-const IGNORED: [&str; 6] = [
-    "jira_api_url",
+const IGNORED: [&str; 5] = [
     "rocketchat_api_url",
     "victorops_api_url",
     "victorops_api_key",

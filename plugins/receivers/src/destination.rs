@@ -6,7 +6,7 @@ use model::kind::Table;
 use crate::{ReceiverDecoder, kinds::Kind, setting::Setting};
 
 /// Keys that select a recipient, in any kind. Other keys only change the content.
-const ADDRESS_KEYS: [&str; 15] = [
+const ADDRESS_KEYS: [&str; 17] = [
     "url",
     "api_url",
     "webhook_url",
@@ -22,10 +22,12 @@ const ADDRESS_KEYS: [&str; 15] = [
     "token",
     "homeserver_url",
     "room_id",
+    "project",
+    "mode",
 ];
 /// The kinds whose service opens one incident for each key.
-pub(crate) const INCIDENT_KINDS: [&str; 3] =
-    ["pagerduty_configs", "opsgenie_configs", "servicenow_configs"];
+pub(crate) const INCIDENT_KINDS: [&str; 4] =
+    ["pagerduty_configs", "opsgenie_configs", "servicenow_configs", "jira_configs"];
 
 /// Returns the digest of an integration's address, and true if that address is templated.
 pub(crate) fn of(table: &Table<'_>, kind: &Kind, decoder: &ReceiverDecoder<'_>) -> (String, bool) {

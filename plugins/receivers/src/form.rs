@@ -50,7 +50,9 @@ fn fields(keys: &[Key], prefix: &str) -> Vec<Field> {
     let of_key = |key: &Key| {
         let path = format!("{prefix}{}", key.name);
         match key.value_type {
-            ValueType::Object(inner) => fields(inner, &format!("{path}.")),
+            ValueType::Object(inner) | ValueType::Shorthand(inner) => {
+                fields(inner, &format!("{path}."))
+            }
             _ => vec![Field { path, key: *key, input: input(key) }],
         }
     };

@@ -4,6 +4,7 @@ mod discord;
 mod email;
 mod googlechat;
 mod gotify;
+mod jira;
 mod matrix;
 mod mattermost;
 mod ntfy;
@@ -14,6 +15,7 @@ mod servicenow;
 mod slack;
 mod teams;
 mod telegram;
+mod twilio;
 mod webhook;
 
 use alerts::Outcome;
@@ -25,7 +27,7 @@ use model::{
 
 use crate::{RenderedMessage, check::Validator};
 
-pub(crate) const KINDS: [&Kind; 15] = [
+pub(crate) const KINDS: [&Kind; 17] = [
     &email::KIND,
     &webhook::KIND,
     &slack::KIND,
@@ -41,6 +43,8 @@ pub(crate) const KINDS: [&Kind; 15] = [
     &matrix::KIND,
     &pushover::KIND,
     &gotify::KIND,
+    &twilio::KIND,
+    &jira::KIND,
 ];
 
 const SUBJECT: &str = r#"{{ template "__subject" . }}"#;
@@ -70,4 +74,18 @@ pub(crate) struct Kind {
     /// Minimum time between two notifications, to stay within the service's rate limit.
     pub(crate) min_interval: Millis,
     pub(crate) send: fn(&RenderedMessage) -> BoxFuture<'_, SendResult>,
+}
+
+/// Truncates to at most `max` UTF-16 code units, in which Twilio and Jira count characters. Ends with three dots,
+/// because `…` would force an SMS into an encoding that needs twice as many segments.
+fn truncate_utf16(text: &str, max: usize) -> String {
+    if text.encode_utf16().count() <= max {
+        return text.to_owned();
+    }
+    let mut length = "...".len();
+    let fitting = text.chars().take_while(|character| {
+        length += character.len_utf16();
+        length <= max
+    });
+    fitting.chain("...".chars()).collect()
 }

@@ -80,6 +80,14 @@ impl Param {
         decoder: &ReceiverDecoder<'_>,
         is_html: bool,
     ) -> Option<Setting> {
+        if let ValueType::Shorthand(keys) = self.key.value_type {
+            let section = table.section(self.key.name);
+            let resolve = |key: &Key| {
+                let param = Self { key: *key, file: None, check: None };
+                Some((key.name.to_owned(), param.resolve(&section, decoder, is_html)?))
+            };
+            return Some(Setting::Object(keys.iter().filter_map(resolve).collect()));
+        }
         let blank =
             if let ValueType::Template(blank) = self.key.value_type { blank } else { Blank::Keep };
         let own = self.read(table, decoder, is_html);

@@ -2,8 +2,10 @@
 
 mod chat;
 mod checks;
+mod jira;
 mod mail;
 mod services;
+mod twilio;
 
 use std::{path::Path, sync::Arc, time::Duration};
 

@@ -99,7 +99,8 @@ fn integration(args: &AddArgs) -> Result<(&'static str, Value), String> {
         let known: Vec<_> = forms.iter().map(|form| form.kind).collect();
         format!("unknown kind {kind:?}{}", nearest(kind, &known))
     })?;
-    let (kind, mut settings) = (form.kind, json!({"send_resolved": true}));
+    // A recovery is not worth a phone call at night.
+    let (kind, mut settings) = (form.kind, json!({"send_resolved": form.kind != "twilio"}));
     if let Some(mut url) = url {
         let path = url.path().trim_end_matches('/').to_owned();
         if let Some((base, topic)) = path.rsplit_once('/').filter(|_| kind == "ntfy") {
