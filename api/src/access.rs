@@ -11,13 +11,19 @@ mod caller;
 mod context;
 pub(crate) mod me;
 mod oidc_users;
+mod password;
+mod password_sign_in;
+mod proxy;
 mod quota;
 mod rate_limit;
 mod scope;
+mod session;
 mod sign_in;
 mod throttle;
 mod token;
 pub(crate) mod tokens;
+mod user;
+mod users;
 
 use model::access::AccessRight::Manage;
 use utoipa_axum::routes;
@@ -30,12 +36,15 @@ pub(crate) use caller::{Caller, Peer, Principal};
 pub(crate) use context::RequestContext;
 pub(crate) use me::*;
 pub use oidc_users::{Group, OidcAuth};
+pub(crate) use password_sign_in::*;
+pub use proxy::ProxyAuth;
 pub(crate) use quota::QuotaPermit;
 pub(crate) use rate_limit::RateLimits;
 pub(crate) use scope::{AccessScope, HIDDEN_RESOURCE};
 pub(crate) use sign_in::*;
 pub(crate) use throttle::Throttle;
 pub(crate) use tokens::*;
+pub(crate) use users::*;
 
 use crate::routes::{
     Class::{LargeRead, Standard},
@@ -45,9 +54,14 @@ use crate::routes::{
 const CREATE_TOKEN: Call = Call::unscoped("CreateToken", Manage);
 const LIST_TOKENS: Call = Call::unscoped("ListTokens", Manage);
 const REVOKE_TOKEN: Call = Call::unscoped("RevokeToken", Manage);
+const GET_USERS: Call = Call::unscoped("GetUsers", Manage);
+const PUT_USER: Call = Call::unscoped("PutUser", Manage);
+const DELETE_USER: Call = Call::unscoped("DeleteUser", Manage);
+const CREATE_USER_LINK: Call = Call::unscoped("CreateUserLink", Manage);
 const LIST_AUDIT: Call = Call::unscoped("ListAudit", Manage);
 const EXPORT_AUDIT: Call = Call::unscoped("ExportAudit", Manage);
 const GET_CALLER: Call = Call::authenticated("GetCaller");
+const CHANGE_PASSWORD: Call = Call::authenticated("ChangePassword");
 const SIGN_OUT: Call = Call::authenticated("SignOut");
 const KEEP_TOKEN: Call = Call::authenticated("KeepToken");
 const SIGN_IN: Call = Call::public("SignIn");
@@ -56,7 +70,15 @@ pub(crate) fn routes(routes: &mut Routes) {
     routes.add(Standard, CREATE_TOKEN, routes!(create_token));
     routes.add(Standard, LIST_TOKENS, routes!(list_tokens));
     routes.add(Standard, REVOKE_TOKEN, routes!(revoke_token));
+    routes.add(Standard, GET_USERS, routes!(list_users));
+    routes.add(Standard, GET_USERS, routes!(get_user));
+    routes.add(Standard, PUT_USER, routes!(put_user));
+    routes.add(Standard, DELETE_USER, routes!(delete_user));
+    routes.add(Standard, CREATE_USER_LINK, routes!(create_user_link));
     routes.add(Standard, GET_CALLER, routes!(get_caller));
+    routes.add(Standard, CHANGE_PASSWORD, routes!(change_password));
+    routes.add(Standard, SIGN_IN, routes!(sign_in_with_password));
+    routes.add(Standard, SIGN_IN, routes!(set_password));
     routes.add(Standard, SIGN_IN, routes!(sign_in));
     routes.add(Standard, SIGN_IN, routes!(signed_in));
     routes.add(Standard, SIGN_IN, routes!(sign_in_methods));

@@ -1,9 +1,9 @@
 //! State shared by the handlers: the replicated data, and the hooks that the node provides.
 
-use std::{collections::BTreeSet, fmt, sync::Arc};
+use std::{collections::BTreeSet, fmt, sync::Arc, time::Duration};
 
 use model::{
-    Kinds, Revision,
+    Kinds, Millis, Revision,
     spec::{Defaults, Origin, SpecDecoder},
 };
 use prometheus_client::registry::Registry;
@@ -12,7 +12,7 @@ use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    access::{Caller, OidcAuth, RateLimits},
+    access::{Caller, OidcAuth, ProxyAuth, RateLimits},
     cost::CostHook,
     hosts::Hosts,
     layer::LargeReads,
@@ -117,11 +117,19 @@ pub struct Hooks {
     pub limits: Limits,
 }
 
-/// Authentication settings. Cluster tokens are always accepted.
+/// Authentication settings. Cluster tokens and local users are always accepted.
 #[derive(Debug, Clone, Default)]
 pub struct Access {
     /// OpenID Connect authentication, if configured.
     pub oidc: Option<OidcAuth>,
+    /// Authentication by a reverse proxy, if configured.
+    pub proxy: Option<ProxyAuth>,
+    /// Lifetime of sessions. If `None`, it is 12 hours for local users and 1 hour for OpenID Connect.
+    pub session_lifetime: Option<Millis>,
+    /// True if applying a configuration and granting the admin role need a second admin.
+    pub require_approval: bool,
+    /// Age at which personal data is deleted. If `None`, it is not deleted by age.
+    pub personal_data_retention: Option<Duration>,
 }
 
 /// The context for decoding a declaration.

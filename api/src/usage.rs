@@ -79,7 +79,12 @@ fn identify(caller: Option<&Caller>) -> (CallerKind, String) {
     let kind = match caller.and_then(Caller::principal) {
         None | Some(Principal::Anonymous) => return (CallerKind::Anonymous, String::new()),
         Some(Principal::Token { is_session: false, .. }) => CallerKind::Token,
-        Some(Principal::Token { .. } | Principal::OidcUser { .. }) => CallerKind::User,
+        Some(
+            Principal::Token { .. }
+            | Principal::OidcUser { .. }
+            | Principal::User { .. }
+            | Principal::ProxyUser { .. },
+        ) => CallerKind::User,
         Some(Principal::Local(_)) => CallerKind::Local,
     };
     let mut name = caller.map(Caller::name).unwrap_or_default();

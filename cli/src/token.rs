@@ -104,7 +104,7 @@ pub async fn run(
 }
 
 /// Returns true if the node reports that it does not authenticate callers, and false if the request fails.
-async fn is_authentication_off(client: &Client) -> bool {
+pub(crate) async fn is_authentication_off(client: &Client) -> bool {
     let me = client.get(&ME, &[], &Query::new()).await;
     me.and_then(|me| decode::<CallerView>(&me.body)).is_ok_and(|me| me.id.is_none())
 }

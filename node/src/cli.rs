@@ -21,9 +21,10 @@ use cli::{
     client::Client,
     cluster, config, cost, coverage, delete, dependencies, describe,
     error::{CliError, Verdict},
-    events, get, import, maintenance, objects,
+    events, get, import, login, maintenance, objects,
     output::{Output, note},
-    ports, query, replay, series, short_names, sinks, status, subscriptions, token, topic, verify,
+    ports, query, replay, series, short_names, sinks, status, subscriptions, token, topic, user,
+    verify,
 };
 
 use crate::{kinds::KINDS, run};
@@ -52,6 +53,8 @@ pub(crate) fn execute(cli: Cli) -> ExitCode {
         Command::Bench(args) => bench::run(&args, &output),
         Command::Analyze(command) => analyze::run(&command, &output),
         Command::Import(command) => import::run(&command, KINDS, &output),
+        Command::Login(args) => block_on(login::login(&args, &cli.common, &output)),
+        Command::Logout => block_on(login::logout(&cli.common)),
         Command::Certs(args) => certs::run(&args, &output),
         Command::Config(ConfigCommand::Init { data_dir }) => init::run(&data_dir, &output),
         #[cfg(feature = "kubernetes")]
@@ -148,6 +151,7 @@ async fn run_remote(
         Command::Subscriptions(args) => subscriptions::run(&args, client, output).await,
         Command::Cluster(command) => cluster::run(&command, client, output).await,
         Command::Agent(command) => agent::run(&command, client, output).await,
+        Command::User(command) => user::run(&command, client, output).await,
         Command::Token(command) => token::run(&command, client, output).await,
         Command::Whoami => token::whoami(client, output).await,
         Command::Audit(command) => audit::run(&command, client, output).await,
@@ -158,6 +162,8 @@ async fn run_remote(
         | Command::Bench(_)
         | Command::Analyze(_)
         | Command::Import(_)
+        | Command::Login(_)
+        | Command::Logout
         | Command::Certs(_)
         | Command::Config(ConfigCommand::Init { .. })
         | Command::Completion { .. }

@@ -28,7 +28,7 @@ use std::{process::ExitCode, sync::Arc};
 use actions::Actions;
 use actors::{Actors, Settings};
 use analyzer::Analyzer;
-use api::{Access, ApiState, Certificates, Hooks};
+use api::{ApiState, Certificates, Hooks};
 use configuration::Active;
 use history::History;
 use hub::Hub;
@@ -325,7 +325,7 @@ async fn serve(
     let services = (shards, history, pager, analyzer);
     let hooks =
         hooks::hooks(&actors, (&configuration, &config.node), services, &metrics, guards, tokens);
-    let access = config.auth.as_ref().map(|auth| Access { oidc: auth.oidc.clone() });
+    let access = config.auth.as_ref().map(|auth| auth.access.clone());
     let mut hooks = Hooks { hosts, tls, access, agents: Some(hub.clone()), ..hooks };
     hooks.actions = Some(actions.clone());
     hooks::add_probing(&mut hooks, &probing, probes_without_stores());

@@ -12,7 +12,8 @@ use axum::{
 use model::access::{AccessRight, Role};
 
 use super::{
-    AccessScope, Call, Caller, Peer, Principal, Requirement, Throttle, sign_in::Cookie, token,
+    AccessScope, Call, Caller, KEEP_TOKEN, Peer, Principal, Requirement, Throttle, session,
+    sign_in::Cookie, token,
 };
 use crate::{
     error::{ApiError, Kind},
@@ -82,7 +83,11 @@ async fn resolve_caller(
         // Public calls such as health checks succeed even with invalid credentials.
         Err(_) if requirement == Requirement::Public => None,
         Err(error) => {
-            return Err(api.rate_limits().record_auth_failure(from).err().unwrap_or(error));
+            api.rate_limits().record_auth_failure(from)?;
+            if call == KEEP_TOKEN {
+                Box::pin(api.audit_sign_in("unknown token", "token", from, false)).await;
+            }
+            return Err(error);
         }
     };
     let Some((who, role, scope)) = known else {
@@ -119,7 +124,15 @@ async fn identify(
     if let Some(Peer::Local(uid)) = from {
         return Ok(Some((Principal::Local(uid), Role::Admin, AccessScope::default())));
     }
-    let text = credentials(headers)?.or_else(|| cookie(headers, Cookie::Session.name(api)));
+    let bearer = credentials(headers);
+    let proxy = api.hooks().access.as_ref().and_then(|access| access.proxy.as_ref());
+    // Only a bearer token overrides the proxy, which may forward the `Basic` credentials that it has verified.
+    if let Some(proxy) = proxy.filter(|_| !matches!(bearer, Ok(Some(_))))
+        && let Some(identity) = proxy.authenticate(api, headers)?
+    {
+        return Ok(Some(identity));
+    }
+    let text = bearer?.or_else(|| cookie(headers, Cookie::Session.name(api)));
     let Some(text) = text else { return Ok(None) };
     let people = api.hooks().access.as_ref().and_then(|access| access.oidc.as_ref());
     // Cluster tokens contain no dot; a provider's JWTs contain two (RFC 7519).
@@ -128,7 +141,11 @@ async fn identify(
     }
     let token = token::verify(api.shards(), text).map_err(unauthenticated)?;
     let (id, name, is_session) = (token.id.clone(), token.name.clone(), token.is_session);
-    let principal = Principal::Token { id, name, is_session };
+    let principal = if session::is_local(&token) {
+        Principal::User { name, session: id }
+    } else {
+        Principal::Token { id, name, is_session }
+    };
     Ok(Some((principal, token.role, AccessScope::new(token.within.clone()))))
 }
 

@@ -6,7 +6,7 @@ use model::{WallTime, access::Role};
 use raft::Shards;
 use serde_json::{Value, json};
 
-use super::{AccessScope, Call, authorize};
+use super::{AccessScope, Call, authorize, session::provider_id, token, user};
 use crate::error::ApiError;
 
 /// The origin of a request.
@@ -44,7 +44,7 @@ pub(crate) enum Principal {
         id: String,
         /// Name of the token's holder.
         name: String,
-        /// True for a sign-in session. One user can have several.
+        /// True for the session of an OpenID Connect user. One user can have several.
         is_session: bool,
     },
     /// A user with a token from the OpenID Connect provider.
@@ -54,6 +54,20 @@ pub(crate) enum Principal {
         /// Display name.
         name: String,
         /// Expiry time of the token.
+        until: WallTime,
+    },
+    /// A local user who has signed in.
+    User {
+        /// Name of the user.
+        name: String,
+        /// Public id of the session's token.
+        session: String,
+    },
+    /// A user that the trusted proxy names.
+    ProxyUser {
+        /// The name in the proxy's header.
+        name: String,
+        /// Time at which streams end, so that the user's groups are read again.
         until: WallTime,
     },
     /// A user of the Unix socket in the node's data directory.
@@ -91,9 +105,11 @@ impl Caller {
     /// Returns true if the credentials are still valid. Streams can outlive them.
     pub(crate) fn is_still_valid(&self, shards: &Shards) -> bool {
         match self.0.as_ref().map(|info| &info.principal) {
-            Some(Principal::Token { id, .. }) => {
-                let over = |at: Option<WallTime>| at.is_some_and(|at| at <= shards.now());
-                shards.token(id).is_some_and(|token| !over(token.expires_at))
+            Some(Principal::Token { id, .. } | Principal::User { session: id, .. }) => {
+                shards.token(id).is_some_and(|stored| token::is_valid(shards, &stored))
+            }
+            Some(Principal::ProxyUser { name, until }) => {
+                *until > shards.now() && !user::is_disabled(shards, name)
             }
             Some(Principal::OidcUser { until, .. }) => *until > shards.now(),
             None | Some(Principal::Anonymous | Principal::Local(_)) => true,
@@ -109,12 +125,20 @@ impl Caller {
         })
     }
 
-    /// Returns the key under which the caller is rate-limited; `None` if authentication is disabled.
-    pub(crate) fn rate_limit_key(&self) -> Option<String> {
+    /// Returns an id that is the same for all sessions of one person; `None` if authentication is disabled. Each
+    /// token counts as a person of its own.
+    pub(crate) fn person(&self) -> Option<String> {
         self.0.as_ref().map(|info| match &info.principal {
-            Principal::Token { name, is_session: true, .. } => name.clone(),
+            Principal::Token { name, is_session: true, .. } => {
+                provider_id(name).unwrap_or(name).to_owned()
+            }
             principal => principal.id(info.from),
         })
+    }
+
+    /// Returns the key under which the caller is rate-limited; `None` if authentication is disabled.
+    pub(crate) fn rate_limit_key(&self) -> Option<String> {
+        self.person()
     }
 
     /// Returns the origin of the request, if known.
@@ -153,13 +177,20 @@ impl Principal {
             Self::Anonymous => from.map_or_else(|| "stranger".to_owned(), |from| from.to_string()),
             Self::Token { id, .. } => format!("token:{id}"),
             Self::OidcUser { id, .. } => id.clone(),
+            // A proxy's user is the same person as the local user with that name. Directories ignore case.
+            Self::User { name, .. } | Self::ProxyUser { name, .. } => {
+                format!("user:{}", name.to_lowercase())
+            }
             Self::Local(uid) => format!("local:{uid}"),
         }
     }
 
     fn name(&self) -> &str {
         match self {
-            Self::Token { name, .. } | Self::OidcUser { name, .. } => name,
+            Self::Token { name, .. }
+            | Self::OidcUser { name, .. }
+            | Self::User { name, .. }
+            | Self::ProxyUser { name, .. } => name,
             Self::Anonymous | Self::Local(_) => "",
         }
     }

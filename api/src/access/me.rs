@@ -6,7 +6,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 
-use super::RequestContext;
+use super::{Principal, RequestContext};
 use crate::{error::ApiError, headers::Stamp, query::NoQuery};
 
 /// Returns the caller's identity and permissions.
@@ -24,6 +24,7 @@ pub(crate) async fn get_caller(
     };
     let role = role.map(|role| role.to_string()).unwrap_or_default();
     let selector = api.caller().scope().selector().to_string();
+    let has_password = matches!(api.caller().principal(), Some(Principal::User { .. }));
     let stamp = Stamp::local(api.local_revision());
-    Ok((stamp, Json(CallerView { id, name, role, selector })).into_response())
+    Ok((stamp, Json(CallerView { id, name, role, selector, has_password })).into_response())
 }

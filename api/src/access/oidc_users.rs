@@ -53,18 +53,24 @@ impl OidcAuth {
     ///
     /// Fails if none of the user's groups has a role.
     pub(super) fn group(&self, user: &OidcUser) -> Result<&Group, ApiError> {
-        let found = self.groups.iter().find(|group| user.groups.contains(&group.name));
-        found.ok_or_else(|| {
-            let detail = match user.groups.len() {
-                0 => "the provider lists no groups for you".to_owned(),
-                count => format!("none of your {count} groups has a role here"),
-            };
-            ApiError::new(
-                Kind::Forbidden,
-                format!("{detail}; an administrator can assign a role in `auth.oidc.roles`"),
-            )
-        })
+        find_group(&self.groups, &user.groups, "auth.oidc.roles")
     }
+}
+
+/// Returns the first of `groups` that is among a user's memberships. `key` names them in the configuration.
+pub(super) fn find_group<'a>(
+    groups: &'a [Group],
+    memberships: &[String],
+    key: &str,
+) -> Result<&'a Group, ApiError> {
+    groups.iter().find(|group| memberships.contains(&group.name)).ok_or_else(|| {
+        let detail = match memberships.len() {
+            0 => "the provider lists no groups for you".to_owned(),
+            count => format!("none of your {count} groups has a role here"),
+        };
+        let detail = format!("{detail}; an administrator can assign a role in `{key}`");
+        ApiError::new(Kind::Forbidden, detail)
+    })
 }
 
 /// Returns a stable, unique id for a user. Names and email addresses can be reassigned.

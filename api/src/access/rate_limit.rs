@@ -3,10 +3,16 @@
 use std::{
     net::{IpAddr, Ipv6Addr},
     num::NonZeroU32,
+    sync::Arc,
+    time::Duration,
 };
 
 use governor::{DefaultKeyedRateLimiter, Quota, RateLimiter};
 use model::ResourceId;
+use tokio::{
+    sync::{OwnedSemaphorePermit, Semaphore},
+    time::timeout,
+};
 
 use super::{
     Caller, Peer,
@@ -24,6 +30,16 @@ const STATUS_QUOTA: Quota =
 const MAX_AUTH_FAILURES_PER_MINUTE: NonZeroU32 = NonZeroU32::new(60).unwrap();
 /// Sign-in steps allowed per address and minute. Many users can share the address of a proxy or an office.
 const MAX_SIGN_INS_PER_MINUTE: NonZeroU32 = NonZeroU32::new(600).unwrap();
+/// Password attempts allowed for one name from one address.
+const PASSWORDS_PER_NAME_AND_ADDRESS: Quota =
+    Quota::per_minute(NonZeroU32::new(5).unwrap()).allow_burst(NonZeroU32::new(10).unwrap());
+/// Password attempts allowed for one name. One address cannot use them up, and so cannot lock a user out.
+const PASSWORDS_PER_NAME: Quota = Quota::per_minute(NonZeroU32::new(30).unwrap());
+/// Password attempts allowed from one address, for all names.
+const PASSWORDS_PER_ADDRESS: Quota = Quota::per_minute(NonZeroU32::new(60).unwrap());
+/// Maximum number of concurrent password hashes. Each uses one CPU and 19 MiB.
+const MAX_PASSWORD_HASHES: usize = 2;
+const PASSWORD_QUEUE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Pings allowed per resource. A job that runs every second can send its start and its end.
 const PINGS: Quota =
     Quota::per_second(NonZeroU32::new(5).unwrap()).allow_burst(NonZeroU32::new(30).unwrap());
@@ -37,6 +53,10 @@ pub(crate) struct RateLimits {
     auth_failures: DefaultKeyedRateLimiter<IpAddr>,
     /// Sign-ins by address. Each one causes a request to the provider.
     sign_ins: DefaultKeyedRateLimiter<IpAddr>,
+    passwords_by_name_and_address: DefaultKeyedRateLimiter<(String, IpAddr)>,
+    passwords_by_name: DefaultKeyedRateLimiter<String>,
+    passwords_by_address: DefaultKeyedRateLimiter<IpAddr>,
+    password_hashes: Arc<Semaphore>,
     pings: DefaultKeyedRateLimiter<ResourceId>,
     /// In-flight calls per caller.
     in_flight: KeyedQuota<String>,
@@ -58,6 +78,10 @@ impl RateLimits {
             calls: RateLimiter::keyed(Quota::per_second(calls).allow_burst(burst)),
             auth_failures: RateLimiter::keyed(Quota::per_minute(MAX_AUTH_FAILURES_PER_MINUTE)),
             sign_ins: RateLimiter::keyed(Quota::per_minute(MAX_SIGN_INS_PER_MINUTE)),
+            passwords_by_name_and_address: RateLimiter::keyed(PASSWORDS_PER_NAME_AND_ADDRESS),
+            passwords_by_name: RateLimiter::keyed(PASSWORDS_PER_NAME),
+            passwords_by_address: RateLimiter::keyed(PASSWORDS_PER_ADDRESS),
+            password_hashes: Arc::new(Semaphore::new(MAX_PASSWORD_HASHES)),
             pings: RateLimiter::keyed(PINGS),
             in_flight: KeyedQuota::new(limits.in_flight / 4),
             large_writes: KeyedQuota::new(limits.large_writes / 2),
@@ -130,6 +154,48 @@ impl RateLimits {
         evict_idle(&self.sign_ins);
         let detail = "too many sign-ins from this address; retry in a minute";
         Err(ApiError::new(Kind::TooManyRequests, detail))
+    }
+
+    /// Counts a password attempt, whether or not a user has this name.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a limit is exceeded.
+    pub(super) fn check_password_rate(&self, caller: &Caller, name: &str) -> Result<(), ApiError> {
+        self.check_sign_in_rate(caller)?;
+        if self.allows_password(caller.peer(), name) {
+            return Ok(());
+        }
+        Err(ApiError::new(Kind::TooManyRequests, "too many password attempts; retry in a minute"))
+    }
+
+    fn allows_password(&self, from: Option<Peer>, name: &str) -> bool {
+        evict_idle(&self.passwords_by_name_and_address);
+        evict_idle(&self.passwords_by_address);
+        evict_idle(&self.passwords_by_name);
+        let name = name.to_owned();
+        // The narrowest limit comes first, so that the attempts that it rejects do not count against the others.
+        if let Some(Peer::Address(address)) = from {
+            let pair = (name.clone(), network(address));
+            if self.passwords_by_name_and_address.check_key(&pair).is_err()
+                || self.passwords_by_address.check_key(&pair.1).is_err()
+            {
+                return false;
+            }
+        }
+        self.passwords_by_name.check_key(&name).is_ok()
+    }
+
+    /// Waits for a permit to compute one password hash.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the wait times out.
+    pub(super) async fn acquire_password_hash(&self) -> Result<OwnedSemaphorePermit, ApiError> {
+        let acquire = Arc::clone(&self.password_hashes).acquire_owned();
+        let permit = timeout(PASSWORD_QUEUE_TIMEOUT, acquire).await.ok().and_then(Result::ok);
+        let detail = "too many sign-ins are in progress; retry in a moment";
+        permit.ok_or_else(|| ApiError::new(Kind::TooManyRequests, detail))
     }
 
     /// Acquires a permit for one in-flight call.
@@ -219,6 +285,16 @@ mod tests {
         assert!((0..250).all(|_| allows(1)));
         assert!((0..10_000).any(|_| !allows(1)));
         assert!(allows(2));
+    }
+
+    #[test]
+    fn password_attempts_from_one_address_do_not_lock_the_user_out() {
+        let limits = RateLimits::new(&Limits::default());
+        let allows =
+            |host: u8| limits.allows_password(Some(Peer::Address([192, 0, 2, host].into())), "ann");
+        assert!((0..100).filter(|_| allows(1)).count() < 20);
+        assert!(allows(2));
+        assert!((3..200).filter(|host| allows(*host)).count() < 40, "the name has its own limit");
     }
 
     #[test]

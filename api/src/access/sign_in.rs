@@ -1,8 +1,7 @@
-//! `/auth/…`: browser sign-in, with a session cookie that is valid for one hour.
+//! `/auth/…`: browser sign-in through the OpenID Connect provider or with a token, and the session cookie.
 //!
-//! A session is an ordinary cluster token, so every node accepts it and an administrator can revoke it. After an hour
-//! the browser goes through the provider again, which refreshes the user's groups. This is transparent to a user who is
-//! still signed in there.
+//! When a provider's session expires, the browser goes through the provider again, which refreshes the user's groups.
+//! This is transparent to a user who is still signed in there.
 
 use api_types::access::MethodsView;
 use axum::{
@@ -15,33 +14,27 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
-use model::Millis;
 use oidc::{Callback, OidcUser, Secrets};
-use raft::Token;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::json;
 use url::Url;
 
 use super::{
     OidcAuth, Principal, RequestContext,
-    audit_record::Object,
     authorize::{cookie, credentials},
     oidc_users::{id, name, to_api_error},
-    token::NewToken,
+    session::{self, Holder, Session, Source},
     tokens::revoke,
+    user::USERS,
 };
 use crate::{
-    error::{ApiError, Kind, rejection_error},
+    error::{ApiError, Kind},
     headers::ForwardedPrefix,
     pages::HOME,
     query::{NoQuery, Query, text},
     state::ApiState,
 };
 
-/// Lifetime of a session.
-const SESSION_LIFETIME: Millis = Millis::from_secs(3_600);
-/// Maximum number of sessions per user. Beyond it, the oldest is revoked.
-const MAX_SESSIONS_PER_USER: usize = 20;
 /// Time allowed for signing in at the provider, in seconds.
 const SIGN_IN_TIMEOUT_SECS: u32 = 600;
 /// Lifetime of the cookie for a manually entered token, in seconds.
@@ -103,11 +96,18 @@ pub(crate) async fn signed_in(
         return Err(ApiError::new(Kind::Unauthenticated, detail));
     };
     let redirect_uri = callback_url(people, (&headers, &uri), &proxy_prefix, &api)?;
-    let user =
-        people.provider.finish(&secrets, &redirect_uri, &callback).await.map_err(to_api_error)?;
-    let session = create_session(&api, people, &user).await?;
-    let max_age = u32::try_from(SESSION_LIFETIME.0 / 1_000).unwrap_or(u32::MAX);
-    let known = set_cookie(&api, Cookie::Session, &session, max_age);
+    let from = api.caller().peer();
+    let user = match people.provider.finish(&secrets, &redirect_uri, &callback).await {
+        Ok(user) => user,
+        Err(error) => {
+            api.audit_sign_in("unknown user", "oidc", from, false).await;
+            return Err(to_api_error(error));
+        }
+    };
+    let person = format!("{} ({})", name(&user), id(&user));
+    let session = create_session(&api, people, &user, &person).await;
+    api.audit_sign_in(&person, "oidc", from, session.is_ok()).await;
+    let known = session_cookie(&api, &session?);
     let to = local_path(&to).unwrap_or_else(|_| HOME.to_owned());
     Ok(redirect(&proxy_prefix.path(&to), [known, set_cookie(&api, Cookie::Pending, "", 0)]))
 }
@@ -121,7 +121,12 @@ pub(crate) async fn sign_in_methods(
     RequestContext(api): RequestContext,
     _: NoQuery,
 ) -> Json<MethodsView> {
-    Json(MethodsView { provider: oidc_auth(&api).is_ok() })
+    let access = api.hooks().access.as_ref();
+    Json(MethodsView {
+        provider: oidc_auth(&api).is_ok(),
+        password: access.is_some() && USERS.count(api.shards()) > 0,
+        proxy: access.is_some_and(|access| access.proxy.is_some()),
+    })
 }
 
 /// Stores this request's token in an HttpOnly cookie for one week.
@@ -134,11 +139,13 @@ pub(crate) async fn keep_token(
     headers: HeaderMap,
     _: NoQuery,
 ) -> Result<Response, ApiError> {
-    let is_ours = matches!(api.caller().principal(), Some(Principal::Token { .. }));
+    let is_ours =
+        matches!(api.caller().principal(), Some(Principal::Token { .. } | Principal::User { .. }));
     let Some(token) = is_ours.then(|| credentials(&headers)).transpose()?.flatten() else {
         let detail = "the request has no cluster token to store; send `Authorization: Bearer bw_…`";
         return Err(ApiError::new(Kind::Unprocessable, detail));
     };
+    api.audit_sign_in(&api.caller().name(), "token", api.caller().peer(), true).await;
     let cookie_header = [(SET_COOKIE, set_cookie(&api, Cookie::Session, token, TOKEN_COOKIE_SECS))];
     Ok((StatusCode::NO_CONTENT, cookie_header).into_response())
 }
@@ -167,44 +174,15 @@ fn oidc_auth(api: &ApiState) -> Result<&OidcAuth, ApiError> {
     })
 }
 
-/// Creates a session token for a user.
 async fn create_session(
     api: &ApiState,
     oidc_auth: &OidcAuth,
     user: &OidcUser,
-) -> Result<String, ApiError> {
+    name: &str,
+) -> Result<Session, ApiError> {
     let group = oidc_auth.group(user)?;
-    let new_token =
-        NewToken::new().map_err(|error| ApiError::new(Kind::Internal, error.to_string()))?;
-    let now = api.shards().now();
-    evict_oldest_session(api, &id(user)).await?;
-    let token = Token {
-        id: new_token.id.clone(),
-        digest: new_token.digest,
-        name: format!("{} ({})", name(user), id(user)),
-        role: group.role,
-        within: group.within.clone(),
-        expires_at: Some(now.plus(SESSION_LIFETIME)),
-        created_at: now,
-        is_session: true,
-    };
-    let after = json!({"person": token.name, "role": group.role, "group": group.name});
-    let audit_record = api.audit_record(Object { name: &token.id, before: Value::Null, after });
-    let made = api.shards().with_audit(audit_record).add_token(token).await?;
-    made.map_err(|reason| rejection_error(&reason, &"session"))?;
-    Ok(new_token.text())
-}
-
-/// Revokes the user's oldest session if they are at the limit, because tokens are held in memory.
-async fn evict_oldest_session(api: &ApiState, user: &str) -> Result<(), ApiError> {
-    let whose = format!(" ({user})");
-    let tokens = api.shards().tokens().await?;
-    let own = tokens.iter().filter(|token| token.is_session && token.name.ends_with(&whose));
-    let own: Vec<_> = own.collect();
-    match own.iter().min_by_key(|token| token.created_at) {
-        Some(oldest) if own.len() >= MAX_SESSIONS_PER_USER => revoke(api, &oldest.id).await,
-        _ => Ok(()),
-    }
+    let source = Source::Provider { group: &group.name };
+    session::create(api, Holder { name, role: group.role, within: &group.within, source }).await
 }
 
 /// Returns the redirect URI. The host name has already been validated as one of this node's.
@@ -272,6 +250,12 @@ fn is_secure(api: &ApiState) -> bool {
     configured.map_or(api.hooks().tls.is_some(), |configured| configured.scheme() == "https")
 }
 
+/// Returns the `Set-Cookie` value for a new session.
+pub(super) fn session_cookie(api: &ApiState, session: &Session) -> HeaderValue {
+    let seconds = u32::try_from(session.lifetime.0 / 1_000).unwrap_or(u32::MAX);
+    set_cookie(api, Cookie::Session, &session.token, seconds)
+}
+
 fn set_cookie(api: &ApiState, cookie: Cookie, value: &str, seconds: u32) -> HeaderValue {
     let secure = if is_secure(api) { "; Secure" } else { "" };
     let name = cookie.name(api);
@@ -282,7 +266,11 @@ fn set_cookie(api: &ApiState, cookie: Cookie, value: &str, seconds: u32) -> Head
 impl super::Caller {
     /// Returns the id of the caller's session token, if it uses one.
     fn session(&self, shards: &raft::Shards) -> Option<String> {
-        let Principal::Token { id, .. } = self.principal()? else { return None };
+        let (Principal::Token { id, .. } | Principal::User { session: id, .. }) =
+            self.principal()?
+        else {
+            return None;
+        };
         shards.token(id).filter(|token| token.is_session).map(|token| token.id.clone())
     }
 }

@@ -7,6 +7,9 @@ use raft::{Shards, Token};
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
+use super::session;
+use crate::error::{ApiError, Kind};
+
 const PREFIX: &str = "bw";
 /// Sizes of the public id and of the secret, in bytes. The secret is as long as its digest.
 const ID_BYTES: usize = 6;
@@ -59,10 +62,24 @@ pub(super) fn verify(shards: &Shards, text: &str) -> Result<Arc<Token>, &'static
         bool::from(is_same)
     });
     let token = token.ok_or("the token is unknown; it may have been revoked")?;
-    if token.expires_at.is_some_and(|at| at <= shards.now()) {
-        return Err("the token has expired; request a new one from an administrator");
+    match (is_valid(shards, &token), token.is_session) {
+        (true, _) => Ok(token),
+        (false, true) => Err("the session has ended; sign in again"),
+        (false, false) => Err("the token has expired; request a new one from an administrator"),
     }
-    Ok(token)
+}
+
+/// Returns true unless the token has expired, or is a session that has ended.
+pub(super) fn is_valid(shards: &Shards, token: &Token) -> bool {
+    token.expires_at.is_none_or(|at| at > shards.now()) && !session::has_ended(shards, token)
+}
+
+/// Returns bytes from the system's random number generator.
+pub(super) fn random<const N: usize>() -> Result<[u8; N], ApiError> {
+    let mut bytes = [0; N];
+    getrandom::fill(&mut bytes)
+        .map_err(|error| ApiError::new(Kind::Internal, error.to_string()))?;
+    Ok(bytes)
 }
 
 fn parts(text: &str) -> Result<(&str, &str), &'static str> {
@@ -73,7 +90,7 @@ fn parts(text: &str) -> Result<(&str, &str), &'static str> {
     parts.ok_or("the token is incomplete or mistyped; copy it again")
 }
 
-fn digest(secret: &str) -> [u8; 32] {
+pub(super) fn digest(secret: &str) -> [u8; 32] {
     Sha256::digest(secret).into()
 }
 

@@ -18,8 +18,9 @@ use model::{
 use raft::Token;
 use serde_json::{Value, json};
 
-use super::{RequestContext, audit_record::Object, token::NewToken};
+use super::{RequestContext, audit_record::Object, session, token::NewToken};
 use crate::{
+    approvals::{self, Change},
     body::{JsonBody, validated},
     error::{ApiError, Kind, rejection_error},
     headers::{Stamp, no_content},
@@ -59,6 +60,13 @@ pub(crate) async fn create_token(
     let new_token =
         NewToken::new().map_err(|error| ApiError::new(Kind::Internal, error.to_string()))?;
     let token = read(&body, &new_token, api.shards().now())?;
+    if token.role == Role::Admin {
+        let summary = format!("create an admin token for {}", token.name);
+        let lifetime = body["expires_in"].as_str().unwrap_or("until revoked");
+        let details = vec![format!("lifetime: {lifetime}")];
+        let content = json!({"token": token.name, "lifetime": lifetime});
+        approvals::require(&api, Change { summary, details, content }).await?;
+    }
     let displayed = token_view(&token);
     let after = json!(displayed);
     let audit_record = api.audit_record(Object { name: &token.id, after, before: Value::Null });
@@ -72,18 +80,8 @@ fn read(body: &Value, new_token: &NewToken, now: WallTime) -> Result<Token, ApiE
     validated(|problems| {
         let mut fields = Fields::new(body, "", problems)?;
         let name = fields.required("name", text(MAX_NAME));
-        let role = fields.required("role", |value| text(20)(value)?.parse::<Role>());
-        let within = fields.optional("selector", |value| {
-            text(MAX_SELECTOR)(value)?.parse::<Selector>().map_err(|error| error.to_string())
-        });
-        let within = within.unwrap_or_default();
+        let (role, within) = read_permissions(&mut fields, text(MAX_SELECTOR));
         let lifetime = fields.optional("expires_in", duration(Millis(1_000), MAX_LIFETIME));
-        if role.is_some_and(|role| role.has(AccessRight::Manage)) && !within.is_empty() {
-            fields.problem(
-                "selector",
-                "not allowed for an admin, who can access all resources; remove it",
-            );
-        }
         fields.finish();
         Some(Token {
             id: new_token.id.clone(),
@@ -98,6 +96,23 @@ fn read(body: &Value, new_token: &NewToken, now: WallTime) -> Result<Token, ApiE
     })
 }
 
+/// Decodes the `role` and the `selector` of a token or user.
+pub(super) fn read_permissions(
+    fields: &mut Fields<'_>,
+    read_selector: impl Fn(&Value) -> Result<String, String>,
+) -> (Option<Role>, Selector) {
+    let role = fields.required("role", |value| text(20)(value)?.parse::<Role>());
+    let within = fields.optional("selector", |value| {
+        read_selector(value)?.parse::<Selector>().map_err(|error| error.to_string())
+    });
+    let within = within.unwrap_or_default();
+    if role.is_some_and(|role| role.has(AccessRight::Manage)) && !within.is_empty() {
+        let detail = "not allowed for an admin, who can access all resources; remove it";
+        fields.problem("selector", detail);
+    }
+    (role, within)
+}
+
 /// Lists the tokens, without their secrets.
 #[utoipa::path(
     get, path = "/api/v1/tokens", tag = "access", operation_id = "listTokens",
@@ -108,7 +123,8 @@ pub(crate) async fn list_tokens(
     _: NoQuery,
 ) -> Result<Response, ApiError> {
     let tokens = api.shards().tokens().await?;
-    let views: Vec<TokenView> = tokens.iter().map(|token| token_view(token)).collect();
+    let current = tokens.iter().filter(|token| !session::has_ended(api.shards(), token));
+    let views: Vec<TokenView> = current.map(|token| token_view(token)).collect();
     Ok((Stamp::local(api.local_revision()), Json(views)).into_response())
 }
 

@@ -226,7 +226,8 @@ async fn audit(api: &ApiState, name: &str, after: Value) -> Result<(), ApiError>
 
 fn author(api: &ApiState, fields: &mut Fields<'_>) -> Author {
     let name = author_name(api, fields.optional("by", characters(100)));
-    Author { name, comment: fields.optional("comment", characters(300)).unwrap_or_default() }
+    let comment = fields.optional("comment", characters(300)).unwrap_or_default();
+    Author { name, person: api.caller().person(), comment }
 }
 
 fn parsed<T: std::str::FromStr<Err: std::fmt::Display>>(value: &Value) -> Result<T, String> {

@@ -51,6 +51,11 @@ impl FromRequestParts<ApiState> for BaseUrl {
 }
 
 impl BaseUrl {
+    /// Returns the URL of a path that starts with a slash.
+    pub(crate) fn url_of(&self, path: &str) -> String {
+        format!("{}{path}", self.0)
+    }
+
     /// Returns the ping URL of a resource in the caller's scope, if it has one and the caller may report.
     pub(crate) async fn visible_ping_url(&self, api: &ApiState, row: &Resource) -> Option<String> {
         row.spec.check.ttl()?;

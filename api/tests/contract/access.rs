@@ -5,6 +5,7 @@ mod audit;
 mod permissions;
 mod scope;
 mod tokens;
+mod users;
 
 use axum::{
     body::Body,
@@ -33,7 +34,11 @@ pub(super) struct SecuredNode {
 
 impl SecuredNode {
     pub(super) async fn start() -> Self {
-        let access = Some(Access::default());
+        Self::with(Access::default()).await
+    }
+
+    pub(super) async fn with(access: Access) -> Self {
+        let access = Some(access);
         let node = GrpcApp::with(Hooks { access, ..Hooks::default() }).await;
         let (directory, stop) = (tempfile::tempdir().unwrap(), CancellationToken::new());
         let listener = UnixListener::bind(directory.path().join("s")).unwrap();

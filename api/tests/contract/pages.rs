@@ -49,7 +49,8 @@ async fn binary_without_the_ui_explains_how_to_build_it() {
 async fn token_is_stored_in_an_http_only_cookie() {
     let node = SecuredNode::start().await;
     let (token, _) = node.token(json!({"role": "viewer"})).await;
-    assert_eq!(node.get("", "/auth/methods").await.json(), json!({"provider": false}));
+    let methods = json!({"provider": false, "password": false, "proxy": false});
+    assert_eq!(node.get("", "/auth/methods").await.json(), methods);
     let retained = node.send_as(&token, "POST", "/auth/token", json!({})).await;
     let (cookie, listener_options) = retained.header("set-cookie").split_once(';').unwrap();
     assert!(listener_options.contains("HttpOnly"), "{listener_options}");

@@ -1,4 +1,4 @@
-//! Callers, API tokens and sign-in methods.
+//! Callers, users, API tokens and sign-in methods.
 
 use model::WallTime;
 use serde::{Deserialize, Serialize};
@@ -17,6 +17,8 @@ pub struct CallerView {
     pub role: String,
     /// Label selector for the resources that the caller can access; empty for all.
     pub selector: String,
+    /// True for a local user, who can change the password.
+    pub has_password: bool,
 }
 
 /// The available sign-in methods, in addition to tokens.
@@ -25,6 +27,10 @@ pub struct CallerView {
 pub struct MethodsView {
     /// True if OpenID Connect is configured, so that `/auth/sign-in` can be used.
     pub provider: bool,
+    /// True if local users exist, so that `/auth/password` can be used.
+    pub password: bool,
+    /// True if a reverse proxy authenticates users.
+    pub proxy: bool,
 }
 
 /// A token, without its secret.
@@ -71,4 +77,121 @@ pub struct TokenRequest {
     /// Lifetime, such as `90d`. Default: valid until revoked.
     #[schema(pattern = "^([0-9]+(y|w|d|h|m|s|ms))+$")]
     pub expires_in: Option<String>,
+}
+
+/// A local user, who signs in with a password.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = User)]
+pub struct UserView {
+    /// The name to sign in with.
+    pub name: String,
+    /// `viewer`, `reporter`, `operator` or `admin`.
+    pub role: String,
+    /// Label selector for the resources that the user can access; empty for all.
+    pub selector: String,
+    /// True if the user is denied access.
+    pub disabled: bool,
+    /// `invited` until the user has set a password, then `active`; or `disabled`.
+    pub state: String,
+    /// Creation time.
+    #[schema(value_type = String, format = DateTime)]
+    pub created_at: WallTime,
+    /// Changes with every change of the user.
+    pub version: String,
+    /// The single-use invitation link. Returned only when the user is created.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub link: Option<String>,
+    /// Expiry time of `link`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, value_type = Option<String>, format = DateTime)]
+    pub link_expires_at: Option<WallTime>,
+}
+
+/// The local users.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = UserList)]
+pub struct UserListView {
+    /// The users, sorted by name.
+    pub items: Vec<UserView>,
+}
+
+/// An invitation or reset link.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = UserLink)]
+pub struct UserLinkView {
+    /// The single-use link. It cannot be displayed again.
+    pub link: String,
+    /// Expiry time: after 7 days for an invitation, and after 1 day for a reset.
+    #[schema(value_type = String, format = DateTime)]
+    pub link_expires_at: WallTime,
+}
+
+/// Request to create or change a user.
+#[derive(ToSchema)]
+#[schema(examples(json!({"role": "operator", "selector": "team=shop"})))]
+pub struct UserRequest {
+    /// The role to grant.
+    #[schema(pattern = "^(viewer|reporter|operator|admin)$")]
+    pub role: String,
+    /// Label selector for the resources that the user can access. Default: all. Not allowed for `admin`.
+    #[schema(format = "label-selector", max_length = 8192)]
+    pub selector: Option<String>,
+    /// True to deny the user access. Default: unchanged, and false for a new user.
+    pub disabled: Option<bool>,
+    /// Proceed only if the user has this `version`; `none` if it must not exist.
+    pub version: Option<String>,
+}
+
+/// A new session of a local user.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = Session)]
+pub struct SessionView {
+    /// Name of the user.
+    pub name: String,
+    /// Expiry time.
+    #[schema(value_type = String, format = DateTime)]
+    pub expires_at: WallTime,
+    /// The session's token. Returned only if the response sets no cookie.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub token: Option<String>,
+}
+
+/// Request to sign in with a password.
+#[derive(ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SignInRequest {
+    /// Name of the user.
+    #[schema(min_length = 1, max_length = 100)]
+    pub name: String,
+    /// The user's password.
+    #[schema(max_length = 1024)]
+    pub password: String,
+    /// False to receive the session as `token` instead of as a cookie. Default: true.
+    pub cookie: Option<bool>,
+}
+
+/// Request to set a password with an invitation or reset link.
+#[derive(ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SetPasswordRequest {
+    /// The part of the link after `#`.
+    #[schema(max_length = 1024)]
+    pub key: String,
+    /// The new password, of 12 to 1,024 bytes.
+    #[schema(min_length = 12, max_length = 1024)]
+    pub password: String,
+}
+
+/// Request to change the caller's password.
+#[derive(ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ChangePasswordRequest {
+    /// The current password.
+    #[schema(max_length = 1024)]
+    pub current: String,
+    /// The new password, of 12 to 1,024 bytes.
+    #[schema(min_length = 12, max_length = 1024)]
+    pub password: String,
 }

@@ -9,7 +9,7 @@ use reqwest::{
     header::{AUTHORIZATION, HeaderMap, HeaderValue},
 };
 
-use crate::error::CliError;
+use crate::{error::CliError, session::SessionFile};
 
 /// The URL scheme of a Unix socket.
 pub(crate) const SOCKET: &str = "unix";
@@ -21,7 +21,7 @@ const TOKEN: &str = "BELLWETHER_TOKEN";
 /// Flags for authenticating to the node and for verifying it.
 #[derive(Debug, Clone, Default, Args)]
 pub struct Credentials {
-    /// Authenticate with the token in FILE [default: the token in BELLWETHER_TOKEN, if set]
+    /// Authenticate with the token in FILE [default: the token in BELLWETHER_TOKEN, or the session from `login`]
     #[arg(
         help_heading = "Common options",
         long,
@@ -39,22 +39,40 @@ pub struct Credentials {
         value_name = "FILE"
     )]
     ca_file: Option<PathBuf>,
+    #[arg(skip)]
+    ignores_token: bool,
 }
 
 impl Credentials {
-    pub(super) fn headers(&self) -> Result<HeaderMap, CliError> {
-        let token = match &self.token_file {
-            Some(path) => Some(fs::read_to_string(path).map_err(|error| {
-                CliError::Failed(format!("cannot read the token in {}: {error}", path.display()))
-            })?),
-            None => env::var(TOKEN).ok(),
+    /// Returns credentials that use the stored session even if a token is given.
+    pub(crate) fn session_only(&self) -> Self {
+        Self { ignores_token: true, ..self.clone() }
+    }
+
+    /// Returns true if a token is given, which overrides the stored session.
+    pub(crate) fn has_token(&self) -> bool {
+        !matches!(self.token(), Ok(None))
+    }
+
+    fn token(&self) -> Result<Option<String>, CliError> {
+        if self.ignores_token {
+            return Ok(None);
+        }
+        let Some(path) = &self.token_file else {
+            return Ok(env::var(TOKEN).ok().filter(|token| !token.trim().is_empty()));
         };
-        let Some(token) = token.filter(|token| !token.trim().is_empty()) else {
-            return match &self.token_file {
-                Some(path) => Err(CliError::Failed(format!("{} is empty", path.display()))),
-                None => Ok(HeaderMap::new()),
-            };
-        };
+        let token = fs::read_to_string(path).map_err(|error| {
+            CliError::Failed(format!("cannot read the token in {}: {error}", path.display()))
+        })?;
+        if token.trim().is_empty() {
+            return Err(CliError::Failed(format!("{} is empty", path.display())));
+        }
+        Ok(Some(token))
+    }
+
+    pub(super) fn headers(&self, server: &Url) -> Result<HeaderMap, CliError> {
+        let token = self.token()?.or_else(|| SessionFile::of(server)?.read());
+        let Some(token) = token else { return Ok(HeaderMap::new()) };
         let value = HeaderValue::from_str(&format!("Bearer {}", token.trim()));
         let mut value =
             value.map_err(|_| CliError::Failed("the token has more than one line".to_owned()))?;

@@ -22,6 +22,7 @@ use cli::{
     delete::DeleteArgs,
     dependencies::DependenciesArgs,
     import::ImportCommand,
+    login::LoginArgs,
     maintenance::pause::PauseArgs,
     objects::ObjectsCommand,
     ports::PortsCommand,
@@ -32,6 +33,7 @@ use cli::{
     sinks::SinksCommand,
     subscriptions::SubscriptionsArgs,
     token::TokenCommand,
+    user::UserCommand,
 };
 use model::ResourceId;
 
@@ -173,6 +175,14 @@ pub(crate) enum Command {
     /// Enrol, list and revoke agents
     #[command(subcommand)]
     Agent(AgentCommand),
+    /// Sign in with a password, and store the session for later commands
+    Login(LoginArgs),
+    /// End the session that `login` stored
+    #[command(after_help = "Example:\n  bellwether logout")]
+    Logout,
+    /// Invite, change, disable and delete users
+    #[command(subcommand, alias = "users")]
+    User(UserCommand),
     /// Create, list and revoke API tokens
     #[command(subcommand)]
     Token(TokenCommand),

@@ -54,7 +54,7 @@ pub(crate) const GROUPS: &[(&str, &[&str])] = &[
     (OBJECTS, &["rule", "receiver", "schedule", "objective", "scrape-job", "dashboard", "secret"]),
     ("Remediation", &["actions"]),
     ("Cluster", &["cluster", "agent", "certs", "backup"]),
-    ("Access", &["token", "whoami", "audit"]),
+    ("Access", &["login", "logout", "whoami", "user", "token", "audit"]),
     ("Other", &["bench", "completion", "version"]),
 ];
 

@@ -1,20 +1,22 @@
 //! Decodes `auth:`, which makes authentication mandatory.
 
-use std::path::PathBuf;
+use std::{fs, path::PathBuf};
 
-use api::{Group, OidcAuth};
+use api::{Access, Group, OidcAuth, ProxyAuth};
 use model::{
+    Millis,
     access::{AccessRight, Role},
     decode::{Fields, text, word},
     kind::{CustomType, FileContent, Key, Table, ValueType},
     selector::{MAX_SELECTOR, Selector},
 };
 use oidc::{Provider, Settings};
-use reqwest::Url;
+use reqwest::{Url, header::HeaderName};
 use serde_json::{Value, json};
 
 const TEXT: ValueType = ValueType::Text(1_000);
 const MAX_ITEMS: usize = 1_000;
+const DAY: Millis = Millis::from_secs(86_400);
 
 pub(super) const KEY: Key = Key::new(
     "auth",
@@ -25,14 +27,36 @@ pub(super) const KEY: Key = Key::new(
             "OpenID Connect provider that users sign in with.",
         ),
         Key::new(
+            "proxy",
+            ValueType::Object(PROXY),
+            "Reverse proxy that authenticates users, for example with LDAP or SAML.",
+        ),
+        Key::new(
+            "session_lifetime",
+            ValueType::Duration(Millis::from_secs(60), DAY.times(30)),
+            "Time after which a user must sign in again. Defaults to 12h for local users, and to 1h for `oidc`, \
+             whose groups are read only at sign-in.",
+        ),
+        Key::new(
+            "require_approval",
+            ValueType::Bool,
+            "Make applying or rolling back the configuration, and granting the admin role, wait for a second admin.",
+        ),
+        Key::new(
+            "personal_data_retention",
+            ValueType::Duration(DAY, DAY.times(3_650)),
+            "Age at which personal data is deleted. By default it is not deleted by age.",
+        ),
+        Key::new(
             "calls_per_second",
             ValueType::Integer(1, 1_000_000),
             "Rate limit for each token or user on each node.",
         )
         .defaults_to("2000"),
     ]),
-    "Requires every caller to authenticate, with a token from `bellwether token create` or through `oidc`. \
-     `auth: {}` enables tokens alone. Must be the same on all nodes.",
+    "Requires every caller to authenticate, with a token from `bellwether token create`, as a user from \
+     `bellwether user create`, or through `oidc` or `proxy`. `auth: {}` enables tokens and local users. \
+     Must be the same on all nodes.",
 );
 
 const OIDC: &[Key] = &[
@@ -67,13 +91,29 @@ const OIDC: &[Key] = &[
         ValueType::List(MAX_ITEMS, &TEXT),
         "Other clients of the provider whose tokens are also accepted.",
     ),
+    ROLES,
+];
+
+const PROXY: &[Key] = &[
     Key::new(
-        "roles",
-        ValueType::List(MAX_ITEMS, &ValueType::Object(GROUP)),
-        "Roles by group. The first entry that matches one of a user's groups applies.",
+        "secret_file",
+        ValueType::File(FileContent::Anything),
+        "File with a secret of at least 32 characters, which the proxy sends in the header \
+         Bellwether-Proxy-Secret. It is read when the node starts.",
     )
     .required(),
+    Key::new("user_header", TEXT, "Header with the user's name.").defaults_to("Remote-User"),
+    Key::new("groups_header", TEXT, "Header with the user's groups, separated by commas.")
+        .defaults_to("Remote-Groups"),
+    ROLES,
 ];
+
+const ROLES: Key = Key::new(
+    "roles",
+    ValueType::List(MAX_ITEMS, &ValueType::Object(GROUP)),
+    "Roles by group. The first entry that matches one of a user's groups applies.",
+)
+.required();
 
 const GROUP: &[Key] = &[
     Key::new("group", TEXT, "Name of the group at the provider.").required(),
@@ -90,10 +130,10 @@ const ROLE: CustomType = CustomType {
     schema: || json!({"enum": Role::ALL.map(Role::as_str)}),
 };
 
-/// Authentication settings: tokens, and optionally an OIDC provider for users.
+/// Authentication settings.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Auth {
-    pub(crate) oidc: Option<OidcAuth>,
+    pub(crate) access: Access,
     /// The rate limit per token or user. If `None`, the API's default applies.
     pub(crate) calls_per_second: Option<u32>,
 }
@@ -114,18 +154,47 @@ pub(super) fn decode(
         root.problem("auth", detail);
     }
     let table = root.table("auth")?;
-    let oidc_auth = table.table("oidc").and_then(|oidc| decode_oidc(&oidc, resolve_path));
-    Some(Auth { oidc: oidc_auth, calls_per_second: table.written("calls_per_second") })
+    let retention = table.get::<Millis>("personal_data_retention");
+    let access = Access {
+        oidc: table.table("oidc").and_then(|oidc| decode_oidc(&oidc, resolve_path)),
+        proxy: table.table("proxy").and_then(|proxy| decode_proxy(&proxy, resolve_path)),
+        session_lifetime: table.get("session_lifetime"),
+        require_approval: table.value("require_approval"),
+        personal_data_retention: retention.map(Millis::as_duration),
+    };
+    Some(Auth { access, calls_per_second: table.written("calls_per_second") })
+}
+
+fn decode_proxy(table: &Table<'_>, resolve_path: PathResolver<'_>) -> Option<ProxyAuth> {
+    let user_header = table.parse("user_header", header_name);
+    let groups_header = table.parse("groups_header", header_name);
+    let groups = groups(table);
+    let path = resolve_path(&table.at("secret_file"), &table.get::<String>("secret_file")?);
+    // An unreadable file is reported like those of all other keys, and is only a warning with `--syntax-only`.
+    let secret = fs::read(path).ok()?;
+    let proxy = ProxyAuth::new(secret.trim_ascii(), user_header?, groups_header?, groups);
+    proxy.map_err(|detail| table.problem("secret_file", detail)).ok()
+}
+
+fn header_name(value: &Value) -> Result<HeaderName, String> {
+    word(value)?
+        .parse()
+        .map_err(|_| "expected the name of a header, such as Remote-User".to_owned())
+}
+
+fn groups(table: &Table<'_>) -> Vec<Group> {
+    let groups = table.each("roles", group);
+    if groups.is_empty() && table.raw("roles").is_some() {
+        table.problem("roles", "lists no group, so no signed-in user would have any permission");
+    }
+    groups
 }
 
 fn decode_oidc(table: &Table<'_>, resolve_path: PathResolver<'_>) -> Option<OidcAuth> {
     let file = |key| table.get::<String>(key).map(|path| resolve_path(&table.at(key), &path));
     let redirect_url = table
         .parse("redirect_url", |url| word(url)?.parse::<Url>().map_err(|error| error.to_string()));
-    let groups = table.each("roles", group);
-    if groups.is_empty() && table.raw("roles").is_some() {
-        table.problem("roles", "lists no group, so no signed-in user would have any permission");
-    }
+    let groups = groups(table);
     let scopes = table.written("scopes").filter(|scopes: &Vec<String>| !scopes.is_empty());
     let settings = Settings {
         issuer_url: table.get("issuer_url")?,
@@ -196,11 +265,23 @@ mod tests {
                 {"group": "shop", "role": "operator", "selector": "team=shop"}]});
         let (auth, problems) = read(&json!({"auth": {"oidc": oidc}}));
         assert_eq!(problems, [""; 0]);
-        let groups = auth.unwrap().oidc.unwrap().groups;
+        let groups = auth.unwrap().access.oidc.unwrap().groups;
         assert_eq!(
             (groups[0].role, groups[1].within.to_string().as_str()),
             (Role::Admin, "team=shop")
         );
+    }
+
+    #[test]
+    fn a_proxy_needs_a_long_secret() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let proxy =
+            json!({"secret_file": file.path(), "roles": [{"group": "sre", "role": "admin"}]});
+        let document = json!({"auth": {"proxy": proxy}});
+        fs::write(&file, format!("{}\n", "s".repeat(31))).unwrap();
+        assert_eq!(read(&document).1, ["/auth/proxy/secret_file"]);
+        fs::write(&file, "s".repeat(32)).unwrap();
+        assert!(read(&document).0.unwrap().access.proxy.is_some());
     }
 
     #[test]

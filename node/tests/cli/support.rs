@@ -41,6 +41,7 @@ pub(crate) fn command(arguments: &[&str]) -> Command {
     }
     // Never query this machine's container runtimes.
     command.env("DOCKER_HOST", "unix:///nonexistent/docker.sock");
+    command.env("XDG_STATE_HOME", "/nonexistent");
     command.env("KUBECONFIG", "/nonexistent/kubeconfig");
     // The tests use plain HTTP, which must work without trusted CA certificates.
     command.envs([("SSL_CERT_FILE", "/nonexistent"), ("SSL_CERT_DIR", "/nonexistent")]);

@@ -29,6 +29,9 @@ pub enum Request {
 pub struct Author {
     /// The person's name.
     pub name: String,
+    /// An id that survives a change of name or of sign-in method; `None` without authentication.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub person: Option<String>,
     /// The stated reason.
     pub comment: String,
 }

@@ -113,6 +113,9 @@ pub struct Run {
     pub changed: Now,
     /// The time at which the current state times out.
     pub deadline: Now,
+    /// The requester's [`crate::Author::person`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) requester: Option<String>,
     pub(crate) is_dry_run: bool,
     pub(crate) idempotency_key: Option<String>,
     /// See [`crate::Action::digest`].

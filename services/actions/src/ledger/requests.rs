@@ -85,7 +85,8 @@ impl Ledger {
         self.cancel_obsolete(inputs);
         let run = self.expect_state(id, |state| state == State::AwaitingApproval)?;
         let normalized = |name: &str| name.trim().to_lowercase();
-        if normalized(&run.call.requested_by) == normalized(&author.name) {
+        let is_same_person = author.person.is_some() && run.requester == author.person;
+        if is_same_person || normalized(&run.call.requested_by) == normalized(&author.name) {
             return Err(RequestError::Rejected(format!(
                 "{} requested run {id}, so another person must approve it",
                 author.name
@@ -127,6 +128,7 @@ fn drafts(
         Run {
             incident: inputs.incident_of(&run),
             comment: request.author.comment.clone(),
+            requester: request.author.person.clone(),
             is_dry_run: run.is_dry_run || request.is_dry_run,
             idempotency_key: request.idempotency_key.clone(),
             ..run
@@ -142,6 +144,6 @@ fn drafts(
     runs.collect()
 }
 
-fn decision(verb: &str, Author { name, comment }: &Author) -> String {
+fn decision(verb: &str, Author { name, comment, .. }: &Author) -> String {
     format!("{verb} by {name}{}{comment}", if comment.is_empty() { "" } else { ": " })
 }
