@@ -28,7 +28,7 @@ use crate::{
 const SECRET_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The URL of the API's root: `alerts.external_url`, or else the one that the client used.
-pub(crate) struct BaseUrl(String);
+pub(crate) struct BaseUrl(pub(crate) String);
 
 impl FromRequestParts<ApiState> for BaseUrl {
     type Rejection = Infallible;
