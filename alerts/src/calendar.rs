@@ -2,7 +2,7 @@
 
 use jiff::{Timestamp, ZonedDateTime, tz::TimeZone};
 use model::{
-    WallTime,
+    Millis, WallTime,
     decode::{texts, word},
     kind::{Key, SCALAR, SCALARS, Table, ValueType},
 };
@@ -39,6 +39,9 @@ pub(crate) const INTERVAL: &[Key] = &[
     Key::new("location", SCALAR, "Time zone, such as Europe/Berlin.").defaults_to("UTC"),
 ];
 
+/// The keys of [`INTERVAL`] without `location`.
+pub(crate) const LOCAL_INTERVAL: &[Key] = INTERVAL.split_at(INTERVAL.len() - 1).0;
+
 const TIMES: &[Key] = &[
     Key::new("start_time", SCALAR, "Start as HH:MM, inclusive.").required(),
     Key::new("end_time", SCALAR, "End as HH:MM, exclusive.").required(),
@@ -62,6 +65,12 @@ pub(crate) struct Interval {
 
 impl Interval {
     pub(crate) fn decode(table: &Table<'_>) -> Self {
+        let local = Self::decode_local(table, TimeZone::UTC);
+        Self { zone: table.parse("location", zone).unwrap_or(TimeZone::UTC), ..local }
+    }
+
+    /// Decodes the keys of [`LOCAL_INTERVAL`].
+    pub(crate) fn decode_local(table: &Table<'_>, zone: TimeZone) -> Self {
         let minutes = table.each("times", |times| {
             let (start, end) = (times.parse("start_time", minute), times.parse("end_time", minute));
             if start? >= end? {
@@ -100,8 +109,20 @@ impl Interval {
             days: ranges("days_of_month", &day, "1:5 or -3:-1"),
             months: ranges("months", &month, "may or 1:3"),
             years: ranges("years", &|text| text.parse().ok(), "2027 or 2027:2030"),
-            zone: table.parse("location", zone).unwrap_or(TimeZone::UTC),
+            zone,
         }
+    }
+
+    /// Returns a later time before which [`Self::contains`] does not change. It is at most the next full hour, at which
+    /// the day or the clocks may change.
+    pub(crate) fn next_boundary(&self, at: WallTime) -> WallTime {
+        let local = zoned(at, &self.zone);
+        let hour_start = i16::from(local.hour()) * 60;
+        let minute = hour_start + i16::from(local.minute());
+        let edges = self.minutes.iter().flat_map(|(first, last)| [*first, last + 1]);
+        let next = edges.filter(|edge| *edge > minute).fold(hour_start + 60, i16::min);
+        let minute_start = WallTime(at.0 - at.0.rem_euclid(60_000));
+        minute_start.plus(Millis::from_secs(60 * u64::from(next.abs_diff(minute))))
     }
 
     pub(crate) fn contains(&self, at: WallTime) -> bool {

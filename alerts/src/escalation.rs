@@ -1,5 +1,7 @@
 //! Escalation policies, on-call schedules and fallback receivers.
 
+mod shifts;
+
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp, ZonedDateTime, civil::DateTime, tz::TimeZone};
@@ -9,14 +11,17 @@ use model::{
     kind::{Key, SCALAR, SCALARS, Table, ValueType},
 };
 use serde_json::Value;
+use series::Scope;
+pub use shifts::Shift;
 
 use crate::{
-    calendar::{zone, zoned},
+    calendar::{Interval, LOCAL_INTERVAL, zone, zoned},
     routing::one_of,
     scalars::{DURATION, POSITIVE_DURATION},
 };
 
 const MAX_ENTRIES: usize = 1_000;
+const MAX_INTERVALS: usize = 20;
 /// Shorter shifts would be reordered by a clock change.
 const MIN_LOCAL_SHIFT: Millis = Millis::from_secs(3_600);
 
@@ -33,10 +38,16 @@ const SCHEDULE: &[Key] = &[
     Key::new("shift", POSITIVE_DURATION, "Length of one shift. From `1h` on, handovers keep their local time when the clocks change.").defaults_to("7d"),
     Key::new("rotation", SCALARS, "Receivers that are on call in turn.").required(),
     Key::new(
+        "time_intervals",
+        ValueType::List(MAX_INTERVALS, &ValueType::Object(LOCAL_INTERVAL)),
+        "Times in `time_zone` at which the rotation is on call. Defaults to always. At other times, alerts go to the schedule's first escalation step, or without one still to the rotation.",
+    ),
+    Key::new(
         "overrides",
         ValueType::List(MAX_ENTRIES, &ValueType::Object(OVERRIDE)),
         "Periods in which another receiver is on call.",
     ),
+    Scope::KEY,
 ];
 
 const OVERRIDE: &[Key] = &[
@@ -84,10 +95,15 @@ pub(crate) struct EscalationStep {
 /// An on-call rotation of receivers.
 #[derive(Debug, Clone)]
 pub struct Schedule {
+    /// The team that it belongs to.
+    pub scope: Scope,
     starts: Moment,
     zone: TimeZone,
     shift: Millis,
     rotation: Vec<String>,
+    /// The times at which the rotation is on call. Empty for always.
+    intervals: Vec<Interval>,
+    /// Of those that overlap, the last one applies.
     overrides: Vec<(WallTime, WallTime, String)>,
 }
 
@@ -119,15 +135,24 @@ impl EscalationConfig {
         "Backup receivers for failed deliveries.",
     );
 
-    /// Decodes `schedules`, `escalations` and `fallbacks`.
+    /// Decodes `schedules`, `escalations` and `fallbacks`, for receivers that have no scope.
     pub fn decode(table: &Table<'_>, receivers: &[&str]) -> Self {
+        Self::decode_scoped(table, receivers, &|_| Some(Scope::ALL))
+    }
+
+    /// Like [`Self::decode`]. `scope_of` returns a receiver's scope, or `None` if its declaration is not available.
+    pub fn decode_scoped(
+        table: &Table<'_>,
+        receivers: &[&str],
+        scope_of: &dyn Fn(&str) -> Option<Scope>,
+    ) -> Self {
         let receiver = |name: &Value| one_of(word(name)?, receivers, "receiver");
         let schedules = table.each("schedules", |one| {
             let name = one.parse("name", |name| match word(name)? {
                 name if receivers.contains(&&*name) => Err("a receiver has this name".to_owned()),
                 name => Ok(name),
             });
-            name.zip(Schedule::decode(one, receivers))
+            name.zip(Schedule::decode(one, receivers, scope_of))
         });
         let targets: Vec<&str> =
             receivers.iter().copied().chain(schedules.iter().map(|(name, _)| &**name)).collect();
@@ -154,9 +179,22 @@ impl EscalationConfig {
     }
 
     /// Resolves a schedule to the receiver that is on call. A receiver resolves to itself.
+    ///
+    /// An alert must reach someone even if no one is on call. It then goes to the first escalation step that has
+    /// someone on call, and otherwise to the receiver whose turn it is.
     #[must_use]
     pub fn receiver<'a>(&'a self, target: &'a str, at: WallTime) -> &'a str {
-        self.schedules.get(target).map_or(target, |schedule| schedule.on_call(at).0)
+        let on_call = |name: &'a str| match self.schedules.get(name) {
+            Some(schedule) => schedule.is_covered(at).then(|| schedule.on_call(at).0),
+            None => Some(name),
+        };
+        let in_turn = || self.schedules.get(target).map_or(target, |one| one.on_call(at).0);
+        on_call(target).or_else(|| self.steps(target).find_map(on_call)).unwrap_or_else(in_turn)
+    }
+
+    /// Returns the receivers and schedules to which a target escalates, in order.
+    fn steps(&self, target: &str) -> impl Iterator<Item = &str> {
+        self.escalations.get(target).into_iter().flatten().map(|step| step.notify.as_str())
     }
 
     /// Returns every receiver that a schedule can resolve to; none for other names.
@@ -169,8 +207,8 @@ impl EscalationConfig {
 
     /// Returns the receivers and schedules to which a target passes its alerts.
     pub(crate) fn successors(&self, target: &str) -> impl Iterator<Item = &str> {
-        let steps = self.escalations.get(target).into_iter().flatten().map(|step| &step.notify);
-        steps.chain(self.fallbacks.get(target)).map(String::as_str).chain(self.members(target))
+        let fallback = self.fallbacks.get(target).map(String::as_str);
+        self.steps(target).chain(fallback).chain(self.members(target))
     }
 }
 
@@ -186,7 +224,21 @@ fn distinct<T>(table: &Table<'_>, key: &str, all: Vec<(String, T)>) -> BTreeMap<
 }
 
 impl Schedule {
-    fn decode(table: &Table<'_>, receivers: &[&str]) -> Option<Self> {
+    fn decode(
+        table: &Table<'_>,
+        receivers: &[&str],
+        scope_of: &dyn Fn(&str) -> Option<Scope>,
+    ) -> Option<Self> {
+        let scope = Scope::decode(table);
+        let member = |name: String| {
+            if scope.is_all() {
+                return one_of(name, receivers, "receiver");
+            }
+            // Another team's receiver looks like a missing one, and no similar name is suggested.
+            let is_allowed = receivers.contains(&&*name)
+                && scope_of(&name).is_none_or(|theirs| may_name(&scope, &theirs));
+            if is_allowed { Ok(name) } else { one_of(name, &[], "receiver") }
+        };
         let zone = table.parse("time_zone", zone).unwrap_or(TimeZone::UTC);
         let moment = |value: &Value| {
             Moment::parse(&word(value)?, &zone).map_err(|_| {
@@ -195,7 +247,7 @@ impl Schedule {
         };
         let overrides = table.each("overrides", |one| {
             let [from, to] = ["from", "to"].map(|key| Some(one.parse(key, moment)?.at));
-            let receiver = one.parse("receiver", |name| one_of(word(name)?, receivers, "receiver"));
+            let receiver = one.parse("receiver", |name| member(word(name)?));
             if from? >= to? {
                 one.problem("to", "it must be after `from`");
             }
@@ -203,34 +255,71 @@ impl Schedule {
         });
         let rotation = table.parse("rotation", |all| match texts(all)? {
             all if all.is_empty() => Err("expected at least one receiver".to_owned()),
-            all => all.into_iter().map(|name| one_of(name, receivers, "receiver")).collect(),
+            all => all.into_iter().map(member).collect(),
         });
+        let intervals =
+            table.each("time_intervals", |one| Some(Interval::decode_local(one, zone.clone())));
         let shift = table.value("shift");
         Some(Self {
             starts: table.parse("starts", moment)?,
+            scope,
             zone,
             shift,
             rotation: rotation?,
+            intervals,
             overrides,
         })
     }
 
-    /// Returns the receiver on call at a given time, and the earliest time at which that may change.
+    /// Returns the receivers that are on call in turn.
     #[must_use]
-    pub fn on_call(&self, at: WallTime) -> (&str, WallTime) {
+    pub fn rotation(&self) -> &[String] {
+        &self.rotation
+    }
+
+    /// True if a receiver with this scope may be on call.
+    #[must_use]
+    pub fn accepts(&self, receiver: &Scope) -> bool {
+        may_name(&self.scope, receiver)
+    }
+
+    /// Adds an override that takes precedence over the earlier ones.
+    pub fn add_override(&mut self, from: WallTime, to: WallTime, receiver: String) {
+        self.overrides.push((from, to, receiver));
+    }
+
+    fn override_at(&self, at: WallTime) -> Option<&(WallTime, WallTime, String)> {
+        self.overrides.iter().rfind(|(from, to, _)| (*from..*to).contains(&at))
+    }
+
+    /// True if someone is on call.
+    fn is_covered(&self, at: WallTime) -> bool {
+        self.intervals.is_empty()
+            || self.intervals.iter().any(|interval| interval.contains(at))
+            || self.override_at(at).is_some()
+    }
+
+    /// Returns the number of the rotation's shift at a given time.
+    fn turn(&self, at: WallTime) -> i64 {
         let elapsed = if self.shift >= MIN_LOCAL_SHIFT {
             zoned(at, &self.zone).datetime().duration_since(self.starts.local).as_secs() * 1_000
         } else {
             at.0 - self.starts.at.0
         };
         let guess = elapsed.div_euclid(self.shift.0.cast_signed());
-        let shift =
-            (guess - 1..=guess + 1).rfind(|shift| self.shift_start(*shift) <= at).unwrap_or(guess);
+        (guess - 1..=guess + 1).rfind(|shift| self.shift_start(*shift) <= at).unwrap_or(guess)
+    }
+
+    /// Returns the receiver whose turn it is, also outside `time_intervals`, and the earliest time at which that may
+    /// change.
+    #[must_use]
+    pub fn on_call(&self, at: WallTime) -> (&str, WallTime) {
+        let shift = self.turn(at);
         let regular = (
             &*self.rotation[shift.rem_euclid(self.rotation.len() as i64) as usize],
             self.shift_start(shift + 1),
         );
-        let covering = self.overrides.iter().rfind(|(from, to, _)| (*from..*to).contains(&at));
+        let covering = self.override_at(at);
         let (receiver, until) = covering.map_or(regular, |(_, to, receiver)| (receiver, *to));
         (
             receiver,
@@ -274,6 +363,12 @@ impl Moment {
     }
 }
 
+/// True if a schedule may name a receiver, given their scopes.
+fn may_name(schedule: &Scope, receiver: &Scope) -> bool {
+    schedule.is_all()
+        || !receiver.is_all() && (schedule.contains(receiver) || receiver.contains(schedule))
+}
+
 fn wall(local: &ZonedDateTime) -> WallTime {
     WallTime(local.timestamp().as_millisecond())
 }
@@ -285,10 +380,12 @@ mod tests {
     fn in_new_york(starts: &str, minutes: u64) -> Schedule {
         let zone = TimeZone::get("America/New_York").unwrap();
         Schedule {
+            scope: Scope::ALL,
             starts: Moment::parse(starts, &zone).unwrap(),
             zone,
             shift: Millis::from_secs(minutes * 60),
             rotation: ["a", "b", "c"].map(str::to_owned).into(),
+            intervals: Vec::new(),
             overrides: Vec::new(),
         }
     }

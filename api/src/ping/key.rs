@@ -1,7 +1,8 @@
 //! The key of a ping URL: a truncated HMAC-SHA256 followed by the resource's id.
 //!
 //! Keys are derived from a secret in `meta`, so they need no storage or index. The HMAC covers the incarnation, so the
-//! key of a deleted resource does not work for a new one with the same id.
+//! key of a deleted resource does not work for a new one with the same id. Other public URLs derive
+//! their keys from the same secret.
 
 use std::sync::LazyLock;
 
@@ -59,16 +60,29 @@ pub(super) async fn key_of(shards: &Shards, row: &Resource) -> Result<String, Ap
     if shards.rules_version() < HEARTBEAT_RULES {
         return Err(ProposeError::OlderNodes(shards.shard_of(row.id())).into());
     }
+    let secret = current_secret(shards).await?;
+    Ok(URL_SAFE_NO_PAD.encode([&sign(&secret, row)[..], row.id().as_str().as_bytes()].concat()))
+}
+
+/// Returns the key of another public URL. `subject` must contain a line break, which no ping URL's message does.
+pub(crate) async fn key_for(shards: &Shards, subject: &str) -> Result<String, ApiError> {
+    Ok(URL_SAFE_NO_PAD.encode(tag_of(&current_secret(shards).await?, subject)))
+}
+
+/// Verifies a key from [`key_for`] against this node's replica.
+pub(crate) fn is_key_for(shards: &Shards, subject: &str, key: &str) -> bool {
+    let Ok(tag) = URL_SAFE_NO_PAD.decode(key) else { return false };
+    let secrets = SECRETS.values(shards, "");
+    secrets.iter().any(|secret| tag_of(secret, subject)[..].ct_eq(&tag[..]).into())
+}
+
+async fn current_secret(shards: &Shards) -> Result<Secret, ApiError> {
     if SECRETS.count(shards) == 0 {
         create_secret(shards).await?;
     }
-    let Some(secret) = SECRETS.values(shards, "").pop() else {
-        return Err(ApiError::new(
-            Kind::Internal,
-            "the secret for ping URLs was not stored; retry",
-        ));
-    };
-    Ok(URL_SAFE_NO_PAD.encode([&sign(&secret, row)[..], row.id().as_str().as_bytes()].concat()))
+    let missing =
+        || ApiError::new(Kind::Internal, "the secret for ping URLs was not stored; retry");
+    SECRETS.values(shards, "").pop().ok_or_else(missing)
 }
 
 async fn create_secret(shards: &Shards) -> Result<(), ApiError> {
@@ -82,7 +96,10 @@ async fn create_secret(shards: &Shards) -> Result<(), ApiError> {
 
 fn sign(secret: &[u8], row: &Resource) -> Vec<u8> {
     let version = row.state.job.as_ref().map_or(0, |job| job.key_version);
-    let message = format!("{} {} {version}", row.id(), row.identity.incarnation);
+    tag_of(secret, &format!("{} {} {version}", row.id(), row.identity.incarnation))
+}
+
+fn tag_of(secret: &[u8], message: &str) -> Vec<u8> {
     let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret), message.as_bytes());
     tag.as_ref()[..TAG_BYTES].to_vec()
 }

@@ -2,9 +2,9 @@
 
 use std::{sync::Arc, time::Instant};
 
-use alerts::{Dispatcher, NAME};
+use alerts::{Dispatcher, NAME, Schedule};
 use api_types::doctor::DoctorCheckView;
-use model::Millis;
+use model::{Millis, WallTime};
 use pager::{Pager, Settings};
 
 use super::{
@@ -15,6 +15,14 @@ use super::{
 
 /// A route that repeats an alert less often is meant for people, who do not notice that it stops.
 const MAX_WATCHDOG_INTERVAL: Millis = Millis::from_secs(3_600);
+
+/// The check of schedules. It is left out of the report if there are none.
+const ON_CALL: Check = Check {
+    name: "uncovered_hours",
+    title: "On-call coverage",
+    weight: 15,
+    problem: "schedules with no one on call at some time in the next 7 days",
+};
 
 const CHECKS: [Check; 3] = [
     Check {
@@ -35,7 +43,33 @@ const CHECKS: [Check; 3] = [
 pub(super) async fn examine(doctor: &Doctor, resources: &Resources) -> Vec<DoctorCheckView> {
     let skipped = |reason: String| std::array::from_fn(|_| Outcome::skipped(&reason));
     let outcomes = outcomes(doctor, Arc::clone(resources)).await.unwrap_or_else(skipped);
-    CHECKS.iter().zip(outcomes).map(|(check, outcome)| check.view(outcome)).collect()
+    let views = CHECKS.iter().zip(outcomes).map(|(check, outcome)| check.view(outcome));
+    let mut views: Vec<_> = views.collect();
+    views.extend(on_call(doctor).await.map(|outcome| ON_CALL.view(outcome)));
+    views
+}
+
+async fn on_call(doctor: &Doctor) -> Option<Outcome> {
+    let pager = doctor.pager.as_ref()?;
+    let (settings, now) = (pager.settings(), doctor.shards.now());
+    if settings.dispatch.escalation.schedules.is_empty() {
+        return None;
+    }
+    let outcome = pager.run_blocking(move || uncovered_hours(&settings, now)).await;
+    Some(outcome.unwrap_or_else(|error| Outcome::skipped(&error.to_string())))
+}
+
+fn uncovered_hours(settings: &Settings, now: WallTime) -> Outcome {
+    let schedules = &settings.dispatch.escalation.schedules;
+    let week = now..now.plus(Schedule::WARNING_PERIOD);
+    let mut outcome = Outcome::of(schedules.len(), "there are no schedules");
+    for (name, schedule) in schedules {
+        if let Some(gap) = settings.dispatch.first_unattended(name, &week) {
+            outcome.add(None, name, format!("no one is on call from {}", schedule.local(gap)));
+        }
+    }
+    let text = "Add an override or an escalation step for these hours, or give the shift's receiver an integration.";
+    outcome.with_fix(text, "bellwether on-call shifts", None)
 }
 
 /// Returns the outcome of each of [`CHECKS`], or the reason why all are skipped.
