@@ -1,5 +1,7 @@
 //! Service level objectives and error budget burn rates (Google's SRE workbook, "Alerting on SLOs").
 
+mod ratio;
+
 use model::{
     Millis, Resource, ResourceType, WallTime,
     decode::{number, word},
@@ -7,7 +9,9 @@ use model::{
     selector::Selector,
     uptime::{MAX_PERIOD, Span, UptimeTotals},
 };
+pub use ratio::{BurnVerdict, Ratio};
 use serde_json::{Value, json};
+use series::Scope;
 
 use crate::{DesiredAlert, LABELS, Labels, NAME, labels};
 
@@ -39,7 +43,7 @@ fn percent_schema([min, max]: [f64; 2]) -> Value {
     json!({"type": "number", "minimum": min, "maximum": max})
 }
 
-/// Availability target for a set of resources over a period.
+/// Availability target for a set of resources, or for a ratio of events, over a period.
 #[derive(Debug, Clone)]
 pub struct Objective {
     /// Name of the objective.
@@ -50,6 +54,10 @@ pub struct Objective {
     pub period: Millis,
     /// The share of the time in WARNING that counts as down.
     pub degraded: f64,
+    /// The team that it belongs to. Its resources and queries are limited to it.
+    pub scope: Scope,
+    /// The queries that it measures instead of resources.
+    pub ratio: Option<Ratio>,
     selector: Selector,
     resource_type: Option<ResourceType>,
     labels: Labels,
@@ -83,6 +91,12 @@ impl Objective {
         ),
         Key::new("resource_type", SCALAR, "Count only resources of this type."),
         Key::new(
+            "errors",
+            SCALAR,
+            "Failed events, to count instead of resources: a counter such as `http_requests_total{code=~\"5..\"}`, or a PromQL expression with the range `[{{.window}}]`.",
+        ),
+        Key::new("total", SCALAR, "All events, in the same form as `errors`."),
+        Key::new(
             "period",
             ValueType::Duration(MINUTE.times(7 * 1_440), MAX_PERIOD),
             "Rolling window of the error budget.",
@@ -95,6 +109,7 @@ impl Objective {
         )
         .defaults_to("0"),
         Key::new("labels", LABELS, "Labels added to the objective's alerts."),
+        Scope::KEY,
     ];
 
     /// Decodes an objective.
@@ -105,15 +120,47 @@ impl Objective {
         let resource_type = table.parse("resource_type", |text| {
             word(text)?.parse::<ResourceType>().map_err(|reason| reason.to_string())
         });
-        Some(Self {
+        let scope = Scope::decode(table);
+        let ratio = Ratio::decode(table);
+        let objective = Self {
             name: table.get("name")?,
             target: table.get::<f64>("target_percent")? / 100.0,
             period: table.value("period"),
             degraded: table.value::<f64>("warning_percent") / 100.0,
-            selector: selector.unwrap_or_default(),
+            selector: selector.unwrap_or_default().and(scope.selector()),
+            scope,
+            ratio,
             resource_type,
             labels: table.value("labels"),
+        };
+        if let Err(reason) = objective.check_labels() {
+            table.problem("labels", reason);
+        }
+        Some(objective)
+    }
+
+    /// A team's objective must not raise an alert for another team, or one that looks like another built-in alert.
+    fn check_labels(&self) -> Result<(), String> {
+        if !self.scope.is_all() && self.labels.contains_key(NAME) {
+            return Err(format!("an objective with a scope cannot set `{NAME}`"));
+        }
+        WINDOWS.iter().try_for_each(|(severity, ..)| {
+            let all = self.alert_labels(severity);
+            let all = series::Labels::of(all.iter().map(|(name, value)| (&**name, &**value)));
+            // A fixed label that `labels` has removed must not be added back for the check.
+            if self.scope.confine(&all)? == all {
+                Ok(())
+            } else {
+                Err(format!("a label of the scope {} cannot be empty", self.scope))
+            }
         })
+    }
+
+    /// True if the labels of its alerts are in a scope.
+    #[must_use]
+    pub fn is_labelled_for(&self, scope: &Scope) -> bool {
+        let all = self.alert_labels("critical");
+        scope.includes(|name| all.get(name).map_or("", String::as_str))
     }
 
     /// True if the objective covers the resource.
@@ -125,7 +172,8 @@ impl Objective {
     /// True if the objective covers resources with this type and these labels.
     #[must_use]
     pub fn selects(&self, resource_type: ResourceType, labels: &model::Labels) -> bool {
-        self.resource_type.is_none_or(|desired| desired == resource_type)
+        self.ratio.is_none()
+            && self.resource_type.is_none_or(|desired| desired == resource_type)
             && self.selector.matches(labels)
     }
 
@@ -140,35 +188,45 @@ impl Objective {
         WINDOWS.iter().zip(&burn.windows).find_map(
             |((severity, minutes, _, share), (long, short))| {
                 let window = MINUTE.times(*minutes);
-                // With a low target, even a full outage would not reach the standard threshold.
-                let threshold =
-                    (share * self.period.0 as f64 / window.0 as f64).min(0.9 / (1.0 - self.target));
+                let threshold = self.threshold(window, *share);
                 let is_enough =
                     long.downtime(self.degraded) >= burn.interval.times(MIN_FAILED_CHECKS).0 as f64;
-                let summary = format!(
-                    "{} spends its error budget {:.1} times too fast over {window}",
-                    self.name,
-                    rate(long)
-                );
-                let own = [
-                    (NAME, "BellwetherErrorBudgetBurn"),
-                    ("objective", &self.name),
-                    ("service", &self.name),
-                    ("severity", severity),
-                ];
-                (is_enough && rate(long) > threshold && rate(short) > threshold).then(|| {
-                    DesiredAlert {
-                        subject: Some(crate::Fingerprint::of(&labels(own))),
-                        labels: labels(
-                            own.into_iter()
-                                .chain(self.labels.iter().map(|(name, value)| (&**name, &**value))),
-                        ),
-                        annotations: labels([("summary", summary)]),
-                        ..DesiredAlert::default()
-                    }
-                })
+                (is_enough && rate(long) > threshold && rate(short) > threshold)
+                    .then(|| self.alert(severity, rate(long), window))
             },
         )
+    }
+
+    /// Returns the burn rate at which `share` of the budget is spent within `window`.
+    fn threshold(&self, window: Millis, share: f64) -> f64 {
+        // With a low target, even a full outage would not reach the standard threshold.
+        (share * self.period.0 as f64 / window.0 as f64).min(0.9 / (1.0 - self.target))
+    }
+
+    fn alert(&self, severity: &str, rate: f64, window: Millis) -> DesiredAlert {
+        let summary =
+            format!("{} spends its error budget {rate:.1} times too fast over {window}", self.name);
+        DesiredAlert {
+            subject: Some(crate::Fingerprint::of(&labels(self.own_labels(severity)))),
+            labels: self.alert_labels(severity),
+            annotations: labels([("summary", summary)]),
+            scope: self.scope.clone(),
+            ..DesiredAlert::default()
+        }
+    }
+
+    fn own_labels<'a>(&'a self, severity: &'a str) -> [(&'a str, &'a str); 4] {
+        [
+            (NAME, "BellwetherErrorBudgetBurn"),
+            ("objective", &self.name),
+            ("service", &self.name),
+            ("severity", severity),
+        ]
+    }
+
+    fn alert_labels(&self, severity: &str) -> Labels {
+        let own = self.own_labels(severity).into_iter().chain(self.scope.fixed_labels());
+        labels(own.chain(self.labels.iter().map(|(name, value)| (&**name, &**value))))
     }
 }
 
@@ -192,6 +250,24 @@ mod tests {
     use model::{HealthStatus, decode::Problems};
 
     use super::*;
+
+    #[test]
+    fn a_scope_limits_the_resources_and_labels_of_an_objective() {
+        let decode = |labels: Value| {
+            let document =
+                json!({"name": "a", "target_percent": 99, "scope": "team=shop", "labels": labels});
+            let problems = Problems::default();
+            let objective =
+                Objective::decode(&Table::new(Objective::KEYS, &document, "", &problems).unwrap());
+            objective.filter(|_| problems.is_empty())
+        };
+        let objective = decode(json!({"tier": "1"})).unwrap();
+        assert_eq!(objective.alert_labels("critical")["team"], "shop");
+        assert_eq!(&objective.selector, objective.scope.selector());
+        for labels in [json!({"team": "bank"}), json!({"team": ""}), json!({"alertname": "X"})] {
+            assert!(decode(labels.clone()).is_none(), "{labels}");
+        }
+    }
 
     #[test]
     fn burn_alert_needs_both_windows_and_more_than_one_failed_check() {

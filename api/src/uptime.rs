@@ -140,7 +140,10 @@ async fn summarize(
     let (terms, labels) = (Terms::read(&mut query), query.take("labels", text(8_192)));
     query.finish()?;
     let period = terms.period(api.shards().now())?;
-    let mut summary = pager(api)?.uptime(period.clone(), scoped_selector(api, labels)?).await?;
+    let (within, team) = (scoped_selector(api, labels)?, api.caller().scope().team());
+    let ratios = pager(api)?.ratio_objectives(&period, &within, &team).await;
+    let mut summary = pager(api)?.uptime(period.clone(), within, team).await?;
+    summary.objectives.extend(ratios);
     for outage in &mut summary.outages {
         api.caller().scope().redact_text(api.shards(), &mut outage.span.reason);
     }
@@ -257,8 +260,10 @@ pub(crate) async fn get_overview(
     query: Query,
 ) -> Result<Json<OverviewView>, ApiError> {
     query.finish()?;
-    let ((_, _, summary), (dispatcher, _)) =
-        (summarize(&api, Query::default()).await?, pager(&api)?.dispatcher().await?);
+    let (now, team) = (api.shards().now(), api.caller().scope().team());
+    let period = now.minus(DEFAULT_PERIOD)..now;
+    let summary = pager(&api)?.uptime(period, Selector::ALL, team.clone()).await?;
+    let (dispatcher, _) = pager(&api)?.dispatcher().await?;
     let mut by_type = BTreeMap::new();
     summary
         .resources
@@ -268,14 +273,7 @@ pub(crate) async fn get_overview(
                 && api.shards().local_resource(id).is_some()
         })
         .for_each(|(_, kind, _)| *by_type.entry(kind.as_str().to_owned()).or_default() += 1);
-    let scope = api.caller().scope();
-    let is_visible = |alert: &alerts::Alert| {
-        scope.is_all()
-            || alert
-                .label("resource_id")
-                .parse()
-                .is_ok_and(|id| scope.contains_id(api.shards(), &id))
-    };
+    let is_visible = |alert: &alerts::Alert| team.includes(|name| alert.label(name));
     let active = dispatcher
         .alerts()
         .filter(|(_, alert)| alert.is_firing() && alert.excuse.is_none() && is_visible(alert))

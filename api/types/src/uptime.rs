@@ -112,6 +112,12 @@ pub struct ObjectiveView {
     pub budget_seconds: f64,
     /// Remaining error budget; negative if the objective is missed.
     pub budget_left_seconds: f64,
+    /// True if it measures a ratio of events. Its seconds then divide the time with events in that ratio, and time
+    /// without events is UNKNOWN.
+    pub is_ratio: bool,
+    /// The reason why its queries failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
 }
 
 /// The uptime of many resources.
@@ -135,7 +141,7 @@ pub struct SummaryView {
     pub incident_count: usize,
     /// The 100 longest CRITICAL spans, newest first.
     pub incidents: Vec<SpanView>,
-    /// The objectives that cover any of the resources.
+    /// The objectives that cover any of the resources, and those that measure a ratio.
     pub objectives: Vec<ObjectiveView>,
 }
 

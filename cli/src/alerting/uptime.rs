@@ -7,10 +7,10 @@ use model::{Millis, ResourceId};
 use crate::{
     client::{Client, query_of},
     error::{CliError, Verdict},
-    output::Output,
+    output::{Output, note},
     rows::{decode, names},
     table::TableView,
-    text::printable_lines,
+    text::{printable, printable_lines},
 };
 
 /// `bellwether uptime`.
@@ -145,13 +145,13 @@ fn summary_tables(response: &SummaryView) -> Vec<TableView> {
     let mut objectives = TableView::new(&["OBJECTIVE", "TARGET", "UPTIME", "BUDGET", "LEFT"]);
     for row in &response.objectives {
         let [target, uptime] = [Some(row.target_percent), row.uptime.uptime_percent].map(percent);
-        objectives.row([
-            &row.name,
-            &target,
-            &uptime,
-            &span(row.budget_seconds),
-            &span(row.budget_left_seconds),
-        ]);
+        let [budget, left] = [row.budget_seconds, row.budget_left_seconds].map(|seconds| {
+            if row.uptime.uptime_percent.is_some() { span(seconds) } else { "unknown".to_owned() }
+        });
+        objectives.row([&row.name, &target, &uptime, &budget, &left]);
+        if let Some(error) = &row.error {
+            note(&printable(&format!("warning: cannot measure {}: {error}", row.name)));
+        }
     }
     let objectives = Some(objectives).filter(|_| !response.objectives.is_empty());
     [totals_table("TYPE", types.chain([("all", &response.overall)]))]

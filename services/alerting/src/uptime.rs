@@ -1,5 +1,8 @@
 //! Uptime reports and error budgets of service level objectives.
 
+mod ratios;
+mod spent;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     io,
@@ -14,6 +17,7 @@ use model::{
     selector::Selector,
     uptime::{Span, UptimeTotals},
 };
+use series::Scope;
 use tokio::time::sleep;
 
 use crate::{AlertingError, Pager, Settings, Shared, leader_state::LeaderState};
@@ -49,10 +53,12 @@ pub struct Outage {
 pub struct ObjectiveStatus {
     /// The objective.
     pub objective: Objective,
-    /// Totals over its resources.
+    /// Totals over its resources. For a ratio, the time with events is divided in the ratio of their outcomes.
     pub tally: UptimeTotals,
     /// The resources that it covers.
     pub resources: BTreeSet<ResourceId>,
+    /// The reason why a ratio could not be measured.
+    pub error: Option<String>,
 }
 
 impl Summary {
@@ -125,7 +131,7 @@ impl Shared {
 }
 
 impl Pager {
-    /// Returns the uptime of the resources that match a selector.
+    /// Returns the uptime of the resources that match a selector, with their objectives that are within `scope`.
     ///
     /// # Errors
     ///
@@ -134,21 +140,25 @@ impl Pager {
         &self,
         period: Range<WallTime>,
         within: Selector,
+        scope: Scope,
     ) -> Result<Summary, AlertingError> {
         self.0
             .shards
             .caught_up()
             .await
             .map_err(|reason| AlertingError::Unavailable(reason.to_string()))?;
+        let within = within.and(scope.selector());
         let sum = move |shared: &Shared| {
             let objectives = shared
                 .settings()
                 .objectives
                 .iter()
+                .filter(|one| scope.contains(&one.scope))
                 .map(|one| ObjectiveStatus {
                     objective: one.clone(),
                     tally: UptimeTotals::default(),
                     resources: BTreeSet::new(),
+                    error: None,
                 })
                 .collect();
             let mut summary = Summary { objectives, ..Summary::default() };
@@ -209,6 +219,10 @@ impl Pager {
 }
 
 pub(crate) async fn watch_budgets((leader, settings): (Arc<LeaderState>, Arc<Settings>)) {
+    tokio::join!(watch_resources(&leader, &settings), ratios::watch(&leader, &settings));
+}
+
+async fn watch_resources(leader: &LeaderState, settings: &Settings) {
     loop {
         let (all, now) = (settings.objectives.clone(), leader.now().wall);
         let measure = move |shared: &Shared| {
@@ -223,7 +237,7 @@ pub(crate) async fn watch_budgets((leader, settings): (Arc<LeaderState>, Arc<Set
             )?;
             Ok(all.iter().zip(&burns).filter_map(|(one, burn)| one.burn_alert(burn)).collect())
         };
-        if settings.objectives.is_empty() {
+        if settings.objectives.iter().all(|one| one.ratio.is_some()) {
             return leader.dispatcher.lock().raise(
                 "objectives",
                 Vec::new(),

@@ -1,0 +1,240 @@
+//! Objectives that measure the ratio of two PromQL queries.
+//!
+//! Invariant: time without events is unknown. It neither spends nor earns budget.
+
+use std::{collections::BTreeMap, ops::Range};
+
+use model::{Millis, WallTime, decode::word, kind::Table, uptime::UptimeTotals};
+use promql::{Query, QueryLimits, QueryValue, Steps};
+use serde_json::Value;
+use series::Store;
+
+use super::{MINUTE, Objective, WINDOWS};
+use crate::{DesiredAlert, rules::with_stack};
+
+/// The placeholder for the range, as Sloth writes it.
+const WINDOW: &str = "{{.window}}";
+/// A shorter range may have fewer than the two samples that `rate` needs.
+const MIN_WINDOW: Millis = MINUTE.times(5);
+/// A period is measured in slices of at least this length, so that time without data lowers the coverage.
+const MIN_SLICE: Millis = MINUTE.times(60);
+const MAX_SLICES: u64 = 200;
+
+/// The value of a query at each step, by timestamp.
+type Values = BTreeMap<i64, f64>;
+
+/// The queries for failed and for all events. Each returns at most one series.
+#[derive(Debug, Clone)]
+pub struct Ratio {
+    errors: String,
+    total: String,
+}
+
+/// The effect of one evaluation on an objective's alert.
+#[derive(Debug)]
+pub enum BurnVerdict {
+    /// This alert fires.
+    Burning(Box<DesiredAlert>),
+    /// Nothing shows that the burn has ended, so the alert stays as it is.
+    Unknown,
+    /// No alert fires.
+    NotBurning,
+}
+
+impl Ratio {
+    /// Returns `None` for an objective of resources, and after reporting a problem.
+    pub(super) fn decode(table: &Table<'_>) -> Option<Self> {
+        table.raw("errors").or_else(|| table.raw("total"))?;
+        for key in ["selector", "resource_type", "warning_percent"] {
+            if table.raw(key).is_some() {
+                table.problem(key, "cannot be combined with `errors` and `total`; remove it");
+            }
+        }
+        let [errors, total] = ["errors", "total"].map(|key| {
+            table.require(key);
+            table.parse(key, template)
+        });
+        let ((errors, is_counter), (total, is_total_counter)) = errors.zip(total)?;
+        // An expression may return a rate, which cannot be compared with a counter's increase.
+        if is_counter != is_total_counter {
+            table.problem(
+                "total",
+                "`errors` and `total` must both be counters, or both expressions",
+            );
+        }
+        Some(Self { errors, total })
+    }
+
+    /// Divides the time with events in the ratio of their outcomes. A period counts as at least five minutes. Needs a
+    /// stack of [`promql::STACK_SIZE`].
+    ///
+    /// # Errors
+    ///
+    /// Fails if a query fails.
+    pub fn measure(
+        &self,
+        store: &Store,
+        limits: &QueryLimits,
+        period: &Range<WallTime>,
+    ) -> Result<UptimeTotals, String> {
+        let length = period.end.since(period.start).max(MIN_WINDOW);
+        let slices = (length.0 / MIN_SLICE.0).clamp(1, MAX_SLICES);
+        let slice = Millis(length.0 / slices);
+        let steps = Steps {
+            start: period.end.minus(slice.times(slices - 1)).0,
+            end: period.end.0,
+            step: slice.0.cast_signed(),
+        };
+        let values = |template: &str| -> Result<Values, String> {
+            let result = promql::evaluate(store, &parse(template, slice)?, steps, limits);
+            let all = match result.map_err(|reason| reason.to_string())?.value {
+                QueryValue::Vector(all) | QueryValue::Matrix(all) => all,
+                QueryValue::Scalar(_) | QueryValue::Text(_) => Vec::new(),
+            };
+            let samples = all.into_iter().map(|one| one.samples);
+            Ok(samples.flat_map(|one| one.times.into_iter().zip(one.values)).collect())
+        };
+        Ok(tally(&values(&self.errors)?, &values(&self.total)?, slice, slices))
+    }
+}
+
+/// Returns the query with its placeholder, and true if it was written as a bare counter.
+fn template(value: &Value) -> Result<(String, bool), String> {
+    let written = word(value)?.trim().replace("{{ .window }}", WINDOW);
+    let is_counter = !written.contains(WINDOW);
+    let template = if is_counter {
+        with_stack(|| {
+            promql::selector(&written).map(drop).map_err(|_| {
+            format!("expected a counter such as http_requests_total{{job=\"shop\"}}, or an expression with the range [{WINDOW}]")
+        })
+        })?;
+        format!("sum(increase({written}[{WINDOW}]))")
+    } else {
+        // The line break ends a trailing comment.
+        format!("sum({written}\n)")
+    };
+    with_stack(|| parse(&template, MIN_WINDOW).map(drop))?;
+    Ok((template, is_counter))
+}
+
+fn parse(template: &str, window: Millis) -> Result<Query, String> {
+    Query::parse(&template.replace(WINDOW, &window.to_string())).map_err(|error| error.to_string())
+}
+
+/// Sums the events of all slices, because an average of ratios would overweight quiet hours.
+fn tally(errors: &Values, totals: &Values, slice: Millis, slices: u64) -> UptimeTotals {
+    let (mut failed, mut all, mut known) = (0.0_f64, 0.0_f64, 0_u64);
+    for (time, total) in totals {
+        // A counter of errors often does not exist before the first error.
+        let errors = errors.get(time).copied().unwrap_or(0.0);
+        if *total > 0.0 && total.is_finite() && errors.is_finite() {
+            failed += errors.clamp(0.0, *total);
+            all += *total;
+            known += slice.0;
+        }
+    }
+    let down = if known == 0 { 0 } else { (known as f64 * (failed / all)).round() as u64 };
+    UptimeTotals {
+        up: known.saturating_sub(down),
+        down,
+        unknown: slice.times(slices).0.saturating_sub(known),
+        ..UptimeTotals::default()
+    }
+}
+
+impl Objective {
+    /// Finds the first pair of windows in which the budget burns too fast. `measure` returns the totals of the window
+    /// of a given length. It is called for a long window only if the short one leaves the result open.
+    ///
+    /// # Errors
+    ///
+    /// Fails if `measure` does. The alert then stays as it is.
+    pub fn burn_verdict(
+        &self,
+        is_firing: bool,
+        measure: impl Fn(Millis) -> Result<UptimeTotals, String>,
+    ) -> Result<BurnVerdict, String> {
+        let rate = |window: Millis| -> Result<Option<f64>, String> {
+            Ok(measure(window)?.availability(0.0).map(|up| (1.0 - up) / (1.0 - self.target)))
+        };
+        for (severity, long, short, share) in WINDOWS {
+            let window = MINUTE.times(long);
+            let threshold = self.threshold(window, share);
+            let recent = rate(MINUTE.times(short))?;
+            if !recent.map_or(is_firing, |recent| recent > threshold) {
+                continue;
+            }
+            if let Some(overall) = rate(window)?.filter(|overall| *overall > threshold) {
+                return Ok(match recent {
+                    Some(_) => {
+                        BurnVerdict::Burning(Box::new(self.alert(severity, overall, window)))
+                    }
+                    None => BurnVerdict::Unknown,
+                });
+            }
+        }
+        Ok(BurnVerdict::NotBurning)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::decode::Problems;
+    use serde_json::json;
+
+    use super::*;
+
+    fn decode(errors: &str, total: &str) -> Option<Objective> {
+        let document =
+            json!({"name": "shop", "target_percent": 99.9, "errors": errors, "total": total});
+        let problems = Problems::default();
+        let objective =
+            Objective::decode(&Table::new(Objective::KEYS, &document, "", &problems).unwrap());
+        objective.filter(|_| problems.is_empty())
+    }
+
+    #[test]
+    fn both_queries_are_counters_or_both_have_a_window() {
+        let (counter, rate) = ("requests{code=~\"5..\"}", "sum(rate(requests[{{ .window }}]))");
+        for (errors, total, is_valid) in [
+            (counter, "requests", true),
+            (rate, rate, true),
+            (counter, rate, false),
+            ("rate(requests[5m])", "requests", false),
+            ("rate(requests[{{.window}}]", rate, false),
+        ] {
+            assert_eq!(decode(errors, total).is_some(), is_valid, "{errors} / {total}");
+        }
+    }
+
+    #[test]
+    fn slices_without_events_are_unknown_and_the_others_are_weighted() {
+        let errors = Values::from([(1, 10.0), (4, f64::NAN)]);
+        let totals = Values::from([(1, 10.0), (2, 90.0), (3, 0.0), (4, 5.0)]);
+        let found = tally(&errors, &totals, Millis(1_000), 5);
+        assert_eq!((found.up, found.down, found.unknown), (1_800, 200, 3_000));
+    }
+
+    #[test]
+    fn missing_data_neither_starts_nor_ends_an_alert() {
+        let objective = decode("failures", "requests").unwrap();
+        // Windows of up to half an hour have the share `recent` of errors, and longer ones `overall`, in 1/1000.
+        let verdict = |is_firing: bool, recent: Option<u64>, overall: Option<u64>| {
+            let measure = |window: Millis| {
+                let down = if window <= MINUTE.times(30) { recent } else { overall };
+                let totals =
+                    |down| UptimeTotals { up: 1_000 - down, down, ..UptimeTotals::default() };
+                Ok(down.map(totals).unwrap_or_default())
+            };
+            match objective.burn_verdict(is_firing, measure).unwrap() {
+                BurnVerdict::Burning(alert) => alert.labels["severity"].clone(),
+                other => format!("{other:?}"),
+            }
+        };
+        assert_eq!(verdict(false, Some(20), Some(20)), "critical");
+        assert_eq!(verdict(true, Some(0), Some(2)), "warning");
+        assert_eq!(verdict(true, Some(20), Some(0)), "NotBurning");
+        assert_eq!(verdict(true, None, Some(20)), "Unknown");
+        assert_eq!(verdict(false, None, None), "NotBurning");
+    }
+}

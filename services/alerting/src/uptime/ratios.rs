@@ -1,0 +1,143 @@
+//! Runs the queries of objectives that measure a ratio, for their status and their alerts.
+
+use std::{collections::BTreeSet, ops::Range, time::Duration};
+
+use alerts::{Alert, BurnVerdict, DesiredAlert, Objective};
+use model::{Millis, WallTime, selector::Selector, uptime::UptimeTotals};
+use promql::QueryLimits;
+use series::Scope;
+use tokio::time::{Instant, sleep, timeout_at};
+use tracing::debug;
+
+use super::{BUDGET_INTERVAL, ObjectiveStatus};
+use crate::{Pager, Settings, Shared, leader_state::LeaderState};
+
+/// Each objective has its own origin, so that a failed query leaves only its own alert unchanged.
+const ORIGIN_PREFIX: &str = "objective/";
+const FAILURES_ORIGIN: &str = "failing-objectives";
+/// Longer than a restart or an election takes.
+const FAILURE_PENDING_FOR: Millis = Millis::from_secs(120);
+const EVALUATION_TIMEOUT: Duration = Duration::from_secs(10);
+/// Time for the queries of all objectives of one request.
+const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Returns an objective's totals during a period.
+type Measure<'a> = &'a dyn Fn(&Range<WallTime>) -> Result<UptimeTotals, String>;
+
+impl Shared {
+    /// Runs `work` in one query slot, with the objective's queries limited to its scope.
+    async fn query_ratio<T: Send + 'static>(
+        &self,
+        objective: &Objective,
+        deadline: Instant,
+        work: impl FnOnce(&Objective, Measure<'_>) -> Result<T, String> + Send + 'static,
+    ) -> Result<T, String> {
+        let objective = objective.clone();
+        let query = move |context: history::QueryContext<'_>| -> Result<T, String> {
+            // Incomplete data would resolve an alert, or look like a met objective.
+            if let Some(warning) = context.warnings.first() {
+                return Err(warning.clone());
+            }
+            let ratio = objective.ratio.as_ref().ok_or("the objective has no queries")?;
+            let limits = QueryLimits { scope: objective.scope.clone(), ..context.bounds };
+            let store = context.store;
+            work(&objective, &|period| ratio.measure(store, &limits, period))
+        };
+        let remaining = deadline.saturating_duration_since(Instant::now());
+        let finished = timeout_at(deadline, Box::pin(self.history.query(remaining, query))).await;
+        finished.map_err(|_| "the queries timed out".to_owned())?.map_err(|reason| reason.0)?
+    }
+
+    /// Measures objectives one after another, so that they occupy only one query slot.
+    pub(super) async fn ratio_statuses(
+        &self,
+        objectives: Vec<&Objective>,
+        period: &Range<WallTime>,
+    ) -> Vec<ObjectiveStatus> {
+        let deadline = Instant::now() + STATUS_TIMEOUT;
+        let unknown =
+            UptimeTotals { unknown: period.end.since(period.start).0, ..UptimeTotals::default() };
+        let mut all = Vec::new();
+        for objective in objectives {
+            let period = period.clone();
+            let measured =
+                self.query_ratio(objective, deadline, move |_, measure| measure(&period)).await;
+            all.push(ObjectiveStatus {
+                objective: objective.clone(),
+                tally: measured.as_ref().map_or(unknown, |tally| *tally),
+                resources: BTreeSet::new(),
+                error: measured.err(),
+            });
+        }
+        all
+    }
+}
+
+impl Pager {
+    /// Returns the status of the ratio objectives within `scope` whose labels match `within`.
+    pub async fn ratio_objectives(
+        &self,
+        period: &Range<WallTime>,
+        within: &Selector,
+        scope: &Scope,
+    ) -> Vec<ObjectiveStatus> {
+        let (settings, within) = (self.settings(), Scope::new(within));
+        let mut wanted = ratios(&settings);
+        wanted.retain(|one| scope.contains(&one.scope) && one.is_labelled_for(&within));
+        self.0.ratio_statuses(wanted, period).await
+    }
+}
+
+fn ratios(settings: &Settings) -> Vec<&Objective> {
+    settings.objectives.iter().filter(|one| one.ratio.is_some()).collect()
+}
+
+fn origin_of(objective: &Objective) -> String {
+    format!("{ORIGIN_PREFIX}{}", objective.name)
+}
+
+/// Raises the burn rate alerts, and a warning for each objective whose queries fail.
+pub(super) async fn watch(leader: &LeaderState, settings: &Settings) {
+    let objectives = ratios(settings);
+    let origins: BTreeSet<String> = objectives.iter().copied().map(origin_of).collect();
+    let exists = |origin: &str| !origin.starts_with(ORIGIN_PREFIX) || origins.contains(origin);
+    leader.dispatcher.lock().retain_origins(exists, Millis(0), leader.now());
+    loop {
+        let mut failures = Vec::new();
+        for objective in &objectives {
+            if let Err(reason) = evaluate(leader, objective).await {
+                debug!(
+                    objective = objective.name,
+                    reason, "an objective's alert is left unchanged"
+                );
+                let summary = format!("the objective {} fails: {reason:.300}", objective.name);
+                let about = [("objective", objective.name.as_str())];
+                let alert =
+                    settings.self_alert("BellwetherRuleFailing", "warning", &about, summary);
+                let alert = settings.for_team(alert, &objective.scope);
+                failures.push(DesiredAlert { pending_for: FAILURE_PENDING_FOR, ..alert });
+            }
+        }
+        leader.dispatcher.lock().raise(FAILURES_ORIGIN, failures, Millis(0), leader.now());
+        if objectives.is_empty() {
+            return;
+        }
+        sleep(BUDGET_INTERVAL).await;
+    }
+}
+
+async fn evaluate(leader: &LeaderState, objective: &Objective) -> Result<(), String> {
+    let origin = origin_of(objective);
+    let is_firing = leader.dispatcher.lock().alerts_of(&origin).any(Alert::is_firing);
+    let (now, deadline) = (leader.shared.history.now(), Instant::now() + EVALUATION_TIMEOUT);
+    let verdict = leader.shared.query_ratio(objective, deadline, move |objective, measure| {
+        objective.burn_verdict(is_firing, |window| measure(&(now.minus(window)..now)))
+    });
+    let desired = match verdict.await? {
+        BurnVerdict::Burning(alert) => vec![*alert],
+        BurnVerdict::NotBurning => Vec::new(),
+        BurnVerdict::Unknown => return Ok(()),
+    };
+    leader.dispatcher.lock().raise(&origin, desired, Millis(0), leader.now());
+    Ok(())
+}
