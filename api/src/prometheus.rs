@@ -9,12 +9,14 @@ mod json;
 mod labels;
 mod params;
 mod query;
+mod remote;
 mod rules;
 mod status;
 mod write;
 
+use std::time::Duration;
+
 use axum::{
-    body::Body,
     http::header::CONTENT_TYPE,
     response::{IntoResponse, Response},
     routing::{get, post, put},
@@ -33,9 +35,8 @@ use failure::PrometheusError;
 use params::Params;
 pub(crate) use params::time;
 
-// Most series belong to no resource.
-const QUERY_SAMPLES: Call = Call::unscoped("QuerySamples", Read);
-pub(crate) const WRITE_SAMPLES: Call = Call::unscoped("WriteSamples", Report);
+const QUERY_SAMPLES: Call = Call::scoped("QuerySamples", Read);
+pub(crate) const WRITE_SAMPLES: Call = Call::scoped("WriteSamples", Report);
 const COMPACT_HISTORY: Call = Call::unscoped("CompactHistory", Manage);
 const DELETE_SERIES: Call = Call::unscoped("DeleteSeries", Manage);
 
@@ -83,6 +84,15 @@ pub(crate) fn history(api: &ApiState) -> Result<&History, ApiError> {
         .ok_or_else(|| ApiError::new(Kind::NotFound, "history is not enabled on this node"))
 }
 
+/// Runs a query with the caller's scope in its context.
+async fn query_as_caller<T: Send + 'static>(
+    api: &ApiState,
+    timeout: Duration,
+    query: impl FnOnce(QueryContext<'_>) -> T + Send + 'static,
+) -> Result<T, PrometheusError> {
+    Ok(history(api)?.query_within(&api.caller().scope().team(), timeout, query).await?)
+}
+
 /// Runs a query on the local store, or forwards it to `history.read_url` if that is set. The closure produces the JSON
 /// for `data`.
 async fn run_query(
@@ -96,18 +106,8 @@ async fn run_query(
     + Send
     + 'static,
 ) -> Result<Response, PrometheusError> {
-    let history = history(api)?;
-    if let Some(engine) = &history.settings().read_url {
-        let response =
-            history.read_remote(engine, &params.path, params.form(), params.may_post()).await;
-        let response = response.map_err(|reason| {
-            PrometheusError::unavailable(format!("history.read_url: {reason}"))
-        })?;
-        return Ok(failure::keep_body((
-            response.status(),
-            [(CONTENT_TYPE, "application/json")],
-            Body::from_stream(response.bytes_stream()),
-        )));
+    if let Some(store) = &history(api)?.settings().read_url {
+        return remote::forward(api, store, params).await;
     }
     run_local_query(api, params, execute).await
 }
@@ -125,7 +125,7 @@ async fn run_local_query(
     + 'static,
 ) -> Result<Response, PrometheusError> {
     let _memory_guard = crate::layer::reserve_memory(api, 0)?;
-    let running = history(api)?.query(params.timeout()?, move |context| {
+    let running = query_as_caller(api, params.timeout()?, move |context| {
         let mut annotations =
             json::Annotations { warnings: context.warnings.clone(), infos: Vec::new() };
         execute(&params, &context, &mut annotations).map(|data| json::success(data, &annotations))

@@ -54,10 +54,15 @@ fn format_cardinality(data: &Value, since: Millis, output: &Output) -> String {
     let (all, storage) = (number(&data["headStats"]["numSeries"]), &data["storage"]);
     let [series, samples] = ["series", "samples"].map(|key| grouped(number(&storage[key])));
     let [disk, memory] = ["diskBytes", "memoryBytes"].map(|key| size(number(&storage[key])));
-    let mut out = format!(
-        "{} series within {since}. The node stores {series} series and {samples} samples, using {disk} of disk and {memory} of memory.\n",
-        grouped(all)
-    );
+    // A caller with a selector does not get the node's totals.
+    let totals = if storage.is_null() {
+        String::new()
+    } else {
+        format!(
+            " The node stores {series} series and {samples} samples, using {disk} of disk and {memory} of memory."
+        )
+    };
+    let mut out = format!("{} series within {since}.{totals}\n", grouped(all));
     for (key, headings) in [
         ("seriesCountByMetricName", ["SERIES", "SHARE", "METRIC"]),
         ("seriesCountByJob", ["SERIES", "SHARE", "JOB"]),

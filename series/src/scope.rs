@@ -8,7 +8,7 @@ use model::{
 };
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-use crate::{Labels, Matcher, Operator};
+use crate::{Labels, Matcher, NAME, Operator};
 
 /// The labels that a resource's series have in addition to its own. An own label with such a name gets a prefix.
 pub const RESOURCE_LABELS: [&str; 7] =
@@ -78,6 +78,23 @@ impl Scope {
     #[must_use]
     pub fn matchers(&self) -> &[Matcher] {
         self.0.as_ref().map_or(&[], |parts| &parts.1)
+    }
+
+    /// Narrows a selector to the scope.
+    #[must_use]
+    pub fn restrict(&self, mut matchers: Vec<Matcher>) -> Vec<Matcher> {
+        matchers.extend_from_slice(self.matchers());
+        matchers
+    }
+
+    /// Narrows alternative selectors to the scope. An empty list stands for all series.
+    #[must_use]
+    pub fn restrict_any(&self, mut selectors: Vec<Vec<Matcher>>) -> Vec<Vec<Matcher>> {
+        if selectors.is_empty() && !self.is_all() {
+            // The index selects nothing if all matchers accept a missing label.
+            selectors.push(vec![Matcher::one_of(NAME, vec![String::new()], false)]);
+        }
+        selectors.into_iter().map(|matchers| self.restrict(matchers)).collect()
     }
 
     /// Returns true if it includes a series or alert, given the value of each label, which is empty if it is absent.

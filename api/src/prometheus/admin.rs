@@ -46,7 +46,8 @@ pub(super) async fn delete_series(
     }
     let before =
         json!({"match": matches, "start": params.text("start"), "end": params.text("end")});
-    let selectors = history.query(QUERY_TIMEOUT, move |_| params.selectors()).await??;
+    let selectors =
+        history.query(QUERY_TIMEOUT, move |context| params.selectors(&context)).await??;
     api.write_audit_record(Object { name: "series", before, after: Value::Null }).await?;
     history.delete_series(selectors, range).await?;
     Ok(StatusCode::NO_CONTENT)

@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use axum::{extract::Path, response::Response};
+use history::QueryContext;
 use serde_json::{Map, Value, json};
 
-use super::{Params, PrometheusError, json, run_query};
+use super::{Params, PrometheusError, json, run_local_query, run_query};
 use crate::access::RequestContext;
 
 /// Approximate memory needed per series in a response.
@@ -27,7 +28,7 @@ pub(super) async fn names(
 ) -> Result<Response, PrometheusError> {
     run_query(&api, params, |params, context, annotations| {
         listed(
-            context.store.label_names(&params.selectors()?, &params.range()?),
+            context.store.label_names(&params.selectors(context)?, &params.range()?),
             params,
             annotations,
         )
@@ -43,7 +44,7 @@ pub(super) async fn values(
     let name = unescaped(&name).unwrap_or(name);
     run_query(&api, params, move |params, context, annotations| {
         listed(
-            context.store.label_values(&name, &params.selectors()?, &params.range()?),
+            context.store.label_values(&name, &params.selectors(context)?, &params.range()?),
             params,
             annotations,
         )
@@ -72,8 +73,8 @@ pub(super) async fn series(
     params: Params,
 ) -> Result<Response, PrometheusError> {
     run_query(&api, params, |params, context, annotations| {
-        let (selectors, max) = (params.selectors()?, context.bounds.bytes / SERIES_BYTES);
-        if selectors.is_empty() {
+        let (selectors, max) = (params.selectors(context)?, context.bounds.bytes / SERIES_BYTES);
+        if params.matches()?.is_empty() {
             return Err(PrometheusError::bad("no match[] parameter provided"));
         }
         let limit = params.limit()?.filter(|limit| *limit <= max);
@@ -101,19 +102,22 @@ pub(super) async fn metadata(
     RequestContext(api): RequestContext,
     params: Params,
 ) -> Result<Response, PrometheusError> {
-    run_query(&api, params, |params, context, _| {
-        let wanted = context
-            .store
-            .metadata()
-            .into_iter()
-            .filter(|(name, _)| params.text("metric").is_none_or(|metric| metric == name));
-        // A negative limit means no limit.
-        let displayed = wanted
-            .take(params.limit().ok().flatten().unwrap_or(usize::MAX))
-            .map(|(name, about)| (name, json!([about])));
-        Ok(Value::Object(displayed.collect::<Map<_, _>>()).to_string())
-    })
-    .await
+    // Remote storage cannot limit metadata to a scope.
+    if api.caller().scope().team().is_all() {
+        run_query(&api, params, |params, context, _| Ok(described(params, context))).await
+    } else {
+        run_local_query(&api, params, |params, context, _| Ok(described(params, context))).await
+    }
+}
+
+fn described(params: &Params, context: &QueryContext<'_>) -> String {
+    let all = context.store.metadata(&context.bounds.scope).into_iter();
+    let wanted = all.filter(|(name, _)| params.text("metric").is_none_or(|metric| metric == name));
+    // A negative limit means no limit.
+    let displayed = wanted
+        .take(params.limit().ok().flatten().unwrap_or(usize::MAX))
+        .map(|(name, about)| (name, json!([about])));
+    Value::Object(displayed.collect::<Map<_, _>>()).to_string()
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use axum::{
     extract::{FromRequest, Request},
     http::header::CONTENT_TYPE,
 };
+use history::QueryContext;
 use model::{Millis, WallTime};
 use series::Matcher;
 use url::form_urlencoded;
@@ -38,13 +39,8 @@ impl FromRequest<ApiState> for Params {
             }
             None => axum::body::Bytes::new(),
         };
-        let pairs = form_urlencoded::parse(&form)
-            .chain(form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes()));
-        let pairs = pairs
-            .take(1_000)
-            .map(|(name, value)| (name.into_owned(), value.into_owned()))
-            .collect();
-        Ok(Self { path: uri.path().to_owned(), now: api.shards().now().0, pairs })
+        let query = uri.query().unwrap_or_default().as_bytes();
+        Ok(Self::new(uri.path(), api.shards().now().0, [&form[..], query]))
     }
 }
 
@@ -68,6 +64,13 @@ fn span(text: &str) -> Option<i64> {
 }
 
 impl Params {
+    /// Decodes the body and the URL's query, in that order of precedence.
+    pub(super) fn new(path: &str, now: i64, forms: [&[u8]; 2]) -> Self {
+        let pairs = forms.into_iter().flat_map(form_urlencoded::parse).take(1_000);
+        let pairs = pairs.map(|(name, value)| (name.into_owned(), value.into_owned())).collect();
+        Self { path: path.to_owned(), now, pairs }
+    }
+
     pub(super) fn text(&self, name: &str) -> Option<&str> {
         self.pairs
             .iter()
@@ -140,15 +143,15 @@ impl Params {
         }
     }
 
-    /// Parses the `match[]` parameters. Call it on a history thread, because the parser needs a large stack.
-    pub(super) fn selectors(&self) -> Result<Vec<Vec<Matcher>>, PrometheusError> {
-        self.matches()?
-            .into_iter()
-            .map(|text| {
-                promql::selector(text)
-                    .map_err(|reason| PrometheusError::parameter("match[]", reason))
-            })
-            .collect()
+    /// Parses the `match[]` parameters, and narrows them to the query's scope. Without any, a team gets one for all of
+    /// its series.
+    pub(super) fn selectors(
+        &self,
+        context: &QueryContext<'_>,
+    ) -> Result<Vec<Vec<Matcher>>, PrometheusError> {
+        let parsed: Result<Vec<_>, _> = self.matches()?.into_iter().map(promql::selector).collect();
+        let parsed = parsed.map_err(|reason| PrometheusError::parameter("match[]", reason))?;
+        Ok(context.bounds.scope.restrict_any(parsed))
     }
 
     pub(super) fn form(&self) -> String {

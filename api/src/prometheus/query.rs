@@ -14,7 +14,7 @@ use promql::{Query, QueryValue, Steps};
 use serde_json::{Value, json};
 use series::{Labels, is_stale};
 
-use super::{Params, PrometheusError, history, json, run_query};
+use super::{Params, PrometheusError, history, json, query_as_caller, run_query};
 use crate::{access::RequestContext, state::ApiState};
 
 const MAX_STEPS: i64 = 11_000;
@@ -88,7 +88,9 @@ async fn cached_range(
     params: &Params,
 ) -> Result<Option<Response>, PrometheusError> {
     let _memory_guard = crate::layer::reserve_memory(api, 0)?;
+    let scope = api.caller().scope().team();
     let request = RangeQuery {
+        scope: &scope,
         timeout: params.timeout()?,
         steps: steps(params)?,
         lookback: params.lookback()?,
@@ -126,7 +128,9 @@ pub(super) async fn exemplars(
     params: Params,
 ) -> Result<Response, PrometheusError> {
     run_query(&api, params, |params, context, _| {
-        let found = context.store.exemplars(&parsed(params)?.selectors(), &params.range()?);
+        let selectors = parsed(params)?.selectors().into_iter();
+        let selectors: Vec<_> = selectors.map(|one| context.bounds.scope.restrict(one)).collect();
+        let found = context.store.exemplars(&selectors, &params.range()?);
         let displayed = found.into_iter().map(|(series, all)| {
             let all = all.into_iter().map(|(time, one)| {
                 json!({"labels": json::labels(&one.labels), "value": promql::format_value(one.value), "timestamp": time as f64 / 1_000.0})
@@ -142,7 +146,7 @@ pub(super) async fn federate(
     RequestContext(api): RequestContext,
     params: Params,
 ) -> Result<Response, PrometheusError> {
-    let page = history(&api)?.query(history::QUERY_TIMEOUT, move |context| {
+    let page = query_as_caller(&api, history::QUERY_TIMEOUT, move |context| {
         let mut page = String::new();
         for ((name, labels), (time, value)) in newest(&params, &context)? {
             let family = format!("# TYPE {name} untyped\n");
@@ -164,7 +168,10 @@ type Newest = BTreeMap<(String, Labels), (i64, f64)>;
 
 fn newest(params: &Params, context: &QueryContext<'_>) -> Result<Newest, PrometheusError> {
     let (mut found, max) = (Newest::new(), context.bounds.bytes / 8);
-    for matchers in params.selectors()? {
+    if params.matches()?.is_empty() {
+        return Ok(found);
+    }
+    for matchers in params.selectors(context)? {
         let range = params.now - context.bounds.lookback + 1..=params.now;
         let selection = context.store.select(&matchers, range, max).map_err(promql::Error::from)?;
         selection.read(max / 16, |labels, samples| {

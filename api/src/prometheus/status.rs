@@ -4,7 +4,6 @@ use axum::{
     Json,
     response::{IntoResponse, Response},
 };
-use history::QueryContext;
 use model::WallTime;
 use promql::{Query, QueryValue, Steps};
 use serde_json::{Value, json};
@@ -43,7 +42,8 @@ pub(super) async fn targets(
         let found = promql::evaluate(context.store, &Query::parse("up")?, Steps::at(params.now), &context.bounds)?;
         let ups = if let QueryValue::Vector(all) = found.value { all } else { Vec::new() };
         let ups: std::collections::HashMap<_, _> = ups.into_iter().map(|up| (up.labels.with(NAME, ""), up.samples.values == [1.0])).collect();
-        let displayed = targets.iter().map(|target| {
+        let own = targets.iter().filter(|target| context.bounds.scope.includes(|name| target.labels.get(name)));
+        let displayed = own.map(|target| {
             let up = ups.get(&target.labels).map_or("unknown", |is_up| if *is_up { "up" } else { "down" });
             json!({"scrapePool": target.job, "scrapeUrl": target.url, "labels": json::labels(&target.labels), "health": up,
                 "lastError": target.error.as_deref().unwrap_or(""), "lastScrape": format_time(target.at), "lastScrapeDuration": target.seconds,
@@ -57,10 +57,14 @@ pub(super) async fn store(
     RequestContext(api): RequestContext,
     params: Params,
 ) -> Result<Response, PrometheusError> {
-    run_local_query(&api, params, |params, QueryContext { store, .. }, _| {
+    run_local_query(&api, params, |params, context, _| {
+        let store = context.store;
         let range = params.time("start")?.unwrap_or(params.now - ACTIVE_WINDOW_MS)..=*params.range()?.end();
-        let (top, usage) = (store.cardinality(&params.selectors()?, &range, params.limit()?.unwrap_or(10).min(10_000)), store.usage());
+        let (top, usage) = (store.cardinality(&params.selectors(context)?, &range, params.limit()?.unwrap_or(10).min(10_000)), store.usage());
         let named = |all: &[(String, u64)]| all.iter().map(|(name, value)| json!({"name": name, "value": value})).collect::<Value>();
+        // These totals include the series of all teams.
+        let storage = context.bounds.scope.is_all().then(|| json!({"series": usage.series, "samples": usage.samples, "parts": usage.blocks,
+            "diskBytes": usage.disk_bytes, "memoryBytes": usage.series_bytes + usage.head_bytes, "minTime": usage.oldest}));
         Ok(json!({
             "headStats": {"numSeries": top.series, "minTime": range.start(), "maxTime": params.now},
             "seriesCountByMetricName": named(&top.metrics),
@@ -68,8 +72,7 @@ pub(super) async fn store(
             "labelValueCountByLabelName": named(&top.labels),
             "memoryInBytesByLabelName": named(&top.bytes),
             "seriesCountByLabelValuePair": named(&top.pairs),
-            "storage": {"series": usage.series, "samples": usage.samples, "parts": usage.blocks, "diskBytes": usage.disk_bytes,
-                "memoryBytes": usage.series_bytes + usage.head_bytes, "minTime": usage.oldest},
+            "storage": storage,
         }).to_string())
     }).await
 }

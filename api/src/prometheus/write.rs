@@ -10,8 +10,7 @@ use axum::{
     },
     response::{IntoResponse, Response},
 };
-use history::{History, PushMethod};
-use tokio::sync::OwnedSemaphorePermit;
+use history::{History, Permit, PushMethod};
 use wire::{exposition::Format, otlp, push, remote_write};
 
 use super::{failure::keep_body, history};
@@ -34,9 +33,9 @@ async fn receive(
     api: &ApiState,
     request: Request,
     max: usize,
-) -> Result<(&History, Bytes, OwnedSemaphorePermit), ApiError> {
+) -> Result<(&History, Bytes, Permit), ApiError> {
     let history = history(api)?;
-    let permit = history.write_permit().await?;
+    let permit = history.write_permit(&api.caller().scope().team()).await?;
     let body =
         body::read_limited(request, max, api.limits().request_timeout).await.map_err(|error| {
             match error.kind() {
@@ -62,7 +61,8 @@ pub(super) async fn remote(
         ));
     };
     let (history, body, _permit) = receive(&api, request, MAX_COMPRESSED_BYTES).await?;
-    let admission = history.write(move || remote_write::decode(version, &body)).await?;
+    let scope = api.caller().scope().team();
+    let admission = history.write(&scope, move || remote_write::decode(version, &body)).await?;
     let written = [
         ("x-prometheus-remote-write-samples-written", admission.samples.to_string()),
         ("x-prometheus-remote-write-histograms-written", admission.histograms.to_string()),
@@ -96,7 +96,7 @@ pub(super) async fn otlp(
             (encoding == "gzip").then(|| wire::gunzip(&body, otlp::MAX_BODY_BYTES)).transpose()?;
         otlp::parse(unpacked.as_deref().unwrap_or(&body), is_json)
     };
-    let admission = history.write_otlp(parse).await?;
+    let admission = history.write_otlp(&api.caller().scope().team(), parse).await?;
     Ok(([(CONTENT_TYPE, kind)], otlp::response_body(&admission, is_json)).into_response())
 }
 
@@ -131,6 +131,6 @@ pub(super) async fn push(
         };
         push::decode(unpacked.as_deref().unwrap_or(&body), format, &group)
     };
-    history.push(&key, method, decode).await?;
+    history.push(&api.caller().scope().team(), &key, method, decode).await?;
     Ok(status)
 }

@@ -9,7 +9,7 @@ use std::{
     time::Instant,
 };
 
-use series::{Labels, Samples, Store};
+use series::{Labels, Samples, Scope, Store};
 
 use crate::{
     Error, Query, Result, Steps,
@@ -33,6 +33,8 @@ pub struct QueryLimits {
     pub cancelled: Arc<AtomicBool>,
     /// Lookback delta: the maximum age of a sample for an instant selector, in milliseconds.
     pub lookback: i64,
+    /// The series that the query can read. Others appear not to exist.
+    pub scope: Scope,
 }
 
 /// One series of a result.

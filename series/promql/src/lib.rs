@@ -23,7 +23,7 @@ pub use dependence::Dependence;
 pub use engine::{QueryLimits, QueryResult, QueryValue, Series, evaluate};
 pub use histogram::{Bucket, buckets};
 pub use number::format_value;
-pub use parse::{Query, selector};
+pub use parse::{Query, restrict, selector};
 pub use row::Steps;
 
 /// Stack size for threads that parse or evaluate queries. Both recurse as deeply as the query nests.

@@ -4,6 +4,7 @@
 
 mod cursor;
 mod operators;
+mod rewrite;
 mod selectors;
 mod signatures;
 #[cfg(test)]
@@ -15,6 +16,8 @@ use crate::{
     Error, Result,
     ast::{Aggregate, Aggregator, Call, Expr, Grouping, ValueType},
 };
+use rewrite::Rewriter;
+pub use rewrite::restrict;
 
 const MAX_QUERY_BYTES: usize = 64 << 10;
 const MAX_DEPTH: usize = 256;
@@ -30,17 +33,7 @@ impl Query {
     ///
     /// Fails if the query is invalid or exceeds a limit.
     pub fn parse(text: &str) -> Result<Self> {
-        if text.len() > MAX_QUERY_BYTES {
-            return Err(Error::Invalid("parse error: the query is longer than 64 KiB".to_owned()));
-        }
-        let mut parser = Parser { text, at: 0, nesting: 0, patterns: 0 };
-        parser.advance(0);
-        let root = parser.expression(0)?;
-        if parser.rest().is_empty() {
-            Ok(Self(root.expr))
-        } else {
-            Err(parser.unexpected("an operator"))
-        }
+        Parser::new(text).query().map(Self)
     }
 
     /// True if the query returns an instant vector or a scalar, as rules and charts require.
@@ -77,6 +70,8 @@ struct Parser<'a> {
     nesting: usize,
     /// Number of regex matchers so far.
     patterns: usize,
+    /// Receives each token, if the query is being rewritten.
+    rewriter: Option<Rewriter>,
 }
 
 /// A parsed expression.
@@ -88,7 +83,21 @@ struct Node {
     depth: usize,
 }
 
-impl Parser<'_> {
+impl<'a> Parser<'a> {
+    fn new(text: &'a str) -> Self {
+        Self { text, at: 0, nesting: 0, patterns: 0, rewriter: None }
+    }
+
+    /// Parses the whole text.
+    fn query(&mut self) -> Result<Expr> {
+        if self.text.len() > MAX_QUERY_BYTES {
+            return Err(Error::Invalid("parse error: the query is longer than 64 KiB".to_owned()));
+        }
+        self.advance(0);
+        let root = self.expression(0)?;
+        if self.rest().is_empty() { Ok(root.expr) } else { Err(self.unexpected("an operator")) }
+    }
+
     /// Creates a node above children whose greatest depth is `below`.
     fn node(&self, expr: Expr, at: usize, below: usize) -> Result<Node> {
         if below > MAX_DEPTH {
@@ -156,6 +165,10 @@ impl Parser<'_> {
     fn call(&mut self, name: &str, at: usize) -> Result<Node> {
         let (name, types, returns) =
             signatures::find(name).map_err(|reason| self.error(at, reason))?;
+        // It selects series implicitly, and further matchers would change which labels it adds.
+        if name == "info" && self.rewriter.is_some() {
+            return Err(self.error(at, "info() cannot be limited to your selector in remote storage; join with group_left instead"));
+        }
         let (args, depth) = self.arguments(name, types, at)?;
         self.node(Expr::Call(Call { name, args, returns }), at, depth)
     }

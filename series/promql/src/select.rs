@@ -88,15 +88,15 @@ impl Engine<'_> {
         Ok(Steps { start: ends.start - offset, end: ends.end - offset, ..ends })
     }
 
-    /// Reads the series of a selector.
+    /// Reads the series of a selector. Nothing else selects series, so the scope applies to the whole query.
     fn read(
         &self,
         selector: &Selector,
         range: RangeInclusive<i64>,
         each: &mut dyn FnMut(Labels, &mut Samples) -> Result,
     ) -> Result {
-        let selection = self.store.select(&selector.matchers()?, range, self.remaining_bytes());
-        let selection = selection?;
+        let matchers = self.bounds.scope.restrict(selector.matchers()?);
+        let selection = self.store.select(&matchers, range, self.remaining_bytes())?;
         self.reserve(selection.size())?;
         selection.read(self.remaining_bytes() / 32, |labels, samples| {
             self.check_deadline().and_then(|()| each(labels.clone(), samples))

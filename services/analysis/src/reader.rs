@@ -165,6 +165,7 @@ impl<'a> Reader<'a> {
             deadline: Instant::now() + QUERY_TIMEOUT,
             cancelled: Arc::clone(&self.budget.is_stopping),
             lookback: LOOKBACK,
+            scope: series::Scope::ALL,
         };
         evaluate(self.store, expr, steps, &limits)
     }

@@ -18,7 +18,7 @@ use std::sync::{
 };
 
 use parking_lot::Mutex;
-use promql::{Error, Query, QueryLimits, Steps};
+use promql::{Error, Query, Steps};
 use series::Version;
 use tokio::runtime::Handle;
 use tracing::warn;
@@ -130,7 +130,7 @@ impl Cache {
         (version, now): (Version, i64),
     ) -> Result<(Entry, usize), Error> {
         let (store, query) = (context.store, &Query::parse(&key.query)?);
-        let limits = &QueryLimits { lookback: key.lookback, ..context.bounds.clone() };
+        let limits = &key.limits(&context.bounds)?;
         let evaluator = Evaluator { store, query, limits };
         let known = self.memory.lock().get(key, 0);
         let extended = known.and_then(|known| {

@@ -36,6 +36,7 @@ mod resources;
 mod retention;
 mod scrape;
 mod settings;
+mod slots;
 mod threads;
 mod write;
 
@@ -46,7 +47,7 @@ use std::{
 };
 
 use raft::Shards;
-use series::{AdmissionController, Store};
+use series::{AdmissionController, QuotaLedger, Store};
 use tokio::sync::{Notify, Semaphore, watch};
 use tracing::error;
 
@@ -69,6 +70,7 @@ pub use settings::{
     Alerting, FileFinder, FileReader, KEYS, MonitorFile, MonitorJob, Settings, SettingsContext,
     existing_files, files,
 };
+pub use slots::Permit;
 use threads::Threads;
 
 /// Temporary failure of the history service; a retry may succeed.
@@ -106,6 +108,7 @@ struct Shared {
     admission: AdmissionController,
     /// The same limits, except that samples may be as old as an agent's backlog.
     backlog_admission: AdmissionController,
+    ledger: QuotaLedger,
     threads: Threads,
     cache: cache::Cache,
     /// Index up to which the store has ingested each group's journal.
@@ -155,6 +158,7 @@ impl History {
         let shared = Arc::new(Shared {
             admission: AdmissionController::new(settings.limits(memory / 8 * 3)),
             backlog_admission: AdmissionController::new(backlog::limits(&settings, memory / 8 * 3)),
+            ledger: QuotaLedger::default(),
             threads: Threads::start()?,
             cache: cache::Cache::new(&settings.cache, memory, &shards.cluster().id.to_string()),
             ingested: watch::Sender::new(flushed),

@@ -13,7 +13,9 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use series::{Admission, Datum, Labels, Matcher, SelectionTooLarge, Store, is_stale};
+use series::{
+    Admission, Author, Datum, Labels, Matcher, Scope, SelectionTooLarge, Store, is_stale,
+};
 use tracing::warn;
 use wire::{DecodeError, otlp::Request};
 
@@ -44,9 +46,11 @@ impl History {
     /// See [`WriteError`].
     pub async fn write_otlp(
         &self,
+        scope: &Scope,
         parse: impl FnOnce() -> Result<Request, DecodeError> + Send + 'static,
     ) -> Result<Admission, WriteError> {
-        let written = Box::pin(self.store_otlp(parse)).await;
+        let author = Author { scope: scope.clone(), is_rule: false };
+        let written = Box::pin(self.store_otlp(author, parse)).await;
         match &written {
             Ok(admission) => admission
                 .reasons
@@ -60,14 +64,21 @@ impl History {
 
     async fn store_otlp(
         &self,
+        author: Author,
         parse: impl FnOnce() -> Result<Request, DecodeError> + Send + 'static,
     ) -> Result<Admission, WriteError> {
         let shared = &self.0;
         shared.check_capacity().await?;
         let permit = shared.threads.decoders.acquire().await;
-        let translate = |shared: &Shared| {
-            let (decoded, origins) =
+        let translate = move |shared: &Shared| {
+            let (mut decoded, origins) =
                 wire::otlp::translate(&parse()?, &shared.current_settings().otlp)?;
+            // Streams and totals are found by their labels, so those must be final first.
+            let rejected = shared.confine(&author, &mut decoded.batch, &mut decoded.admission)?;
+            let origins: Vec<_> = (origins.into_iter().enumerate())
+                .filter(|(position, _)| rejected.binary_search(position).is_err())
+                .map(|(_, origin)| origin)
+                .collect();
             let store = shared.store()?;
             Ok::<_, WriteError>(shared.otlp.streams.lock().split(store, decoded, &origins))
         };

@@ -4,12 +4,13 @@
 //! Invariant: a push is stored completely or not at all.
 
 mod group;
+mod ownership;
 
 use std::{sync::Arc, time::Duration};
 
 use raft::Leadership;
 use serde::{Deserialize, Serialize};
-use series::{Admission, Batch, Labels};
+use series::{Admission, Author, Batch, Labels, Scope};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, warn};
 use wire::{DecodeError, push::Families};
@@ -56,20 +57,24 @@ impl LastWrite {
 }
 
 impl History {
-    /// Changes the group with this grouping key. Returns once a majority has the change.
+    /// Changes the group with this grouping key. Returns once a majority has the change. The fixed labels of
+    /// the scope are added to the key, so that teams with the same job have different groups.
     ///
     /// # Errors
     ///
     /// See [`WriteError`]. An invalid push changes nothing but `push_failure_time_seconds` of an existing group.
     pub async fn push(
         &self,
+        scope: &Scope,
         key: &Labels,
         method: PushMethod,
         decode: impl FnOnce() -> Result<Families, DecodeError> + Send + 'static,
     ) -> Result<(), WriteError> {
-        let pushed = Box::pin(self.try_push(key.clone(), method, decode)).await;
+        let key = Box::pin(ownership::own_key(&self.0, scope, key)).await?;
+        let author = Author { scope: scope.clone(), is_rule: false };
+        let pushed = Box::pin(self.try_push(author, key.clone(), method, decode)).await;
         if let Err(WriteError::Invalid(_)) = pushed {
-            let failure = Change { method: None, pushed: Group::empty(key.clone()).stored() };
+            let failure = Change { method: None, pushed: Group::empty(key).stored() };
             let mut ignored = Admission::default();
             let _ = Box::pin(self.0.send_to_leader(Request::Push(failure), &mut ignored)).await;
         }
@@ -78,22 +83,36 @@ impl History {
 
     async fn try_push(
         &self,
+        author: Author,
         key: Labels,
         method: PushMethod,
         decode: impl FnOnce() -> Result<Families, DecodeError> + Send + 'static,
     ) -> Result<(), WriteError> {
         let permit = self.0.threads.decoders.acquire().await;
-        let encode = move |_: &Shared| {
-            let families = if method == PushMethod::Delete { Families::new() } else { decode()? };
-            Ok::<_, DecodeError>(Group { key, families }.stored())
+        let encode = move |shared: &Shared| {
+            let mut families =
+                if method == PushMethod::Delete { Families::new() } else { decode()? };
+            let mut admission = Admission::default();
+            if method != PushMethod::Delete {
+                ownership::check_share(shared, &author.scope, &key)?;
+            }
+            for family in families.values_mut() {
+                shared.confine(&author, family, &mut admission)?;
+            }
+            require_complete(&admission)?;
+            Ok::<_, WriteError>(Group { key, families }.stored())
         };
         let change = Change { method: Some(method), pushed: self.0.blocking(encode).await?? };
         drop(permit);
         let mut admission = Admission::default();
         self.0.send_to_leader(Request::Push(change), &mut admission).await?;
-        let Some((reason, series)) = admission.reasons.first() else { return Ok(()) };
-        Err(DecodeError::Malformed(format!("nothing was stored: {reason} ({series})")).into())
+        require_complete(&admission)
     }
+}
+
+fn require_complete(admission: &Admission) -> Result<(), WriteError> {
+    let Some((reason, series)) = admission.reasons.first() else { return Ok(()) };
+    Err(DecodeError::Malformed(format!("nothing was stored: {reason} ({series})")).into())
 }
 
 /// Applies a change on the leader. If anything is rejected, nothing is stored.

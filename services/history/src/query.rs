@@ -9,7 +9,7 @@ use std::{
 };
 
 use promql::QueryLimits;
-use series::Store;
+use series::{Scope, Store};
 use tokio::time::{timeout, timeout_at};
 
 use crate::{History, Shared, Unavailable};
@@ -27,7 +27,7 @@ pub(crate) const LOOKBACK: i64 = 300_000;
 pub struct QueryContext<'a> {
     /// The time series store.
     pub store: &'a Store,
-    /// Resource limits of the query.
+    /// Resource limits and scope of the query. Code that reads `store` directly must apply the scope itself.
     pub bounds: QueryLimits,
     /// Reasons why acknowledged samples may be missing.
     pub warnings: Vec<String>,
@@ -53,33 +53,46 @@ impl History {
         max_wait: Duration,
         query: impl FnOnce(QueryContext<'_>) -> T + Send + 'static,
     ) -> Result<T, Unavailable> {
-        self.0.query(max_wait, query).await
+        self.query_within(&Scope::ALL, max_wait, query).await
     }
-}
 
-impl Shared {
-    pub(crate) async fn query<T: Send + 'static>(
-        self: &Arc<Self>,
+    /// Like [`Self::query`], for a team: its context has this scope, and it uses the team's share of the query slots.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the store is not open, or the query timed out in the queue.
+    pub async fn query_within<T: Send + 'static>(
+        &self,
+        scope: &Scope,
         max_wait: Duration,
         query: impl FnOnce(QueryContext<'_>) -> T + Send + 'static,
     ) -> Result<T, Unavailable> {
         let deadline = Instant::now() + max_wait.min(QUERY_TIMEOUT);
-        let warnings = self.freshness_warnings().await;
-        self.execute(deadline, |_, context| query(QueryContext { warnings, ..context })).await
+        let warnings = self.0.freshness_warnings().await;
+        self.0
+            .execute(scope, deadline, |_, context| query(QueryContext { warnings, ..context }))
+            .await
     }
+}
 
+impl Shared {
     /// Runs a query on the samples that the store has, without waiting for newer ones.
     pub(crate) async fn execute<T: Send + 'static>(
         self: &Arc<Self>,
+        scope: &Scope,
         deadline: Instant,
         query: impl FnOnce(&Self, QueryContext<'_>) -> T + Send + 'static,
     ) -> Result<T, Unavailable> {
         let cancel = CancelOnDrop(Arc::default());
         let bytes = (self.memory / 2 - self.cache.capacity()) / self.threads.parallelism;
-        let bounds =
-            QueryLimits { bytes, deadline, cancelled: Arc::clone(&cancel.0), lookback: LOOKBACK };
-        let permit =
-            timeout_at(deadline.into(), Arc::clone(&self.threads.queries).acquire_owned()).await;
+        let bounds = QueryLimits {
+            bytes,
+            deadline,
+            cancelled: Arc::clone(&cancel.0),
+            lookback: LOOKBACK,
+            scope: scope.clone(),
+        };
+        let permit = timeout_at(deadline.into(), self.threads.queries.acquire(scope)).await;
         let permit =
             permit.map_err(|_| Unavailable("query timed out in query queue".to_owned()))?;
         self.blocking(move |shared| {

@@ -22,7 +22,7 @@ use model::{
     kind::{CustomType, Key, PATH, Table, ValueType},
 };
 use serde_json::{Value, json};
-use series::{Labels, Limits, Rollup};
+use series::{Labels, Limits, Quotas, Rollup};
 
 use crate::{
     Endpoint,
@@ -177,6 +177,8 @@ pub struct Settings {
     pub read_url: Option<Endpoint>,
     /// The rules and Alertmanagers of `prometheus_config_file`.
     pub alerting: Alerting,
+    /// The top-level section `quotas`, which the configuration loader sets. A reload applies it.
+    pub quotas: Quotas,
     pub(crate) disk: u64,
     pub(crate) memory: Option<u64>,
     pub(crate) cache: cache::CacheSettings,
@@ -233,6 +235,7 @@ impl Settings {
         let limits = table.section("limits");
         let mut settings = Self {
             alerting: Alerting::default(),
+            quotas: Quotas::default(),
             retention: table.value("retention"),
             disk: table.value("disk"),
             memory: table.get("memory"),

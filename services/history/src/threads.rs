@@ -1,6 +1,6 @@
 //! Thread pool of the history service. Under CPU contention, the OS prefers the threads that evaluate health.
 
-use std::{io, sync::Arc, thread, time::Duration};
+use std::{io, thread, time::Duration};
 
 use parking_lot::Mutex;
 use tokio::{
@@ -14,7 +14,7 @@ use tokio_util::{
 };
 use tracing::{Instrument, Span};
 
-use crate::Unavailable;
+use crate::{Unavailable, slots::Slots};
 
 /// Nice increment, which gives each thread a third of the CPU share of a normal one.
 const NICENESS: i32 = 5;
@@ -30,9 +30,9 @@ pub(crate) struct Threads {
     tasks: TaskTracker,
     /// Maximum number of concurrent queries, and of writes being decoded.
     pub(crate) parallelism: usize,
-    pub(crate) queries: Arc<Semaphore>,
+    pub(crate) queries: Slots,
     pub(crate) decoders: Semaphore,
-    pub(crate) writes: Arc<Semaphore>,
+    pub(crate) writes: Slots,
 }
 
 impl Threads {
@@ -59,9 +59,9 @@ impl Threads {
             stop: CancellationToken::new(),
             tasks: TaskTracker::new(),
             parallelism,
-            queries: Arc::new(Semaphore::new(parallelism)),
+            queries: Slots::new(parallelism, parallelism / 2),
             decoders: Semaphore::new(parallelism),
-            writes: Arc::new(Semaphore::new(MAX_CONCURRENT_WRITES)),
+            writes: Slots::new(MAX_CONCURRENT_WRITES, MAX_CONCURRENT_WRITES / 4),
         })
     }
 

@@ -7,11 +7,11 @@ use std::{
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use raft::ProposeError;
-use series::{Admission, AdmissionController, Batch};
-use tokio::{sync::OwnedSemaphorePermit, time::timeout};
+use series::{Admission, AdmissionController, Author, Batch, Scope};
+use tokio::time::timeout;
 use wire::{DecodeError, Decoded};
 
-use crate::{History, Shared, Unavailable, WriteError};
+use crate::{History, Permit, Shared, Unavailable, WriteError};
 
 /// Time that a write waits for a permit, and for a store that is behind.
 const WRITE_WAIT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -25,25 +25,24 @@ impl History {
     /// # Errors
     ///
     /// Fails if too many writes are in progress.
-    pub async fn write_permit(&self) -> Result<OwnedSemaphorePermit, Unavailable> {
-        let permit =
-            timeout(WRITE_WAIT_TIMEOUT, Arc::clone(&self.0.threads.writes).acquire_owned()).await;
-        permit
-            .ok()
-            .and_then(Result::ok)
-            .ok_or_else(|| Unavailable("too many writes are in progress; try again".to_owned()))
+    pub async fn write_permit(&self, scope: &Scope) -> Result<Permit, Unavailable> {
+        let permit = timeout(WRITE_WAIT_TIMEOUT, self.0.threads.writes.acquire(scope)).await;
+        permit.map_err(|_| Unavailable("too many writes are in progress; try again".to_owned()))
     }
 
-    /// Stores the valid samples of a message, and reports the rejected ones. Returns once a majority has them.
+    /// Stores the valid samples of a message within a scope, and reports the rejected ones. Returns once a majority has
+    /// them.
     ///
     /// # Errors
     ///
     /// See [`WriteError`].
     pub async fn write(
         &self,
+        scope: &Scope,
         decode: impl FnOnce() -> Result<Decoded, DecodeError> + Send + 'static,
     ) -> Result<Admission, WriteError> {
-        self.0.write(decode).await
+        let author = Author { scope: scope.clone(), is_rule: false };
+        self.0.write_as(author, |shared| &shared.admission, decode).await
     }
 
     /// Stores the output of rules, retrying for up to `retry_for`, for example while there is no leader.
@@ -53,6 +52,20 @@ impl History {
     /// See [`WriteError`].
     pub async fn record(&self, batch: Batch, retry_for: Duration) -> Result<Admission, WriteError> {
         self.0.write_with_retries(batch, retry_for).await
+    }
+
+    /// Like [`Self::record`], for a team's rules: confines the series to the scope, and applies its quota.
+    ///
+    /// # Errors
+    ///
+    /// See [`WriteError`].
+    pub async fn record_within(
+        &self,
+        scope: &Scope,
+        batch: Batch,
+        retry_for: Duration,
+    ) -> Result<Admission, WriteError> {
+        self.0.retry_as(Author { scope: scope.clone(), is_rule: true }, batch, retry_for).await
     }
 }
 
@@ -69,10 +82,20 @@ impl Shared {
         controller: fn(&Self) -> &AdmissionController,
         decode: impl FnOnce() -> Result<Decoded, DecodeError> + Send + 'static,
     ) -> Result<Admission, WriteError> {
+        self.write_as(Author::default(), controller, decode).await
+    }
+
+    async fn write_as(
+        self: &Arc<Self>,
+        author: Author,
+        controller: fn(&Self) -> &AdmissionController,
+        decode: impl FnOnce() -> Result<Decoded, DecodeError> + Send + 'static,
+    ) -> Result<Admission, WriteError> {
         self.check_capacity().await?;
         let permit = self.threads.decoders.acquire().await;
         let admit = move |shared: &Self| {
-            let Decoded { batch, mut admission, .. } = decode()?;
+            let Decoded { mut batch, mut admission, .. } = decode()?;
+            shared.confine(&author, &mut batch, &mut admission)?;
             controller(shared).admit(shared.store()?, &batch, shared.now(), &mut admission);
             let packed: Vec<Arc<[u8]>> =
                 admission.accepted.drain(..).map(|batch| Batch::pack(&batch).into()).collect();
@@ -83,6 +106,21 @@ impl Shared {
         self.propose(packed).await?;
         self.count(&admission);
         Ok(admission)
+    }
+
+    /// Applies an author's scope and quota. See [`series::QuotaLedger::confine`].
+    pub(crate) fn confine(
+        &self,
+        author: &Author,
+        batch: &mut Batch,
+        admission: &mut Admission,
+    ) -> Result<Vec<usize>, Unavailable> {
+        // Without a scope, a push is forwarded to the leader even while this node loads its store.
+        if author.scope.is_all() {
+            return Ok(Vec::new());
+        }
+        let (store, settings) = (self.store()?, self.current_settings());
+        Ok(self.ledger.confine(store, (author, &settings.quotas), batch, self.now(), admission))
     }
 
     /// Appends packed samples to the log, and returns the index of the last entry.
@@ -107,10 +145,22 @@ impl Shared {
         batch: Batch,
         retry_for: Duration,
     ) -> Result<Admission, WriteError> {
+        self.retry_as(Author::default(), batch, retry_for).await
+    }
+
+    async fn retry_as(
+        self: &Arc<Self>,
+        author: Author,
+        batch: Batch,
+        retry_for: Duration,
+    ) -> Result<Admission, WriteError> {
         let until = tokio::time::Instant::now() + retry_for;
         loop {
             let batch = batch.clone();
-            match self.write(|| Ok(batch.into())).await {
+            match self
+                .write_as(author.clone(), |shared| &shared.admission, || Ok(batch.into()))
+                .await
+            {
                 Err(_) if tokio::time::Instant::now() < until => {
                     tokio::time::sleep(RETRY_INTERVAL).await;
                 }

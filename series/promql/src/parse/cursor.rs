@@ -31,11 +31,23 @@ impl<'a> Parser<'a> {
 
     /// Moves past a token, and past the whitespace and comments after it.
     pub(super) fn advance(&mut self, bytes: usize) {
-        let mut rest = self.rest()[bytes..].trim_start();
+        if let Some(rewriter) = &mut self.rewriter {
+            rewriter.push(&self.text[self.at..self.at + bytes]);
+        }
+        self.skip(bytes);
+    }
+
+    /// Like [`Self::advance`], but does not pass the token to the rewriter.
+    fn skip(&mut self, bytes: usize) {
+        let after = &self.rest()[bytes..];
+        let mut rest = after.trim_start();
         while rest.starts_with('#') {
             rest = rest.trim_start_matches(|found| !matches!(found, '\n' | '\r')).trim_start();
         }
         self.at = self.text.len() - rest.len();
+        if let Some(rewriter) = self.rewriter.as_mut().filter(|_| rest.len() < after.len()) {
+            rewriter.push(" ");
+        }
     }
 
     /// True if a symbol, or a keyword in any case, is next.
@@ -56,7 +68,7 @@ impl<'a> Parser<'a> {
 
     /// True if a keyword is next and `(` follows it. Otherwise the word is a metric name.
     pub(super) fn sees_call(&self, keyword: &str) -> bool {
-        let mut ahead = Parser { ..*self };
+        let mut ahead = Parser { rewriter: None, ..*self };
         ahead.eat(keyword) && ahead.sees("(")
     }
 
@@ -126,7 +138,10 @@ impl<'a> Parser<'a> {
             if rest.starts_with(quote) {
                 let text = String::from_utf8(bytes)
                     .map_err(|_| self.error(self.at, "the string's escapes are not valid UTF-8"))?;
-                self.advance(self.rest().len() - rest.len() + 1);
+                if let Some(rewriter) = &mut self.rewriter {
+                    rewriter.push_string(&text);
+                }
+                self.skip(self.rest().len() - rest.len() + 1);
                 return Ok(Some(text));
             }
             if rest.len() < 2 {

@@ -23,8 +23,14 @@ const OPERATORS: [(&str, Operator); 4] = [
 impl Parser<'_> {
     /// Parses the matchers, if any, after a metric name, which may be empty.
     pub(super) fn selector(&mut self, name: &str, at: usize) -> Result<Selector> {
-        let (mut written, is_selective) =
-            if self.sees("{") { self.matchers()? } else { (Vec::new(), false) };
+        let (mut written, is_selective) = if self.sees("{") {
+            self.matchers()?
+        } else {
+            if let Some(rewriter) = &mut self.rewriter {
+                rewriter.push_scope("{", "} ");
+            }
+            (Vec::new(), false)
+        };
         if !name.is_empty() {
             if written.iter().any(|(label, ..)| label == NAME) {
                 return Err(self.error(at, "metric name must not be set twice"));
@@ -48,6 +54,9 @@ impl Parser<'_> {
     #[expect(clippy::type_complexity, reason = "the list is the field `Selector::written`")]
     fn matchers(&mut self) -> Result<(Vec<(String, Operator, String)>, bool)> {
         self.expect("{")?;
+        if let Some(rewriter) = &mut self.rewriter {
+            rewriter.push_scope("", ",");
+        }
         let (mut all, mut is_selective) = (Vec::new(), false);
         while !self.eat("}") {
             let (at, quoted) = (self.at, self.string()?);

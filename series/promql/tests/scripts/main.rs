@@ -2,6 +2,7 @@
 
 mod expect;
 mod notation;
+mod scope;
 
 use std::{
     fs,
@@ -11,14 +12,19 @@ use std::{
 };
 
 use bellwether_promql::{Error, Query, QueryLimits, QueryResult, STACK_SIZE, Steps, evaluate};
-use series::{Batch, Store};
+use series::{Batch, Scope, Store};
 
 use expect::Expected;
 
 fn run_query(store: &Store, text: &str, steps: Steps) -> Result<QueryResult, Error> {
     let deadline = Instant::now() + Duration::from_secs(60);
-    let query_limits =
-        QueryLimits { bytes: 64 << 20, deadline, cancelled: Arc::default(), lookback: 300_000 };
+    let query_limits = QueryLimits {
+        bytes: 64 << 20,
+        deadline,
+        cancelled: Arc::default(),
+        lookback: 300_000,
+        scope: Scope::ALL,
+    };
     evaluate(store, &Query::parse(text)?, steps, &query_limits)
 }
 

@@ -2,18 +2,20 @@
 
 use std::{collections::HashMap, sync::Arc};
 
-use promql::Steps;
-use series::{Store, Version};
+use promql::{Error, QueryLimits, Steps};
+use series::{Scope, Store, Version};
 
 use super::extent::Extent;
 
 /// Memory of an entry besides its query and its result.
 const ENTRY_BYTES: usize = 512;
 
-/// Identifies the requests that reuse each other's steps. It has no caller, because all who may query see all series.
+/// Identifies the requests that reuse each other's steps. Callers with the same scope see the same series.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Key {
     pub(super) query: Arc<str>,
+    /// The selector of the scope.
+    scope: Arc<str>,
     pub(super) lookback: i64,
     pub(super) step: i64,
     pub(super) phase: i64,
@@ -23,11 +25,19 @@ pub(super) struct Key {
 }
 
 impl Key {
-    pub(super) fn new(query: &str, steps: Steps, lookback: i64, now: i64) -> Self {
+    pub(super) fn new(query: &str, scope: &Scope, steps: Steps, lookback: i64, now: i64) -> Self {
         let Steps { start, end, step } = steps;
         let age = (now - end).max(0) / (end - start + step);
         let view = (steps.count().ilog2(), (age + 1).ilog2());
-        Self { query: query.into(), lookback, step, phase: start.rem_euclid(step), view }
+        let scope = scope.to_string().into();
+        Self { query: query.into(), scope, lookback, step, phase: start.rem_euclid(step), view }
+    }
+
+    /// Returns the limits with which this key's entry is computed, also if no caller has requested it.
+    pub(super) fn limits(&self, bounds: &QueryLimits) -> Result<QueryLimits, Error> {
+        let scope =
+            self.scope.parse::<Scope>().map_err(|error| Error::Invalid(error.to_string()))?;
+        Ok(QueryLimits { lookback: self.lookback, scope, ..bounds.clone() })
     }
 }
 
@@ -82,7 +92,7 @@ impl Memory {
             self.bytes -= old.bytes;
             used_at = used_at.max(old.used_at);
         }
-        let mut bytes = ENTRY_BYTES + key.query.len() + entry.extent.size();
+        let mut bytes = ENTRY_BYTES + key.query.len() + key.scope.len() + entry.extent.size();
         entry.rendered.take_if(|(_, text)| bytes + text.len() > self.capacity / 4);
         bytes += entry.rendered.as_ref().map_or(0, |(_, text)| text.len());
         if bytes <= self.capacity / 4 {

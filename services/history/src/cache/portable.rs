@@ -70,6 +70,7 @@ impl Evaluator<'_> {
         let reach = self.query.dependence().reach.filter(|_| start <= end)?;
         let from = start.checked_sub(reach)?.checked_sub(lookback)?;
         for matchers in self.query.selectors() {
+            let matchers = self.limits.scope.restrict(matchers);
             let selection = self.store.select(&matchers, from..=end, self.limits.bytes / 2).ok()?;
             hasher.update(format!("{rolled_up:?} {}", selection.is_rolled_up()).as_bytes());
             let read = selection.read(self.limits.bytes / 64, |labels, samples| {

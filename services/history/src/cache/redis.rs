@@ -15,8 +15,9 @@ use client::{
     Budget, Client, dns::Resolver, login::LoginSettings, redis::Connector, secrets::Secrets,
 };
 use parking_lot::Mutex;
-use promql::{Query, QueryLimits};
+use promql::Query;
 use serde::Deserialize;
+use series::Scope;
 use tokio::{sync::Notify, time::Instant};
 use tracing::{info, warn};
 use xxhash_rust::xxh3::xxh3_128;
@@ -124,10 +125,13 @@ async fn export(shared: &Arc<Shared>, key: Key, name: String) -> Option<String> 
     let entry = shared.cache.memory.lock().get(&key, 0)?;
     let settled = shared.now() - SETTLE_MS;
     let encode = move |_: &Shared, QueryContext { store, bounds, .. }: QueryContext<'_>| {
-        let limits = &QueryLimits { lookback: key.lookback, ..bounds };
+        let limits = &key.limits(&bounds).ok()?;
         Evaluator { store, query: &Query::parse(&key.query).ok()?, limits }
             .export(&name, &entry, settled)
     };
-    let text = shared.execute(std::time::Instant::now() + QUERY_TIMEOUT, encode).await.ok()?;
+    let text = shared
+        .execute(&Scope::ALL, std::time::Instant::now() + QUERY_TIMEOUT, encode)
+        .await
+        .ok()?;
     text.filter(|text| text.len() <= MAX_VALUE_BYTES)
 }

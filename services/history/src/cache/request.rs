@@ -11,7 +11,7 @@ use std::{
 
 use parking_lot::Mutex;
 use promql::{Error, Series, Steps};
-use series::Version;
+use series::{Scope, Version};
 use tokio::time::timeout_at;
 
 use super::{
@@ -25,6 +25,8 @@ use crate::{History, QUERY_TIMEOUT, QueryContext, Shared, Unavailable, query::LO
 pub struct RangeQuery<'a> {
     /// The PromQL expression.
     pub query: &'a str,
+    /// The series that it can read.
+    pub scope: &'a Scope,
     /// At least one step, with a positive interval.
     pub steps: Steps,
     /// Lookback delta in milliseconds, unless it is the default.
@@ -108,12 +110,12 @@ impl History {
 /// Returns a rendered entry, and the number of reused steps.
 async fn find_or_compute(
     shared: &Arc<Shared>,
-    RangeQuery { query, steps, lookback, limit, render, .. }: RangeQuery<'_>,
+    RangeQuery { query, scope, steps, lookback, limit, render, .. }: RangeQuery<'_>,
     arrival: Version,
     deadline: Instant,
 ) -> Result<Result<(Entry, usize), Error>, Unavailable> {
     let (store, now) = (shared.store()?, shared.now());
-    let key = Key::new(query, steps, lookback.unwrap_or(LOOKBACK), now);
+    let key = Key::new(query, scope, steps, lookback.unwrap_or(LOOKBACK), now);
     let shown = move |entry: &Entry| entry.extent.series.len().min(limit);
     let is_hit = |entry: &Entry| {
         entry.rendered.as_ref().is_some_and(|(count, _)| *count == shown(entry))
@@ -143,7 +145,7 @@ async fn find_or_compute(
         shared.cache.store(&key, entry.clone(), (now, now));
         Ok::<_, (Version, Error)>((entry, reused))
     };
-    let outcome = shared.execute(deadline, work).await?;
+    let outcome = shared.execute(scope, deadline, work).await?;
     *latest = Some(outcome.clone().map(|(entry, _)| entry));
     Ok(outcome.map_err(|(_, error)| error))
 }

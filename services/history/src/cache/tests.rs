@@ -5,8 +5,11 @@ use std::{
     time::{Duration, Instant},
 };
 
+use promql::QueryLimits;
 use rand::{RngExt, SeedableRng, rngs::StdRng};
-use series::{Batch, DAY, Datum, Deletion, Histogram, Labels, NAME, Policy, Rollup, STALE, Store};
+use series::{
+    Batch, DAY, Datum, Deletion, Histogram, Labels, NAME, Policy, Rollup, STALE, Scope, Store,
+};
 use tempfile::TempDir;
 
 use super::*;
@@ -160,6 +163,7 @@ impl World {
             deadline,
             cancelled: Arc::default(),
             lookback: 5 * MINUTE,
+            scope: Scope::ALL,
         };
         QueryContext { store: &self.store, bounds, warnings: Vec::new() }
     }
@@ -185,7 +189,7 @@ fn compare(seed: u64) -> [usize; 2] {
         let (context, state) = (world.context(), (world.store.version().unwrap(), world.now));
         for query in PER_STEP.iter().chain(WHOLE) {
             let case = format!("BELLWETHER_SEED={seed}, round {round}: {query} over {steps:?}");
-            let key = Key::new(query, steps, context.bounds.lookback, world.now);
+            let key = Key::new(query, &Scope::ALL, steps, context.bounds.lookback, world.now);
             let query = &Query::parse(query).unwrap();
             let evaluator = Evaluator { store: &world.store, query, limits: &context.bounds };
             let expected = text(evaluator.evaluate(steps).as_ref());
@@ -226,11 +230,24 @@ fn only_queries_that_depend_on_their_range_are_evaluated_as_a_whole() {
 }
 
 #[test]
+fn an_entry_has_only_the_series_of_its_scope_whoever_computes_it() {
+    let (world, cache) = (World::new(1), cache(1 << 26));
+    let steps = Steps { start: world.now - 40 * MINUTE, end: world.now, step: MINUTE };
+    let state = (world.store.version().unwrap(), world.now);
+    for (scope, expected) in [("", 5), ("zone=1", 2), ("zone=2", 1), ("", 5)] {
+        let key = Key::new("g", &scope.parse().unwrap(), steps, MINUTE, world.now);
+        let (entry, _) = cache.compute(&world.context(), &key, steps, state).unwrap();
+        assert_eq!(entry.extent.series.len(), expected, "{scope}");
+        cache.store(&key, entry, (world.now, world.now));
+    }
+}
+
+#[test]
 fn a_full_cache_evicts_the_least_recently_used() {
     let (world, cache) = (World::new(1), cache(50_000));
     let steps = Steps { start: world.now - 20 * MINUTE, end: world.now, step: MINUTE };
     let is_cached = |number: i64, now| {
-        let key = Key::new(&format!("g + {number}"), steps, MINUTE, 0);
+        let key = Key::new(&format!("g + {number}"), &Scope::ALL, steps, MINUTE, 0);
         let state = (world.store.version().unwrap(), now);
         let (entry, reused) = cache.compute(&world.context(), &key, steps, state).unwrap();
         cache.store(&key, entry, (now, now));

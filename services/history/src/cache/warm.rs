@@ -4,7 +4,7 @@
 //! Invariant: no timer runs without a saved dashboard, and warming takes at most a twentieth of the time.
 
 use std::{
-    collections::{BTreeSet, HashMap},
+    collections::HashMap,
     sync::{Arc, LazyLock, atomic::Ordering::Relaxed},
     time::{Duration, Instant},
 };
@@ -12,7 +12,7 @@ use std::{
 use promql::Steps;
 use regex::Regex;
 use serde::{Deserialize, Serialize};
-use series::DAY;
+use series::{DAY, Scope};
 use store::{Collection, Limits, Prefix};
 use tokio::time::sleep;
 
@@ -39,6 +39,9 @@ static VARIABLE: LazyLock<Regex> = LazyLock::new(|| {
 /// The part of a saved dashboard that has its queries.
 #[derive(Serialize, Deserialize)]
 struct Dashboard {
+    /// Its team, whose view of it is warmed.
+    #[serde(default)]
+    scope: Option<Scope>,
     panels: Vec<Panel>,
 }
 
@@ -70,7 +73,8 @@ pub(crate) async fn run_warming(shared: Arc<Shared>) {
             let work = move |shared: &Shared, context: QueryContext<'_>| {
                 warm(shared, &context, &key, length);
             };
-            let _ = shared.execute(started + TIMEOUT, work).await;
+            // The scope of the key applies. This one only selects the queue.
+            let _ = shared.execute(&Scope::ALL, started + TIMEOUT, work).await;
             sleep(started.elapsed() * PAUSE_FACTOR).await;
         }
         sleep(INTERVAL).await;
@@ -98,16 +102,20 @@ fn warm(shared: &Shared, context: &QueryContext<'_>, key: &Key, length: i64) {
 
 /// Returns the queries to warm, each with the length of its range.
 fn views(shared: &Shared) -> HashMap<Key, i64> {
-    let dashboards = DASHBOARDS.values(&shared.shards, "");
-    let panels = dashboards.into_iter().flat_map(|dashboard| dashboard.panels);
-    let queries = panels.filter(|panel| panel.kind == "line").flat_map(|panel| panel.queries);
-    let saved: BTreeSet<_> = queries.map(|query| query.expr).collect();
-    let templates: Vec<_> = saved.iter().map(|query| Template::new(query)).collect();
+    let mut saved: Vec<(String, Scope)> = Vec::new();
+    for Dashboard { scope, panels } in DASHBOARDS.values(&shared.shards, "") {
+        let scope = scope.unwrap_or_default();
+        let lines = panels.into_iter().filter(|panel| panel.kind == "line");
+        saved
+            .extend(lines.flat_map(|panel| panel.queries).map(|query| (query.expr, scope.clone())));
+    }
+    let templates: Vec<_> = saved.iter().map(|(query, _)| Template::new(query)).collect();
     let mut viewed = shared.cache.memory.lock().live_views(shared.now() - DAY);
     viewed.retain(|(key, _)| Template::any_matches(&templates, &key.query));
-    let defaults = saved.iter().filter_map(|query| with_defaults(query));
-    let defaults =
-        defaults.map(|query| (Key::new(&query, DEFAULT_VIEW, LOOKBACK, 0), DEFAULT_VIEW.end));
+    let defaults = saved.iter().filter_map(|(query, scope)| {
+        let key = Key::new(&with_defaults(query)?, scope, DEFAULT_VIEW, LOOKBACK, 0);
+        Some((key, DEFAULT_VIEW.end))
+    });
     defaults.chain(viewed).collect()
 }
 

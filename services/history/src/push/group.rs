@@ -14,7 +14,8 @@ use crate::{Unavailable, leader::unreadable};
 pub(super) static GROUPS: Collection<StoredGroup> =
     Collection::postcard(Prefix::PushedGroup, LIMITS);
 /// A record must fit into a log entry.
-const LIMITS: Limits = Limits { records: 10_000, record_bytes: 512 << 10, total_bytes: 32 << 20 };
+pub(super) const LIMITS: Limits =
+    Limits { records: 10_000, record_bytes: 512 << 10, total_bytes: 32 << 20 };
 const PUSH_TIME: &str = "push_time_seconds";
 const FAILURE_TIME: &str = "push_failure_time_seconds";
 
@@ -78,7 +79,7 @@ impl Group {
         entries.for_each(|entry| batch.push(entry.labels, time, &entry.datum));
     }
 
-    fn series(&self) -> impl Iterator<Item = Labels> {
+    pub(super) fn series(&self) -> impl Iterator<Item = Labels> {
         let entries = self.families.values().flat_map(Batch::entries);
         let samples = entries.filter(|entry| !matches!(entry.datum, Datum::Metadata(_)));
         samples.map(|entry| entry.labels.to_labels())
