@@ -17,7 +17,13 @@ const PAGES = [
     "incidents/1",
     "incidents/2",
   ],
-  ...["uptime", "explore?expr=bellwether_resource_health", "dashboards", "dashboards/system-overview"],
+  ...[
+    "alerts/statistics",
+    "uptime",
+    "explore?expr=bellwether_resource_health",
+    "dashboards",
+    "dashboards/system-overview",
+  ],
   ...["capacity", "analysis", "analysis/changes", "analysis/doctor", "analysis/scorecard"],
   ...["network", "kubernetes", "cost", "cluster", "nowhere"],
 ];

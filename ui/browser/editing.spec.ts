@@ -44,7 +44,7 @@ test("users sign in with a token and see only the controls their role allows", a
   await page.getByRole("button", { name: "Sign out" }).click();
   await signIn(page, node.newToken("--role", "operator", "--selector", "team=shop", "shop"));
   await expect(page.getByRole("button", { name: "Maintenance…" })).toBeVisible();
-  await expect(page.getByRole("link", { name: "Cost" })).toBeHidden();
+  await expect(page.getByRole("link", { name: "Cluster" })).toBeHidden();
   await page.getByRole("link", { name: "Overview" }).click();
   await expect(page.getByRole("link", { name: "1 resource" })).toBeVisible();
 

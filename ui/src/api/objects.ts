@@ -5,6 +5,8 @@ export interface Ownership {
   managed_by: string;
   declared_in?: string | null;
   version?: string | null;
+  /** The selector of the team that the object belongs to. */
+  scope?: string | null;
 }
 
 export interface NodeState {
@@ -15,6 +17,10 @@ export interface NodeState {
 
 export const ownerName = ({ managed_by }: Ownership): string =>
   managed_by === "api" ? "API" : managed_by === "config" ? "Configuration" : managed_by;
+
+/** Appends the object's scope, if it has one, to the description of its owner. */
+export const withScope = (owner: string | undefined, { scope }: Pick<Ownership, "scope">): string =>
+  [owner, scope && `Scope: ${scope}`].filter(Boolean).join(" · ");
 
 /** Returns the toast for a save. It names the nodes that do not run the object; a stale node does run it. */
 export function savedToast(subject: string, { nodes = [] }: { nodes?: NodeState[] }) {

@@ -1,9 +1,10 @@
 import { createContext, useContext } from "react";
 import { persistedStore } from "../base/store";
+import type { Ownership } from "./objects";
 import type { Caller } from "./types";
 
 /** Undefined until `/api/v1/me` responds. Controls that need a permission stay hidden until then. */
-export const CallerContext = createContext<Caller | undefined>(undefined);
+export const CallerContext = createContext<(Caller & { has_password?: boolean }) | undefined>(undefined);
 
 /** The name recorded on acknowledgements and silences when the node has no authentication. */
 export const displayName = persistedStore("name", "");
@@ -14,5 +15,7 @@ export function usePermissions() {
   const canReadAll = caller?.selector === "";
   const canWrite = caller?.role === "operator" || caller?.role === "admin";
   const canConfigure = caller?.role === "admin" && canReadAll;
-  return { caller, canReadAll, canWrite, canWriteAll: canWrite && canReadAll, canConfigure };
+  // A caller with a selector sees only the objects within it. Objects without a scope are reserved for admins.
+  const canEdit = ({ scope }: Pick<Ownership, "scope">) => canConfigure || (canWrite && (!canReadAll || !!scope));
+  return { caller, canReadAll, canWrite, canWriteAll: canWrite && canReadAll, canConfigure, canEdit };
 }

@@ -3,10 +3,10 @@ import { usePermissions } from "../api/session";
 
 /** Names the configuration page in a sentence, as a link for those who may open it. */
 export function ConfigurationLink() {
-  const name = "Cluster › Configuration";
-  if (!usePermissions().canConfigure) return name;
+  const name = "Alerts › Configuration";
+  if (!usePermissions().canWrite) return name;
   return (
-    <Link href="/cluster/configuration" className="text-link">
+    <Link href="/alerts/configuration" className="text-link">
       {name}
     </Link>
   );

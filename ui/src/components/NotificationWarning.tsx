@@ -1,12 +1,11 @@
 import { Link } from "wouter";
 import type { Receivers } from "../api/schemas";
-import { usePermissions } from "../api/session";
 import { useQuery } from "../api/useQuery";
 import { Warning } from "./layout";
 
 /** Warns if no alert can reach anyone, or if every receiver failed its latest message. */
 export function NotificationWarning() {
-  const { data } = useQuery<Receivers>(usePermissions().canReadAll ? "/api/v1/receivers" : null, 30);
+  const { data } = useQuery<Receivers>("/api/v1/receivers", 30);
   const active = data?.items.filter(({ routed, kinds }) => routed && kinds.length > 0) ?? [];
   if (data?.warning)
     return (

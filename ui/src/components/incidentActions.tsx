@@ -1,4 +1,4 @@
-// Acknowledge and silence actions, shared by all pages that show incidents.
+// Acknowledge, assign and silence actions, shared by all pages that show incidents.
 
 import { type ApiError, write } from "../api/client";
 import { displayName, usePermissions } from "../api/session";
@@ -48,10 +48,15 @@ async function createSilence({ alerts, id, firing }: Incident, createdBy: string
   return { text: `Silenced ${what} for 1 hour.`, undo: () => write("DELETE", `/api/v2/silence/${silenceID}`) };
 }
 
-/** Returns undefined if the user is not allowed to acknowledge or silence incidents. */
+async function assign(id: number, assignee: string | null) {
+  await write("PUT", `/api/v1/incidents/${id}/assignee`, { assignee });
+  return { text: assignee ? `Assigned to ${assignee}.` : "Unassigned." };
+}
+
+/** Returns undefined if the user is not allowed to handle incidents. */
 export function useIncidentActions() {
-  const { caller, canWriteAll } = usePermissions();
-  if (!canWriteAll) return undefined;
+  const { caller, canWrite } = usePermissions();
+  if (!canWrite) return undefined;
   const name = () => caller?.name || displayName.get();
   const withName = (action: Parameters<typeof runAction>[0]) =>
     name() ? runAction(action) : pendingAction.set(() => runAction(action));
@@ -68,6 +73,8 @@ export function useIncidentActions() {
       runAction(() =>
         updateAcknowledgements([id], "DELETE").then(() => ({ text: "Unacknowledged. Notifications resume." })),
       ),
+    assignToMe: (id: number) => withName(() => assign(id, name())),
+    unassign: (id: number) => runAction(() => assign(id, null)),
     silence: (incident: Incident, only?: string) => withName(() => createSilence(incident, name(), only)),
   };
 }

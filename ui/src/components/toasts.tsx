@@ -56,7 +56,8 @@ export function Toasts() {
 interface FormProps {
   /** Label of the submit button. */
   action: string;
-  submit: (field: (name: string) => string) => Promise<unknown>;
+  /** `field` trims the value. `verbatim` does not, because a password may start or end with a space. */
+  submit: (field: (name: string) => string, verbatim: (name: string) => string) => Promise<unknown>;
   children: ReactNode;
 }
 
@@ -68,7 +69,8 @@ export function Form({ action, submit, children }: FormProps) {
     if (state.isBusy) return;
     const fields = new FormData(event.currentTarget);
     setState({ isBusy: true });
-    submit((name) => String(fields.get(name) ?? "").trim()).then(
+    const verbatim = (name: string) => String(fields.get(name) ?? "");
+    submit((name) => verbatim(name).trim(), verbatim).then(
       () => setState({}),
       (error) => setState({ failure: errorMessage(error) }),
     );

@@ -12,6 +12,7 @@ import { Toasts, undoLast } from "../components/toasts";
 import { connect } from "../live/situation";
 import { Overview } from "../pages/overview/Overview";
 import { Header } from "./Header";
+import { SetPassword } from "./passwords";
 import { SignIn } from "./SignIn";
 import { StatusBanner } from "./StatusBanner";
 
@@ -22,6 +23,8 @@ const Editor = lazy(() => import("../pages/editor/Editor"));
 const Topology = lazy(() => import("../pages/topology/Topology"));
 const Network = lazy(() => import("../pages/network/Network"));
 const Alerts = lazy(() => import("../pages/alerts/Alerts"));
+const OnCall = lazy(() => import("../pages/alerts/OnCall"));
+const Statistics = lazy(() => import("../pages/alerts/Statistics"));
 const Receivers = lazy(() => import("../pages/receivers/Receivers"));
 const Incident = lazy(() => import("../pages/alerts/Incident"));
 const Actions = lazy(() => import("../pages/actions/Actions"));
@@ -36,6 +39,7 @@ const Kubernetes = lazy(() => import("../pages/kubernetes/Kubernetes"));
 const Cost = lazy(() => import("../pages/cost/Cost"));
 const Cluster = lazy(() => import("../pages/cluster/Cluster"));
 const Configuration = lazy(() => import("../pages/configuration/Configuration"));
+const Users = lazy(() => import("../pages/users/Users"));
 
 connect();
 
@@ -86,6 +90,9 @@ function Pages() {
             <Route path="/topology" component={Topology} />
             <Route path="/network" component={Network} />
             <Route path="/alerts" component={Alerts} />
+            <Route path="/alerts/on-call" component={OnCall} />
+            <Route path="/alerts/statistics" component={Statistics} />
+            <Route path="/alerts/configuration" component={Configuration} />
             <Route path="/receivers" component={Receivers} />
             <Route path="/incidents/:id">{({ id }) => <Incident id={id} />}</Route>
             <Route path="/actions" component={Actions} />
@@ -100,6 +107,7 @@ function Pages() {
             <Route path="/cost" component={Cost} />
             <Route path="/cluster" component={Cluster} />
             <Route path="/cluster/configuration" component={Configuration} />
+            <Route path="/cluster/users" component={Users} />
             <Route>
               <Heading title="Page not found" />
               <Hint>
@@ -127,5 +135,13 @@ function SignedIn() {
 }
 
 export function App() {
-  return <Router base={`${ROOT}/ui`}>{useStore(needsSignIn) ? <SignIn /> : <SignedIn />}</Router>;
+  const isSignedOut = useStore(needsSignIn);
+  return (
+    <Router base={`${ROOT}/ui`}>
+      <Switch>
+        <Route path="/set-password" component={SetPassword} />
+        <Route>{isSignedOut ? <SignIn /> : <SignedIn />}</Route>
+      </Switch>
+    </Router>
+  );
 }

@@ -1,26 +1,32 @@
 import { type KeyboardEvent, useState } from "react";
 import { Link, useLocation } from "wouter";
+import { usePermissions } from "../api/session";
 import type { Health } from "../api/types";
 import { buildUrl, resourcePage } from "../base/url";
 import { HealthIcon } from "../components/health";
 import { Dialog } from "../components/layout";
 import { useFleet } from "../live/fleet";
-import type { SECTIONS } from "./sections";
+import type { Section } from "./sections";
 
 const MAX_RESULTS = 10;
-const SUBPAGES = [
+const SUBPAGES: Section[] = [
   { path: "/receivers", name: "Receivers" },
+  { path: "/alerts/on-call", name: "On-call" },
+  { path: "/alerts/statistics", name: "Incident statistics" },
   { path: "/analysis/changes", name: "What changed?" },
   { path: "/analysis/doctor", name: "Doctor" },
-  { path: "/cluster/configuration", name: "Configuration" },
+  { path: "/alerts/configuration", name: "Configuration", needs: "canWrite" },
+  { path: "/cluster/users", name: "Users", needs: "canConfigure" },
 ];
 
 /** Command palette for jumping to a page or a resource. */
-export function CommandPalette({ sections, close }: { sections: typeof SECTIONS; close: () => void }) {
+export function CommandPalette({ sections, close }: { sections: Section[]; close: () => void }) {
   const [[typed, setTyped], [, navigate], { rows, staleReason }] = [useState(""), useLocation(), useFleet()];
+  const permissions = usePermissions();
+  const subpages = SUBPAGES.filter(({ needs }) => !needs || permissions[needs]);
   const words = typed.toLowerCase().split(/\s+/).filter(Boolean);
   const matchesInput = (text: string) => words.every((word) => text.includes(word));
-  const results: { path: string; name: string; health?: Health }[] = [...sections, ...SUBPAGES].filter(({ name }) =>
+  const results: { path: string; name: string; health?: Health }[] = [...sections, ...subpages].filter(({ name }) =>
     matchesInput(name.toLowerCase()),
   );
   if (words.length > 0) {

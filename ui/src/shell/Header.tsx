@@ -23,9 +23,11 @@ function Brand() {
 }
 
 export function Header() {
-  const [[path], { caller }] = [useLocation(), usePermissions()];
+  const [[path], permissions, hasActions] = [useLocation(), usePermissions(), useHasActions()];
   const [open, setOpen] = useState<"menu" | "palette" | "settings">();
-  const sections = useHasActions() ? SECTIONS : SECTIONS.filter(({ path }) => path !== "/actions");
+  const sections = SECTIONS.filter(
+    ({ path, needs }) => (hasActions || path !== "/actions") && (!needs || permissions[needs]),
+  );
   const close = () => setOpen(undefined);
   useShortcut("?", () => setOpen("settings"));
   useEffect(() => {
@@ -53,19 +55,17 @@ export function Header() {
         Menu
       </button>
       <nav aria-label="Main" className={open === "menu" ? "open" : undefined}>
-        {sections
-          .filter(({ allowsSelector }) => allowsSelector || !caller?.selector)
-          .map(({ path, name }) => (
-            <Link key={path} href={path} aria-current={path === currentSection ? "page" : undefined} onClick={close}>
-              {name}
-            </Link>
-          ))}
+        {sections.map(({ path, name }) => (
+          <Link key={path} href={path} aria-current={path === currentSection ? "page" : undefined} onClick={close}>
+            {name}
+          </Link>
+        ))}
       </nav>
       <button type="button" className="plain search" onClick={() => setOpen("palette")}>
         Search <kbd>Ctrl K</kbd>
       </button>
       <button type="button" className="plain account" onClick={() => setOpen("settings")}>
-        {caller?.name || "Settings"}
+        {permissions.caller?.name || "Settings"}
       </button>
       {open === "palette" && <CommandPalette sections={sections} close={close} />}
       {open === "settings" && <Settings close={close} />}

@@ -1,3 +1,4 @@
+import { useState } from "react";
 import { ROOT } from "../api/client";
 import { displayName, usePermissions } from "../api/session";
 import { shortcutsEnabled } from "../base/shortcuts";
@@ -5,6 +6,7 @@ import { useStore } from "../base/store";
 import { theme } from "../base/theme";
 import { Dialog, Select, StatList } from "../components/layout";
 import { runAction } from "../components/toasts";
+import { PasswordDialog } from "./passwords";
 import { signOut } from "./SignIn";
 
 const SHORTCUTS = {
@@ -24,6 +26,8 @@ export function Settings({ close }: { close: () => void }) {
     useStore(shortcutsEnabled),
     useStore(displayName),
   ];
+  const [isChangingPassword, setChangingPassword] = useState(false);
+  if (caller && isChangingPassword) return <PasswordDialog name={caller.name} close={close} />;
   return (
     <Dialog title="Settings" close={close}>
       <div className="form">
@@ -32,6 +36,11 @@ export function Settings({ close }: { close: () => void }) {
             <StatList
               all={[["Signed in as", caller.name, `${caller.role} role for ${caller.selector || "all resources"}`]]}
             />
+            {caller.has_password && (
+              <button type="button" onClick={() => setChangingPassword(true)}>
+                Change password…
+              </button>
+            )}
             <button type="button" onClick={() => runAction(signOut)}>
               Sign out
             </button>

@@ -1,5 +1,5 @@
 import { useEffect } from "react";
-import { ROOT, send } from "../api/client";
+import { ROOT, send, write } from "../api/client";
 import type { SignInMethods } from "../api/schemas";
 import { useQuery } from "../api/useQuery";
 import { persistedStore } from "../base/store";
@@ -9,7 +9,7 @@ import unknown from "../icons/unknown.svg";
 import { liveState } from "../live/situation";
 
 /** Time of the last redirect to the identity provider. Empty unless the user chose SSO. */
-const lastRedirect = persistedStore("provider", "");
+export const lastRedirect = persistedStore("provider", "");
 
 function redirectToProvider(): void {
   lastRedirect.set(`${Date.now()}`);
@@ -31,14 +31,34 @@ async function signInWithToken(field: (name: string) => string): Promise<void> {
   location.reload();
 }
 
+function PasswordForm() {
+  const submit = async (field: (name: string) => string, verbatim: (name: string) => string) => {
+    await write("POST", "/auth/password", { name: field("username"), password: verbatim("password") });
+    lastRedirect.set("");
+    location.reload();
+  };
+  return (
+    <Form action="Sign in with password" submit={submit}>
+      <label>
+        Name
+        <input name="username" required autoComplete="username" autoCapitalize="none" spellCheck={false} />
+      </label>
+      <label>
+        Password
+        <input name="password" type="password" required autoComplete="current-password" />
+      </label>
+    </Form>
+  );
+}
+
 export function SignIn() {
-  const hasProvider = useQuery<SignInMethods>("/auth/methods", 60).data?.provider;
+  const methods = useQuery<SignInMethods & { password: boolean; proxy: boolean }>("/auth/methods", 60).data;
+  const hasProvider = methods?.provider;
   useEffect(() => {
     // Replace the title and icon, which might otherwise keep showing a healthy status.
     document.title = "Sign in · Bellwether";
     document.querySelector("link[rel=icon]")?.setAttribute("href", unknown);
-    // Sessions expire after an hour, and the provider renews them without a prompt. Redirect at most once in 10 minutes
-    // to avoid a loop.
+    // The provider renews an expired session without a prompt. Redirect at most once in 10 minutes to avoid a loop.
     if (hasProvider && lastRedirect.get() && Date.now() - Number(lastRedirect.get()) > 600_000) redirectToProvider();
   }, [hasProvider]);
   // The shared stream resumes once another tab has signed in.
@@ -51,14 +71,23 @@ export function SignIn() {
           Sign in with SSO
         </button>
       )}
+      {methods?.proxy && <p>If your organization has a sign-in proxy, open Bellwether at the proxy's address.</p>}
+      {methods?.password && <PasswordForm />}
       <Form action="Sign in with token" submit={signInWithToken}>
         <label>
           Token
-          <input name="token" type="password" required placeholder="bw_…" autoComplete="current-password" />
+          <input
+            name="token"
+            type="password"
+            required
+            placeholder="bw_…"
+            autoComplete={methods?.password ? "off" : "current-password"}
+          />
         </label>
       </Form>
       <p className="muted">
-        An administrator can create a token with <code>bellwether token create --role viewer NAME</code>.
+        An administrator can invite you or reset your password under Cluster › Users, or create a token with{" "}
+        <code>bellwether token create --role viewer NAME</code>.
       </p>
     </main>
   );

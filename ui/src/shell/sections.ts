@@ -1,18 +1,25 @@
-/** Navigation entries. Pages that need access to all resources are hidden from users with a label selector. */
-export const SECTIONS = [
-  { path: "/", name: "Overview", allowsSelector: true },
-  { path: "/resources", name: "Resources", allowsSelector: true },
-  { path: "/topology", name: "Topology", allowsSelector: true },
-  { path: "/network", name: "Network", allowsSelector: true },
-  { path: "/alerts", name: "Alerts", allowsSelector: false },
-  { path: "/actions", name: "Actions", allowsSelector: true },
-  { path: "/uptime", name: "Uptime", allowsSelector: true },
-  { path: "/capacity", name: "Capacity", allowsSelector: true },
-  { path: "/analysis", name: "Analysis", allowsSelector: true },
-  { path: "/status-pages", name: "Status pages", allowsSelector: false },
-  { path: "/explore", name: "Explore", allowsSelector: false },
-  { path: "/dashboards", name: "Dashboards", allowsSelector: false },
-  { path: "/kubernetes", name: "Kubernetes", allowsSelector: true },
-  { path: "/cost", name: "Cost", allowsSelector: false },
-  { path: "/cluster", name: "Cluster", allowsSelector: false },
+export interface Section {
+  path: string;
+  name: string;
+  /** The permission without which the entry is hidden. */
+  needs?: "canReadAll" | "canWrite" | "canConfigure";
+}
+
+/** Navigation entries. */
+export const SECTIONS: Section[] = [
+  { path: "/", name: "Overview" },
+  { path: "/resources", name: "Resources" },
+  { path: "/topology", name: "Topology" },
+  { path: "/network", name: "Network" },
+  { path: "/alerts", name: "Alerts" },
+  { path: "/actions", name: "Actions" },
+  { path: "/uptime", name: "Uptime" },
+  { path: "/capacity", name: "Capacity" },
+  { path: "/analysis", name: "Analysis" },
+  { path: "/status-pages", name: "Status pages" },
+  { path: "/explore", name: "Explore" },
+  { path: "/dashboards", name: "Dashboards" },
+  { path: "/kubernetes", name: "Kubernetes" },
+  { path: "/cost", name: "Cost" },
+  { path: "/cluster", name: "Cluster", needs: "canReadAll" },
 ];

@@ -13,6 +13,7 @@ import { MaintenanceWindows } from "../../components/MaintenanceWindows";
 import { NotificationWarning } from "../../components/NotificationWarning";
 import { runAction } from "../../components/toasts";
 import { useFreezeOnHover } from "../../components/useFreezeOnHover";
+import { type Handling, OpenIncidentButton } from "./handling";
 
 const MAX_INCIDENTS = 100;
 
@@ -41,7 +42,13 @@ const ACKNOWLEDGED_COLUMN: Column<Incident> = {
   cell: ({ acknowledged_by }) => acknowledged_by ?? "–",
 };
 
-function OpenIncidents({ all, matchesSilence }: { all: Incident[]; matchesSilence: (labels: Labels) => boolean }) {
+function OpenIncidents({
+  all,
+  matchesSilence,
+}: {
+  all: (Incident & Handling)[];
+  matchesSilence: (labels: Labels) => boolean;
+}) {
   const [actions, { shown, release, pointer }] = [useIncidentActions(), useFreezeOnHover(all)];
   const present = (id: number) => all.find((one) => one.id === id);
   const focused = () => present(Number(document.activeElement?.closest("tr")?.dataset.id));
@@ -68,6 +75,7 @@ function OpenIncidents({ all, matchesSilence }: { all: Incident[]; matchesSilenc
           { name: "Alerts", kind: "number", cell: (one) => `${one.firing}${isSilenced(one) ? ", silenced" : ""}` },
           NOTIFIED_COLUMN,
           ACKNOWLEDGED_COLUMN,
+          { name: "Assignee", cell: ({ assignee }) => assignee ?? "–" },
           ...(actions ? [{ name: "Actions", cell: (one: Incident) => <IncidentActions incident={one} /> }] : []),
         ]}
       />
@@ -79,7 +87,7 @@ function OpenIncidents({ all, matchesSilence }: { all: Incident[]; matchesSilenc
 }
 
 function Silences({ all }: { all: Silence[] }) {
-  const { canWriteAll } = usePermissions();
+  const { canWrite } = usePermissions();
   const operator = ({ isEqual = true, isRegex }: Silence["matchers"][0]) =>
     isRegex ? (isEqual ? "=~" : "!~") : isEqual ? "=" : "!=";
   const expireButton = ({ id }: Silence) => (
@@ -105,14 +113,15 @@ function Silences({ all }: { all: Silence[] }) {
         },
         { name: "Created by", cell: ({ createdBy, comment }) => `${createdBy}: ${comment}` },
         { name: "Ends", cell: ({ endsAt }) => formatTimestamp(endsAt) },
-        ...(canWriteAll ? [{ name: "Actions", cell: expireButton }] : []),
+        ...(canWrite ? [{ name: "Actions", cell: expireButton }] : []),
       ]}
     />
   );
 }
 
 export default function Alerts() {
-  const open = useQuery<Incident[]>(`/api/v1/incidents?open=true&limit=${MAX_INCIDENTS}`, 3);
+  const { canWrite } = usePermissions();
+  const open = useQuery<(Incident & Handling)[]>(`/api/v1/incidents?open=true&limit=${MAX_INCIDENTS}`, 3);
   const past = useQuery<Incident[]>(`/api/v1/incidents?limit=${MAX_INCIDENTS}`, 30, { refetchOn: open.data?.length });
   const silences = useQuery<Silence[]>("/api/v2/silences", 15);
   const windows = useQuery<MaintenanceWindow[]>(`${INFRASTRUCTURE}/maintenance`, 30);
@@ -130,11 +139,15 @@ export default function Alerts() {
     <>
       <Heading title="Alerts">
         {shifts.map(({ schedule, receiver, until_local, next }) => (
-          <span key={schedule} className="chip" title={`Until ${until_local}, then ${next}`}>
-            On call for {schedule}: <b>{receiver}</b>
+          <span key={schedule} className="chip" title={`Until ${until_local}, then ${next || "no one"}`}>
+            On call for {schedule}: <b>{receiver || "no one"}</b>
           </span>
         ))}
+        <Link href="/alerts/on-call">On-call</Link>
+        <Link href="/alerts/statistics">Statistics</Link>
         <Link href="/receivers">Receivers</Link>
+        {canWrite && <Link href="/alerts/configuration">Configuration</Link>}
+        {canWrite && <OpenIncidentButton />}
       </Heading>
       <NotificationWarning />
       <Card title={open.data?.length ? count(open.data.length, "open incident") : "Open incidents"}>

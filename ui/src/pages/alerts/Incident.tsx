@@ -12,6 +12,7 @@ import { ExternalLinks } from "../../components/ExternalLinks";
 import { Age, HealthIcon, ResourceLink } from "../../components/health";
 import { healthOf, IncidentActions, useIncidentActions } from "../../components/incidentActions";
 import { Card, Heading, QueryView, StatList, Table } from "../../components/layout";
+import { Assignment, CloseIncidentButton, type Handling, Notes } from "./handling";
 
 function Chips({ labels }: { labels: Labels }) {
   const { resource_id: id, alertname, ...others } = labels;
@@ -41,7 +42,7 @@ function WhatChanged({ incident: { id, started_at, ended_at } }: { incident: Inc
   );
 }
 
-function Details({ incident }: { incident: IncidentData }) {
+function Details({ incident }: { incident: IncidentData & Handling }) {
   const { id, started_at: start, ended_at: end, runbook, impact, affected } = incident;
   const actions = useIncidentActions();
   const alerting = incident.alerts.flatMap(({ labels }) => labels.resource_id ?? []);
@@ -63,11 +64,14 @@ function Details({ incident }: { incident: IncidentData }) {
             ],
             ["Notified", incident.notified.join(", ") || "No one", incident.not_notified],
             ["Acknowledged by", incident.acknowledged_by ?? "No one"],
+            ["Assignee", incident.assignee ?? "No one", actions && !end && <Assignment key="" incident={incident} />],
           ]}
         />
+        {incident.outside_cause && <p>{incident.outside_cause}</p>}
         {/* The runbook comes from a label and can be any text, so only HTTP(S) URLs become links. */}
         {runbook && <p>Runbook: {/^https?:\/\//i.test(runbook) ? <a href={runbook}>{runbook}</a> : runbook}</p>}
       </section>
+      <Notes incident={incident} />
       <ActionsCard targets={[...new Set(targets)]} filter={{ incident: String(id) }} />
       <WhatChanged incident={incident} />
       {impact > 0 && (
@@ -108,11 +112,12 @@ function Details({ incident }: { incident: IncidentData }) {
 
 export default function Incident({ id }: { id: string }) {
   const path = `/api/v1/incidents/${encodeSegment(id)}`;
-  const query = useQuery<IncidentData>(path, 3);
+  const query = useQuery<IncidentData & Handling>(path, 3);
   return (
     <>
       <Heading title={`Incident ${id}`} mark={query.data && <HealthIcon health={healthOf(query.data)} />}>
         {query.data && <IncidentActions incident={query.data} />}
+        {query.data && <CloseIncidentButton incident={query.data} />}
         <a href={`${ROOT}${path}/report`} download={`incident-${id}.md`}>
           Download report
         </a>

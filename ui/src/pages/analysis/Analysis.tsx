@@ -35,8 +35,8 @@ function Anomalies() {
 /** `range` is the default time range of a tab that has one. */
 const TABS = [
   { path: "anomalies", name: "Anomalies", Content: Anomalies, range: ANOMALY_RANGE, allowsSelector: true },
-  { path: "changes", name: "What changed?", Content: Changes, range: "1h" },
-  { path: "doctor", name: "Doctor", Content: Doctor },
+  { path: "changes", name: "What changed?", Content: Changes, range: "1h", allowsSelector: true },
+  { path: "doctor", name: "Doctor", Content: Doctor, allowsSelector: true },
   { path: "scorecard", name: "Scorecard", Content: Scorecard },
 ];
 
@@ -45,7 +45,7 @@ export default function Analysis({ tab = "anomalies" }: { tab?: string }) {
   const allowed = TABS.filter(({ allowsSelector }) => allowsSelector || !caller?.selector);
   const current = allowed.find(({ path }) => path === tab);
   const missing = TABS.some(({ path }) => path === tab)
-    ? "This view covers all resources. Sign in with a token that has no selector."
+    ? "This view covers all resources. It needs a user or a token that has no selector."
     : "There is no such view. Select one above.";
   return (
     <>

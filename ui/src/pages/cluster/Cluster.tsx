@@ -7,6 +7,7 @@ import { useQuery } from "../../api/useQuery";
 import { count, formatValue, number } from "../../base/format";
 import { HealthIcon, ResourceLink, UnhealthyCounts } from "../../components/health";
 import { Card, Heading, Hint, QueryView, Table } from "../../components/layout";
+import { Restricted } from "../../components/Restricted";
 import { ApiUsage } from "./ApiUsage";
 import { CheckCoverage } from "./CheckCoverage";
 
@@ -77,7 +78,7 @@ function Nodes({ members: { nodes, node_id: own, meta, shards, moves } }: { memb
   );
 }
 
-export default function Cluster() {
+function ClusterState() {
   const { caller, canConfigure } = usePermissions();
   const members = useQuery<Members>("/api/v1/cluster", 3);
   const sinks = useQuery<Sink[]>("/api/v1/sinks", 10);
@@ -93,6 +94,7 @@ export default function Cluster() {
   return (
     <>
       <Heading title={`Cluster ${members.data?.name ?? ""}`.trim()}>
+        {canConfigure && caller?.id && <Link href="/cluster/users">Users</Link>}
         {canConfigure && <Link href="/cluster/configuration">Configuration</Link>}
       </Heading>
       <QueryView query={members}>{(all) => <Nodes members={all} />}</QueryView>
@@ -144,4 +146,9 @@ export default function Cluster() {
       {caller?.role === "admin" && <ApiUsage />}
     </>
   );
+}
+
+export default function Cluster() {
+  if (usePermissions().canReadAll) return <ClusterState />;
+  return <Restricted title="Cluster" needs="a user or a token that has no selector" />;
 }

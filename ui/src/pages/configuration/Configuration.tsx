@@ -7,6 +7,7 @@ import { download } from "../../base/download";
 import { formatTimestamp } from "../../base/format";
 import { HealthIcon } from "../../components/health";
 import { Card, Dialog, Heading, Hint, QueryView, Table, Warning } from "../../components/layout";
+import { Restricted } from "../../components/Restricted";
 import { withCode } from "../../components/withCode";
 import { KINDS } from "./kinds";
 import { Objects } from "./Objects";
@@ -92,27 +93,25 @@ function ExportDialog({ close }: { close: () => void }) {
 }
 
 export default function Configuration() {
-  const { caller, canConfigure } = usePermissions();
+  const { canWrite, canConfigure } = usePermissions();
   const active = useQuery<Active>(canConfigure ? "/api/v1/config" : null, 15);
   const [isExporting, setExporting] = useState(false);
-  if (!canConfigure)
-    return (
-      <>
-        <Heading title="Configuration" />
-        {caller && <Hint>This page needs the admin role for all resources.</Hint>}
-      </>
-    );
+  if (!canWrite) return <Restricted title="Configuration" needs="the operator or admin role" />;
   return (
     <>
       <Heading title="Configuration">
-        <button type="button" onClick={() => setExporting(true)}>
-          Export as a file…
-        </button>
+        {canConfigure && (
+          <button type="button" onClick={() => setExporting(true)}>
+            Export as a file…
+          </button>
+        )}
       </Heading>
-      <Card title="Active version">
-        <QueryView query={active}>{(data) => <ActiveVersion active={data} />}</QueryView>
-      </Card>
-      {KINDS.map((kind) => (
+      {canConfigure && (
+        <Card title="Active version">
+          <QueryView query={active}>{(data) => <ActiveVersion active={data} />}</QueryView>
+        </Card>
+      )}
+      {KINDS.filter((kind) => canConfigure || !kind.isClusterWide).map((kind) => (
         <Objects key={kind.plural} kind={kind} />
       ))}
       {isExporting && <ExportDialog close={() => setExporting(false)} />}

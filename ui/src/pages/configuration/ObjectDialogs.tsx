@@ -1,7 +1,7 @@
-import { useRef } from "react";
 import { ApiError, errorMessage, write } from "../../api/client";
 import { savedToast } from "../../api/objects";
 import { Dialog, Hint } from "../../components/layout";
+import { requestedScope, ScopeField } from "../../components/ScopeField";
 import { Form, showToast } from "../../components/toasts";
 import { type ConfigObject, type Kind, objectPath, settingsText } from "./kinds";
 
@@ -19,7 +19,7 @@ function explainConflict(error: unknown, explanation: string): never {
   throw error instanceof ApiError && error.status === 412 ? new Error(explanation) : error;
 }
 
-function parse(text: string): unknown {
+function parse(text: string): object {
   try {
     return JSON.parse(text);
   } catch (error) {
@@ -38,14 +38,13 @@ function Settings({ text, readOnly }: { text: string; readOnly?: boolean }) {
 
 /** Edits an object that the API owns, or adds one. */
 export function EditDialog({ kind, object, close }: Omit<Props, "object"> & { object?: ConfigObject }) {
-  // `Form` trims its fields, but a password may start or end with a space.
-  const secret = useRef<HTMLInputElement>(null);
   const text = object ? settingsText(object) : JSON.stringify(kind.example ?? {}, null, 2);
-  const submit = async (field: (name: string) => string) => {
+  const submit = async (field: (name: string) => string, verbatim: (name: string) => string) => {
     const name = object?.name ?? field("name");
-    const body = kind.example
+    const settings = kind.example
       ? parse(field("settings"))
-      : { value: secret.current?.value, origins: field("origins").match(/[^\s,]+/g) ?? [] };
+      : { value: verbatim("value"), origins: field("origins").match(/[^\s,]+/g) ?? [] };
+    const body = { scope: requestedScope(field("scope"), object?.scope), ...settings };
     const conflict = object
       ? `Someone else changed or deleted this ${kind.noun} while you were editing it, so nothing was saved. Copy your changes, close this dialog, and open the current version.`
       : `The ${kind.noun} ${name} already exists. Choose another name.`;
@@ -74,7 +73,7 @@ export function EditDialog({ kind, object, close }: Omit<Props, "object"> & { ob
           <>
             <label>
               Value
-              <input ref={secret} type="password" required autoComplete="new-password" />
+              <input name="value" type="password" required autoComplete="new-password" />
             </label>
             <Hint>
               The value is never shown again, so enter it with each change. For one with several lines, such as a
@@ -93,6 +92,7 @@ export function EditDialog({ kind, object, close }: Omit<Props, "object"> & { ob
             </label>
           </>
         )}
+        {!kind.isClusterWide && <ScopeField scope={object?.scope} />}
       </Form>
     </Dialog>
   );
@@ -102,9 +102,13 @@ export function ViewDialog({ kind, object, close }: Props) {
   return (
     <Dialog title={object.name} close={close}>
       <div className="form">
-        <Hint>
-          This {kind.noun} is read-only here. Change it where it is declared: <code>{object.declared_in}</code>
-        </Hint>
+        {object.managed_by === "api" ? (
+          <Hint>This {kind.noun} has no scope, so only an administrator can change it.</Hint>
+        ) : (
+          <Hint>
+            This {kind.noun} is read-only here. Change it where it is declared: <code>{object.declared_in}</code>
+          </Hint>
+        )}
         <Settings text={settingsText(object)} readOnly />
       </div>
     </Dialog>

@@ -1,6 +1,7 @@
 import { type ReactNode, useState } from "react";
 import { errorMessage, get } from "../../api/client";
-import { ownerName } from "../../api/objects";
+import { ownerName, withScope } from "../../api/objects";
+import { usePermissions } from "../../api/session";
 import { useQuery } from "../../api/useQuery";
 import { capitalize } from "../../base/format";
 import { Card, QueryView, Table } from "../../components/layout";
@@ -12,28 +13,30 @@ import { DeleteDialog, EditDialog, ViewDialog } from "./ObjectDialogs";
 export function Objects({ kind }: { kind: Kind }) {
   const query = useQuery<ConfigObject[] | { items: ConfigObject[] }>(listPath(kind), 30);
   const [dialog, setDialog] = useState<ReactNode>();
+  const { canEdit } = usePermissions();
+  const isEditable = (object: ConfigObject) => object.managed_by === "api" && canEdit(object);
   const props = { kind, close: () => setDialog(undefined) };
   const open = async (listed: ConfigObject) => {
     try {
       // The name alone is ambiguous for rule groups: custom resources may share one.
       const object = kind.listsState ? await get<ConfigObject>(objectPath(kind, listed.name)) : listed;
-      const Shown = object.managed_by === "api" ? EditDialog : ViewDialog;
+      const Shown = isEditable(object) ? EditDialog : ViewDialog;
       setDialog(<Shown key={object.name} {...props} object={object} />);
     } catch (error) {
       showToast({ text: errorMessage(error), isError: true });
     }
   };
   const actions = (object: ConfigObject) => {
+    if (kind.isSensitive && !canEdit(object)) return null;
     const button = (verb: string, onClick: () => void) => (
       <button type="button" aria-label={`${verb} ${kind.noun} ${object.name}`} onClick={onClick}>
         {verb}…
       </button>
     );
-    const isEditable = object.managed_by === "api";
     return (
       <span className="tools">
-        {button(isEditable ? "Edit" : "View", () => open(object))}
-        {isEditable && button("Delete", () => setDialog(<DeleteDialog {...props} object={object} />))}
+        {button(isEditable(object) ? "Edit" : "View", () => open(object))}
+        {isEditable(object) && button("Delete", () => setDialog(<DeleteDialog {...props} object={object} />))}
       </span>
     );
   };
@@ -52,7 +55,7 @@ export function Objects({ kind }: { kind: Kind }) {
             emptyText={`No ${kind.noun}s.`}
             columns={[
               { name: "Name", cell: ({ name }) => <b>{name}</b> },
-              { name: "Owner", cell: ownerName },
+              { name: "Owner", cell: (object) => withScope(ownerName(object), object) },
               { name: "Declared in", kind: "wide", cell: ({ declared_in }) => declared_in ?? "–" },
               { name: "Actions", cell: actions },
             ]}

@@ -13,6 +13,10 @@ export interface Kind {
   example?: object;
   /** True if the list has each object's state instead of its settings. */
   listsState?: boolean;
+  /** True if it cannot have a scope, so that only admins without a selector manage it. */
+  isClusterWide?: boolean;
+  /** True if only those who may change an object can read its settings. */
+  isSensitive?: boolean;
 }
 
 export const KINDS: Kind[] = [
@@ -28,6 +32,7 @@ export const KINDS: Kind[] = [
     help: "Without matchers, it gets all alerts unless a route, schedule or escalation names it.",
     example: { webhook_configs: [{ url: "https://hooks.example/alerts" }] },
     listsState: true,
+    isSensitive: true,
   },
   {
     plural: "schedules",
@@ -38,7 +43,7 @@ export const KINDS: Kind[] = [
   {
     plural: "objectives",
     noun: "objective",
-    help: "An uptime target for the resources that match the selector.",
+    help: "An uptime target for the resources that match the selector, or a target for a PromQL ratio.",
     example: { selector: "team=shop", target_percent: 99.9, period: "30d" },
   },
   {
@@ -46,6 +51,7 @@ export const KINDS: Kind[] = [
     noun: "scrape job",
     help: "An item of Prometheus's scrape_configs. The name is its job_name.",
     example: { scrape_interval: "1m", static_configs: [{ targets: ["app.example:9100"] }] },
+    isClusterWide: true,
   },
   {
     plural: "status-pages",
@@ -64,7 +70,7 @@ export const KINDS: Kind[] = [
 export const listPath = (kind: Kind): string => `/api/v1/${kind.plural}`;
 export const objectPath = (kind: Kind, name: string): string => `${listPath(kind)}/${encodeSegment(name)}`;
 
-/** Returns an object as JSON, without the keys that a read adds. */
-export function settingsText({ name, managed_by, declared_in, version, ...settings }: ConfigObject): string {
+/** Returns an object as JSON, without the keys that a read adds and without its scope, which has a field of its own. */
+export function settingsText({ name, managed_by, declared_in, version, scope, ...settings }: ConfigObject): string {
   return JSON.stringify(settings, null, 2);
 }

@@ -32,8 +32,12 @@ async function read(name: string, signal: AbortSignal): Promise<Version> {
   try {
     const response = await send(pathOf(name), { signal: withTimeout(signal) });
     // The response also has the name and version, which must not reach a save or an exported file.
-    const { title, panels, variables, declared_in } = await response.json();
-    return { board: { title, panels, variables }, tag: etagOf(response), declaredIn: declared_in };
+    const { title, panels, variables, scope, declared_in } = await response.json();
+    return {
+      board: { title, panels, variables, scope: scope || undefined },
+      tag: etagOf(response),
+      declaredIn: declared_in,
+    };
   } catch (error) {
     const template = Object.hasOwn(TEMPLATES, name) ? TEMPLATES[name] : undefined;
     if (!template || !(error instanceof ApiError) || error.status !== 404) throw error;
@@ -41,7 +45,7 @@ async function read(name: string, signal: AbortSignal): Promise<Version> {
   }
 }
 
-function exportBoard(name: string, board: DashboardModel): void {
+function exportBoard(name: string, { scope, ...board }: DashboardModel): void {
   download(`${name}.json`, JSON.stringify(board, null, 2), "application/json");
 }
 
@@ -96,7 +100,7 @@ function DashboardEditor({ board, change }: { board: DashboardModel; change: (bo
 
 export default function Dashboard({ name }: { name: string }) {
   const query = useQuery(pathOf(name), 60, { load: (signal) => read(name, signal) });
-  const [{ canWriteAll }, [, navigate], draftsJson, saved] = [
+  const [{ canWrite, canWriteAll }, [, navigate], draftsJson, saved] = [
     usePermissions(),
     useLocation(),
     useStore(drafts),
@@ -108,6 +112,8 @@ export default function Dashboard({ name }: { name: string }) {
   const declaredIn = saved?.declaredIn;
   const hasConflict = draft && saved && !declaredIn && draft.tag !== saved.tag;
   const isTemplate = Object.hasOwn(TEMPLATES, name);
+  // All teams share a template's name, so one team must not replace it.
+  const canChange = isTemplate && !saved?.board.scope ? canWriteAll : canWrite;
   const saveDraft = async ({ board, tag }: Version) => {
     const response = await save(name, board, tag);
     const since: Version | undefined = JSON.parse(drafts.get())[pathOf(name)];
@@ -127,7 +133,7 @@ export default function Dashboard({ name }: { name: string }) {
   };
   const buttons: [string, unknown, () => void][] = [
     ["Export", saved, () => saved && exportBoard(name, (draft ?? saved).board)],
-    ["Edit", !draft && saved && canWriteAll && !declaredIn, () => setDraft(saved)],
+    ["Edit", !draft && saved && canChange && !declaredIn, () => setDraft(saved)],
     [
       isTemplate ? "Reset to template" : "Delete",
       draft && !declaredIn && saved?.tag !== UNSAVED_ETAG,

@@ -1,7 +1,7 @@
 import { useState } from "react";
 import { Link, useLocation } from "wouter";
 import { errorMessage } from "../../api/client";
-import type { Ownership } from "../../api/objects";
+import { type Ownership, withScope } from "../../api/objects";
 import type { ListedDashboard } from "../../api/schemas";
 import { usePermissions } from "../../api/session";
 import { useQuery } from "../../api/useQuery";
@@ -57,20 +57,24 @@ const readOnlyNote = ({ declared_in }: Ownership) => (declared_in ? "Read-only: 
 
 export default function Dashboards() {
   const query = useQuery<(ListedDashboard & Ownership)[]>("/api/v1/dashboards", 30);
-  const [{ canWriteAll }, [, navigate], [open, setOpen]] = [
+  const [{ caller, canWrite }, [, navigate], [open, setOpen]] = [
     usePermissions(),
     useLocation(),
     useState<"new" | "import">(),
   ];
   const create = async (board: DashboardModel) => {
-    const name = uniqueSlug(board.title, [...Object.keys(TEMPLATES), ...(query.data ?? []).map((one) => one.name)]);
+    // The selector avoids the names of other teams' dashboards, which are not listed.
+    const name = uniqueSlug(`${caller?.selector} ${board.title}`, [
+      ...Object.keys(TEMPLATES),
+      ...(query.data ?? []).map((one) => one.name),
+    ]);
     await save(name, board, UNSAVED_ETAG);
     navigate(`/dashboards/${name}`);
   };
   return (
     <>
       <Heading title="Dashboards">
-        {canWriteAll && (
+        {canWrite && (
           <>
             <button type="button" onClick={() => setOpen("import")}>
               Import…
@@ -89,7 +93,7 @@ export default function Dashboards() {
               key={name}
               name={name}
               title={saved?.title ?? title}
-              about={saved ? (readOnlyNote(saved) ?? "Modified template") : about}
+              about={saved ? withScope(readOnlyNote(saved) ?? "Modified template", saved) : about}
             />
           );
         })}
@@ -102,7 +106,7 @@ export default function Dashboards() {
           return (
             <div className="card-grid">
               {own.map((one) => (
-                <Tile key={one.name} {...one} about={readOnlyNote(one)} />
+                <Tile key={one.name} {...one} about={withScope(readOnlyNote(one), one)} />
               ))}
             </div>
           );

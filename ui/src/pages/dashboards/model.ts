@@ -34,6 +34,7 @@ export interface DashboardModel {
   title: string;
   panels: Panel[];
   variables?: Variable[];
+  scope?: string;
 }
 
 /** The ETag of a dashboard that has never been saved. */

@@ -1,6 +1,5 @@
 import { Link } from "wouter";
 import { evaluate } from "../../api/promql";
-import { usePermissions } from "../../api/session";
 import { useQuery } from "../../api/useQuery";
 import { now } from "../../base/clock";
 import { count, formatTimestamp } from "../../base/format";
@@ -14,13 +13,11 @@ const expr = `count(count by (resource_id) (last_over_time(${UNHEALTHY}[30m])))`
 
 /** Unhealthy resources per half hour over the last day, to show whether the current count is unusual. */
 export function LastDay() {
-  const { canReadAll } = usePermissions();
   const load = (signal: AbortSignal) => {
     const to = Math.ceil(now() / HALF_HOUR) * HALF_HOUR;
     return evaluate(expr, { from: to - BARS * HALF_HOUR, to }, BARS, signal);
   };
-  const query = useQuery(canReadAll ? "last day" : null, 120, { load });
-  if (!canReadAll) return null;
+  const query = useQuery("last day", 120, { load });
   return (
     <Card
       title="Unhealthy in the last 24 hours"

@@ -1,8 +1,9 @@
 import { type ReactNode, useId, useState } from "react";
 import { errorMessage, write } from "../../api/client";
-import { savedToast } from "../../api/objects";
+import { type Ownership, savedToast } from "../../api/objects";
 import type { Receiver, ReceiverField, ReceiverKind } from "../../api/schemas";
 import { Dialog, Hint } from "../../components/layout";
+import { requestedScope, ScopeField } from "../../components/ScopeField";
 import { Form, showToast } from "../../components/toasts";
 import { fieldLabel, integration, kindName, receiverPath, withLabels } from "./model";
 
@@ -51,7 +52,7 @@ function Field({ field: { key, description, input, placeholder } }: { field: Rec
 interface Props {
   kinds: ReceiverKind[];
   /** The receiver to replace, as it was when the dialog opened. */
-  previous?: Receiver;
+  previous?: Receiver & Ownership;
   close: () => void;
 }
 
@@ -68,7 +69,8 @@ export function ReceiverDialog({ kinds, previous, close }: Props) {
     const name = previous?.name ?? (value("receiver").replace(/\s+/g, "-") || chosen);
     // An empty list would send it all alerts, even once a route or schedule names it.
     const matchers = value("matchers") ? [value("matchers")] : undefined;
-    const body = { [`${chosen}_configs`]: [integration(kind, value)], matchers };
+    const scope = requestedScope(value("scope"), previous?.scope);
+    const body = { [`${chosen}_configs`]: [integration(kind, value)], matchers, scope };
     const path = `${receiverPath(name)}?if_version=${previous?.version ?? "none"}`;
     const response = await write("PUT", path, body).catch((error) => {
       throw new Error(withLabels(errorMessage(error)));
@@ -102,6 +104,7 @@ export function ReceiverDialog({ kinds, previous, close }: Props) {
             <input {...props} name="matchers" placeholder="All alerts" defaultValue={previous?.matchers.join(", ")} />
           )}
         </Labelled>
+        <ScopeField scope={previous?.scope} />
         <details className="receiver-options">
           <summary>More options</summary>
           <div className="form">{fields(false)}</div>

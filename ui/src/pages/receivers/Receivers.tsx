@@ -1,6 +1,6 @@
 import { useState } from "react";
 import { send, write, writeCount } from "../../api/client";
-import { type Ownership, ownerName } from "../../api/objects";
+import { type Ownership, ownerName, withScope } from "../../api/objects";
 import type { Receiver, ReceiverKind, Receivers as ReceiverList, ReceiverTest } from "../../api/schemas";
 import { usePermissions } from "../../api/session";
 import { useQuery } from "../../api/useQuery";
@@ -59,7 +59,7 @@ function LastDelivery({ receiver: { last_error: error, last_success: at } }: { r
   );
 }
 
-function scope({ routed, version, matchers }: Receiver): string {
+function alertsOf({ routed, version, matchers }: Receiver): string {
   if (!routed) return "None: no route leads here";
   return version ? matchers.join(", ") || "All, or as routed" : "Set in the configuration";
 }
@@ -75,16 +75,15 @@ function DeleteDialog({ receiver: { name, version }, close }: { receiver: Receiv
 }
 
 export default function Receivers() {
-  const { caller, canWriteAll } = usePermissions();
-  const isAdmin = caller?.role === "admin";
+  const { canWrite, canEdit } = usePermissions();
   const query = useQuery<Omit<ReceiverList, "items"> & { items: (Receiver & Ownership)[] }>(RECEIVERS, 10);
-  const kinds = useQuery<ReceiverKind[]>(isAdmin ? "/api/v1/receiver-kinds" : null, Infinity).data;
-  const [editing, setEditing] = useState<{ previous?: Receiver }>();
+  const kinds = useQuery<ReceiverKind[]>(canWrite ? "/api/v1/receiver-kinds" : null, Infinity).data;
+  const [editing, setEditing] = useState<{ previous?: Receiver & Ownership }>();
   const [deleting, setDeleting] = useState<Receiver>();
-  const actions = (one: Receiver) => (
+  const actions = (one: Receiver & Ownership) => (
     <span className="tools receiver-actions">
       {one.kinds.length > 0 && <TestButton name={one.name} />}
-      {isAdmin && one.version && (
+      {canEdit(one) && one.version && (
         <>
           <button type="button" aria-label={`Replace ${one.name}`} onClick={() => setEditing({ previous: one })}>
             Replace…
@@ -112,14 +111,14 @@ export default function Receivers() {
             <Table
               rows={items}
               id={({ name }) => name}
-              emptyText={`A receiver gets a message when an incident starts and ends: by chat, email, push or webhook.${isAdmin ? "" : " An administrator can add one."}`}
+              emptyText={`A receiver gets a message when an incident starts and ends: by chat, email, push or webhook.${canWrite ? "" : " An operator can add one."}`}
               columns={[
                 { name: "Name", cell: ({ name }) => <b>{name}</b> },
                 { name: "Kind", cell: (one) => one.kinds.map(kindName).join(", ") || "–" },
-                { name: "Alerts", cell: scope },
-                { name: "Owner", cell: (one) => one.declared_in ?? ownerName(one) },
+                { name: "Alerts", cell: alertsOf },
+                { name: "Owner", cell: (one) => withScope(one.declared_in ?? ownerName(one), one) },
                 { name: "Last message", kind: "wide", cell: (one) => <LastDelivery receiver={one} /> },
-                ...(canWriteAll ? [{ name: "Actions", cell: actions }] : []),
+                ...(canWrite ? [{ name: "Actions", cell: actions }] : []),
               ]}
             />
           )}

@@ -82,9 +82,9 @@ function Metric({ name, title, resource, measured, period, anomalies }: MetricPr
 
 /** Links to the changes around the resource in the page's time range. */
 function ChangesLink({ id }: { id: string }) {
-  const [[parameters], { canReadAll }] = [useQueryParams(), usePermissions()];
+  const [parameters] = useQueryParams();
   const href = buildUrl("/analysis/changes", { resource_id: id, ...timeParams(parameters) });
-  return canReadAll && <Link href={href}>What changed?</Link>;
+  return <Link href={href}>What changed?</Link>;
 }
 
 /** Health timeline and metric charts for the same time range. */

@@ -1,7 +1,6 @@
 import { Link } from "wouter";
 import { INFRASTRUCTURE } from "../../api/client";
 import type { ResourceDetails, WhyNot } from "../../api/schemas";
-import { usePermissions } from "../../api/session";
 import type { Coverage, MaintenanceWindow, Resource as ResourceData } from "../../api/types";
 import { useQuery } from "../../api/useQuery";
 import { now } from "../../base/clock";
@@ -54,16 +53,11 @@ function Source({ id }: { id: string }) {
 
 function Summary({ resource, upstream }: { resource: ResourceData; upstream?: string }) {
   const { resource_id: id, health_status: health, health_since: since, suppressed_by: cause } = resource;
-  const { canReadAll } = usePermissions();
   // Notifications for a root cause also cover the resources it affects, so look up the cause.
   const about = (health !== "HEALTHY" && cause?.resource_id) || id;
-  const { data: alerting, failure } = useQuery<WhyNot>(
-    canReadAll ? `/api/v1/why-not/${encodeSegment(about)}` : null,
-    5,
-    {
-      refetchOn: health,
-    },
-  );
+  const { data: alerting, failure } = useQuery<WhyNot>(`/api/v1/why-not/${encodeSegment(about)}`, 5, {
+    refetchOn: health,
+  });
   const incident = alerting?.incidents.find(({ state }) => state !== "resolved");
   const receivers = incident?.notified.length ? `Notified ${incident.notified.join(", ")}` : "No one notified";
   const notificationStatus = incident?.acknowledged_by ? `Acknowledged by ${incident.acknowledged_by}` : receivers;

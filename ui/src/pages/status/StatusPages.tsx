@@ -14,12 +14,12 @@ const EXAMPLE = "status_pages:\n  - name: shop\n    title: Shop status\n    sele
 function Incident({ page, incident }: { page: StatusPage; incident: StatusIncident }) {
   const [edited, setEdited] = useState<StatusIncident>();
   const [isDeleting, setDeleting] = useState(false);
-  const { canWriteAll } = usePermissions();
+  const { canWrite } = usePermissions();
   return (
     <article className="public-incident">
       <div className="tools">
         <h3>{incident.title}</h3>
-        {canWriteAll && (
+        {canWrite && (
           <>
             <button type="button" onClick={() => setEdited(incident)}>
               Update…
@@ -58,13 +58,13 @@ function Incident({ page, incident }: { page: StatusPage; incident: StatusIncide
 function Page({ page }: { page: StatusPage }) {
   const [showsBadges, setShowsBadges] = useState(false);
   const [isPosting, setPosting] = useState(false);
-  const { canWriteAll } = usePermissions();
+  const { canWrite } = usePermissions();
   const url = `${location.origin}${ROOT}/status/${page.name}`;
   const badge = (name: string) => `${url}/badge/${encodeURIComponent(name)}.svg`;
   const tools = (
     <>
       <a href={url}>Public page</a>
-      {canWriteAll && (
+      {canWrite && (
         <button type="button" className="primary" onClick={() => setPosting(true)}>
           New incident…
         </button>
@@ -108,8 +108,8 @@ export default function StatusPages() {
             <Card title="No status page is configured">
               <Hint>
                 A status page shows chosen resources to anyone, without sign-in. Label some resources with public=yes.
-                An administrator can then add a page under <ConfigurationLink />, or add this to a configuration file
-                and reload.
+                An operator can then add a page under <ConfigurationLink />, or add this to a configuration file and
+                reload.
               </Hint>
               <pre>{EXAMPLE}</pre>
             </Card>

@@ -6,7 +6,7 @@ import { capitalize, count, formatDuration, formatTimestamp, number, percent, ty
 import { buildUrl, useQueryParams } from "../../base/url";
 import { ConfigurationLink } from "../../components/ConfigurationLink";
 import { HealthBar, HealthIcon, ResourceLink } from "../../components/health";
-import { Card, Heading, QueryView, Select, StatList, Table } from "../../components/layout";
+import { Card, Heading, QueryView, Select, StatList, Table, Warning } from "../../components/layout";
 import { DayRows } from "./DayRows";
 
 const MAX_DAILY_ROWS = 8;
@@ -20,7 +20,13 @@ const TIME_RANGES = {
 const TARGETS = Object.fromEntries(["99", "99.5", "99.9", "99.95", "99.99"].map((one) => [one, `Target ${one} %`]));
 const lasted = (seconds: number) => formatDuration(seconds * 1000);
 
-function ErrorBudget({ objective }: { objective: Objective }) {
+/** An objective that is a PromQL ratio has no resources, and its queries can fail. */
+type AnyObjective = Objective & { is_ratio?: boolean; error?: string | null };
+
+const describe = ({ name, is_ratio, resources }: AnyObjective) =>
+  `${name}, ${is_ratio ? "PromQL ratio" : count(resources, "resource")}`;
+
+function ErrorBudget({ objective }: { objective: AnyObjective }) {
   const { budget_seconds: all, budget_left_seconds: left, uptime } = objective;
   // Unchecked time consumes no error budget, so low coverage must not look like success.
   const isKnown = (uptime.coverage_percent ?? 0) >= 90 && all > 0;
@@ -73,15 +79,20 @@ function Details({
           id={({ name }) => name}
           emptyText={
             <>
-              No objectives are defined. An administrator can add them under <ConfigurationLink />, or as
-              alerts.objectives in a file.
+              No objectives are defined. An operator can add them under <ConfigurationLink />, or as alerts.objectives
+              in a file.
             </>
           }
           columns={[
             {
               name: "Objective",
               kind: "wide",
-              cell: ({ name, resources }) => `${name}, ${count(resources, "resource")}`,
+              cell: (objective: AnyObjective) => (
+                <>
+                  {describe(objective)}
+                  {objective.error && <Warning>Its queries failed: {objective.error}</Warning>}
+                </>
+              ),
             },
             { name: "Target", kind: "number", cell: ({ target_percent }) => `${target_percent} %` },
             { name: "Uptime", kind: "number", cell: ({ uptime }) => percent(uptime.uptime_percent, 3) },

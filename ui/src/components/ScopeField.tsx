@@ -1,0 +1,23 @@
+import { usePermissions } from "../api/session";
+
+/** Returns the `scope` of a request. The node keeps the previous one if the key is absent, and removes it for null. */
+export const requestedScope = (entered: string, previous?: string | null) => entered || (previous ? null : undefined);
+
+/** The form field `scope`. It is hidden from a user with a selector, for whose new objects the node fills it in. */
+export function ScopeField({ scope }: { scope?: string | null }) {
+  const { canReadAll, canConfigure } = usePermissions();
+  if (!canReadAll) return <input type="hidden" name="scope" value={scope ?? ""} />;
+  return (
+    <label>
+      Scope (the selector of the team that manages it{canConfigure && "; optional"})
+      <input
+        name="scope"
+        required={!canConfigure}
+        placeholder="team=shop"
+        defaultValue={scope ?? ""}
+        autoComplete="off"
+        autoCapitalize="none"
+      />
+    </label>
+  );
+}

@@ -1,0 +1,100 @@
+import { write } from "../../api/client";
+import { capitalize, formatTimestamp } from "../../base/format";
+import { encodeSegment } from "../../base/url";
+import { Dialog, Hint } from "../../components/layout";
+import { Snippet } from "../../components/Snippet";
+import { Form, showToast } from "../../components/toasts";
+
+export interface User {
+  name: string;
+  role: string;
+  selector: string;
+  disabled: boolean;
+  state: "invited" | "active" | "disabled";
+  version: string;
+}
+
+export interface PasswordLink {
+  link: string;
+  link_expires_at: string;
+}
+
+export const USERS = "/api/v1/users";
+export const userPath = (name: string) => `${USERS}/${encodeSegment(name)}`;
+const ROLES = ["viewer", "reporter", "operator", "admin"];
+
+interface EditProps {
+  /** The user to change. Without one, the dialog invites a user. */
+  user?: User;
+
+  showLink: (name: string, link: PasswordLink) => void;
+  close: () => void;
+}
+
+export function EditDialog({ user, showLink, close }: EditProps) {
+  const submit = async (field: (name: string) => string) => {
+    const name = user?.name ?? field("name");
+
+    const body = { role: field("role"), selector: field("selector"), version: user?.version ?? "none" };
+    const saved = await (await write("PUT", userPath(name), body)).json();
+    if (saved.link) return showLink(name, saved);
+    showToast({ text: `Saved the user ${name}.` });
+    close();
+  };
+  return (
+    <Dialog title={user ? `Change ${user.name}` : "Invite a user"} close={close}>
+      <Form action={user ? "Save" : "Create link"} submit={submit}>
+        {!user && (
+          <label>
+            Name
+            <input name="name" required pattern=".*\S.*" maxLength={100} autoComplete="off" autoCapitalize="none" />
+          </label>
+        )}
+        <label>
+          Role
+          <select name="role" defaultValue={user?.role ?? "viewer"}>
+            {ROLES.map((role) => (
+              <option key={role} value={role}>
+                {capitalize(role)}
+              </option>
+            ))}
+          </select>
+        </label>
+        <label>
+          Selector (empty for all teams, and for admins)
+          <input
+            name="selector"
+            placeholder="team=shop"
+            defaultValue={user?.selector}
+            autoComplete="off"
+            autoCapitalize="none"
+          />
+        </label>
+      </Form>
+    </Dialog>
+  );
+}
+
+export function LinkDialog({ name, link, close }: { name: string; link: PasswordLink; close: () => void }) {
+  return (
+    <Dialog title={`Link for ${name}`} close={close}>
+      <div className="form">
+        <Snippet name="Link" text={link.link} hidesName />
+        <Hint>
+          Send it privately: whoever opens it sets the password of {name}. It works once, expires on{" "}
+          {formatTimestamp(link.link_expires_at)}, and is not shown again.
+        </Hint>
+      </div>
+    </Dialog>
+  );
+}
+
+export function DeleteDialog({ name, close }: { name: string; close: () => void }) {
+  return (
+    <Dialog title={`Delete ${name}?`} close={close}>
+      <Form action="Delete" submit={() => write("DELETE", userPath(name)).then(close)}>
+        <p>The user loses access at once. This cannot be undone.</p>
+      </Form>
+    </Dialog>
+  );
+}
