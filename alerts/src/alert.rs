@@ -5,7 +5,7 @@ use std::{borrow::Cow, collections::BTreeSet};
 use model::{Millis, ShardTime, WallTime};
 use serde::{Deserialize, Serialize};
 
-use crate::{Fingerprint, Labels, NAME, Now, labels, labels::value};
+use crate::{Fingerprint, Labels, NAME, Now, Scope, labels, labels::value};
 
 /// The `alertname` of health alerts.
 pub const HEALTH_ALERT_NAME: &str = "BellwetherHealth";
@@ -85,6 +85,10 @@ pub struct DesiredAlert {
     pub outage: Option<Outage>,
     /// Number of resources affected by this one, and the first few ids.
     pub impact: (usize, Vec<String>),
+    /// The receivers that get the alert of its root cause, separated by commas.
+    pub cause_receivers: String,
+    /// The scope of the rule or client that raises it. It affects nothing outside that scope.
+    pub scope: Scope,
 }
 
 /// An alert posted by a client.
@@ -100,6 +104,9 @@ pub struct PostedAlert {
     pub starts_at: WallTime,
     /// Remaining validity when it was posted; zero if it is resolved.
     pub lasts: Millis,
+    /// The scope of the client.
+    #[serde(default, skip_serializing_if = "Scope::is_all")]
+    pub scope: Scope,
 }
 
 /// An alert. After it is resolved, it is retained until all receivers have been notified.
@@ -166,6 +173,12 @@ pub struct Alert {
     /// End of the grace period after which the covered recipients get it too.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) covered_until: Option<ShardTime>,
+    /// See [`DesiredAlert::cause_receivers`].
+    #[serde(skip_serializing_if = "is_default")]
+    pub cause_receivers: String,
+    /// See [`DesiredAlert::scope`].
+    #[serde(skip_serializing_if = "Scope::is_all")]
+    pub scope: Scope,
 }
 
 /// An improved outage stays on its routes for a while, so that a flapping one does not page again.
@@ -285,6 +298,11 @@ impl Alert {
         (self.annotations, self.value, self.link) =
             (desired.annotations, desired.value, desired.generator_url);
         (self.hold, self.expires) = (desired.pending_for, None);
+        // A pending alert is stored when it fires, so that a mass failure is not written twice.
+        let is_revised = self.scope != desired.scope
+            || self.is_firing() && self.cause_receivers != desired.cause_receivers;
+        self.scope = desired.scope;
+        self.cause_receivers = desired.cause_receivers;
         if desired.suppression.is_some() {
             self.excuse = desired.suppression;
             // A cause that flaps without ever firing must not restart the grace period.
@@ -294,7 +312,7 @@ impl Alert {
         {
             (self.excuse, self.excused_until) = (None, None);
         }
-        before != (self.active, self.expires, self.excuse.clone(), self.excused_until)
+        is_revised || before != (self.active, self.expires, self.excuse.clone(), self.excused_until)
     }
 
     /// Updates the covered recipients, which outlast their cause by the grace period. Returns true after a change.

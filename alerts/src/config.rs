@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use model::{Millis, ShardTime, WallTime};
 use serde::{Deserialize, Serialize};
 
-use crate::{EscalationConfig, Matchers, Routing};
+use crate::{EscalationConfig, Matchers, Routing, Scope};
 
 /// The dispatcher's configuration, without the settings that only senders need.
 #[derive(Debug, Clone, Default)]
@@ -40,6 +40,8 @@ pub struct Channel {
     pub min_interval: Millis,
     /// Timeout of one attempt.
     pub timeout: Millis,
+    /// The scope of its receiver.
+    pub scope: Scope,
 }
 
 /// A point in time on both the log clock and the wall clock.
@@ -66,29 +68,48 @@ impl Now {
 }
 
 impl DispatchConfig {
-    /// Routes all alerts to each receiver and schedule that no route, schedule, escalation or fallback leads to.
+    /// Returns the scope of a receiver or schedule. It includes everything if there is none.
+    #[must_use]
+    pub fn scope_of(&self, receiver_or_schedule: &str) -> &Scope {
+        self.routing.scope_of(receiver_or_schedule)
+    }
+
+    /// Routes all alerts to each receiver and schedule that no route, schedule, escalation or fallback leads to. With a
+    /// routing tree, this applies only to those that have a scope, because a team cannot edit the tree.
     pub fn add_default_routes(&mut self) {
         let all = || self.escalation.schedules.keys().chain(self.receivers.keys());
-        let indirect: BTreeSet<_> = all()
-            .flat_map(|one| {
-                self.escalation.successors(one).filter(move |next| *next != one.as_str())
-            })
+        let has_tree = self.routing.has_tree();
+        let candidates: Vec<_> =
+            all().filter(|one| !has_tree || !self.scope_of(one).is_all()).collect();
+        let mut named: BTreeSet<&str> = all()
+            .flat_map(|one| self.successors(one).filter(move |next| *next != one.as_str()))
             .collect();
-        let direct: BTreeSet<_> =
-            self.routing.routes.iter().map(|route| route.receiver.clone()).collect();
-        for target in all().filter(|one| !indirect.contains(one.as_str()) && !direct.contains(*one))
-        {
+        named.extend(self.routing.routes.iter().map(|route| route.receiver.as_str()));
+        let unnamed: Vec<_> =
+            candidates.iter().filter(|one| !named.contains(one.as_str())).collect();
+        for target in unnamed {
             self.routing.add_default(target, Matchers::default());
         }
         // Receivers that are each other's fallback would otherwise get nothing.
         let routed = self.routed();
-        let rest: Vec<_> = all()
+        let rest: Vec<_> = candidates
+            .into_iter()
             .filter(|one| !routed.contains(one.as_str()))
             .filter(|one| self.escalation.successors(one).next().is_some())
             .collect();
         for target in rest {
             self.routing.add_default(target, Matchers::default());
         }
+    }
+
+    /// Returns the receivers and schedules that a target leads to, without those that also serve other teams: naming
+    /// them must not take away their default route.
+    fn successors<'a>(&'a self, target: &'a str) -> impl Iterator<Item = &'a str> {
+        let own = self.scope_of(target);
+        self.escalation.successors(target).filter(move |next| {
+            let scope = self.scope_of(next);
+            scope.is_all() || own.contains(scope)
+        })
     }
 
     /// Returns the receivers and schedules that some route leads to, directly or indirectly.
@@ -98,7 +119,7 @@ impl DispatchConfig {
         let mut next: Vec<_> = self.routing.routes.iter().map(|route| &*route.receiver).collect();
         while let Some(target) = next.pop() {
             if found.insert(target) {
-                next.extend(self.escalation.successors(target));
+                next.extend(self.successors(target));
             }
         }
         found

@@ -14,6 +14,7 @@ mod mute;
 mod raise;
 mod recipients;
 mod requests;
+mod scopes;
 #[cfg(test)]
 mod tests;
 
@@ -95,6 +96,8 @@ pub struct Dispatcher {
     // Derived from the fields above.
     by_origin: BTreeMap<String, BTreeSet<Fingerprint>>,
     by_cause: BTreeMap<String, u64>,
+    /// Number of alerts that each scope has raised, by the text of its selector.
+    by_scope: BTreeMap<String, usize>,
     /// Each alert's id under the fingerprint of its current labels, and under its subject.
     by_identity: BTreeMap<Fingerprint, Vec<Fingerprint>>,
     /// Orders changes of alerts and notifications; see [`Alert::sequence`].
@@ -195,6 +198,7 @@ impl Dispatcher {
         let alerts = dispatcher.alerts.values().map(|alert| alert.sequence);
         dispatcher.sequence =
             deliveries.map(DeliveryState::last_sequence).chain(alerts).max().unwrap_or_default();
+        dispatcher.recount_scopes();
         dispatcher.reconfigure(config, now);
         (dispatcher, unread)
     }
@@ -320,6 +324,7 @@ impl Dispatcher {
         for fingerprint in over.map(|(fingerprint, _)| *fingerprint).collect::<Vec<_>>() {
             self.delete_alert(fingerprint);
         }
+        self.recount_scopes();
         let needed: BTreeSet<u64> = self.alerts.values().map(|alert| alert.incident).collect();
         for (id, mut incident) in self.incidents.extract_if(.., |id, _| !needed.contains(id)) {
             incident.ended.get_or_insert(now);

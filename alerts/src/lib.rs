@@ -7,6 +7,7 @@
 //! - a receiver that may have got the firing notification also gets the resolved one, even if the alert is muted by
 //!   then;
 //! - an alert keeps its id, acknowledgement and incident when its labels, routes or receivers change;
+//! - a receiver with a scope gets no alert outside it, and an alert with a scope mutes none outside it;
 //! - a notification is sent twice only if the outcome of an attempt is unknown;
 //! - durations are measured in log time, so that a wall clock jump does not affect timers.
 
@@ -22,6 +23,7 @@ mod objective;
 mod routing;
 pub mod rules;
 mod scalars;
+mod scope;
 mod silence;
 pub mod template;
 mod unconfirmed;
@@ -43,5 +45,7 @@ pub use matcher::Matchers;
 pub use objective::{Burn, Objective};
 pub use routing::{Route, Routing};
 pub use scalars::{BOOLEAN, DURATION, LABELS, human_duration, parse_bool, parse_duration};
+pub use scope::{MAX_ALERTS_PER_SCOPE, confine, is_within};
+pub use series::Scope;
 pub use silence::{Silence, SilenceMatcher};
 pub use unconfirmed::UNCONFIRMED_BY;

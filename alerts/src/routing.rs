@@ -9,9 +9,10 @@ use model::{
 };
 
 use crate::{
-    HEALTH_ALERT_NAME, Labels, Matchers, NAME,
+    HEALTH_ALERT_NAME, Labels, Matchers, NAME, Scope,
     calendar::{INTERVAL, Interval},
     incident::SCOPE_LABELS,
+    is_within,
     scalars::{BOOLEAN, DURATION, LABELS, POSITIVE_DURATION},
 };
 
@@ -110,6 +111,8 @@ pub struct Routing {
     intervals: BTreeMap<String, Vec<Interval>>,
     /// True if outages that begin together share a notification for every kind of receiver.
     pub(crate) merges_outages: bool,
+    /// The scope of each receiver and schedule that has one.
+    scopes: BTreeMap<String, Scope>,
 }
 
 /// A node of the routing tree, including inherited settings.
@@ -131,7 +134,7 @@ pub struct Route {
     pub(crate) active: Vec<String>,
     /// See [`Routing::add_default`].
     pub(crate) is_default: bool,
-    matchers: Matchers,
+    pub(crate) matchers: Matchers,
     continues: bool,
     children: Vec<usize>,
 }
@@ -277,6 +280,24 @@ impl Routing {
         });
     }
 
+    /// Limits every route to a receiver or schedule to the alerts in its scope.
+    pub fn set_scope(&mut self, target: &str, scope: &Scope) {
+        if !scope.is_all() {
+            self.scopes.insert(target.to_owned(), scope.clone());
+        }
+    }
+
+    pub(crate) fn scope_of(&self, target: &str) -> &Scope {
+        static ALL: Scope = Scope::ALL;
+        self.scopes.get(target).unwrap_or(&ALL)
+    }
+
+    /// Returns the receiver of the root route, if there is one.
+    #[must_use]
+    pub fn root_receiver(&self) -> Option<&str> {
+        self.routes.first().filter(|root| !root.is_default).map(|root| root.receiver.as_str())
+    }
+
     /// True if the configuration has a `route`.
     #[must_use]
     pub fn has_tree(&self) -> bool {
@@ -295,6 +316,8 @@ impl Routing {
         }
         let defaults = self.routes.partition_point(|route| !route.is_default)..self.routes.len();
         found.extend(defaults.filter(|index| self.routes[*index].matchers.matches(labels)));
+        // Not a matcher of the route, so that a change of scope sends nothing to its siblings or its parent.
+        found.retain(|index| is_within(self.scope_of(&self.routes[*index].receiver), labels));
         found
     }
 

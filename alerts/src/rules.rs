@@ -3,6 +3,7 @@
 mod evaluate;
 mod kubernetes;
 mod notation;
+mod scoped;
 mod unit;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +17,7 @@ use promql::Query;
 pub use unit::{Case, Suite};
 
 use crate::{
-    Fingerprint, Labels, decode_labels, parse_duration,
+    Fingerprint, Labels, Scope, decode_labels, parse_duration,
     template::{Library, Template},
 };
 
@@ -41,6 +42,8 @@ pub struct Group {
     pub interval: Option<Millis>,
     /// Offset into the past at which its queries are evaluated, if it overrides the global one.
     pub query_offset: Option<Millis>,
+    /// The series that its rules read, and the series and alerts that they may create.
+    pub scope: Scope,
     /// The rules.
     pub rules: Vec<Rule>,
 }
@@ -70,6 +73,7 @@ pub struct Rule {
     reads: BTreeSet<String>,
     templates: [Vec<(String, Template)>; 2],
     limit: usize,
+    scope: Scope,
 }
 
 /// Runs `work` on a stack large enough to parse or evaluate queries and templates.
@@ -133,17 +137,23 @@ impl<'a> Reader<'a> {
         // Only Thanos uses this key, but it is part of the PrometheusRule schema.
         fields.raw("partial_response_strategy");
         let shared = fields.optional("labels", decode_labels).unwrap_or_default();
+        let scope = fields.optional("scope", Scope::of_value).unwrap_or_default();
         let rules = if self.may_inherit(fields, &name, &shared) {
             fields.each("rules", MAX_ENTRIES, |rule| {
-                Rule::decode(rule, &name, &shared, self).map(|rule| Rule { limit, ..rule })
+                let decoded = Rule::decode(rule, &name, &shared, self)?;
+                Some(Rule { limit, ..decoded }.within(&scope, rule))
             })
         } else {
             Vec::new()
         };
         let interval =
             fields.optional("interval", parse_duration).filter(|interval| interval.0 > 0);
+        if let Some(interval) = interval.filter(|_| !scope.is_all()) {
+            scoped::check_interval(fields, interval);
+        }
         Group {
             name,
+            scope,
             file: self.file.to_owned(),
             interval,
             query_offset: fields.optional("query_offset", parse_duration),
@@ -296,6 +306,7 @@ impl Rule {
             reads,
             templates,
             limit: usize::MAX,
+            scope: Scope::ALL,
         })
     }
 

@@ -4,7 +4,7 @@ use model::WallTime;
 use serde::{Deserialize, Serialize};
 use series::{Matcher, Operator};
 
-use crate::{Labels, Matchers};
+use crate::{Labels, Matchers, Scope};
 
 /// Mutes matching alerts for a period.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -87,6 +87,36 @@ impl Silence {
             Ok(all)
         } else {
             Err("at least one matcher must not match the empty string".to_owned())
+        }
+    }
+
+    /// True if it can mute only alerts in the scope.
+    #[must_use]
+    pub fn is_within(&self, scope: &Scope) -> bool {
+        // Other matchers cannot matter, and regular expressions are expensive to compile.
+        let is_relevant =
+            |one: &&SilenceMatcher| scope.matchers().iter().any(|own| own.name == one.name);
+        let relevant = self.matchers.iter().filter(is_relevant);
+        let compiled =
+            relevant.filter_map(|one| Matcher::new(&one.name, one.operator(), &one.value).ok());
+        scope.covers(&compiled.collect::<Vec<_>>())
+    }
+
+    /// Appends the scope's matchers, unless its own already keep it within the scope.
+    pub fn confine(&mut self, scope: &Scope) {
+        if self.is_within(scope) {
+            return;
+        }
+        for matcher in scope.matchers() {
+            let added = SilenceMatcher {
+                name: matcher.name.clone(),
+                value: matcher.value.clone(),
+                is_regex: matches!(matcher.operator, Operator::Matches | Operator::MatchesNot),
+                is_equal: matches!(matcher.operator, Operator::Equal | Operator::Matches),
+            };
+            if !self.matchers.contains(&added) {
+                self.matchers.push(added);
+            }
         }
     }
 

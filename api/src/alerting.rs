@@ -17,7 +17,7 @@ use axum::{
 pub(crate) use incidents::*;
 use model::{
     WallTime,
-    access::AccessRight::{Manage, Read, Report, Write},
+    access::AccessRight::{Read, Report, Write},
 };
 use pager::{AlertingError, Pager};
 use serde::de::DeserializeOwned;
@@ -35,17 +35,16 @@ use crate::{
     state::ApiState,
 };
 
-// Most alerts belong to no resource.
-pub(crate) const LIST_ALERTS: Call = Call::unscoped("ListAlerts", Read);
-const POST_ALERTS: Call = Call::unscoped("PostAlerts", Report);
-const PUT_SILENCE: Call = Call::unscoped("PutSilence", Write);
-const EXPIRE_SILENCE: Call = Call::unscoped("ExpireSilence", Write);
-const ACKNOWLEDGE_INCIDENT: Call = Call::unscoped("AcknowledgeIncident", Write);
-const RELEASE_INCIDENT: Call = Call::unscoped("ReleaseIncident", Write);
-const TEST_RECEIVER: Call = Call::unscoped("TestReceiver", Write);
-// A receiver gets every alert, and makes the node connect to any address.
-const PUT_RECEIVER: Call = Call::unscoped("PutReceiver", Manage);
-const DELETE_RECEIVER: Call = Call::unscoped("DeleteReceiver", Manage);
+pub(crate) const LIST_ALERTS: Call = Call::scoped("ListAlerts", Read);
+const POST_ALERTS: Call = Call::scoped("PostAlerts", Report);
+const PUT_SILENCE: Call = Call::scoped("PutSilence", Write);
+const EXPIRE_SILENCE: Call = Call::scoped("ExpireSilence", Write);
+const ACKNOWLEDGE_INCIDENT: Call = Call::scoped("AcknowledgeIncident", Write);
+const RELEASE_INCIDENT: Call = Call::scoped("ReleaseIncident", Write);
+const TEST_RECEIVER: Call = Call::scoped("TestReceiver", Write);
+// One without a scope gets every alert and may connect to any address, so the handlers require an admin for it.
+const PUT_RECEIVER: Call = Call::scoped("PutReceiver", Write);
+const DELETE_RECEIVER: Call = Call::scoped("DeleteReceiver", Write);
 // Links in notifications carry their own key.
 const FOLLOW_LINK: Call = Call::public("FollowLink");
 

@@ -180,7 +180,11 @@ impl Dispatcher {
             .as_ref()
             .map(|attempt| receipt(&slot, &group, name, (delivery.attempts, attempt.term)));
         if overdue.is_none() {
-            notifications.extend(self.attempt((&slot, &group), channel, &mut delivery, now));
+            let mut notification = self.attempt((&slot, &group), channel, &mut delivery, now);
+            if let Some(notification) = &mut notification {
+                self.confine_notification(notification, (&group, channel), config, now);
+            }
+            notifications.extend(notification);
         }
         group.outlets.insert(name.to_owned(), delivery);
         self.dirty.groups.insert(slot.clone());
@@ -369,13 +373,12 @@ impl Dispatcher {
     }
 
     /// True if some group's notifications cannot be delivered, because all of its integrations and fallbacks are
-    /// failing.
+    /// failing. Groups that go only to scoped receivers do not count, so that a team cannot stop the heartbeat.
     #[must_use]
     pub fn is_undeliverable(&self, now: Now) -> bool {
         self.groups.values().any(|group| {
-            let mut current =
-                group.outlets.iter().filter(|(_, delivery)| delivery.is_current).peekable();
-            current.peek().is_some()
+            let mut current = group.outlets.iter().filter(|(_, delivery)| delivery.is_current);
+            current.clone().any(|(_, delivery)| delivery.scope.is_all())
                 && current.all(|(name, delivery)| self.needs_fallback(name, delivery, now))
         })
     }

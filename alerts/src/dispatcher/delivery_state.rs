@@ -3,6 +3,7 @@
 //! Invariant: a notification lists no muted alert as firing, and does not close an incident that still has one.
 
 use std::{
+    borrow::Cow,
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
@@ -11,7 +12,7 @@ use model::{Backoff, Millis, ShardTime};
 use serde::{Deserialize, Serialize};
 
 use super::Outcome;
-use crate::{Alert, Channel, Fingerprint, Now};
+use crate::{Alert, Channel, Fingerprint, Now, Scope, is_within};
 
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
 /// Retry delay after a rejection, since the same message is likely to be rejected again.
@@ -22,15 +23,42 @@ pub(super) type Ids = BTreeSet<Fingerprint>;
 /// The alerts of a group at one moment.
 pub(super) struct GroupState<'a> {
     /// Members that fire and are not muted.
-    pub(super) unmuted: &'a Ids,
+    unmuted: Cow<'a, Ids>,
     /// The highest [`Alert::sequence`] among them.
     pub(super) sequence: u64,
-    pub(super) alerts: &'a BTreeMap<Fingerprint, Alert>,
+    alerts: &'a BTreeMap<Fingerprint, Alert>,
+    /// Alerts outside it count as resolved.
+    scope: Scope,
 }
 
-impl GroupState<'_> {
+impl<'a> GroupState<'a> {
+    pub(super) fn new(unmuted: Cow<'a, Ids>, alerts: &'a BTreeMap<Fingerprint, Alert>) -> Self {
+        let sequences = unmuted.iter().filter_map(|id| Some(alerts.get(id)?.sequence));
+        let sequence = sequences.max().unwrap_or_default();
+        Self { unmuted, sequence, alerts, scope: Scope::ALL }
+    }
+
+    /// Returns the state as a receiver with this scope sees it.
+    fn within(&self, scope: &Scope) -> GroupState<'_> {
+        if scope.is_all() {
+            let unmuted = Cow::Borrowed(&*self.unmuted);
+            return GroupState {
+                unmuted,
+                sequence: self.sequence,
+                alerts: self.alerts,
+                scope: Scope::ALL,
+            };
+        }
+        let is_visible = |id: &Fingerprint| {
+            self.alerts.get(id).is_some_and(|alert| is_within(scope, &alert.labels))
+        };
+        let visible: Ids = self.unmuted.iter().copied().filter(is_visible).collect();
+        GroupState { scope: scope.clone(), ..GroupState::new(Cow::Owned(visible), self.alerts) }
+    }
+
     fn is_unresolved(&self, id: &Fingerprint) -> bool {
-        self.alerts.get(id).is_some_and(Alert::is_unresolved)
+        let alert = self.alerts.get(id);
+        alert.is_some_and(|alert| alert.is_unresolved() && is_within(&self.scope, &alert.labels))
     }
 }
 
@@ -41,6 +69,9 @@ pub(super) struct DeliveryState {
     pub(super) receiver: String,
     /// See [`Channel::destination`].
     pub(super) destination: String,
+    /// See [`Channel::scope`]. It cannot change, because it is part of the destination.
+    #[serde(skip_serializing_if = "Scope::is_all")]
+    pub(super) scope: Scope,
     /// True if it is notified of new alerts. After its on-call shift it only gets resolved notifications.
     pub(super) is_current: bool,
     /// Alerts that it has been sent as firing.
@@ -88,7 +119,7 @@ pub(super) struct Content {
 impl DeliveryState {
     pub(super) fn new(receiver: &str, channel: &Channel) -> Self {
         let (receiver, destination) = (receiver.to_owned(), channel.destination.clone());
-        Self { receiver, destination, ..Self::default() }
+        Self { receiver, destination, scope: channel.scope.clone(), ..Self::default() }
     }
 
     pub(super) fn known(&self) -> impl Iterator<Item = Fingerprint> {
@@ -118,6 +149,7 @@ impl DeliveryState {
 
     /// True if it is missing a change that must not wait for `group_interval`.
     pub(super) fn is_behind(&self, state: &GroupState<'_>, is_batch: bool) -> bool {
+        let state = &state.within(&self.scope);
         let is_missing_outage = || is_batch && !state.unmuted.is_subset(&self.told);
         self.is_current
             && self.owed.is_none()
@@ -136,7 +168,7 @@ impl DeliveryState {
         let is_time = |repeat| self.told_at.is_none_or(|at| now.time.since(at.time) >= repeat);
         self.is_reminded = self.is_current && repeat.is_some_and(is_time);
         if self.is_current {
-            self.pending.extend(state.unmuted - &self.told);
+            self.pending.extend(&*state.within(&self.scope).unmuted - &self.told);
         }
         if self.content(channel, state).is_some() {
             self.owed.get_or_insert(now.time);
@@ -146,8 +178,9 @@ impl DeliveryState {
 
     /// Returns the alerts of the next notification, or `None` if none is due.
     pub(super) fn content(&mut self, channel: &Channel, state: &GroupState<'_>) -> Option<Content> {
+        let state = &state.within(&self.scope);
         // A fallback that is no longer needed is not sent alerts that it has not received yet.
-        let firing = if self.is_current { state.unmuted.clone() } else { Ids::new() };
+        let firing = if self.is_current { Ids::clone(&state.unmuted) } else { Ids::new() };
         let is_unsure = self.is_unsure;
         self.pending.retain(|id| is_unsure || firing.contains(id) || !state.is_unresolved(id));
         self.told.retain(|id| channel.send_resolved || state.is_unresolved(id));

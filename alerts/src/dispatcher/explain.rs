@@ -3,7 +3,7 @@
 use model::{Millis, WallTime};
 
 use super::{Dispatcher, Group, MuteReason, delay};
-use crate::{Alert, DispatchConfig, Fingerprint, Labels, NAME, format_labels};
+use crate::{Alert, DispatchConfig, Fingerprint, Labels, NAME, Scope, format_labels, is_within};
 
 /// Maximum number of alerts explained per request.
 const MAX_EXPLAINED: usize = 20;
@@ -25,19 +25,36 @@ impl Dispatcher {
     /// Explains the alerts that have `id` as their fingerprint, name, resource or incident.
     #[must_use]
     pub fn explain(&self, id: &str, config: &DispatchConfig, now: WallTime) -> Vec<Explanation> {
+        self.explain_within(&Scope::ALL, id, config, now)
+    }
+
+    /// Like [`Self::explain`], without the alerts, silences and receivers outside a scope. The reasons may still name
+    /// the resource that is the cause.
+    #[must_use]
+    pub fn explain_within(
+        &self,
+        scope: &Scope,
+        id: &str,
+        config: &DispatchConfig,
+        now: WallTime,
+    ) -> Vec<Explanation> {
         let muted = self.mute_reasons(config, now);
+        let is_visible = |receiver: &str| scope.contains(config.scope_of(receiver));
         let is_meant = |(fingerprint, alert): &(Fingerprint, &Alert)| {
             [alert.label(NAME), alert.label("resource_id"), &fingerprint.to_string()].contains(&id)
                 || id.parse() == Ok(alert.incident) && alert.incident > 0
         };
         let one = |(fingerprint, alert): (Fingerprint, &Alert)| {
-            let mut reasons = self.alert_reasons(alert, muted.get(&fingerprint), now);
+            let mut reasons = self.alert_reasons(alert, muted.get(&fingerprint), scope, now);
             let is_in = |group: &&Group| group.alerts().contains(&fingerprint);
-            reasons.extend(
-                self.groups()
-                    .filter(is_in)
-                    .flat_map(|group| group_reasons(group, fingerprint, alert, config, now)),
-            );
+            let (visible, hidden): (Vec<_>, Vec<_>) =
+                self.groups().filter(is_in).partition(|group| is_visible(&group.receiver));
+            for group in visible {
+                reasons.extend(group_reasons(group, fingerprint, alert, config, now));
+            }
+            if !hidden.is_empty() {
+                reasons.push("it is routed to a receiver outside your scope".to_owned());
+            }
             if config.routing.matching(&alert.labels).next().is_none() {
                 reasons.push(format!(
                     "not notified: {}; add one with `bellwether notify add NAME URL`",
@@ -48,18 +65,21 @@ impl Dispatcher {
                     config
                         .routing
                         .matching(&alert.labels)
+                        .filter(|route| is_visible(&route.receiver))
                         .map(|route| format!("it would go to {}", route.receiver)),
                 );
             }
             Explanation { fingerprint, labels: alert.labels.clone(), state: alert.state(), reasons }
         };
-        self.alerts().filter(is_meant).take(MAX_EXPLAINED).map(one).collect()
+        let in_scope = self.alerts().filter(|(_, alert)| is_within(scope, &alert.labels));
+        in_scope.filter(is_meant).take(MAX_EXPLAINED).map(one).collect()
     }
 
     fn alert_reasons(
         &self,
         alert: &Alert,
         mute_reason: Option<&MuteReason>,
+        scope: &Scope,
         now: WallTime,
     ) -> Vec<String> {
         let first = match (alert.state(), alert.active, &alert.excuse) {
@@ -70,8 +90,9 @@ impl Dispatcher {
                 alert.hold
             )),
             ("resolved", ..) => alert.times().1.map(|at| format!("it ended at {at}")),
-            _ => mute_reason
-                .map(|mute_reason| format!("not notified: {}", self.describe_mute(mute_reason))),
+            _ => mute_reason.map(|mute_reason| {
+                format!("not notified: {}", self.describe_mute_within(mute_reason, scope))
+            }),
         };
         let acknowledged = alert
             .taken_by
@@ -81,7 +102,7 @@ impl Dispatcher {
             "it has improved, which is not notified; it stays on its routes for five minutes"
                 .to_owned()
         });
-        let covered = alert.covered.iter().flatten().map(|recipient| {
+        let covered = alert.covered.iter().flatten().filter(|_| scope.is_all()).map(|recipient| {
             format!("not sent to {recipient}, which gets another alert for the same root cause")
         });
         first.into_iter().chain(covered).chain(acknowledged).chain(improved).collect()

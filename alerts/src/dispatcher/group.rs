@@ -1,6 +1,9 @@
 //! Aggregation groups: alerts that are notified together, on one timer.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use model::{Millis, ShardTime, hexadecimal};
 use serde::{Deserialize, Serialize};
@@ -106,8 +109,7 @@ impl Dispatcher {
     }
 
     pub(super) fn state_of<'a>(&'a self, unmuted: &'a Ids) -> GroupState<'a> {
-        let sequences = unmuted.iter().filter_map(|id| Some(self.alerts.get(id)?.sequence));
-        GroupState { unmuted, sequence: sequences.max().unwrap_or_default(), alerts: &self.alerts }
+        GroupState::new(Cow::Borrowed(unmuted), &self.alerts)
     }
 
     /// Updates one group. Returns true if anything other than its timer changed.

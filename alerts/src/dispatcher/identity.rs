@@ -6,7 +6,8 @@ use model::Millis;
 
 use super::{Dispatcher, raise::ORPHAN};
 use crate::{
-    Alert, DesiredAlert, Fingerprint, Labels, Level, Now, alert::Improvement, format_labels, labels,
+    Alert, DesiredAlert, Fingerprint, Labels, Level, Now, alert::Improvement, format_labels,
+    is_within, labels,
 };
 
 /// An improvement takes effect once it has lasted this long. An earlier relapse does not page again.
@@ -42,7 +43,11 @@ impl Dispatcher {
         let same_labels =
             under(Some(Fingerprint::of(&desired.labels))).filter(|(_, alert)| !is_lookalike(alert));
         let same_subject = under(desired.subject).filter(|(_, alert)| continues(alert));
-        let found = same_labels.chain(same_subject).min_by_key(|(_, alert)| alert.active.is_none());
+        // A team can choose its subject, and can construct a collision of fingerprints.
+        let found = same_labels
+            .chain(same_subject)
+            .filter(|(_, alert)| is_within(&desired.scope, &alert.labels))
+            .min_by_key(|(_, alert)| alert.active.is_none());
         found.map(|(id, _)| id)
     }
 
@@ -63,6 +68,7 @@ impl Dispatcher {
         let (labels, subject) = (desired.labels.clone(), desired.subject);
         self.alerts.insert(id, Alert { labels, subject, ..Alert::default() });
         self.index(id, true);
+        self.count_in_scope(&desired.scope);
         id
     }
 

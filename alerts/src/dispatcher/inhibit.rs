@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 
 use model::WallTime;
 
-use super::{Dispatcher, MuteReason, delivery_state::Ids};
+use super::{Dispatcher, Group, MuteReason, delivery_state::Ids};
 use crate::{
     Alert, DispatchConfig, Fingerprint, HEALTH_ALERT_NAME, IN_MAINTENANCE, Labels, Level, NAME,
-    routing::InhibitRule,
+    Scope, is_within, routing::InhibitRule,
 };
 
 /// Start of the names of alerts about actions. They have the labels of the outage that they are meant to repair.
@@ -18,6 +18,8 @@ const ACTION_ALERT_PREFIX: &str = "BellwetherAction";
 const MAX_CYCLE: usize = 8;
 
 type Entry<'a> = (Fingerprint, &'a Alert);
+/// An alert, and the scope in which it can inhibit others.
+type Source<'a> = (Fingerprint, &'a Alert, &'a Scope);
 /// The inhibiting alert of each inhibited one.
 type Inhibitions = BTreeMap<Fingerprint, Fingerprint>;
 
@@ -43,7 +45,8 @@ impl Dispatcher {
         }
         let firing: Vec<_> = self.alerts().filter(|(_, alert)| alert.is_firing()).collect();
         let muted = self.silenced_or_suppressed(&firing, now);
-        let sources = self.notified_sources(&firing, &muted, &self.routed(config, now));
+        let shared = routed(&self.active_groups(config, now), config, true);
+        let sources = self.notified_sources(&firing, &muted, &shared);
         Inhibitors(rules.iter().map(|rule| RuleSources::new(rule, &sources)).collect())
     }
 
@@ -59,31 +62,42 @@ impl Dispatcher {
         if config.routing.inhibit_rules.is_empty() {
             return found;
         }
-        let routed = self.routed(config, now);
-        let sources = self.notified_sources(firing, muted, &routed);
+        let groups = self.active_groups(config, now);
+        let shared = routed(&groups, config, true);
+        let of_teams = routed(&groups, config, false);
         let (notifying, others): (Vec<_>, Vec<_>) = firing
             .iter()
             .copied()
             .filter(|(_, alert)| !alert.label(NAME).starts_with(ACTION_ALERT_PREFIX))
-            .partition(|(id, _)| routed.contains(id));
+            .partition(|(id, _)| shared.contains(id));
+        let (notifying_teams, others): (Vec<_>, Vec<_>) =
+            others.into_iter().partition(|(id, _)| of_teams.contains(id));
+        let sources = self.notified_sources(firing, muted, &shared);
+        let mut team_sources = sources.clone();
+        team_sources.extend(self.sources_of_teams(&groups, muted, config));
+        let all: Vec<_> = firing.iter().copied().map(source).collect();
         for rule in &config.routing.inhibit_rules {
             found.extend(apply(rule, &sources, &notifying));
-            found.extend(apply(rule, firing, &others));
+            found.extend(apply(rule, &team_sources, &notifying_teams));
+            found.extend(apply(rule, &all, &others));
         }
         break_cycles(&mut found);
         found
     }
 
-    /// Returns the alerts that may inhibit one that has a receiver.
+    /// Returns the alerts that may inhibit one that has a receiver. Scoped receivers do not count: adding one must not
+    /// mute what others get.
     fn notified_sources<'a>(
         &self,
         firing: &[Entry<'a>],
         muted: &BTreeMap<Fingerprint, MuteReason>,
         routed: &Ids,
-    ) -> Vec<Entry<'a>> {
-        let delivered = self.delivered();
+    ) -> Vec<Source<'a>> {
+        let deliveries = self.groups.values().flat_map(|group| group.outlets.values());
+        let shared = deliveries.filter(|delivery| delivery.scope.is_all());
+        let delivered: Ids = shared.flat_map(|delivery| &delivery.told).copied().collect();
         let may_hide_notifications = |(id, alert): &Entry<'_>| {
-            if delivered.contains_key(id) {
+            if delivered.contains(id) {
                 true
             } else if alert.label(NAME) == HEALTH_ALERT_NAME {
                 routed.contains(id) && !muted.contains_key(id)
@@ -92,11 +106,43 @@ impl Dispatcher {
                 routed.contains(id) || alert.level < Level::WARNING
             }
         };
-        firing.iter().copied().filter(may_hide_notifications).collect()
+        firing.iter().copied().filter(may_hide_notifications).map(source).collect()
+    }
+
+    /// Returns the alerts that go to scoped receivers. Each may inhibit alerts in the scope of its receiver.
+    fn sources_of_teams<'a>(
+        &'a self,
+        groups: &[&Group],
+        muted: &BTreeMap<Fingerprint, MuteReason>,
+        config: &'a DispatchConfig,
+    ) -> Vec<Source<'a>> {
+        let mut found = Vec::new();
+        for group in groups {
+            let scope = config.scope_of(&group.receiver);
+            for id in group.members.iter().filter(|_| !scope.is_all()) {
+                let Some(alert) = self.alerts.get(id) else { continue };
+                let is_hidden = alert.label(NAME) == HEALTH_ALERT_NAME && muted.contains_key(id);
+                if alert.is_firing() && !is_hidden {
+                    let reach = if alert.scope.contains(scope) { scope } else { &alert.scope };
+                    found.push((*id, alert, reach));
+                }
+            }
+        }
+        found
     }
 }
 
-fn apply(rule: &InhibitRule, sources: &[Entry<'_>], targets: &[Entry<'_>]) -> Inhibitions {
+fn source((id, alert): Entry<'_>) -> Source<'_> {
+    (id, alert, &alert.scope)
+}
+
+/// Returns the members of the groups whose receivers have no scope, or of the other groups.
+fn routed(groups: &[&Group], config: &DispatchConfig, is_shared: bool) -> Ids {
+    let chosen = groups.iter().filter(|one| config.scope_of(&one.receiver).is_all() == is_shared);
+    chosen.flat_map(|group| &group.members).copied().collect()
+}
+
+fn apply(rule: &InhibitRule, sources: &[Source<'_>], targets: &[Entry<'_>]) -> Inhibitions {
     if targets.is_empty() {
         return Inhibitions::new();
     }
@@ -111,21 +157,35 @@ fn apply(rule: &InhibitRule, sources: &[Entry<'_>], targets: &[Entry<'_>]) -> In
 #[derive(Debug)]
 struct RuleSources<'a> {
     rule: &'a InhibitRule,
-    /// For the values of the `equal` labels: any source, and one that is not also a target.
-    by_values: BTreeMap<Vec<&'a str>, (Fingerprint, Option<Fingerprint>)>,
+    /// By the values of the `equal` labels, with one entry for each scope.
+    by_values: BTreeMap<Vec<&'a str>, Vec<Candidates<'a>>>,
+}
+
+/// The sources that can inhibit alerts in one scope.
+#[derive(Debug)]
+struct Candidates<'a> {
+    scope: &'a Scope,
+    any: Fingerprint,
+    /// A source that is not also a target.
+    pure: Option<Fingerprint>,
 }
 
 impl<'a> RuleSources<'a> {
-    fn new(rule: &'a InhibitRule, sources: &[Entry<'a>]) -> Self {
-        let mut by_values = BTreeMap::new();
+    fn new(rule: &'a InhibitRule, sources: &[Source<'a>]) -> Self {
+        let mut by_values: BTreeMap<_, Vec<Candidates<'a>>> = BTreeMap::new();
         let is_source =
             |alert: &Alert| rule.source.matches(&alert.labels) && may_inhibit(alert, &rule.equal);
-        for (id, alert) in sources.iter().filter(|(_, alert)| is_source(alert)) {
+        for &(id, alert, scope) in sources.iter().filter(|(_, alert, _)| is_source(alert)) {
             let Some(values) = pairing(&alert.labels, &rule.equal) else { continue };
-            let (any, pure) = by_values.entry(values).or_insert((*id, None));
-            if pure.is_none() && !rule.target.matches(&alert.labels) {
-                *any = *id;
-                *pure = Some(*id);
+            let all = by_values.entry(values).or_default();
+            let index = all.iter().position(|one| one.scope == scope).unwrap_or(all.len());
+            if index == all.len() {
+                all.push(Candidates { scope, any: id, pure: None });
+            }
+            let candidates = &mut all[index];
+            if candidates.pure.is_none() && !rule.target.matches(&alert.labels) {
+                candidates.any = id;
+                candidates.pure = Some(id);
             }
         }
         Self { rule, by_values }
@@ -135,9 +195,12 @@ impl<'a> RuleSources<'a> {
         if self.by_values.is_empty() || !self.rule.target.matches(labels) {
             return None;
         }
-        let (any, pure) = *self.by_values.get(&pairing(labels, &self.rule.equal)?)?;
+        let values = pairing(labels, &self.rule.equal)?;
+        let all = self.by_values.get(&values)?;
         // An alert that is both source and target is inhibited only by one that is not.
-        if self.rule.source.matches(labels) { pure } else { Some(any) }
+        let is_source = self.rule.source.matches(labels);
+        let mut in_reach = all.iter().filter(|one| is_within(one.scope, labels));
+        in_reach.find_map(|one| if is_source { one.pure } else { Some(one.any) })
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use model::WallTime;
 
 use super::Dispatcher;
-use crate::{Alert, DispatchConfig, Fingerprint, Labels, NAME, Now};
+use crate::{Alert, DispatchConfig, Fingerprint, Labels, NAME, Now, Scope, is_within};
 
 /// Reasons why an alert is muted on all of its routes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -66,11 +66,25 @@ impl Dispatcher {
         })
     }
 
+    /// True if the silence with this id exists and can mute only alerts in the scope.
+    #[must_use]
+    pub fn is_silence_within(&self, id: &str, scope: &Scope) -> bool {
+        self.silences.get(id).is_some_and(|(_, _, matchers)| scope.covers(&matchers.0))
+    }
+
     /// Formats the reasons for display.
     #[must_use]
     pub fn describe_mute(&self, mute_reason: &MuteReason) -> String {
+        self.describe_mute_within(mute_reason, &Scope::ALL)
+    }
+
+    /// Formats the reasons without the details of silences and alerts outside the scope.
+    pub(super) fn describe_mute_within(&self, mute_reason: &MuteReason, scope: &Scope) -> String {
         let silences = mute_reason.silenced_by.iter().filter_map(|id| self.silences.get(id));
-        let silences = silences.map(|(_, one, _)| {
+        let silences = silences.map(|(_, one, matchers)| {
+            if !scope.covers(&matchers.0) {
+                return format!("silenced until {} by a silence outside your scope", one.ends_at);
+            }
             let separator = if one.comment.is_empty() { "" } else { "; " };
             format!(
                 "silenced by {} until {} ({:.100}{separator}silence {})",
@@ -79,6 +93,9 @@ impl Dispatcher {
         });
         let source = mute_reason.inhibited_by.and_then(|id| {
             let source = self.alerts.get(&id)?;
+            if !is_within(scope, &source.labels) {
+                return Some("inhibited by an alert outside your scope".to_owned());
+            }
             let resource = source.labels.get("resource_id").map(|id| format!(" of {id}"));
             let (name, resource) = (source.label(NAME), resource.unwrap_or_default());
             Some(format!("inhibited by {name}{resource} (alert {id})"))

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use model::WallTime;
 
-use super::{Dispatcher, delivery_state::Ids};
-use crate::{DispatchConfig, Fingerprint, Labels, format_labels};
+use super::{Dispatcher, Group};
+use crate::{DispatchConfig, Fingerprint, Labels, format_labels, is_within};
 
 /// Labels that differ between the alerts of one team.
 const RESOURCE_LABELS: [&str; 4] = ["resource_id", "instance", "resource_type", "health_status"];
@@ -45,6 +45,13 @@ impl DispatchConfig {
             shared.retain(|name, _| !RESOURCE_LABELS.contains(&name.as_str()));
             key += &format_labels(&shared);
         }
+        // A scoped member of a schedule does not get this alert during its shifts, so it must still get those of its own.
+        let members = self.escalation.members(&route.receiver);
+        let excluded: BTreeSet<_> =
+            members.filter(|member| !is_within(self.scope_of(member), labels)).collect();
+        if !excluded.is_empty() {
+            key += &format!(" without {}", Vec::from_iter(excluded).join(", "));
+        }
         Recipient { receiver: route.receiver.clone(), key, route: index }
     }
 }
@@ -62,13 +69,13 @@ impl Dispatcher {
         all
     }
 
-    /// Returns the firing alerts that have an active route to a receiver with integrations.
-    pub(super) fn routed(&self, config: &DispatchConfig, at: WallTime) -> Ids {
+    /// Returns the groups that have an active route to a receiver with integrations.
+    pub(super) fn active_groups(&self, config: &DispatchConfig, at: WallTime) -> Vec<&Group> {
         let active = self.groups.values().filter(|group| {
             let route = group.route.and_then(|index| config.routing.routes.get(index));
             !config.discards(&group.receiver)
                 && route.is_some_and(|route| config.routing.muted_by(route, at).is_empty())
         });
-        active.flat_map(|group| &group.members).copied().collect()
+        active.collect()
     }
 }

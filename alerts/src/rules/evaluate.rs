@@ -8,7 +8,7 @@ use series::{Batch, Datum, STALE, Samples, Store};
 
 use super::Rule;
 use crate::{
-    Alert, DesiredAlert, Labels, NAME, labels,
+    Alert, DesiredAlert, Labels, MAX_ALERTS, MAX_ALERTS_PER_SCOPE, NAME, confine, labels,
     template::{RenderContext, Template, Value, fields, pairs},
 };
 
@@ -102,8 +102,12 @@ impl Rule {
     ///
     /// Fails if the query fails, a limit is exceeded or labels collide. The rule's alerts then stay unchanged.
     pub fn evaluate(&self, context: &RuleContext<'_>) -> Result<Evaluation, String> {
+        // The queries of templates use these limits, too.
+        let bounds = QueryLimits { scope: self.scope.clone(), ..context.bounds.clone() };
+        let context = &RuleContext { bounds: &bounds, ..*context };
         let mut found = context.vector(&self.query)?;
-        let max = if self.is_alert { self.limit.min(crate::MAX_ALERTS) } else { self.limit };
+        let max_alerts = if self.scope.is_all() { MAX_ALERTS } else { MAX_ALERTS_PER_SCOPE };
+        let max = if self.is_alert { self.limit.min(max_alerts) } else { self.limit };
         if found.len() > max {
             return Err(format!("exceeded limit of {max} with {} series", found.len()));
         }
@@ -116,8 +120,11 @@ impl Rule {
             let desired = found.iter().map(|series| {
                 is_in_time().then(|| self.desired_alert(series, context, &mut render_context))
             });
-            let desired =
+            let mut desired =
                 desired.collect::<Option<Vec<_>>>().ok_or("its templates take too long")?;
+            for one in &mut desired {
+                one.labels = confine(&self.scope, std::mem::take(&mut one.labels))?;
+            }
             let distinct: BTreeSet<_> = desired.iter().map(|one| &one.labels).collect();
             return if distinct.len() == desired.len() {
                 Ok(Evaluation::Alerts(desired))
@@ -132,6 +139,9 @@ impl Rule {
                 .map(|(name, value)| (&**name, &**value))
                 .chain([(series::NAME, &*self.name)]);
             series.labels = series::Labels::of(series.labels.iter().chain(own));
+            if !self.scope.is_all() {
+                series.labels = self.scope.confine(&series.labels)?;
+            }
         }
         let distinct: HashSet<_> = found.iter().map(|one| &one.labels).collect();
         if distinct.len() == found.len() { Ok(Evaluation::Recorded(found)) } else { Err(clash()) }
@@ -177,6 +187,7 @@ impl Rule {
                 gotmpl::url_encode(&self.expr)
             ),
             pending_for: self.pending_for,
+            scope: self.scope.clone(),
             ..DesiredAlert::default()
         }
     }

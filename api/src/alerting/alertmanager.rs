@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use alerts::{Alert, Dispatcher, Fingerprint, LeaderRequest, Matchers, MuteReason, PostedAlert};
+use alerts::{
+    Alert, Dispatcher, Fingerprint, LeaderRequest, Matchers, MuteReason, PostedAlert, Scope,
+    is_within,
+};
 use api_types::alertmanager::{AlertStatusView, AlertView, PostableAlert, ReceiverView};
 use axum::{
     Json,
@@ -10,7 +13,7 @@ use axum::{
     http::StatusCode,
 };
 use model::{Millis, WallTime};
-use pager::Settings;
+use pager::{Pager, Settings};
 use serde_json::{Value, json};
 use series::{Matcher, Operator};
 
@@ -24,15 +27,24 @@ const MAX_BODY_BYTES: usize = 8 << 20;
 const MAX_ALERT_BYTES: usize = 16 * 1_024;
 /// Maximum number of alerts per Raft log entry.
 const ALERTS_PER_ENTRY: usize = 1_000;
+/// Stands in for the name or id of a receiver, silence, alert or time interval that the caller cannot see.
+const HIDDEN: &str = "(outside your scope)";
+/// The configuration that a caller with a selector gets. `amtool` rejects one without a route.
+const EMPTY_CONFIG: &str = "route: {receiver: nobody}\nreceivers: [{name: nobody}]\n";
 
 pub(super) async fn status(
     RequestContext(api): RequestContext,
 ) -> Result<Json<Value>, AlertmanagerError> {
     let (shards, settings) = (api.shards(), pager(&api)?.settings());
+    let config = if api.caller().scope().is_all() {
+        settings.redacted_config.as_str()
+    } else {
+        EMPTY_CONFIG
+    };
     Ok(Json(json!({
         "cluster": {"name": shards.cluster().name, "status": if shards.has_any_leader() { "ready" } else { "settling" }, "peers": []},
         "versionInfo": {"version": ALERTMANAGER_VERSION, "revision": env!("CARGO_PKG_VERSION"), "branch": "Bellwether", "buildUser": "", "buildDate": "", "goVersion": ""},
-        "config": {"original": settings.redacted_config},
+        "config": {"original": config},
         "uptime": pager(&api)?.started(),
     })))
 }
@@ -40,19 +52,18 @@ pub(super) async fn status(
 pub(super) async fn receivers(
     RequestContext(api): RequestContext,
 ) -> Result<Json<Value>, AlertmanagerError> {
-    Ok(Json(
-        pager(&api)?
-            .settings()
-            .dispatch
-            .receivers
-            .keys()
-            .map(|name| json!({"name": name}))
-            .collect(),
-    ))
+    let settings = pager(&api)?.settings();
+    let scope = api.caller().scope().team();
+    let names = settings.dispatch.receivers.keys();
+    let visible = names.filter(|name| scope.contains(settings.dispatch.scope_of(name)));
+    Ok(Json(visible.map(|name| json!({"name": name})).collect()))
 }
 
 /// The filter of an alert query, and the state needed to render its results.
 struct AlertFilter<'a> {
+    pager: &'a Pager,
+    scope: &'a Scope,
+    dispatcher: &'a Dispatcher,
     settings: &'a Settings,
     mute_reasons: BTreeMap<Fingerprint, MuteReason>,
     matchers: Matchers,
@@ -65,12 +76,16 @@ struct AlertFilter<'a> {
 impl<'a> AlertFilter<'a> {
     fn parse(
         query: Option<&str>,
-        dispatcher: &Dispatcher,
+        (pager, scope): (&'a Pager, &'a Scope),
+        dispatcher: &'a Dispatcher,
         settings: &'a Settings,
         now: WallTime,
     ) -> Result<Self, AlertmanagerError> {
         let receiver = values(query, "receiver").pop().filter(|pattern| !pattern.is_empty());
         Ok(Self {
+            pager,
+            scope,
+            dispatcher,
             settings,
             mute_reasons: dispatcher.mute_reasons(&settings.dispatch, now),
             matchers: filter(query)?,
@@ -86,41 +101,62 @@ impl<'a> AlertFilter<'a> {
         })
     }
 
+    fn receiver_name<'n>(&self, name: &'n str) -> &'n str {
+        if self.scope.contains(self.settings.dispatch.scope_of(name)) { name } else { HIDDEN }
+    }
+
+    /// Returns the ids of the silences of an alert, and the id of the alert that inhibits it.
+    fn muted_by(&self, fingerprint: Fingerprint) -> (Vec<String>, Option<String>) {
+        let Some(reason) = self.mute_reasons.get(&fingerprint) else { return (Vec::new(), None) };
+        let mut silences = reason.silenced_by.clone();
+        silences.retain(|id| self.dispatcher.is_silence_within(id, self.scope));
+        if silences.len() < reason.silenced_by.len() {
+            silences.push(HIDDEN.to_owned());
+        }
+        let inhibitor = reason.inhibited_by.map(|id| match self.dispatcher.alert(id) {
+            Some(source) if is_within(self.scope, &source.labels) => id.to_string(),
+            _ => HIDDEN.to_owned(),
+        });
+        (silences, inhibitor)
+    }
+
     fn view_if_matching(
         &self,
         fingerprint: Fingerprint,
         alert: &Alert,
         muted_by: &[String],
     ) -> Option<AlertView> {
-        let mute_reason = self.mute_reasons.get(&fingerprint).cloned().unwrap_or_default();
-        // An alert suppressed by a root cause or a maintenance window is reported as inhibited by it.
-        let inhibited_by: Vec<String> = mute_reason
-            .inhibited_by
-            .map(|id| id.to_string())
-            .into_iter()
-            .chain(mute_reason.suppression)
-            .collect();
-        let is_active =
-            mute_reason.silenced_by.is_empty() && inhibited_by.is_empty() && muted_by.is_empty();
-        let states = [
-            is_active,
-            !mute_reason.silenced_by.is_empty(),
-            !inhibited_by.is_empty(),
-            !muted_by.is_empty(),
-        ];
-        if !alert.is_firing()
-            || !self.matchers.matches(&alert.labels)
-            || states.iter().zip(self.wanted).any(|(is, wanted)| *is && !wanted)
-        {
+        let is_listed = alert.is_firing() && is_within(self.scope, &alert.labels);
+        if !is_listed || !self.matchers.matches(&alert.labels) {
             return None;
         }
-        let receivers: Vec<&str> = self
+        let alert = self.pager.redacted(alert, self.scope);
+        let (silenced_by, inhibitor) = self.muted_by(fingerprint);
+        let muted_by = if self.scope.is_all() || muted_by.is_empty() {
+            muted_by.to_vec()
+        } else {
+            vec![HIDDEN.to_owned()]
+        };
+        // An alert suppressed by a root cause or a maintenance window is reported as inhibited by it.
+        let inhibited_by: Vec<String> = inhibitor.into_iter().chain(alert.excuse.clone()).collect();
+        let is_active = silenced_by.is_empty() && inhibited_by.is_empty() && muted_by.is_empty();
+        let states =
+            [is_active, !silenced_by.is_empty(), !inhibited_by.is_empty(), !muted_by.is_empty()];
+        if states.iter().zip(self.wanted).any(|(is, wanted)| *is && !wanted) {
+            return None;
+        }
+        let mut receivers: Vec<&str> = self
             .settings
             .dispatch
             .routing
             .matching(&alert.routing_labels())
-            .map(|route| &*route.receiver)
+            .map(|route| self.receiver_name(&route.receiver))
             .collect();
+        // The number of other teams' receivers is hidden, too.
+        if receivers.contains(&HIDDEN) {
+            receivers.retain(|name| *name != HIDDEN);
+            receivers.push(HIDDEN);
+        }
         (self.receiver.matches("") || receivers.iter().any(|name| self.receiver.matches(name)))
             .then(|| AlertView {
                 acknowledged_by: alert.taken_by.clone(),
@@ -137,8 +173,8 @@ impl<'a> AlertFilter<'a> {
                 starts_at: alert.times().0,
                 status: AlertStatusView {
                     inhibited_by,
-                    muted_by: muted_by.to_vec(),
-                    silenced_by: mute_reason.silenced_by,
+                    muted_by,
+                    silenced_by,
                     state: if is_active { "active" } else { "suppressed" }.to_owned(),
                 },
                 updated_at: alert.times().0,
@@ -153,8 +189,11 @@ pub(super) async fn alerts(
     let _memory_guard = crate::layer::reserve_memory(&api, 0)?;
     let ((dispatcher, _), settings, now) =
         (pager(&api)?.dispatcher().await?, pager(&api)?.settings(), api.shards().now());
+    let service = pager(&api)?.clone();
+    let scope = api.caller().scope().team();
     let list = move || {
-        let alert_filter = AlertFilter::parse(query.as_deref(), &dispatcher, &settings, now)?;
+        let alert_filter =
+            AlertFilter::parse(query.as_deref(), (&service, &scope), &dispatcher, &settings, now)?;
         Ok(Json(
             dispatcher
                 .alerts()
@@ -174,11 +213,14 @@ pub(super) async fn groups(
     let _memory_guard = crate::layer::reserve_memory(&api, 0)?;
     let ((dispatcher, _), settings, now) =
         (pager(&api)?.dispatcher().await?, pager(&api)?.settings(), api.shards().now());
+    let service = pager(&api)?.clone();
+    let scope = api.caller().scope().team();
     let list = move || {
-        let alert_filter = AlertFilter::parse(query.as_deref(), &dispatcher, &settings, now)?;
-        let groups = dispatcher.groups().filter(|group| alert_filter.receiver.matches(&group.receiver)).filter_map(|group| {
+        let alert_filter =
+            AlertFilter::parse(query.as_deref(), (&service, &scope), &dispatcher, &settings, now)?;
+        let groups = dispatcher.groups().filter(|group| alert_filter.receiver.matches(alert_filter.receiver_name(&group.receiver))).filter_map(|group| {
             let alerts: Vec<_> = group.members.iter().filter_map(|id| alert_filter.view_if_matching(*id, dispatcher.alert(*id)?, &group.muted_by)).collect();
-            (!alerts.is_empty()).then(|| json!({"labels": group.labels, "routeLabels": {}, "receiver": {"name": group.receiver}, "alerts": alerts}))
+            (!alerts.is_empty()).then(|| json!({"labels": group.labels, "routeLabels": {}, "receiver": {"name": alert_filter.receiver_name(&group.receiver)}, "alerts": alerts}))
         });
         Ok(Json(groups.collect()))
     };
@@ -189,6 +231,7 @@ fn validate_alert(
     alert: PostableAlert,
     now: WallTime,
     resolve_timeout: Millis,
+    scope: &Scope,
 ) -> Result<PostedAlert, String> {
     let (labels, annotations, link) = (
         alerts::labels(alert.labels),
@@ -222,6 +265,7 @@ fn validate_alert(
         link,
         starts_at: starts_at.unwrap_or(now),
         lasts: ends_at.map_or(resolve_timeout, |end| end.since(now)),
+        scope: scope.clone(),
     })
 }
 
@@ -235,15 +279,18 @@ pub(super) async fn post(
     let (postable_alert, mut first_error) =
         (parse_lenient::<Vec<PostableAlert>>(&api, request, MAX_BODY_BYTES).await?, None);
     let (now, resolve_timeout) = (api.shards().now(), pager.settings().resolve_timeout);
+    let scope = api.caller().scope().team();
     let checked = postable_alert.into_iter().enumerate().map(|(index, one)| {
-        validate_alert(one, now, resolve_timeout)
+        validate_alert(one, now, resolve_timeout, &scope)
+            .and_then(|alert| pager.confine_posted(alert))
             .map_err(|reason| format!("alert {index}: {reason}"))
     });
     let mut valid: Vec<_> = checked
         .filter_map(|one| one.map_err(|reason| first_error.get_or_insert(reason).len()).ok())
         .collect();
     // At the limit, drop only new alerts. Existing ones must be refreshed, or they would expire.
-    let dropped = pager.drop_over_limit(&mut valid);
+    let over_share = pager.drop_over_share(&scope, &mut valid).await?;
+    let dropped = over_share + pager.drop_over_limit(&mut valid);
     let notes: Vec<_> =
         valid.chunks(ALERTS_PER_ENTRY).map(|some| LeaderRequest::Post(some.to_vec())).collect();
     futures_util::future::try_join_all(
@@ -251,10 +298,9 @@ pub(super) async fn post(
     )
     .await?;
     if dropped > 0 {
-        let reason = format!(
-            "the limit of {} alerts is reached: {dropped} new alerts were not stored",
-            alerts::MAX_ALERTS
-        );
+        let max = if over_share > 0 { alerts::MAX_ALERTS_PER_SCOPE } else { alerts::MAX_ALERTS };
+        let reason =
+            format!("the limit of {max} alerts is reached: {dropped} new alerts were not stored");
         return Err(AlertmanagerError(StatusCode::TOO_MANY_REQUESTS, reason));
     }
     first_error.map_or(Ok(StatusCode::OK), |reason| Err(AlertmanagerError::bad_request(reason)))

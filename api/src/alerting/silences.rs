@@ -27,7 +27,8 @@ fn to_json(silence: &Silence, now: WallTime) -> Value {
 }
 
 async fn find(api: &ApiState, id: &str) -> Result<Silence, AlertmanagerError> {
-    let found = pager(api)?.silences().await.into_iter().find(|one| one.id == id);
+    let visible = pager(api)?.silences_within(&api.caller().scope().team()).await;
+    let found = visible.into_iter().find(|one| one.id == id);
     found.ok_or_else(|| AlertmanagerError(StatusCode::NOT_FOUND, "silence not found".to_owned()))
 }
 
@@ -35,8 +36,9 @@ pub(super) async fn list(
     RequestContext(api): RequestContext,
     RawQuery(query): RawQuery,
 ) -> Result<Json<Value>, AlertmanagerError> {
-    let (wanted, now, mut all) =
-        (filter(query.as_deref())?, api.shards().now(), pager(&api)?.silences().await);
+    let wanted = filter(query.as_deref())?;
+    let now = api.shards().now();
+    let mut all = pager(&api)?.silences_within(&api.caller().scope().team()).await;
     let has = |silence: &Silence, wanted: &series::Matcher| {
         silence.matchers.iter().any(|one| {
             (&one.name, one.operator(), &one.value)
@@ -79,7 +81,9 @@ pub(super) async fn put(
     let ends_at = ends_at.ok_or_else(|| {
         AlertmanagerError::bad_request("a silence must end after its start, and in the future")
     })?;
-    if postable_silence.matchers.len() > MAX_MATCHERS {
+    let scope = api.caller().scope().team();
+    // An update includes the matchers that were appended.
+    if postable_silence.matchers.len() > MAX_MATCHERS + scope.matchers().len() {
         return Err(AlertmanagerError::bad_request(format!(
             "a silence may have at most {MAX_MATCHERS} matchers"
         )));
@@ -95,6 +99,7 @@ pub(super) async fn put(
         comment: postable_silence.comment,
     };
     next.compile().map_err(AlertmanagerError::bad_request)?;
+    next.confine(&scope);
     let previous = match postable_silence.id.filter(|id| !id.is_empty()) {
         Some(id) => Some(find(&api, &id).await?),
         None => None,
@@ -103,6 +108,7 @@ pub(super) async fn put(
     match &previous {
         Some(previous) if previous.can_update_to(&next, now) => next.id.clone_from(&previous.id),
         previous => {
+            pager(&api)?.check_silence_share(&scope).await?;
             next.starts_at = starts_at.max(now);
             all.extend(
                 previous

@@ -1,6 +1,6 @@
 //! Prometheus-compatible endpoints for rules and their alerts.
 
-use alerts::{Alert, rules::Rule};
+use alerts::{Alert, is_within, rules::Rule};
 use axum::response::Response;
 use serde_json::{Value, json};
 
@@ -23,10 +23,13 @@ fn alert_json(alert: &Alert) -> Value {
 pub(super) async fn alerts(
     RequestContext(api): RequestContext,
 ) -> Result<Response, PrometheusError> {
-    let (dispatcher, _) = pager(&api)?.dispatcher().await.map_err(ApiError::from)?;
-    Ok(success(
-        &json!({"alerts": dispatcher.alerts().map(|(_, alert)| alert).filter(is_listed).map(alert_json).collect::<Value>()}),
-    ))
+    let pager = pager(&api)?;
+    let scope = api.caller().scope().team();
+    let (dispatcher, _) = pager.dispatcher().await.map_err(ApiError::from)?;
+    let listed = dispatcher.alerts().map(|(_, alert)| alert).filter(is_listed);
+    let visible = listed.filter(|alert| is_within(&scope, &alert.labels));
+    let all: Value = visible.map(|alert| alert_json(&pager.redacted(alert, &scope))).collect();
+    Ok(success(&json!({"alerts": all})))
 }
 
 pub(super) async fn rules(
@@ -39,7 +42,10 @@ pub(super) async fn rules(
     let is_wanted = |rule: &&Rule| {
         params.text("type").is_none_or(|kind| kind.is_empty() || rule.is_alert == (kind == "alert"))
     };
-    let groups = settings.rules.iter().enumerate().filter_map(|(index, group)| {
+    let scope = api.caller().scope().team();
+    let visible =
+        settings.rules.iter().enumerate().filter(|(_, group)| scope.contains(&group.scope));
+    let groups = visible.filter_map(|(index, group)| {
         let last = evaluations.groups.get(&index);
         let (at, seconds) = (format_time(last.map(|(at, _)| at.0)), last.map_or(0.0, |(_, seconds)| *seconds));
         let one = |rule: &Rule| {
@@ -48,7 +54,7 @@ pub(super) async fn rules(
             let mut all = json!({"type": "recording", "name": rule.name, "query": rule.expr, "labels": rule.labels, "health": health,
                 "lastError": error.map_or("", String::as_str), "lastEvaluation": at, "evaluationTime": seconds / group.rules.len() as f64});
             if rule.is_alert {
-                let alerts: Vec<_> = dispatcher.alerts_of(&rule.origin).filter(is_listed).collect();
+                let alerts: Vec<_> = dispatcher.alerts_of(&rule.origin).filter(is_listed).filter(|alert| is_within(&scope, &alert.labels)).collect();
                 let state = ["firing", "pending"].into_iter().find(|state| alerts.iter().any(|alert| alert.state() == *state));
                 (all["type"], all["state"], all["annotations"]) = (json!("alerting"), json!(state.unwrap_or("inactive")), json!(rule.annotations));
                 [all["duration"], all["keepFiringFor"]] = [rule.pending_for, rule.keep_firing_for].map(|span| json!(span.as_duration().as_secs_f64()));

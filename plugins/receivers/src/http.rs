@@ -38,7 +38,7 @@ const STATUS_PREFIX: &str = "HTTP ";
 const MIN_SECRET_LEN: usize = 8;
 
 /// The certificates and the key of [`Tls`], as text.
-type Pems = [Option<String>; 3];
+pub(crate) type Pems = [Option<String>; 3];
 
 /// HTTP client settings: credentials, TLS and proxy.
 #[derive(Debug, Clone, Default)]
@@ -46,7 +46,7 @@ pub struct Http {
     basic_auth: Option<(String, Option<Secret>)>,
     authorization: Option<(String, Secret)>,
     headers: Vec<(String, Secret)>,
-    tls: Tls,
+    pub(crate) tls: Tls,
     proxy: Option<(Url, String)>,
     proxy_from_environment: bool,
     no_redirects: bool,
@@ -260,17 +260,21 @@ impl Http {
         if let Some((client, _)) = known.as_ref().filter(|(_, previous)| *previous == texts) {
             return Ok(client.clone());
         }
-        let client = self.build(&texts).map_err(describe)?;
+        let client = self.builder(&texts).and_then(Builder::build).map_err(describe)?;
         Ok(known.insert((client, texts)).0.clone())
     }
 
-    fn build(&self, [ca_pem, certificate, key]: &Pems) -> reqwest::Result<Client> {
+    pub(crate) fn has_proxy(&self) -> bool {
+        self.proxy.is_some() || self.proxy_from_environment
+    }
+
+    pub(crate) fn builder(&self, [ca_pem, certificate, key]: &Pems) -> reqwest::Result<Builder> {
         let identity = certificate.as_ref().zip(key.as_ref()).map(|(certificate, key)| {
             Identity::from_pem(format!("{certificate}\n{key}\n").as_bytes())
         });
         let ca_certificates =
             ca_pem.as_ref().map(|pem| Certificate::from_pem_bundle(pem.as_bytes()));
-        let builder = Builder {
+        Ok(Builder {
             // The sender of a notification applies the receiver's `timeout`.
             timeout: None,
             connect_timeout: Some(self.connect_timeout.unwrap_or(CONNECT_TIMEOUT)),
@@ -288,8 +292,7 @@ impl Http {
             // Short, because the outcome is unknown if the server closes a connection just as it is reused.
             idle_timeout: Duration::from_secs(2),
             ..Builder::default()
-        };
-        builder.build()
+        })
     }
 }
 

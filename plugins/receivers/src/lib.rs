@@ -13,6 +13,7 @@ mod http;
 mod kinds;
 mod markup;
 mod message;
+mod scoped;
 mod setting;
 #[cfg(test)]
 mod tests;
@@ -23,7 +24,7 @@ use std::{
     sync::Arc,
 };
 
-use alerts::{Channel, template::Library};
+use alerts::{Channel, Scope, template::Library};
 pub use check::{check_file, check_url};
 pub use declared::{GLOBAL, HTTP_CONFIG, RECEIVER, URL, secret};
 pub use form::{Field, Form, forms};
@@ -31,6 +32,7 @@ pub use http::{Http, HttpResponse, call, may_depend_on_sender, url};
 use kinds::{KINDS, Kind};
 pub use message::RenderedMessage;
 use model::{Millis, kind::Table};
+pub use scoped::Policy;
 use setting::Setting;
 
 /// Name of the alert in a test message.
@@ -47,6 +49,7 @@ pub struct Integration {
     /// Keys set by the integration itself, as opposed to `global`.
     own_keys: Vec<&'static str>,
     http: Http,
+    target: scoped::TargetCache,
 }
 
 /// Context for decoding receivers.
@@ -57,6 +60,8 @@ pub struct ReceiverDecoder<'a> {
     library: &'a Library,
     /// Settings of `global`, by key.
     globals: BTreeMap<&'static str, Setting>,
+    /// Settings of `global` for the email integrations of scoped receivers.
+    mail_globals: BTreeMap<&'static str, Setting>,
     http: Http,
 }
 
@@ -64,7 +69,13 @@ impl<'a> ReceiverDecoder<'a> {
     /// Creates a context with no `global` settings, for a file in `base`.
     #[must_use]
     pub fn new(base: &'a Path, library: &'a Library) -> Self {
-        Self { base, library, globals: BTreeMap::new(), http: Http::default() }
+        Self {
+            base,
+            library,
+            globals: BTreeMap::new(),
+            mail_globals: BTreeMap::new(),
+            http: Http::default(),
+        }
     }
 
     /// Decodes `global`, which is declared by [`GLOBAL`].
@@ -76,21 +87,26 @@ impl<'a> ReceiverDecoder<'a> {
             let found = param.read(table, self, false);
             self.globals.extend(found.map(|setting| (param.key.name, setting)));
         }
+        self.mail_globals.clone_from(&self.globals);
     }
 
     /// Decodes the integrations of a receiver, which is declared by [`RECEIVER`].
     #[must_use]
     pub fn integrations(&self, table: &Table<'_>, receiver: &str) -> Vec<Arc<Integration>> {
+        let scope = Scope::decode(table);
         let mut all = Vec::new();
         for kind in KINDS {
             let mut names = (0..).map(|index| {
                 format!("{receiver}/{}[{index}]", kind.key.trim_end_matches("_configs"))
             });
-            all.extend(
-                table.each(kind.key, |one| {
-                    Some(Arc::new(self.integration(one, kind, names.next()?)))
-                }),
-            );
+            all.extend(table.each(kind.key, |one| {
+                let name = names.next()?;
+                Some(Arc::new(if scope.is_all() {
+                    self.integration(one, kind, name)
+                } else {
+                    self.scoped_integration(one, kind, name, &scope)
+                }))
+            }));
         }
         all
     }
@@ -134,11 +150,13 @@ impl<'a> ReceiverDecoder<'a> {
                 max_in_flight,
                 min_interval: kind.min_interval,
                 timeout,
+                scope: Scope::ALL,
             },
             kind,
             settings,
             own_keys,
             http,
+            target: scoped::TargetCache::default(),
         };
         check::combinations(table, &integration);
         integration

@@ -1,6 +1,9 @@
 //! A notification with its templates rendered, ready to be sent.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, OnceLock},
+};
 
 use alerts::{
     Alert, HEALTH_ALERT_NAME, Labels, NAME, Notification, Outcome, human_duration,
@@ -13,7 +16,7 @@ use tokio::time::{Instant, timeout_at};
 use url::Url;
 
 use crate::{
-    Integration, TEST_ALERT_NAME,
+    Integration, Policy, TEST_ALERT_NAME,
     http::{HttpResponse, call},
     markup::{MENTION_KINDS, escape_markdown, sanitize_annotations},
     setting::{BLANK, Setting},
@@ -33,6 +36,9 @@ pub struct RenderedMessage {
     pub template_errors: BTreeMap<&'static str, String>,
     values: BTreeMap<&'static str, Value>,
     requests: RequestFactory,
+    pub(crate) policy: Option<Policy>,
+    /// The reason why `policy` has rejected a request.
+    rejection: OnceLock<String>,
 }
 
 /// Returns the labels or annotations shared by all alerts of a notification.
@@ -88,6 +94,8 @@ impl RenderedMessage {
             template_errors: BTreeMap::new(),
             values: BTreeMap::new(),
             requests,
+            policy: None,
+            rejection: OnceLock::new(),
         };
         if rendered_message.is_firing() && !rendered_message.notification.secret.is_empty() {
             rendered_message.acknowledge_url = format!(
@@ -112,6 +120,12 @@ impl RenderedMessage {
             rendered_message.template_errors.extend(errors.pop().map(|reason| (*key, reason)));
         }
         Ok(rendered_message)
+    }
+
+    /// Applies an address policy to every connection, except to the mail server of `global`.
+    #[must_use]
+    pub fn with_policy(self, policy: Policy) -> Self {
+        Self { policy: Some(policy), ..self }
     }
 
     /// Returns the dashboard URL of the alert's incident; empty if it has none.
@@ -199,7 +213,8 @@ impl RenderedMessage {
             );
         }
         match timeout_at(deadline, (self.integration.kind.send)(self)).await {
-            Ok(outcome) => outcome.err().unwrap_or(Outcome::Sent),
+            Ok(Ok(())) => Outcome::Sent,
+            Ok(Err(outcome)) => self.rejection.get().cloned().map_or(outcome, Outcome::Refused),
             Err(_) => {
                 Outcome::Unknown(format!("no response within {}", self.integration.channel.timeout))
             }
@@ -287,7 +302,13 @@ impl RenderedMessage {
     }
 
     pub(crate) fn request(&self, method: Method, url: &str) -> RequestBuilder {
-        (self.requests)(method, url)
+        let request = (self.requests)(method.clone(), url);
+        let Some(policy) = &self.policy else { return request };
+        policy.apply(&self.integration, request).unwrap_or_else(|reason| {
+            let _ = self.rejection.set(reason);
+            // A request without a URL fails before it connects, and `send` then reports the reason.
+            (self.requests)(method, "")
+        })
     }
 
     /// Posts JSON to the URL in the setting `key`.

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use alerts::{Dispatcher, Labels, LeaderRequest, NAME, PostedAlert, labels};
+use alerts::{Dispatcher, Labels, LeaderRequest, NAME, PostedAlert, Scope, labels};
 use model::Millis;
 use tokio::{
     sync::watch,
@@ -87,6 +87,7 @@ impl Actions {
             link: format!("{}/ui/actions", settings.external_url),
             starts_at: self.shards.now(),
             lasts,
+            scope: Scope::ALL,
         };
         let mut all: Vec<_> =
             wanted.iter().map(|(labels, summary)| alert(labels, summary, VALIDITY)).collect();

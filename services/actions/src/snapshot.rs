@@ -109,7 +109,7 @@ fn share(rows: impl IntoIterator<Item = Arc<Resource>>) -> Share {
 }
 
 /// Returns the alerts that can trigger actions. Posted ones cannot: any reporter could then choose a target, and the
-/// alerts about actions are posted, too.
+/// alerts about actions are posted, too. Neither can those of a rule with a scope, whose labels may name any target.
 pub(crate) fn firing(
     dispatcher: &Dispatcher,
     settings: &pager::Settings,
@@ -119,7 +119,8 @@ pub(crate) fn firing(
     let mute_reasons = dispatcher.mute_reasons(&settings.dispatch, now);
     let own = dispatcher
         .alerts()
-        .filter(|(_, alert)| alert.is_firing() && alert.origin != Dispatcher::POSTED);
+        .filter(|(_, alert)| alert.is_firing() && alert.origin != Dispatcher::POSTED)
+        .filter(|(_, alert)| alert.scope.is_all());
     own.map(|(id, alert)| {
         let muted = mute_reasons
             .get(&id)

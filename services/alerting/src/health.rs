@@ -4,6 +4,7 @@
 //! Invariant: neither is resolved until the resource is healthy or removed.
 
 mod causes;
+mod redaction;
 mod representatives;
 #[cfg(test)]
 mod tests;
@@ -16,11 +17,12 @@ use std::{
 };
 
 use alerts::{Alert, DesiredAlert, Dispatcher, Fingerprint, Level, Now, Outage, resource_subject};
-use causes::{Causes, DependencyEffect};
+use causes::{CAUSED_BY, Causes, DependencyEffect};
 use model::{
     HealthStatus, Millis, Owner, Resource, ResourceId, ResourceSpec, ResourceType, ShardId,
     agent::{agent_id, host_id},
 };
+pub(crate) use redaction::redact;
 use representatives::{RecipientCache, Selection};
 
 use crate::Settings;
@@ -314,6 +316,7 @@ fn desired_alert(
         subject: Some(resource_subject(row.id().as_str(), level.is_some())),
         outage: level.map(|level| Outage { level, since: row.state.health_since }),
         impact: effect.impact.clone(),
+        cause_receivers: effect.cause_receivers.clone(),
         ..DesiredAlert::default()
     }
 }
@@ -350,7 +353,7 @@ fn continue_or_resolve(
     let suppression = match &row.state.suppressed_by {
         _ if row.status() == HealthStatus::Maintenance => Some(alerts::IN_MAINTENANCE.to_owned()),
         Some(_) if alert.is_outage() && alert.is_representative() => None,
-        Some((cause, _)) => Some(format!("it is caused by {cause}")),
+        Some((cause, _)) => Some(format!("{CAUSED_BY}{cause}")),
         None if alert.is_outage() => None,
         None => {
             Some("checks have resumed; the alert resolves when the resource is healthy".to_owned())

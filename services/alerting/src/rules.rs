@@ -9,7 +9,7 @@ use std::{
 };
 
 use alerts::{
-    Changes, Now,
+    Changes, DesiredAlert, MAX_ALERTS_PER_SCOPE, Now, Scope,
     rules::{Evaluation, Rule, RuleContext, WrittenSeries},
 };
 use model::{Millis, ShardTime, WallTime};
@@ -19,7 +19,9 @@ use store::{Collection, Limits, Prefix};
 use tokio::time::{Instant, sleep};
 use tracing::{debug, warn};
 
-use crate::{Settings, Shared, leader_state::LeaderState, stored_rules};
+use crate::{
+    Settings, Shared, leader_state::LeaderState, scoped_writes::disown_resource, stored_rules,
+};
 
 /// The record from which other nodes read the evaluation status.
 static STATUS: Collection<Evaluations> = Collection::json(Prefix::RuleStatus, Limits::NONE);
@@ -167,6 +169,16 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), n
     }
 }
 
+/// Routes written for Alertmanager rely on the external labels. Those that the scope tests could move the alert out of
+/// it, and are left out.
+fn add_external_labels(alert: &mut DesiredAlert, settings: &Settings, scope: &Scope) {
+    for (name, value) in &settings.external_labels {
+        if scope.matchers().iter().all(|matcher| matcher.name != *name) {
+            alert.labels.entry(name.clone()).or_insert_with(|| value.clone());
+        }
+    }
+}
+
 /// Evaluates a batch of rules, and returns the error of each rule, if any.
 async fn evaluate(
     (leader, settings): (&LeaderState, &Arc<Settings>),
@@ -204,19 +216,17 @@ async fn evaluate(
         .await
         .unwrap_or_else(|reason| rules.iter().map(|_| Err(reason.0.clone())).collect());
     let (mut batch, mut errors) = (Batch::default(), Vec::new());
+    let scope = &settings.rules[number].scope;
     for ((rule, result), written_series) in rules.iter().zip(results).zip(written_series) {
+        let mut limit_error = None;
         let series = result.map(|evaluation| match evaluation {
             Evaluation::Recorded(series) => series,
             Evaluation::Alerts(mut wanted) => {
-                // Routes written for Alertmanager rely on the external labels.
-                for one in wanted.iter_mut().filter(|_| !settings.external_labels.is_empty()) {
-                    one.labels = settings
-                        .external_labels
-                        .clone()
-                        .into_iter()
-                        .chain(std::mem::take(&mut one.labels))
-                        .collect();
+                for one in &mut wanted {
+                    add_external_labels(one, settings, scope);
+                    disown_resource(&leader.shared.shards, scope, &mut one.labels);
                 }
+                let count = wanted.len();
                 let mut dispatcher = leader.dispatcher.lock();
                 if is_held {
                     wanted.splice(
@@ -225,13 +235,25 @@ async fn evaluate(
                     );
                 }
                 dispatcher.raise(&rule.origin, wanted, rule.keep_firing_for.max(keep), slot);
+                let active =
+                    dispatcher.alerts_of(&rule.origin).filter(|alert| alert.active.is_some());
+                if dispatcher.capacity_of(scope) == 0 && active.count() < count {
+                    limit_error = Some(format!(
+                        "new alerts are dropped: a scope may have at most {MAX_ALERTS_PER_SCOPE}"
+                    ));
+                }
                 WrittenSeries::alerts_series(dispatcher.alerts_of(&rule.origin))
             }
         });
-        errors.push(series.map(|series| written_series.record(series, at, &mut batch)).err());
+        errors.push(
+            series
+                .map(|series| written_series.record(series, at, &mut batch))
+                .err()
+                .or(limit_error),
+        );
     }
     if !batch.is_empty() {
-        let stored = history.record(batch, interval.as_duration() / 2).await;
+        let stored = history.record_within(scope, batch, interval.as_duration() / 2).await;
         let write_error = stored.map_or_else(
             |reason| Some(reason.to_string()),
             |admission| admission.rejection_message(),

@@ -116,24 +116,29 @@ fn alerting_failures(leader: &LeaderState, settings: &Settings) -> Vec<DesiredAl
     let mut failing = leader.dispatcher.lock().failing();
     failing.extend(leader.shared.counts.failing.lock().clone());
     let channels = failing.iter().map(|(channel, reason)| {
-        settings.self_alert(
+        let alert = settings.self_alert(
             "BellwetherReceiverFailing",
             "critical",
             &[("channel", channel)],
             format!("notifications do not reach {channel}: {reason}"),
-        )
+        );
+        match settings.integrations.get(channel) {
+            Some(integration) => settings.for_team(alert, &integration.channel.scope),
+            None => alert,
+        }
     });
     let errors =
         leader.shared.evaluations.lock().as_ref().map(|all| all.errors.clone()).unwrap_or_default();
     let groups = settings.rules.iter().filter_map(|group| {
         let (rule, reason) =
             group.rules.iter().find_map(|rule| Some((rule, errors.get(&rule.origin)?)))?;
-        Some(settings.self_alert(
+        let alert = settings.self_alert(
             "BellwetherRuleFailing",
             "warning",
             &[("rule_group", &group.name)],
             format!("the rule {} fails: {reason}", rule.name),
-        ))
+        );
+        Some(settings.for_team(alert, &group.scope))
     });
     channels.chain(groups).collect()
 }

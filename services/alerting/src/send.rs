@@ -8,6 +8,7 @@ use tracing::{debug, error, info, warn};
 
 use crate::{
     Settings, Shared,
+    health::redact,
     senders::{Lease, Message, deliver},
 };
 
@@ -66,12 +67,15 @@ fn finish_span(mut span: Span, receipt: &Receipt, alerts: usize) {
 pub(crate) async fn attempt(
     shared: &Shared,
     settings: &Arc<Settings>,
-    notification: Notification,
+    mut notification: Notification,
     lease: Option<Lease>,
 ) -> Outcome {
     let Some(integration) = settings.integrations.get(&notification.receipt.channel) else {
         return Outcome::NotSent("the integration is no longer configured".to_owned(), None);
     };
+    for (_, alert) in &mut notification.alerts {
+        redact(alert, &integration.channel.scope, &|id| shared.shards.local_resource(id));
+    }
     deliver(shared, settings, &Message::notification(&integration.channel, notification), lease)
         .await
 }

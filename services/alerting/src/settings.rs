@@ -12,7 +12,7 @@ use std::{
 };
 
 pub use alertmanager::Alertmanager;
-use alerts::{DesiredAlert, DispatchConfig, Labels, NAME, Objective, labels, rules};
+use alerts::{DesiredAlert, DispatchConfig, Labels, NAME, Objective, Scope, labels, rules};
 pub use declared::{ALERTMANAGER_KEYS, KEYS};
 use history::{Alerting, Alertmanagers, FileFinder};
 use model::{
@@ -20,7 +20,7 @@ use model::{
     decode::{Fields, Problems, word},
     kind::Table,
 };
-use receivers::{Http, Integration};
+use receivers::{Http, Integration, Policy};
 
 const MAX_RETIRED: usize = 1_000;
 
@@ -46,6 +46,8 @@ pub struct Settings {
     pub(crate) integrations: BTreeMap<String, Arc<Integration>>,
     /// The `matchers` of each receiver that has the key or comes from the API.
     pub(crate) matchers: BTreeMap<String, Vec<String>>,
+    /// The address policy of scoped receivers. They send nothing without one.
+    pub(crate) policy: Option<Policy>,
     pub(crate) external_labels: Labels,
     pub(crate) monitoring_labels: Labels,
     pub(crate) health_for: Millis,
@@ -160,6 +162,11 @@ impl Settings {
         }
     }
 
+    /// Sets the client whose address policy applies to the receivers that have a scope.
+    pub fn restrict_receivers(&mut self, client: impl Into<Policy>) {
+        self.policy = Some(client.into());
+    }
+
     /// True if alerts are sent to external Alertmanagers.
     #[must_use]
     pub fn forwards(&self) -> bool {
@@ -175,7 +182,8 @@ impl Settings {
     /// Returns the labels of the rule that has the conventional name of an alert that always fires.
     #[must_use]
     pub fn watchdog_labels(&self) -> Option<Labels> {
-        let mut rules = self.rules.iter().flat_map(|group| &group.rules);
+        let groups = self.rules.iter().filter(|group| group.scope.is_all());
+        let mut rules = groups.flat_map(|group| &group.rules);
         let rule = rules.find(|rule| ["Watchdog", "DeadMansSwitch"].contains(&&*rule.name))?;
         let own = self.external_labels.iter().chain(&rule.labels);
         Some(labels(own.map(|(name, value)| (&**name, &**value)).chain([(NAME, &*rule.name)])))
@@ -215,6 +223,19 @@ impl Settings {
         let (annotations, generator_url) =
             (labels([("summary", summary)]), format!("{}/ui/cluster", self.external_url));
         DesiredAlert { labels: all, annotations, generator_url, subject, ..DesiredAlert::default() }
+    }
+
+    /// Addresses an alert of [`Self::self_alert`] to the team whose rule or receiver it is about. It stays with the
+    /// monitor's operators if the team's selector does not fix its labels.
+    pub(crate) fn for_team(&self, mut alert: DesiredAlert, scope: &Scope) -> DesiredAlert {
+        let mut own = alert.labels.clone();
+        own.retain(|name, _| !self.monitoring_labels.contains_key(name));
+        own.extend(labels(scope.fixed_labels()));
+        if !scope.is_all() && alerts::is_within(scope, &own) {
+            alert.labels = own;
+            alert.scope = scope.clone();
+        }
+        alert
     }
 
     /// Retains the removed integrations of `previous` that open incidents, so that those incidents can still be closed.

@@ -81,6 +81,7 @@ pub(crate) fn still_firing<'a>(
         value: alert.value.clone(),
         generator_url: alert.link.clone(),
         pending_for: rule.pending_for,
+        scope: alert.scope.clone(),
         ..DesiredAlert::default()
     };
     alerts.filter(|alert| alert.is_firing()).map(unchanged).collect()

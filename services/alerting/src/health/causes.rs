@@ -12,6 +12,8 @@ use model::{HealthStatus, Resource, ResourceId, ResourceType, observation::Fault
 
 use super::outage_level;
 
+/// Start of the suppression reason of an affected resource. The id of its cause follows.
+pub(super) const CAUSED_BY: &str = "it is caused by ";
 /// Maximum number of affected resources listed for a cause.
 const MAX_LISTED: usize = 10;
 /// A longer chain of causes counts as a cycle.
@@ -34,6 +36,8 @@ pub(super) struct DependencyEffect {
     pub(super) critical: Option<String>,
     /// Description of the resource's cause, if the cause does not page on its behalf.
     pub(super) silent_cause: Option<String>,
+    /// See [`alerts::DesiredAlert::cause_receivers`].
+    pub(super) cause_receivers: String,
 }
 
 impl DependencyEffect {
@@ -96,7 +100,7 @@ impl Causes {
             }
             let own = all.entry(row.id().clone()).or_default();
             own.paged_by = Some(pager.clone());
-            own.suppression = cause_of(row).map(|cause| format!("it is caused by {cause}"));
+            own.suppression = cause_of(row).map(|cause| format!("{CAUSED_BY}{cause}"));
             let effect = all.entry(pager.clone()).or_default();
             effect.add_affected(row.id());
             if urgency(row) == Level::CRITICAL {
@@ -131,7 +135,7 @@ impl Causes {
                 let pager = self.paged_by(host).unwrap_or(host.id()).clone();
                 let own = self.effect(port);
                 own.paged_by = Some(pager);
-                own.suppression = Some(format!("it is caused by {}", host.id()));
+                own.suppression = Some(format!("{CAUSED_BY}{}", host.id()));
                 let effect = self.0.entry(host.id().clone()).or_default();
                 effect.silent_cause.get_or_insert_with(|| describe(port));
             }

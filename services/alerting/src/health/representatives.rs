@@ -23,6 +23,8 @@ use crate::Settings;
 
 /// An alert that fired this long before its cause failed is about another problem, and represents no other resource.
 const MAX_LEAD: Millis = Millis::from_secs(300);
+/// Maximum number of a cause's receivers that an affected resource names.
+const MAX_NAMED_RECEIVERS: usize = 10;
 
 /// The routing results under one configuration, so that a mass failure is not routed again in each pass.
 #[derive(Default)]
@@ -92,6 +94,8 @@ impl<'a> Selection<'a> {
         for row in rows.clone() {
             if let Some(root) = causes.paged_by(row) {
                 by_root.entry(root.clone()).or_default().push(row);
+            } else if let Some(receivers) = self.receivers_of_cause(row) {
+                causes.effect(row).cause_receivers = receivers;
             }
         }
         let involved =
@@ -122,10 +126,16 @@ impl<'a> Selection<'a> {
         cache: &mut RecipientCache,
     ) {
         let of_root = self.reached(root, causes.effect(root).level(root), cache);
-        // A lesser problem is not worth a notification if someone knows of its cause.
+        let receivers = list(&of_root.values().map(String::as_str).collect());
+        for row in &affected {
+            causes.effect(row).cause_receivers.clone_from(&receivers);
+        }
+        // A lesser problem is not worth a notification if someone knows of its cause. Scoped receivers do not count:
+        // adding one must not change what other teams get.
+        let is_known = of_root.values().any(|name| self.settings.dispatch.scope_of(name).is_all());
         affected.retain(|row| match outage_level(row) {
-            Some(level) => level == Level::CRITICAL || of_root.is_empty(),
-            None => is_unchecked(row) && of_root.is_empty(),
+            Some(level) => level == Level::CRITICAL || !is_known,
+            None => is_unchecked(row) && !is_known,
         });
         // The current representative goes before others of its urgency, so that later failures notify no one again.
         affected.sort_by_cached_key(|row| {
@@ -143,8 +153,8 @@ impl<'a> Selection<'a> {
         for row in affected {
             let (covered, missing): (BTreeSet<_>, BTreeSet<_>) = self
                 .reached(row, outage_level(row), cache)
-                .into_iter()
-                .partition(|key| of_root.contains(key) || representatives.contains_key(key));
+                .into_keys()
+                .partition(|key| of_root.contains_key(key) || representatives.contains_key(key));
             let listing = covered.iter().filter_map(|key| representatives.get(key).copied());
             let listing: BTreeMap<_, _> = listing.map(|one| (one.id(), one)).collect();
             for representative in listing.into_values() {
@@ -164,13 +174,20 @@ impl<'a> Selection<'a> {
         }
     }
 
-    /// Returns the keys of the recipients that have a resource's alert, or would get it now.
+    /// Returns the receivers that have the alert of a resource's cause, for a resource that pages in spite of it.
+    fn receivers_of_cause(&self, row: &Resource) -> Option<String> {
+        let subject = resource_subject(cause_of(row)?.as_str(), true);
+        let (id, _) = self.dispatcher.firing_about(subject)?;
+        self.delivered.get_or_init(|| self.dispatcher.delivered()).get(&id).map(list)
+    }
+
+    /// Returns the receivers that have a resource's alert, or would get it now, by the key of each recipient.
     fn reached(
         &self,
         row: &Resource,
         level: Option<Level>,
         cache: &mut RecipientCache,
-    ) -> BTreeSet<String> {
+    ) -> BTreeMap<String, String> {
         let routed = cache.get(row, level, self.settings);
         let is_silenced = self.dispatcher.is_silenced(&routed.labels, self.now.wall);
         let inhibitors = self
@@ -183,7 +200,7 @@ impl<'a> Selection<'a> {
                 || self.settings.dispatch.is_muted(recipient, self.now.wall);
             !is_muted || self.was_delivered(row, recipient)
         });
-        reached.map(|recipient| recipient.key.clone()).collect()
+        reached.map(|recipient| (recipient.key.clone(), recipient.receiver.clone())).collect()
     }
 
     fn was_delivered(&self, row: &Resource, recipient: &Recipient) -> bool {
@@ -205,4 +222,8 @@ impl<'a> Selection<'a> {
         self.dispatcher
             .firing_about(resource_subject(row.id().as_str(), outage_level(row).is_some()))
     }
+}
+
+fn list(receivers: &BTreeSet<&str>) -> String {
+    Vec::from_iter(receivers.iter().copied().take(MAX_NAMED_RECEIVERS)).join(", ")
 }

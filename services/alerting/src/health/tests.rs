@@ -5,6 +5,7 @@ mod examples;
 mod flapping;
 mod inhibition;
 mod model_test;
+mod scopes;
 mod teams;
 mod unconfirmed;
 

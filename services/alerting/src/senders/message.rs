@@ -148,8 +148,12 @@ pub(super) fn render(
     let integration = settings.integrations.get(&channel);
     let integration =
         integration.filter(|one| one.channel.destination == destination).ok_or(NOT_CONFIGURED)?;
-    let message =
+    let mut message =
         RenderedMessage::new(Arc::clone(integration), notification, &settings.external_url, now)?;
+    if !integration.channel.scope.is_all() {
+        let policy = settings.policy.clone().ok_or("the node has not loaded its address policy")?;
+        message = message.with_policy(policy);
+    }
     for (key, reason) in &message.template_errors {
         warn!(channel, key, reason, "a template failed; sending the default text");
     }

@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use alerts::{EscalationConfig, Matchers, Routing, template::Library};
+use alerts::{EscalationConfig, Matchers, Routing, Scope, template::Library};
 use history::FileFinder;
 use model::{
     Millis,
@@ -32,6 +32,8 @@ pub struct Alertmanager {
     pub receivers: BTreeMap<String, Vec<Arc<Integration>>>,
     /// The receivers that have their own route, each with its matchers as written and parsed.
     matchers: BTreeMap<String, (Vec<String>, Matchers)>,
+    /// The scope of each receiver that has the key.
+    scopes: BTreeMap<String, Scope>,
     /// The receivers that routes and schedules may name although they are not declared.
     absent: BTreeSet<String>,
     resolve_timeout: Option<Millis>,
@@ -89,13 +91,17 @@ impl Alertmanager {
         from_api: &BTreeSet<String>,
     ) {
         let library = Library::default();
-        let isolated = ReceiverDecoder::new(Path::new(""), &library);
+        let mut isolated = ReceiverDecoder::new(Path::new(""), &library);
+        isolated.share_mail_server(decoder);
         root.each("receivers", |table| {
             let name: String = table.value("name");
             let is_from_api = from_api.contains(&name);
             let own_route =
                 table.parse("matchers", matchers).or(is_from_api.then(Default::default));
             self.matchers.extend(own_route.map(|matchers| (name.clone(), matchers)));
+            // The decoder reports an invalid one.
+            let scope = table.raw(Scope::KEY.name).and_then(|value| Scope::of_value(value).ok());
+            self.scopes.extend(scope.map(|scope| (name.clone(), scope)));
             let decoder = if is_from_api { &isolated } else { decoder };
             let integrations = decoder.integrations(table, &name);
             self.receivers
@@ -127,11 +133,9 @@ impl Reader<'_> {
         let mut found = Alertmanager::default();
         found.add_receivers(root, &decoder, &self.others.from_api);
         if let Some((section, base)) = more {
-            found.add_receivers(
-                section,
-                &ReceiverDecoder::new(base, &library),
-                &self.others.from_api,
-            );
+            let mut of_section = ReceiverDecoder::new(base, &library);
+            of_section.share_mail_server(&decoder);
+            found.add_receivers(section, &of_section, &self.others.from_api);
         }
         // Routes need these names before the schedules, which refer to receivers, can be decoded.
         let schedules = self.schedule_names();
@@ -145,8 +149,18 @@ impl Reader<'_> {
         for key in ["route", "inhibit_rules", "mute_time_intervals", "time_intervals"] {
             displayed[key] = root.raw(key).cloned().unwrap_or_default();
         }
+        let mut routing = Routing::decode(root, &targets);
+        for (name, scope) in &found.scopes {
+            routing.set_scope(name, scope);
+        }
+        if let Some(scope) = routing.root_receiver().and_then(|name| found.scopes.get(name)) {
+            let detail = format!(
+                "its receiver gets only alerts in the scope {scope}; name one without a `scope` for all others"
+            );
+            root.warn("route", detail);
+        }
         Alertmanager {
-            routing: Routing::decode(root, &targets),
+            routing,
             resolve_timeout: global.get("resolve_timeout"),
             redacted_config: root.raw("route").map(|_| format!("{displayed:#}")),
             ..found
@@ -224,6 +238,9 @@ impl Settings {
             found.receivers.keys().chain(&found.absent).map(String::as_str).collect();
         settings.dispatch.escalation = EscalationConfig::decode(section, &names);
         settings.dispatch.routing = found.routing;
+        for (name, schedule) in &settings.dispatch.escalation.schedules {
+            settings.dispatch.routing.set_scope(name, &schedule.scope);
+        }
         for (name, integrations) in found.receivers {
             settings.add_receiver(name, integrations);
         }
@@ -243,9 +260,7 @@ impl Settings {
             }
             self.matchers.insert(name, written);
         }
-        if !self.dispatch.routing.has_tree() {
-            self.dispatch.add_default_routes();
-        }
+        self.dispatch.add_default_routes();
         let routed = self.dispatch.routed();
         let unrouted = self.matchers.keys().filter(|name| !routed.contains(name.as_str()));
         for name in unrouted.collect::<Vec<_>>() {

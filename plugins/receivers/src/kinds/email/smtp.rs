@@ -18,7 +18,7 @@ use tokio::time::timeout;
 use tracing::warn;
 
 use super::BoxError;
-use crate::{RenderedMessage, http::Tls, message::truncate, setting::Setting};
+use crate::{Policy, RenderedMessage, http::Tls, message::truncate, setting::Setting};
 
 /// A mail and the server settings, owned so that retries can outlive the notification.
 pub(super) struct Delivery {
@@ -27,6 +27,7 @@ pub(super) struct Delivery {
     from: Option<Address>,
     content: Vec<u8>,
     smarthost: String,
+    policy: Option<Policy>,
     hello: ClientId,
     tls: Tls,
     implicit_tls: Option<bool>,
@@ -43,6 +44,10 @@ impl Delivery {
             from: mail.envelope().from().cloned(),
             content: mail.formatted(),
             smarthost: rendered_message.text("smarthost").to_owned(),
+            policy: rendered_message
+                .policy
+                .clone()
+                .filter(|_| rendered_message.is_own("smarthost")),
             hello: ClientId::Domain(rendered_message.text("hello").to_owned()),
             tls: match rendered_message.integration.settings.get("tls_config") {
                 Some(Setting::Tls(given)) => given.clone(),
@@ -147,15 +152,17 @@ impl Delivery {
         let implicit = is_implicit.then(tls).transpose()?;
         // Per IP address, so that the next one is tried if the first is unreachable.
         let per_address = Some(self.timeout / 2);
-        let mut connection = AsyncSmtpConnection::connect_tokio1(
-            &*self.smarthost,
-            per_address,
-            &self.hello,
-            implicit,
-            None,
-        )
-        .await
-        .map_err(|reason| failed(&reason))?;
+        let server = match &self.policy {
+            Some(policy) => {
+                let address = policy.resolve(&self.smarthost, self.timeout / 2).await;
+                address.map_err(|reason| Outcome::NotSent(reason, None))?.to_string()
+            }
+            None => self.smarthost.clone(),
+        };
+        let mut connection =
+            AsyncSmtpConnection::connect_tokio1(&*server, per_address, &self.hello, implicit, None)
+                .await
+                .map_err(|reason| failed(&reason))?;
         if !is_implicit && self.require_tls {
             if !connection.can_starttls() {
                 return Err(Outcome::Refused(

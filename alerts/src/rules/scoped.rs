@@ -1,0 +1,49 @@
+//! Validates the rule groups that have a `scope`.
+
+use model::{Millis, decode::Fields};
+
+use super::Rule;
+use crate::{Scope, scope::check_name};
+
+/// A shorter interval takes the query slots of other teams. A longer one delays the end of every removed rule's alerts.
+const MIN_INTERVAL: Millis = Millis::from_secs(1);
+const MAX_INTERVAL: Millis = Millis::from_secs(3_600);
+/// Start of the names of built-in metrics.
+const RESERVED_PREFIX: &str = "bellwether_";
+
+pub(super) fn check_interval(group: &Fields<'_>, interval: Millis) {
+    if !(MIN_INTERVAL..=MAX_INTERVAL).contains(&interval) {
+        let detail = format!("expected {MIN_INTERVAL} to {MAX_INTERVAL} in a group with a `scope`");
+        group.problem("interval", detail);
+    }
+}
+
+impl Rule {
+    /// Gives the rule the scope of its group, and reports what would fail in every evaluation.
+    pub(super) fn within(mut self, scope: &Scope, fields: &Fields<'_>) -> Self {
+        if scope.is_all() {
+            return self;
+        }
+        if self.is_alert {
+            if let Err(reason) = check_name(&self.name) {
+                fields.problem("alert", reason);
+            }
+        } else if self.name.starts_with(RESERVED_PREFIX) {
+            let detail =
+                format!("names that start with {RESERVED_PREFIX} are reserved; choose another");
+            fields.problem("record", detail);
+        }
+        for matcher in scope.matchers() {
+            let Some(value) = self.labels.get(&matcher.name) else { continue };
+            let is_template = self.is_alert && value.contains("{{");
+            if !is_template && !matcher.matches(value) {
+                let detail = format!("{}={value:.100?} is outside the scope {scope}", matcher.name);
+                fields.problem("labels", detail);
+            }
+        }
+        // Otherwise a copy of another team's rule would change the origin of that rule's alerts.
+        self.origin += &format!("#{scope}");
+        self.scope = scope.clone();
+        self
+    }
+}

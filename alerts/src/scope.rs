@@ -1,0 +1,39 @@
+//! Applies a team's [`Scope`] to the labels of alerts.
+
+use crate::{Labels, MAX_ALERTS, NAME, Scope, labels::value};
+
+/// Maximum number of alerts that the rules and clients of one scope raise.
+pub const MAX_ALERTS_PER_SCOPE: usize = MAX_ALERTS / 4;
+/// Start of the names of built-in alerts, which routes, inhibit rules and actions trust.
+const RESERVED_PREFIX: &str = "Bellwether";
+
+/// True if an alert with these labels belongs to the scope.
+#[must_use]
+pub fn is_within(scope: &Scope, labels: &Labels) -> bool {
+    scope.includes(|name| value(labels, name))
+}
+
+/// Adds the scope's fixed labels to an alert that a scoped rule or client raises.
+///
+/// # Errors
+///
+/// Fails if the alert is still outside the scope, or has the name of a built-in alert.
+pub fn confine(scope: &Scope, labels: Labels) -> Result<Labels, String> {
+    if scope.is_all() {
+        return Ok(labels);
+    }
+    check_name(value(&labels, NAME))?;
+    let pairs = labels.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+    let confined = scope.confine(&series::Labels::of(pairs))?;
+    Ok(crate::labels(confined.iter()))
+}
+
+/// Validates the name of an alert that has a scope.
+pub(crate) fn check_name(name: &str) -> Result<(), String> {
+    if name.starts_with(RESERVED_PREFIX) {
+        return Err(format!(
+            "names that start with {RESERVED_PREFIX} are reserved; choose another"
+        ));
+    }
+    Ok(())
+}

@@ -1,0 +1,91 @@
+//! Removes the resources of other teams from an alert, for a reader or receiver that has a scope.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use alerts::{Alert, HEALTH_ALERT_NAME, NAME, Scope};
+use model::{Resource, ResourceId};
+
+use super::causes::CAUSED_BY;
+use crate::Pager;
+
+const HIDDEN: &str = "a resource outside your scope";
+
+impl Pager {
+    /// Returns an alert without the ids, names and reasons of resources outside the scope.
+    #[must_use]
+    pub fn redacted(&self, alert: &Alert, scope: &Scope) -> Alert {
+        let mut alert = alert.clone();
+        redact(&mut alert, scope, &|id| self.0.shards.local_resource(id));
+        alert
+    }
+}
+
+pub(crate) fn redact(
+    alert: &mut Alert,
+    scope: &Scope,
+    lookup: &dyn Fn(&ResourceId) -> Option<Arc<Resource>>,
+) {
+    // The team wrote these texts itself, and could otherwise test which ids exist.
+    if scope.contains(&alert.scope) {
+        return;
+    }
+    let is_visible =
+        |id: &str| Some(scope.selector().matches(&lookup(&id.parse().ok()?)?.spec.labels));
+    // A related resource may have been deleted since, and its labels are then unknown.
+    let is_hidden = |id: &str| is_visible(id) != Some(true);
+    let mut listed = BTreeSet::new();
+    if alert.label(NAME) == HEALTH_ALERT_NAME {
+        redact_cause(alert, is_hidden);
+        if let Some(affected) = alert.annotations.get_mut("affected") {
+            listed = redact_affected(affected, is_hidden);
+        }
+    }
+    // Any other id without a colon cannot be told from a word or a host name.
+    let is_hidden_word =
+        |word: &str| listed.contains(word) || word.contains(':') && is_visible(word) == Some(false);
+    for text in alert.annotations.values_mut() {
+        *text = replace_words(text, is_hidden_word);
+    }
+}
+
+fn redact_cause(alert: &mut Alert, is_hidden: impl Fn(&str) -> bool) {
+    let replacement = match alert.cause_receivers.as_str() {
+        "" => format!("{HIDDEN}; no one has been notified about it"),
+        receivers => format!("{HIDDEN}; notified about it: {receivers}"),
+    };
+    if let Some(cause) = alert.annotations.get_mut("cause")
+        && cause.split(' ').next().is_some_and(&is_hidden)
+    {
+        cause.clone_from(&replacement);
+    }
+    if let Some(excuse) = &mut alert.excuse
+        && excuse.strip_prefix(CAUSED_BY).is_some_and(&is_hidden)
+    {
+        *excuse = format!("{CAUSED_BY}{replacement}");
+    }
+}
+
+/// Rewrites a list such as `a, b and 3 more`, and returns the ids that it has removed.
+fn redact_affected(text: &mut String, is_hidden: impl Fn(&str) -> bool) -> BTreeSet<String> {
+    let (ids, more) = text.split_at(text.find(" and ").unwrap_or(text.len()));
+    let (hidden, mut visible): (Vec<_>, Vec<_>) =
+        ids.split(", ").map(str::to_owned).partition(|id| is_hidden(id));
+    match hidden.len() {
+        0 => {}
+        1 => visible.push(HIDDEN.to_owned()),
+        count => visible.push(format!("{count} resources outside your scope")),
+    }
+    *text = visible.join(", ") + more;
+    BTreeSet::from_iter(hidden)
+}
+
+fn replace_words(text: &str, is_hidden: impl Fn(&str) -> bool) -> String {
+    let is_separator = |found: char| !found.is_ascii_alphanumeric() && !"._:@-".contains(found);
+    let mut replaced = String::new();
+    for part in text.split_inclusive(is_separator) {
+        let word = part.trim_end_matches(is_separator).trim_end_matches(['.', ':']);
+        replaced += if is_hidden(word) { HIDDEN } else { word };
+        replaced += &part[word.len()..];
+    }
+    replaced
+}
