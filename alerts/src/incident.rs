@@ -1,11 +1,20 @@
 //! Incidents: the alerts that share a cause, and a timeline of the response.
 
-use std::{collections::BTreeSet, fmt::Write};
+mod notes;
+mod report;
+mod statistics;
+mod teams;
+
+use std::collections::BTreeSet;
 
 use model::{Millis, ShardTime, WallTime};
 use serde::{Deserialize, Serialize};
 
-use crate::{Alert, Fingerprint, Labels, Level, NAME, Now, format_labels};
+use crate::{Alert, Dispatcher, Fingerprint, Labels, Level, NAME, Now};
+pub use notes::Note;
+pub use report::Findings;
+pub use statistics::{CauseStatistics, Statistics, TeamStatistics};
+pub use teams::TeamLabels;
 
 /// Maximum number of timeline entries. Beyond it, the oldest entries after the first twenty are dropped.
 const MAX_TIMELINE_ENTRIES: usize = 100;
@@ -48,6 +57,24 @@ pub struct Incident {
     pub notified: BTreeSet<String>,
     /// Events in chronological order.
     pub timeline: Vec<TimelineEntry>,
+    /// The labels that all its alerts have in common, including the unlisted alerts. An empty value means that none has
+    /// the label. Version 0.3.0 does not store this.
+    pub shared: Labels,
+    /// Names of the labels in which an alert must agree with the others to join.
+    pub split_by: BTreeSet<String>,
+    /// Number of delivered firing notifications, by the start of their quarter of an hour.
+    pub pages: Vec<(WallTime, u64)>,
+    /// The person who is responsible for it.
+    pub assignee: Option<String>,
+    /// Notes in chronological order.
+    pub notes: Vec<Note>,
+    /// Id of the request that opened it, if it was opened by hand.
+    pub opening: Option<String>,
+    /// True for the record that replaces an incident after its retention. It has only `id` and `started`.
+    pub is_deleted: bool,
+    /// Describes a root cause outside the reader's scope. Set for each query.
+    #[serde(skip)]
+    pub outside_cause: Option<String>,
 }
 
 /// An alert of an incident.
@@ -77,6 +104,9 @@ pub(crate) const SCOPE_LABELS: [&str; 4] = ["cluster", "namespace", "service", "
 
 /// Returns the key shared by alerts that belong to the same incident.
 pub(crate) fn cause_of(alert: &Alert) -> String {
+    if alert.origin == Dispatcher::MANUAL {
+        return alert.labels.get("resource_id").map_or(alert.summary(), String::as_str).to_owned();
+    }
     if alert.label("health_status") == "UNKNOWN" && !alert.is_outage() {
         return "resources that cannot be checked".to_owned();
     }
@@ -88,7 +118,14 @@ pub(crate) fn cause_of(alert: &Alert) -> String {
 impl Incident {
     /// True if an alert that fires now joins this incident. A relapse within five minutes does.
     pub(crate) fn accepts_alerts(&self, now: ShardTime) -> bool {
-        self.ended.is_none_or(|ended| now.since(ended.time) < Millis::from_secs(300))
+        !self.is_manual()
+            && self.ended.is_none_or(|ended| now.since(ended.time) < Millis::from_secs(300))
+    }
+
+    /// True if it was opened by hand.
+    #[must_use]
+    pub fn is_manual(&self) -> bool {
+        self.opening.is_some()
     }
 
     pub(crate) fn join(&mut self, fingerprint: Fingerprint, alert: &Alert, now: Now) {
@@ -136,10 +173,15 @@ impl Incident {
     }
 
     pub(crate) fn leave(&mut self, alert: &Alert, now: Now) {
+        let what = if alert.is_outage() { alert.summary() } else { alert.label(NAME) };
+        self.remove_firing(&format!("resolved: {what}"), now);
+    }
+
+    /// Counts one firing alert less, and ends the incident if it was the last.
+    pub(crate) fn remove_firing(&mut self, text: &str, now: Now) {
         self.firing = self.firing.saturating_sub(1);
         self.ended = Some(now).filter(|_| self.firing == 0);
-        let what = if alert.is_outage() { alert.summary() } else { alert.label(NAME) };
-        self.add_to_timeline(now.wall, &format!("resolved: {what}"));
+        self.add_to_timeline(now.wall, text);
     }
 
     pub(crate) fn add_to_timeline(&mut self, at: WallTime, text: &str) {
@@ -174,90 +216,4 @@ impl Incident {
             (None, None) => "open",
         }
     }
-
-    /// Returns a report in Markdown. `similar` are earlier incidents with the same cause.
-    #[must_use]
-    pub fn report(&self, similar: &[Self], now: WallTime) -> String {
-        let lasted = |one: &Self| {
-            Millis(one.ended.map_or(now, |ended| ended.wall).since(one.started).0 / 1_000 * 1_000)
-        };
-        let acknowledged = self
-            .taken_by
-            .as_ref()
-            .zip(self.taken_at)
-            .map(|(by, at)| format!("{by}, first at {at}"));
-        let facts = [
-            ("State", Some(self.state().to_owned())),
-            ("Cause", Some(self.cause.clone())),
-            ("Severity", Some(self.severity.clone())),
-            ("Began", Some(self.started.to_string())),
-            ("Ended", self.ended.map(|ended| ended.wall.to_string())),
-            ("Duration", Some(lasted(self).to_string())),
-            ("Notified", Some(Vec::from_iter(self.notified.iter().cloned()).join(", "))),
-            ("Acknowledged by", acknowledged),
-            ("Runbook", self.runbook.clone()),
-        ];
-        let mut out = format!("# Incident {}: {}\n\n", self.id, escape_markdown(&self.title));
-        for (name, value) in facts
-            .into_iter()
-            .filter_map(|(name, value)| Some((name, value.filter(|value| !value.is_empty())?)))
-        {
-            let _ = writeln!(out, "- **{name}:** {}", escape_markdown(&value));
-        }
-        let entry = |one: &TimelineEntry| {
-            format!(
-                "{} {}{}",
-                one.at,
-                one.text,
-                if one.times > 1 { format!(" ({} times)", one.times) } else { String::new() }
-            )
-        };
-        let more = self
-            .impact
-            .checked_sub(self.affected.len())
-            .filter(|more| *more > 0)
-            .map(|more| format!("and {more} more"));
-        for (heading, lines) in [
-            ("Timeline", self.timeline.iter().map(entry).collect::<Vec<_>>()),
-            (
-                "Alerts",
-                self.alerts
-                    .iter()
-                    .map(|incident_alert| format_labels(&incident_alert.labels))
-                    .collect(),
-            ),
-            ("Affected", self.affected.iter().cloned().chain(more).collect()),
-            (
-                "Earlier incidents of this cause",
-                similar
-                    .iter()
-                    .map(|one| {
-                        format!("{} at {}, for {}: {}", one.id, one.started, lasted(one), one.title)
-                    })
-                    .collect(),
-            ),
-        ] {
-            if !lines.is_empty() {
-                let _ = write!(out, "\n## {heading}\n\n");
-                out.extend(lines.iter().map(|line| format!("- {}\n", escape_markdown(line))));
-            }
-        }
-        out
-    }
-}
-
-/// Escapes text for Markdown. An underscore inside a word needs no escaping.
-fn escape_markdown(text: &str) -> String {
-    let (mut out, mut is_in_word) = (String::new(), false);
-    for found in text.chars() {
-        if "\\`*<&#~".contains(found)
-            || found == '_' && !is_in_word
-            || found == '(' && out.ends_with(']')
-        {
-            out.push('\\');
-        }
-        out.push(if found.is_control() { ' ' } else { found });
-        is_in_word = found.is_alphanumeric();
-    }
-    out
 }

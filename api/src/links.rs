@@ -87,6 +87,8 @@ pub(crate) fn of_incident(api: &ApiState, incident: &Incident) -> Vec<LinkView> 
     let Some(alert) = incident.alerts.first() else { return Vec::new() };
     let id = alert.labels.get("resource_id").map_or("", String::as_str);
     let resource = id.parse().ok().and_then(|id| api.shards().local_resource(&id));
+    // Anyone who can post an alert chooses its `resource_id`.
+    let resource = resource.filter(|one| api.caller().scope().includes(&one.spec.labels));
     let spec = resource.as_ref().map(|resource| &*resource.spec);
     let of_alert =
         alert.labels.iter().map(|(key, value)| (key.as_str(), Box::<str>::from(&**value)));

@@ -35,7 +35,7 @@ pub enum AlertingCommand {
     /// Add, list, test and delete the receivers of notifications
     #[command(subcommand)]
     Notify(notify::NotifyCommand),
-    /// List, show and acknowledge incidents (alerts grouped by root cause)
+    /// List, show and handle incidents (alerts grouped by root cause)
     #[command(
         visible_alias = "incident",
         after_help = "Examples:\n  bellwether incidents                   list the latest incidents\n  bellwether incidents show 12           show the timeline, impact and runbook\n  bellwether incidents ack 12 --for 2h   stop repeats and escalation"
@@ -98,6 +98,9 @@ pub async fn run(
             Some(IncidentsCommand::List { open: also_open, limit: own_limit }) => {
                 let limit = own_limit.unwrap_or(*limit);
                 incidents::list(*open || *also_open, limit, client, output).await
+            }
+            Some(IncidentsCommand::Stats(args)) => {
+                incidents::statistics::run(args, client, output).await
             }
             Some(IncidentsCommand::One(command)) => incidents::run(command, client, output).await,
         },

@@ -6,15 +6,20 @@ use model::{Millis, ShardTime};
 
 use super::{Dispatcher, MAX_ALERTS};
 use crate::{
-    DesiredAlert, Fingerprint, Incident, Labels, Level, Now, PostedAlert, incident::cause_of,
+    DesiredAlert, Fingerprint, Incident, Labels, Level, Now, PostedAlert, TeamLabels,
+    incident::cause_of,
 };
 
 /// Origin of alerts whose original origin was removed.
 pub(super) const ORPHAN: &str = "orphan";
+/// Maximum number of incidents of one cause that are searched for an alert's team.
+const MAX_CANDIDATES: usize = 1_000;
 
 impl Dispatcher {
     /// Origin of alerts posted by clients.
     pub const POSTED: &str = "posted";
+    /// Origin of the alerts of incidents that were opened by hand.
+    pub const MANUAL: &str = "manual";
     /// Origin of alerts about the monitor itself, which are exempt from the alert limit.
     pub const SELF_ALERTS: &str = "own";
 
@@ -47,14 +52,11 @@ impl Dispatcher {
         if alert.activate(desired, now) {
             self.dirty.alerts.insert(id);
         }
-        if let Some(change) = change.filter(|_| alert.is_firing())
-            && let Some(incident) = self.incidents.get_mut(&alert.incident)
-        {
-            incident.relabel(id, alert);
-            incident.add_to_timeline(now.wall, &format!("{change}: {}", alert.summary()));
-            self.dirty.incidents.insert(incident.id);
+        let is_due = alert.is_due(now);
+        if let Some(change) = change.filter(|_| alert.is_firing()) {
+            self.record_change(id, &change, now);
         }
-        if alert.is_due(now) {
+        if is_due {
             self.fire(id, now, now);
         }
         self.record_impact(id, impact);
@@ -135,10 +137,10 @@ impl Dispatcher {
     }
 
     pub(super) fn post(&mut self, posted_alert: PostedAlert, now: Now) {
-        let PostedAlert { labels, annotations, link: generator_url, starts_at, lasts } =
+        let PostedAlert { labels, annotations, link: generator_url, starts_at, lasts, scope } =
             posted_alert;
         let desired =
-            DesiredAlert { labels, annotations, generator_url, ..DesiredAlert::default() };
+            DesiredAlert { labels, annotations, generator_url, scope, ..DesiredAlert::default() };
         if lasts.0 == 0 && self.find(Self::POSTED, &desired).is_none() {
             return;
         }
@@ -165,6 +167,10 @@ impl Dispatcher {
             self.dropped_alerts += u64::from(desired.suppression.is_none());
             return None;
         }
+        // Not counted as dropped, which would page the monitor's operators. The rule or client gets an error.
+        if origin != Self::SELF_ALERTS && known.is_none() && self.capacity_of(&desired.scope) == 0 {
+            return None;
+        }
         let fingerprint = known.unwrap_or_else(|| self.create(desired));
         let alert = self.alerts.get_mut(&fingerprint)?;
         if alert.origin != origin {
@@ -189,29 +195,64 @@ impl Dispatcher {
         }
     }
 
-    fn fire(&mut self, fingerprint: Fingerprint, since: Now, now: Now) {
+    pub(super) fn fire(&mut self, fingerprint: Fingerprint, since: Now, now: Now) {
+        let Some(alert) = self.alerts.get_mut(&fingerprint) else { return };
+        (alert.fired, alert.ended) = (Some(since), None);
+        self.join_incident(fingerprint, now);
+        self.unrouted.insert(fingerprint);
+    }
+
+    /// Adds a firing alert to the incident of its cause and team, which it opens if necessary.
+    fn join_incident(&mut self, fingerprint: Fingerprint, now: Now) {
         let Some(alert) = self.alerts.get_mut(&fingerprint) else { return };
         let cause = cause_of(alert);
-        let known = self
-            .by_cause
-            .get(&cause)
-            .filter(|id| self.incidents.get(id).is_some_and(|one| one.accepts_alerts(now.time)));
-        let id = known.copied().unwrap_or_else(|| {
+        let names = self.team_labels.of(alert);
+        let candidates = self.by_cause.range((cause.clone(), 0)..=(cause.clone(), u64::MAX));
+        let known = candidates
+            .rev()
+            .take(if alert.origin == Self::MANUAL { 0 } else { MAX_CANDIDATES })
+            .filter_map(|(_, id)| self.incidents.get(id))
+            .find(|one| one.accepts_alerts(now.time) && one.has_team_of(alert, &names))
+            .map(|one| one.id);
+        let id = known.unwrap_or_else(|| {
             (self.head.incidents, self.dirty.head) = (self.head.incidents + 1, true);
-            self.by_cause.insert(cause.clone(), self.head.incidents);
+            self.by_cause.insert((cause.clone(), self.head.incidents));
             self.head.incidents
         });
-        (alert.fired, alert.ended, alert.incident) = (Some(since), None, id);
+        alert.incident = id;
         let incident = self.incidents.entry(id).or_insert_with(|| Incident {
             id,
             cause,
             started: now.wall,
+            taken_by: alert.taken_by.clone(),
             ..Incident::default()
         });
+        incident.share_labels(fingerprint, alert, names);
         incident.join(fingerprint, alert, now);
         self.dirty.incidents.insert(id);
         self.dirty.alerts.insert(fingerprint);
-        self.unrouted.insert(fingerprint);
+    }
+
+    /// Records a change of a firing alert's labels. If it now belongs to another team than the other alerts of its
+    /// incident, it moves to another incident.
+    fn record_change(&mut self, fingerprint: Fingerprint, change: &str, now: Now) {
+        let Some(alert) = self.alerts.get(&fingerprint) else { return };
+        let Some(incident) = self.incidents.get_mut(&alert.incident) else { return };
+        self.dirty.incidents.insert(incident.id);
+        let names = self.team_labels.of(alert);
+        if incident.is_left_by(alert, &names) {
+            incident.remove_firing("an alert moved to another incident: its labels changed", now);
+            self.join_incident(fingerprint, now);
+        } else {
+            incident.share_labels(fingerprint, alert, names);
+            incident.relabel(fingerprint, alert);
+            incident.add_to_timeline(now.wall, &format!("{change}: {}", alert.summary()));
+        }
+    }
+
+    /// Sets the labels by which incidents are split from now on.
+    pub fn set_team_labels(&mut self, team_labels: TeamLabels) {
+        self.team_labels = team_labels;
     }
 
     /// Records in the incident how many resources an alert affects, if that is a new maximum.
@@ -228,7 +269,7 @@ impl Dispatcher {
         }
     }
 
-    fn end(&mut self, fingerprint: Fingerprint, now: Now) {
+    pub(super) fn end(&mut self, fingerprint: Fingerprint, now: Now) {
         let Some(alert) = self.alerts.get_mut(&fingerprint).filter(|alert| alert.active.is_some())
         else {
             return;

@@ -1,12 +1,17 @@
 //! Requests that any node can queue for the leader.
 
+mod by_hand;
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeSet;
 
 use model::{Millis, ShardTime};
 use serde::{Deserialize, Serialize};
+use series::Scope;
 
-use super::{Dispatcher, Group, Receipt};
-use crate::{Fingerprint, Now, PostedAlert};
+use super::{Dispatcher, Receipt};
+use crate::{DesiredAlert, Fingerprint, Labels, Note, Now, PostedAlert};
 
 /// An operation that only the leader may perform.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -23,6 +28,39 @@ pub enum LeaderRequest {
     Receipts(Vec<Receipt>),
     /// Adds an entry to the timeline of an incident.
     Annotate(u64, String),
+    /// Opens an incident by hand. It has one alert, which fires until the incident is closed.
+    Open {
+        /// Unique id of the request, with which its sender finds the incident.
+        id: String,
+        /// Summary of the alert.
+        title: String,
+        /// Labels of the alert, except for its name.
+        labels: Labels,
+        /// Scope of the user.
+        scope: Scope,
+        /// Name of the user.
+        by: String,
+    },
+    /// Closes an incident that was opened by hand.
+    Close {
+        /// Id of the incident.
+        incident: u64,
+        /// Name of the user.
+        by: String,
+        /// The user's comment.
+        comment: String,
+    },
+    /// Adds a note to an incident.
+    AddNote(u64, Note),
+    /// Sets or clears the assignee of an incident.
+    Assign {
+        /// Id of the incident.
+        incident: u64,
+        /// The new assignee.
+        assignee: Option<String>,
+        /// Name of the user.
+        by: String,
+    },
 }
 
 /// Marks alerts as being worked on, so that they are neither repeated nor escalated.
@@ -47,8 +85,11 @@ impl Dispatcher {
                 self.acknowledge(&self.firing_in(id), &ack, now);
             }
             LeaderRequest::TakeGroup(id, ack) => {
+                // An alert that has left the group may belong to another team by now.
                 let groups = self.groups.values().filter(|group| group.id == id);
-                self.acknowledge(&groups.flat_map(Group::alerts).collect(), &ack, now);
+                let members: BTreeSet<_> =
+                    groups.flat_map(|group| &group.members).copied().collect();
+                self.acknowledge(&members, &ack, now);
             }
             LeaderRequest::Release(id, by) => {
                 self.set_acknowledgement(
@@ -64,6 +105,25 @@ impl Dispatcher {
             LeaderRequest::Annotate(id, text) => {
                 if let Some(incident) = self.incident_mut(id) {
                     incident.add_to_timeline(now.wall, &text);
+                }
+            }
+            LeaderRequest::Open { id, title, labels, scope, by } => {
+                let annotations = crate::labels([("summary", title)]);
+                let desired =
+                    DesiredAlert { labels, annotations, scope, ..DesiredAlert::default() };
+                self.open_by_hand(id, desired, &by, now);
+            }
+            LeaderRequest::Close { incident, by, comment } => {
+                self.close_by_hand(incident, &by, &comment, now);
+            }
+            LeaderRequest::AddNote(id, note) => {
+                if let Some(incident) = self.incident_mut(id) {
+                    incident.add_note(note);
+                }
+            }
+            LeaderRequest::Assign { incident, assignee, by } => {
+                if let Some(incident) = self.incident_mut(incident) {
+                    incident.assign(assignee, &by, now.wall);
                 }
             }
         }

@@ -16,37 +16,34 @@ use model::{
     HealthStatus, Millis, ResourceId,
     decode::{integer, text},
 };
-use serde_json::json;
+use pager::IncidentError;
 
 use super::pager;
 use crate::{
-    access::{Object, RequestContext},
+    access::RequestContext,
     body::{JsonBody, decode_object},
-    error::{ApiError, Kind},
+    error::ApiError,
+    incidents::{change, findings},
     links,
     path::NamePath,
     query::{Query, boolean, number},
     state::ApiState,
 };
 
+/// Parses the number of an incident in a path.
+pub(crate) fn incident_number(id: &str, query: Query) -> Result<u64, ApiError> {
+    query.finish()?;
+    number(1, i64::MAX.cast_unsigned())(id).map_err(|reason| ApiError::invalid_at("{id}", reason))
+}
+
 async fn find(
     api: &ApiState,
     id: &str,
     query: Query,
 ) -> Result<(Incident, Vec<Incident>), ApiError> {
-    query.finish()?;
-    let id = number(1, i64::MAX.cast_unsigned())(id)
-        .map_err(|reason| ApiError::invalid_at("{id}", reason))?;
-    let missing = || {
-        ApiError::new(
-            Kind::NotFound,
-            format!(
-                "there is no incident {id}; only the last {} are retained",
-                alerts::MAX_INCIDENTS
-            ),
-        )
-    };
-    pager(api)?.incident(id).await?.ok_or_else(missing)
+    let id = incident_number(id, query)?;
+    let found = pager(api)?.incident(&api.caller().scope().team(), id).await?;
+    Ok(found.ok_or(IncidentError::Unknown(id))?)
 }
 
 /// Lists incidents, newest first.
@@ -79,11 +76,10 @@ async fn explain_delays(api: &ApiState, all: &mut [IncidentView]) -> Result<(), 
     if ids.is_empty() {
         return Ok(());
     }
-    let (pager, now) = (pager(api)?, api.shards().now());
-    let (dispatcher, settings) = pager.local_state().await?;
+    let pager = pager(api)?;
+    let settings = pager.settings();
     let only_forwards = settings.forwards() && settings.dispatch.receivers.is_empty();
-    let mut delays =
-        pager.run_blocking(move || dispatcher.delays(&ids, &settings.dispatch, now)).await?;
+    let mut delays = pager.delays(&api.caller().scope().team(), ids).await?;
     if only_forwards {
         delays.values_mut().for_each(|one| "left to the external Alertmanager".clone_into(one));
     }
@@ -97,20 +93,11 @@ pub(crate) async fn incidents(
     is_open: bool,
     limit: usize,
 ) -> Result<Vec<IncidentView>, ApiError> {
+    let scope = api.caller().scope().team();
     let found = if is_open {
-        pager(api)?
-            .dispatcher()
-            .await?
-            .0
-            .incidents()
-            .values()
-            .rev()
-            .filter(|one| one.ended.is_none())
-            .take(limit)
-            .cloned()
-            .collect()
+        pager(api)?.open_incidents(&scope, limit).await?
     } else {
-        pager(api)?.incidents(limit, |_| true).await?
+        pager(api)?.incidents(&scope, limit, |_| true).await?
     };
     Ok(found.into_iter().map(IncidentView::summary).collect())
 }
@@ -145,9 +132,10 @@ pub(crate) async fn get_incident_report(
     query: Query,
 ) -> Result<Response, ApiError> {
     let (incident, similar) = find(&api, &id, query).await?;
+    let findings = findings(&api, &incident).await?;
     Ok((
         [(CONTENT_TYPE, "text/markdown; charset=utf-8")],
-        incident.report(&similar, api.shards().now()),
+        incident.report(&similar, &findings, api.shards().now()),
     )
         .into_response())
 }
@@ -179,7 +167,8 @@ pub(crate) async fn acknowledge_incident(
             lasts: duration,
         }
     })?;
-    change(&api, &id, query, |number| LeaderRequest::TakeIncident(number, acknowledgement)).await
+    let request = LeaderRequest::TakeIncident(incident_number(&id, query)?, acknowledgement);
+    change(&api, &id, request).await
 }
 
 /// Removes the acknowledgement of an incident. All receivers that were notified are notified again.
@@ -196,7 +185,8 @@ pub(crate) async fn release_incident(
     NamePath(id): NamePath,
     query: Query,
 ) -> Result<Json<IncidentView>, ApiError> {
-    change(&api, &id, query, |number| LeaderRequest::Release(number, author_name(&api, None))).await
+    let request = LeaderRequest::Release(incident_number(&id, query)?, author_name(&api, None));
+    change(&api, &id, request).await
 }
 
 /// Returns a decoder for a string with a length limit in characters, as JSON Schema counts it.
@@ -216,27 +206,6 @@ pub(crate) fn author_name(api: &ApiState, given: Option<String>) -> String {
         .unwrap_or_else(|| "somebody".to_owned())
 }
 
-async fn change(
-    api: &ApiState,
-    id: &str,
-    query: Query,
-    leader_request: impl FnOnce(u64) -> LeaderRequest,
-) -> Result<Json<IncidentView>, ApiError> {
-    let (incident, _) = find(api, id, query).await?;
-    if let Some(ended) = incident.ended {
-        return Err(ApiError::new(
-            Kind::Conflict,
-            format!("incident {id} was already resolved at {}", ended.wall),
-        ));
-    }
-    let leader_request = leader_request(incident.id);
-    api.write_audit_record(Object { name: id, after: json!(leader_request), ..Object::default() })
-        .await?;
-    pager(api)?.submit(&leader_request).await?;
-    let (incident, similar) = find(api, id, Query::default()).await?;
-    Ok(Json(IncidentView::detailed(incident, &similar)))
-}
-
 /// Explains why a notification was or was not sent: how an alert was muted, inhibited, grouped or routed, now and in
 /// earlier incidents.
 #[utoipa::path(
@@ -250,11 +219,14 @@ pub(crate) async fn why_not(
     query: Query,
 ) -> Result<Json<WhyView>, ApiError> {
     query.finish()?;
-    let (pager, now) = (pager(&api)?, api.shards().now());
-    let ((_, is_led), (dispatcher, settings), evaluations) =
-        (pager.dispatcher().await?, pager.local_state().await?, pager.evaluations());
-    let alerts = dispatcher.explain(&id, &settings.dispatch, now);
+    let pager = pager(&api)?;
+    let scope = api.caller().scope().team();
+    let (dispatcher, is_led) = pager.dispatcher().await?;
+    let (alerts, outside_cause) = pager.explain(&scope, id.clone()).await?;
+    let settings = pager.settings();
+    let evaluations = pager.evaluations();
     let row = ResourceId::new(&id).ok().and_then(|id| api.shards().local_resource(&id));
+    let row = row.filter(|row| api.caller().scope().includes(&row.spec.labels));
     let mut notes = Vec::from_iter(row.map(|row| {
         let more = match row.status() {
             HealthStatus::Unknown if alerts.is_empty() && row.spec.check.ttl().is_some() => {
@@ -268,8 +240,9 @@ pub(crate) async fn why_not(
         };
         format!("{id} is {} since {}{more}", row.status(), row.state.health_since)
     }));
-    for rule in settings.rules.iter().flat_map(|group| &group.rules).filter(|rule| rule.name == id)
-    {
+    notes.extend(outside_cause);
+    let groups = settings.rules.iter().filter(|group| scope.contains(&group.scope));
+    for rule in groups.flat_map(|group| &group.rules).filter(|rule| rule.name == id) {
         let failing =
             evaluations.errors.get(&rule.origin).map(|reason| format!("the rule fails: {reason}"));
         notes.extend(failing.or_else(|| {
@@ -297,7 +270,7 @@ pub(crate) async fn why_not(
             || incident.alerts.iter().any(matches_id)
     };
     let mut incidents: Vec<_> = pager
-        .incidents(5, is_relevant)
+        .incidents(&scope, 5, is_relevant)
         .await?
         .into_iter()
         .map(|one| IncidentView::detailed(one, &[]))

@@ -28,13 +28,14 @@ const FORM: &str = r#"<form method="post">
 <option value="4h">in four hours</option><option value="1d">in a day</option></select></label>
 <button>Acknowledge</button></form>"#;
 
-/// Returns the firing alerts of the group `id`, if the query has the group's key.
+/// Returns the firing members of the group `id`, if the query has the group's key. An alert that has left the group may
+/// belong to another team by now.
 fn firing<'a>(dispatcher: &'a Dispatcher, id: &str, query: Option<&str>) -> Vec<&'a Alert> {
     let key = values(query, "key").concat();
     let groups = dispatcher.groups().filter(|group| {
         group.id == id && bool::from(dispatcher.secret_of(group).as_bytes().ct_eq(key.as_bytes()))
     });
-    let alerts = groups.flat_map(alerts::Group::alerts).filter_map(|id| dispatcher.alert(id));
+    let alerts = groups.flat_map(|group| &group.members).filter_map(|id| dispatcher.alert(*id));
     alerts.filter(|alert| alert.is_firing()).collect()
 }
 
@@ -46,7 +47,7 @@ fn render_page(alerts: &[&Alert]) -> Response {
     if alerts.is_empty() {
         let page = html(
             "Nothing to acknowledge",
-            "<p>These alerts are resolved, or the link is incomplete.</p>",
+            "<p>These alerts are resolved or have moved to another route, or the link is incomplete.</p>",
         );
         return (StatusCode::NOT_FOUND, Extension(KeepErrorBody), page).into_response();
     }

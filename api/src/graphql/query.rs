@@ -148,7 +148,7 @@ impl Query {
         Ok(Some(all.into_iter().map(window_view).collect()))
     }
 
-    /// Incidents, newest first. Requires credentials without a selector.
+    /// Incidents, newest first.
     #[graphql(complexity = "SCAN + list(first, child_complexity)")]
     async fn incidents(
         &self,
@@ -160,11 +160,12 @@ impl Query {
         Ok(Some(alerting::incidents(api, open, usize::try_from(first)?).await?))
     }
 
-    /// An incident with its timeline. Requires credentials without a selector.
+    /// An incident with its timeline.
     #[graphql(complexity = "report(SCAN, 100, child_complexity)")]
     async fn incident(&self, context: &Context<'_>, id: u64) -> Result<Option<IncidentView>> {
-        let pager = alerting::pager(authorized(context, LIST_ALERTS)?)?;
-        let found = pager.incident(id).await.map_err(crate::error::ApiError::from)?;
+        let api = authorized(context, LIST_ALERTS)?;
+        let found = alerting::pager(api)?.incident(&api.caller().scope().team(), id).await;
+        let found = found.map_err(crate::error::ApiError::from)?;
         Ok(found.map(|(incident, similar)| IncidentView::detailed(incident, &similar)))
     }
 }

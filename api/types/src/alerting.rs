@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use alerts::{Explanation, Incident};
+use alerts::{Explanation, Incident, TeamStatistics};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -57,6 +57,34 @@ pub struct IncidentView {
     pub timeline: Vec<MomentView>,
     /// Numbers of the five previous incidents with the same cause; empty in lists.
     pub similar: Vec<u64>,
+    /// The person who is responsible for the incident.
+    #[schema(required)]
+    pub assignee: Option<String>,
+    /// Notes of the responders, oldest first; empty in lists.
+    pub notes: Vec<NoteView>,
+    /// True if the incident was opened by hand. It then stays open until it is closed.
+    pub is_manual: bool,
+    /// Says that the root cause is outside the caller's scope, and who was notified of it. Only the request for a
+    /// single open incident returns it.
+    #[graphql(skip)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outside_cause: Option<String>,
+}
+
+/// A responder's note on an incident.
+#[derive(Serialize, Deserialize, ToSchema, async_graphql::SimpleObject)]
+#[schema(as = IncidentNote)]
+#[graphql(name = "IncidentNote")]
+pub struct NoteView {
+    /// Time at which it was written.
+    #[schema(format = DateTime)]
+    pub at: String,
+    /// Its author.
+    pub by: String,
+    /// Its text, which may have several lines.
+    pub text: String,
+    /// True if it describes work that remains after the incident.
+    pub follow_up: bool,
 }
 
 /// An alert of an incident.
@@ -88,14 +116,21 @@ pub struct MomentView {
 }
 
 impl IncidentView {
-    /// Converts an incident without its timeline.
+    /// Converts an incident without its timeline and notes.
     pub fn summary(incident: Incident) -> Self {
-        Self::detailed(Incident { timeline: Vec::new(), ..incident }, &[])
+        Self::detailed(Incident { timeline: Vec::new(), notes: Vec::new(), ..incident }, &[])
     }
 
     /// Converts an incident with its timeline and the incidents similar to it.
     pub fn detailed(incident: Incident, similar: &[Incident]) -> Self {
         let state = incident.state().to_owned();
+        let is_manual = incident.is_manual();
+        let notes = incident.notes.into_iter().map(|one| NoteView {
+            at: one.at.to_string(),
+            by: one.by,
+            text: one.text,
+            follow_up: one.is_follow_up,
+        });
         let alerts = incident.alerts.into_iter().map(|one| MemberView {
             fingerprint: one.fingerprint.to_string(),
             labels: one.labels,
@@ -125,6 +160,10 @@ impl IncidentView {
             links: Vec::new(),
             timeline: timeline.collect(),
             similar: similar.iter().map(|one| one.id).collect(),
+            assignee: incident.assignee,
+            notes: notes.collect(),
+            is_manual,
+            outside_cause: incident.outside_cause,
         }
     }
 }
@@ -144,6 +183,138 @@ pub struct AcknowledgementView {
     /// incident is resolved.
     #[schema(minimum = 1, maximum = 31_536_000)]
     pub for_seconds: Option<u64>,
+}
+
+/// Request to open an incident by hand.
+#[derive(ToSchema)]
+#[schema(as = IncidentOpening)]
+#[serde(deny_unknown_fields)]
+pub struct OpeningView {
+    /// The problem in one line.
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 300)]
+    pub title: String,
+    /// The `severity` label. Default: `critical`.
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 50)]
+    pub severity: Option<String>,
+    /// Up to 30 labels, which select the routes. A caller's selector adds its own.
+    pub labels: Option<BTreeMap<String, String>>,
+    /// Name of the user. Ignored for authenticated callers, whose own name is used.
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 100)]
+    pub by: Option<String>,
+}
+
+/// Request to close an incident that was opened by hand.
+#[derive(ToSchema)]
+#[schema(as = IncidentClosing)]
+#[serde(deny_unknown_fields)]
+pub struct ClosingView {
+    /// Comment for the timeline.
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 300)]
+    pub comment: Option<String>,
+    /// Name of the user. Ignored for authenticated callers, whose own name is used.
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 100)]
+    pub by: Option<String>,
+}
+
+/// Request to add a note to an incident.
+#[derive(ToSchema)]
+#[schema(as = NewIncidentNote)]
+#[serde(deny_unknown_fields)]
+pub struct NewNoteView {
+    /// The text, which may have several lines.
+    #[schema(min_length = 1, max_length = 4_000)]
+    pub text: String,
+    /// True if it describes work that remains after the incident. Default: false.
+    pub follow_up: Option<bool>,
+    /// Name of the user. Ignored for authenticated callers, whose own name is used.
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 100)]
+    pub by: Option<String>,
+}
+
+/// Request to set the assignee of an incident.
+#[derive(ToSchema)]
+#[schema(as = IncidentAssignment)]
+#[serde(deny_unknown_fields)]
+pub struct AssignmentView {
+    /// Any name, or null for nobody.
+    #[schema(required, pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 100)]
+    pub assignee: Option<String>,
+    /// Name of the user. Ignored for authenticated callers, whose own name is used.
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 100)]
+    pub by: Option<String>,
+}
+
+/// Statistics of the incidents that started in one month.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = IncidentStatistics)]
+pub struct StatisticsView {
+    /// The month, such as `2027-01`.
+    pub month: String,
+    /// The label by which incidents are grouped.
+    pub by: String,
+    /// The time zone of the month and of its nights.
+    pub time_zone: String,
+    /// False if incidents of this month may no longer be retained, so that the numbers are too low.
+    pub is_complete: bool,
+    /// One item per value of the label.
+    pub items: Vec<TeamStatisticsView>,
+}
+
+/// Statistics of the incidents that share a label value.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = TeamIncidentStatistics)]
+pub struct TeamStatisticsView {
+    /// The value of the label; null for incidents without it, or with several values.
+    #[schema(required)]
+    pub team: Option<String>,
+    /// Number of incidents.
+    pub incidents: u64,
+    /// Number of incidents that were acknowledged.
+    pub acknowledged: u64,
+    /// Median time from the start to the first acknowledgement; null if none was acknowledged.
+    #[schema(required)]
+    pub median_seconds_to_acknowledge: Option<u64>,
+    /// Median duration of the resolved incidents; null if none is resolved.
+    #[schema(required)]
+    pub median_seconds_to_resolve: Option<u64>,
+    /// Number of firing notifications that reached a receiver.
+    pub pages: u64,
+    /// Number of those from 22:00 to 07:00.
+    pub pages_at_night: u64,
+    /// The five causes with the most pages.
+    pub noisiest: Vec<NoisyCauseView>,
+}
+
+/// The incidents and pages of one cause.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = NoisyCause)]
+pub struct NoisyCauseView {
+    /// The `cause` of the incidents.
+    pub cause: String,
+    /// Number of incidents.
+    pub incidents: u64,
+    /// Number of firing notifications that reached a receiver.
+    pub pages: u64,
+}
+
+impl From<TeamStatistics> for TeamStatisticsView {
+    fn from(team: TeamStatistics) -> Self {
+        let noisiest = team.noisiest.into_iter().map(|one| NoisyCauseView {
+            cause: one.cause,
+            incidents: one.incidents,
+            pages: one.pages,
+        });
+        Self {
+            team: team.team,
+            incidents: team.incidents,
+            acknowledged: team.acknowledged,
+            median_seconds_to_acknowledge: team.time_to_acknowledge.map(|time| time.0 / 1_000),
+            median_seconds_to_resolve: team.time_to_resolve.map(|time| time.0 / 1_000),
+            pages: team.pages,
+            pages_at_night: team.pages_at_night,
+            noisiest: noisiest.collect(),
+        }
+    }
 }
 
 /// Explains why a notification was or was not sent.

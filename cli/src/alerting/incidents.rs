@@ -1,5 +1,9 @@
 //! `bellwether incidents`.
 
+pub(super) mod statistics;
+
+use std::collections::BTreeMap;
+
 use api_types::alerting::IncidentView;
 use clap::Subcommand;
 use model::{Millis, WallTime};
@@ -30,6 +34,8 @@ pub enum IncidentsCommand {
         #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1_000))]
         limit: Option<u16>,
     },
+    /// Show response times, pages and the noisiest causes of a month, per team
+    Stats(statistics::StatisticsArgs),
     /// The subcommands that act on one incident.
     #[command(flatten)]
     One(IncidentCommand),
@@ -38,7 +44,7 @@ pub enum IncidentsCommand {
 /// The subcommands that act on one incident.
 #[derive(Debug, Clone, Subcommand)]
 pub enum IncidentCommand {
-    /// Show an incident's timeline, impact, runbook and earlier incidents with the same cause
+    /// Show an incident's timeline, notes, impact, runbook and earlier incidents with the same cause
     #[command(after_help = "Example:\n  bellwether incidents show 12")]
     Show {
         /// Incident number
@@ -74,6 +80,73 @@ pub enum IncidentCommand {
         /// Incident number
         id: u64,
     },
+    /// Add a note to an incident, also after it has ended
+    #[command(
+        after_help = "Example:\n  bellwether incidents note 12 'alert on disk growth' --follow-up"
+    )]
+    Note {
+        /// Incident number
+        id: u64,
+        /// Text of the note
+        text: String,
+        /// List the note under the follow-ups of the report
+        #[arg(long)]
+        follow_up: bool,
+        /// Your name, if the node does not require authentication
+        #[arg(long, env = "USER", value_name = "NAME")]
+        by: Option<String>,
+    },
+    /// Set the person who is responsible for an incident
+    #[command(after_help = "Example:\n  bellwether incidents assign 12 ann")]
+    Assign {
+        /// Incident number
+        id: u64,
+        /// Name of the assignee
+        #[arg(required_unless_present = "nobody")]
+        name: Option<String>,
+        /// Remove the assignee
+        #[arg(long, conflicts_with = "name")]
+        nobody: bool,
+        /// Your name, if the node does not require authentication
+        #[arg(long, env = "USER", value_name = "NAME")]
+        by: Option<String>,
+    },
+    /// Open an incident by hand, which notifies like an alert until it is closed
+    #[command(after_help = "Example:\n  bellwether incidents open 'Checkout fails' -l team=shop")]
+    Open {
+        /// The problem in one line
+        title: String,
+        /// Label that selects the routes; can be repeated
+        #[arg(short, long = "label", value_name = "KEY=VALUE", value_parser = label)]
+        labels: Vec<(String, String)>,
+        /// Value of the label `severity` [default: critical]
+        #[arg(long)]
+        severity: Option<String>,
+        /// Your name, if the node does not require authentication
+        #[arg(long, env = "USER", value_name = "NAME")]
+        by: Option<String>,
+    },
+    /// Close an incident that was opened by hand
+    #[command(after_help = "Example:\n  bellwether incidents close 12 --comment 'rolled back'")]
+    Close {
+        /// Incident number
+        id: u64,
+        /// Comment for the timeline
+        #[arg(long, value_name = "TEXT")]
+        comment: Option<String>,
+        /// Your name, if the node does not require authentication
+        #[arg(long, env = "USER", value_name = "NAME")]
+        by: Option<String>,
+    },
+}
+
+fn non_empty(text: Option<&str>) -> Option<&str> {
+    text.filter(|text| !text.is_empty())
+}
+
+fn label(text: &str) -> Result<(String, String), &'static str> {
+    let (key, value) = text.split_once('=').ok_or("expected KEY=VALUE, such as team=shop")?;
+    Ok((key.to_owned(), value.to_owned()))
 }
 
 fn incident_duration(incident: &IncidentView) -> String {
@@ -121,13 +194,38 @@ pub(super) async fn run(
     let change = async |id: &u64, body: Option<&Value>| {
         client.write(&[&PATH[..], &[&id.to_string()]].concat(), "acknowledgement", body).await
     };
+    let post = async |id: &u64, name: &str, body: &Value| {
+        client.create(&[&PATH[..], &[id.to_string().as_str(), name]].concat(), body).await
+    };
     let response = match command {
         IncidentCommand::Show { id } => client.get(&PATH, &[&id.to_string()], &Vec::new()).await?,
         IncidentCommand::Release { id } => change(id, None).await?,
         IncidentCommand::Ack { id, comment, lasts, by } => {
-            let [by, comment] =
-                [by, comment].map(|text| text.as_ref().filter(|text| !text.is_empty()));
-            change(id, Some(&json!({"by": by, "comment": comment, "for_seconds": lasts.map(|lasts| lasts.0.div_ceil(1_000))}))).await?
+            let seconds = lasts.map(|lasts| lasts.0.div_ceil(1_000));
+            let comment = non_empty(comment.as_deref());
+            let body =
+                json!({"by": non_empty(by.as_deref()), "comment": comment, "for_seconds": seconds});
+            change(id, Some(&body)).await?
+        }
+        IncidentCommand::Note { id, text, follow_up, by } => {
+            let body =
+                json!({"by": non_empty(by.as_deref()), "text": text, "follow_up": follow_up});
+            post(id, "notes", &body).await?
+        }
+        IncidentCommand::Assign { id, name, by, .. } => {
+            let body = json!({"by": non_empty(by.as_deref()), "assignee": name});
+            let id = id.to_string();
+            client.write(&[&PATH[..], &[id.as_str()]].concat(), "assignee", Some(&body)).await?
+        }
+        IncidentCommand::Open { title, labels, severity, by } => {
+            let labels: BTreeMap<_, _> = labels.iter().cloned().collect();
+            let body = json!({"by": non_empty(by.as_deref()), "title": title, "severity": severity, "labels": labels});
+            client.create(&PATH, &body).await?
+        }
+        IncidentCommand::Close { id, comment, by } => {
+            let body =
+                json!({"by": non_empty(by.as_deref()), "comment": non_empty(comment.as_deref())});
+            post(id, "close", &body).await?
         }
         IncidentCommand::Report { id } => {
             let report = client
@@ -155,7 +253,9 @@ fn format_incident(incident: &IncidentView) -> String {
     let facts = [
         ("State", format!("{}, for {}", incident.state, incident_duration(incident))),
         ("Acknowledged by", incident.acknowledged_by.clone().unwrap_or_default()),
+        ("Assignee", incident.assignee.clone().unwrap_or_default()),
         ("Cause", incident.cause.clone()),
+        ("Other team", incident.outside_cause.clone().unwrap_or_default()),
         ("Affected", incident.affected.join(", ") + &more),
         ("Notified", notified.unwrap_or_else(|| "none".to_owned())),
         ("Reason", incident.not_notified.clone().unwrap_or_default()),
@@ -170,8 +270,18 @@ fn format_incident(incident: &IncidentView) -> String {
     let links =
         incident.links.iter().map(|link| format!("{:17}{}: {}", "Link:", link.name, link.url));
     let all = [head].into_iter().chain(facts).chain(links);
-    let all = all.chain([String::new()]).chain(timeline(incident));
+    let all = all.chain([String::new()]).chain(timeline(incident)).chain(notes(incident));
     lines(&all.collect::<Vec<_>>())
+}
+
+fn notes(incident: &IncidentView) -> Vec<String> {
+    let mut all = Vec::new();
+    for note in &incident.notes {
+        let kind = if note.follow_up { "Follow-up" } else { "Note" };
+        all.extend([String::new(), format!("{kind} by {} at {:.19}Z:", note.by, note.at)]);
+        all.extend(note.text.lines().map(|line| format!("  {line}")));
+    }
+    all
 }
 
 pub(super) fn timeline(incident: &IncidentView) -> impl Iterator<Item = String> {

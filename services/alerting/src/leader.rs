@@ -15,7 +15,9 @@ use tracing::{Instrument, debug, warn};
 use crate::{
     Evaluations, Settings, Shared, UPGRADED_RULES_VERSION, finished, forward,
     health::{HealthAlerts, ResourceView},
-    heartbeat, last_delivery,
+    heartbeat,
+    incidents::{archive, selectors},
+    last_delivery,
     leader_state::{LeaderState, store},
     records::{self, REQUESTS},
     rules, self_alerts,
@@ -147,6 +149,7 @@ impl LeaderState {
         dispatcher.retain_origins(exists, longest.unwrap_or_default().times(2), self.now());
         dispatcher.reconfigure(&settings.dispatch, self.now());
         dispatcher.retry(is_reload);
+        dispatcher.set_team_labels(selectors::team_labels(&self.shared.shards, settings));
         self.shared.counts.failing.lock().clear();
         self.shared
             .evaluations
@@ -157,6 +160,7 @@ impl LeaderState {
         tasks.spawn(self_alerts::run(both()).in_current_span());
         tasks.spawn(uptime::watch_budgets(both()).in_current_span());
         tasks.spawn(heartbeat::run(both()).in_current_span());
+        tasks.spawn(archive::delete_expired(Arc::clone(self)).in_current_span());
         tasks.spawn(rules::publish(both()).in_current_span());
         for group in 0..settings.rules.len() {
             tasks.spawn(rules::run(both(), group).in_current_span());
@@ -187,6 +191,7 @@ impl LeaderState {
         let (mut applied, mut health) = (shards.meta_applied(), HealthAlerts::default());
         let mut obsolete = last_delivery::obsolete(shards, settings);
         let mut was_quick = false;
+        let mut selectors = selectors::Watcher::default();
         while !newer.has_changed().ok()? {
             tokio::select! {
                 () = ended.cancelled() => return None,
@@ -197,6 +202,10 @@ impl LeaderState {
             }
             receipts.extend(std::iter::from_fn(|| finished(sends)));
             let is_new = version.replace(current_version()) != version;
+            if selectors.may_have_changed(shards) {
+                let team_labels = selectors::team_labels(shards, settings);
+                self.dispatcher.lock().set_team_labels(team_labels);
+            }
             let began = Instant::now();
             let mut decide = || self.decide(settings, &mut health, receipts, is_new, &mut next);
             let (notifications, mut changes) =
@@ -249,6 +258,10 @@ impl LeaderState {
             for record in REQUESTS.records(shards, "") {
                 // A request from a newer node waits for a leader that understands it.
                 let Ok(request) = record.decode() else { continue };
+                if let Err(reason) = archive::restore_for(&self.shared, &mut dispatcher, &request) {
+                    warn!(%reason, "cannot read an archived incident; the request stays queued");
+                    continue;
+                }
                 debug!(request = record.name(), "applying a request");
                 dispatcher.apply_request(record.key().to_owned(), request, now);
             }

@@ -8,6 +8,7 @@
 mod forward;
 mod health;
 mod heartbeat;
+mod incidents;
 mod last_delivery;
 mod layers;
 mod leader;
@@ -19,6 +20,7 @@ mod query;
 mod records;
 mod registry;
 mod rules;
+mod scoped_writes;
 mod self_alerts;
 mod send;
 mod senders;
@@ -33,6 +35,7 @@ use std::{collections::BTreeSet, io, panic::resume_unwind, sync::Arc, time::Dura
 use alerts::Dispatcher;
 pub use health::unconfirmed::CheckResult;
 use history::History;
+pub use incidents::{CheckedRequest, IncidentError};
 pub use layers::SettingsSource;
 use model::{Revision, ShardId, WallTime};
 pub use node_problems::NodeProblem;
@@ -99,6 +102,8 @@ struct Shared {
     peer_sends: Semaphore,
     problems: node_problems::Sources,
     counts: metrics::Counts,
+    /// Time after its end for which an incident is retained.
+    incident_retention: watch::Sender<Option<Duration>>,
 }
 
 impl Pager {
@@ -138,6 +143,7 @@ impl Pager {
             peer_sends: Semaphore::new(senders::MAX_PEER_SENDS as usize),
             problems: node_problems::Sources::default(),
             counts: metrics::Counts::default(),
+            incident_retention: watch::Sender::default(),
         });
         node_problems::register(&shared);
         senders::register(&shared);

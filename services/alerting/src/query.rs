@@ -1,11 +1,8 @@
 //! Queries that any node serves from its replica, and writes made on behalf of API clients.
 
-use std::{io, ops::ControlFlow, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
-use alerts::{
-    Dispatcher, Fingerprint, Incident, LeaderRequest, MAX_INCIDENTS, Now, PostedAlert, Silence,
-    records::archive_key,
-};
+use alerts::{Dispatcher, Fingerprint, LeaderRequest, Now, PostedAlert, Silence};
 use raft::ProposeError;
 use tokio::time::timeout;
 
@@ -18,8 +15,6 @@ use crate::{
 pub(crate) const BARRIER_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time to wait for the leader to process a request. The request is stored either way.
 const PROCESSING_TIMEOUT: Duration = Duration::from_secs(2);
-/// Number of archived incidents read per batch.
-const ARCHIVE_BATCH_SIZE: u64 = 200;
 
 /// Error of an alerting query or write.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -55,43 +50,16 @@ impl Shared {
         Ok(name)
     }
 
-    /// Returns the incidents that match `filter`, newest first.
-    fn incidents(
-        &self,
-        dispatcher: &Dispatcher,
-        numbers: std::ops::RangeInclusive<u64>,
-        max: usize,
-        filter: impl Fn(&Incident) -> bool,
-    ) -> io::Result<Vec<Incident>> {
-        let (mut found, mut end) = (Vec::new(), dispatcher.last_incident().min(*numbers.end()) + 1);
-        let oldest = dispatcher.last_incident().saturating_sub(MAX_INCIDENTS).max(*numbers.start());
-        found.extend(
-            dispatcher
-                .incidents()
-                .range(numbers)
-                .map(|(_, one)| one)
-                .filter(|one| filter(one))
-                .cloned(),
-        );
-        let open = found.len();
-        while end > oldest && found.len() - open < max {
-            let start = end.saturating_sub(ARCHIVE_BATCH_SIZE).max(oldest);
-            self.shards.scan_archived_records(
-                &archive_key(start)..&archive_key(end),
-                &mut |key, bytes| {
-                    match serde_json::from_slice::<Incident>(bytes) {
-                        Ok(one) if dispatcher.incidents().contains_key(&one.id) => {}
-                        Ok(one) => found.extend(Some(one).filter(&filter)),
-                        Err(_) => drop(store::report_undecodable(&format!("incident/{key}"))),
-                    }
-                    ControlFlow::Continue(())
-                },
-            )?;
-            end = start;
-        }
-        found.sort_by_key(|one| std::cmp::Reverse(one.id));
-        found.truncate(max);
-        Ok(found)
+    /// Waits until the leader has processed a stored request. Returns false after `limit`.
+    pub(crate) async fn wait_for_request(&self, name: &str, limit: Duration) -> bool {
+        let mut applied = self.shards.meta_applied();
+        let processed = async {
+            let has_leader = self.shards.meta_barrier().await.is_ok();
+            while REQUESTS.contains(&self.shards, name) && applied.changed().await.is_ok() {}
+            // Without the barrier, the request may not have reached this replica yet.
+            has_leader && !REQUESTS.contains(&self.shards, name)
+        };
+        timeout(limit, processed).await.unwrap_or(false)
     }
 }
 
@@ -155,12 +123,7 @@ impl Pager {
             ));
         }
         let name = self.0.store_request(request).await?;
-        let mut applied = shards.meta_applied();
-        let processed = async {
-            let _ = shards.meta_barrier().await;
-            while REQUESTS.contains(shards, &name) && applied.changed().await.is_ok() {}
-        };
-        let _ = timeout(PROCESSING_TIMEOUT, processed).await;
+        self.0.wait_for_request(&name, PROCESSING_TIMEOUT).await;
         Ok(())
     }
 
@@ -212,44 +175,6 @@ impl Pager {
         let changes = all.iter().map(|silence| SILENCES.put(&silence.id, silence));
         store::write(shards, changes.collect()).await?;
         Ok(())
-    }
-
-    /// Returns up to `max` incidents that match `filter`, newest first.
-    ///
-    /// # Errors
-    ///
-    /// Fails if a record is corrupt.
-    pub async fn incidents(
-        &self,
-        max: usize,
-        filter: impl Fn(&Incident) -> bool + Send + 'static,
-    ) -> Result<Vec<Incident>, AlertingError> {
-        let (dispatcher, _) = self.dispatcher().await?;
-        self.0
-            .blocking_read(move |shared| shared.incidents(&dispatcher, 0..=u64::MAX, max, filter))
-            .await
-    }
-
-    /// Returns an incident and the most recent earlier incidents with the same cause.
-    ///
-    /// # Errors
-    ///
-    /// Fails if a record is corrupt.
-    pub async fn incident(
-        &self,
-        id: u64,
-    ) -> Result<Option<(Incident, Vec<Incident>)>, AlertingError> {
-        let (dispatcher, _) = self.dispatcher().await?;
-        let find = move |shared: &Shared| {
-            let Some(found) = shared.incidents(&dispatcher, id..=id, 1, |_| true)?.pop() else {
-                return Ok(None);
-            };
-            let similar = shared.incidents(&dispatcher, 0..=id.saturating_sub(1), 5, |other| {
-                other.cause == found.cause
-            })?;
-            Ok(Some((found, similar)))
-        };
-        self.0.blocking_read(find).await
     }
 
     /// Returns the status of rule evaluation. On a follower it is some seconds old.

@@ -1,0 +1,108 @@
+//! The report on an incident, in Markdown.
+
+use std::fmt::Write;
+
+use model::{Millis, WallTime};
+
+use super::{Incident, Note, TimelineEntry};
+use crate::format_labels;
+
+/// The parts of a report that other services contribute.
+#[derive(Debug, Default)]
+pub struct Findings {
+    /// The likely causes, with their evidence.
+    pub likely_causes: Vec<String>,
+    /// Names of objectives, each with the fraction of its error budget that the incident spent.
+    pub budget_spent: Vec<(String, f64)>,
+    /// Recommendations for the incident's resources.
+    pub recommendations: Vec<String>,
+}
+
+impl Incident {
+    /// Returns a report in Markdown. `similar` are earlier incidents with the same cause.
+    #[must_use]
+    pub fn report(&self, similar: &[Self], findings: &Findings, now: WallTime) -> String {
+        let mut out = format!("# Incident {}: {}\n\n", self.id, escape_markdown(&self.title));
+        for (name, value) in self.facts(now) {
+            if let Some(value) = value.filter(|value| !value.is_empty()) {
+                let _ = writeln!(out, "- **{name}:** {}", escape_markdown(&value));
+            }
+        }
+        let notes = |is_follow_up: bool| {
+            self.notes.iter().filter(move |note| note.is_follow_up == is_follow_up).map(note_line)
+        };
+        let causes = self.outside_cause.iter().chain(&findings.likely_causes);
+        let budgets = findings.budget_spent.iter().map(|(objective, fraction)| {
+            format!("{objective}: {:.1}% of the error budget", fraction * 100.0)
+        });
+        let recommended = findings.recommendations.iter().map(|one| format!("Recommended: {one}"));
+        let more = self.impact.saturating_sub(self.affected.len());
+        let more = (more > 0).then(|| format!("and {more} more"));
+        let earlier = similar.iter().map(|one| {
+            format!("{} at {}, for {}: {}", one.id, one.started, one.duration(now), one.title)
+        });
+        let sections: [(&str, Vec<String>); 8] = [
+            ("Likely cause", causes.cloned().collect()),
+            ("Error budget spent", budgets.collect()),
+            ("Follow-ups", notes(true).chain(recommended).collect()),
+            ("Notes", notes(false).collect()),
+            ("Timeline", self.timeline.iter().map(timeline_line).collect()),
+            ("Alerts", self.alerts.iter().map(|alert| format_labels(&alert.labels)).collect()),
+            ("Affected", self.affected.iter().cloned().chain(more).collect()),
+            ("Earlier incidents of this cause", earlier.collect()),
+        ];
+        for (heading, lines) in sections {
+            if !lines.is_empty() {
+                let _ = write!(out, "\n## {heading}\n\n");
+                out.extend(lines.iter().map(|line| format!("- {}\n", escape_markdown(line))));
+            }
+        }
+        out
+    }
+
+    fn facts(&self, now: WallTime) -> [(&'static str, Option<String>); 10] {
+        let acknowledged = self.taken_by.as_ref().zip(self.taken_at);
+        [
+            ("State", Some(self.state().to_owned())),
+            ("Cause", Some(self.cause.clone())),
+            ("Severity", Some(self.severity.clone())),
+            ("Began", Some(self.started.to_string())),
+            ("Ended", self.ended.map(|ended| ended.wall.to_string())),
+            ("Duration", Some(self.duration(now).to_string())),
+            ("Notified", Some(Vec::from_iter(self.notified.iter().cloned()).join(", "))),
+            ("Acknowledged by", acknowledged.map(|(by, at)| format!("{by}, first at {at}"))),
+            ("Assignee", self.assignee.clone()),
+            ("Runbook", self.runbook.clone()),
+        ]
+    }
+
+    /// Returns its duration so far, in whole seconds.
+    fn duration(&self, now: WallTime) -> Millis {
+        Millis(self.ended.map_or(now, |ended| ended.wall).since(self.started).0 / 1_000 * 1_000)
+    }
+}
+
+fn note_line(note: &Note) -> String {
+    format!("{} {}: {}", note.at, note.by, note.text)
+}
+
+fn timeline_line(entry: &TimelineEntry) -> String {
+    let times = if entry.times > 1 { format!(" ({} times)", entry.times) } else { String::new() };
+    format!("{} {}{times}", entry.at, entry.text)
+}
+
+/// Escapes text for Markdown. An underscore inside a word needs no escaping.
+fn escape_markdown(text: &str) -> String {
+    let (mut out, mut is_in_word) = (String::new(), false);
+    for found in text.chars() {
+        if "\\`*<&#~".contains(found)
+            || found == '_' && !is_in_word
+            || found == '(' && out.ends_with(']')
+        {
+            out.push('\\');
+        }
+        out.push(if found.is_control() { ' ' } else { found });
+        is_in_word = found.is_alphanumeric();
+    }
+    out
+}

@@ -1,0 +1,224 @@
+//! Queries for incidents and explanations, within a caller's scope.
+//!
+//! Invariant: an incident leaves this module only if it is within the scope, and after it has been redacted.
+
+pub(crate) mod archive;
+mod change;
+mod redact;
+pub(crate) mod selectors;
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    io,
+    ops::RangeInclusive,
+};
+
+use alerts::{Dispatcher, Explanation, Incident, MAX_INCIDENTS, Statistics};
+use model::ResourceId;
+use series::Scope;
+
+use crate::{AlertingError, Pager, Shared};
+pub use change::{CheckedRequest, IncidentError};
+use redact::Reader;
+
+/// Number of archived incidents read per batch.
+const ARCHIVE_BATCH_SIZE: u64 = 200;
+/// Number of earlier incidents returned with an incident.
+const MAX_SIMILAR: usize = 5;
+
+impl Pager {
+    /// Returns up to `max` incidents in the scope that match `filter`, newest first.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a record is corrupt.
+    pub async fn incidents(
+        &self,
+        scope: &Scope,
+        max: usize,
+        filter: impl Fn(&Incident) -> bool + Send + 'static,
+    ) -> Result<Vec<Incident>, AlertingError> {
+        self.read_as(scope, move |reader| {
+            let mut found = reader.incidents(0..=u64::MAX, max, &filter)?;
+            // A match in a part that was redacted would reveal that part.
+            found.retain(filter);
+            Ok(found)
+        })
+        .await
+    }
+
+    /// Returns up to `max` unresolved incidents in the scope, newest first.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the node is shutting down.
+    pub async fn open_incidents(
+        &self,
+        scope: &Scope,
+        max: usize,
+    ) -> Result<Vec<Incident>, AlertingError> {
+        self.read_as(scope, move |reader| {
+            let all = reader.dispatcher.incidents().values().rev();
+            let open = all.filter(|one| one.ended.is_none() && one.is_within(reader.scope));
+            Ok(open.take(max).map(|one| reader.redact_incident(one.clone())).collect())
+        })
+        .await
+    }
+
+    /// Returns an incident in the scope, and the most recent earlier incidents with the same cause.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a record is corrupt.
+    pub async fn incident(
+        &self,
+        scope: &Scope,
+        id: u64,
+    ) -> Result<Option<(Incident, Vec<Incident>)>, AlertingError> {
+        self.read_as(scope, move |reader| {
+            let Some(mut found) = reader.incidents(id..=id, 1, &|_| true)?.pop() else {
+                return Ok(None);
+            };
+            if found.ended.is_none() {
+                let resource = found.label("resource_id").and_then(|id| id.parse().ok());
+                found.outside_cause = resource.and_then(|id| reader.outside_cause(&id));
+            }
+            let has_same_cause = |other: &Incident| other.cause == found.cause;
+            let similar =
+                reader.incidents(0..=id.saturating_sub(1), MAX_SIMILAR, &has_same_cause)?;
+            Ok(Some((found, similar)))
+        })
+        .await
+    }
+
+    /// Adds the incidents in the scope to `statistics`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a record is corrupt.
+    pub async fn incident_statistics(
+        &self,
+        scope: &Scope,
+        mut statistics: Statistics,
+    ) -> Result<Statistics, AlertingError> {
+        self.read_as(scope, move |reader| {
+            let (live, last) = (reader.dispatcher.incidents(), reader.dispatcher.last_incident());
+            for one in live.values().filter(|one| one.is_within(reader.scope)) {
+                statistics.add(one);
+            }
+            let mut oldest = None;
+            let retained = last.saturating_sub(MAX_INCIDENTS)..last + 1;
+            archive::scan(reader.shared, retained, |one| {
+                oldest = oldest.or(Some(one.started));
+                if one.is_deleted {
+                    statistics.is_complete &= statistics.compare(one.started).is_ne();
+                } else if !live.contains_key(&one.id) && one.is_within(reader.scope) {
+                    statistics.add(&one);
+                }
+            })?;
+            if last > MAX_INCIDENTS && oldest.is_some_and(|at| statistics.compare(at).is_ge()) {
+                statistics.is_complete = false;
+            }
+            Ok(statistics)
+        })
+        .await
+    }
+
+    /// Returns the reasons why no one has been notified of these incidents, for those in the scope.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the node is shutting down.
+    pub async fn delays(
+        &self,
+        scope: &Scope,
+        mut ids: BTreeSet<u64>,
+    ) -> Result<BTreeMap<u64, String>, AlertingError> {
+        self.read_local_as(scope, move |reader| {
+            let live = reader.dispatcher.incidents();
+            ids.retain(|id| live.get(id).is_some_and(|one| one.is_within(reader.scope)));
+            let mut delays =
+                reader.dispatcher.delays(&ids, reader.config, reader.shared.shards.now());
+            delays.values_mut().for_each(|text| reader.redact_status(text));
+            Ok(delays)
+        })
+        .await
+    }
+
+    /// Explains the alerts in the scope that have `id` as their fingerprint, name, resource or incident. If `id` is a
+    /// resource whose root cause is outside the scope, also describes that. Reads the local replica.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the node is shutting down.
+    pub async fn explain(
+        &self,
+        scope: &Scope,
+        id: String,
+    ) -> Result<(Vec<Explanation>, Option<String>), AlertingError> {
+        self.read_local_as(scope, move |reader| {
+            let now = reader.shared.shards.now();
+            let mut all = reader.dispatcher.explain_within(reader.scope, &id, reader.config, now);
+            for reason in all.iter_mut().flat_map(|one| &mut one.reasons) {
+                reader.redact_status(reason);
+            }
+            Ok((all, ResourceId::new(&id).ok().and_then(|id| reader.outside_cause(&id))))
+        })
+        .await
+    }
+
+    /// Runs a query on state that is up to date if a leader is reachable.
+    async fn read_as<T: Send + 'static>(
+        &self,
+        scope: &Scope,
+        read: impl FnOnce(&Reader<'_>) -> io::Result<T> + Send + 'static,
+    ) -> Result<T, AlertingError> {
+        self.dispatcher().await?;
+        self.read_local_as(scope, read).await
+    }
+
+    async fn read_local_as<T: Send + 'static>(
+        &self,
+        scope: &Scope,
+        read: impl FnOnce(&Reader<'_>) -> io::Result<T> + Send + 'static,
+    ) -> Result<T, AlertingError> {
+        let (dispatcher, settings) = self.local_state().await?;
+        let scope = scope.clone();
+        let work = move |shared: &Shared| {
+            let dispatcher: &Dispatcher = &dispatcher;
+            read(&Reader { scope: &scope, shared, dispatcher, config: &settings.dispatch })
+        };
+        self.0.blocking_read(work).await
+    }
+}
+
+impl Reader<'_> {
+    /// Returns the incidents in the scope that match `filter`, redacted and newest first.
+    fn incidents(
+        &self,
+        numbers: RangeInclusive<u64>,
+        max: usize,
+        filter: &dyn Fn(&Incident) -> bool,
+    ) -> io::Result<Vec<Incident>> {
+        let (live, last) = (self.dispatcher.incidents(), self.dispatcher.last_incident());
+        let is_wanted =
+            |one: &Incident| !one.is_deleted && one.is_within(self.scope) && filter(one);
+        let mut end = last.min(*numbers.end()) + 1;
+        let oldest = last.saturating_sub(MAX_INCIDENTS).max(*numbers.start());
+        let in_range = live.range(numbers).rev().map(|(_, one)| one);
+        let mut found: Vec<_> = in_range.filter(|one| is_wanted(one)).take(max).cloned().collect();
+        let open = found.len();
+        while end > oldest && found.len() - open < max {
+            let start = end.saturating_sub(ARCHIVE_BATCH_SIZE).max(oldest);
+            archive::scan(self.shared, start..end, |one| {
+                if !live.contains_key(&one.id) && is_wanted(&one) {
+                    found.push(one);
+                }
+            })?;
+            end = start;
+        }
+        found.sort_by_key(|one| Reverse(one.id));
+        Ok(found.into_iter().take(max).map(|one| self.redact_incident(one)).collect())
+    }
+}
