@@ -30,17 +30,20 @@ const PAGE_SIZE: usize = 5_000;
 /// `bellwether audit`.
 #[derive(Debug, Subcommand)]
 pub enum AuditCommand {
-    /// List changes, newest first, with the caller, action and source address
+    /// List changes, rejected calls and sign-ins, newest first, with the caller, source address and outcome
     #[command(
         after_help = "Examples:\n  bellwether audit list --since 24h\n  bellwether audit list -o json | jq '.[] | select(.deed.object==\"host:n1\")'    with the old and new values"
     )]
     List {
-        /// Only changes within this duration
+        /// Only entries within this duration
         #[arg(long, value_name = "DURATION")]
         since: Option<Millis>,
-        /// Maximum number of changes
+        /// Maximum number of entries
         #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=1_000))]
         limit: u32,
+        /// Leave out rejected calls and sign-ins
+        #[arg(long)]
+        changes_only: bool,
     },
     /// Print all entries in their stored form, as JSON Lines
     #[command(after_help = "Example:\n  bellwether audit export > audit.jsonl")]
@@ -67,9 +70,10 @@ pub async fn run(
     output: &Output,
 ) -> Result<Verdict, CliError> {
     match command {
-        AuditCommand::List { since, limit } => {
+        AuditCommand::List { since, limit, changes_only } => {
             let mut query: Query = vec![("limit", limit.to_string())];
             query.extend(since.map(|since| ("since", since.to_string())));
+            query.extend(changes_only.then(|| ("attempts", "false".to_owned())));
             let entries = client.get(&AUDIT, &[], &query).await?.body;
             let objects = |all: &Value| {
                 items(all).iter().map(|one| format_scalar(&one["deed"]["object"])).collect()
@@ -112,32 +116,41 @@ pub fn verify_files(
     print_result(chain_verifier, known.is_some(), output)
 }
 
-/// Calls `show` for every stored entry: the log of `meta` first, then the log of each shard.
+/// Calls `show` for every stored entry: the log of `meta`, the log of attempts, and then the log of each shard.
 async fn each_line(
     client: &Client,
     mut show: impl FnMut(&str) -> Result<(), CliError>,
 ) -> Result<(), CliError> {
-    let mut log = None;
-    loop {
-        let mut after = 0;
-        loop {
-            let mut query: Query =
-                vec![("after", after.to_string()), ("limit", PAGE_SIZE.to_string())];
-            query.extend(log.map(|shard: u32| ("shard", shard.to_string())));
-            let page = match client.text(&EXPORT, &query).await {
-                // There are no more shards.
-                Err(CliError::Api(rejection))
-                    if rejection.status == StatusCode::NOT_FOUND && log.is_some() =>
-                {
-                    return Ok(());
-                }
-                page => page?,
-            };
-            let Some(last) = page.lines().last() else { break };
-            page.lines().try_for_each(&mut show)?;
-            after = chain::number(last).unwrap_or(u64::MAX);
+    each_line_of(client, None, &mut show).await?;
+    match each_line_of(client, Some(("attempts", "true".to_owned())), &mut show).await {
+        // Version 0.3.0 has no such log.
+        Err(CliError::Api(rejection)) if rejection.status == StatusCode::BAD_REQUEST => {}
+        result => result?,
+    }
+    for shard in 0..=u32::MAX {
+        match each_line_of(client, Some(("shard", shard.to_string())), &mut show).await {
+            // There are no more shards.
+            Err(CliError::Api(rejection)) if rejection.status == StatusCode::NOT_FOUND => break,
+            result => result?,
         }
-        log = Some(log.map_or(0, |shard| shard + 1));
+    }
+    Ok(())
+}
+
+/// Calls `show` for every entry of the log that a query parameter selects.
+async fn each_line_of(
+    client: &Client,
+    log: Option<(&'static str, String)>,
+    show: &mut impl FnMut(&str) -> Result<(), CliError>,
+) -> Result<(), CliError> {
+    let mut after = 0;
+    loop {
+        let mut query: Query = vec![("after", after.to_string()), ("limit", PAGE_SIZE.to_string())];
+        query.extend(log.clone());
+        let page = client.text(&EXPORT, &query).await?;
+        let Some(last) = page.lines().last() else { return Ok(()) };
+        page.lines().try_for_each(&mut *show)?;
+        after = chain::number(last).unwrap_or(u64::MAX);
     }
 }
 
@@ -188,7 +201,7 @@ fn print_result(
 }
 
 fn table(entries: &Value) -> TableView {
-    let mut table = TableView::new(&["TIME", "WHO", "ROLE", "FROM", "CALL", "OBJECT"]);
+    let mut table = TableView::new(&["TIME", "WHO", "ROLE", "FROM", "CALL", "OBJECT", "OUTCOME"]);
     for entry in items(entries) {
         let record = &entry["deed"];
         let name = text(record, "name");
@@ -200,7 +213,15 @@ fn table(entries: &Value) -> TableView {
             text(record, "from"),
             text(record, "call"),
             text(record, "object"),
+            &outcome(record),
         ]);
     }
     table
+}
+
+fn outcome(record: &Value) -> String {
+    match (record["after"]["rejected"].as_str(), record["outcome"].as_str()) {
+        (Some(reason), _) => format!("rejected: {reason}"),
+        (None, outcome) => outcome.unwrap_or("accepted").to_owned(),
+    }
 }

@@ -1,5 +1,6 @@
 //! The client for the REST API.
 
+mod approval;
 mod conditional;
 mod credentials;
 mod diagnostics;
@@ -26,6 +27,7 @@ use crate::{
     error::{CliError, ErrorResponse},
     output::note,
 };
+pub(crate) use approval::APPROVALS;
 pub use credentials::Credentials;
 pub(crate) use credentials::SOCKET;
 use diagnostics::{certificate_remedy, without_credentials};
@@ -78,6 +80,7 @@ pub struct Client {
     http_long_timeout: reqwest::Client,
     /// True once the warning about stale responses has been printed.
     warned_stale: Arc<AtomicBool>,
+    waits_for_approval: bool,
 }
 
 /// A successful response.
@@ -119,7 +122,8 @@ impl Client {
         let rejected = |e| CliError::Failed(format!("cannot set up HTTPS: {}", root_cause(&e)));
         let (http, http_long_timeout) =
             (build(IDLE_TIMEOUT).map_err(rejected)?, build(APPLY_TIMEOUT).map_err(rejected)?);
-        Ok(Self { base, server, http, http_long_timeout, warned_stale: Arc::default() })
+        let warned_stale = Arc::default();
+        Ok(Self { base, server, http, http_long_timeout, warned_stale, waits_for_approval: false })
     }
 
     /// Returns the server URL without credentials, for messages.
@@ -311,8 +315,23 @@ impl Client {
         self.follow_redirects(&self.http, method, url.clone(), complete).await
     }
 
-    /// Sends a request and follows same-origin redirects.
+    /// Like [`Self::exchange`], and repeats a request that needs approval once it is approved, if the user waits.
     async fn follow_redirects(
+        &self,
+        http: &reqwest::Client,
+        method: &Method,
+        url: Url,
+        complete: impl Fn(RequestBuilder) -> RequestBuilder,
+    ) -> Result<Response, CliError> {
+        let response = self.exchange(http, method, url.clone(), &complete).await?;
+        let Some(id) = self.awaited_approval(&response) else { return Ok(response) };
+        drop(response);
+        Box::pin(self.until_approved(&id)).await?;
+        self.exchange(http, method, url, &complete).await
+    }
+
+    /// Sends a request and follows same-origin redirects.
+    async fn exchange(
         &self,
         http: &reqwest::Client,
         method: &Method,

@@ -97,6 +97,9 @@ impl ErrorResponse {
         if status == StatusCode::UNAUTHORIZED {
             detail.push_str("\nset BELLWETHER_TOKEN or pass --token-file to authenticate");
         }
+        if problem.r#type.ends_with(":approval-required") {
+            detail.push_str("\nwith --wait-for-approval, the command waits and repeats it for you");
+        }
         if let Some(delay) =
             retry_after.and_then(|text| parse_retry_after(text, crate::text::now()))
         {

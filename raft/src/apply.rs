@@ -132,6 +132,10 @@ fn dispatch(context: &mut Context<'_>, command: &Command) -> std::io::Result<Rep
         Command::DropSource(source) => feed::drop_source(context, source),
         Command::Parents(reported) => parents::apply(context, reported),
         Command::Audited(audited) => audit::apply(context, audited),
+        Command::RecordAttempt(text) => audit::record_attempt(context, text),
+        Command::ExpireAudit { of_attempts, through, before } => {
+            audit::expire(context, *of_attempts, *through, *before)
+        }
         Command::SinkCursor(advance) => sinks::advance(context, advance),
         Command::ChangeSink(change) => sinks::change(context, change),
         Command::RecordOutage { resource, reason } => {
@@ -227,12 +231,18 @@ fn is_for_meta(command: &Command) -> bool {
             | Command::Kv(_)
             | Command::SwapKv(_)
             | Command::Forwarded { .. }
+            | Command::RecordAttempt(_)
+            | Command::ExpireAudit { of_attempts: true, .. }
     )
 }
 
 fn is_for_all(command: &Command) -> bool {
     matches!(
         command,
-        Command::Bootstrap(_) | Command::TermStarted | Command::Tick | Command::RaiseRules(_)
+        Command::Bootstrap(_)
+            | Command::TermStarted
+            | Command::Tick
+            | Command::RaiseRules(_)
+            | Command::ExpireAudit { of_attempts: false, .. }
     )
 }

@@ -285,6 +285,17 @@ pub enum Command {
         /// The record that must be unchanged.
         fence: KvFence,
     },
+    /// `meta`: appends a single-line JSON object to the audit log of attempts. Requires [`crate::CONFIG_RULES`].
+    RecordAttempt(String),
+    /// Deletes the oldest entries of an audit log, and records that in the log. Requires [`crate::CONFIG_RULES`].
+    ExpireAudit {
+        /// True for `meta`'s log of attempts, and false for the group's log of changes.
+        of_attempts: bool,
+        /// The number of the last entry to delete.
+        through: u64,
+        /// The time before which those entries were written, for the record.
+        before: WallTime,
+    },
 }
 
 /// The parameters with which a group is bootstrapped.

@@ -71,13 +71,13 @@ pub use groups::{
     journal::JournalPage,
     maintenance::MaintenanceOutcome,
     query::{
-        AuditPage, BackupSummary, Change, ChangePage, ConfigStatus, ConfigVersion, Consistency,
-        CoverageReport, GroupBackup, ListQuery, MaintenanceView, OutboxPage, Page, Read,
-        ReadFreshness, Row, ShardStatus,
+        AuditLog, AuditPage, BackupSummary, Change, ChangePage, ConfigStatus, ConfigVersion,
+        Consistency, CoverageReport, GroupBackup, ListQuery, MaintenanceView, OutboxPage, Page,
+        Read, ReadFreshness, Row, ShardStatus,
     },
     restore::{BackupRestorer, RestoreError},
 };
-pub use shards::{AuditedWriter, LeaderCall, LeaderCallError, Shards};
+pub use shards::{AuditedWriter, ExpireAuditError, LeaderCall, LeaderCallError, Shards};
 pub use state::{
     AuditLine, CONFIG_RULES, ChangeKind, Filter, FilterFields, Gap, JournalEntry, NodeRecord,
     OutboxRecord, ResourceSample, ResourceUpdate, RestartClaim, RestartLock, SinkCursor,

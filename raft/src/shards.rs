@@ -32,6 +32,7 @@ use crate::{
     store::disk_space::DataDirSpace,
 };
 
+pub use access::ExpireAuditError;
 pub use audited::AuditedWriter;
 pub use meta_leader::{LeaderCall, LeaderCallError};
 

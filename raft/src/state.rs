@@ -38,8 +38,8 @@ use crate::{
     command::{ConfigDocument, Stamp, Token},
     store::record::Record,
 };
-pub(crate) use audit::AuditHead;
 pub use audit::AuditLine;
+pub(crate) use audit::{AuditHead, EXPIRE_AUDIT_CALL};
 pub use change::ChangeKind;
 pub(crate) use change::ChangeRecord;
 pub(crate) use clock::{CLOCK_RULES, CLOCK_TOLERANCE, ConfirmedClock};
@@ -251,6 +251,8 @@ pub(crate) struct State {
     /// The API tokens, in `meta`.
     pub(crate) tokens: BTreeMap<String, Arc<Token>>,
     pub(crate) audit: AuditHead,
+    /// `meta`: the end of the audit log of sign-ins and rejected calls.
+    pub(crate) attempts: AuditHead,
     /// The restart lock, in `meta`.
     pub(crate) restart_lock: RestartLock,
     pub(crate) kv: KvStore,

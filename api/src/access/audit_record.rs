@@ -5,7 +5,6 @@ use raft::AuditRecord;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
-use super::Caller;
 use crate::{
     error::{ApiError, rejection_error},
     state::ApiState,
@@ -28,7 +27,19 @@ pub(crate) struct Object<'a> {
 impl ApiState {
     /// Builds the audit record for a change by the caller; `None` if authentication is disabled.
     pub(crate) fn audit_record(&self, object: Object<'_>) -> Option<AuditRecord> {
+        self.audit_record_with_outcome(object, None)
+    }
+
+    /// Like [`Self::audit_record`]. An entry without an `outcome` is that of an accepted change.
+    pub(crate) fn audit_record_with_outcome(
+        &self,
+        object: Object<'_>,
+        outcome: Option<&str>,
+    ) -> Option<AuditRecord> {
         let mut audit_record = self.caller().audit_fields()?;
+        if let Some(outcome) = outcome {
+            audit_record["outcome"] = json!(outcome);
+        }
         audit_record["object"] = json!(object.name);
         audit_record["before"] = digest_if_large(object.before);
         audit_record["after"] = digest_if_large(object.after);
@@ -41,18 +52,6 @@ impl ApiState {
         let Some(audit_record) = self.audit_record(object) else { return Ok(()) };
         let written = self.shards().with_audit(Some(audit_record)).record_external_action().await?;
         written.map_err(|reason| rejection_error(&reason, &"audit log"))
-    }
-
-    /// Audits a request that was rejected as the caller's fault. The rejection stands even if this fails.
-    pub(super) async fn audit_rejection(&self, caller: Caller, name: &str, error: &ApiError) {
-        if !error.status().is_client_error() {
-            return;
-        }
-        let (name, after) = (&format!("{name:.300}"), json!({"rejected": error.detail()}));
-        let object = Object { name, before: Value::Null, after };
-        if let Err(failure) = self.with_caller(caller).write_audit_record(object).await {
-            tracing::warn!(error = failure.detail(), "cannot audit a rejected request");
-        }
     }
 
     /// Returns true if changes are audited. The previous state is read only in that case.

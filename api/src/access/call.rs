@@ -47,7 +47,7 @@ impl Call {
         Self { name, needs, audits_rejections: false }
     }
 
-    /// Makes rejected attempts appear in the audit log, too.
+    /// Audits every client error of this call, and the messages of 403, 404 and 409. Those must quote only names.
     pub(crate) const fn audit_rejections(self) -> Self {
         Self { audits_rejections: true, ..self }
     }
@@ -62,6 +62,15 @@ impl Call {
 
     pub(crate) const fn audits_rejections(self) -> bool {
         self.audits_rejections
+    }
+
+    /// Returns true if the call needs the right to write or manage, so that its rejections are audited.
+    pub(crate) const fn is_privileged(self) -> bool {
+        use AccessRight::{Manage, Write};
+        matches!(
+            self.needs,
+            Requirement::Scoped(Write | Manage) | Requirement::Unscoped(Write | Manage)
+        )
     }
 
     /// Returns the roles that may make this call, and whether a caller with a selector may. `None` for a public call.

@@ -11,6 +11,7 @@ use serde_json::json;
 use super::service;
 use crate::{
     access::{Object, RequestContext},
+    approvals,
     body::ConfigBody,
     error::ApiError,
     headers::Stamp,
@@ -36,8 +37,8 @@ const MAX_FILE_NAME_BYTES: usize = 300;
     ),
     responses(
         (status = 200, description = "The configuration is active", body = AppliedView),
-        (status = 409, description = "Nothing was changed: the version does not match, the active configuration is from a node's file, or too \
-         many resources would be removed", body = ProblemView, content_type = "application/problem+json"),
+        (status = 409, description = "Nothing was changed: the version does not match, the active configuration is from a node's file, too \
+         many resources would be removed, or the change waits for a second admin", body = ProblemView, content_type = "application/problem+json"),
         (status = 422, description = "Nothing was changed: a reachable node cannot run the result", body = ProblemView, content_type = "application/problem+json"),
     )
 )]
@@ -49,9 +50,13 @@ pub(crate) async fn put_config(
     let mut options = parse_options(&api, &mut query);
     options.file = query.take("file", text(MAX_FILE_NAME_BYTES)).unwrap_or_default();
     query.finish()?;
+    let action = match options.file.as_str() {
+        "" => "apply a configuration".to_owned(),
+        file => format!("apply the configuration {file}"),
+    };
     let ConfigBody { document, _permit: _place } = body;
     let change = Box::pin(service(&api)?.prepare_apply(document, options)).await?;
-    commit(&api, change).await
+    commit(&api, change, &action).await
 }
 
 pub(super) fn parse_options(api: &ApiState, query: &mut Query) -> ApplyOptions {
@@ -65,8 +70,23 @@ pub(super) fn parse_options(api: &ApiState, query: &mut Query) -> ApplyOptions {
     }
 }
 
-pub(super) async fn commit(api: &ApiState, change: Change) -> Result<Response, ApiError> {
+/// Commits a change once it is approved and audited. `action` describes the request to the approver.
+pub(super) async fn commit(
+    api: &ApiState,
+    change: Change,
+    action: &str,
+) -> Result<Response, ApiError> {
     if let Some([before, after]) = change.digests() {
+        // With equal digests, the change only completes the rollout of the active configuration.
+        if before != after {
+            let base = change.base_version();
+            let request = approvals::Change {
+                summary: format!("replace version {base}: {action}"),
+                details: change.describe(),
+                content: json!({"configuration": [before, after]}),
+            };
+            approvals::require_at_version(api, request, Some(base)).await?;
+        }
         let object = Object { name: "configuration", before: json!(before), after: json!(after) };
         api.write_audit_record(object).await?;
     }

@@ -61,5 +61,9 @@ pub(crate) async fn roll_back(
     let wanted = query.take("version", number(1, u64::MAX));
     query.finish()?;
     let change = Box::pin(service(&api)?.prepare_rollback(wanted, options)).await?;
-    commit(&api, change).await
+    let action = match wanted {
+        Some(version) => format!("roll the configuration back to version {version}"),
+        None => "roll back to the previous configuration".to_owned(),
+    };
+    commit(&api, change, &action).await
 }

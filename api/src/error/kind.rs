@@ -19,6 +19,8 @@ pub(crate) enum Kind {
     Conflict,
     /// The resource has another owner.
     Owned,
+    /// The change waits for a second admin.
+    ApprovalRequired,
     /// The caller is not authenticated.
     Unauthenticated,
     /// The caller is not authorized.
@@ -108,6 +110,9 @@ impl Kind {
             Self::SlowRequest => (StatusCode::REQUEST_TIMEOUT, "slow-request", "slow request"),
             Self::Conflict => (StatusCode::CONFLICT, "conflict", "conflict"),
             Self::Owned => (StatusCode::CONFLICT, "owned-by-another", "resource has another owner"),
+            Self::ApprovalRequired => {
+                (StatusCode::CONFLICT, "approval-required", "approval required")
+            }
             Self::Unauthenticated => {
                 (StatusCode::UNAUTHORIZED, "unauthorized", "not authenticated")
             }

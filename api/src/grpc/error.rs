@@ -70,7 +70,7 @@ const fn code(kind: Kind) -> Code {
         Kind::NotFound => Code::NotFound,
         Kind::UnknownPath | Kind::MethodNotAllowed => Code::Unimplemented,
         Kind::SlowRequest => Code::DeadlineExceeded,
-        Kind::Conflict | Kind::Owned => Code::FailedPrecondition,
+        Kind::Conflict | Kind::Owned | Kind::ApprovalRequired => Code::FailedPrecondition,
         Kind::Unauthenticated => Code::Unauthenticated,
         Kind::Forbidden | Kind::CrossSite | Kind::UnknownHost => Code::PermissionDenied,
         // A concurrent change: the client should read again and retry.

@@ -23,7 +23,7 @@ use super::{
     message_timeout::MessageTimeoutBody,
 };
 use crate::{
-    access::{Caller, QuotaPermit, authorize},
+    access::{AUDITED_ERRORS, AuditedCall, Caller, QuotaPermit, authorize},
     error::{ApiError, Kind},
     headers::{IDEMPOTENCY_KEY, IdempotencyKey},
     layer::{acquire_request_permit, check_host},
@@ -71,9 +71,27 @@ impl MethodType {
 
 pub(super) async fn intercept(
     State(api): State<ApiState>,
-    mut request: Request,
+    request: Request,
     next: Next,
 ) -> Response {
+    let attempt = call_of(request.uri().path()).and_then(|call| AuditedCall::of(call, &request));
+    let response = admit_and_run(api.clone(), request, next).await;
+    if let Some(attempt) = attempt
+        && let Some(error) = audited_error(response.headers())
+    {
+        attempt.audit(&api, &error);
+    }
+    response
+}
+
+/// Recovers the error of a unary call from its status, if the error is of a kind that is audited.
+fn audited_error(headers: &HeaderMap) -> Option<ApiError> {
+    let info = Status::from_header_map(headers)?.get_details_error_info()?;
+    let kind = AUDITED_ERRORS.into_iter().find(|kind| kind.reason() == info.reason)?;
+    Some(ApiError::new(kind, kind.title()))
+}
+
+async fn admit_and_run(api: ApiState, mut request: Request, next: Next) -> Response {
     // CSRF protection: a web page can submit forms to this port, but not with this content type.
     let kind = request.headers().get(CONTENT_TYPE).map(HeaderValue::as_bytes).unwrap_or_default();
     if !kind.starts_with(KIND.as_bytes()) {

@@ -11,7 +11,7 @@ use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter};
 
 use super::Class;
 use crate::{
-    access::{Call, guard},
+    access::{Call, audited_guard},
     docs::operations,
     state::ApiState,
 };
@@ -67,7 +67,7 @@ impl Routes {
     pub(super) fn take(&mut self, class: Class, api: &ApiState) -> OpenApiRouter<ApiState> {
         let mut router = OpenApiRouter::default();
         for Route { call, endpoint, .. } in self.0.extract_if(.., |route| route.class == class) {
-            let guard = middleware::from_fn_with_state((api.clone(), call), guard);
+            let guard = middleware::from_fn_with_state((api.clone(), call), audited_guard);
             router = match endpoint {
                 Endpoint::Documented((schemas, mut paths, methods)) => {
                     for operation in paths.paths.values_mut().flat_map(operations) {

@@ -9,6 +9,7 @@ pub mod actions;
 pub mod agents;
 pub mod alerting;
 pub mod alertmanager;
+pub mod approvals;
 pub mod causes;
 pub mod cluster;
 pub mod config;

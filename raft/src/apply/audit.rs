@@ -2,25 +2,26 @@
 //!
 //! Each entry contains the SHA-256 digest of the previous one. Tampering with an entry therefore requires rewriting all
 //! later entries, and the last digest is known elsewhere.
+//!
+//! Invariant: sign-ins and rejected calls have a chain of their own, so that they never displace a change.
 
-use model::{Labels, hexadecimal, selector::Selector};
+use model::{Labels, WallTime, hexadecimal, selector::Selector};
 use sha2::{Digest, Sha256};
 
 use super::{Context, maintenance, nodes, register, remove, restart_lock, sinks, tokens};
 use crate::{
     base::name::GroupName,
-    command::{AuditRecord, Audited, AuditedAction, DeclareOutcome, Rejection, Reply},
-    state::{AuditHead, AuditLine},
+    command::{Audited, AuditedAction, DeclareOutcome, Rejection, Reply},
+    state::{AuditHead, AuditLine, EXPIRE_AUDIT_CALL},
     store::keys::Kind,
 };
 
-/// Maximum number of audit entries per group. The oldest is deleted first.
+/// Maximum number of audit entries per chain. The oldest is deleted first.
 pub(super) const MAX_ENTRIES: u64 = 100_000;
 
 pub(super) fn apply(context: &mut Context<'_>, audited: &Audited) -> Reply {
     let Audited { record: audit, action } = audited;
-    // An entry must be a single line, even if a faulty node sends control characters.
-    if audit.text.bytes().any(|byte| byte < b' ') {
+    if !is_single_line(&audit.text) {
         return Reply::Rejected(Rejection::WrongGroup);
     }
     if let Err(rejection) = check_scope(context, &audit.within, action) {
@@ -29,9 +30,39 @@ pub(super) fn apply(context: &mut Context<'_>, audited: &Audited) -> Reply {
     let replaces = generation(context, action);
     let reply = perform(context, &audit.within, action);
     if has_changed(context, &reply) {
-        append(context, audit, replaces);
+        append(context, Kind::Audit, &audit.text, replaces);
     }
     reply
+}
+
+pub(super) fn record_attempt(context: &mut Context<'_>, text: &str) -> Reply {
+    if !is_single_line(text) {
+        return Reply::Rejected(Rejection::WrongGroup);
+    }
+    append(context, Kind::Attempt, text, None);
+    Reply::Done
+}
+
+/// Deletes a chain's entries up to `through`. The entry that records this continues the chain, so a chain is never
+/// empty, and a restart finds its head.
+pub(super) fn expire(
+    context: &mut Context<'_>,
+    of_attempts: bool,
+    through: u64,
+    before: WallTime,
+) -> Reply {
+    let kind = if of_attempts { Kind::Attempt } else { Kind::Audit };
+    if through > head_of(context, kind).number {
+        return Reply::Rejected(Rejection::NotFound);
+    }
+    let end = context.keys.number(kind, through.saturating_add(1));
+    context.delete_range(context.keys.number(kind, 0), end);
+    // Not built with `json!`, whose order of keys depends on the features of a build.
+    let text = format!(
+        "{{\"who\":\"bellwether\",\"call\":\"{EXPIRE_AUDIT_CALL}\",\"object\":\"entries up to {through}\",\"before\":null,\"after\":{{\"removed_through\":{through},\"older_than\":\"{before}\"}}}}"
+    );
+    append(context, kind, &text, None);
+    Reply::Done
 }
 
 fn perform(context: &mut Context<'_>, scope: &Selector, action: &AuditedAction) -> Reply {
@@ -101,21 +132,34 @@ fn has_changed(context: &Context<'_>, reply: &Reply) -> bool {
     }
 }
 
-fn append(context: &mut Context<'_>, audit: &AuditRecord, replaces: Option<u64>) {
-    let head = context.state.audit;
+/// Appends an entry to the chain whose keys are of this kind.
+fn append(context: &mut Context<'_>, kind: Kind, text: &str, replaces: Option<u64>) {
+    let head = *head_of(context, kind);
     let number = head.number.saturating_add(1);
-    let group = GroupName(context.keys.group());
+    let log = match kind {
+        Kind::Attempt => "attempts".to_owned(),
+        _ => GroupName(context.keys.group()).to_string(),
+    };
     let replaces = replaces.map_or_else(|| "null".to_owned(), |generation| generation.to_string());
-    let text = if audit.text.is_empty() { "{}" } else { &audit.text };
+    let text = if text.is_empty() { "{}" } else { text };
     let entry = format!(
-        "{{\"log\":\"{group}\",\"number\":{number},\"previous\":\"{}\",\"at\":\"{}\",\"replaces\":{replaces},\"deed\":{text}}}",
+        "{{\"log\":\"{log}\",\"number\":{number},\"previous\":\"{}\",\"at\":\"{}\",\"replaces\":{replaces},\"deed\":{text}}}",
         hexadecimal(&head.digest),
         context.wall(),
     );
     let digest = Sha256::digest(&entry).into();
-    context.put(context.keys.number(Kind::Audit, number), &AuditLine { digest, entry });
-    context.state.audit = AuditHead { number, digest };
+    context.put(context.keys.number(kind, number), &AuditLine { digest, entry });
+    *head_of(context, kind) = AuditHead { number, digest };
     if let Some(over) = number.checked_sub(MAX_ENTRIES).filter(|over| *over > 0) {
-        context.delete(context.keys.number(Kind::Audit, over));
+        context.delete(context.keys.number(kind, over));
     }
+}
+
+fn head_of<'a>(context: &'a mut Context<'_>, kind: Kind) -> &'a mut AuditHead {
+    if kind == Kind::Attempt { &mut context.state.attempts } else { &mut context.state.audit }
+}
+
+/// An entry must be a single line, even if a faulty node sends control characters.
+fn is_single_line(text: &str) -> bool {
+    text.bytes().all(|byte| byte >= b' ')
 }

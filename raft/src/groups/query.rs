@@ -21,7 +21,7 @@ use model::{
 
 use crate::state::{ChangeKind, Filter, FilterFields, State};
 
-pub use audit::AuditPage;
+pub use audit::{AuditLog, AuditPage};
 pub use backup::{BackupSummary, GroupBackup};
 pub use configuration::ConfigVersion;
 pub use status::{ConfigStatus, MaintenanceView, ShardStatus};

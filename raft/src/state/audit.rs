@@ -4,6 +4,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{command::Token, store::record::Record};
 
+/// The `call` of the entry that records the deletion of old entries.
+pub(crate) const EXPIRE_AUDIT_CALL: &str = "ExpireAuditEntries";
+
 /// A line of the log.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditLine {

@@ -84,7 +84,8 @@ pub(crate) fn load(view: &dyn View, keys: Keys) -> io::Result<State> {
     records(view, keys, Kind::ActiveRecord, |name, KvValue(value)| {
         state.kv.records.insert(name, value);
     })?;
-    state.audit = last_audited(view, keys)?;
+    state.audit = last_audited(view, keys, Kind::Audit)?;
+    state.attempts = last_audited(view, keys, Kind::Attempt)?;
     let turns = keys.single(Kind::RestartLock);
     if let Some(bytes) = view.get(Space::State, &turns)? {
         state.restart_lock = decode(&turns, &bytes)?;
@@ -157,8 +158,8 @@ impl State {
     }
 }
 
-fn last_audited(view: &dyn View, keys: Keys) -> io::Result<AuditHead> {
-    let (from, to) = keys.all(Kind::Audit);
+fn last_audited(view: &dyn View, keys: Keys, kind: Kind) -> io::Result<AuditHead> {
+    let (from, to) = keys.all(kind);
     let Some((key, bytes)) = view.last(Space::State, &from, &to)? else {
         return Ok(AuditHead::default());
     };

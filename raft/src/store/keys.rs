@@ -48,6 +48,8 @@ pub(crate) enum Kind {
     /// `[index][place]` a change that is never coalesced (`ChangeRecord`).
     Change = 0x40,
     // 0x41 is retired: it held the position of each row's last change.
+    /// `[number]` an audit entry of a sign-in or a rejected call, in `meta` (`AuditLine`).
+    Attempt = 0x4f,
     /// `[request id]` the outcome of a write (`StoredRequest`).
     Request = 0x50,
     /// `[name]` a maintenance window in a shard (`ShardMaintenance`), in `meta` (`MetaMaintenance`).

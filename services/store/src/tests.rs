@@ -57,7 +57,7 @@ async fn an_edit_past_a_limit_is_neither_stored_nor_audited() {
     assert_eq!(exceeded_limit(&shards, "a", "new").await, None, "a replacement needs no room");
 
     assert_eq!(NOTES.values(&shards, ""), [note("new"), note("1234")]);
-    assert_eq!(shards.audit_log(None, 0, 10).await.unwrap().lines.len(), 3);
+    assert_eq!(shards.audit_log(raft::AuditLog::Meta, 0, 10).await.unwrap().lines.len(), 3);
 }
 
 #[tokio::test]

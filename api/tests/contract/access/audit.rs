@@ -1,5 +1,6 @@
 //! Tests of the audit log and its hash chain.
 
+use api_types::v1::DeleteResourceRequest;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
@@ -69,4 +70,37 @@ async fn export_is_a_verifiable_hash_chain() {
     let rest = node.get(&admin, "/api/v1/audit/export?after=3").await;
     assert_eq!(rest.text().lines().count(), 1);
     node.get(&admin, "/api/v1/audit/export?shard=99").await.problem(404);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn attempts_have_their_own_log_and_quote_no_input() {
+    let node = SecuredNode::start().await;
+    let admin = node.token(json!({"role": "admin"})).await.0;
+    let viewer = node.token(json!({"role": "viewer", "name": "vic"})).await.0;
+    let body = json!({"name": "planted-secret", "password": "planted-secret"});
+    node.send_as(&viewer, "DELETE", &format!("/api/v1/tokens/{admin}"), body.clone()).await;
+    node.send_as("", "POST", "/auth/password", body).await.problem(401);
+    node.send_as(&admin, "DELETE", &format!("{RESOURCES}/none"), Value::Null).await.problem(404);
+    let deletion = DeleteResourceRequest { resource_id: "shop".to_owned(), if_generation: None };
+    let mut deletion = tonic::Request::new(deletion);
+    deletion.metadata_mut().insert("authorization", format!("Bearer {viewer}").parse().unwrap());
+    node.both.resources().delete_resource(deletion).await.unwrap_err();
+
+    let exported = node.get(&admin, "/api/v1/audit/export?attempts=true").await.text();
+    assert!(!exported.contains("planted-secret") && !exported.contains(&admin), "{exported}");
+    let summarize = |line: &str| {
+        let line: Value = serde_json::from_str(line).unwrap();
+        let deed = &line["entry"]["deed"];
+        json!([deed["name"], deed["call"], deed["outcome"]])
+    };
+    assert_eq!(
+        exported.lines().map(summarize).collect::<Value>(),
+        json!([
+            ["vic", "RevokeToken", "rejected"],
+            ["", "SignIn", "rejected"],
+            ["vic", "DeleteResource", "rejected"],
+        ])
+    );
+    let changes = node.get(&admin, "/api/v1/audit/export").await;
+    assert_eq!(changes.header("bellwether-audit-last"), "2");
 }

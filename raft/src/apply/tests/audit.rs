@@ -122,3 +122,24 @@ fn a_token_is_stored_until_it_is_revoked_or_expires() {
     let elsewhere = Harness::bootstrapped().apply(add(token("a", [2; 32])));
     assert_eq!(elsewhere, Reply::Rejected(Rejection::WrongGroup), "shards store no tokens");
 }
+
+#[test]
+fn expiry_is_recorded_and_the_chain_continues_after_a_restart() {
+    let mut meta = Harness::meta();
+    for _ in 0..2 {
+        meta.apply(by("", AuditedAction::External));
+        meta.apply(Command::RecordAttempt("{}".to_owned()));
+    }
+    let last_removed = model::hexadecimal(&lines(&meta)[1].digest);
+    let expire =
+        |through| Command::ExpireAudit { of_attempts: false, through, before: WallTime(0) };
+    assert_eq!(meta.apply(expire(3)), Reply::Rejected(Rejection::NotFound));
+    assert_eq!(meta.apply(expire(2)), Reply::Done);
+    meta.reload();
+    let [only] = &lines(&meta)[..] else { panic!("one entry must remain") };
+    let entry: serde_json::Value = serde_json::from_str(&only.entry).unwrap();
+    assert_eq!(entry["previous"], last_removed);
+    assert_eq!(entry["deed"]["after"]["removed_through"], 2);
+    assert_eq!((meta.state.audit.number, meta.state.attempts.number), (3, 2));
+    assert_eq!(meta.records::<AuditLine>(meta.keys.all(Kind::Attempt)).len(), 2);
+}

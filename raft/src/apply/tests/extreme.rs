@@ -333,6 +333,12 @@ impl Any {
                 window: self.maybe(Self::window).map(Box::new),
                 fence: crate::KvFence { key: self.text(), value: [1].into() },
             },
+            44 => Command::RecordAttempt(self.text()),
+            45 => Command::ExpireAudit {
+                of_attempts: self.below(2) == 0,
+                through: self.number(),
+                before: self.wall(),
+            },
             34 => Command::DeleteSeries(self.text().into_bytes().into()),
             35 => {
                 let (resource, at, metrics) = (self.id(), self.wall(), self.metrics());

@@ -7,10 +7,22 @@ use model::ShardId;
 use super::events::corrupt;
 use crate::{
     base::error::ReadError,
+    group::Group,
     groups::Groups,
     state::AuditLine,
     store::{disk::Space, keys::Kind, record::decode},
 };
+
+/// One hash chain of audit entries.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AuditLog {
+    /// Cluster-wide changes.
+    Meta,
+    /// Sign-ins and rejected calls.
+    Attempts,
+    /// Changes of a shard's resources and sinks.
+    Shard(ShardId),
+}
 
 /// A page of an audit log, in order.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,19 +34,30 @@ pub struct AuditPage {
 }
 
 impl Groups {
-    /// Returns the entries after a number, from a shard or (for `None`) from `meta`.
+    /// Returns the group that stores a log.
+    pub(crate) fn audit_group(&self, log: AuditLog) -> &Group {
+        match log {
+            AuditLog::Meta | AuditLog::Attempts => self.meta(),
+            AuditLog::Shard(shard) => self.group(shard),
+        }
+    }
+
+    /// Returns the entries after a number.
     pub(crate) async fn audit_log(
         &self,
-        shard: Option<ShardId>,
+        log: AuditLog,
         after: u64,
         limit: usize,
     ) -> Result<AuditPage, ReadError> {
-        let group = shard.map_or_else(|| self.meta(), |shard| self.group(shard));
+        let group = self.audit_group(log);
         group.barrier().await?;
         let replica = &group.replica;
-        let last = replica.state.read().audit.number;
-        let from = replica.keys.number(Kind::Audit, after.saturating_add(1));
-        let to = replica.keys.number(Kind::Audit, last.saturating_add(1));
+        let (kind, last) = match log {
+            AuditLog::Attempts => (Kind::Attempt, replica.state.read().attempts.number),
+            AuditLog::Meta | AuditLog::Shard(_) => (Kind::Audit, replica.state.read().audit.number),
+        };
+        let from = replica.keys.number(kind, after.saturating_add(1));
+        let to = replica.keys.number(kind, last.saturating_add(1));
         let (mut lines, mut outcome) = (Vec::new(), Ok(()));
         if after < last {
             let scanned = replica.disk.scan(Space::State, &from, &to, &mut |key, bytes| {

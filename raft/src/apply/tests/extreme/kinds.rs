@@ -3,7 +3,7 @@
 use crate::command::Command;
 
 /// Number of command kinds. Add new ones to [`super::Any::command`] too.
-pub(super) const KINDS: u8 = 44;
+pub(super) const KINDS: u8 = 46;
 
 pub(super) fn kind(command: &Command) -> u8 {
     match command {
@@ -51,5 +51,7 @@ pub(super) fn kind(command: &Command) -> u8 {
         Command::ActionEvent(..) => 41,
         Command::Keyframe(..) => 42,
         Command::SetFencedMaintenance { .. } => 43,
+        Command::RecordAttempt(_) => 44,
+        Command::ExpireAudit { .. } => 45,
     }
 }
