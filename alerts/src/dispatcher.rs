@@ -95,7 +95,7 @@ pub struct Dispatcher {
     silences: BTreeMap<String, (Arc<[u8]>, Silence, Matchers)>,
     // Derived from the fields above.
     by_origin: BTreeMap<String, BTreeSet<Fingerprint>>,
-    by_cause: BTreeMap<String, u64>,
+    by_cause: BTreeSet<(String, u64)>,
     /// Number of alerts that each scope has raised, by the text of its selector.
     by_scope: BTreeMap<String, usize>,
     /// Each alert's id under the fingerprint of its current labels, and under its subject.
@@ -120,6 +120,8 @@ pub struct Dispatcher {
     dropped_alerts: u64,
     /// See [`Self::set_mixed_versions`].
     has_mixed_versions: bool,
+    /// See [`Self::set_team_labels`].
+    team_labels: crate::TeamLabels,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -328,9 +330,7 @@ impl Dispatcher {
         let needed: BTreeSet<u64> = self.alerts.values().map(|alert| alert.incident).collect();
         for (id, mut incident) in self.incidents.extract_if(.., |id, _| !needed.contains(id)) {
             incident.ended.get_or_insert(now);
-            if self.by_cause.get(&incident.cause) == Some(&id) {
-                self.by_cause.remove(&incident.cause);
-            }
+            self.by_cause.remove(&(incident.cause.clone(), id));
             self.dirty.incidents.insert(id);
             self.dirty.archived.push(incident);
         }

@@ -6,7 +6,8 @@
 //! Invariants:
 //! - a receiver that may have got the firing notification also gets the resolved one, even if the alert is muted by
 //!   then;
-//! - an alert keeps its id, acknowledgement and incident when its labels, routes or receivers change;
+//! - an alert keeps its id, acknowledgement and incident when its labels, routes or receivers change, except that it
+//!   leaves an incident whose other alerts belong to another team;
 //! - a receiver with a scope gets no alert outside it, and an alert with a scope mutes none outside it;
 //! - a notification is sent twice only if the outcome of an attempt is unknown;
 //! - durations are measured in log time, so that a wall clock jump does not affect timers.
@@ -38,11 +39,14 @@ pub use dispatcher::{
     MAX_ALERTS, MAX_INCIDENTS, MuteReason, Notification, Outcome, Receipt, Recipient, digest,
     records,
 };
-pub use escalation::{EscalationConfig, Schedule};
-pub use incident::{Incident, IncidentAlert, TimelineEntry};
+pub use escalation::{EscalationConfig, Schedule, Shift};
+pub use incident::{
+    CauseStatistics, Findings, Incident, IncidentAlert, Note, Statistics, TeamLabels,
+    TeamStatistics, TimelineEntry,
+};
 pub use labels::{Fingerprint, Labels, NAME, decode_labels, format_labels, labels};
 pub use matcher::Matchers;
-pub use objective::{Burn, Objective};
+pub use objective::{Burn, BurnVerdict, Objective, Ratio};
 pub use routing::{Route, Routing};
 pub use scalars::{BOOLEAN, DURATION, LABELS, human_duration, parse_bool, parse_duration};
 pub use scope::{MAX_ALERTS_PER_SCOPE, confine, is_within};

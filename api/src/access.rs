@@ -3,6 +3,7 @@
 //! Without `auth:` in the configuration, every caller may do everything. With it, callers may make only the calls
 //! whose [`Requirement`] they meet.
 
+mod admin_proof;
 mod audit;
 mod audit_record;
 mod authorize;
@@ -28,6 +29,7 @@ mod users;
 use model::access::AccessRight::Manage;
 use utoipa_axum::routes;
 
+pub(crate) use admin_proof::AdminProof;
 pub(crate) use audit::*;
 pub(crate) use audit_record::Object;
 pub(crate) use authorize::{authorize, guard};

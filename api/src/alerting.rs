@@ -52,7 +52,7 @@ pub(crate) fn routes(routes: &mut Routes) {
     routes.add(Standard, LIST_ALERTS, routes!(get_incident));
     routes.add(Standard, LIST_ALERTS, routes!(get_incident_report));
     routes.add(Standard, LIST_ALERTS, routes!(why_not));
-    routes.add(Standard, LIST_ALERTS, routes!(list_on_call));
+
     routes.add(Standard, LIST_ALERTS, routes!(receivers::list_receivers));
     routes.add(Standard, LIST_ALERTS, routes!(receivers::list_receiver_kinds));
     routes.add(SelfLimited, PUT_RECEIVER, routes!(receivers::put_receiver));

@@ -24,10 +24,10 @@ const LIST_ANOMALIES: Call = Call::scoped("ListAnomalies", Read);
 const GET_BASELINE: Call = Call::scoped("GetBaseline", Read);
 const GET_IMPACT: Call = Call::scoped("GetImpact", Read);
 const LIST_RECOMMENDATIONS: Call = Call::scoped("ListRecommendations", Read);
-// These combine all resources with alerts, series and the configuration.
-const GET_CAUSES: Call = Call::unscoped("GetCauses", Read);
+const GET_CAUSES: Call = Call::scoped("GetCauses", Read);
+const GET_DOCTOR_REPORT: Call = Call::scoped("GetDoctorReport", Read);
+// It rates the models, over all series.
 const GET_SCORECARD: Call = Call::unscoped("GetScorecard", Read);
-const GET_DOCTOR_REPORT: Call = Call::unscoped("GetDoctorReport", Read);
 
 pub(crate) fn routes(routes: &mut Routes) {
     routes.add(LargeRead, GET_CAUSES, routes!(causes::get_causes));

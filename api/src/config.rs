@@ -62,6 +62,7 @@ impl From<Error> for ApiError {
                 Self::new(Kind::Unprocessable, format!("{detail}; `errors` lists the problems"))
                     .with_errors(problems.into_iter().map(problem).collect())
             }
+            Error::Forbidden(detail) => Self::new(Kind::Forbidden, detail),
             Error::NotFound(detail) => Self::new(Kind::NotFound, detail),
             Error::Conflict(detail) | Error::Modified(detail) => Self::new(Kind::Conflict, detail),
             Error::Unavailable(detail) => Self::new(Kind::Unavailable, detail),

@@ -3,6 +3,8 @@
 //! Invariant: if a source is missing, the request fails unless the client allows partial results, in which case the
 //! response names that source.
 
+mod share;
+
 use std::sync::Arc;
 
 use api_types::{
@@ -15,7 +17,7 @@ use axum::{
 };
 use futures_util::{FutureExt, StreamExt, future::BoxFuture, stream};
 use model::{
-    ResourceId,
+    ResourceId, ResourceSpec,
     access::AccessRight::Read,
     cost::{CostQuery, CostReport, Day, GroupBy, MAX_ROWS, RETENTION_DAYS, SpendQuery},
 };
@@ -23,7 +25,7 @@ use raft::Consistency;
 use utoipa_axum::routes;
 
 use crate::{
-    access::{Call, RequestContext},
+    access::{Call, Caller, RequestContext},
     error::{ApiError, Kind},
     headers::Stamp,
     query::{Query, number},
@@ -32,8 +34,7 @@ use crate::{
     state::ApiState,
 };
 
-// Bills include charges that belong to no resource.
-const GET_COST: Call = Call::unscoped("GetCost", Read);
+const GET_COST: Call = Call::scoped("GetCost", Read);
 
 pub(crate) fn routes(routes: &mut Routes) {
     routes.add(LargeRead, GET_COST, routes!(get_cost));
@@ -126,25 +127,27 @@ fn finish_query(mut query: Query) -> Result<(usize, bool), ApiError> {
     query.finish().map(|()| (limit.unwrap_or(DEFAULT_ROWS), partial))
 }
 
-/// Queries all sources and returns each result with the source's name.
+/// Queries all sources, and returns the part of each result that is in the caller's scope, with the source's name.
 pub(crate) async fn query_sources(
     api: &ApiState,
     cost_query: &CostQuery,
     partial: bool,
 ) -> Result<(Stamp, Vec<(String, Result<CostReport, String>)>), ApiError> {
-    let (stamp, rows) = sources::declared(api, Consistency::Linearizable, partial).await?;
+    // A charge or resource can be in the caller's scope although its source is not.
+    let (scope, unscoped) = (api.caller().scope(), api.with_caller(Caller::default()));
+    let (stamp, rows) = sources::declared(&unscoped, Consistency::Linearizable, partial).await?;
     let specs = rows.iter().map(|row| &row.resource.spec);
     let with_cost_data =
         specs.filter(|spec| api.kinds().of(&spec.check).is_some_and(|kind| kind.supports_cost));
-    let given = |response: CostReport| {
-        if response.is_missing { Err(response.trouble.unwrap_or_default()) } else { Ok(response) }
-    };
-    let one = |(id, name): (ResourceId, String)| {
-        (api.hooks().cost)(id, cost_query.clone())
-            .map(move |response| (name, response.and_then(given)))
-    };
-    let requested: Vec<_> =
-        with_cost_data.map(|spec| one((spec.id.clone(), spec.name.clone()))).collect();
+    let mut requested = Vec::new();
+    for source in with_cost_data {
+        for query in share::queries(scope.selector(), source, cost_query) {
+            let (pending, source) =
+                ((api.hooks().cost)(source.id.clone(), query), Arc::clone(source));
+            requested
+                .push(pending.map(move |response| visible_part(api, &source, response)).boxed());
+        }
+    }
     let responses: Vec<_> =
         stream::iter(requested).buffered(MAX_CONCURRENT_SOURCES).collect().await;
     match responses.iter().find_map(|(name, response)| Some((name, response.as_ref().err()?))) {
@@ -156,4 +159,24 @@ pub(crate) async fn query_sources(
         )),
         _ => Ok((stamp, responses)),
     }
+}
+
+/// Removes the waste outside the caller's scope, and the name and errors of a source outside it.
+fn visible_part(
+    api: &ApiState,
+    source: &ResourceSpec,
+    response: Result<CostReport, String>,
+) -> (String, Result<CostReport, String>) {
+    let scope = api.caller().scope();
+    let response = response.and_then(|mut report| {
+        report.waste.retain(|waste| scope.contains_id(api.shards(), &waste.resource_id));
+        if report.is_missing { Err(report.trouble.unwrap_or_default()) } else { Ok(report) }
+    });
+    if scope.includes(&source.labels) {
+        return (source.name.clone(), response);
+    }
+    let hidden = |_| "its data is incomplete".to_owned();
+    let response =
+        response.map(|report| CostReport { trouble: report.trouble.map(hidden), ..report });
+    ("shared".to_owned(), response.map_err(hidden))
 }

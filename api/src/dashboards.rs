@@ -14,16 +14,18 @@ use axum::{
     http::StatusCode,
     response::{IntoResponse, Response},
 };
-use configuration::{ADDED_KEYS, Object, Owner, dashboard, kind};
+use configuration::{ADDED_KEYS, Editor, Object, Owner, dashboard, kind};
 use model::access::AccessRight::{Read, Write};
 use serde_json::{Value, json};
+use series::Scope;
+use store::Record;
 use utoipa_axum::routes;
 
 use crate::{
     access::{Call, RequestContext},
     body::{JsonBody, decode_object},
-    error::ApiError,
-    objects::{ownership, precondition::Expected},
+    error::{ApiError, Kind},
+    objects::{ownership, precondition::Expected, scope_text},
     path::WindowPath as Name,
     query::NoQuery,
     routes::{Class::Standard, Routes},
@@ -32,9 +34,9 @@ use crate::{
 };
 use stored::{DASHBOARDS, StoredDashboard};
 
-const GET_DASHBOARDS: Call = Call::unscoped("GetDashboards", Read);
-const PUT_DASHBOARD: Call = Call::unscoped("PutDashboard", Write);
-const DELETE_DASHBOARD: Call = Call::unscoped("DeleteDashboard", Write);
+const GET_DASHBOARDS: Call = Call::scoped("GetDashboards", Read);
+const PUT_DASHBOARD: Call = Call::scoped("PutDashboard", Write);
+const DELETE_DASHBOARD: Call = Call::scoped("DeleteDashboard", Write);
 
 pub(crate) fn routes(routes: &mut Routes) {
     routes.add(Standard, GET_DASHBOARDS, routes!(list_dashboards));
@@ -49,9 +51,38 @@ fn declared(api: &ApiState) -> Vec<Object> {
     active.map(|active| active.objects(kind::DASHBOARDS).cloned().collect()).unwrap_or_default()
 }
 
-fn require_undeclared(api: &ApiState, name: &str) -> Result<(), ApiError> {
-    let found = declared(api).into_iter().find(|object| object.name == name);
-    found.map_or(Ok(()), |object| Err(object.not_writable().into()))
+/// Returns the scope of each saved dashboard, by name. One that cannot be decoded belongs to no team.
+fn saved_scopes(api: &ApiState) -> BTreeMap<String, Scope> {
+    let scope =
+        |record: &Record<StoredDashboard>| record.decode().map(|one| one.scope).unwrap_or_default();
+    let all = DASHBOARDS.collection.records(api.shards(), "");
+    all.iter().map(|record| (record.name().to_owned(), scope(record))).collect()
+}
+
+/// Every operator without a selector may change dashboards.
+fn editor(api: &ApiState) -> Editor {
+    let scope = api.caller().scope().team();
+    Editor { is_admin: scope.is_all(), scope }
+}
+
+/// Fails unless the caller may write this name. Returns the scope of the dashboard, if it is saved.
+async fn check_write(api: &ApiState, name: &str, is_save: bool) -> Result<Option<Scope>, ApiError> {
+    let (editor, subject) = (editor(api), (kind::DASHBOARDS, name));
+    if let Some(object) = declared(api).into_iter().find(|object| object.name == name) {
+        editor.check_existing(subject, &object.scope(), is_save)?;
+        return Err(object.not_writable().into());
+    }
+    if !editor.is_admin {
+        api.shards().meta_barrier().await?;
+    }
+    let mut saved = saved_scopes(api);
+    let previous = saved.remove(name);
+    match &previous {
+        Some(scope) => editor.check_existing(subject, scope, is_save)?,
+        None if is_save => editor.check_count(kind::DASHBOARDS, saved.into_values())?,
+        None => {}
+    }
+    Ok(previous)
 }
 
 fn read(body: &Value) -> Result<StoredDashboard, ApiError> {
@@ -86,17 +117,19 @@ pub(crate) async fn list_dashboards(
     let mut all = BTreeMap::new();
     for record in DASHBOARDS.collection.records(api.shards(), "") {
         // An undecodable dashboard is listed without a title, so that it can be replaced or deleted.
-        let title = record.decode().map(|dashboard| dashboard.title).unwrap_or_default();
-        all.insert(record.name().to_owned(), (title, Owner::Api(record.version())));
+        let (title, scope) = record.decode().map(|one| (one.title, one.scope)).unwrap_or_default();
+        all.insert(record.name().to_owned(), (title, scope, Owner::Api(record.version())));
     }
     for object in declared(&api) {
         let title =
             object.settings().get("title").and_then(Value::as_str).unwrap_or_default().to_owned();
-        all.insert(object.name, (title, object.owner));
+        all.insert(object.name.clone(), (title, object.scope(), object.owner));
     }
-    let listed = all.into_iter().map(|(name, (title, owner))| {
+    let own = api.caller().scope().team();
+    all.retain(|_, (_, scope, _)| own.contains(scope));
+    let listed = all.into_iter().map(|(name, (title, scope, owner))| {
         let Ownership { managed_by, declared_in, version } = ownership(&owner);
-        Listed { name, title, managed_by, declared_in, version }
+        Listed { name, title, scope: scope_text(&scope), managed_by, declared_in, version }
     });
     Json(listed.collect())
 }
@@ -113,11 +146,14 @@ pub(crate) async fn get_dashboard(
     Name(name): Name,
     _: NoQuery,
 ) -> Result<Response, ApiError> {
-    if let Some(object) = declared(&api).into_iter().find(|object| object.name == name) {
-        return Ok(respond(name, &read(&object.settings().into())?, &object.owner));
+    let (dashboard, owner) = match declared(&api).into_iter().find(|object| object.name == name) {
+        Some(object) => (read(&object.settings().into())?, object.owner),
+        None => DASHBOARDS.get(&api, &name).map(|(version, one)| (one, Owner::Api(version)))?,
+    };
+    if !api.caller().scope().team().contains(&dashboard.scope) {
+        return Err(ApiError::new(Kind::NotFound, format!("there is no dashboard {name}")));
     }
-    let (version, dashboard) = DASHBOARDS.get(&api, &name)?;
-    Ok(respond(name, &dashboard, &Owner::Api(version)))
+    Ok(respond(name, &dashboard, &owner))
 }
 
 /// Saves a dashboard.
@@ -141,8 +177,9 @@ pub(crate) async fn put_dashboard(
     expected: Expected,
     JsonBody(body): JsonBody,
 ) -> Result<Response, ApiError> {
-    let dashboard = read(&body)?;
-    require_undeclared(&api, &name)?;
+    let mut dashboard = read(&body)?;
+    let previous = check_write(&api, &name, true).await?;
+    dashboard.scope = editor(&api).scope_for(&body, previous)?;
     let version = DASHBOARDS.put(&api, &name, (&expected, &body), &dashboard).await?;
     Ok(respond(name, &dashboard, &Owner::Api(version)))
 }
@@ -162,7 +199,7 @@ pub(crate) async fn delete_dashboard(
     Name(name): Name,
     expected: Expected,
 ) -> Result<StatusCode, ApiError> {
-    require_undeclared(&api, &name)?;
+    check_write(&api, &name, false).await?;
     DASHBOARDS.delete(&api, &name, &expected).await?;
     Ok(StatusCode::NO_CONTENT)
 }

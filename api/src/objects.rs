@@ -16,11 +16,12 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use configuration::{
-    Owner,
+    Editor, Error, Owner,
     kind::{self, Kind},
 };
-use model::access::AccessRight::{Manage, Read};
+use model::access::AccessRight::{Manage, Read, Write};
 use serde_json::Value;
+use series::Scope;
 use utoipa_axum::routes;
 
 use crate::{
@@ -39,7 +40,8 @@ use crate::{
 use precondition::Expected;
 
 // Readers see these objects at work anyway, in rules, on-call shifts and reports.
-const GET_OBJECTS: Call = Call::unscoped("GetObjects", Read);
+const GET_OBJECTS: Call = Call::scoped("GetObjects", Read);
+const GET_OWN_SENSITIVE_OBJECTS: Call = Call::scoped("GetOwnSensitiveObjects", Write);
 const GET_SENSITIVE_OBJECTS: Call = Call::unscoped("GetSensitiveObjects", Manage);
 
 macro_rules! list {
@@ -51,7 +53,8 @@ macro_rules! list {
             RequestContext(api): RequestContext,
             _: NoQuery,
         ) -> Result<Json<ObjectsView>, ApiError> {
-            let all = service(&api)?.list($kind).await?;
+            let mut all = service(&api)?.list(&api.caller().scope().team(), $kind).await?;
+            all.retain(|object| is_readable(&api, object));
             Ok(Json(ObjectsView { items: all.iter().map(view).collect() }))
         }
     };
@@ -154,24 +157,41 @@ pub(crate) fn routes(routes: &mut Routes) {
     routes.add(Standard, GET_SENSITIVE_OBJECTS, routes!(list_scrape_jobs));
     routes.add(Standard, GET_SENSITIVE_OBJECTS, routes!(get_scrape_job));
     routes.add(Standard, GET_OBJECTS, routes!(get_status_page));
-    routes.add(Standard, GET_SENSITIVE_OBJECTS, routes!(list_secrets));
-    routes.add(Standard, GET_SENSITIVE_OBJECTS, routes!(get_secret));
-    routes.add(Standard, GET_SENSITIVE_OBJECTS, routes!(get_receiver));
+    routes.add(Standard, GET_OWN_SENSITIVE_OBJECTS, routes!(list_secrets));
+    routes.add(Standard, GET_OWN_SENSITIVE_OBJECTS, routes!(get_secret));
+    routes.add(Standard, GET_OWN_SENSITIVE_OBJECTS, routes!(get_receiver));
 
     // A write waits for every node, with timeouts of its own.
-    let mut add = |call, handler| routes.add(SelfLimited, Call::unscoped(call, Manage), handler);
+    routes.add(SelfLimited, Call::unscoped("PutScrapeJob", Manage), routes!(put_scrape_job));
+    routes.add(SelfLimited, Call::unscoped("DeleteScrapeJob", Manage), routes!(delete_scrape_job));
+    let mut add = |call, handler| routes.add(SelfLimited, Call::scoped(call, Write), handler);
     add("PutRuleGroup", routes!(put_rule_group));
     add("DeleteRuleGroup", routes!(delete_rule_group));
     add("PutSchedule", routes!(put_schedule));
     add("DeleteSchedule", routes!(delete_schedule));
     add("PutObjective", routes!(put_objective));
     add("DeleteObjective", routes!(delete_objective));
-    add("PutScrapeJob", routes!(put_scrape_job));
-    add("DeleteScrapeJob", routes!(delete_scrape_job));
+
     add("PutStatusPage", routes!(put_status_page));
     add("DeleteStatusPage", routes!(delete_status_page));
     add("PutSecret", routes!(put_secret));
     add("DeleteSecret", routes!(delete_secret));
+}
+
+/// Returns the caller's rights on objects.
+pub(crate) fn editor(api: &ApiState) -> Editor {
+    let is_admin = api.caller().authorize(GET_SENSITIVE_OBJECTS).is_ok();
+    Editor { scope: api.caller().scope().team(), is_admin }
+}
+
+/// The settings of receivers and secrets name internal servers, so only those who may change them can read them.
+fn is_readable(api: &ApiState, object: &configuration::Object) -> bool {
+    ![kind::RECEIVERS, kind::SECRETS].contains(&object.kind) || editor(api).manages(&object.scope())
+}
+
+/// Formats the scope of an object for a response.
+pub(crate) fn scope_text(scope: &Scope) -> Option<String> {
+    (!scope.is_all()).then(|| scope.to_string())
 }
 
 pub(crate) fn ownership(owner: &Owner) -> Ownership {
@@ -182,14 +202,16 @@ pub(crate) fn ownership(owner: &Owner) -> Ownership {
     }
 }
 
-/// Returns the owner of each object of a kind, by name.
+/// Returns the owner and the scope of each object of a kind that the caller can see, by name.
 pub(crate) async fn owners(
     api: &ApiState,
     kind: &'static Kind,
-) -> Result<BTreeMap<String, Ownership>, ApiError> {
+) -> Result<BTreeMap<String, (Ownership, Option<String>)>, ApiError> {
     let Some(configuration) = &api.hooks().configuration else { return Ok(BTreeMap::new()) };
-    let all = configuration.list(kind).await?.into_iter();
-    Ok(all.map(|object| (object.name, ownership(&object.owner))).collect())
+    let all = configuration.list(&api.caller().scope().team(), kind).await?;
+    let facts =
+        |object: &configuration::Object| (ownership(&object.owner), scope_text(&object.scope()));
+    Ok(all.iter().map(|object| (object.name.clone(), facts(object))).collect())
 }
 
 pub(crate) fn view(object: &configuration::Object) -> ObjectView {
@@ -208,7 +230,10 @@ async fn read(
     name: &str,
     nodes: Vec<NodeView>,
 ) -> Result<Response, ApiError> {
-    let object = service(api)?.get(kind, name).await?;
+    let object = service(api)?.get(&api.caller().scope().team(), kind, name).await?;
+    if !is_readable(api, &object) {
+        api.caller().authorize(GET_SENSITIVE_OBJECTS)?;
+    }
     let etag = object.owner.version().map(crate::stored::etag);
     Ok((etag, Json(ObjectView { nodes, ..view(&object) })).into_response())
 }
@@ -223,6 +248,17 @@ pub(crate) async fn write(
 ) -> Result<Vec<NodeView>, ApiError> {
     let audit = |[before, after]: [Value; 2]| api.audit_record(Object { name, before, after });
     let precondition = expected.precondition(body.as_ref());
-    let written = Box::pin(service(api)?.write((kind, name), body, precondition, audit)).await;
-    written.map_err(|error| expected.error(error))
+    let editor = editor(api);
+    let written =
+        Box::pin(service(api)?.write(&editor, (kind, name), body, precondition, audit)).await;
+    written.map_err(|mut error| {
+        // These can name the checks that use a secret.
+        let redact = |text: &mut String| api.caller().scope().redact_text(api.shards(), text);
+        match &mut error {
+            Error::Conflict(detail) => redact(detail),
+            Error::Rejected(_, problems) => problems.iter_mut().for_each(redact),
+            _ => {}
+        }
+        expected.error(error)
+    })
 }

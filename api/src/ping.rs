@@ -2,7 +2,7 @@
 //!
 //! Invariant: no body makes a ping fail, and a ping is acknowledged only once it is durable.
 
-mod key;
+pub(crate) mod key;
 pub(crate) mod url;
 
 use axum::{

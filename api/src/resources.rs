@@ -15,6 +15,7 @@ mod observe_many;
 pub(crate) mod policy;
 pub(crate) mod ports;
 mod preserve;
+mod quota;
 mod read;
 mod remove;
 mod round_trip;

@@ -12,7 +12,7 @@ use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    access::{Caller, OidcAuth, ProxyAuth, RateLimits},
+    access::{AttemptQueue, Caller, OidcAuth, ProxyAuth, RateLimits},
     cost::CostHook,
     hosts::Hosts,
     layer::LargeReads,
@@ -54,6 +54,7 @@ struct Inner {
     situation_cache: SituationCache,
     large_reads: LargeReads,
     rate_limits: RateLimits,
+    audit_queue: AttemptQueue,
 }
 
 /// Returns the context for decoding declarations from the API. Called for each one, so that a reload takes effect
@@ -249,6 +250,7 @@ impl ApiState {
             situation_cache: SituationCache::default(),
             large_reads: LargeReads::default(),
             rate_limits: RateLimits::new(&hooks.limits),
+            audit_queue: AttemptQueue::default(),
             shards,
             hooks,
         });
@@ -267,6 +269,10 @@ impl ApiState {
 
     pub(crate) fn rate_limits(&self) -> &RateLimits {
         &self.0.rate_limits
+    }
+
+    pub(crate) fn audit_queue(&self) -> &AttemptQueue {
+        &self.0.audit_queue
     }
 
     pub(crate) fn large_reads(&self) -> &LargeReads {

@@ -19,10 +19,9 @@ use crate::{
     },
 };
 
-// A status page speaks for resources of any team.
-const LIST_STATUS_PAGES: Call = Call::unscoped("ListStatusPages", Read);
-const POST_STATUS_UPDATE: Call = Call::unscoped("PostStatusUpdate", Write);
-const DELETE_STATUS_INCIDENT: Call = Call::unscoped("DeleteStatusIncident", Write);
+const LIST_STATUS_PAGES: Call = Call::scoped("ListStatusPages", Read);
+const POST_STATUS_UPDATE: Call = Call::scoped("PostStatusUpdate", Write);
+const DELETE_STATUS_INCIDENT: Call = Call::scoped("DeleteStatusIncident", Write);
 
 pub(crate) fn routes(routes: &mut Routes) {
     routes.add(Standard, LIST_STATUS_PAGES, routes!(manage::list_status_pages));

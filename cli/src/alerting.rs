@@ -2,16 +2,14 @@
 
 mod incidents;
 pub(crate) mod notify;
+mod on_call;
 mod silence;
 mod status_page;
 mod uptime;
 
 use std::slice;
 
-use api_types::{
-    alerting::{ShiftView, WhyView},
-    alertmanager::AlertView,
-};
+use api_types::{alerting::WhyView, alertmanager::AlertView};
 use clap::{Args, Subcommand};
 pub(crate) use incidents::IncidentsCommand;
 use model::ResourceId;
@@ -63,9 +61,15 @@ pub enum AlertingCommand {
         #[arg(value_name = "ID")]
         id: String,
     },
-    /// Show who is on call
-    #[command(after_help = "Example:\n  bellwether on-call")]
-    OnCall,
+    /// Show who is on call, list shifts, and override them
+    #[command(
+        after_help = "Examples:\n  bellwether on-call                              show who is on call now\n  bellwether on-call override duty bob --for 8h   put bob on call"
+    )]
+    OnCall {
+        /// What to do with one schedule; without it, the current shifts are listed.
+        #[command(subcommand)]
+        command: Option<on_call::OnCallCommand>,
+    },
     /// Show the uptime of resources, and how much of the period was monitored
     Uptime(uptime::UptimeArgs),
     /// Manage public status pages, and publish incidents on them
@@ -107,7 +111,7 @@ pub async fn run(
         AlertingCommand::Silence(command) => silence::run(command, client, output).await,
         AlertingCommand::Notify(command) => notify::run(command, client, output).await,
         AlertingCommand::WhyNot { id } => why_not(id, client, output).await,
-        AlertingCommand::OnCall => on_call(client, output).await,
+        AlertingCommand::OnCall { command } => on_call::run(command.as_ref(), client, output).await,
         AlertingCommand::Uptime(args) => uptime::run(args, client, output).await,
         AlertingCommand::StatusPage(command) => status_page::run(command, client, output).await,
     }
@@ -230,19 +234,4 @@ async fn why_not(id: &str, client: &Client, output: &Output) -> Result<Verdict, 
 /// Sanitises the lines for a terminal, and joins them.
 pub fn lines(all: &[String]) -> String {
     all.iter().map(|line| printable(line) + "\n").collect()
-}
-
-async fn on_call(client: &Client, output: &Output) -> Result<Verdict, CliError> {
-    let all = client.get(&["api", "v1", "on-call"], &[], &Vec::new()).await?.body;
-    let mut table = TableView::new(&["SCHEDULE", "ON CALL", "UNTIL", "NEXT"]);
-    let shifts: Vec<ShiftView> = decode(&all)?;
-    for shift in &shifts {
-        table.row([&shift.schedule, &shift.receiver, &shift.until_local, &shift.next]);
-    }
-    print_list(
-        &all,
-        names(&shifts, |shift| &shift.receiver),
-        (&table, "No on-call schedule is configured; add one to alerts.schedules."),
-        output,
-    )
 }

@@ -29,6 +29,9 @@ pub struct Common {
     /// Disable coloured output (same as setting NO_COLOR)
     #[arg(help_heading = COMMON, long, global = true)]
     pub(crate) no_color: bool,
+    /// If a change needs a second admin, wait for the approval and then make it
+    #[arg(help_heading = COMMON, long, global = true)]
+    pub wait_for_approval: bool,
 }
 
 /// The output format.

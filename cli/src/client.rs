@@ -105,7 +105,7 @@ impl Client {
             None => server.clone(),
         };
         let (auth_headers, ca_certificates) =
-            (credentials.headers()?, credentials.ca_certificates()?);
+            (credentials.headers(&server)?, credentials.ca_certificates()?);
         let builder = |read_timeout| Builder {
             // Watches and backups stream for as long as data arrives.
             timeout: None,

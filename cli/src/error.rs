@@ -95,7 +95,7 @@ impl ErrorResponse {
             }
         }
         if status == StatusCode::UNAUTHORIZED {
-            detail.push_str("\nset BELLWETHER_TOKEN or pass --token-file to authenticate");
+            detail.push_str("\nrun `bellwether login`, or set BELLWETHER_TOKEN or pass --token-file to authenticate");
         }
         if problem.r#type.ends_with(":approval-required") {
             detail.push_str("\nwith --wait-for-approval, the command waits and repeats it for you");

@@ -11,6 +11,7 @@ pub mod add;
 pub mod agent;
 pub mod alerting;
 pub mod analyze;
+pub mod approval;
 pub mod args;
 pub mod audit;
 pub mod causes;

@@ -74,6 +74,12 @@ impl Context<'_> {
         }
     }
 
+    /// Returns the name of the file that has the value at a JSON pointer.
+    #[must_use]
+    pub fn file_of(&self, pointer: &str) -> &str {
+        self.sources.name(self.locations.find(pointer).location.source)
+    }
+
     /// Returns the directory of the main file.
     #[must_use]
     pub fn base(&self) -> &Path {

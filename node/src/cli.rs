@@ -15,7 +15,7 @@ use clap::CommandFactory;
 use cli::{
     actions, add, agent,
     alerting::{self, AlertingCommand},
-    analyze,
+    analyze, approval,
     audit::{self, AuditCommand},
     certs,
     client::Client,
@@ -72,6 +72,7 @@ pub(crate) fn execute(cli: Cli) -> ExitCode {
             block_on(backup::offline(&command, &output))
         }
         command => Client::new(cli.common.server, &cli.common.credentials)
+            .map(|client| client.wait_for_approvals(cli.common.wait_for_approval))
             .and_then(|client| block_on(run_remote(command, &client, &output))),
     };
     match result {
@@ -154,6 +155,7 @@ async fn run_remote(
         Command::User(command) => user::run(&command, client, output).await,
         Command::Token(command) => token::run(&command, client, output).await,
         Command::Whoami => token::whoami(client, output).await,
+        Command::Approval(command) => approval::run(&command, client, output).await,
         Command::Audit(command) => audit::run(&command, client, output).await,
         Command::Backup(command) => backup::run(&command, client, output).await,
         Command::Run(_)

@@ -326,6 +326,7 @@ async fn serve(
     let hooks =
         hooks::hooks(&actors, (&configuration, &config.node), services, &metrics, guards, tokens);
     let access = config.auth.as_ref().map(|auth| auth.access.clone());
+    pager.set_incident_retention(access.as_ref().and_then(|access| access.personal_data_retention));
     let mut hooks = Hooks { hosts, tls, access, agents: Some(hub.clone()), ..hooks };
     hooks.actions = Some(actions.clone());
     hooks::add_probing(&mut hooks, &probing, probes_without_stores());
@@ -337,6 +338,7 @@ async fn serve(
         hooks.limits.connections -= hooks.limits.connections / 5;
     }
     let state = ApiState::new(shards.clone(), Hooks { status_pages, links, ..hooks });
+    tokio::spawn(state.clone().expire_personal_data());
     crate::backup::start(backup, shards, history, pager, state.clone(), &draining);
     let clients = threads::ApiRuntime::new().map_err(RunError::Api)?;
     let (listener, grpc) = {

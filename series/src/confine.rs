@@ -59,11 +59,13 @@ struct Account {
 
 impl QuotaLedger {
     /// Adds the scope's fixed labels to a batch, and rejects what is outside the scope or beyond its quota. Returns the
-    /// positions of the rejected samples among the floats and histograms, in ascending order.
+    /// positions of the rejected samples among the floats and histograms, in ascending order. `is_foreign` gets the
+    /// id of a resource, and returns true if that is outside the scope.
     pub fn confine(
         &self,
         store: &Store,
         (author, quotas): (&Author, &Quotas),
+        is_foreign: &dyn Fn(&str) -> bool,
         batch: &mut Batch,
         now: i64,
         admission: &mut Admission,
@@ -80,6 +82,10 @@ impl QuotaLedger {
             let verdict = match &entry.datum {
                 _ if batch.size() > MAX_CONFINED_BYTES => {
                     Err("the request is too large: send smaller batches".to_owned())
+                }
+                // An alert on such a series could trigger an action on that resource.
+                _ if is_foreign(entry.labels.get("resource_id")) => {
+                    Err("the label resource_id is not that of a resource in your scope".to_owned())
                 }
                 Datum::Metadata(_) => Ok(author.owner(entry.labels)),
                 Datum::Exemplar(_) => author.labels(entry.labels).map(Some),
@@ -195,6 +201,7 @@ mod tests {
             let rejected = self.ledger.confine(
                 &self.store,
                 (&author, &quotas),
+                &|id| id == "host:other",
                 &mut batch,
                 now,
                 &mut admission,
@@ -216,7 +223,8 @@ mod tests {
     fn a_team_writes_neither_reserved_names_nor_series_of_another() {
         let (node, mut given) = (Node::new(), batch(&["ALERTS", "a", "bellwether_up"], NOW));
         given.push_float(&Labels::of([(NAME, "a"), ("team", "bank")]), NOW, 1.0);
-        assert_eq!(node.write("team=shop", given, NOW).0, [0, 2, 3]);
+        given.push_float(&Labels::of([(NAME, "a"), ("resource_id", "host:other")]), NOW, 1.0);
+        assert_eq!(node.write("team=shop", given, NOW).0, [0, 2, 3, 4]);
         let stored = node.store.series(&[], &(0..=NOW), 9);
         assert_eq!(stored, [Labels::of([(NAME, "a"), ("team", "shop")])]);
     }

@@ -321,6 +321,9 @@ impl Dispatcher {
                 if let Some(incident) = self.incident_mut(id).filter(|_| *outcome == Outcome::Sent)
                 {
                     incident.notified.insert(receiver.to_owned());
+                    if what == "firing" {
+                        incident.record_page(now.wall);
+                    }
                 }
             }
         }

@@ -279,7 +279,8 @@ fn unacknowledged_alert_escalates_to_the_on_call_receiver_and_all_get_resolved()
     assert_eq!(harness.run_for(7_210), ["7200 bob +a", "7200 team +a"]);
     harness.raise(&[]);
     assert_eq!(harness.run_for(60), ["50 bob -a", "50 team -a"]);
-    let report = harness.dispatcher.incidents()[&1].report(&[], harness.now.wall);
+    let incident = &harness.dispatcher.incidents()[&1];
+    let report = incident.report(&[], &crate::Findings::default(), harness.now.wall);
     assert!(
         report.contains("escalated to bob after 5m")
             && report.contains("acknowledged by bob for 2h"),
@@ -460,6 +461,7 @@ fn a_posted_alert_outlasts_a_time_in_which_it_could_not_be_refreshed() {
         link,
         starts_at,
         lasts: Millis(240_000),
+        scope: crate::Scope::ALL,
     }]));
     assert_eq!(harness.run_for(230), ["11 team +a"]);
     harness.fail_over();

@@ -153,6 +153,7 @@ impl Suite {
             deadline: Instant::now() + TEST_TIMEOUT,
             cancelled: Arc::default(),
             lookback: 300_000,
+            scope: series::Scope::ALL,
         };
         let context = RuleContext {
             store,

@@ -24,7 +24,7 @@ use crate::{
 /// Maximum size of a credential, in bytes.
 const MAX_CREDENTIAL_BYTES: usize = 16 * 1024;
 
-/// Middleware that wraps the handler of every route.
+/// Authorizes a call, and passes its caller to the handler.
 pub(crate) async fn guard(
     State((api, call)): State<(ApiState, Call)>,
     mut request: Request,
@@ -33,14 +33,8 @@ pub(crate) async fn guard(
     let admitted = authorize(&api, call, request.headers(), request.extensions()).await;
     match admitted.and_then(|caller| Ok((api.rate_limits().acquire_call(&caller)?, caller))) {
         Ok((_share, caller)) => {
-            let audited = call.audits_rejections().then(|| (caller.clone(), request.uri().clone()));
             request.extensions_mut().insert(caller);
-            let response = next.run(request).await;
-            let error = response.extensions().get::<ApiError>();
-            if let Some(((caller, uri), error)) = audited.zip(error) {
-                Box::pin(api.audit_rejection(caller, uri.path(), error)).await;
-            }
-            response
+            next.run(request).await
         }
         Err(error) => error.into_response(),
     }
@@ -104,12 +98,7 @@ async fn resolve_caller(
         slot.fill(&caller);
     }
     api.rate_limits().check_call_rate(&caller)?;
-    if let Err(error) = check_permission(call, role, caller.scope()) {
-        if call.audits_rejections() {
-            Box::pin(api.audit_rejection(caller, "actions", &error)).await;
-        }
-        return Err(error);
-    }
+    check_permission(call, role, caller.scope())?;
     Ok(caller)
 }
 

@@ -1,10 +1,10 @@
-//! Endpoints for incidents, acknowledgements, on-call shifts and notification diagnostics.
+//! Endpoints for incidents, acknowledgements and notification diagnostics.
 
 use std::{collections::BTreeSet, slice};
 
 use alerts::{Acknowledgement, Incident, LeaderRequest, NAME};
 use api_types::{
-    alerting::{AcknowledgementView, IncidentView, ShiftView, WhyView},
+    alerting::{AcknowledgementView, IncidentView, WhyView},
     problem::ProblemView,
 };
 use axum::{
@@ -281,29 +281,4 @@ pub(crate) async fn why_not(
         alerts: alerts.into_iter().map(Into::into).collect(),
         incidents,
     }))
-}
-
-/// Lists the current on-call shift of each schedule.
-#[utoipa::path(
-    get, path = "/api/v1/on-call", tag = "alerts", operation_id = "listOnCall",
-    responses((status = 200, description = "The current shifts", body = Vec<ShiftView>))
-)]
-pub(crate) async fn list_on_call(
-    RequestContext(api): RequestContext,
-    query: Query,
-) -> Result<Json<Vec<ShiftView>>, ApiError> {
-    query.finish()?;
-    let (settings, now) = (pager(&api)?.settings(), api.shards().now());
-    let shifts = settings.dispatch.escalation.schedules.iter().map(|(name, schedule)| {
-        let (receiver, until) = schedule.on_call(now);
-        let next = schedule.on_call(until).0.to_owned();
-        ShiftView {
-            schedule: name.clone(),
-            receiver: receiver.to_owned(),
-            until: until.to_string(),
-            until_local: schedule.local(until),
-            next,
-        }
-    });
-    Ok(Json(shifts.collect()))
 }

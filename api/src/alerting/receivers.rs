@@ -49,12 +49,15 @@ pub(crate) async fn list_receivers(
 async fn list(api: &ApiState) -> Result<ReceiversView, ApiError> {
     let mut owners = owners(api, RECEIVERS).await?;
     let settings = pager(api)?.latest_settings().await?;
+    let scope = api.caller().scope().team();
+    let mut all = pager(api)?.receivers(&settings);
+    all.retain(|one| scope.contains(settings.dispatch.scope_of(&one.name)));
     let view = |status: pager::ReceiverStatus| {
         let owner = owners.remove(&status.name).unwrap_or_default();
         receiver_status_view(status, owner)
     };
     Ok(ReceiversView {
-        items: pager(api)?.receivers(&settings).into_iter().map(view).collect(),
+        items: all.into_iter().map(view).collect(),
         warning: settings.why_no_one_is_notified().map(str::to_owned),
     })
 }
@@ -137,6 +140,10 @@ pub(crate) async fn test_receiver(
     _: NoQuery,
 ) -> Result<Json<Vec<ReceiverTestView>>, ApiError> {
     let pager = pager(&api)?;
+    let (scope, settings) = (api.caller().scope().team(), pager.latest_settings().await?);
+    if !scope.contains(settings.dispatch.scope_of(&name)) {
+        return Err(ApiError::new(Kind::NotFound, format!("there is no receiver {name:?}")));
+    }
     api.write_audit_record(Object { name: &name, ..Object::default() }).await?;
     let outcomes = pager.test_receiver(&name).await?.into_iter();
     Ok(Json(outcomes.map(|(integration, error)| ReceiverTestView { integration, error }).collect()))

@@ -39,9 +39,32 @@ pub(crate) async fn get_causes(
 ) -> Result<Response, ApiError> {
     let request = read_request(&api, query).await?;
     let stamp = Stamp::replicated(api.local_revision(), api.shards());
-    let hooks = api.hooks();
-    let view = request.run(api.shards(), hooks.history.as_ref(), hooks.pager.as_ref()).await?;
-    Ok((stamp, Json(view)).into_response())
+    Ok((stamp, Json(run(&api, request).await?)).into_response())
+}
+
+/// Describes the likely causes of an incident. There are none if the analysis fails.
+pub(crate) async fn likely_causes(api: &ApiState, incident: u64) -> Vec<String> {
+    let found = async { run(api, for_incident(api, incident).await?).await };
+    let suspects = Box::pin(found).await.map(|view| view.suspects).unwrap_or_default();
+    suspects.iter().map(|one| format!("{}: {}", one.resource_id, one.summary)).collect()
+}
+
+async fn for_incident(api: &ApiState, id: u64) -> Result<Request, ApiError> {
+    Ok(Request::for_incident(pager(api)?, &api.caller().scope().team(), id, api.shards().now())
+        .await?)
+}
+
+async fn run(api: &ApiState, request: Request) -> Result<CausesView, ApiError> {
+    let (hooks, scope) = (api.hooks(), api.caller().scope());
+    let view =
+        request.run(api.shards(), scope.team(), hooks.history.as_ref(), hooks.pager.as_ref());
+    let mut view = view.await?;
+    // The reason of a resource can name its parent.
+    let changes = view.changes.iter_mut().map(|one| &mut one.summary);
+    for text in changes.chain(view.suspects.iter_mut().map(|one| &mut one.summary)) {
+        scope.redact_text(api.shards(), text);
+    }
+    Ok(view)
 }
 
 async fn read_request(api: &ApiState, mut query: Query) -> Result<Request, ApiError> {
@@ -52,7 +75,7 @@ async fn read_request(api: &ApiState, mut query: Query) -> Result<Request, ApiEr
     query.finish()?;
     let now = api.shards().now();
     match (incident, from, to, resource) {
-        (Some(id), None, None, None) => Ok(Request::for_incident(pager(api)?, id, now).await?),
+        (Some(id), None, None, None) => for_incident(api, id).await,
         (None, Some(from), to, resource) => {
             Ok(Request::for_range(from, to.unwrap_or(now).min(now), resource)?)
         }

@@ -18,6 +18,7 @@ pub(crate) async fn get_doctor_report(
     let hooks = api.hooks();
     let doctor = Doctor {
         shards: api.shards().clone(),
+        scope: api.caller().scope().team(),
         history: hooks.history.clone(),
         pager: hooks.pager.clone(),
         kinds: api.kinds(),
@@ -27,5 +28,9 @@ pub(crate) async fn get_doctor_report(
         time_limit: api.limits().request_timeout / 6,
         describe_error: |error| ApiError::from(error).detail().to_owned(),
     };
-    Json(doctor.examine().await)
+    let mut report = doctor.examine().await;
+    for example in report.checks.iter_mut().flat_map(|check| &mut check.examples) {
+        api.caller().scope().redact_text(api.shards(), &mut example.detail);
+    }
+    Json(report)
 }

@@ -108,7 +108,9 @@ pub(crate) async fn get_scorecard(
     query.finish()?;
     let (analyzer, since) = (analyzer(&api)?, api.shards().now().minus(DAY.times(7)));
     let pager = crate::alerting::pager(&api)?;
-    let incidents = pager.incidents(MAX_INCIDENTS, move |one| one.started >= since).await?;
+    let incidents = pager
+        .incidents(&series::Scope::ALL, MAX_INCIDENTS, move |one| one.started >= since)
+        .await?;
     let of_resources = incidents.into_iter().filter_map(|incident| {
         let mut alerts = incident.alerts.iter();
         let id = alerts

@@ -6,6 +6,7 @@ use serde_json::{
     json,
     value::{RawValue, to_raw_value},
 };
+use series::Scope;
 use store::{Collection, Limits, Prefix};
 
 use crate::stored::StoredObjects;
@@ -25,6 +26,8 @@ pub(super) struct StoredDashboard {
     panels: Box<RawValue>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     variables: Option<Box<RawValue>>,
+    #[serde(default, skip_serializing_if = "Scope::is_all")]
+    pub(super) scope: Scope,
 }
 
 impl From<Dashboard> for StoredDashboard {
@@ -34,6 +37,7 @@ impl From<Dashboard> for StoredDashboard {
             title: dashboard.title,
             panels: raw(&dashboard.panels),
             variables: has_variables.then(|| raw(&dashboard.variables)),
+            scope: dashboard.scope.and_then(|text| text.parse().ok()).unwrap_or_default(),
         }
     }
 }

@@ -42,7 +42,7 @@ fn check_templates(api: &ApiState, source: &ResourceSpec) -> Result<(), ApiError
     if scope.is_all() && stored.is_some_and(|stored| stored.spec.check == source.check) {
         return Ok(());
     }
-    let context = (api.hooks().declarations)();
+    let context = crate::resources::declaration::context(api);
     let problems = Problems::default();
     let examples =
         message_templates::validate(source, &context.decoder(api.kinds()), "", &problems);

@@ -1,6 +1,6 @@
 //! Decodes a declaration.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use model::{
     Kinds, Labels, ResourceId, ResourceSpec,
@@ -16,13 +16,23 @@ use crate::{
     state::{ApiState, DeclarationContext},
 };
 
+/// Returns the context for the caller's declarations, without the secrets of other teams.
+pub(super) fn context(api: &ApiState) -> Arc<DeclarationContext> {
+    let (mut context, scope) = ((api.hooks().declarations)(), api.caller().scope().team());
+    if let Some(configuration) = api.hooks().configuration.as_ref().filter(|_| !scope.is_all()) {
+        let active = configuration.latest();
+        Arc::make_mut(&mut context).secrets.retain(|name| active.offers_secret(&scope, name));
+    }
+    context
+}
+
 /// Decodes the declaration of `id`.
 pub(super) fn read(
     api: &ApiState,
     id: &ResourceId,
     body: &Value,
 ) -> Result<ResourceSpec, ApiError> {
-    let context = (api.hooks().declarations)();
+    let context = context(api);
     let spec = validated(|problems| {
         read_one((&context, api.kinds()), body.clone(), "", Some(id), problems)
     })?;

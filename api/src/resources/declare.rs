@@ -21,6 +21,7 @@ use super::{
     admission::admit,
     declaration,
     preserve::{restore_hidden_dependencies, restore_secrets},
+    quota,
     write::{OWNER, Written, audited, unexpected},
 };
 use crate::{
@@ -101,6 +102,7 @@ pub(crate) async fn declare(
     let mut spec = declaration::read(api, id, body)?;
     restore_hidden_dependencies(api, &mut spec)?;
     admit(api, &spec)?;
+    quota::check(api, [&spec].into_iter(), 0)?;
     let precondition = restore_secrets(api, &mut spec, precondition).await?;
     let audit_record = audited(api, id, Some(&spec));
     let registration = Registration { spec, owner: OWNER, precondition };

@@ -148,7 +148,7 @@ async fn compute_snapshot(api: &ApiState, entry: &ScopeCache) -> Option<Situatio
         let all = shards.shard_ids().flat_map(|shard| shards.local_resources_with_overlay(shard));
         let rows: Vec<Arc<Resource>> = all.filter(|row| scope.includes(&row.spec.labels)).collect();
         let (counts, cells) = map::of(&rows);
-        let mut found = causes::of(&rows, dispatcher.as_deref(), scope.is_all());
+        let mut found = causes::of(&rows, dispatcher.as_deref(), &scope.team());
         for cause in &mut found.first {
             scope.redact_text(shards, &mut cause.reason);
         }

@@ -11,7 +11,7 @@ use configuration::{
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
-use status::{Edit, IncidentError, MAX_COMPONENTS};
+use status::{Edit, IncidentError, MAX_COMPONENTS, StatusPages};
 
 use crate::{
     access::{Object, RequestContext},
@@ -51,9 +51,10 @@ pub(crate) async fn list_status_pages(
     _: NoQuery,
 ) -> Result<Json<Vec<StatusPageView>>, ApiError> {
     let mut owners = crate::objects::owners(&api, STATUS_PAGES).await?;
-    let mut pages = api.hooks().status_pages.list(api.shards()).await;
+    let mut pages = api.hooks().status_pages.list(api.shards(), &api.caller().scope().team()).await;
     for page in &mut pages {
-        if let Some(owner) = owners.remove(&page.name) {
+        if let Some((owner, scope)) = owners.remove(&page.name) {
+            page.scope = scope;
             page.managed_by = owner.managed_by;
             page.declared_in = owner.declared_in;
             page.version = owner.version;
@@ -78,8 +79,7 @@ pub(crate) async fn create_status_incident(
     _: NoQuery,
     JsonBody(body): JsonBody,
 ) -> Result<(StatusCode, Json<StatusIncidentView>), ApiError> {
-    let edit =
-        api.hooks().status_pages.create_incident(api.shards(), &page, read_update(&body)?)?;
+    let edit = pages(&api, &page)?.create_incident(api.shards(), &page, read_update(&body)?)?;
     Ok((StatusCode::CREATED, Json(publish(&api, &page, edit).await?)))
 }
 
@@ -104,7 +104,7 @@ pub(crate) async fn update_status_incident(
 ) -> Result<Json<StatusIncidentView>, ApiError> {
     let request = read_update(&body)?;
     api.shards().meta_barrier().await?;
-    let edit = api.hooks().status_pages.update_incident(api.shards(), &page, &id, request)?;
+    let edit = pages(&api, &page)?.update_incident(api.shards(), &page, &id, request)?;
     publish(&api, &page, edit).await.map(Json)
 }
 
@@ -123,11 +123,18 @@ pub(crate) async fn delete_status_incident(
     _: NoQuery,
 ) -> Result<StatusCode, ApiError> {
     api.shards().meta_barrier().await?;
-    let edit = api.hooks().status_pages.delete_incident(api.shards(), &page, &id)?;
+    let edit = pages(&api, &page)?.delete_incident(api.shards(), &page, &id)?;
     api.write_audit_record(Object { name: &page, before: json!(edit.changed), after: Value::Null })
         .await?;
     edit.commit(api.shards()).await?;
     Ok(StatusCode::NO_CONTENT)
+}
+
+/// Returns the pages, if the caller may post on this one.
+fn pages<'a>(api: &'a ApiState, page: &str) -> Result<&'a StatusPages, IncidentError> {
+    let pages = &api.hooks().status_pages;
+    let is_visible = api.caller().scope().team().contains(&pages.scope_of(page));
+    is_visible.then_some(pages).ok_or_else(|| IncidentError::UnknownPage(page.to_owned()))
 }
 
 /// Audits and stores an update.

@@ -1,6 +1,7 @@
 //! Tests of authentication, authorization and scopes, over REST and gRPC.
 
 mod admission;
+mod approvals;
 mod audit;
 mod permissions;
 mod scope;

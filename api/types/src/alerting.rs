@@ -355,7 +355,7 @@ impl From<Explanation> for ExplanationView {
 pub struct ShiftView {
     /// Schedule name.
     pub schedule: String,
-    /// The receiver that is on call.
+    /// The receiver that is on call; empty if no one is.
     pub receiver: String,
     /// End of the shift.
     #[schema(format = DateTime)]
@@ -364,4 +364,6 @@ pub struct ShiftView {
     pub until_local: String,
     /// The receiver that is on call next.
     pub next: String,
+    /// The uncovered hours in the next 7 days.
+    pub uncovered: Vec<crate::on_call::UncoveredView>,
 }

@@ -16,6 +16,8 @@ pub struct Listed {
     pub name: String,
     /// Display title.
     pub title: String,
+    /// The selector of the team that it belongs to.
+    pub scope: Option<String>,
     /// `api` or `config`.
     pub managed_by: String,
     /// A file, or `config apply`; null for `api`.
@@ -41,6 +43,9 @@ pub struct Dashboard {
     #[schema(max_items = 50, required = false, nullable)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub variables: Vec<Variable>,
+    /// The selector of the team that it belongs to.
+    pub scope: Option<String>,
+
     /// Name used in the dashboard's URL.
     #[schema(required = false, read_only)]
     pub name: String,

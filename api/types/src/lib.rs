@@ -22,6 +22,7 @@ pub mod events;
 pub mod impact;
 pub mod links;
 pub mod maintenance;
+pub mod on_call;
 pub mod ping;
 pub mod problem;
 pub mod receivers;

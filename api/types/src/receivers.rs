@@ -33,6 +33,8 @@ pub struct ReceiverStatusView {
     pub managed_by: String,
     /// A file, or `config apply`; null for `api`.
     pub declared_in: Option<String>,
+    /// The selector of the team that it belongs to.
+    pub scope: Option<String>,
     /// The label matchers of its own route.
     pub matchers: Vec<String>,
     /// True if a route leads to it, directly or through a schedule, an escalation or a fallback.

@@ -31,6 +31,8 @@ pub struct StatusPageView {
     pub managed_by: String,
     /// A file, or `config apply`; null for `api`.
     pub declared_in: Option<String>,
+    /// The selector of the team that it belongs to.
+    pub scope: Option<String>,
     /// Changes with each save; null unless the API owns the page.
     pub version: Option<String>,
 }

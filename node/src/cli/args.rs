@@ -14,6 +14,7 @@ use cli::{
     agent::AgentCommand,
     alerting::AlertingCommand,
     analyze::AnalyzeCommand,
+    approval::ApprovalCommand,
     args::{Common, CoverageArgs, GetArgs, ListArgs, MaintenanceCommand, TailArgs},
     audit::AuditCommand,
     certs::CertsArgs,
@@ -189,7 +190,10 @@ pub(crate) enum Command {
     /// Show your identity, role and scope
     #[command(after_help = "Example:\n  bellwether whoami")]
     Whoami,
-    /// List, export and verify the audit log of changes
+    /// List, approve and reject changes that wait for a second admin
+    #[command(subcommand, alias = "approvals")]
+    Approval(ApprovalCommand),
+    /// List, export and verify the audit log
     #[command(subcommand)]
     Audit(AuditCommand),
     /// Back up and restore the cluster

@@ -54,7 +54,7 @@ pub(crate) const GROUPS: &[(&str, &[&str])] = &[
     (OBJECTS, &["rule", "receiver", "schedule", "objective", "scrape-job", "dashboard", "secret"]),
     ("Remediation", &["actions"]),
     ("Cluster", &["cluster", "agent", "certs", "backup"]),
-    ("Access", &["login", "logout", "whoami", "user", "token", "audit"]),
+    ("Access", &["login", "logout", "whoami", "user", "token", "approval", "audit"]),
     ("Other", &["bench", "completion", "version"]),
 ];
 

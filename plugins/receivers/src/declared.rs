@@ -180,6 +180,7 @@ pub static RECEIVER: LazyLock<Vec<Key>> = LazyLock::new(|| {
             "Gives the receiver its own route, for the alerts that satisfy all of these. With `[]`, it gets all alerts, \
              unless a route, schedule, escalation or fallback leads to it.",
         ),
+        alerts::Scope::KEY,
         Key::new("labels", LABELS, "Accepted for compatibility with Alertmanager, and ignored."),
     ];
     let unsupported = UNSUPPORTED.map(|name| {

@@ -4,6 +4,7 @@ mod chat;
 mod checks;
 mod jira;
 mod mail;
+mod scoped;
 mod services;
 mod twilio;
 

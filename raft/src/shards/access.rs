@@ -32,6 +32,15 @@ impl Shards {
         self.groups().meta().replica.state.read().tokens.get(id).cloned()
     }
 
+    /// Returns the different selectors of the tokens and sessions in the local replica of `meta`.
+    #[must_use]
+    pub fn local_token_selectors(&self) -> Vec<model::selector::Selector> {
+        let state = self.groups().meta().replica.state.read();
+        let all = state.tokens.values().map(|token| (token.within.to_string(), &token.within));
+        let different: std::collections::BTreeMap<_, _> = all.collect();
+        different.into_values().cloned().collect()
+    }
+
     /// Returns the number of tokens in the local replica of `meta`.
     #[must_use]
     pub fn local_token_count(&self) -> usize {

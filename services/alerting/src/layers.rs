@@ -1,4 +1,4 @@
-//! Combines the configuration and the rules of custom resources into the active settings.
+//! Combines the configuration, the rules of custom resources and on-call overrides into the active settings.
 //!
 //! Invariant: a new leader refreshes them before it loads the alerts, so it never drops a receiver's delivery state
 //! or a rule's alerts.
@@ -8,7 +8,7 @@ use std::{sync::Arc, time::Duration};
 use tokio::{task::block_in_place, time::sleep};
 use tracing::debug;
 
-use crate::{Settings, Shared, stored_rules::StoredRules};
+use crate::{Settings, Shared, on_call::StoredOverrides, stored_rules::StoredRules};
 
 /// Minimum time between two refreshes. Most entries of `meta` are samples.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(250);
@@ -21,11 +21,17 @@ pub(crate) struct Layers {
     source: SettingsSource,
     configured: Arc<Settings>,
     rules: StoredRules,
+    overrides: StoredOverrides,
 }
 
 impl Layers {
     pub(crate) fn new(source: SettingsSource, configured: Arc<Settings>) -> Self {
-        Self { source, configured, rules: StoredRules::default() }
+        Self {
+            source,
+            configured,
+            rules: StoredRules::default(),
+            overrides: StoredOverrides::default(),
+        }
     }
 }
 
@@ -34,12 +40,15 @@ impl Shared {
     pub(crate) fn refresh(&self) {
         let mut layers = self.layers.lock();
         let configured = (layers.source)();
-        if !layers.rules.update(&self.shards) && Arc::ptr_eq(&configured, &layers.configured) {
+        let has_new_rules = layers.rules.update(&self.shards);
+        let has_new_overrides = layers.overrides.update(&self.shards);
+        if !has_new_rules && !has_new_overrides && Arc::ptr_eq(&configured, &layers.configured) {
             return;
         }
         let mut settings = Settings::clone(&configured);
         layers.configured = configured;
         settings.rules.extend(layers.rules.groups().cloned());
+        layers.overrides.apply(&mut settings);
         settings.retain_removed_channels(&self.settings());
         debug!(
             receivers = settings.dispatch.receivers.len(),

@@ -19,6 +19,7 @@ use crate::{
     incidents::{archive, selectors},
     last_delivery,
     leader_state::{LeaderState, store},
+    on_call,
     records::{self, REQUESTS},
     rules, self_alerts,
     send::send,
@@ -161,6 +162,7 @@ impl LeaderState {
         tasks.spawn(uptime::watch_budgets(both()).in_current_span());
         tasks.spawn(heartbeat::run(both()).in_current_span());
         tasks.spawn(archive::delete_expired(Arc::clone(self)).in_current_span());
+        tasks.spawn(on_call::delete_old(Arc::clone(self)).in_current_span());
         tasks.spawn(rules::publish(both()).in_current_span());
         for group in 0..settings.rules.len() {
             tasks.spawn(rules::run(both(), group).in_current_span());

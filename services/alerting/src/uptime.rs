@@ -131,7 +131,7 @@ impl Shared {
 }
 
 impl Pager {
-    /// Returns the uptime of the resources that match a selector, with their objectives that are within `scope`.
+    /// Returns the uptime of the resources that match a selector, with their objectives, except those of other teams.
     ///
     /// # Errors
     ///
@@ -153,7 +153,9 @@ impl Pager {
                 .settings()
                 .objectives
                 .iter()
-                .filter(|one| scope.contains(&one.scope))
+                .filter(|one| {
+                    scope.contains(&one.scope) || one.scope.is_all() && one.ratio.is_none()
+                })
                 .map(|one| ObjectiveStatus {
                     objective: one.clone(),
                     tally: UptimeTotals::default(),

@@ -15,6 +15,7 @@ mod versions;
 
 use std::{sync::Arc, time::Duration};
 
+use ::series::Scope;
 use alerts::{Incident, MAX_INCIDENTS};
 use analysis::{
     DAY, HOUR,
@@ -93,8 +94,14 @@ impl Request {
     /// # Errors
     ///
     /// Fails if the incident does not exist or cannot be read.
-    pub async fn for_incident(pager: &Pager, id: u64, now: WallTime) -> Result<Self, CausesError> {
-        let (incident, _) = pager.incident(id).await?.ok_or(CausesError::UnknownIncident(id))?;
+    pub async fn for_incident(
+        pager: &Pager,
+        scope: &Scope,
+        id: u64,
+        now: WallTime,
+    ) -> Result<Self, CausesError> {
+        let (incident, _) =
+            pager.incident(scope, id).await?.ok_or(CausesError::UnknownIncident(id))?;
         let started = incident.started.0;
         let ended = incident.ended.map_or(now, |ended| ended.wall).0;
         let pending = pending_since(pager, id).await.unwrap_or(started);
@@ -127,7 +134,7 @@ impl Request {
         }
     }
 
-    /// Finds the causes. Without `history` it compares no metrics, and without `pager` no earlier incidents.
+    /// Finds the causes within a scope. Without `history` it compares no metrics, and without `pager` no earlier incidents.
     ///
     /// # Errors
     ///
@@ -135,14 +142,15 @@ impl Request {
     pub async fn run(
         self,
         shards: &Shards,
+        scope: Scope,
         history: Option<&History>,
         pager: Option<&Pager>,
     ) -> Result<CausesView, CausesError> {
         let Self { subject, period } = self;
-        let inquiry = Arc::new(Inquiry::gather(shards.clone(), subject, period).await?);
+        let inquiry = Arc::new(Inquiry::gather(shards.clone(), scope, subject, period).await?);
         let mut view = analyze(history, &inquiry).await?;
         let Some(pager) = pager else { return Ok(view) };
-        match timeout(PART_TIMEOUT, similar::find(pager, &inquiry.subject, period, &view)).await {
+        match timeout(PART_TIMEOUT, similar::find(pager, &inquiry, period, &view)).await {
             Ok(Ok(similar)) => view.similar = similar,
             _ => view.notes.push("Earlier incidents are unavailable.".to_owned()),
         }

@@ -17,6 +17,7 @@ use history::{History, QueryContext};
 use model::{Kinds, Resource, WallTime};
 use pager::Pager;
 use raft::{ReadError, Shards};
+use series::Scope;
 
 use self::check::{Check, Outcome};
 pub use self::drift::ConfigDrift;
@@ -36,6 +37,8 @@ const HISTORY_CHECKS: [(Check, Examine); 4] = [
 pub struct Doctor {
     /// The replicated state.
     pub shards: Shards,
+    /// A team gets only the checks of its resources and receivers.
+    pub scope: Scope,
     /// Without it, the checks of metrics, scrapes and listening services are skipped.
     pub history: Option<History>,
     /// Without it, the checks of alerting are skipped.
@@ -61,6 +64,7 @@ impl Doctor {
         let shards = &doctor.shards;
         let mut resources: Vec<_> =
             shards.shard_ids().flat_map(|one| shards.resources(one)).collect();
+        resources.retain(|one| doctor.scope.selector().matches(&one.spec.labels));
         resources.sort_unstable_by(|one, other| one.id().cmp(other.id()));
         let resources = Resources::from(resources);
         let (alerting, history) = tokio::join!(
@@ -68,12 +72,14 @@ impl Doctor {
             examine_history(&doctor, &resources)
         );
         let local = [
-            coverage::backup(doctor.last_backup, shards.now()),
             coverage::unknown(&resources, shards.now()),
             coverage::not_monitored(&resources, doctor.kinds),
         ];
         let mut checks: Vec<_> = alerting.into_iter().chain(local).chain(history).collect();
-        checks.extend(drift::examine(&doctor.drift));
+        if doctor.scope.is_all() {
+            checks.push(coverage::backup(doctor.last_backup, shards.now()));
+            checks.extend(drift::examine(&doctor.drift));
+        }
         checks.sort_by(|one, other| other.penalty.total_cmp(&one.penalty));
         let examined = checks.iter().filter(|one| one.status != check::NOT_EXAMINED);
         let score = analysis::doctor::score(examined.map(|one| (one.weight, one.penalty)));
@@ -84,7 +90,7 @@ impl Doctor {
 /// Runs the checks one after another, so that they occupy only one of the history's query slots.
 async fn examine_history(doctor: &Arc<Doctor>, resources: &Resources) -> Vec<DoctorCheckView> {
     let mut views = Vec::new();
-    for (check, examine) in HISTORY_CHECKS {
+    for (check, examine) in HISTORY_CHECKS.into_iter().filter(|_| doctor.scope.is_all()) {
         views.push(check.view(query(Arc::clone(doctor), Arc::clone(resources), examine).await));
     }
     views

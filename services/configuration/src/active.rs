@@ -22,6 +22,7 @@ use crate::{
     secrets::Resolver,
     settings::Decoder,
     stored::{self, ApiObject},
+    teams,
     version::{APPLIED, Version},
 };
 
@@ -92,6 +93,15 @@ impl Active {
         let path = own.map(Files::name).unwrap_or_default();
         let mut composed = Composed::new(files, &path, &applied, &layers.objects);
 
+        for object in composed.objects.iter_mut().filter(|one| matches!(one.owner, Owner::File(_)))
+        {
+            let place =
+                own.and_then(|own| own.places.get(&(object.kind.plural, object.name.clone())));
+            if let Some(place) = place.filter(|_| !path.is_empty()) {
+                object.owner = Owner::File(place.clone());
+            }
+        }
+
         let mut secrets = stored::secrets(&layers.objects);
         secrets.extend(own.into_iter().flat_map(|own| own.secrets.clone()));
         let exported_secrets = export::secrets(build, &layers.objects);
@@ -109,6 +119,11 @@ impl Active {
                 secrets: &all_secrets,
                 accepts_any,
                 is_of_file: &|at| composed.is_of_file(at),
+                may_use: &|at, name| {
+                    let scope = composed.api_object(at).map(Object::scope).unwrap_or_default();
+                    let is_local = own.is_some_and(|own| own.secrets.contains_key(name));
+                    scope.is_all() || !is_local && teams::may_use(&layers.objects, &scope, name)
+                },
             },
             receivers: &OtherReceivers { from_api, accepts_any, absent: Vec::new() },
             default_url: own.map_or("", |own| &own.default_url),
@@ -252,8 +267,9 @@ impl Configuration {
         (document, missing)
     }
 
-    /// Applies the address policy to the scrape jobs and endpoints that a token has declared.
+    /// Applies the address policy to scoped receivers, and to the scrape jobs and endpoints that a token has declared.
     fn restrict(&self, active: &mut Active, own: &Files) {
+        Arc::make_mut(&mut active.settings.alerts).restrict_receivers(Arc::clone(&self.0.client));
         let (history, client) = (&mut active.settings.history, &self.0.client);
         let jobs = active.composed.objects.iter().filter(|object| object.kind == kind::SCRAPE_JOBS);
         for job in jobs.filter(|job| !matches!(job.owner, Owner::File(_))) {

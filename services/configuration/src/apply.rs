@@ -2,6 +2,8 @@
 //!
 //! Invariant: nothing is changed unless the whole configuration is valid.
 
+mod summary;
+
 use std::{collections::BTreeSet, sync::Arc};
 
 use api_types::config::{AppliedView, NodeState, NodeView};
@@ -58,6 +60,8 @@ pub struct ApplyOptions {
 /// A validated change, which the caller audits and then passes to [`Configuration::commit_change`].
 pub struct Change {
     digests: [String; 2],
+    /// The settings that differ, such as `alerts.route`.
+    changed_keys: Vec<String>,
     options: ApplyOptions,
     /// `None` if the version would be the same.
     rollout: Option<Rollout>,
@@ -302,7 +306,9 @@ impl Configuration {
             && rollout.version.conflicts == present.conflicts
             && rollout.difference.added.count() == 0;
         let rollout = (!is_same || self.shards().has_unfinished_config()).then_some(rollout);
-        Ok(Change { digests, options, rollout, survey, view })
+        let changed_keys =
+            summary::changed_keys(&before.composed.document, &after.composed.document);
+        Ok(Change { digests, changed_keys, options, rollout, survey, view })
     }
 
     /// Commits a change unless it is a dry run, and waits until every reachable node runs it.

@@ -274,6 +274,12 @@ impl Composed {
         self.piece(pointer).is_none()
     }
 
+    /// Returns the object from the API that has the value at a pointer.
+    pub(crate) fn api_object(&self, pointer: &str) -> Option<&Object> {
+        let Layer::Api(kind, name) = &self.piece(pointer)?.0.layer else { return None };
+        self.find(kind, name)
+    }
+
     /// Attributes a problem of the combined document to its layer.
     pub(crate) fn attribute(&self, problem: Problem) -> Finding {
         match self.piece(&problem.pointer) {

@@ -11,6 +11,7 @@ use model::{
     kind::{Key, ValueType},
 };
 use serde_json::Value;
+use series::Scope;
 
 use variable::read_variables;
 
@@ -42,6 +43,7 @@ pub fn read(fields: &mut Fields<'_>) -> Dashboard {
         title: fields.required("title", text(200)).unwrap_or_default(),
         panels: fields.each("panels", 500, |fields| Some(read_panel(fields))),
         variables: read_variables(fields),
+        scope: fields.optional(Scope::KEY.name, Scope::of_value).map(|scope| scope.to_string()),
         ..Dashboard::default()
     }
 }

@@ -19,6 +19,9 @@ pub enum Error {
     /// There is no such object or version.
     #[error("{0}")]
     NotFound(String),
+    /// The caller lacks the rights for this object.
+    #[error("{0}")]
+    Forbidden(String),
     /// The present state does not allow the change.
     #[error("{0}")]
     Conflict(String),

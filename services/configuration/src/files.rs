@@ -20,6 +20,7 @@ use crate::{
     Build, FileSettings, Keyring,
     hidden::{INCLUDING_KEYS, hide, is_path},
     included::{self, Included},
+    settings::Places,
     version::DeclaringNode,
 };
 
@@ -41,7 +42,7 @@ pub const LOCAL_SECTIONS: [&str; 13] = [
 ];
 
 /// The sections that are compared between nodes, in addition to those of kinds.
-const COMPARED_SECTIONS: [&str; 13] = [
+const COMPARED_SECTIONS: [&str; 14] = [
     "actions",
     "alerts",
     "analysis",
@@ -51,6 +52,7 @@ const COMPARED_SECTIONS: [&str; 13] = [
     "defaults",
     "history",
     "links",
+    "quotas",
     "secrets",
     "sinks",
     "status_pages",
@@ -154,6 +156,7 @@ pub struct Files {
     pub(crate) resource_count: usize,
     pub(crate) settings: Arc<FullSettings>,
     pub(crate) local: Value,
+    pub(crate) places: Places,
     pub(crate) section_digests: BTreeMap<String, String>,
     pub(crate) default_url: String,
     pub(crate) secrets: BTreeMap<String, Secret>,
@@ -187,6 +190,7 @@ impl Files {
         Self {
             patterns: own.into_iter().flatten().chain(included).collect(),
             needs_restart: Vec::new(),
+            places: inputs.settings.places.clone(),
             base,
             path: inputs.path,
             node: DeclaringNode { name: inputs.node, region: inputs.region },

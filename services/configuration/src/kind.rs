@@ -44,7 +44,7 @@ pub const RULE_GROUPS: &Kind = &plain("rule-groups", "rule group", "/alerts/rule
 pub const RECEIVERS: &Kind = &Kind {
     is_sensitive: true,
     max_bytes: 32 << 10,
-    ..plain("receivers", "receiver", "/alerts/receivers", 100)
+    ..plain("receivers", "receiver", "/alerts/receivers", 1_000)
 };
 /// On-call schedules.
 pub const SCHEDULES: &Kind = &plain("schedules", "schedule", "/alerts/schedules", 500);

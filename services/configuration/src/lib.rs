@@ -39,6 +39,7 @@ mod schema;
 mod secrets;
 mod settings;
 mod stored;
+mod teams;
 #[cfg(test)]
 mod testing;
 mod untrusted;
@@ -72,6 +73,7 @@ pub use objects::{ADDED_KEYS, Precondition};
 pub use reload::{Loaded, Loader};
 pub use rollout::secret_names;
 pub use settings::{FileSettings, Settings, Stored, history_context, keys, read_settings};
+pub use teams::Editor;
 
 /// The kinds and sections that a build of the node supports.
 pub struct Build {

@@ -6,10 +6,11 @@ use api_types::config::NodeView;
 use model::decode::Problem;
 use raft::AuditRecord;
 use serde_json::{Map, Value, json};
+use series::Scope;
 use store::EditError;
 
 use crate::{
-    Active, Configuration, Error, Object, Owner,
+    Active, Configuration, Editor, Error, Object, Owner,
     apply::{Trial, needs_upgrade, reject_new_errors},
     compose::Layer,
     hidden::hide,
@@ -103,21 +104,28 @@ impl Configuration {
         self.blocking(Self::publish).await
     }
 
-    /// Returns the objects of a kind, sorted by name.
+    /// Returns the objects of a kind that are within a scope, sorted by name.
     ///
     /// # Errors
     /// The node is stopping.
-    pub async fn list(&self, kind: &'static Kind) -> Result<Vec<Object>, Error> {
+    pub async fn list(&self, scope: &Scope, kind: &'static Kind) -> Result<Vec<Object>, Error> {
         let active = self.read().await?;
-        self.blocking(move |this| this.objects_of(&active, kind)).await
+        let mut all = self.blocking(move |this| this.objects_of(&active, kind)).await?;
+        all.retain(|object| scope.contains(&object.scope()));
+        Ok(all)
     }
 
     /// Returns one object.
     ///
     /// # Errors
-    /// There is no such object.
-    pub async fn get(&self, kind: &'static Kind, name: &str) -> Result<Object, Error> {
-        let found = self.list(kind).await?.into_iter().find(|object| object.name == name);
+    /// There is no such object within the scope.
+    pub async fn get(
+        &self,
+        scope: &Scope,
+        kind: &'static Kind,
+        name: &str,
+    ) -> Result<Object, Error> {
+        let found = self.list(scope, kind).await?.into_iter().find(|object| object.name == name);
         found.ok_or_else(|| not_found(kind, name))
     }
 
@@ -136,11 +144,14 @@ impl Configuration {
         let own = self.files();
         let stored = active.layers.objects.iter().filter(|object| object.kind == kind::SECRETS);
         let stored = stored.filter(|object| !own.secrets.contains_key(&object.name));
-        let stored = stored.map(|object| (&object.name, Owner::Api(object.version.clone())));
-        let local = own.secrets.keys().map(|name| (name, Owner::File(own.name())));
-        let object = |(name, owner): (&String, Owner)| {
+        let stored =
+            stored.map(|object| (&object.name, Owner::Api(object.version.clone()), object.scope()));
+        let local = own.secrets.keys().map(|name| (name, Owner::File(own.name()), Scope::ALL));
+        let object = |(name, owner, scope): (&String, Owner, Scope)| {
             let origins = active.secrets.get(name).into_iter().flat_map(|secret| &secret.origins);
-            let document = json!({"origins": origins.map(ToString::to_string).collect::<Vec<_>>()});
+            let mut document =
+                json!({"origins": origins.map(ToString::to_string).collect::<Vec<_>>()});
+            set_scope(&mut document, &scope);
             Object { kind: kind::SECRETS, name: name.clone(), owner, document }
         };
         local.chain(stored).map(object).collect()
@@ -174,25 +185,41 @@ impl Configuration {
     /// See [`Error`].
     pub async fn write(
         &self,
+        editor: &Editor,
         (kind, name): (&'static Kind, &str),
         body: Option<Value>,
         precondition: Precondition,
         audit: impl FnOnce([Value; 2]) -> Option<AuditRecord>,
     ) -> Result<Vec<NodeView>, Error> {
-        let document = body.map(|body| self.screen(kind, name, body)).transpose()?;
         let survey = self.survey().await;
         let (collection, record_name) = stored::location(kind, name);
         let edit = collection.edit(self.shards(), &record_name).await?;
         let before = self.blocking(Self::current).await?;
         let version = edit.before().map(|record| record.decode().unwrap_or_default().version);
-        self.check_ownership(&before, (kind, name), version.as_deref(), document.is_some())?;
+        let previous = self.check_ownership(
+            editor,
+            &before,
+            (kind, name),
+            version.as_deref(),
+            body.is_some(),
+        )?;
+        let scoped = |mut body: Value| {
+            let scope = editor.scope_for(&body, previous)?;
+            set_scope(&mut body, &scope);
+            self.screen(kind, name, body)
+        };
+        let document = body.map(scoped).transpose()?;
         check_precondition((kind, name), version.as_deref(), &precondition)?;
 
         let object = Some((kind.plural.to_owned(), name.to_owned(), document.clone()));
         let trial = Trial { object, ..Trial::default() };
         let (tried, unchanged) = (trial.clone(), std::sync::Arc::clone(&before));
         let after = self.blocking(move |this| this.tried(&unchanged, &tried)).await?;
+        editor.check_hidden_errors((&before, &after))?;
         check_object(&before, &after, kind, name)?;
+        if document.is_some() {
+            editor.check_size(&after)?;
+        }
         self.try_everywhere(&survey, trial).await.map_err(|error| match error {
             Error::Rejected(_, problems) if document.is_none() => Error::Conflict(format!(
                 "the {} {name} is in use; without it, {}",
@@ -265,7 +292,10 @@ impl Configuration {
         kind.items_mut(&mut wrapped).push(document.clone());
         let is_too_old = self.shards().rules_version() < model::agent::AGENT_RULES;
         if !self.is_upgraded()
-            && (kind != kind::RECEIVERS || is_too_old || needs_upgrade(self.0.build, &wrapped))
+            && (kind != kind::RECEIVERS
+                || is_too_old
+                || !document[Scope::KEY.name].is_null()
+                || needs_upgrade(self.0.build, &wrapped))
         {
             return Err(Error::older_nodes(&format!("this {} from the API", kind.noun)));
         }
@@ -286,41 +316,65 @@ impl Configuration {
         if problems.is_empty() { Ok(document) } else { Err(Error::Invalid(problems)) }
     }
 
+    /// Returns the scope of the object, if it exists.
     fn check_ownership(
         &self,
+        editor: &Editor,
         active: &Active,
         (kind, name): (&'static Kind, &str),
         version: Option<&str>,
         is_save: bool,
-    ) -> Result<(), Error> {
+    ) -> Result<Option<Scope>, Error> {
         let all = self.objects_of(active, kind);
+        let previous = all.iter().find(|object| object.name == name).map(Object::scope);
+        if previous.is_some() || version.is_some() {
+            editor.check_existing((kind, name), &previous.clone().unwrap_or_default(), is_save)?;
+        }
         let declared = all.iter().find(|object| object.name == name && !object.is_from_api(kind));
         // A record that the configuration shadows can still be deleted.
         if let Some(declared) = declared.filter(|_| is_save || version.is_none()) {
             return Err(declared.not_writable());
         }
         if version.is_some() {
-            return Ok(());
+            return Ok(previous);
         }
         if !is_save {
             return Err(not_found(kind, name));
         }
-        if kind == kind::RECEIVERS
-            && let Some(schedule) = active.composed.find(kind::SCHEDULES, name)
-        {
+        // Routes name receivers and schedules alike.
+        let targets = [kind::RECEIVERS, kind::SCHEDULES];
+        let namesake = targets.iter().find_map(|other| active.composed.find(other, name));
+        if let Some(other) = namesake.filter(|_| targets.contains(&kind)) {
+            let noun =
+                if editor.scope.contains(&other.scope()) { other.kind.noun } else { "object" };
             return Err(Error::Conflict(format!(
-                "the schedule {} has this name; choose another",
-                schedule.name
+                "the {noun} {name} has this name; choose another"
             )));
         }
+        // An export refers to such names, so a team could take over the credentials of the adopted file.
+        let is_exported =
+            |other: &&Kind| other.is_sensitive && name.starts_with(&format!("{}.", other.plural));
+        if kind == kind::SECRETS && !editor.is_admin && kind::LISTED.iter().any(is_exported) {
+            return Err(Error::Conflict(format!(
+                "the name {name} is reserved for exports; choose another"
+            )));
+        }
+        editor
+            .check_count(kind, all.iter().filter(|one| one.is_from_api(kind)).map(Object::scope))?;
         if all.iter().filter(|object| object.is_from_api(kind)).count() >= kind.max_count {
             let (count, noun) = (kind.max_count, kind.noun);
             return Err(Error::Conflict(format!(
                 "the limit of {count} {noun}s from the API is reached; delete one"
             )));
         }
-        Ok(())
+        Ok(None)
     }
+}
+
+fn set_scope(document: &mut Value, scope: &Scope) {
+    let Some(keys) = document.as_object_mut() else { return };
+    keys.remove(Scope::KEY.name);
+    keys.extend((!scope.is_all()).then(|| (Scope::KEY.name.to_owned(), json!(scope))));
 }
 
 fn check_object(
@@ -368,6 +422,6 @@ fn modified(kind: &Kind, name: &str) -> Error {
     ))
 }
 
-fn not_found(kind: &Kind, name: &str) -> Error {
+pub(crate) fn not_found(kind: &Kind, name: &str) -> Error {
     Error::NotFound(format!("there is no {} {name:?}", kind.noun))
 }

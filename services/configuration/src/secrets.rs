@@ -27,6 +27,8 @@ pub(crate) struct Resolver<'a> {
     pub(crate) accepts_any: bool,
     /// Returns true if the value at a pointer comes from a node's file.
     pub(crate) is_of_file: &'a dyn Fn(&str) -> bool,
+    /// Returns true if the value at a pointer may name a secret. Any other one appears not to exist.
+    pub(crate) may_use: &'a dyn Fn(&str, &str) -> bool,
 }
 
 /// The parties that get the credentials within a mapping.
@@ -90,7 +92,7 @@ impl Resolver<'_> {
             let none = Map::new();
             let global = if mapping.declares("send_resolved") { &outer.global } else { &none };
             let own = destinations::of(mapping.keys, values, global, &|values, key| {
-                self.text(values, key)
+                self.text(mapping.at, values, key)
             });
             // The token from an OAuth server goes on to the outer server.
             if !mapping.declares("token_url") {
@@ -112,7 +114,7 @@ impl Resolver<'_> {
         for kind in kinds {
             let all = global.receivers.iter().filter_map(|receiver| receiver[kind.name].as_array());
             for values in all.flatten().filter_map(Value::as_object) {
-                let lookup = |values: &Map<String, Value>, key: &str| self.text(values, key);
+                let lookup = |values: &Map<String, Value>, key: &str| self.text("", values, key);
                 let servers =
                     destinations::of(kind.value_type.keys(), values, &global.global, &lookup);
                 found.has_unknown_server |= servers.is_empty();
@@ -123,12 +125,12 @@ impl Resolver<'_> {
     }
 
     /// Returns the present value of `X` or `X_secret`. The value of `X_file` is unknown here.
-    fn text(&self, values: &Map<String, Value>, key: &str) -> Option<String> {
+    fn text(&self, at: &str, values: &Map<String, Value>, key: &str) -> Option<String> {
         let Some(name) = values.get(&format!("{key}_secret")).filter(|name| !name.is_null()) else {
             let has_file = values.get(&format!("{key}_file")).is_some_and(|file| !file.is_null());
             return if has_file { Some(String::new()) } else { word(values.get(key)?).ok() };
         };
-        let text = self.secrets.get(&word(name).ok()?).and_then(|secret| match &secret.value {
+        let text = self.find(at, &word(name).ok()?).and_then(|secret| match &secret.value {
             SecretValue::Stored(text) => Some(text.to_string()),
             SecretValue::File(file) => pager::read_template(file).ok(),
         });
@@ -182,10 +184,15 @@ impl Resolver<'_> {
         mapping.values.insert(key, value);
     }
 
+    fn find(&self, at: &str, name: &str) -> Option<&Secret> {
+        self.secrets.get(name).filter(|_| (self.may_use)(at, name))
+    }
+
     fn authorize(&self, name: &str, at: &str, recipients: &Recipients) -> Result<&Secret, String> {
         let is_of_file = (self.is_of_file)(at);
-        let secret = self.secrets.get(name).ok_or_else(|| {
-            let known: Vec<&str> = self.secrets.keys().map(String::as_str).collect();
+        let secret = self.find(at, name).ok_or_else(|| {
+            let known = self.secrets.keys().map(String::as_str);
+            let known: Vec<_> = known.filter(|known| (self.may_use)(at, known)).collect();
             let hint = nearest(name, &known);
             let hint = if hint.contains("did you mean") { hint.as_str() } else { "" };
             format!("there is no secret `{name}`{hint}")
@@ -236,8 +243,12 @@ mod tests {
             ),
         ]);
         let problems = Problems::default();
-        let resolver =
-            Resolver { secrets: &secrets, accepts_any: false, is_of_file: &|_| is_of_file };
+        let resolver = Resolver {
+            secrets: &secrets,
+            accepts_any: false,
+            is_of_file: &|_| is_of_file,
+            may_use: &|_, _| true,
+        };
         let bindings = resolver.resolve(BUILD.keys, &mut document, &problems);
         (
             document,

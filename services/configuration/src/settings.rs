@@ -15,10 +15,12 @@ use model::{
 };
 use pager::OtherReceivers;
 use serde_json::{Value, json};
+use series::Quotas;
 
 use crate::{
     Build, dashboard,
     included::{Included, Reader, Section},
+    kind,
     secrets::{JobBindings, Resolver, UNAVAILABLE},
 };
 
@@ -60,7 +62,11 @@ pub struct FileSettings {
     /// Warnings about the included files.
     pub warnings: Vec<ConfigProblem>,
     pub(crate) included: Included,
+    pub(crate) places: Places,
 }
+
+/// The main file or the file in `conf.d` that declares each object, by its kind and name.
+pub(crate) type Places = BTreeMap<(&'static str, String), String>;
 
 pub(crate) struct Decoder<'a> {
     pub(crate) build: &'static Build,
@@ -81,6 +87,7 @@ pub fn keys(actions: Key) -> Vec<Key> {
         status::StatusPage::KEY,
         dashboard::KEY,
         config::links::KEY,
+        Quotas::KEY,
         Key::new("alerts", ValueType::Object(&pager::KEYS), alerts),
         actions,
     ]
@@ -105,7 +112,12 @@ pub fn read_settings(
     let decoder = Decoder {
         build,
         included: &included,
-        secrets: Resolver { secrets: &secrets, accepts_any, is_of_file: &|_| true },
+        secrets: Resolver {
+            secrets: &secrets,
+            accepts_any,
+            is_of_file: &|_| true,
+            may_use: &|_, _| true,
+        },
         receivers: &OtherReceivers {
             absent: stored.receivers.clone(),
             accepts_any,
@@ -113,9 +125,23 @@ pub fn read_settings(
         },
         default_url,
     };
-    let settings = decoder.decode(sections.into(), context);
+    let document = Value::Object(sections);
+    let places = places(&document, context);
+    let settings = decoder.decode(document, context);
     let (included, warnings) = included.finish();
-    FileSettings { settings, warnings, included }
+    FileSettings { settings, warnings, included, places }
+}
+
+fn places(document: &Value, context: &Context<'_>) -> Places {
+    let mut all = Places::new();
+    for kind in kind::LISTED {
+        for (index, item) in kind.items(document).iter().enumerate() {
+            let file = std::path::absolute(context.file_of(&format!("{}/{index}", kind.list)));
+            let key = kind.name_of(item).map(|name| (kind.plural, name));
+            all.extend(key.zip(file.ok().map(|file| file.display().to_string())));
+        }
+    }
+    all
 }
 
 /// Returns the context for decoding `history`, or an endpoint with its keys, without included files.
@@ -169,6 +195,7 @@ impl Decoder<'_> {
             ..history_context(self.build, &resolve_path)
         };
         let mut settings = history::Settings::decode(&root.section("history"), &context);
+        settings.quotas = Quotas::decode(root);
         for (job, secrets) in bindings {
             settings.bind_job(&job, secrets);
         }
@@ -186,7 +213,8 @@ impl Decoder<'_> {
                 if value.is_null() {
                     *value = json!({});
                 }
-                let resolver = Resolver { is_of_file: &|_| true, ..self.secrets };
+                let resolver =
+                    Resolver { is_of_file: &|_| true, may_use: &|_, _| true, ..self.secrets };
                 resolver.resolve(&pager::ALERTMANAGER_KEYS, value, problems);
                 if let Some(fields) = Fields::new(value, "", problems) {
                     fields.decode_all(&mut *decode);

@@ -11,6 +11,7 @@ use model::{
 use raft::Shards;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use series::Scope;
 use store::{Collection, Limits, Prefix};
 
 use crate::{
@@ -20,7 +21,7 @@ use crate::{
 };
 
 /// Each kind has its own, lower limits.
-const LIMITS: Limits = Limits { total_bytes: 32 << 20, ..Limits::NONE };
+pub(crate) const LIMITS: Limits = Limits { total_bytes: 32 << 20, ..Limits::NONE };
 /// The maximum size of a secret's value, as for a file.
 const MAX_SECRET_BYTES: usize = 64 << 10;
 const MAX_ORIGINS: usize = 100;
@@ -137,6 +138,7 @@ pub(crate) fn secret(document: &Value) -> Result<Secret, Vec<Problem>> {
     let problems = Problems::default();
     let decode = |fields: &mut Fields<'_>| {
         fields.raw("name");
+        fields.optional(Scope::KEY.name, Scope::of_value);
         let (value, origins) =
             (fields.required("value", value), fields.required("origins", origins));
         Some(Secret { value: value?, origins: origins? })

@@ -120,7 +120,18 @@ impl Shared {
             return Ok(Vec::new());
         }
         let (store, settings) = (self.store()?, self.current_settings());
-        Ok(self.ledger.confine(store, (author, &settings.quotas), batch, self.now(), admission))
+        let is_foreign = |id: &str| {
+            let found = id.parse().ok().and_then(|id| self.shards.local_resource(&id));
+            found.is_some_and(|row| !author.scope.selector().matches(&row.spec.labels))
+        };
+        Ok(self.ledger.confine(
+            store,
+            (author, &settings.quotas),
+            &is_foreign,
+            batch,
+            self.now(),
+            admission,
+        ))
     }
 
     /// Appends packed samples to the log, and returns the index of the last entry.

@@ -17,6 +17,7 @@ use bytes::Bytes;
 use flate2::{Compression, write::GzEncoder};
 use parking_lot::RwLock;
 use raft::Shards;
+use series::Scope;
 use tokio::{
     sync::Mutex,
     task::{spawn_blocking, yield_now},
@@ -45,8 +46,9 @@ impl StatusPages {
     }
 
     /// Describes the pages for operators, with their incidents and the likely mistakes in their settings.
-    pub async fn list(&self, shards: &Shards) -> Vec<StatusPageView> {
-        let pages = self.0.read().clone();
+    pub async fn list(&self, shards: &Shards, scope: &Scope) -> Vec<StatusPageView> {
+        let mut pages = self.0.read().clone();
+        pages.retain(|page| scope.contains(&page.settings.scope));
         let mut views = Vec::new();
         for page in pages {
             let (components, warnings) = page.settings.resolve(shards);
@@ -58,11 +60,18 @@ impl StatusPages {
                 warnings,
                 managed_by: "config".to_owned(),
                 declared_in: None,
+                scope: None,
                 version: None,
             });
             yield_now().await;
         }
         views
+    }
+
+    /// Returns the scope of a page. One that does not exist belongs to no team.
+    #[must_use]
+    pub fn scope_of(&self, name: &str) -> Scope {
+        self.find(name).map(|page| page.settings.scope.clone()).unwrap_or_default()
     }
 
     /// Returns the names of the pages.

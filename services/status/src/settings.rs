@@ -14,6 +14,7 @@ use model::{
     uptime::RemovedResource,
 };
 use raft::Shards;
+use series::Scope;
 
 /// Maximum number of components of a page.
 pub const MAX_COMPONENTS: usize = 200;
@@ -46,6 +47,7 @@ const PAGE_KEYS: &[Key] = &[
     ),
     Key::new("time_zone", ValueType::Text(64), "Time zone of the page's days and times.")
         .defaults_to("UTC"),
+    Scope::KEY,
 ];
 
 /// The settings of one status page.
@@ -55,6 +57,7 @@ pub struct StatusPage {
     pub(crate) title: String,
     pub(crate) description: String,
     pub(crate) zone: TimeZone,
+    pub(crate) scope: Scope,
     selector: Option<Selector>,
     components: Vec<ComponentSettings>,
 }
@@ -83,7 +86,7 @@ impl StatusPage {
     pub const KEY: Key = Key::new(
         "status_pages",
         ValueType::List(50, &ValueType::Object(PAGE_KEYS)),
-        "Public status pages, which need no sign-in. Should be the same on all nodes.",
+        "Public status pages, which need no sign-in. ",
     );
 
     /// Decodes the section from the table that contains [`Self::KEY`].
@@ -115,6 +118,7 @@ impl StatusPage {
             name,
             description: table.value("description"),
             zone: zone.unwrap_or(TimeZone::UTC),
+            scope: Scope::decode(table),
             selector: selector(table, "components"),
             components,
         })
@@ -126,7 +130,8 @@ impl StatusPage {
             |one: &ComponentSettings| Component { name: one.name.clone(), members: Vec::new() };
         let mut all: Vec<_> = self.components.iter().map(empty).collect();
         let (mut named, mut unnamed) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::new());
-        for row in shards.shard_ids().flat_map(|shard| shards.local_resources_with_overlay(shard)) {
+        let rows = shards.shard_ids().flat_map(|shard| shards.local_resources_with_overlay(shard));
+        for row in rows.filter(|row| self.may_show(&row.spec.labels)) {
             let mut is_listed = false;
             for (settings, component) in self.components.iter().zip(&mut all) {
                 if settings.includes(row.id(), &row.spec.labels) {
@@ -156,7 +161,9 @@ impl StatusPage {
         }
         apply_limits(&mut all, &mut warnings);
         let ids = self.components.iter().flat_map(|one| &one.ids);
-        let missing = ids.filter(|id| shards.local_resource(id).is_none());
+        let missing = ids.filter(|id| {
+            !shards.local_resource(id).is_some_and(|row| self.may_show(&row.spec.labels))
+        });
         warnings
             .extend(missing.take(MAX_COMPONENTS).map(|id| format!("there is no resource {id}")));
         (all, warnings)
@@ -170,6 +177,9 @@ impl StatusPage {
         resolved: &[Component],
         successors: &[usize],
     ) -> Vec<usize> {
+        if !self.may_show(labels) {
+            return Vec::new();
+        }
         let listed: Vec<_> = (0..self.components.len())
             .filter(|&index| self.components[index].includes(id, labels))
             .collect();
@@ -178,6 +188,10 @@ impl StatusPage {
         }
         let Some(name) = name_label(labels) else { return successors.to_vec() };
         resolved.iter().position(|one| one.name == name).into_iter().collect()
+    }
+
+    fn may_show(&self, labels: &Labels) -> bool {
+        self.scope.selector().matches(labels)
     }
 
     fn selects(&self, labels: &Labels) -> bool {

@@ -9,7 +9,7 @@ use analysis::impact::{
     Component, Link, Relation,
     pods::{self, Controller},
 };
-use model::{HealthStatus, Owner, Resource, ResourceType, agent::host_id};
+use model::{HealthStatus, Owner, Resource, ResourceType, agent::host_id, selector::Selector};
 use raft::Shards;
 
 /// Kinds of check whose target is on the machine that runs the check.
@@ -33,7 +33,13 @@ pub struct Topology {
 impl Topology {
     /// Reads all resources, so it must run on a blocking thread.
     pub fn read(shards: &Shards) -> Self {
+        Self::within(shards, &Selector::ALL)
+    }
+
+    /// Like [`Self::read`], as if only the resources in a scope existed.
+    pub fn within(shards: &Shards, scope: &Selector) -> Self {
         let mut rows: Vec<_> = shards.shard_ids().flat_map(|id| shards.resources(id)).collect();
+        rows.retain(|row| scope.matches(&row.spec.labels));
         rows.sort_unstable_by(|a, b| a.id().cmp(b.id()));
         let is_own =
             |row: &Arc<Resource>| row.spec.check.kind() == "host" && row.spec.probe_agent.is_none();

@@ -7,7 +7,10 @@ use api_types::{
 use model::decode::word;
 use pager::ReceiverStatus;
 
-pub(super) fn receiver_status_view(status: ReceiverStatus, owner: Ownership) -> ReceiverStatusView {
+pub(super) fn receiver_status_view(
+    status: ReceiverStatus,
+    (owner, scope): (Ownership, Option<String>),
+) -> ReceiverStatusView {
     let ReceiverStatus { name, kinds, matchers, is_routed, last_success, last_error } = status;
     ReceiverStatusView {
         name,
@@ -15,6 +18,7 @@ pub(super) fn receiver_status_view(status: ReceiverStatus, owner: Ownership) -> 
         version: owner.version,
         managed_by: owner.managed_by,
         declared_in: owner.declared_in,
+        scope,
         nodes: Vec::new(),
         matchers,
         routed: is_routed,

@@ -6,15 +6,13 @@ use api_types::{
 };
 use model::cost::{CostQuery, MAX_ROWS};
 
-use crate::{access::Caller, cost::query_sources, state::ApiState};
+use crate::{cost::query_sources, state::ApiState};
 
 const DAYS_PER_MONTH: f64 = 30.0;
 
-/// Returns the waste in all scopes, most expensive first, and the reasons why some may be missing.
+/// Returns the waste, most expensive first, and the reasons why some may be missing.
 pub(super) async fn list(api: &ApiState) -> (Vec<RecommendationView>, Vec<String>) {
-    // A resource can be in the caller's scope although its source is not.
-    let unscoped = api.with_caller(Caller::default());
-    let (found, mut errors) = match query_sources(&unscoped, &CostQuery::Waste, true).await {
+    let (found, errors) = match query_sources(api, &CostQuery::Waste, true).await {
         Ok((_, responses)) => {
             let list = WasteListView::of(responses, MAX_ROWS);
             let error = |one: BillView| Some(format!("source {}: {}", one.name, one.error?));
@@ -22,9 +20,7 @@ pub(super) async fn list(api: &ApiState) -> (Vec<RecommendationView>, Vec<String
         }
         Err(error) => (Vec::new(), vec![format!("cannot list the sources: {}", error.detail())]),
     };
-    if !errors.is_empty() && !api.caller().scope().is_all() {
-        errors = vec!["the data of a cloud source is incomplete".to_owned()];
-    }
+
     (found.into_iter().map(|one| recommend(api, one)).collect(), errors)
 }
 

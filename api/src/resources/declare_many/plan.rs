@@ -18,6 +18,7 @@ use crate::{
         admission::admit,
         declaration::{check_regions, read_one},
         preserve::{previous_check, restore_hidden_dependencies},
+        quota,
         write::OWNER,
     },
     state::ApiState,
@@ -76,6 +77,7 @@ impl Plan {
             return Err(ApiError::new(Kind::Owned, detail).with_errors(conflicts));
         }
         let removed = if options.prune { to_prune(set, &declared) } else { Vec::new() };
+        quota::check(api, declared.iter().map(|(spec, _)| spec), removed.len())?;
         Ok(Self { declared, removed })
     }
 
@@ -94,7 +96,7 @@ fn specs(api: &ApiState, set: Option<&str>, body: &Value) -> Result<Vec<Resource
     let Value::Array(items) = body else {
         return Err(ApiError::invalid_at("", "expected a list of declarations"));
     };
-    let context = (api.hooks().declarations)();
+    let context = crate::resources::declaration::context(api);
     let problems = Problems::default();
     let (mut specs, mut indexes) = (Vec::with_capacity(items.len()), BTreeMap::new());
     for (index, item) in items.iter().enumerate() {

@@ -13,7 +13,7 @@ use crate::{access::RequestContext, query::NoQuery};
     responses((status = 200, description = "The forms", body = CheckForms))
 )]
 pub(crate) async fn get_forms(RequestContext(api): RequestContext, _: NoQuery) -> Json<CheckForms> {
-    let (kinds, context) = (api.kinds(), (api.hooks().declarations)());
+    let (kinds, context) = (api.kinds(), crate::resources::declaration::context(&api));
     let mut resource = FormField::of_schema("", &::config::schema::resource(kinds)).fields;
     let short_keys = kinds.targets().into_iter().map(|(key, _)| key);
     let omitted: Vec<&str> = short_keys.chain(["check", "use"]).collect();

@@ -35,9 +35,10 @@ scrape_configs:
     file_sd_configs: [{files: [absent/*.json], refresh_interval: 5m}]
     kubernetes_sd_configs: [{role: endpoints, api_server: null, namespaces: {own_namespace: true}}]
 ";
-    for text in [text, "", "# nothing\n"] {
+    let absent = ["scrape_configs[0].bearer_token_file", "scrape_configs[0].tls_config.ca_file"];
+    for (text, warned) in [(text, &absent[..]), ("", &[]), ("# nothing\n", &[])] {
         let config = with(text).load();
-        assert_eq!(config.warnings, []);
+        assert_eq!(config.warnings.iter().map(|one| &*one.key).collect::<Vec<_>>(), warned);
         assert!(config.shared.settings.history.alerting.alertmanagers.is_empty());
     }
 }

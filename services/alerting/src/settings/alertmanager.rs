@@ -236,7 +236,11 @@ impl Settings {
         };
         let names: Vec<_> =
             found.receivers.keys().chain(&found.absent).map(String::as_str).collect();
-        settings.dispatch.escalation = EscalationConfig::decode(section, &names);
+        let scope_of = |name: &str| {
+            let is_declared = found.receivers.contains_key(name);
+            is_declared.then(|| found.scopes.get(name).cloned().unwrap_or_default())
+        };
+        settings.dispatch.escalation = EscalationConfig::decode_scoped(section, &names, &scope_of);
         settings.dispatch.routing = found.routing;
         for (name, schedule) in &settings.dispatch.escalation.schedules {
             settings.dispatch.routing.set_scope(name, &schedule.scope);

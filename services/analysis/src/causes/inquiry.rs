@@ -5,8 +5,9 @@ use std::collections::HashSet;
 use analysis::HOUR;
 use api_types::causes::CausesView;
 use history::QueryContext;
-use model::{WallTime, event::Event};
+use model::{Labels, WallTime, event::Event};
 use raft::{ConfigVersion, MaintenanceView, ReadError, Shards};
+use series::Scope;
 use tokio::time::timeout;
 use topology::Topology;
 
@@ -24,6 +25,7 @@ const TOO_MANY_EVENTS: &str =
     "There are too many events, so the oldest are omitted; use a shorter time range.";
 const EXPIRED: &str = "Events are retained for 7 days, so older changes may be missing.";
 const NO_QUORUM: &str = "Configuration versions and maintenance windows are unavailable.";
+const FOREIGN_CAUSE: &str = "The cause is a resource outside your scope.";
 const NO_CHANGE: &str = "No change was recorded in this period.";
 const NO_RESOURCE: &str =
     "The incident's alerts name no known resource, so any resource can be a suspect.";
@@ -31,6 +33,7 @@ const NO_RESOURCE: &str =
 /// A request, with the inputs that must be read asynchronously.
 pub(super) struct Inquiry {
     shards: Shards,
+    pub(super) scope: Scope,
     pub(super) subject: Subject,
     period: Period,
     events: Vec<Event>,
@@ -42,10 +45,12 @@ pub(super) struct Inquiry {
 impl Inquiry {
     pub(super) async fn gather(
         shards: Shards,
+        scope: Scope,
         subject: Subject,
         period: Period,
     ) -> Result<Self, ReadError> {
-        let (events, is_complete) = events::read(&shards, period).await?;
+        let (mut events, is_complete) = events::read(&shards, period).await?;
+        events.retain(|event| is_in_scope(&shards, &scope, event));
         // These may need a quorum, which an outage may have taken away.
         let read = async { tokio::try_join!(shards.config_history(), shards.maintenance()) };
         let read = timeout(PART_TIMEOUT, read).await.ok().and_then(Result::ok);
@@ -55,20 +60,29 @@ impl Inquiry {
             read.is_none().then_some(NO_QUORUM),
         ];
         let notes = notes.into_iter().flatten().collect();
-        let (configurations, windows) =
+        let (configurations, mut windows) =
             read.map(|(versions, windows)| (versions, windows.value)).unwrap_or_default();
-        Ok(Self { shards, subject, period, events, configurations, windows, notes })
+        windows.retain(|window| window.within.implies(scope.selector()));
+        Ok(Self { shards, scope, subject, period, events, configurations, windows, notes })
     }
 
     /// Builds the response, except for similar incidents. It must run on a blocking thread.
     pub(super) fn run(&self, context: Option<QueryContext<'_>>) -> Result<CausesView, CausesError> {
-        let topology = Topology::read(&self.shards);
+        let topology = Topology::within(&self.shards, self.scope.selector());
         let symptoms = subject::symptoms(&self.subject, &topology)?;
         let related = subject::related(&topology, &symptoms);
-        let reader = context.map(|context| Reader::new(context, self.period));
+        let reader = context.map(|mut context| {
+            context.bounds.scope = self.scope.clone();
+            Reader::new(context, self.period)
+        });
         let mut notes: Vec<String> = self.notes.iter().map(|note| (*note).to_owned()).collect();
         let is_unplaced = symptoms.is_empty() && matches!(self.subject, Subject::Incident(_));
         notes.extend(is_unplaced.then(|| NO_RESOURCE.to_owned()));
+        let mut causes =
+            related.iter().filter_map(|at| topology.rows[*at].state.suppressed_by.as_ref());
+        if !self.scope.is_all() && causes.any(|(id, _)| topology.position(id.as_str()).is_none()) {
+            notes.push(FOREIGN_CAUSE.to_owned());
+        }
         // Suspects go first, because the search for changes reads all resources, and may use up the time.
         let suspects =
             self.candidates(&topology, &related).rank(&symptoms, reader.as_ref(), &mut notes);
@@ -127,6 +141,14 @@ impl Inquiry {
         let ids = self.events.iter().rev().map(|event| event.resource_id.as_str());
         ids.filter_map(|id| topology.workload_of(id).or_else(|| topology.position(id)))
     }
+}
+
+/// An event that has no labels counts as one of the resource that has its id now.
+fn is_in_scope(shards: &Shards, scope: &Scope, event: &Event) -> bool {
+    let selects = |labels: &Labels| scope.selector().matches(labels);
+    let is_present =
+        || shards.local_resource(&event.resource_id).is_some_and(|row| selects(&row.spec.labels));
+    scope.is_all() || event.description.as_ref().map_or_else(is_present, |one| selects(&one.labels))
 }
 
 fn distinct(positions: impl Iterator<Item = usize>) -> Vec<usize> {

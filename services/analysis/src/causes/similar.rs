@@ -6,7 +6,7 @@ use alerts::{HEALTH_ALERT_NAME, Incident, NAME};
 use api_types::causes::{CausesView, SimilarIncidentView};
 use pager::{AlertingError, Pager};
 
-use super::{Period, Subject};
+use super::{Inquiry, Period, Subject};
 
 const MAX_SIMILAR: usize = 5;
 /// Number of the newest matching incidents from which the most similar are chosen.
@@ -25,17 +25,17 @@ struct Traits {
 /// Returns the most similar earlier incidents; the newest among those that are equally similar.
 pub(super) async fn find(
     pager: &Pager,
-    subject: &Subject,
+    inquiry: &Inquiry,
     period: Period,
     view: &CausesView,
 ) -> Result<Vec<SimilarIncidentView>, AlertingError> {
-    let traits = Arc::new(Traits::of(subject, view));
+    let traits = Arc::new(Traits::of(&inquiry.subject, view));
     let id = view.incident;
     let wanted = Arc::clone(&traits);
     let matches = move |other: &Incident| {
         id.map_or(other.started.0 < period.from, |id| other.id < id) && wanted.compare(other).0 > 0
     };
-    let mut found = pager.incidents(MAX_COMPARED, matches).await?;
+    let mut found = pager.incidents(&inquiry.scope, MAX_COMPARED, matches).await?;
     found.sort_by_cached_key(|other| Reverse((traits.compare(other).0, other.id)));
     let view = |other: Incident| SimilarIncidentView {
         id: other.id,

@@ -6,6 +6,8 @@ use alerts::{Dispatcher, NAME, Schedule};
 use api_types::doctor::DoctorCheckView;
 use model::{Millis, WallTime};
 use pager::{Pager, Settings};
+use raft::MaintenanceView;
+use series::Scope;
 
 use super::{
     Doctor, Resources,
@@ -44,7 +46,9 @@ pub(super) async fn examine(doctor: &Doctor, resources: &Resources) -> Vec<Docto
     let skipped = |reason: String| std::array::from_fn(|_| Outcome::skipped(&reason));
     let outcomes = outcomes(doctor, Arc::clone(resources)).await.unwrap_or_else(skipped);
     let views = CHECKS.iter().zip(outcomes).map(|(check, outcome)| check.view(outcome));
-    let mut views: Vec<_> = views.collect();
+    // The last one concerns only the monitor's operators.
+    let mut views: Vec<_> =
+        views.take(CHECKS.len() - usize::from(!doctor.scope.is_all())).collect();
     views.extend(on_call(doctor).await.map(|outcome| ON_CALL.view(outcome)));
     views
 }
@@ -55,12 +59,14 @@ async fn on_call(doctor: &Doctor) -> Option<Outcome> {
     if settings.dispatch.escalation.schedules.is_empty() {
         return None;
     }
-    let outcome = pager.run_blocking(move || uncovered_hours(&settings, now)).await;
+    let scope = doctor.scope.clone();
+    let outcome = pager.run_blocking(move || uncovered_hours(&settings, &scope, now)).await;
     Some(outcome.unwrap_or_else(|error| Outcome::skipped(&error.to_string())))
 }
 
-fn uncovered_hours(settings: &Settings, now: WallTime) -> Outcome {
-    let schedules = &settings.dispatch.escalation.schedules;
+fn uncovered_hours(settings: &Settings, scope: &Scope, now: WallTime) -> Outcome {
+    let schedules = settings.dispatch.escalation.schedules.iter();
+    let schedules: Vec<_> = schedules.filter(|(_, one)| scope.contains(&one.scope)).collect();
     let week = now..now.plus(Schedule::WARNING_PERIOD);
     let mut outcome = Outcome::of(schedules.len(), "there are no schedules");
     for (name, schedule) in schedules {
@@ -77,22 +83,29 @@ async fn outcomes(doctor: &Doctor, resources: Resources) -> Result<[Outcome; 3],
     let pager = doctor.pager.as_ref().ok_or("alerting is not enabled on this node")?;
     let settings = pager.latest_settings().await.map_err(|error| error.to_string())?;
     let (dispatcher, _) = pager.dispatcher().await.map_err(|error| error.to_string())?;
-    let receivers = receivers(pager, &settings);
+    let receivers = receivers(pager, &settings, &doctor.scope);
     let switch = dead_mans_switch(&settings, &dispatcher);
     let windows = doctor.shards.maintenance().await.map_err(doctor.describe_error)?;
-    let windows = windows.value.into_iter().map(|view| view.window).collect();
+    let window = |mut view: MaintenanceView| {
+        if !view.within.implies(doctor.scope.selector()) {
+            "outside your scope".clone_into(&mut view.window.name);
+        }
+        view.window
+    };
+    let windows = windows.value.into_iter().map(window).collect();
     let now = doctor.shards.now();
-    let time_limit = doctor.time_limit;
+    let (time_limit, is_team) = (doctor.time_limit, !doctor.scope.is_all());
     let routes = pager.run_blocking(move || {
         let routes = Routes::new(settings, dispatcher.silences().cloned().collect(), windows, now);
-        routes.examine(&resources, Instant::now() + time_limit)
+        routes.examine(&resources, is_team, Instant::now() + time_limit)
     });
     Ok([routes.await.map_err(|error| error.to_string())?, receivers, switch])
 }
 
-fn receivers(pager: &Pager, settings: &Settings) -> Outcome {
+fn receivers(pager: &Pager, settings: &Settings, scope: &Scope) -> Outcome {
     let mut used = pager.receivers(settings);
     used.retain(|one| one.is_routed && !one.kinds.is_empty());
+    used.retain(|one| scope.contains(settings.dispatch.scope_of(&one.name)));
     used.sort_by_key(|one| one.last_error.is_none());
     let mut outcome = Outcome::of(used.len(), "no route leads to a receiver");
     for one in used {

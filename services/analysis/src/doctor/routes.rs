@@ -41,7 +41,12 @@ impl Routes {
         Self { settings, silences, windows, now }
     }
 
-    pub(super) fn examine(&self, resources: &[Arc<Resource>], deadline: Instant) -> Outcome {
+    pub(super) fn examine(
+        &self,
+        resources: &[Arc<Resource>],
+        is_team: bool,
+        deadline: Instant,
+    ) -> Outcome {
         let mut outcome = Outcome::of(resources.len(), "there are no resources");
         for (examined, one) in resources.iter().enumerate() {
             if Instant::now() > deadline {
@@ -53,7 +58,9 @@ impl Routes {
                 outcome.fix.get_or_insert(fix);
             }
         }
-        self.add_self_alerts(&mut outcome);
+        if !is_team {
+            self.add_self_alerts(&mut outcome);
+        }
         if self.settings.forwards() && outcome.affected == 0 {
             return Outcome::skipped(
                 "alerts go to an external Alertmanager, whose routes are unknown",

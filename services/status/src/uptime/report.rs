@@ -96,7 +96,9 @@ pub fn page(summary: &Summary, period: &Range<WallTime>, zone: &TimeZone, degrad
         |pager::ObjectiveStatus { objective, tally: uptime_totals, .. }| {
             let left =
                 uptime_totals.budget(objective.target) - uptime_totals.downtime(objective.degraded);
-            let verdict = if left < 0.0 {
+            let verdict = if uptime_totals.known() == 0 {
+                "unknown".to_owned()
+            } else if left < 0.0 {
                 format!("missed by {}", span(-left))
             } else {
                 format!("met, {} left", span(left))

@@ -22,12 +22,14 @@ pub fn summary_view(
         .collect();
     let complying = known.iter().filter(|uptime| **uptime >= target).count();
     let objectives = summary.objectives.iter().map(
-        |pager::ObjectiveStatus { objective, tally: uptime_totals, resources }| {
+        |pager::ObjectiveStatus { objective, tally: uptime_totals, resources, error }| {
             let budget = uptime_totals.budget(objective.target).round();
             ObjectiveView {
                 name: objective.name.clone(),
                 target_percent: percent(Some(objective.target)).unwrap_or_default(),
                 resources: resources.len(),
+                is_ratio: objective.ratio.is_some(),
+                error: error.clone(),
                 uptime: UptimeView::of(uptime_totals, objective.degraded),
                 budget_seconds: budget / 1e3,
                 budget_left_seconds: (budget - uptime_totals.downtime(objective.degraded)).round()

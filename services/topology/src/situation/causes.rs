@@ -10,6 +10,7 @@ use std::{
 use alerts::{Dispatcher, Incident};
 use api_types::situation::Cause;
 use model::{HealthStatus, Resource, ResourceId, WallTime};
+use series::Scope;
 
 const MAX_CAUSES: usize = 12;
 /// Minimum number of resources with the same problem to group as one cause.
@@ -24,16 +25,15 @@ struct IncidentIndex<'a> {
     by_resource: HashMap<&'a str, &'a Incident>,
     /// Incidents that were not raised by a resource's health.
     others: BTreeMap<u64, &'a Incident>,
-    /// True if the caller may see incidents.
-    shows_incidents: bool,
 }
 
 impl<'a> IncidentIndex<'a> {
-    fn of(dispatcher: Option<&'a Dispatcher>, shows_incidents: bool) -> Self {
-        let mut incident_index = Self { shows_incidents, ..Self::default() };
+    fn of(dispatcher: Option<&'a Dispatcher>, scope: &Scope) -> Self {
+        let mut incident_index = Self::default();
         let Some(dispatcher) = dispatcher else { return incident_index };
         for (_, alert) in dispatcher.alerts().filter(|(_, alert)| alert.is_firing()) {
-            let Some(incident) = dispatcher.incidents().get(&alert.incident) else { continue };
+            let incident = dispatcher.incidents().get(&alert.incident);
+            let Some(incident) = incident.filter(|one| one.is_within(scope)) else { continue };
             if alert.label("alertname") == alerts::HEALTH_ALERT_NAME {
                 // A resource may also have an alert for being UNKNOWN.
                 let known = incident_index
@@ -43,7 +43,7 @@ impl<'a> IncidentIndex<'a> {
                 if alert.is_outage() {
                     *known = incident;
                 }
-            } else if shows_incidents && !["info", "none"].contains(&&*incident.severity) {
+            } else if !["info", "none"].contains(&&*incident.severity) {
                 incident_index.others.insert(incident.id, incident);
             }
         }
@@ -77,14 +77,9 @@ enum CauseGroup<'a> {
     Alerts(&'a Incident),
 }
 
-/// Groups the problems of `rows`. Without `shows_incidents`, the result has no incident numbers, and omits the incidents
-/// that no resource's health has raised.
-pub fn of(
-    rows: &[Arc<Resource>],
-    dispatcher: Option<&Dispatcher>,
-    shows_incidents: bool,
-) -> Causes {
-    let incident_index = &IncidentIndex::of(dispatcher, shows_incidents);
+/// Groups the problems of `rows`. It omits the incidents outside `scope`.
+pub fn of(rows: &[Arc<Resource>], dispatcher: Option<&Dispatcher>, scope: &Scope) -> Causes {
+    let incident_index = &IncidentIndex::of(dispatcher, scope);
     let mut similar = BTreeMap::<_, Vec<Root<'_>>>::new();
     let mut others = incident_index.others.clone();
     for root @ (row, _) in roots(rows) {
@@ -213,11 +208,7 @@ impl<'a> CauseGroup<'a> {
             team: team.filter(|_| is_shared).map(ToString::to_string),
             acknowledged_by: self.owner(incident_index).map(str::to_owned),
             notified: notified.into_iter().cloned().collect(),
-            incidents: incidents
-                .into_keys()
-                .take(MAX_INCIDENTS)
-                .filter(|_| incident_index.shows_incidents)
-                .collect(),
+            incidents: incidents.into_keys().take(MAX_INCIDENTS).collect(),
         }
     }
 }

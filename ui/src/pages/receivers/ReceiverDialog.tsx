@@ -10,6 +10,8 @@ import { fieldLabel, integration, kindName, receiverPath, withLabels } from "./m
 /** Optional keys that most users of their kind need. */
 const USUAL_KEYS: Record<string, string[]> = {
   email: ["auth_username", "auth_password"],
+  jira: ["http_config.basic_auth.username", "http_config.basic_auth.password", "resolve_transition"],
+  twilio: ["mode"],
   ntfy: ["url"],
   servicenow: ["http_config.basic_auth.username", "http_config.basic_auth.password"],
 };
@@ -27,11 +29,13 @@ function Labelled({ label, help, children }: { label: string; help: string; chil
   );
 }
 
-function Field({ field: { key, description, input, placeholder } }: { field: ReceiverField }) {
+function Field({ kind, field: { key, description, input, placeholder } }: { kind: string; field: ReceiverField }) {
+  // A recovery is not worth a phone call at night.
+  const isPreselected = key === "send_resolved" && kind !== "twilio";
   const control = (props: object) => {
     if (input === "boolean")
       return (
-        <select {...props} name={key} defaultValue={key === "send_resolved" ? "true" : ""}>
+        <select {...props} name={key} defaultValue={isPreselected ? "true" : ""}>
           <option value="">Default{placeholder && (placeholder === "true" ? " (yes)" : " (no)")}</option>
           <option value="true">Yes</option>
           <option value="false">No</option>
@@ -64,7 +68,7 @@ export function ReceiverDialog({ kinds, previous, close }: Props) {
   const fields = (areMain: boolean) =>
     kind.fields
       .filter(({ key }) => mainKeys.includes(key) === areMain)
-      .map((field) => <Field key={`${chosen} ${field.key}`} field={field} />);
+      .map((field) => <Field key={`${chosen} ${field.key}`} kind={chosen} field={field} />);
   const submit = async (value: (name: string) => string) => {
     const name = previous?.name ?? (value("receiver").replace(/\s+/g, "-") || chosen);
     // An empty list would send it all alerts, even once a route or schedule names it.
