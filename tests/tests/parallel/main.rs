@@ -21,5 +21,6 @@ mod replay;
 mod schemathesis;
 mod scripts;
 mod sinks;
+mod teams;
 mod traces;
 mod watch;

@@ -1,0 +1,233 @@
+//! A team that has one object of each kind. All its names, labels and texts contain the team's name.
+
+use anyhow::{Result, ensure};
+use bellwether_tests::{Node, receiver::Receiver};
+use serde_json::{Value, json};
+
+use super::{Caller, HOOK, WAIT, hours_from_now, is_notified, items, start_mock, text_of};
+
+pub(super) const RESOURCES: &str = "/api/v1/infrastructure/resources";
+/// The collections below `/api/v1/` in which a team has a named object. An object refers only to earlier ones.
+pub(super) const COLLECTIONS: [&str; 7] = [
+    "secrets",
+    "receivers",
+    "schedules",
+    "objectives",
+    "dashboards",
+    "status-pages",
+    "rule-groups",
+];
+
+pub(super) struct Team {
+    pub(super) name: &'static str,
+    /// An operator with the selector `team=NAME`.
+    pub(super) caller: Caller,
+    pub(super) mock: Receiver,
+    pub(super) assigned: AssignedIds,
+}
+
+/// The ids that the node has chosen.
+#[derive(Default)]
+pub(super) struct AssignedIds {
+    pub(super) incidents: Vec<String>,
+    pub(super) silence: String,
+    pub(super) action_run: String,
+    status_incident: String,
+    shift_override: String,
+}
+
+impl Team {
+    pub(super) fn new(node: &Node, name: &'static str) -> Result<Self> {
+        let token = node.token(&[name, "--role", "operator", "-l", &format!("team={name}")])?;
+        let caller = Caller::new(node, &token)?;
+        Ok(Self { name, caller, mock: start_mock()?, assigned: AssignedIds::default() })
+    }
+
+    /// Returns the name of its object in a collection.
+    pub(super) fn object(&self, collection: &str) -> String {
+        format!("{}-{collection}", self.name)
+    }
+
+    pub(super) fn object_path(&self, collection: &str) -> String {
+        format!("/api/v1/{collection}/{}", self.object(collection))
+    }
+
+    /// Returns the id of the resource `db`, which fails, `web`, or `spare`, which no generated call names.
+    pub(super) fn resource(&self, role: &str) -> String {
+        format!("service:{}-{role}", self.name)
+    }
+
+    pub(super) fn declaration(&self, role: &str) -> Value {
+        json!({"type": "SERVICE", "name": self.object(role), "description": self.name,
+            "namespace": self.object("space"), "cluster_id": self.object("cluster"),
+            "labels": {"team": self.name}, "check": {"push": {"ttl": "1h"}}})
+    }
+
+    /// Returns its values for a query parameter with this name, or for a path parameter after this segment.
+    pub(super) fn identifiers(&self, key: &str) -> Option<Vec<String>> {
+        let name = self.name;
+        Some(match key {
+            "resources" | "resource" | "resource_id" | "nodes" | "uptime" | "why-not"
+            | "metrics" | "ping" => vec![self.resource("db"), self.resource("web")],
+            "incidents" | "incident" | "acknowledge" => self.assigned.incidents.clone(),
+            "status-incidents" => vec![self.assigned.status_incident.clone()],
+            "overrides" => vec![self.assigned.shift_override.clone()],
+            "silence" => vec![self.assigned.silence.clone()],
+            "action-runs" => vec![self.assigned.action_run.clone()],
+            "clusters" | "cluster" | "cluster_id" => vec![self.object("cluster")],
+            "namespace" => vec![self.object("space")],
+            "labels" | "selector" => vec![format!("team={name}")],
+            "owner" => vec![name.to_owned()],
+            "query" => vec!["queue_length".to_owned(), format!("{name}_jobs")],
+            "label" => vec!["__name__".to_owned(), "team".to_owned(), format!("{name}_label")],
+            // These are the same for both teams.
+            "by" => vec!["team".to_owned()],
+            "actions" | "action" => vec!["restart".to_owned()],
+            "job" => vec!["shared".to_owned()],
+            "job@base64" => vec!["c2hhcmVk".to_owned()],
+            "ui" => vec!["alerts".to_owned()],
+            _ if key == "maintenance" || COLLECTIONS.contains(&key) => vec![self.object(key)],
+            _ => return None,
+        })
+    }
+
+    /// Returns its request body for a route, whose path is given without `/api/v1/`. Null means that none is needed.
+    pub(super) fn body(&self, route: &str) -> Option<Value> {
+        let name = self.name;
+        let db = self.resource("db");
+        Some(match route {
+            "infrastructure/resources/{id}" | "checks/test" | "checks/validate" => {
+                self.declaration("db")
+            }
+            "infrastructure/resources" => json!([self.declaration("db")]),
+            "infrastructure/resources/{id}/observations" => json!({"outcome": "ok"}),
+            "infrastructure/observations" => json!([{"resource_id": db, "outcome": "ok"}]),
+            "infrastructure/resources/{id}/ports" => json!({}),
+            "infrastructure/maintenance/{name}" => json!({"resource_ids": [self.resource("web")],
+                "reason": name, "starts_at": hours_from_now(5).to_string(), "ends_at": hours_from_now(6).to_string()}),
+            "checks/guess" => json!({"target": self.mock.url}),
+            "secrets/{name}" => {
+                json!({"value": self.object("password"), "origins": [self.mock.url]})
+            }
+            "receivers/{name}" => {
+                json!({"webhook_configs": [{"url": format!("{}{HOOK}", self.mock.url),
+                "http_config": {"authorization": {"credentials_secret": self.object("secrets")}}}]})
+            }
+            "schedules/{name}" => {
+                json!({"starts": "2020-01-06 09:00", "rotation": [self.object("receivers")]})
+            }
+            "schedules/{name}/overrides" => json!({"receiver": self.object("receivers"),
+                "from": hours_from_now(1).to_string(), "to": hours_from_now(2).to_string()}),
+            "objectives/{name}" => json!({"target_percent": 99}),
+            "dashboards/{name}" => json!({"title": name}),
+            "status-pages/{name}" => json!({"title": name, "selector": format!("team={name}")}),
+            "status-pages/{name}/incidents" | "status-pages/{name}/incidents/{id}/updates" => {
+                json!({"title": name, "message": name})
+            }
+            // Both teams use this alert name, and neither limits the query or sets its label.
+            "rule-groups/{name}" => json!({"interval": "1s", "rules": [{"alert": "QueueIsLong",
+                "expr": "queue_length > 0", "annotations": {"summary": name}}]}),
+            "incidents" => json!({"title": self.object("by-hand")}),
+            "incidents/{id}/notes" => json!({"text": name, "follow_up": true}),
+            "incidents/{id}/assignee" => json!({"assignee": self.object("person")}),
+            "incidents/{id}/acknowledgement"
+            | "incidents/{id}/close"
+            | "action-runs/{id}/approve"
+            | "action-runs/{id}/reject" => json!({"comment": name}),
+            "actions/{name}/runs" => json!({"resources": [db], "comment": name}),
+            "me/password" => {
+                json!({"current": "a token has none", "password": "so this is rejected"})
+            }
+            "/api/v2/alerts" => {
+                json!([{"labels": {"alertname": "Posted"}, "annotations": {"summary": name}}])
+            }
+            "/api/v2/silences" => {
+                silence(name, &json!([{"name": "job", "value": name, "isRegex": false}]))
+            }
+            "/graphql" => json!({"query": "{ __typename }"}),
+            _ if route.contains("/metrics/job") => {
+                format!("# HELP pushed {name}\npushed{{origin=\"{name}\"}} 1\n").into()
+            }
+            // `queries` covers reading and writing samples. The others have their input in the URL.
+            "query" | "query_range" | "query_exemplars" | "series" | "labels" | "write"
+            | "otlp/v1/metrics" | "/ping/{*key}" | "/acknowledge/{id}" => Value::Null,
+            _ => return None,
+        })
+    }
+
+    async fn put(&self, route: &str, path: &str) -> Result<Value> {
+        self.caller.put(path, &self.body(route).unwrap_or_default()).await
+    }
+
+    async fn post(&self, route: &str, path: &str) -> Result<Value> {
+        self.caller.post(path, &self.body(route).unwrap_or_default()).await
+    }
+
+    pub(super) async fn observe(&self, role: &str, outcome: &str) -> Result<()> {
+        let path = format!("{RESOURCES}/{}/observations", self.resource(role));
+        self.caller.post(&path, &json!({"outcome": outcome, "message": self.name})).await.map(drop)
+    }
+
+    pub(super) async fn create_objects(&mut self) -> Result<()> {
+        for role in ["db", "web", "spare"] {
+            let path = format!("{RESOURCES}/{}", self.resource(role));
+            self.caller.put(&path, &self.declaration(role)).await?;
+            self.observe(role, "ok").await?;
+        }
+        let window = format!("/api/v1/infrastructure/maintenance/{}", self.object("maintenance"));
+        self.put("infrastructure/maintenance/{name}", &window).await?;
+        for collection in COLLECTIONS {
+            self.put(&format!("{collection}/{{name}}"), &self.object_path(collection)).await?;
+        }
+        self.put("/metrics/job", "/metrics/job/shared").await?;
+
+        let overrides = self.object_path("schedules") + "/overrides";
+        let shift_override = self.post("schedules/{name}/overrides", &overrides).await?;
+        let notices = self.object_path("status-pages") + "/incidents";
+        let notice = self.post("status-pages/{name}/incidents", &notices).await?;
+        let silence = self.post("/api/v2/silences", "/api/v2/silences").await?;
+        let runs = self.post("actions/{name}/runs", "/api/v1/actions/restart/runs").await?;
+        self.assigned = AssignedIds {
+            incidents: Vec::new(),
+            silence: text_of(&silence["silenceID"]),
+            action_run: text_of(&runs["items"][0]["id"]),
+            status_incident: text_of(&notice["id"]),
+            shift_override: text_of(&shift_override["id"]),
+        };
+        Ok(())
+    }
+
+    pub(super) async fn raise_alerts(&self) -> Result<()> {
+        self.observe("db", "critical").await?;
+        self.post("/api/v2/alerts", "/api/v2/alerts").await?;
+        self.post("incidents", "/api/v1/incidents").await.map(drop)
+    }
+
+    /// Waits for its notifications, and gives each incident a note and an assignee.
+    pub(super) async fn handle_incidents(&mut self) -> Result<()> {
+        let db = self.resource("db");
+        let causes = [db.as_str(), "Posted", "QueueIsLong", "Backlog", "ManualIncident"];
+        for cause in causes {
+            is_notified(&self.mock, HOOK, cause).await?;
+        }
+        let listed = async || {
+            let list = self.caller.get("/api/v1/incidents?open=true").await?;
+            let text = list.to_string();
+            ensure!(causes.iter().all(|cause| text.contains(*cause)), "{text}");
+            Ok(list)
+        };
+        let list = WAIT.until("the team sees its incidents", listed).await?;
+        for incident in items(&list) {
+            let id = text_of(&incident["id"]);
+            self.post("incidents/{id}/notes", &format!("/api/v1/incidents/{id}/notes")).await?;
+            self.put("incidents/{id}/assignee", &format!("/api/v1/incidents/{id}/assignee"))
+                .await?;
+            self.assigned.incidents.push(id);
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn silence(author: &str, matchers: &Value) -> Value {
+    json!({"matchers": matchers, "endsAt": hours_from_now(1).to_string(), "createdBy": author, "comment": author})
+}
