@@ -66,7 +66,7 @@ pub use limits::Limits;
 pub use links::Links;
 pub use pages::Pages;
 pub use resources::{details::DetailsHook, editor::test_run::TestCheckHook};
-pub use routes::router;
+pub use routes::{router, undocumented_routes};
 pub use serve::{Certificates, serve, serve_local};
 pub use sinks::{
     SubscriptionAction, SubscriptionCall, SubscriptionHook, SubscriptionHookError,

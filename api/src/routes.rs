@@ -9,6 +9,7 @@ use tower_http::{CompressionLevel, compression::CompressionLayer};
 
 use crate::{docs, layer, state::ApiState};
 pub(crate) use registry::Routes;
+pub use registry::undocumented_routes;
 
 const FEATURES: &[fn(&mut Routes)] = &[
     crate::access::routes,

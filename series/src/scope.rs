@@ -110,14 +110,20 @@ impl Scope {
         other.selector().implies(self.selector()) && self.covers(other.matchers())
     }
 
-    /// Returns true if everything that all these matchers match is in this scope.
+    /// Returns true if everything that all these matchers match is in this scope. Matchers that contradict it are not
+    /// covered, or else `team=a,team=b` would belong to both teams.
     #[must_use]
     pub fn covers(&self, matchers: &[Matcher]) -> bool {
         self.matchers().iter().all(|own| {
-            matchers.iter().filter(|other| other.name == own.name).any(|other| {
+            let same_label = || matchers.iter().filter(|other| other.name == own.name);
+            let is_inside = |value: &String| own.matches(value);
+            let narrows = |other: &Matcher| {
                 (other.operator, &other.value) == (own.operator, &own.value)
-                    || other.values().is_some_and(|all| all.iter().all(|value| own.matches(value)))
-            })
+                    || other.values().is_some_and(|all| all.iter().all(is_inside))
+            };
+            let contradicts =
+                |other: &Matcher| other.values().is_some_and(|all| !all.iter().any(is_inside));
+            same_label().any(narrows) && !same_label().any(contradicts)
         })
     }
 
@@ -231,6 +237,7 @@ mod tests {
             ("team!=b", "team=b", false),
             ("team", "team=a", true),
             ("team=a", "env=a", false),
+            ("team=a", "team=a,team=b", false),
             ("team", "team=\"\"", false),
         ] {
             assert_eq!(scope(outer).contains(&scope(inner)), expected, "{outer} and {inner}");

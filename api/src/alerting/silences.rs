@@ -100,6 +100,10 @@ pub(super) async fn put(
     };
     next.compile().map_err(AlertmanagerError::bad_request)?;
     next.confine(&scope);
+    if !next.is_within(&scope) {
+        let detail = format!("these matchers match no alert in your scope, {scope}");
+        return Err(AlertmanagerError(StatusCode::FORBIDDEN, detail));
+    }
     let previous = match postable_silence.id.filter(|id| !id.is_empty()) {
         Some(id) => Some(find(&api, &id).await?),
         None => None,

@@ -102,7 +102,7 @@ pub(crate) async fn declare(
     let mut spec = declaration::read(api, id, body)?;
     restore_hidden_dependencies(api, &mut spec)?;
     admit(api, &spec)?;
-    quota::check(api, [&spec].into_iter(), 0)?;
+    quota::check(api, &[&spec], 0)?;
     let precondition = restore_secrets(api, &mut spec, precondition).await?;
     let audit_record = audited(api, id, Some(&spec));
     let registration = Registration { spec, owner: OWNER, precondition };

@@ -8,19 +8,19 @@ use crate::{
 };
 
 /// Fails if these declarations add resources beyond a quota. A team that is over its quota can still edit what it has.
-pub(super) fn check<'a>(
+pub(super) fn check(
     api: &ApiState,
-    specs: impl Iterator<Item = &'a ResourceSpec> + Clone,
+    specs: &[&ResourceSpec],
     removed: usize,
 ) -> Result<(), ApiError> {
     let Some(configuration) = &api.hooks().configuration else { return Ok(()) };
     let (shards, active) = (api.shards(), configuration.latest());
     for (scope, max) in active.settings.history.quotas.resources(&api.caller().scope().team()) {
         let is_counted = |spec: &ResourceSpec| scope.selector().matches(&spec.labels);
-        let is_new = |spec: &&ResourceSpec| {
+        let is_new = |spec: &&&ResourceSpec| {
             !shards.local_resource(&spec.id).is_some_and(|stored| is_counted(&stored.spec))
         };
-        let added = specs.clone().filter(is_new).count().saturating_sub(removed);
+        let added = specs.iter().filter(is_new).count().saturating_sub(removed);
         if added == 0 {
             continue;
         }

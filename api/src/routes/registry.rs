@@ -84,6 +84,19 @@ impl Routes {
     }
 }
 
+/// Lists the path of each route that the OpenAPI document omits, and whether a caller with a selector may call it.
+/// Tests use it to cover every route.
+#[must_use]
+pub fn undocumented_routes() -> Vec<(&'static str, bool)> {
+    let describe = |route: Route| match route.endpoint {
+        Endpoint::Documented(_) => None,
+        Endpoint::Undocumented { path, .. } => {
+            Some((path, route.call.roles().is_none_or(|(_, selector)| selector)))
+        }
+    };
+    Routes::of(super::FEATURES).0.into_iter().filter_map(describe).collect()
+}
+
 fn describe(operation: &mut Operation, call: Call) {
     let Some((roles, selector)) = call.roles() else { return };
     let roles: Vec<&str> = roles.into_iter().map(Role::as_str).collect();

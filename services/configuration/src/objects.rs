@@ -206,6 +206,7 @@ impl Configuration {
         let scoped = |mut body: Value| {
             let scope = editor.scope_for(&body, previous)?;
             set_scope(&mut body, &scope);
+            editor.check_secrets((self.0.build, &before), kind, &body)?;
             self.screen(kind, name, body)
         };
         let document = body.map(scoped).transpose()?;

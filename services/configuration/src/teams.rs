@@ -3,12 +3,15 @@
 //! Invariant: no error names an object outside the caller's scope.
 
 use serde_json::Value;
+
+use model::decode::{Problem, child, word};
 use series::Scope;
 
 use crate::{
-    Active, Error, Object,
+    Active, Build, Error, Object,
     compose::Layer,
     kind::{self, Kind},
+    schema::each_mapping,
     stored::{self, ApiObject},
 };
 
@@ -65,10 +68,7 @@ impl Editor {
             None => previous.unwrap_or_else(|| self.scope.clone()),
             Some(Value::Null) => self.scope.clone(),
             Some(written) => Scope::of_value(written).map_err(|detail| {
-                Error::Invalid(vec![model::decode::Problem {
-                    pointer: "/scope".to_owned(),
-                    detail,
-                }])
+                Error::Invalid(vec![Problem { pointer: "/scope".to_owned(), detail }])
             })?,
         };
         if self.manages(&scope) {
@@ -140,6 +140,31 @@ impl Editor {
             "the objects of {} may have at most {max} bytes; delete one",
             self.scope
         )))
+    }
+
+    /// Fails if an object names a secret that the caller may not use, even if a narrower `scope` of the object could.
+    pub(crate) fn check_secrets(
+        &self,
+        (build, active): (&Build, &Active),
+        kind: &Kind,
+        document: &Value,
+    ) -> Result<(), Error> {
+        let (mut wrapped, mut problems) = (Value::Null, Vec::new());
+        kind.items_mut(&mut wrapped).push(document.clone());
+        let root = format!("{}/0", kind.list);
+        each_mapping(build.keys, &mut wrapped, |mapping| {
+            for key in mapping.credentials().into_iter().map(|key| format!("{key}_secret")) {
+                let name = mapping.values.get(&key).and_then(|name| word(name).ok());
+                if let Some(name) =
+                    name.filter(|name| !may_use(&active.layers.objects, &self.scope, name))
+                {
+                    let pointer = child(mapping.at.trim_start_matches(&root), &key);
+                    problems
+                        .push(Problem { pointer, detail: format!("there is no secret `{name}`") });
+                }
+            }
+        });
+        if problems.is_empty() { Ok(()) } else { Err(Error::Invalid(problems)) }
     }
 
     /// Fails if a change would break something that the caller cannot see.

@@ -77,7 +77,7 @@ impl Plan {
             return Err(ApiError::new(Kind::Owned, detail).with_errors(conflicts));
         }
         let removed = if options.prune { to_prune(set, &declared) } else { Vec::new() };
-        quota::check(api, declared.iter().map(|(spec, _)| spec), removed.len())?;
+        quota::check(api, &Vec::from_iter(declared.iter().map(|(spec, _)| spec)), removed.len())?;
         Ok(Self { declared, removed })
     }
 
