@@ -230,14 +230,24 @@ impl Schedule {
         scope_of: &dyn Fn(&str) -> Option<Scope>,
     ) -> Option<Self> {
         let scope = Scope::decode(table);
-        let member = |name: String| {
-            if scope.is_all() {
-                return one_of(name, receivers, "receiver");
+        let member = |name: String| match scope_of(&name) {
+            Some(theirs)
+                if !theirs.is_all() && scope.contains(&theirs) && !may_name(&scope, &theirs) =>
+            {
+                Err(format!(
+                    "the receiver {name} gets only the alerts of {theirs}, so no one would get the others during its shifts; \
+                 give the schedule that `scope`"
+                ))
+            }
+            _ if scope.is_all() => one_of(name, receivers, "receiver"),
+            theirs
+                if receivers.contains(&&*name)
+                    && theirs.as_ref().is_none_or(|theirs| may_name(&scope, theirs)) =>
+            {
+                Ok(name)
             }
             // Another team's receiver looks like a missing one, and no similar name is suggested.
-            let is_allowed = receivers.contains(&&*name)
-                && scope_of(&name).is_none_or(|theirs| may_name(&scope, &theirs));
-            if is_allowed { Ok(name) } else { one_of(name, &[], "receiver") }
+            _ => one_of(name, &[], "receiver"),
         };
         let zone = table.parse("time_zone", zone).unwrap_or(TimeZone::UTC);
         let moment = |value: &Value| {
@@ -363,10 +373,9 @@ impl Moment {
     }
 }
 
-/// True if a schedule may name a receiver, given their scopes.
+/// True if a schedule may name a receiver, given their scopes. The receiver must accept all of the schedule's alerts.
 fn may_name(schedule: &Scope, receiver: &Scope) -> bool {
-    schedule.is_all()
-        || !receiver.is_all() && (schedule.contains(receiver) || receiver.contains(schedule))
+    receiver.contains(schedule) && receiver.is_all() == schedule.is_all()
 }
 
 fn wall(local: &ZonedDateTime) -> WallTime {

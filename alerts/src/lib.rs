@@ -49,7 +49,7 @@ pub use matcher::Matchers;
 pub use objective::{Burn, BurnVerdict, Objective, Ratio};
 pub use routing::{Route, Routing};
 pub use scalars::{BOOLEAN, DURATION, LABELS, human_duration, parse_bool, parse_duration};
-pub use scope::{MAX_ALERTS_PER_SCOPE, confine, is_within};
+pub use scope::{HIDDEN_RESOURCE, MAX_ALERTS_PER_SCOPE, confine, is_within, replace_words};
 pub use series::Scope;
 pub use silence::{Silence, SilenceMatcher};
 pub use unconfirmed::UNCONFIRMED_BY;

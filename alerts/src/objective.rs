@@ -133,6 +133,9 @@ impl Objective {
             resource_type,
             labels: table.value("labels"),
         };
+        if !objective.scope.contains(&Scope::new(&objective.selector)) {
+            table.problem("selector", format!("matches nothing in the scope {}", objective.scope));
+        }
         if let Err(reason) = objective.check_labels() {
             table.problem("labels", reason);
         }

@@ -4,6 +4,8 @@ use crate::{Labels, MAX_ALERTS, NAME, Scope, labels::value};
 
 /// Maximum number of alerts that the rules and clients of one scope raise.
 pub const MAX_ALERTS_PER_SCOPE: usize = MAX_ALERTS / 4;
+/// The text that replaces the id of a resource outside a reader's scope.
+pub const HIDDEN_RESOURCE: &str = "a resource outside your scope";
 /// Start of the names of built-in alerts, which routes, inhibit rules and actions trust.
 const RESERVED_PREFIX: &str = "Bellwether";
 
@@ -36,4 +38,22 @@ pub(crate) fn check_name(name: &str) -> Result<(), String> {
         ));
     }
     Ok(())
+}
+
+/// Replaces names and ids. `replacement` gets the text before a word, the word, and the text after it.
+pub fn replace_words(
+    text: &mut String,
+    replacement: impl Fn(&str, &str, &str) -> Option<&'static str>,
+) {
+    let is_separator = |c: char| !c.is_ascii_alphanumeric() && !"._:@-".contains(c);
+    let mut replaced = String::with_capacity(text.len());
+    let mut start = 0;
+    for part in text.split_inclusive(is_separator) {
+        let word = part.trim_end_matches(is_separator).trim_end_matches(['.', ':']);
+        let new = replacement(&text[..start], word, &text[start + word.len()..]);
+        replaced.push_str(new.unwrap_or(word));
+        replaced.push_str(&part[word.len()..]);
+        start += part.len();
+    }
+    *text = replaced;
 }

@@ -68,7 +68,7 @@ pub(crate) async fn open_incident(
     let id = unique_id()?;
     let (title, request) = decode_object(&body, |fields, _| {
         let title = fields.required("title", characters(300)).unwrap_or_default();
-        let severity = fields.optional("severity", characters(50));
+        let severity = fields.optional("severity", severity_word);
         let mut labels = fields.optional("labels", decode_labels).unwrap_or_default();
         let severity = severity.or_else(|| labels.remove("severity"));
         labels.insert("severity".to_owned(), severity.unwrap_or_else(|| "critical".to_owned()));
@@ -222,4 +222,17 @@ fn decode_labels(value: &Value) -> Result<Labels, String> {
         ));
     }
     Ok(labels)
+}
+
+/// Routes compare severities exactly, so a misspelled standard one would notify no one.
+fn severity_word(value: &Value) -> Result<String, String> {
+    let written = characters(50)(value)?;
+    let lower = written.to_lowercase();
+    match ["critical", "error", "warning", "info"]
+        .into_iter()
+        .find(|known| known.starts_with(&lower))
+    {
+        Some(known) if known != written => Err(format!("did you mean `{known}`?")),
+        _ => Ok(written),
+    }
 }

@@ -26,6 +26,7 @@ use crate::{
     alerting::pager,
     body::{JsonBody, decode_object},
     error::{ApiError, Kind},
+    headers::Stamp,
     path::{NamePath, TwoNames},
     ping::url::BaseUrl,
     query::{NoQuery, Query, number},
@@ -60,7 +61,7 @@ pub(crate) fn routes(routes: &mut Routes) {
 pub(crate) async fn list_on_call(
     RequestContext(api): RequestContext,
     _: NoQuery,
-) -> Result<Json<Vec<ShiftView>>, ApiError> {
+) -> Result<(Stamp, Json<Vec<ShiftView>>), ApiError> {
     let settings = pager(&api)?.latest_settings().await?;
     let (scope, now) = (api.caller().scope().team(), api.shards().now());
     let list = move || {
@@ -70,7 +71,9 @@ pub(crate) async fn list_on_call(
         };
         settings.dispatch.escalation.schedules.keys().filter_map(current).collect::<Vec<_>>()
     };
-    Ok(Json(pager(&api)?.run_blocking(list).await?))
+    // A node that is cut off may not know the latest override.
+    let stamp = Stamp::replicated(api.local_revision(), api.shards());
+    Ok((stamp, Json(pager(&api)?.run_blocking(list).await?)))
 }
 
 fn current_shift(
@@ -234,7 +237,7 @@ impl From<ScheduleError> for ApiError {
     fn from(error: ScheduleError) -> Self {
         let kind = match error {
             ScheduleError::NotFound(_) => Kind::NotFound,
-            ScheduleError::Shared(_) => Kind::Forbidden,
+
             ScheduleError::Invalid(_) | ScheduleError::Edit(EditError::Limit(_)) => {
                 Kind::Unprocessable
             }

@@ -63,6 +63,10 @@ pub async fn login(
     };
     let SessionView { name, expires_at, token } = decode(&response.body)?;
     let token = token.ok_or_else(|| CliError::Failed(format!("{server} returned no session")))?;
+    if file.read().is_some() {
+        // The client still has the previous session, which `logout` could not end later. It may have expired.
+        let _ = client.post(&["auth", "sign-out"], &[], &Query::new()).await;
+    }
     file.write(&token).map_err(|error| {
         CliError::Failed(format!("cannot store the session in {}: {error}", file.path().display()))
     })?;

@@ -127,6 +127,25 @@ impl Scope {
         })
     }
 
+    /// Validates the matchers of a team's receiver or silence.
+    ///
+    /// # Errors
+    ///
+    /// Fails if they cannot match anything in the scope.
+    pub fn check_matchers(&self, matchers: &[Matcher]) -> Result<(), String> {
+        let is_renamed =
+            |key: &&str| label_name(key) != *key && matchers.iter().any(|one| one.name == *key);
+        if let Some(key) =
+            self.selector().keys().find(|key| is_renamed(key) && !RESOURCE_LABELS.contains(key))
+        {
+            return Err(format!("in alerts, the label {key} is called {}", label_name(key)));
+        }
+        if self.covers(&[matchers, self.matchers()].concat()) {
+            return Ok(());
+        }
+        Err(format!("these matchers match no alert in the scope {self}"))
+    }
+
     /// Returns the labels that have the same value throughout the scope.
     pub fn fixed_labels(&self) -> impl Iterator<Item = (&str, &str)> {
         let fixed = self.matchers().iter().filter(|matcher| matcher.operator == Operator::Equal);
@@ -145,6 +164,9 @@ impl Scope {
         let labels = Labels::of(labels.iter().chain(missing));
         match self.matchers().iter().find(|matcher| !matcher.matches(labels.get(&matcher.name))) {
             None => Ok(labels),
+            Some(Matcher { name, .. }) if labels.get(name).is_empty() => Err(format!(
+                "the label {name} is missing, and the scope {self} does not decide its value; set it"
+            )),
             Some(Matcher { name, .. }) => Err(format!(
                 "the label {name}={:.100?} is outside the scope {self}",
                 labels.get(name)
@@ -247,6 +269,17 @@ mod tests {
                 "{outer} and {inner}"
             );
         }
+    }
+
+    #[test]
+    fn matchers_that_cannot_match_are_rejected() {
+        let check = |text: &str, name: &str, value: &str| {
+            scope(text).check_matchers(&[Matcher::equal(name, value)]).is_ok()
+        };
+        assert!(
+            check("team=a", "team", "a") && check("team=a", "env", "x") && check("", "a.b", "x")
+        );
+        assert!(!check("team=a", "team", "b") && !check("a.b=x", "a.b", "x"));
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use model::WallTime;
 
 use super::{Dispatcher, Group};
-use crate::{DispatchConfig, Fingerprint, Labels, format_labels, is_within};
+use crate::{DispatchConfig, Fingerprint, Labels, format_labels};
 
 /// Labels that differ between the alerts of one team.
 const RESOURCE_LABELS: [&str; 4] = ["resource_id", "instance", "resource_type", "health_status"];
@@ -45,13 +45,7 @@ impl DispatchConfig {
             shared.retain(|name, _| !RESOURCE_LABELS.contains(&name.as_str()));
             key += &format_labels(&shared);
         }
-        // A scoped member of a schedule does not get this alert during its shifts, so it must still get those of its own.
-        let members = self.escalation.members(&route.receiver);
-        let excluded: BTreeSet<_> =
-            members.filter(|member| !is_within(self.scope_of(member), labels)).collect();
-        if !excluded.is_empty() {
-            key += &format!(" without {}", Vec::from_iter(excluded).join(", "));
-        }
+
         Recipient { receiver: route.receiver.clone(), key, route: index }
     }
 }

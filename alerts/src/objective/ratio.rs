@@ -19,6 +19,8 @@ const MIN_WINDOW: Millis = MINUTE.times(5);
 /// A period is measured in slices of at least this length, so that time without data lowers the coverage.
 const MIN_SLICE: Millis = MINUTE.times(60);
 const MAX_SLICES: u64 = 200;
+/// Two counters are not read at the same instant, so their difference can be negative by this share.
+const SCRAPE_SKEW: f64 = 0.01;
 
 /// The value of a query at each step, by timestamp.
 type Values = BTreeMap<i64, f64>;
@@ -70,7 +72,7 @@ impl Ratio {
     ///
     /// # Errors
     ///
-    /// Fails if a query fails.
+    /// Fails if a query fails, or its results cannot be right.
     pub fn measure(
         &self,
         store: &Store,
@@ -94,8 +96,29 @@ impl Ratio {
             let samples = all.into_iter().map(|one| one.samples);
             Ok(samples.flat_map(|one| one.times.into_iter().zip(one.values)).collect())
         };
-        Ok(tally(&values(&self.errors)?, &values(&self.total)?, slice, slices))
+        let (errors, totals) = (values(&self.errors)?, values(&self.total)?);
+        check_plausible(&errors, &totals, self.errors.matches(WINDOW).count() > 1)?;
+        Ok(tally(&errors, &totals, slice, slices))
     }
+}
+
+/// Rejects results that would look like a met objective, although a query is wrong or its data has stopped.
+/// `is_combined` is true if `errors` has several ranges, so that it is empty as soon as one of them is.
+fn check_plausible(errors: &Values, totals: &Values, is_combined: bool) -> Result<(), String> {
+    let sum = |values: &Values| values.values().filter(|value| value.is_finite()).sum::<f64>();
+    let (failed, all) = (sum(errors), sum(totals));
+    let problem = if totals.is_empty() {
+        "`total` returns no data"
+    } else if is_combined && errors.is_empty() && all > 0.0 {
+        "`errors` returns no data; check the labels of each part, or add `or vector(0)` to one that may be absent"
+    } else if failed < -all * SCRAPE_SKEW {
+        "`errors` is negative"
+    } else if all <= 0.0 && failed > 0.0 {
+        "`errors` counts events, but `total` counts none"
+    } else {
+        return Ok(());
+    };
+    Err(problem.to_owned())
 }
 
 /// Returns the query with its placeholder, and true if it was written as a bare counter.
@@ -191,6 +214,21 @@ mod tests {
         let objective =
             Objective::decode(&Table::new(Objective::KEYS, &document, "", &problems).unwrap());
         objective.filter(|_| problems.is_empty())
+    }
+
+    #[test]
+    fn results_that_cannot_be_right_are_errors() {
+        let is_plausible = |errors: Option<f64>, total: Option<f64>, is_combined| {
+            let [errors, totals] =
+                [errors, total].map(|value| Values::from_iter(value.map(|value| (0, value))));
+            check_plausible(&errors, &totals, is_combined).is_ok()
+        };
+        assert!(is_plausible(None, Some(9.0), false), "no error has occurred yet");
+        assert!(is_plausible(None, Some(0.0), true), "the service is quiet");
+        assert!(!is_plausible(None, None, false), "the data has stopped");
+        assert!(!is_plausible(None, Some(9.0), true), "one part of a difference is missing");
+        assert!(!is_plausible(Some(-5.0), Some(9.0), true));
+        assert!(!is_plausible(Some(5.0), Some(0.0), false));
     }
 
     #[test]

@@ -34,7 +34,19 @@ impl Rule {
             fields.problem("record", detail);
         }
         for matcher in scope.matchers() {
-            let Some(value) = self.labels.get(&matcher.name) else { continue };
+            let Some(value) = self.labels.get(&matcher.name) else {
+                // An aggregation drops the label, and only a fixed one can be added back.
+                if !matcher.matches("")
+                    && scope.fixed_labels().all(|(name, _)| name != matcher.name)
+                {
+                    let detail = format!(
+                        "the scope {scope} does not decide the label {}; set it here, or narrow the group's `scope`",
+                        matcher.name
+                    );
+                    fields.problem("labels", detail);
+                }
+                continue;
+            };
             let is_template = self.is_alert && value.contains("{{");
             if !is_template && !matcher.matches(value) {
                 let detail = format!("{}={value:.100?} is outside the scope {scope}", matcher.name);

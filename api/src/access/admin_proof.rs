@@ -16,7 +16,11 @@ pub(crate) enum AdminProof {
     /// The token or OpenID Connect session with this id.
     Token(String),
     /// The record of the local user with this name, which outlasts a session.
-    User(String),
+    User {
+        name: String,
+        /// Tells the user from a later one of the same name.
+        session: String,
+    },
     /// Groups from the OpenID Connect provider, which are trusted until this time.
     Provider(WallTime),
     /// Groups from the proxy, which are trusted until a time.
@@ -30,7 +34,9 @@ impl AdminProof {
     pub(crate) fn of(caller: &Caller) -> Self {
         match caller.principal() {
             Some(Principal::Token { id, .. }) => Self::Token(id.clone()),
-            Some(Principal::User { name, .. }) => Self::User(name.clone()),
+            Some(Principal::User { name, session }) => {
+                Self::User { name: name.clone(), session: session.clone() }
+            }
             Some(Principal::OidcUser { until, .. }) => Self::Provider(*until),
             Some(Principal::ProxyUser { name, until }) => {
                 Self::Proxy { name: name.clone(), until: *until }
@@ -46,8 +52,11 @@ impl AdminProof {
             Self::Token(id) => shards.token(id).is_some_and(|it| {
                 it.role == Role::Admin && it.within.is_empty() && token::is_valid(shards, &it)
             }),
-            Self::User(name) => USERS.get(shards, name).is_some_and(|it| {
-                it.role == Role::Admin && it.within.is_empty() && !it.is_disabled
+            Self::User { name, session } => USERS.get(shards, name).is_some_and(|it| {
+                it.role == Role::Admin
+                    && it.within.is_empty()
+                    && !it.is_disabled
+                    && session.starts_with(&it.generation)
             }),
             Self::Provider(until) => *until > shards.now(),
             Self::Proxy { name, until } => {

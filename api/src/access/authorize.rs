@@ -80,6 +80,9 @@ async fn resolve_caller(
             api.rate_limits().record_auth_failure(from)?;
             if call == KEEP_TOKEN {
                 Box::pin(api.audit_sign_in("unknown token", "token", from, false)).await;
+            } else if error.kind() == Kind::Forbidden && call.is_privileged() {
+                // The proxy or the provider knows the user, who is disabled or has no role.
+                Box::pin(api.audit_sign_in("unknown user", "external", from, false)).await;
             }
             return Err(error);
         }

@@ -66,6 +66,7 @@ pub(super) fn find_group<'a>(
     groups.iter().find(|group| memberships.contains(&group.name)).ok_or_else(|| {
         let detail = match memberships.len() {
             0 => "the provider lists no groups for you".to_owned(),
+            1 => "your group has no role here".to_owned(),
             count => format!("none of your {count} groups has a role here"),
         };
         let detail = format!("{detail}; an administrator can assign a role in `{key}`");

@@ -1,15 +1,15 @@
 //! The subset of resources that a caller can access. All others appear not to exist.
 
-use std::{ops::Range, sync::Arc};
+use std::sync::Arc;
+
+pub(crate) use alerts::HIDDEN_RESOURCE;
+use alerts::replace_words;
 
 use model::{
     Labels, Metrics, Resource, ResourceId, ResourceSpec, event::Event, health::Health,
     selector::Selector,
 };
 use raft::{Filter, Row, Shards};
-
-/// The text that replaces the id of a resource outside the scope.
-pub(crate) const HIDDEN_RESOURCE: &str = "a resource outside your scope";
 
 /// A caller's scope, defined by a label selector.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -63,29 +63,22 @@ impl AccessScope {
         shards.local_resource(id).is_some_and(|resource| !self.includes(&resource.spec.labels))
     }
 
-    /// Replaces the out-of-scope resource ids in a text.
+    /// Replaces the out-of-scope resource ids in a text. An id without a colon cannot be told from a word or a host name.
     pub(crate) fn redact_text(&self, shards: &Shards, text: &mut String) {
-        for range in self.hidden_ids(shards, text).into_iter().rev() {
-            text.replace_range(range, HIDDEN_RESOURCE);
+        if self.is_all() {
+            return;
         }
+        replace_words(text, |_, word, _| {
+            let is_hidden =
+                word.contains(':') && word.parse().is_ok_and(|id| self.hides(shards, &id));
+            is_hidden.then_some(HIDDEN_RESOURCE)
+        });
     }
 
-    /// Finds the out-of-scope resource ids in a text. An id without a colon cannot be told from a word or a host name.
-    fn hidden_ids(&self, shards: &Shards, text: &str) -> Vec<Range<usize>> {
-        let mut found = Vec::new();
-        if self.is_all() {
-            return found;
-        }
-        let is_separator = |c: char| !c.is_ascii_alphanumeric() && !"._:@-".contains(c);
-        let mut start = 0;
-        for part in text.split_inclusive(is_separator) {
-            let word = part.trim_end_matches(is_separator).trim_end_matches(['.', ':']);
-            if word.contains(':') && word.parse().is_ok_and(|id| self.hides(shards, &id)) {
-                found.push(start..start + word.len());
-            }
-            start += part.len();
-        }
-        found
+    fn needs_redaction(&self, shards: &Shards, text: &str) -> bool {
+        let mut redacted = text.to_owned();
+        self.redact_text(shards, &mut redacted);
+        redacted != text
     }
 
     /// Removes out-of-scope resource ids from an event, and its `decided_from` state, which can contain such ids. Also
@@ -125,7 +118,7 @@ impl AccessScope {
         let pending = row.resource.pending().into_iter().map(|pending| pending.reason);
         let mut reasons = pending.chain([state.health.reason()]);
         if parents.clone().all(in_scope)
-            && reasons.all(|reason| self.hidden_ids(shards, &reason).is_empty())
+            && reasons.all(|reason| !self.needs_redaction(shards, &reason))
         {
             return None;
         }

@@ -41,6 +41,9 @@ pub(super) struct User {
     /// `None` until the invitation is accepted.
     pub(super) password: Option<PasswordHash>,
     pub(super) link: Option<Link>,
+    /// The admin who made the last link, and who can therefore know the password.
+    #[serde(default)]
+    pub(super) linked_by: String,
 }
 
 /// The only link with which a user's password can be set.
@@ -60,6 +63,7 @@ impl User {
             generation: new_generation()?,
             password: None,
             link: None,
+            linked_by: String::new(),
         })
     }
 
@@ -76,10 +80,15 @@ impl User {
     }
 
     /// Replaces the link. Returns its key, which is not stored, and its expiry time.
-    pub(super) fn renew_link(&mut self, now: WallTime) -> Result<(String, WallTime), ApiError> {
+    pub(super) fn renew_link(
+        &mut self,
+        by: String,
+        now: WallTime,
+    ) -> Result<(String, WallTime), ApiError> {
         let key = hexadecimal(&random::<32>()?);
         let lifetime = if self.password.is_some() { RESET_LIFETIME } else { INVITATION_LIFETIME };
         let expires_at = now.plus(lifetime);
+        self.linked_by = by;
         self.link = Some(Link { digest: digest(&key), expires_at });
         Ok((key, expires_at))
     }
@@ -167,8 +176,8 @@ mod tests {
     fn only_the_newest_link_of_an_enabled_user_is_accepted_until_it_expires() {
         let now = WallTime(0);
         let mut user = User::new(Role::Viewer, Selector::default(), now).unwrap();
-        let (replaced, _) = user.renew_link(now).unwrap();
-        let (key, expires_at) = user.renew_link(now).unwrap();
+        let (replaced, _) = user.renew_link(String::new(), now).unwrap();
+        let (key, expires_at) = user.renew_link(String::new(), now).unwrap();
 
         assert!(user.accepts_link(&key, expires_at.minus(Millis(1))));
         assert!(!user.accepts_link(&key, expires_at));

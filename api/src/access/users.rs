@@ -37,7 +37,8 @@ const LINK_PATH: &str = "/ui/set-password#";
 /// The body of a PUT.
 struct Wanted {
     role: Role,
-    within: Selector,
+    /// `None` keeps the selector, so that a client cannot widen it by omission.
+    within: Option<Selector>,
     is_disabled: Option<bool>,
 }
 
@@ -100,7 +101,7 @@ pub(crate) async fn put_user(
     let mut user = match &before {
         Some(before) => changed(before, wanted)?,
         None => {
-            let mut user = User::new(wanted.role, wanted.within, now)?;
+            let mut user = User::new(wanted.role, wanted.within.unwrap_or_default(), now)?;
             user.is_disabled = wanted.is_disabled == Some(true);
             user
         }
@@ -110,7 +111,8 @@ pub(crate) async fn put_user(
         // A link for an admin needs approval, and an earlier one did not have it.
         user.link = None;
     }
-    let invitation = before.is_none().then(|| user.renew_link(now)).transpose()?;
+    let invitation =
+        before.is_none().then(|| user.renew_link(api.caller().name(), now)).transpose()?;
     save(&api, edit, &name, Some(&user)).await?;
 
     let mut view = user.view(&USERS.encode(&name, &user));
@@ -168,7 +170,7 @@ pub(crate) async fn create_user_link(
         let summary = format!("create a link that sets the password of the admin {name}");
         require_approval(&api, summary, Some(&user)).await?;
     }
-    let (key, link_expires_at) = user.renew_link(api.shards().now())?;
+    let (key, link_expires_at) = user.renew_link(api.caller().name(), api.shards().now())?;
     save(&api, edit, &name, Some(&user)).await?;
     Ok(Json(UserLinkView { link: link(&base, &key), link_expires_at }))
 }
@@ -184,14 +186,15 @@ fn read(body: &Value) -> Result<Wanted, ApiError> {
             fields.raw(key);
         }
         fields.finish();
-        Some(Wanted { role: role?, within, is_disabled })
+        let is_set = !body["selector"].is_null() || role == Some(Role::Admin);
+        Some(Wanted { role: role?, within: is_set.then_some(within), is_disabled })
     })
 }
 
 fn changed(before: &User, wanted: Wanted) -> Result<User, ApiError> {
     let mut user = before.clone();
     user.role = wanted.role;
-    user.within = wanted.within;
+    user.within = wanted.within.unwrap_or(user.within);
     user.is_disabled = wanted.is_disabled.unwrap_or(before.is_disabled);
     if user.role != before.role
         || user.within != before.within
@@ -224,7 +227,11 @@ async fn require_approval(
 ) -> Result<(), ApiError> {
     // An approval does not carry over to somebody who has since taken the name or set the password.
     let content = json!({"user": summary, "generation": before.map(|user| &user.generation)});
-    approvals::require(api, Change { summary, details: Vec::new(), content }).await
+    let warning = |user: &User| {
+        format!("{} made this user's last link, and may know the password", user.linked_by)
+    };
+    let details = before.map(warning).into_iter().collect();
+    approvals::require(api, Change { summary, details, content }).await
 }
 
 fn check_name(name: &str) -> Result<(), ApiError> {

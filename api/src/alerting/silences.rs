@@ -98,12 +98,9 @@ pub(super) async fn put(
         created_by: postable_silence.created_by,
         comment: postable_silence.comment,
     };
-    next.compile().map_err(AlertmanagerError::bad_request)?;
+    let matchers = next.compile().map_err(AlertmanagerError::bad_request)?;
+    scope.check_matchers(&matchers.0).map_err(AlertmanagerError::bad_request)?;
     next.confine(&scope);
-    if !next.is_within(&scope) {
-        let detail = format!("these matchers match no alert in your scope, {scope}");
-        return Err(AlertmanagerError(StatusCode::FORBIDDEN, detail));
-    }
     let previous = match postable_silence.id.filter(|id| !id.is_empty()) {
         Some(id) => Some(find(&api, &id).await?),
         None => None,

@@ -61,7 +61,10 @@ impl Approval {
         let shards = api.shards();
         // Not `==`: a replica that has not applied that version yet must not delete the approval.
         let has_lapsed = self.config_version.is_some_and(|base| base < shards.config_number());
-        self.used_by.is_none() && shards.now() < self.expires_at && !has_lapsed
+        // Only a local user's name can pass to someone else.
+        let proof = &self.requester.proof;
+        let has_requester = !matches!(proof, AdminProof::User { .. }) || proof.holds(shards);
+        has_requester && self.used_by.is_none() && shards.now() < self.expires_at && !has_lapsed
     }
 
     /// Returns the approver, unless that person is no longer an admin.

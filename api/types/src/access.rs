@@ -134,7 +134,7 @@ pub struct UserRequest {
     /// The role to grant.
     #[schema(pattern = "^(viewer|reporter|operator|admin)$")]
     pub role: String,
-    /// Label selector for the resources that the user can access. Default: all. Not allowed for `admin`.
+    /// Label selector for the resources that the user can access; empty for all. Default: unchanged. Not allowed for `admin`.
     #[schema(format = "label-selector", max_length = 8192)]
     pub selector: Option<String>,
     /// True to deny the user access. Default: unchanged, and false for a new user.

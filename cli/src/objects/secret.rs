@@ -37,6 +37,9 @@ pub struct SetArgs {
     /// Read the value from this file [default: standard input, or a prompt on a terminal]
     #[arg(long, value_name = "FILE")]
     from_file: Option<PathBuf>,
+    /// Selector of the team that may use and change it [default: unchanged, or your own]
+    #[arg(long, value_name = "SELECTOR", value_parser = crate::args::selector)]
+    scope: Option<String>,
     /// Set it only if it has this version, or with `none` only if it does not exist
     #[arg(long, value_name = "VERSION")]
     if_version: Option<String>,
@@ -47,9 +50,13 @@ pub(super) async fn set(
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
+    let mut body = json!({"value": value(args)?, "origins": args.origins});
+    if let Some(scope) = &args.scope {
+        body["scope"] = json!(scope);
+    }
     let change = Change {
         name: args.name.clone(),
-        body: json!({"value": value(args)?, "origins": args.origins}),
+        body,
         if_version: args.if_version.clone(),
         pointer: String::new(),
     };

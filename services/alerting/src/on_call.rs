@@ -65,11 +65,7 @@ pub enum ScheduleError {
     /// The schedule or override does not exist for the caller.
     #[error("{0}")]
     NotFound(String),
-    /// The caller takes part in the schedule, but does not own it.
-    #[error(
-        "the schedule {0} has no scope, so only an operator without a selector can override it"
-    )]
-    Shared(String),
+
     /// The request must be changed.
     #[error("{0}")]
     Invalid(String),
@@ -96,32 +92,26 @@ impl Override {
         format!("{}/{}", self.schedule, self.id)
     }
 
+    fn can_notify(&self, settings: &Settings) -> bool {
+        settings.has_integrations(&self.receiver)
+            && *settings.dispatch.scope_of(&self.receiver) == self.receiver_scope
+    }
+
     fn belongs_to(&self, name: &str, schedule: &Schedule) -> bool {
         self.schedule == name && self.schedule_scope == schedule.scope
     }
 }
 
 impl Settings {
-    /// Returns a schedule that is within `scope`, or that has no scope and one of its receivers in the rotation.
+    /// Returns a schedule that is within `scope`.
     ///
     /// # Errors
     ///
     /// Fails in the same way for a missing schedule and for another team's.
     pub fn schedule(&self, scope: &Scope, name: &str) -> Result<&Schedule, ScheduleError> {
-        let is_own = |receiver: &String| scope.contains(self.dispatch.scope_of(receiver));
-        let found = self.dispatch.escalation.schedules.get(name).filter(|one| {
-            scope.contains(&one.scope) || one.scope.is_all() && one.rotation().iter().any(is_own)
-        });
+        let found =
+            self.dispatch.escalation.schedules.get(name).filter(|one| scope.contains(&one.scope));
         found.ok_or_else(|| ScheduleError::NotFound(format!("there is no schedule {name:?}")))
-    }
-
-    fn own_schedule(&self, scope: &Scope, name: &str) -> Result<&Schedule, ScheduleError> {
-        let schedule = self.schedule(scope, name)?;
-        if scope.contains(&schedule.scope) {
-            Ok(schedule)
-        } else {
-            Err(ScheduleError::Shared(name.to_owned()))
-        }
     }
 
     fn has_integrations(&self, receiver: &str) -> bool {
@@ -136,27 +126,20 @@ impl Settings {
         request: NewOverride,
         now: WallTime,
     ) -> Result<Override, ScheduleError> {
-        let schedule = self.own_schedule(scope, name)?;
+        let schedule = self.schedule(scope, name)?;
         let NewOverride { from, to, receiver, by } = request;
         let from = from.max(now);
         let receiver_scope = self.dispatch.scope_of(&receiver).clone();
         let is_known = self.dispatch.receivers.contains_key(&receiver);
-        // A receiver gets no alerts outside its scope, so a narrower one would lose pages.
-        let is_wide_enough = receiver_scope.contains(&schedule.scope)
-            || schedule
-                .rotation()
-                .iter()
-                .any(|one| receiver_scope.contains(self.dispatch.scope_of(one)));
+
         let problem = if !is_known || !scope.contains(&receiver_scope) {
             format!("there is no receiver {receiver:?}")
         } else if !schedule.accepts(&receiver_scope) {
-            format!("the receiver {receiver} must have the schedule's scope, {}", schedule.scope)
-        } else if !is_wide_enough {
-            format!(
-                "the receiver {receiver} would get only the alerts in its scope, {receiver_scope}"
-            )
+            format!("the receiver {receiver} must have the same `scope` as the schedule")
         } else if !self.has_integrations(&receiver) {
             format!("the receiver {receiver} has no integrations, so no one would be notified")
+        } else if to <= now {
+            "`to` is in the past".to_owned()
         } else if to <= from || to > now.plus(MAX_AHEAD) {
             format!("`to` must be after `from`, and within the next {MAX_AHEAD}")
         } else {
@@ -190,8 +173,7 @@ impl StoredOverrides {
     /// Adds the overrides that still apply to their schedules, after those of the configuration.
     pub(crate) fn apply(&self, settings: &mut Settings) {
         for one in &self.all {
-            let can_notify = settings.has_integrations(&one.receiver)
-                && *settings.dispatch.scope_of(&one.receiver) == one.receiver_scope;
+            let can_notify = one.can_notify(settings);
             if let Some(schedule) = settings.dispatch.escalation.schedules.get_mut(&one.schedule)
                 && can_notify
                 && one.belongs_to(&one.schedule, schedule)
@@ -240,10 +222,9 @@ impl Pager {
         let schedule = settings.schedule(scope, name)?;
         let now = self.0.shards.now();
         let mut all = stored(&self.0.shards, &format!("{name}/"));
-        all.retain(|one| one.belongs_to(name, schedule) && one.to > now);
-        if !scope.contains(&schedule.scope) {
-            all.iter_mut().for_each(|one| one.by.clear());
-        }
+        all.retain(|one| {
+            one.belongs_to(name, schedule) && one.to > now && one.can_notify(&settings)
+        });
         Ok(all)
     }
 
@@ -287,7 +268,7 @@ impl Pager {
         audit: impl FnOnce(&Override) -> Option<AuditRecord> + Send,
     ) -> Result<(), ScheduleError> {
         let settings = self.latest_settings().await?;
-        let schedule = settings.own_schedule(scope, name)?;
+        let schedule = settings.schedule(scope, name)?;
         let edit = OVERRIDES.edit(&self.0.shards, &format!("{name}/{id}")).await?;
         let found = edit.before().and_then(|record| record.decode().ok());
         let Some(found) = found.filter(|one| one.belongs_to(name, schedule)) else {
@@ -318,7 +299,6 @@ mod tests {
 
     const NOW: WallTime = WallTime(1_800_000_000_000);
 
-    /// `ann` is in the rotation of `duty`, and in that of `shared`, which has no scope.
     fn settings(duty_team: &str, bob_team: Option<&str>) -> Settings {
         let receiver = |name: &str, team: &str| {
             let hooks = json!([{"url": "http://127.0.0.1/"}]);
@@ -330,7 +310,7 @@ mod tests {
         let (starts, scope) = ("2027-01-04 09:00", format!("team={duty_team}"));
         Settings::of_section(&json!({"receivers": receivers, "schedules": [
             {"name": "duty", "starts": starts, "rotation": ["ann"], "scope": scope},
-            {"name": "shared", "starts": starts, "rotation": ["ann"]},
+
         ]}))
     }
 
@@ -346,9 +326,8 @@ mod tests {
         let error = |team, name, receiver| request(team, name, receiver).unwrap_err().to_string();
         assert_eq!(error("shop", "duty", "eve"), "there is no receiver \"eve\"");
         assert_eq!(error("other", "duty", "eve"), "there is no schedule \"duty\"");
-        assert_eq!(error("other", "shared", "eve"), "there is no schedule \"shared\"");
-        assert!(error("shop", "duty", "dev").contains("would get only"));
-        assert!(matches!(request("shop", "shared", "bob"), Err(ScheduleError::Shared(_))));
+
+        assert!(error("shop", "duty", "dev").contains("the same `scope`"));
     }
 
     #[test]

@@ -220,8 +220,13 @@ mod tests {
 
             let (mut file, problems) = (json!({}), Problems::default());
             kind.items_mut(&mut file).push(document);
-            Resolver { secrets: &secrets, accepts_any: false, is_of_file: &|_| false }
-                .resolve(BUILD.keys, &mut file, &problems);
+            Resolver {
+                secrets: &secrets,
+                accepts_any: false,
+                is_of_file: &|_| false,
+                may_use: &|_, _| true,
+            }
+            .resolve(BUILD.keys, &mut file, &problems);
             assert_eq!((problems.into_vec(), kind.items(&file)), (Vec::new(), &[original][..]));
         }
     }

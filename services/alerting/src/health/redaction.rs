@@ -2,13 +2,11 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use alerts::{Alert, HEALTH_ALERT_NAME, NAME, Scope};
+use alerts::{Alert, HEALTH_ALERT_NAME, HIDDEN_RESOURCE, NAME, Scope, replace_words};
 use model::{Resource, ResourceId};
 
 use super::causes::CAUSED_BY;
 use crate::Pager;
-
-const HIDDEN: &str = "a resource outside your scope";
 
 impl Pager {
     /// Returns an alert without the ids, names and reasons of resources outside the scope.
@@ -44,14 +42,14 @@ pub(crate) fn redact(
     let is_hidden_word =
         |word: &str| listed.contains(word) || word.contains(':') && is_visible(word) == Some(false);
     for text in alert.annotations.values_mut() {
-        *text = replace_words(text, is_hidden_word);
+        replace_words(text, |_, word, _| is_hidden_word(word).then_some(HIDDEN_RESOURCE));
     }
 }
 
 fn redact_cause(alert: &mut Alert, is_hidden: impl Fn(&str) -> bool) {
     let replacement = match alert.cause_receivers.as_str() {
-        "" => format!("{HIDDEN}; no one has been notified about it"),
-        receivers => format!("{HIDDEN}; notified about it: {receivers}"),
+        "" => format!("{HIDDEN_RESOURCE}; no one has been notified about it"),
+        receivers => format!("{HIDDEN_RESOURCE}; notified about it: {receivers}"),
     };
     if let Some(cause) = alert.annotations.get_mut("cause")
         && cause.split(' ').next().is_some_and(&is_hidden)
@@ -72,20 +70,9 @@ fn redact_affected(text: &mut String, is_hidden: impl Fn(&str) -> bool) -> BTree
         ids.split(", ").map(str::to_owned).partition(|id| is_hidden(id));
     match hidden.len() {
         0 => {}
-        1 => visible.push(HIDDEN.to_owned()),
+        1 => visible.push(HIDDEN_RESOURCE.to_owned()),
         count => visible.push(format!("{count} resources outside your scope")),
     }
     *text = visible.join(", ") + more;
     BTreeSet::from_iter(hidden)
-}
-
-fn replace_words(text: &str, is_hidden: impl Fn(&str) -> bool) -> String {
-    let is_separator = |found: char| !found.is_ascii_alphanumeric() && !"._:@-".contains(found);
-    let mut replaced = String::new();
-    for part in text.split_inclusive(is_separator) {
-        let word = part.trim_end_matches(is_separator).trim_end_matches(['.', ':']);
-        replaced += if is_hidden(word) { HIDDEN } else { word };
-        replaced += &part[word.len()..];
-    }
-    replaced
 }

@@ -1,13 +1,12 @@
 //! Removes from incidents and explanations what is outside a reader's scope: resources, alerts, silences and receivers.
 //! Timelines store only the finished text, so the quotations are found by their introductions.
 
-use alerts::{DispatchConfig, Dispatcher, Incident};
+use alerts::{DispatchConfig, Dispatcher, HIDDEN_RESOURCE, Incident, replace_words};
 use model::ResourceId;
 use series::Scope;
 
 use crate::Shared;
 
-const HIDDEN_RESOURCE: &str = "a resource outside your scope";
 const HIDDEN_RECEIVER: &str = "a receiver of another team";
 /// A longer chain of causes counts as a cycle.
 const MAX_CHAIN: usize = 100;
@@ -104,7 +103,7 @@ impl Reader<'_> {
         notified.dedup();
         let who =
             if notified.is_empty() { "no one so far".to_owned() } else { notified.join(", ") };
-        Some(format!("the root cause is {HIDDEN_RESOURCE}; notified of it: {who}"))
+        Some(format!("the root cause is {HIDDEN_RESOURCE}; notified about it: {who}"))
     }
 
     fn redact_summary(&self, text: &mut String) {
@@ -197,24 +196,6 @@ fn cut_route(text: &mut String) {
 fn names_receiver(before: &str, after: &str) -> bool {
     BEFORE_RECEIVER.iter().any(|phrase| before.ends_with(phrase))
         || before.is_empty() && AFTER_RECEIVER.iter().any(|phrase| after.starts_with(phrase))
-}
-
-/// Replaces names and ids. `replacement` gets the text before a word, the word, and the text after it.
-fn replace_words(
-    text: &mut String,
-    replacement: impl Fn(&str, &str, &str) -> Option<&'static str>,
-) {
-    let is_separator = |c: char| !c.is_ascii_alphanumeric() && !"._:@-".contains(c);
-    let mut replaced = String::with_capacity(text.len());
-    let mut start = 0;
-    for part in text.split_inclusive(is_separator) {
-        let word = part.trim_end_matches(is_separator).trim_end_matches(['.', ':']);
-        let new = replacement(&text[..start], word, &text[start + word.len()..]);
-        replaced.push_str(new.unwrap_or(word));
-        replaced.push_str(&part[word.len()..]);
-        start += part.len();
-    }
-    *text = replaced;
 }
 
 #[cfg(test)]

@@ -98,9 +98,14 @@ impl Alertmanager {
             let is_from_api = from_api.contains(&name);
             let own_route =
                 table.parse("matchers", matchers).or(is_from_api.then(Default::default));
-            self.matchers.extend(own_route.map(|matchers| (name.clone(), matchers)));
             // The decoder reports an invalid one.
             let scope = table.raw(Scope::KEY.name).and_then(|value| Scope::of_value(value).ok());
+            if let (Some(scope), Some((_, matchers))) = (&scope, &own_route)
+                && let Err(reason) = scope.check_matchers(&matchers.0)
+            {
+                table.problem("matchers", reason);
+            }
+            self.matchers.extend(own_route.map(|matchers| (name.clone(), matchers)));
             self.scopes.extend(scope.map(|scope| (name.clone(), scope)));
             let decoder = if is_from_api { &isolated } else { decoder };
             let integrations = decoder.integrations(table, &name);

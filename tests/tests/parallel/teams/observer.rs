@@ -21,8 +21,8 @@ pub(super) const GAMMA: &str = "gamma";
 const STREAM_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a stream is read after that, for the rest of its first events.
 const STREAM_TAIL: Duration = Duration::from_millis(200);
-/// A team may learn who was notified of a cause outside its scope. Names of receivers follow these phrases.
-const DISCLOSURES: [&str; 2] = ["notified about it: ", "notified of it: "];
+/// A team may learn who was notified of a cause outside its scope. Names of receivers follow this phrase.
+const DISCLOSURE: &str = "notified about it: ";
 const EXCERPT_CHARS: usize = 400;
 
 pub(super) struct Observer<'a> {
@@ -138,9 +138,7 @@ pub(super) fn echoes(missing: &HttpResponse) -> usize {
 
 fn without_disclosures(text: &str) -> String {
     let is_in_list = |found: char| found.is_ascii_lowercase() || "-, ".contains(found);
-    DISCLOSURES.into_iter().fold(text.to_owned(), |text, phrase| {
-        let mut parts = text.split(phrase);
-        let first = parts.next().unwrap_or_default().to_owned();
-        parts.fold(first, |kept, part| kept + part.trim_start_matches(is_in_list))
-    })
+    let mut parts = text.split(DISCLOSURE);
+    let first = parts.next().unwrap_or_default().to_owned();
+    parts.fold(first, |kept, part| kept + part.trim_start_matches(is_in_list))
 }

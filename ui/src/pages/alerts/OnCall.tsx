@@ -126,16 +126,14 @@ function Schedule({ name, canOverride }: { name: string; canOverride: boolean })
 
 export default function OnCall() {
   const query = useQuery<{ schedule: string }[]>("/api/v1/on-call", 60);
-  // A team also sees the shared schedules that it takes part in, but can override only its own.
-  const own = useQuery<{ items: { name: string }[] }>(usePermissions().canWrite ? SCHEDULES : null, 60).data?.items;
-  const canOverride = (schedule: string) => own?.some(({ name }) => name === schedule) ?? false;
+  const { canWrite } = usePermissions();
   return (
     <>
       <Heading title="On-call" />
       <QueryView query={query}>
         {(all) =>
           all.length > 0 ? (
-            all.map(({ schedule }) => <Schedule key={schedule} name={schedule} canOverride={canOverride(schedule)} />)
+            all.map(({ schedule }) => <Schedule key={schedule} name={schedule} canOverride={canWrite} />)
           ) : (
             <Hint>
               No schedule is defined. An operator can add one under <ConfigurationLink />.
