@@ -76,6 +76,14 @@ impl QuotaLedger {
         let limits = quotas.series(&author.scope);
         let given = std::mem::take(batch);
         let inner = store.inner.read();
+        let stored = |written: LabelsRef<'_>| {
+            let (labels, id) = (author.labels(written)?, written.get("resource_id"));
+            if !is_foreign(id) {
+                return Ok::<_, String>(labels);
+            }
+            // An alert on this series could otherwise trigger an action on that resource.
+            Ok(labels.filter(|name| name != "resource_id").with("exported_resource_id", id))
+        };
         let (mut position, mut rejected) = (0, Vec::new());
         for entry in given.entries() {
             let is_sample = matches!(entry.datum, Datum::Float(_) | Datum::Histogram(_));
@@ -83,17 +91,12 @@ impl QuotaLedger {
                 _ if batch.size() > MAX_CONFINED_BYTES => {
                     Err("the request is too large: send smaller batches".to_owned())
                 }
-                // An alert on such a series could trigger an action on that resource.
-                _ if is_foreign(entry.labels.get("resource_id")) => {
-                    Err("the label resource_id is not that of a resource in your scope".to_owned())
-                }
+
                 Datum::Metadata(_) => Ok(author.owner(entry.labels)),
-                Datum::Exemplar(_) => author.labels(entry.labels).map(Some),
-                Datum::Float(_) | Datum::Histogram(_) => {
-                    author.labels(entry.labels).and_then(|labels| {
-                        self.reserve(&inner.index, &limits, &labels, now).map(|()| Some(labels))
-                    })
-                }
+                Datum::Exemplar(_) => stored(entry.labels).map(Some),
+                Datum::Float(_) | Datum::Histogram(_) => stored(entry.labels).and_then(|labels| {
+                    self.reserve(&inner.index, &limits, &labels, now).map(|()| Some(labels))
+                }),
             };
             match verdict {
                 Ok(Some(labels)) => batch.push(labels.view(), entry.time, &entry.datum),
@@ -224,9 +227,14 @@ mod tests {
         let (node, mut given) = (Node::new(), batch(&["ALERTS", "a", "bellwether_up"], NOW));
         given.push_float(&Labels::of([(NAME, "a"), ("team", "bank")]), NOW, 1.0);
         given.push_float(&Labels::of([(NAME, "a"), ("resource_id", "host:other")]), NOW, 1.0);
-        assert_eq!(node.write("team=shop", given, NOW).0, [0, 2, 3, 4]);
+        assert_eq!(node.write("team=shop", given, NOW).0, [0, 2, 3]);
         let stored = node.store.series(&[], &(0..=NOW), 9);
-        assert_eq!(stored, [Labels::of([(NAME, "a"), ("team", "shop")])]);
+        let own = Labels::of([(NAME, "a"), ("team", "shop")]);
+        let renamed = own.with("exported_resource_id", "host:other");
+        assert!(
+            stored.len() == 2 && stored.contains(&own) && stored.contains(&renamed),
+            "{stored:?}"
+        );
     }
 
     #[test]

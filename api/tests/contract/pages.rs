@@ -79,7 +79,7 @@ async fn dashboard_save_honors_if_match() {
     let version = app.get(path).await.json()["version"].take();
     assert_eq!(
         app.get("/api/v1/dashboards").await.json(),
-        json!([{"name": "shop", "title": "Two", "managed_by": "api", "declared_in": null, "version": version}])
+        json!([{"name": "shop", "title": "Two", "scope": null, "managed_by": "api", "declared_in": null, "version": version}])
     );
 
     let odd = app

@@ -86,7 +86,7 @@ impl StatusPage {
     pub const KEY: Key = Key::new(
         "status_pages",
         ValueType::List(50, &ValueType::Object(PAGE_KEYS)),
-        "Public status pages, which need no sign-in. ",
+        "Public status pages, which need no sign-in.",
     );
 
     /// Decodes the section from the table that contains [`Self::KEY`].

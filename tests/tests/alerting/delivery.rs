@@ -167,7 +167,7 @@ async fn the_alertmanager_api_enforces_roles_and_an_acknowledge_link_needs_none(
         (&viewer, Method::POST, "/api/v2/alerts", 403),
         (&viewer, Method::POST, "/api/v2/silences", 403),
         (&viewer, Method::DELETE, "/api/v2/silence/a", 403),
-        (&scoped, Method::GET, "/api/v2/silences", 403),
+        (&scoped, Method::GET, "/api/v2/silences", 200),
         (
             &anonymous,
             Method::POST,

@@ -124,7 +124,7 @@ async fn a_token_with_a_selector_learns_no_ids_counts_or_health_of_other_resourc
     for hidden in ["resource_id=database:db", "node=b", "zone=z2"] {
         assert_eq!(team.get(&format!("{PATH}?{hidden}")).await?.status, 404, "{hidden}");
     }
-    assert_eq!(team.get("/api/v1/analysis/causes?incident=1").await?.status, 403);
+    assert_eq!(team.get("/api/v1/analysis/causes?incident=1").await?.status, 404);
 
     let admin = node.client().with_token(&node.token(&["--role", "admin", "root"])?)?;
     let more = json!({"depends_on_any": ["host:a", "host:b"], "labels": {"team": "shop"}});

@@ -216,7 +216,8 @@ async fn signs_of_failure_are_named_and_a_scoped_token_sees_only_its_own() -> Re
     let scoped = node.client().with_token(&scoped)?;
     let own = list(&scoped, "", 1).await?;
     list(&scoped, "resource_id=pod:prod:web:crash", 0).await?;
-    assert_eq!(scoped.get("/api/v1/analysis/doctor").await?.status, 403);
+    let report = scoped.get("/api/v1/analysis/doctor").await?.success()?.text;
+    assert!(report.contains("pod:prod:web:leak") && !report.contains("web:crash"), "{report}");
     assert_eq!(column(&own, "resource_id"), ["pod:prod:web:leak"]);
     let printed = node.cli_via_socket(&["recommend", "crash"])?;
     assert!(

@@ -129,6 +129,10 @@ fn field_breaks(old: &Value, now: &Value, key: &str, path: &str) -> Vec<String> 
         "maximum" | "maxLength" | "maxItems" | "maxProperties" => {
             is.is_null() || is.as_f64() >= was.as_f64()
         }
+        // More callers are allowed.
+        "selector" if path.ends_with("/x-access") => is == true,
+        // A key that was rejected has become valid.
+        "not" => is.is_null(),
         "minimum" | "minLength" | "minItems" | "minProperties" => is.as_f64() <= was.as_f64(),
         _ => false,
     };
