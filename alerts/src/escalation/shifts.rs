@@ -120,11 +120,12 @@ mod tests {
     const KEYS: &[Key] =
         &[EscalationConfig::SCHEDULES, EscalationConfig::ESCALATIONS, EscalationConfig::FALLBACKS];
 
-    /// Each receiver belongs to the team of its name, except `night`. `bob` has no integration.
+    /// `ann` and `bob` belong to the team of their name if the schedule has the key `scope`. `bob` has no integration.
     fn decode(section: &Value) -> (DispatchConfig, Vec<String>) {
         let problems = Problems::default();
         let scope_of = |name: &str| {
-            let text = if name == "night" { String::new() } else { format!("team={name}") };
+            let has_team = name != "night" && section["schedules"][0].get("scope").is_some();
+            let text = if has_team { format!("team={name}") } else { String::new() };
             text.parse::<series::Scope>().ok()
         };
         let escalation = EscalationConfig::decode_scoped(
@@ -192,6 +193,15 @@ mod tests {
         assert_eq!(backed.escalation.receiver("duty", period.start), "ann");
         assert_eq!(backed.escalation.receiver("duty", gap), "night");
         assert_eq!(backed.first_unattended("duty", &period), Some(march("29T07:30")));
+    }
+
+    #[test]
+    fn a_schedule_cannot_name_a_receiver_that_would_miss_some_of_its_alerts() {
+        for scope in [Value::Null, json!("team in (ann,bob)")] {
+            let schedule = json!({"name": "duty", "scope": scope, "starts": "2027-01-04 09:00", "rotation": ["ann"]});
+            let problems = decode(&json!({"schedules": [schedule]})).1;
+            assert!(problems[0].contains("gets only the alerts of team=ann"), "{problems:?}");
+        }
     }
 
     #[test]

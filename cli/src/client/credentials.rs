@@ -21,7 +21,7 @@ const TOKEN: &str = "BELLWETHER_TOKEN";
 /// Flags for authenticating to the node and for verifying it.
 #[derive(Debug, Clone, Default, Args)]
 pub struct Credentials {
-    /// Authenticate with the token in FILE [default: the token in BELLWETHER_TOKEN, or the session from `login`]
+    /// Authenticate with the token in FILE [default: the token in BELLWETHER_TOKEN, if set, or else the session from `login`]
     #[arg(
         help_heading = "Common options",
         long,

@@ -7,7 +7,7 @@ use raft::ProposeError;
 use tokio::time::timeout;
 
 use crate::{
-    Evaluations, Pager, Settings, Shared,
+    Pager, Settings, Shared,
     records::{self, ALERTS, REQUESTS, SILENCES},
 };
 
@@ -175,12 +175,5 @@ impl Pager {
         let changes = all.iter().map(|silence| SILENCES.put(&silence.id, silence));
         store::write(shards, changes.collect()).await?;
         Ok(())
-    }
-
-    /// Returns the status of rule evaluation. On a follower it is some seconds old.
-    #[must_use]
-    pub fn evaluations(&self) -> Evaluations {
-        let own = self.0.evaluations.lock().clone();
-        own.unwrap_or_else(|| Evaluations::stored(&self.0))
     }
 }

@@ -20,7 +20,8 @@ use tokio::time::{Instant, sleep};
 use tracing::{debug, warn};
 
 use crate::{
-    Settings, Shared, leader_state::LeaderState, scoped_writes::disown_resource, stored_rules,
+    Pager, Settings, Shared, leader_state::LeaderState, scoped_writes::disown_resource,
+    stored_rules,
 };
 
 /// The record from which other nodes read the evaluation status.
@@ -45,6 +46,15 @@ pub struct Evaluations {
 impl Evaluations {
     pub(crate) fn stored(shared: &Shared) -> Self {
         STATUS.get(&shared.shards, "").unwrap_or_default()
+    }
+}
+
+impl Pager {
+    /// Returns the status of rule evaluation. On a follower it is some seconds old.
+    #[must_use]
+    pub fn evaluations(&self) -> Evaluations {
+        let own = self.0.evaluations.lock().clone();
+        own.unwrap_or_else(|| Evaluations::stored(&self.0))
     }
 }
 

@@ -128,11 +128,17 @@ fn pasted_target(bytes: &[u8]) {
     config::fuzzing::pasted_target(bytes, Kinds::new(&DESCRIPTIONS));
 }
 
-/// The parsing of PromQL, including the translation of its regular expressions.
+/// The parsing of PromQL, including the translation of its regular expressions, and its rewriting for a team.
 fn promql(bytes: &[u8]) {
-    match promql::Query::parse(&String::from_utf8_lossy(bytes)) {
+    let text = String::from_utf8_lossy(bytes);
+    match promql::Query::parse(&text) {
         Ok(query) => drop(query.selectors()),
         Err(error) => assert!(error.to_string().starts_with("parse error"), "{error}"),
+    }
+    let scope = "team=a".parse().expect("it is a selector");
+    let rewritten = promql::restrict(&text, &scope).and_then(|text| promql::Query::parse(&text));
+    for matchers in rewritten.iter().flat_map(promql::Query::selectors) {
+        assert!(matchers.iter().any(|one| one.name == "team" && one.value == "a"), "{text}");
     }
 }
 

@@ -123,6 +123,16 @@ fn a_scoped_rule_cannot_set_another_teams_label_or_a_built_in_name() {
 }
 
 #[test]
+fn a_rule_of_several_teams_must_say_whose_its_alerts_are() {
+    let is_valid = |labels: Value| {
+        let rule = json!({"alert": "Down", "expr": "sum(up)", "labels": labels});
+        let group = json!({"name": "a", "scope": "team in (shop,bank)", "rules": [rule]});
+        crate::decode_rule_object("a", &json!({"groups": [group]})).is_ok()
+    };
+    assert!(is_valid(json!({"team": "shop"})) && !is_valid(json!({})));
+}
+
+#[test]
 fn a_confined_silence_does_not_match_another_teams_alerts() {
     let matcher = SilenceMatcher {
         name: "team".to_owned(),
