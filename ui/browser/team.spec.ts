@@ -28,7 +28,7 @@ test("an invited operator handles the team's incident and shift, and sees no oth
   const server = createServer((request, response) => request.resume().on("end", () => response.end()));
   await once(server.listen(0, "127.0.0.1").unref(), "listening");
   const webhook_configs = [{ url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/` }];
-  const [node] = await start(1, { auth: {} });
+  const [node] = await start(1, { auth: {}, targets: { allow: ["127.0.0.1/32"] } });
   node.token = node.newToken("--role", "admin", "root");
   for (const team of [OTHER_TEAM, "shop"]) {
     const scope = `team=${team}`;
