@@ -1,11 +1,13 @@
 // Health indicators. Each status has its own shape, so that none relies on colour alone.
 
+import { useState } from "react";
 import { Link } from "wouter";
 import { type Counts, HEALTH_STATUSES, type Health, type ResourceHealth, total } from "../api/types";
 import { clockTick, now } from "../base/clock";
 import { capitalize, formatDuration, formatTimestamp, number } from "../base/format";
 import { useStore } from "../base/store";
 import { resourcePage } from "../base/url";
+import { ResourceName, useResourceNames } from "./ResourceName";
 
 export function HealthIcon({ health }: { health: Health }) {
   return (
@@ -23,11 +25,13 @@ export function HealthLabel({ health }: { health: Health }) {
   );
 }
 
-export function ResourceLink({ id, name = id, health }: { id: string; name?: string; health?: Health }) {
+export function ResourceLink({ id, name, health }: { id: string; name?: string; health?: Health }) {
   return (
     <span className="with-icon">
       {health && <HealthIcon health={health} />}
-      <Link href={resourcePage(id)}>{name}</Link>
+      <Link href={resourcePage(id)} title={id}>
+        {name ?? <ResourceName id={id} />}
+      </Link>
     </span>
   );
 }
@@ -61,10 +65,13 @@ export function HealthBar({ counts, show }: { counts: Counts; show?: (amount: nu
 
 /** One tile per resource, for pointer users only. Keyboard users follow the adjacent link to the resource list. */
 export function HealthTiles({ resources }: { resources: ResourceHealth[] }) {
+  // Only tooltips show the names, so they load when the pointer arrives.
+  const [wasHovered, setHovered] = useState(false);
+  const nameOf = useResourceNames(wasHovered ? resources.map((one) => one.resource_id) : []);
   return (
-    <span className="tiles" aria-hidden>
+    <span className="tiles" aria-hidden onPointerEnter={() => setHovered(true)}>
       {resources.map(({ resource_id: id, health_status: health }) => (
-        <Link key={id} href={resourcePage(id)} title={`${id}: ${capitalize(health)}`} tabIndex={-1}>
+        <Link key={id} href={resourcePage(id)} title={`${nameOf(id)}: ${capitalize(health)}`} tabIndex={-1}>
           <span className={`health-icon ${health}`} />
         </Link>
       ))}
