@@ -42,11 +42,14 @@ export class Node {
       await once(running, "exit");
   }
 
-  /** Creates a token through the node's Unix socket. */
-  newToken(...options: string[]): string {
+  /** Runs a command through the node's Unix socket, which needs no token. */
+  command(...words: string[]): string {
     const server = `unix:${join(this.directory, "data/api.sock")}`;
-    const output = execFileSync(BINARY, ["--server", server, "token", "create", ...options], { stdio: "pipe" });
-    return output.toString().match(/bw_\w+/)?.[0] ?? "";
+    return execFileSync(BINARY, ["--server", server, ...words], { stdio: "pipe" }).toString();
+  }
+
+  newToken(...options: string[]): string {
+    return this.command("token", "create", ...options).match(/bw_\w+/)?.[0] ?? "";
   }
 
   /** Sends a request and retries until it succeeds, because a shard may be electing a leader. */
@@ -106,32 +109,47 @@ async function prepare(home: string, amount: number, more: object): Promise<Node
   });
 }
 
-interface Fixtures {
-  /** Starts a cluster. The second argument is merged into each node's configuration. */
-  start: (amount?: number, more?: object) => Promise<[Node, ...Node[]]>;
+async function formCluster(first: Node, amount: number, hasAuth: boolean): Promise<void> {
+  const patience = { timeout: 90_000, intervals: [300] };
+  if (hasAuth) {
+    await expect(() => first.command("cluster", "init")).toPass(patience);
+    await expect(() => {
+      first.token = first.newToken("--role", "admin", "root");
+    }).toPass(patience);
+  } else {
+    await first.request("POST", "/api/v1/cluster/init");
+  }
+  await expect(async () => {
+    const { meta, shards, moves } = await first.request("GET", "/api/v1/cluster");
+    expect([moves, [meta, ...shards].filter(({ voters }) => voters.length < amount)]).toEqual([[], []]);
+  }).toPass(patience);
 }
 
-export const test = base.extend<Fixtures>({
-  // biome-ignore lint/correctness/noEmptyPattern: Playwright reads a fixture's dependencies from this pattern
-  start: async ({}, provide) => {
-    const [home, all] = [mkdtempSync(join(tmpdir(), "bellwether-ui-")), [] as Node[]];
-    await provide(async (amount = 1, more = {}) => {
+/** Starts a cluster. The second argument is merged into each node's configuration. */
+type Start = (amount?: number, more?: object) => Promise<[Node, ...Node[]]>;
+
+/** Runs `act`, and then stops the nodes that it started. */
+export async function withNodes(act: (start: Start) => Promise<void>): Promise<void> {
+  const home = mkdtempSync(join(tmpdir(), "bellwether-ui-"));
+  const all: Node[] = [];
+  try {
+    await act(async (amount = 1, more = {}) => {
       all.push(...(await prepare(home, amount, more)));
       const [first, ...others] = all as [Node, ...Node[]];
       for (const node of all) node.start();
-      if (amount > 1) {
-        await first.request("POST", "/api/v1/cluster/init");
-        await expect(async () => {
-          const { meta, shards, moves } = await first.request("GET", "/api/v1/cluster");
-          expect([moves, [meta, ...shards].filter(({ voters }) => voters.length < amount)]).toEqual([[], []]);
-        }).toPass({ timeout: 90_000, intervals: [300] });
-      }
+      if (amount > 1) await formCluster(first, amount, "auth" in more);
       for (const node of all) await node.request("GET", "/readyz");
       return [first, ...others];
     });
+  } finally {
     await Promise.all(all.map((node) => node.kill()));
     rmSync(home, { recursive: true });
-  },
+  }
+}
+
+export const test = base.extend<{ start: Start }>({
+  // biome-ignore lint/correctness/noEmptyPattern: Playwright reads a fixture's dependencies from this pattern
+  start: ({}, provide) => withNodes(provide),
   // Uncaught exceptions and Content Security Policy violations fail the test.
   page: async ({ page }, provide) => {
     const errors: string[] = [];

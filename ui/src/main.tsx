@@ -3,6 +3,7 @@ import { App } from "./shell/App";
 import "./styles/base.css";
 import "./styles/shell.css";
 import "./styles/components.css";
+import "./styles/forms.css";
 import "./styles/pages.css";
 import "./styles/details.css";
 import "./styles/editor.css";

@@ -1,4 +1,8 @@
-// Types and messages that all kinds of configuration object share.
+// Reads and writes of configuration objects, which all have the same life cycle.
+
+import { encodeSegment } from "../base/url";
+import { ApiError, get, write } from "./client";
+import { type QueryState, useQuery } from "./useQuery";
 
 export interface Ownership {
   /** `api`, `config`, or the id of the source of a custom resource. */
@@ -30,4 +34,63 @@ export function savedToast(subject: string, { nodes = [] }: { nodes?: NodeState[
       state === "failed" ? `Node ${name} failed: ${problems.join("; ")}.` : `Node ${name} is unreachable.`,
     );
   return { text: [`Saved the ${subject}.`, ...behind].join(" "), isError: behind.length > 0 };
+}
+
+/** An object with its owner. Its other keys are those that it has in a file. */
+export type ConfigObject = Ownership & { name: string };
+
+export interface Kind {
+  /** Its segment in the API's paths, such as `rule-groups`. */
+  plural: string;
+  /** Its name in a sentence, such as "rule group". */
+  noun: string;
+  /** True if the list has each object's state instead of its settings. */
+  listsState?: boolean;
+  /** True if it cannot have a scope, so that only admins without a selector manage it. */
+  isClusterWide?: boolean;
+  /** True if only those who may change an object can read its settings. */
+  isSensitive?: boolean;
+}
+
+export const objectPath = (kind: Kind, name: string): string => `/api/v1/${kind.plural}/${encodeSegment(name)}`;
+
+/** Returns an object without its scope and without the keys that a read adds. */
+export function settingsOf<T extends ConfigObject>({ name, managed_by, declared_in, version, scope, ...settings }: T) {
+  return settings;
+}
+
+export function useObjects<T extends ConfigObject>(kind: Kind, seconds = 30): QueryState<T[]> {
+  const path = `/api/v1/${kind.plural}`;
+  const load = async (signal: AbortSignal) => {
+    const list = await get<T[] | { items: T[] }>(path, signal);
+    return Array.isArray(list) ? list : list.items;
+  };
+  return useQuery(path, seconds, { load });
+}
+
+/** Uses `If-Match`, because its status 412 distinguishes a changed object from the other conflicts. */
+const ifUnchanged = (object?: Ownership) => ({ "if-match": `"${object?.version ?? "none"}"` });
+
+function explainConflict(error: unknown, explanation: string): never {
+  throw error instanceof ApiError && error.status === 412 ? new Error(explanation) : error;
+}
+
+/** Replaces `previous` unless it has changed, or else creates the object. Returns the toast to show. */
+export async function saveObject(kind: Kind, name: string, settings: object, previous?: Ownership) {
+  const conflict = previous
+    ? `Someone else changed or deleted this ${kind.noun} while you were editing it, so nothing was saved. Copy your changes, and open the current version.`
+    : `The ${kind.noun} ${name} already exists. Choose another name.`;
+  const response = await write("PUT", objectPath(kind, name), settings, ifUnchanged(previous)).catch((error) =>
+    explainConflict(error, conflict),
+  );
+  return savedToast(`${kind.noun} ${name}`, await response.json());
+}
+
+/** Deletes an object unless it has changed. Returns the toast to show. */
+export async function deleteObject(kind: Kind, object: ConfigObject) {
+  const conflict = `Someone else changed this ${kind.noun}, so it was not deleted. Close this dialog and review it.`;
+  await write("DELETE", objectPath(kind, object.name), undefined, ifUnchanged(object)).catch((error) =>
+    explainConflict(error, conflict),
+  );
+  return { text: `Deleted the ${kind.noun} ${object.name}.` };
 }

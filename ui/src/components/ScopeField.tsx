@@ -1,4 +1,5 @@
 import { usePermissions } from "../api/session";
+import { SelectorField } from "./SelectorField";
 
 /** Returns the `scope` of a request. The node keeps the previous one if the key is absent, and removes it for null. */
 export const requestedScope = (entered: string, previous?: string | null) => entered || (previous ? null : undefined);
@@ -8,16 +9,12 @@ export function ScopeField({ scope }: { scope?: string | null }) {
   const { canReadAll, canConfigure } = usePermissions();
   if (!canReadAll) return <input type="hidden" name="scope" value={scope ?? ""} />;
   return (
-    <label>
-      Scope (the selector of the team that manages it{canConfigure && "; optional"})
-      <input
-        name="scope"
-        required={!canConfigure}
-        placeholder="team=shop"
-        defaultValue={scope ?? ""}
-        autoComplete="off"
-        autoCapitalize="none"
-      />
-    </label>
+    <SelectorField
+      label={canConfigure ? "Team (optional)" : "Team"}
+      name="scope"
+      hint="The labels of the team that manages it. It then reads and affects only what has these labels."
+      required={!canConfigure}
+      defaultValue={scope}
+    />
   );
 }

@@ -1,4 +1,5 @@
-import { type ReactNode, useEffect, useId, useRef } from "react";
+import { X } from "lucide-react";
+import { createContext, type ReactNode, useEffect, useId, useRef } from "react";
 import type { QueryState } from "../api/useQuery";
 import { Store } from "../base/store";
 
@@ -45,6 +46,26 @@ export function Warning({ children }: { children: ReactNode }) {
 
 export const Hint = ({ children }: { children: ReactNode }) => <p className="muted">{children}</p>;
 
+/** Takes the place of an empty list: says what belongs there, and offers the next step. */
+export function Empty({ title, action, children }: { title: string; action?: ReactNode; children?: ReactNode }) {
+  return (
+    <div className="empty-state">
+      <b>{title}</b>
+      {children && <p className="muted">{children}</p>}
+      {action && <div className="tools">{action}</div>}
+    </div>
+  );
+}
+
+/** A short attribute, such as a label or a state. */
+export function Badge({ title, children }: { title?: string; children: ReactNode }) {
+  return (
+    <span className="badge" title={title}>
+      {children}
+    </span>
+  );
+}
+
 /** Renders a query's loading, error or data state. Missing data never looks like an empty result. */
 export function QueryView<T>({ query, children }: { query: QueryState<T>; children: (data: T) => ReactNode }) {
   const { data, failure } = query;
@@ -88,19 +109,21 @@ interface TableProps<T> {
   columns: Column<T>[];
   id: (row: T) => string | number;
   /** Shown instead of an empty table. */
-  emptyText: ReactNode;
+  emptyText?: ReactNode;
+  /** An `Empty`, for a table that is the subject of its page. */
+  empty?: ReactNode;
 }
 
 /** A table for short lists. On narrow screens each row becomes a block. */
-export function Table<T>({ rows, columns, id, emptyText }: TableProps<T>) {
-  if (rows.length === 0) return <Hint>{emptyText}</Hint>;
+export function Table<T>({ rows, columns, id, emptyText, empty }: TableProps<T>) {
+  if (rows.length === 0) return empty ?? <Hint>{emptyText}</Hint>;
   return (
     <table className={columns.length > 3 ? "table stacks" : "table"}>
       <thead>
         <tr>
           {columns.map(({ name, kind }) => (
             <th key={name} className={kind} scope="col">
-              {name}
+              {name === "Actions" ? <span className="sr-only">{name}</span> : name}
             </th>
           ))}
         </tr>
@@ -120,8 +143,18 @@ export function Table<T>({ rows, columns, id, emptyText }: TableProps<T>) {
   );
 }
 
+/** Closes the surrounding dialog, if there is one. */
+export const CloseDialog = createContext<(() => void) | undefined>(undefined);
+
+interface DialogProps {
+  title: string;
+  close: () => void;
+  wide?: boolean;
+  children: ReactNode;
+}
+
 /** A modal dialog that is open while mounted. It traps the focus and restores it on close. */
-export function Dialog({ title, close, children }: { title: string; close: () => void; children: ReactNode }) {
+export function Dialog({ title, close, wide, children }: DialogProps) {
   const [dialog, id] = [useRef<HTMLDialogElement>(null), useId()];
   useEffect(() => {
     const before = document.activeElement;
@@ -130,14 +163,20 @@ export function Dialog({ title, close, children }: { title: string; close: () =>
     return () => (before instanceof HTMLElement ? before.focus() : undefined);
   }, [dialog]);
   return (
-    <dialog ref={dialog} aria-labelledby={id} onClose={close}>
+    <dialog
+      ref={dialog}
+      aria-labelledby={id}
+      className={wide ? "wide-dialog" : undefined}
+      // React also reports the close of a dialog within this one.
+      onClose={({ target, currentTarget }) => target === currentTarget && close()}
+    >
       <div className="heading">
         <h2 id={id}>{title}</h2>
-        <button type="button" className="plain" onClick={close}>
-          Close
+        <button type="button" className="icon-button" aria-label="Close" onClick={close}>
+          <X />
         </button>
       </div>
-      {children}
+      <CloseDialog value={close}>{children}</CloseDialog>
     </dialog>
   );
 }

@@ -1,9 +1,9 @@
 // Toasts that report the result of an action and offer ten seconds to undo it.
 
-import { type FormEvent, type ReactNode, useState } from "react";
+import { type FormEvent, type ReactNode, useContext, useState } from "react";
 import { errorMessage } from "../api/client";
 import { Store, useStore } from "../base/store";
-import { Warning } from "./layout";
+import { CloseDialog, Warning } from "./layout";
 
 interface Toast {
   text: string;
@@ -53,16 +53,23 @@ export function Toasts() {
   );
 }
 
+/** Returns the value of the field with this name. */
+export type ReadField = (name: string) => string;
+
 interface FormProps {
   /** Label of the submit button. */
   action: string;
   /** `field` trims the value. `verbatim` does not, because a password may start or end with a space. */
-  submit: (field: (name: string) => string, verbatim: (name: string) => string) => Promise<unknown>;
+  submit: (field: ReadField, verbatim: ReadField) => Promise<unknown>;
+  isDestructive?: boolean;
+  /** Further buttons beside the one that submits. */
+  buttons?: ReactNode;
   children: ReactNode;
 }
 
 /** A form that keeps its input and shows the error if submitting fails. */
-export function Form({ action, submit, children }: FormProps) {
+export function Form({ action, submit, isDestructive, buttons, children }: FormProps) {
+  const closeDialog = useContext(CloseDialog);
   const [state, setState] = useState<{ isBusy?: boolean; failure?: string }>({});
   const send = (event: FormEvent<HTMLFormElement>) => {
     event.preventDefault();
@@ -79,9 +86,17 @@ export function Form({ action, submit, children }: FormProps) {
     <form className="form" onSubmit={send}>
       {children}
       {state.failure && <Warning>{state.failure}</Warning>}
-      <button type="submit" className="primary" aria-disabled={state.isBusy}>
-        {action}
-      </button>
+      <div className="form-buttons">
+        <button type="submit" className={isDestructive ? "primary danger" : "primary"} aria-disabled={state.isBusy}>
+          {action}
+        </button>
+        {buttons}
+        {closeDialog && (
+          <button type="button" onClick={closeDialog}>
+            Cancel
+          </button>
+        )}
+      </div>
     </form>
   );
 }
