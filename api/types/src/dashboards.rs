@@ -27,7 +27,7 @@ pub struct Listed {
 }
 
 /// The kinds of panel.
-pub const KINDS: [&str; 5] = ["line", "stat", "table", "text", "row"];
+pub const KINDS: [&str; 6] = ["line", "stat", "table", "text", "row", "heatmap"];
 
 /// Panels on a grid of twelve columns.
 #[derive(Default, Serialize, ToSchema)]
@@ -67,7 +67,7 @@ pub struct Panel {
     /// Panel title.
     #[schema(max_length = 200)]
     pub title: String,
-    /// `line`, `stat`, `table`, `text` or `row`.
+    /// `line`, `stat`, `table`, `text`, `row` or `heatmap`.
     #[schema(schema_with = kinds)]
     pub kind: String,
     /// Width in columns. Default: 6.
