@@ -57,7 +57,7 @@ impl Dispatcher {
             }
             if config.routing.matching(&alert.labels).next().is_none() {
                 reasons.push(format!(
-                    "not notified: {}; add one with `bellwether notify add NAME URL`",
+                    "not notified: {}; add one with `bellwether receiver create NAME URL`",
                     delay::unrouted(config)
                 ));
             } else if alert.state() == "pending" {

@@ -50,7 +50,7 @@ fn resources(api: &ApiState, omitted: &mut Vec<String>) -> Vec<Value> {
             exported.push(for_file(api, &row.spec).into());
         } else {
             omitted.push(format!(
-                "{}: its check contains a key; store that with `bellwether secret set`",
+                "{}: its check contains a key; store that with `bellwether secret create`",
                 row.id()
             ));
         }

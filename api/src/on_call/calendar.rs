@@ -68,7 +68,7 @@ pub(super) async fn feed(
     let opened = found.filter(|one| is_key_for(api.shards(), &subject(&name, one), &key));
     let Some(schedule) = opened.cloned() else {
         let detail =
-            "there is no such calendar; get its URL with `bellwether on-call calendar SCHEDULE`";
+            "there is no such calendar; get its URL with `bellwether schedule calendar SCHEDULE`";
         return Err(ApiError::new(Kind::NotFound, detail));
     };
     let now = api.shards().now();

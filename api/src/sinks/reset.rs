@@ -101,7 +101,7 @@ async fn check_resettable(api: &ApiState, name: &str) -> Result<(), ApiError> {
     let Some(sink) = sinks.iter().find(|sink| sink.name == name) else {
         let names: Vec<&str> = sinks.iter().map(|sink| sink.name.as_str()).collect();
         let hint = nearest(name, &names);
-        let detail = format!("no node runs a sink {name:?}{hint}; see `bellwether sinks`");
+        let detail = format!("no node runs a sink {name:?}{hint}; see `bellwether sink list`");
         return Err(ApiError::new(Kind::NotFound, detail));
     };
     if sink.can_be_reset {
@@ -109,7 +109,7 @@ async fn check_resettable(api: &ApiState, name: &str) -> Result<(), ApiError> {
     }
     let detail = format!(
         "{name} cannot be reset, because a sink of kind {} always resumes after its last acknowledged event; \
-         `bellwether events list` shows the retained events",
+         `bellwether event list` shows the retained events",
         sink.kind
     );
     Err(ApiError::new(Kind::Conflict, detail))

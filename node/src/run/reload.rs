@@ -118,7 +118,7 @@ fn warn_of_ineffective(config: &Config) {
         }
         if problems.len() > MAX_LOGGED_WARNINGS {
             let more = problems.len() - MAX_LOGGED_WARNINGS;
-            warn!(more, "`bellwether check config` lists all of these problems");
+            warn!(more, "`bellwether config validate` lists all of these problems");
         }
     }
 }

@@ -16,7 +16,7 @@ pub(super) fn hook(actors: &Arc<Actors>) -> SubscriptionHook {
         Box::pin(async move {
             let Some(sink) = sink else {
                 let detail = format!(
-                    "this node runs no sink {name:?}; use a node that does: `bellwether sinks -o json` lists them"
+                    "this node runs no sink {name:?}; use a node that does: `bellwether sink list -o json` lists them"
                 );
                 return Err(SubscriptionHookError::NotFound(detail));
             };

@@ -78,12 +78,12 @@ impl RequestError {
     /// The error for a run that does not exist.
     #[must_use]
     pub fn no_run(id: u64) -> Self {
-        Self::NotFound(format!("there is no run {id}; see `bellwether actions history`"))
+        Self::NotFound(format!("there is no run {id}; see `bellwether action history`"))
     }
 
     /// The error for an action that is not configured.
     #[must_use]
     pub fn no_action(name: &str) -> Self {
-        Self::NotFound(format!("there is no action `{name}`; see `bellwether actions list`"))
+        Self::NotFound(format!("there is no action `{name}`; see `bellwether action list`"))
     }
 }

@@ -131,6 +131,6 @@ impl Actions {
 
 fn unavailable(reason: impl std::fmt::Display) -> RequestError {
     RequestError::Unavailable(format!(
-        "{reason}; check `bellwether actions history` before you retry"
+        "{reason}; check `bellwether action history` before you retry"
     ))
 }

@@ -89,7 +89,7 @@ pub(crate) async fn lead(shared: Arc<Shared>, leadership: Leadership, ended: Can
         let current = Arc::clone(&settings.borrow_and_update());
         if let Some(reason) = current.why_no_one_is_notified() {
             warn!(
-                "no one will be notified of outages: {reason}; run `bellwether notify add NAME URL`"
+                "no one will be notified of outages: {reason}; run `bellwether receiver create NAME URL`"
             );
         }
         let mut tasks = leader.start_tasks(&current, generation > 0);

@@ -28,7 +28,7 @@ impl ReceiverError {
     pub(crate) fn not_found(name: &str, settings: &Settings) -> Self {
         let known: Vec<_> = settings.dispatch.receivers.keys().map(String::as_str).collect();
         let hint = if known.is_empty() {
-            "; add one with `bellwether notify add NAME URL`".to_owned()
+            "; add one with `bellwether receiver create NAME URL`".to_owned()
         } else {
             nearest(name, &known)
         };
@@ -53,10 +53,6 @@ pub struct ReceiverStatus {
     pub last_error: Option<String>,
 }
 
-fn kind_of(channel: &Channel) -> String {
-    channel.name.rsplit(['/', '[']).nth(1).unwrap_or_default().to_owned()
-}
-
 impl Pager {
     /// Returns settings that include every acknowledged change, if a leader is reachable.
     ///
@@ -79,7 +75,7 @@ impl Pager {
                 channels.iter().map(|one| LastDelivery::of(&self.0.shards, one)).collect();
             ReceiverStatus {
                 name: name.clone(),
-                kinds: channels.iter().map(kind_of).collect(),
+                kinds: channels.iter().map(|channel| channel.kind().to_owned()).collect(),
                 matchers: settings.matchers.get(name).cloned().unwrap_or_default(),
                 is_routed: routed.contains(name.as_str()),
                 last_success: last.iter().filter_map(|one| one.success).max(),

@@ -74,7 +74,7 @@ async fn query_local(
         return peer_query(id, &cost_query).send(shards, node).await;
     }
     let source = running.local.get(id).and_then(|probe| probe.source());
-    let source = source.ok_or("the source is not running; see `bellwether sources`")?;
+    let source = source.ok_or("the source is not running; see `bellwether source list`")?;
     let permit = QUERY_PERMITS.acquire().await;
     let response = runtime.spawn_blocking(move || (source.cost(&cost_query), permit).0).await;
     response.map(Option::unwrap_or_default).map_err(|crash| crash.to_string())

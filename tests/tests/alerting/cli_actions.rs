@@ -57,7 +57,7 @@ async fn actions_are_run_approved_listed_and_stopped_on_the_command_line() -> Re
     let run: Value = serde_json::from_str(&expect(&node, "history 2 -o json", 0, "")?)?;
     assert_eq!(run["comment"], "leak");
 
-    expect(&node, "run flush -l team=shop --by ann", 0, "`bellwether actions approve 3 4`")?;
+    expect(&node, "run flush -l team=shop --by ann", 0, "`bellwether action approve 3 4`")?;
     assert_eq!(expect(&node, "history --state awaiting_approval -o name", 0, "")?, "4\n3\n");
     expect(&node, "approve 3 --by ann", 1, "cannot approve run 3")?;
     expect(&node, "reject 3 --by bob", 0, ": rejected")?;

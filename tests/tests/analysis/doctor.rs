@@ -67,7 +67,7 @@ async fn routes_are_evaluated_per_resource_and_a_failing_receiver_is_named() -> 
     node.launch().await?;
     until(&node.client(), "unrouted_alerts", "failed", &["service:wiki", ITSELF]).await?;
     let untested = until(&node.client(), "receivers", "failed", &["shop"]).await?;
-    assert_eq!(untested["fix"]["command"], "bellwether notify test shop");
+    assert_eq!(untested["fix"]["command"], "bellwether receiver test shop");
     assert_eq!(untested["examples"][0]["detail"], "nothing has been delivered yet");
     assert!(!node.cli(&["notify", "test", "shop"])?.status.success());
     eventually("the error is reported", TIMEOUT, async || {

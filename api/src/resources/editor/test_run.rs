@@ -74,7 +74,7 @@ fn untestable(api: &ApiState, spec: &ResourceSpec) -> Option<&'static str> {
     } else if spec.probe_agent.is_some() || spec.check.kind() == AGENT_KIND {
         Some("agents run only saved checks; save it to see the result")
     } else if api.kinds().of(&spec.check).is_some_and(|kind| kind.is_source) {
-        Some("a source cannot run just once; save it, or use `bellwether sources --dry-run`")
+        Some("a source cannot run just once; save it, or use `bellwether source list --dry-run`")
     } else {
         None
     }

@@ -18,7 +18,7 @@ impl Ledger {
     ) -> Result<(), String> {
         if let Some(stop) = &self.head.stop {
             return Err(format!(
-                "{} has stopped all actions; see `bellwether actions resume`",
+                "{} has stopped all actions; see `bellwether action resume`",
                 stop.author.name
             ));
         }

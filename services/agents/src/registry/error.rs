@@ -32,7 +32,7 @@ pub enum RegistryError {
     /// An agent with another credential has this name.
     #[error(
         "the name {0} is taken by another agent; choose another with --name, or free it with \
-         `bellwether agent revoke {0}`"
+         `bellwether agent delete {0}`"
     )]
     NameTaken(String),
     /// The agent's credential was revoked.

@@ -132,7 +132,7 @@ impl Pager {
             return Ok(());
         };
         Err(IncidentError::Conflict(format!(
-            "the limit of {limit} incidents opened by hand is reached; close one with `bellwether incidents close ID`"
+            "the limit of {limit} incidents opened by hand is reached; close one with `bellwether incident close ID`"
         )))
     }
 }
@@ -165,7 +165,7 @@ fn check_state(incident: &Incident, request: &LeaderRequest) -> Result<(), Strin
         (_, Some(ended)) => Err(format!("incident {id} was already resolved at {}", ended.wall)),
         (LeaderRequest::Close { .. }, None) if !incident.is_manual() => Err(format!(
             "incident {id} cannot be closed while its alerts fire, and resolves when they stop; acknowledge it with \
-             `bellwether incidents ack {id}`, or silence its alerts"
+             `bellwether incident ack {id}`, or silence its alerts"
         )),
         (_, None) => Ok(()),
     }

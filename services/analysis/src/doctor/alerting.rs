@@ -75,7 +75,7 @@ fn uncovered_hours(settings: &Settings, scope: &Scope, now: WallTime) -> Outcome
         }
     }
     let text = "Add an override or an escalation step for these hours, or give the shift's receiver an integration.";
-    outcome.with_fix(text, "bellwether on-call shifts", None)
+    outcome.with_fix(text, "bellwether schedule shifts", None)
 }
 
 /// Returns the outcome of each of [`CHECKS`], or the reason why all are skipped.
@@ -117,12 +117,12 @@ fn receivers(pager: &Pager, settings: &Settings, scope: &Scope) -> Outcome {
         outcome.add(None, &one.name, detail);
     }
     let text = "Send a test message to each, and correct its settings if that fails.";
-    outcome.with_fix(text, "bellwether notify test", None)
+    outcome.with_fix(text, "bellwether receiver test", None)
 }
 
 fn dead_mans_switch(settings: &Settings, dispatcher: &Dispatcher) -> Outcome {
     let found = if settings.has_heartbeat() { heartbeat(dispatcher) } else { watchdog(settings) };
-    let text = "Set this to the ping URL of an external service that notifies you when pings stop, and run `bellwether reload`.";
+    let text = "Set this to the ping URL of an external service that notifies you when pings stop, and run `bellwether config reload`.";
     let yaml = "alerts:\n  heartbeat: { url: \"https://watchdog.example.com/ping\" }\n";
     let has_passed = found.is_ok();
     let summary = found.map_or_else(|problem| problem, str::to_owned);

@@ -83,7 +83,7 @@ pub(super) fn noisy(
     outcome.gap = outcome.gap.or(read.err().map(|stopped| stopped.0.to_owned()));
     let text = "Read the reasons. If they are not real outages, add these keys to the resource, or relax its thresholds.";
     let yaml = "failures: 3\nsuccesses: 3\nflapping: { changes: 6, window: 30m }\n";
-    outcome.with_fix(text, "bellwether events list", Some(yaml))
+    outcome.with_fix(text, "bellwether event list", Some(yaml))
 }
 
 pub(super) fn frozen(

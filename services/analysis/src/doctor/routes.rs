@@ -84,7 +84,7 @@ impl Routes {
         (resource.status() == HealthStatus::Maintenance).then_some(())?;
         let covers = |one: &&Maintenance| one.covers(resource.id(), &resource.spec.labels);
         let Maintenance { name, ends_at, .. } = self.windows.iter().find(covers)?;
-        let command = format!("bellwether maintenance end {}", quote(name));
+        let command = format!("bellwether maintenance delete {}", quote(name));
         let fix = fix("End the window, if the work is over.", Some(&command), None);
         Some((format!("the maintenance window {name} lasts until {ends_at}"), fix))
     }
@@ -96,7 +96,7 @@ impl Routes {
 
     fn silence(&self, labels: &Labels) -> Option<Obstacle> {
         let (_, silence) = self.silences.iter().find(|(matchers, _)| matchers.matches(labels))?;
-        let command = format!("bellwether silence expire {}", quote(&silence.id));
+        let command = format!("bellwether silence delete {}", quote(&silence.id));
         let fix = fix("Expire the silence, if it is no longer needed.", Some(&command), None);
         Some((format!("silenced until {}", silence.ends_at), fix))
     }
@@ -125,7 +125,7 @@ impl Routes {
         let mut names = ["ops".to_owned()].into_iter().chain(numbered);
         let name = names.find(|name| !receivers.contains_key(name)).unwrap_or_default();
         let text = "Correct the routes, or add a receiver for all incidents: run this, enter a webhook or ntfy URL, and press Ctrl-D.";
-        fix(text, Some(&format!("bellwether notify add {name} -")), None)
+        fix(text, Some(&format!("bellwether receiver create {name} -")), None)
     }
 }
 
