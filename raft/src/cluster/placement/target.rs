@@ -143,7 +143,7 @@ fn stays(cluster: &Cluster<'_>, group: &Group, voters: &BTreeSet<NodeId>) -> Opt
         "add one".to_owned()
     } else {
         format!(
-            "add one, or remove the node (bellwether cluster remove NODE) to continue with {rest}"
+            "add one, or remove the node (bellwether cluster delete NODE) to continue with {rest}"
         )
     };
     Some(format!("{reason}: no node to take its replica; {ways_out}"))

@@ -32,13 +32,13 @@ fn without_a_fourth_node_a_draining_one_only_loses_leadership() {
     assert_eq!(
         three().group(&[3, 1, 2], &[]).plan(),
         "meta: blocked: node 3 (n3) is draining: no node to take its replica; add one, or \
-         remove the node (bellwether cluster remove NODE) to continue with 2\n\
+         remove the node (bellwether cluster delete NODE) to continue with 2\n\
          shard 0: transfer to 2: node 3 (n3) is draining"
     );
     assert_eq!(
         three().plan(),
         "meta: blocked: node 3 (n3) is draining: no node to take its replica; add one, or \
-         remove the node (bellwether cluster remove NODE) to continue with 2"
+         remove the node (bellwether cluster delete NODE) to continue with 2"
     );
 }
 

@@ -28,7 +28,7 @@ fn a_long_absence_gives_the_replicas_to_a_fourth_node() {
     assert_eq!(
         nodes(&["", "", ""]).group(&[1, 2, 3], &[]).away(2, 11).plan(),
         "meta: blocked: node 2 (n2) has been down for 11 min: no node to take its replica; add one, \
-         or remove the node (bellwether cluster remove NODE) to continue with 2"
+         or remove the node (bellwether cluster delete NODE) to continue with 2"
     );
 }
 
